@@ -17,7 +17,7 @@ OPTIMIZED := DISTLOG_BIN_DIR="$(CURDIR)/.build/release"
 # AREA and ONLY select tests.
 RUN_TESTS = $(PYTHON) Tests/Python/run.py $(if $(AREA),--area '$(AREA)') $(if $(ONLY),'$(ONLY)')
 
-.PHONY: help deps deps-run deps-test build release run up down test test-release test-long test-go test-kafka test-kafka-java check fix ci simulator simulations test-sim release-check certs protos docs bench bench-cold bench-kafka bench-stalls bench-counts bench-logs old dist install \
+.PHONY: help deps deps-run deps-test deps-bucket test-bucket build release run up down test test-release test-long test-go test-kafka test-kafka-java check fix ci simulator simulations test-sim release-check certs protos docs bench bench-cold bench-kafka bench-stalls bench-counts bench-logs old dist install \
 	uninstall test-dist test-deploy soak chaos test-upgrade fuzz sim test-tsan test-asan clean
 
 # Where the simulator is built.
@@ -50,6 +50,9 @@ deps-run:
 deps-test:
 	@scripts/deps.sh test
 	@scripts/python-env.sh
+
+deps-bucket:
+	@scripts/test/conda-program.sh minio minio-server=2025.01.20.14.49.07 >/dev/null
 
 build: deps-run ## the quick build of all programs, in .build/debug: not optimized
 	@$(QUICK_BUILD) distlogd distlog-client distlog-bench distlog-sim
@@ -84,6 +87,9 @@ test-release: deps-test release certs ## each script once, with the optimized pr
 test-long: deps-test release certs ## endurance runs, further variants of scripts, and long lists of seeds; also with AREA or ONLY
 	@$(OPTIMIZED) $(RUN_TESTS) --tier long
 	@$(if $(AREA)$(ONLY),,$(MAKE) simulator && scripts/test/simulations.sh $(SIM_BUILD)/release long)
+
+test-bucket: deps-bucket ## install MinIO, and run the bucket's tests in their long form; also with ONLY
+	@$(MAKE) test-long AREA=bucket
 
 test-go: deps-test release ## stock clients in Go and Python write through a follower while leaders are killed: ROUNDS (20)
 	@$(OPTIMIZED) scripts/test/go.sh --rounds $${ROUNDS:-20}
@@ -203,7 +209,7 @@ test-deploy: deps-test dist ## test-dist, plus the Kubernetes manifests, the Hel
 	@scripts/deps.sh deploy
 	@scripts/test/dist.sh
 	promtool test rules Tests/Deployment/rules-test.yaml
-	HELM=$$(scripts/test/helm.sh); export HELM; \
+	HELM=$$(scripts/test/conda-program.sh helm kubernetes-helm); export HELM; \
 	for test in chart.py pods.py "pods.py --helm" alerts.py "runbooks.py $(if $(OLD),--old $(OLD))"; do \
 	  DISTLOG_BIN_DIR=$$PWD/dist/image/usr/bin $(PYTHON) Tests/Deployment/$$test; done
 
@@ -214,8 +220,8 @@ soak: deps-test release ## mixed load for MINUTES (60) with a leader killed each
 # The newest release before this version.
 PREVIOUS = $(shell awk -v own="$$(grep -o '[0-9]*\.[0-9]*\.[0-9]*' Sources/Core/LogAPI/ProjectVersion.swift)" '/^[0-9]/ && $$1 != own { last = $$1 } END { print last }' scripts/versions.txt)
 
-chaos: deps-test release ## real servers under all faults at once, upgrades from the previous release or VERSION included, for MINUTES (120); needs root
-	$(OPTIMIZED) $(PYTHON) Tests/Deployment/chaos.py --minutes $${MINUTES:-120} \
+chaos: deps-bucket deps-test release ## real servers under all faults at once, upgrades from the previous release or VERSION included, for MINUTES (120); LOCAL_BYTES is bucket.localBytes; needs root
+	$(OPTIMIZED) $(PYTHON) Tests/Deployment/chaos.py --minutes $${MINUTES:-120} $(if $(LOCAL_BYTES),--local-bytes $(LOCAL_BYTES)) \
 	  --old "$$(scripts/build/old.sh $(or $(VERSION),$(PREVIOUS)))"
 
 test-upgrade: deps-test release ## upgrade from the previous release, or from VERSION, and go back

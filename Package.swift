@@ -40,6 +40,7 @@ let io: [Target] = [
   system("IO", "CLz4", pkgConfig: "liblz4", apt: "liblz4-dev"),
   system("IO", "CZstd", pkgConfig: "libzstd", apt: "libzstd-dev"),
   system("IO", "COpenSSL", pkgConfig: "openssl", apt: "libssl-dev"),
+  system("IO", "CCurl", pkgConfig: "libcurl", apt: "libcurl4-openssl-dev"),
   layer("IO", "CommitLog", uses: "Protobuf", "CPlatform"),
   cSources("IO", "COpenSSLStart", uses: "COpenSSL"),
   layer("IO", "TLS", uses: "COpenSSL", "COpenSSLStart"),
@@ -48,6 +49,7 @@ let io: [Target] = [
   layer("IO", "Gzip", uses: "CZlib"),
   layer("IO", "Compression", uses: "CSnappy", "CLz4", "CZstd", "Gzip"),
   layer("IO", "KafkaRecords", uses: "KafkaWire", "CZstd", "CommitLog", "Compression"),
+  layer("IO", "S3", uses: "SavedText", "COpenSSL", "CCurl", "CommitLog"),
   layer("IO", "Serving", uses: "Protobuf", "GRPCWire", "Metrics", products: [nioCore]),
   layer(
     "IO", "RPC",
@@ -79,13 +81,16 @@ let node: [Target] = [
     "Node", "Coordinators",
     uses: "Protobuf", "Raft", "ClusterProtocol", "CommitLog", "LogState", "LogGroup"),
   layer(
+    "Node", "Bucket",
+    uses: "Raft", "ClusterProtocol", "CommitLog", "LogState", "LogGroup"),
+  layer(
     "Node", "GroupAccess",
     uses: "Raft", "ClusterProtocol", "LogAPI", "CommitLog", "Serving", "LogState", "LogGroup",
     products: [nioCore]),
   layer(
     "Node", "GroupRunner",
     uses: "Protobuf", "GRPCWire", "Raft", "ClusterProtocol", "LogAPI", "CommitLog", "TLS",
-    "Serving", "RPC", "LogState", "LogGroup", "GroupAccess",
+    "Serving", "RPC", "LogState", "LogGroup", "Bucket", "GroupAccess",
     products: nio),
   layer(
     "Node", "LogOperations",
@@ -98,7 +103,8 @@ let node: [Target] = [
     products: nio),
   layer(
     "Node", "Settings",
-    uses: "AccessControl", "LogAPI", "CommitLog", "TLS", "LogGroup", "Coordinators", "GroupRunner",
+    uses: "AccessControl", "LogAPI", "CommitLog", "TLS", "S3", "LogGroup", "Coordinators",
+    "GroupRunner",
     products: logging + [yams]),
   layer(
     "Node", "AccessGate",
@@ -130,8 +136,8 @@ let node: [Target] = [
     products: nio + logging),
   layer(
     "Node", "Administration",
-    uses: "GRPCWire", "Raft", "ClusterProtocol", "LogAPI", "RPC", "LogGroup", "GroupAccess",
-    "GroupRunner", "LogOperations",
+    uses: "Protobuf", "GRPCWire", "Raft", "ClusterProtocol", "LogAPI", "CommitLog", "RPC",
+    "LogGroup", "Bucket", "GroupAccess", "GroupRunner", "LogOperations",
     products: nio),
   layer(
     "Node", "Joining",
@@ -140,9 +146,9 @@ let node: [Target] = [
     products: nio + logging),
   layer(
     "Node", "Agent",
-    uses: "Protobuf", "GRPCWire", "Raft", "ClusterProtocol", "CommitLog", "TLS", "RPC",
-    "GroupAccess", "GroupRunner", "LogOperations", "GRPCFrontend", "Settings", "AccessGate",
-    "Observability", "HTTPFrontend", "Ports", "Administration", "Joining",
+    uses: "Protobuf", "GRPCWire", "Raft", "ClusterProtocol", "CommitLog", "TLS", "S3", "RPC",
+    "Bucket", "GroupAccess", "GroupRunner", "LogOperations", "GRPCFrontend", "Settings",
+    "AccessGate", "Observability", "HTTPFrontend", "Ports", "Administration", "Joining",
     products: nio + logging),
 ]
 
@@ -151,14 +157,14 @@ let simulation: [Target] = [
   layer(
     "Simulation", "Simulator",
     uses: "Protobuf", "GRPCWire", "Raft", "ClusterProtocol", "CommitLog", "LogState", "LogGroup",
-    "Coordinators", "SimulatedDisk"),
+    "Coordinators", "Bucket", "SimulatedDisk"),
 ]
 
 let programs: [Target] = [
   program(
     "distlogd",
     uses: "AccessControl", "JSON", "Raft", "ClusterProtocol", "LogAPI", "CommitLog", "TLS",
-    "AccessTokens", "KafkaRecords", "RPC", "HTTP1", "ClientProgram", "LogState", "LogGroup",
+    "AccessTokens", "KafkaRecords", "S3", "RPC", "HTTP1", "ClientProgram", "LogState", "LogGroup",
     "GroupRunner", "Settings", "Observability", "Ports", "Joining", "Agent",
     products: arguments + logging + nio),
   program(
@@ -280,7 +286,7 @@ let package = Package(
 requireTopDown(package.targets)
 require("Raft", reachesNoneOf: ["Protobuf", "GRPCWire"], in: package.targets)
 for name in ["CommitLog", "DistlogClient"] {
-  require(name, reachesNoneOf: ["CSnappy", "CLz4", "CZstd"], in: package.targets)
+  require(name, reachesNoneOf: ["CSnappy", "CLz4", "CZstd", "CCurl"], in: package.targets)
 }
 for name in ["LogGroup", "LogOperations"] {
   require(

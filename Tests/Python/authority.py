@@ -60,9 +60,9 @@ class Authority:
             .sign(self.key, hashes.SHA256()))
         self.pem = pem(self.certificate)
 
-    def leaf(self, common_name, usages=BOTH, lasts=DAY, begins=-DAY):
+    def leaf(self, common_name, usages=BOTH, lasts=DAY, begins=-DAY, host="localhost"):
         key = ec.generate_private_key(ec.SECP256R1())
-        names = [x509.DNSName("localhost"), x509.IPAddress(__import__("ipaddress").ip_address("127.0.0.1"))]
+        names = [x509.DNSName(host), x509.IPAddress(__import__("ipaddress").ip_address("127.0.0.1"))]
         certificate = (
             x509.CertificateBuilder().subject_name(name(common_name)).issuer_name(self.name)
             .public_key(key.public_key()).serial_number(x509.random_serial_number())

@@ -20,11 +20,11 @@ class Cluster(clusters.Cluster):
     `root` and `token:root` may do everything. `rules` are further lines of the policy.
     """
 
-    def __init__(self, workspace, count=3, flags=clusters.CALM, rules=""):
+    def __init__(self, workspace, count=3, flags=clusters.CALM, rules="", places=()):
         self.policy = workspace.path / "kafka-policy.csv"
         granted = servers.POLICY.read_text()
         self.policy.write_text("\n".join([granted, granted.replace("p, root,", "p, token:root,"), rules, ""]))
-        super().__init__(workspace, count, expected=count, flags=[
+        super().__init__(workspace, count, expected=count, places=places, flags=[
             "--acl-policy", str(self.policy), "--auth-jwt-jwks", str(workspace.certificates / "tokens.jwks"),
             "--auth-jwt-issuer", "tests", "--auth-jwt-audience", "distlog", "--tls-client-auth", "optional", *flags])
 

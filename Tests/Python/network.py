@@ -11,6 +11,7 @@ import shutil
 import subprocess
 import sys
 
+HOST = "10.77.0.254"  # of the script
 _MARK = "DISTLOG_OWN_NETWORK"
 _NOBODY = "02:00:00:00:00:fe"
 _BRIDGE = "02:00:00:00:00:01"  # by default, a bridge changes its link address when a port is removed
@@ -22,7 +23,7 @@ def inside_own_network():
         _run("mount", "-t", "tmpfs", "tmpfs", "/run")  # `ip netns` stores names there
         _run("ip", "link", "set", "lo", "up")
         _run("ip", "link", "add", "cut", "address", _BRIDGE, "type", "bridge")
-        _run("ip", "address", "add", "10.77.0.254/24", "dev", "cut")
+        _run("ip", "address", "add", f"{HOST}/24", "dev", "cut")
         _run("ip", "link", "set", "cut", "up")
         return True
     if not all(map(shutil.which, ("unshare", "mount", "ip"))):

@@ -25,7 +25,8 @@ Maintainer: ${DEBFULLNAME:-distlog maintainers} <${DEBEMAIL:-root@localhost}>
 Section: database
 Priority: optional
 Installed-Size: $(du -sk --apparent-size "$root" | cut -f1)
-Depends: libc6 (>= $(getconf GNU_LIBC_VERSION | cut -d' ' -f2)), libstdc++6, libssl3, libnghttp2-14, zlib1g, libsnappy1v5, liblz4-1, libzstd1, passwd
+Depends: libc6 (>= $(getconf GNU_LIBC_VERSION | cut -d' ' -f2)), libstdc++6, libssl3, libnghttp2-14, zlib1g, libsnappy1v5, liblz4-1, libzstd1, libcurl4, passwd
+Recommends: ca-certificates
 Description: replicated, durable commit log
  Clients append records over gRPC with mutual TLS, and read them in order.
  An acknowledged record is on the disks of a majority of the servers.

@@ -19,6 +19,10 @@ for library in $(ldd "$root"/usr/bin/* | grep -oP '/\S+(?= \(0x)' | sort -u); do
   mkdir -p "$root/var/lib/dpkg/status.d"
   dpkg-query --status "$package:$(dpkg --print-architecture)" >"$root/var/lib/dpkg/status.d/$package"
 done
+# The system's CAs, where libcurl and OpenSSL look for them.
+for authorities in "$(curl-config --ca)" "$(openssl version -d | cut -d'"' -f2)/cert.pem"; do
+  [ ! -e "$authorities" ] || install -D -m 644 "$authorities" "$root$authorities"
+done
 cp -L /etc/os-release "$root/etc"
 echo 'distlog:x:65532:65532::/var/lib/distlog:/sbin/nologin' >"$root/etc/passwd"
 echo 'distlog:x:65532:' >"$root/etc/group"

@@ -1,4 +1,7 @@
 extension Setting {
+  /// Replaces an invalid value that may contain a secret.
+  static let hidden: String = "(not shown)"
+
   /// Whether the setting is only kept for existing configurations.
   package var isDeprecated: Bool { help.hasPrefix("Deprecated") }
 
@@ -6,7 +9,7 @@ extension Setting {
   var isPath: Bool {
     [
       "node.dataDir", "tls.cert", "tls.key", "tls.ca", "tls.crl", "auth.jwt.jwks", "acl.policy",
-      "trace.ca", "auth.jwt.ca",
+      "trace.ca", "auth.jwt.ca", "bucket.ca", "bucket.credentials",
     ].contains(key)
   }
 

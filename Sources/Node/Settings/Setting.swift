@@ -70,6 +70,14 @@ extension Setting {
     storage.scrubRate           | 16MiB          | Bytes per second of the daily check for damage; 0 = never.
     storage.pack                | on             | Copy the live records out of old segments that are mostly dead, and remove those: on or off.
     storage.packAfter           | 10min          | Compress a segment this long after its last write; off = only when that frees needed space.
+    bucket.url                  |                | S3 endpoint, bucket and prefix for all history, such as https://s3.example.com/logs/prod; set it on all servers (default: off).
+    bucket.style                | auto           | The part of bucket.url that names the bucket: path, host, or auto: host for a bucket's name at AWS, and without a path.
+    bucket.region               | us-east-1      | Region of the bucket.
+    bucket.ca                   |                | PEM file: the CA that signs the certificate of the store (default: the system's CAs).
+    bucket.credentials          |                | File with the access key, in the format of ~/.aws/credentials; reloaded when it changes.
+    bucket.localBytes           | all            | History to keep on the local disk: a size, a percentage of the disk, or all. The rest is only in the bucket.
+    bucket.interval             | 5min           | Time between restore points.
+    bucket.keep                 | 1d             | How long a restore point stays after the next has replaced it.
     logs.retentionBytes         | 0              | Size that each log keeps, unless it has a limit of its own; 0 = keep all.
     logs.retentionAge           | 0s             | How long each log keeps its records, unless it has a limit of its own; 0s = for ever.
     logs.retainForCursors       | off            | Keep records that a cursor has not passed yet although they exceed these limits: on or off.

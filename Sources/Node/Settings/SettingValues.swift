@@ -49,7 +49,7 @@ package struct SettingValues: Sendable {
           value.text = expanded
         }
       }
-      if setting.key == "logs.retentionAge", value.text.hasSuffix("m"),
+      if ["logs.retentionAge", "bucket.keep"].contains(setting.key), value.text.hasSuffix("m"),
         let count = UInt64(value.text.dropLast())
       {
         warn(
@@ -62,6 +62,7 @@ package struct SettingValues: Sendable {
       if setting.isDeprecated, value.origin != "default" {
         warn(setting, value, "this setting is deprecated")
       }
+      if Self.mayBeSecret(value.text, of: setting.key) { value.text = Setting.hidden }
       values[setting.key] = value
     }
   }
@@ -97,6 +98,15 @@ package struct SettingValues: Sendable {
     // Foundation might expand a leading ~.
     access(path, F_OK) == 0
       && (try? FileManager.default.contentsOfDirectory(atPath: "./" + path))?.isEmpty != true
+  }
+
+  /// Whether a key may have been written into the URL, or in place of its file's name.
+  private static func mayBeSecret(_ text: String, of key: String) -> Bool {
+    switch key {
+    case "bucket.url": text.contains { $0 == "@" || $0 == "?" }
+    case "bucket.credentials": !text.isEmpty && !text.hasPrefix("/") && !isFile(text)
+    default: false
+    }
   }
 
   private static func isFile(_ path: String) -> Bool {

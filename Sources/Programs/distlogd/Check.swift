@@ -1,7 +1,10 @@
 import Agent
 import ArgumentParser
+import CommitLog
 import Foundation
 import Joining
+import LogGroup
+import S3
 import Settings
 
 /// Checks whether `serve` would start, and prints the effective settings.
@@ -13,7 +16,8 @@ struct Check: AsyncParsableCommand {
 
       Prints every setting and where it comes from. Also checks that the data folder is writable and its format is supported. \
       Exits 0 if `serve` would start with these settings, otherwise with the exit code of `serve`: 78 or 74. \
-      Exits 78, too, if the servers in join.seeds could not connect to one with this certificate.
+      Exits 78, too, if the servers in join.seeds could not connect to one with this certificate. \
+      With bucket.url, tries each kind of request: exits 78 if the store refuses one, and 69 if it does not answer.
       """)
 
   @OptionGroup var options: ServerOptions
@@ -36,9 +40,17 @@ struct Check: AsyncParsableCommand {
         try? FileHandle.standardError.write(contentsOf: Data("warning: \($0)\n".utf8))
       }
       try configuration.checkDataFolder()
+      if let bucket: BucketConfiguration = configuration.bucket { try check(bucket.openStore()) }
     } catch {
       Exit.leave(error)
     }
     print("ok")
+  }
+
+  private func check(_ store: S3Store) throws {
+    signal(SIGPIPE, SIG_IGN)
+    for warning in try store.check(owners: BucketOwner.prefix) {
+      FileHandle.standardError.write(Data("warning: \(warning)\n".utf8))
+    }
   }
 }

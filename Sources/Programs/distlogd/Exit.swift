@@ -50,6 +50,7 @@ enum Exit {
     case let failure as ProgramFailure: failure.exitCode.rawValue
     case is ConfigurationError, is PolicyError, is TokenError, is TLSError: configuration
     case is CommitLogError, is DataFolderError, is DevFolderError, is CocoaError: input
+    case let error as ObjectStoreError: error.kind == .unavailable ? unavailable : configuration
     case is ListenError, is HealthPortError: unavailable
     default: software
     }

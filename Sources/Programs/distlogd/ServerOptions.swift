@@ -100,6 +100,22 @@ struct ServerOptions: ParsableCommand {
   var storagePack: String?
   @Option(name: .long, help: help("storage.packAfter"))
   var storagePackAfter: String?
+  @Option(name: .long, help: help("bucket.url"))
+  var bucketUrl: String?
+  @Option(name: .long, help: help("bucket.style"))
+  var bucketStyle: String?
+  @Option(name: .long, help: help("bucket.region"))
+  var bucketRegion: String?
+  @Option(name: .long, help: help("bucket.ca"))
+  var bucketCa: String?
+  @Option(name: .long, help: help("bucket.credentials"))
+  var bucketCredentials: String?
+  @Option(name: .long, help: help("bucket.localBytes"))
+  var bucketLocalBytes: String?
+  @Option(name: .long, help: help("bucket.interval"))
+  var bucketInterval: String?
+  @Option(name: .long, help: help("bucket.keep"))
+  var bucketKeep: String?
   @Option(name: .long, help: help("logs.autoCreate"))
   var logsAutoCreate: String?
   @Option(name: .long, help: help("logs.retentionBytes"))
@@ -172,6 +188,10 @@ struct ServerOptions: ParsableCommand {
       "storage.low": storageLow, "storage.full": storageFull, "storage.scrubRate": storageScrubRate,
       "storage.pack": storagePack,
       "storage.packAfter": storagePackAfter,
+      "bucket.url": bucketUrl, "bucket.style": bucketStyle, "bucket.region": bucketRegion,
+      "bucket.ca": bucketCa, "bucket.credentials": bucketCredentials,
+      "bucket.localBytes": bucketLocalBytes, "bucket.interval": bucketInterval,
+      "bucket.keep": bucketKeep,
       "limits.keyIndexBytes": limitsKeyIndexBytes,
       "limits.deletionVectorBytes": limitsDeletionVectorBytes,
       "logs.autoCreate": logsAutoCreate, "logs.retentionBytes": logsRetentionBytes,

@@ -1,0 +1,144 @@
+internal import CCurl
+internal import Foundation
+
+/// Makes HTTP requests with libcurl, and keeps the connection between them. One thread at a time may use it.
+final class CurlConnection: @unchecked Sendable {
+  /// A request without a complete response.
+  struct Failure: Error {
+    var text: String
+    /// Whether a new connection is likely to succeed at once.
+    var isBroken: Bool = false
+    var isUntrusted: Bool = false
+  }
+
+  private static let connectSeconds: Int = 10
+  /// A transfer has stalled if it is slower than this for so long.
+  private static let stall: (bytesPerSecond: Int, seconds: Int) = (1 << 10, 15)
+  private static let cancelMilliseconds: Int32 = 100
+  private static let bufferBytes: Int = 256 << 10
+  private static let maxResponseBytes: Int = 2 << 30
+  /// A larger Content-Length gets its memory only as the bytes arrive.
+  private static let maxReservedBytes: Int = 128 << 20
+  private static let isStarted: Bool = ccurl_start() == CURLE_OK
+
+  private let multi: UnsafeMutableRawPointer?
+  private let easy: UnsafeMutableRawPointer?
+  private let message: UnsafeMutablePointer<CChar> = .allocate(capacity: Int(CURL_ERROR_SIZE))
+  private let authority: String?
+  private var response: S3Response = S3Response()
+
+  /// - Parameter authority: a PEM file that replaces the system's CAs.
+  init(authority: String?) {
+    multi = Self.isStarted ? curl_multi_init() : nil
+    easy = Self.isStarted ? curl_easy_init() : nil
+    self.authority = authority
+  }
+
+  /// False if descriptors or memory were lacking.
+  var isUsable: Bool { multi != nil && easy != nil }
+
+  deinit {
+    curl_easy_cleanup(easy)
+    curl_multi_cleanup(multi)
+    message.deallocate()
+  }
+
+  func perform(_ request: S3Request, origin: String, isCancelled: () -> Bool) throws(Failure)
+    -> S3Response
+  {
+    guard isUsable else { throw Failure(text: "libcurl cannot start") }
+    var headers: UnsafeMutablePointer<curl_slist>?
+    for (name, value) in request.headers {
+      headers = curl_slist_append(headers, "\(name): \(value)")
+    }
+    defer {
+      curl_easy_reset(easy)
+      curl_slist_free_all(headers)
+      response = S3Response()
+    }
+    configure()
+    ccurl_set_text(easy, CURLOPT_URL, origin + request.target)
+    ccurl_set_text(easy, CURLOPT_CUSTOMREQUEST, request.method)
+    ccurl_set_pointer(easy, CURLOPT_HTTPHEADER, headers)
+    let code: CURLcode = request.body.withUnsafeBytes {
+      (body: UnsafeRawBufferPointer) -> CURLcode in
+      if request.method == "PUT" { ccurl_set_body(easy, body.baseAddress, body.count) }
+      curl_multi_add_handle(multi, easy)
+      var code: CURLcode = CURLE_AGAIN
+      while code == CURLE_AGAIN, !isCancelled() {
+        code = ccurl_step(multi, Self.cancelMilliseconds)
+      }
+      curl_multi_remove_handle(multi, easy)
+      return code
+    }
+    guard code == CURLE_OK else { throw failure(code) }
+    response.status = ccurl_status(easy)
+    return response
+  }
+
+  private func configure() {
+    message.pointee = 0
+    ccurl_set_defaults(easy)
+    ccurl_set_pointer(easy, CURLOPT_ERRORBUFFER, message)
+    ccurl_set_text(easy, CURLOPT_USERAGENT, "distlog")
+    ccurl_set_number(easy, CURLOPT_CONNECTTIMEOUT, Self.connectSeconds)
+    ccurl_set_number(easy, CURLOPT_LOW_SPEED_LIMIT, Self.stall.bytesPerSecond)
+    ccurl_set_number(easy, CURLOPT_LOW_SPEED_TIME, Self.stall.seconds)
+    ccurl_set_number(easy, CURLOPT_BUFFERSIZE, Self.bufferBytes)
+    ccurl_set_number(easy, CURLOPT_UPLOAD_BUFFERSIZE, Self.bufferBytes)
+    if let authority {
+      ccurl_set_text(easy, CURLOPT_CAINFO, authority)
+      ccurl_set_text(easy, CURLOPT_CAPATH, nil)
+    }
+    let context: UnsafeMutableRawPointer = Unmanaged.passUnretained(self).toOpaque()
+    ccurl_set_pointer(easy, CURLOPT_HEADERDATA, context)
+    ccurl_set_pointer(easy, CURLOPT_WRITEDATA, context)
+    ccurl_set_callback(easy, CURLOPT_HEADERFUNCTION) { bytes, _, count, owner in
+      guard let owner else { return 0 }
+      return Unmanaged<CurlConnection>.fromOpaque(owner).takeUnretainedValue()
+        .receive(header: UnsafeRawBufferPointer(start: bytes, count: count))
+    }
+    ccurl_set_callback(easy, CURLOPT_WRITEFUNCTION) { bytes, _, count, owner in
+      guard let owner else { return 0 }
+      return Unmanaged<CurlConnection>.fromOpaque(owner).takeUnretainedValue()
+        .receive(body: UnsafeRawBufferPointer(start: bytes, count: count))
+    }
+  }
+
+  private func receive(header: UnsafeRawBufferPointer) -> Int {
+    guard let colon: Int = header.firstIndex(of: UInt8(ascii: ":")) else { return header.count }
+    var value: String {
+      String(decoding: header[(colon + 1)...], as: UTF8.self)
+        .trimmingCharacters(in: .whitespacesAndNewlines)
+    }
+    switch String(decoding: header[..<colon], as: UTF8.self).lowercased() {
+    case "content-length":
+      response.body.reserveCapacity(max(0, min(Int(value) ?? 0, Self.maxReservedBytes)))
+    case "content-range": response.range = value
+    case "x-amz-bucket-region": response.region = value
+    case "date":
+      let seconds: Int = curl_getdate(value, nil)
+      response.date = seconds > 0 ? seconds : nil
+    default: break
+    }
+    return header.count
+  }
+
+  private func receive(body: UnsafeRawBufferPointer) -> Int {
+    guard response.body.count + body.count <= Self.maxResponseBytes else { return 0 }
+    response.body.append(contentsOf: body)
+    return body.count
+  }
+
+  private func failure(_ code: CURLcode) -> Failure {
+    if code == CURLE_AGAIN { return Failure(text: "the server is stopping") }
+    let broken: [CURLcode] = [
+      CURLE_SEND_ERROR, CURLE_RECV_ERROR, CURLE_GOT_NOTHING, CURLE_PARTIAL_FILE,
+    ]
+    return Failure(
+      text: message.pointee == 0
+        ? String(cString: curl_easy_strerror(code)) : String(cString: message),
+      isBroken: broken.contains(code),
+      isUntrusted: code == CURLE_PEER_FAILED_VERIFICATION || code == CURLE_SSL_CACERT_BADFILE)
+  }
+}
