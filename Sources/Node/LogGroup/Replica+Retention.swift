@@ -24,7 +24,8 @@ extension Replica {
       retention: disk.retention(applied.settings),
       hold: retainsForCursors(applied.settings) ? hold : nil,
       mayPropose: core.role == .leader && core.hasCommittedInTerm && !diskQueue.isBlocked,
-      bytesToRelease: space.bytesToRelease(at: now),
+      // With eviction, only a bucket that fails keeps the disks full.
+      bytesToRelease: evicts ? 0 : space.bytesToRelease(at: now),
       now: time(at: now), end: committedEnd, settings: applied.settings, logs: applied.logs,
       firstNeeded: needed, retainsForCursors: settings.retainsForCursors,
       maxBytesForCursors: settings.maxBytesForCursors, basis: basis, ages: retention.ages,
@@ -59,20 +60,26 @@ extension Replica {
       switch result {
       case .success(.removed(_, let last)):
         perform(core.handle(.compacted(through: last), at: self.now))
-      case .success(.moveStarts(let start, let trims, let basis)):
-        guard core.canPropose, !diskQueue.isBlocked else { break }
-        let valid = basis.confirm(
-          start, trims, in: latest, retainsForCursors: settings.retainsForCursors,
-          mutant: core.mutant)
-        if let start = valid.start { proposeStart(start) }
-        if !valid.changes.isEmpty { propose(.logs, LogChanges(valid.changes)) }
+      case .success(let found): proposeStarts(of: found)
       case .failure(.poisoned(let why)): fence(.poisoned(why: why))
-      case .success(.nothing), .failure: break
+      case .failure: break
       }
       checkMissingRecords()
       packSoon()
+      startBucketJobs()
       effects += retention.end(result, at: self.now)
     }
+  }
+
+  /// Appends what a run has found, as far as it still applies.
+  func proposeStarts(of result: RetentionResult) {
+    guard case .moveStarts(let start, let trims, let basis) = result, core.canPropose,
+      !diskQueue.isBlocked
+    else { return }
+    let valid: (start: LogStart?, changes: [LogChange]) = basis.confirm(
+      start, trims, in: latest, retainsForCursors: settings.retainsForCursors, mutant: core.mutant)
+    if let start = valid.start { proposeStart(start) }
+    if !valid.changes.isEmpty { propose(.logs, LogChanges(valid.changes)) }
   }
 
   /// Appends an entry that moves the default log's start, unless it would change nothing. Entries that a named log needs

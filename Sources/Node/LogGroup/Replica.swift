@@ -50,6 +50,8 @@ package final class Replica<D: Disk> {
   let packing: PackingSchedule
   var compaction: CompactionSchedule
   var fetcher: PackFetcher
+  /// Nil without a bucket.
+  let bucket: BucketSchedule?
 
   // The other members.
   var followers = FollowerHealth()
@@ -134,6 +136,7 @@ package final class Replica<D: Disk> {
     keyIndexBudget = KeyIndexBudget(settings.compaction)
     compaction = CompactionSchedule(settings, keyIndexBudget)
     fetcher = PackFetcher(of: id)
+    bucket = options.store == nil ? nil : BucketSchedule(every: settings.retentionInterval)
     promotion = Promotion(settings)
     upgrade = Upgrade(of: id, settings)
     leaderSearch = LeaderSearch(of: id, electionTimeout: settings.raft.electionTimeout.upperBound)

@@ -18,6 +18,11 @@ package final class ReplicaDisk<D: Disk>: @unchecked Sendable {
   /// this lock before that of the log's writer.
   let checkpointed: Mutex<ReplicatedState>
   var packing = PackingProgress<D>()
+  /// A pack that is fetched back. A `BucketJob` and the packing run after it take turns in using it.
+  var downloaded: PackWriter<D>?
+  /// The ids of the logs that the current retention run has left out. Only its thread uses them.
+  var deferredLogs: Set<UInt64> = []
+  let deferredRun: Mutex<RetentionRun?> = Mutex(nil)
   /// An entry before which `settleMissingRecords` has found no live records.
   let completeFrom = Atomic<UInt64>(0)
   /// By the id of a log: the entry from which groups of several logs hold it, and its first offset from there on.

@@ -41,6 +41,8 @@ package struct ReplicaSettings: Sendable {
   package var packs = true
   /// How long after its last write a segment is compressed, in nanoseconds; nil: only to free space.
   package var packAfter: UInt64? = 600_000_000_000
+  /// How much history stays on this disk once it is in `log.store`; nil: all, and what was evicted is fetched back.
+  package var localBytes: DiskMark?
   /// Whether a client, given by its subject, creates a log by appending to it; nil: none does.
   package var mayCreate: (@Sendable (_ subject: String, _ log: String) -> Bool)?
   package var subjectLimits = SubjectLimits()

@@ -169,6 +169,8 @@ package enum ReplicaEffect {
   /// Run `ReplicaDisk.pack` on the thread that applies retention. `Replica.packed` takes the result.
   indirect case pack(PackingRun)
   case packingFailed(CommitLogError)
+  /// Run `ReplicaDisk.perform(reading:)` on a thread that may wait for the bucket. `Replica.bucketRead` takes the result.
+  indirect case readBucket(BucketJob)
   /// Packs have replaced the oldest segment, which ended with this entry and had this size.
   case packed(through: UInt64, bytes: UInt64)
   /// The pack of these entries is missing or damaged; nil: none is any more.

@@ -24,6 +24,8 @@ final class CompactionRound: @unchecked Sendable {
     mayBeDue($0)
   }[...]
   private var pass: CompactionPass?
+  /// Set when a read from the bucket has failed, so that each further log does not wait for a timeout.
+  fileprivate var skipsBucket: Bool = false
 
   init(
     _ retention: RetentionRun, _ groups: GroupTable, _ pressure: CleaningPressure,
@@ -62,8 +64,11 @@ final class CompactionRound: @unchecked Sendable {
           delays.pause(log, until: run.began + (pass?.isPartial == true ? 0 : pause(for: log)))
         }
       } catch {
-        result.failures.append((log.name, error))
-        delays.backOff(log, first: settings.quietTime / 8, at: run.began)
+        if error != .needsStore {
+          result.failures.append((log.name, error))
+          delays.backOff(log, first: settings.quietTime / 8, at: run.began)
+          if error.isRemote { (skipsBucket, left) = (true, 0) }
+        }
       }
       pass = nil
     }
@@ -98,5 +103,8 @@ final class CompactionRound: @unchecked Sendable {
 
 extension ReplicaDisk {
   /// Runs one step. It only reads committed records, as a consumer does, so it may run beside all other work.
-  package func compact(_ run: CompactionRun) -> CompactionResult { run.round.step(run, self) }
+  package func compact(_ run: CompactionRun) -> CompactionResult {
+    guard run.round.skipsBucket else { return run.round.step(run, self) }
+    return RemoteReads.refusing { run.round.step(run, self) }.value
+  }
 }

@@ -49,32 +49,41 @@ extension ReplicaDisk {
     var trims: [LogTrim] = []
     var lastOld = LastOld()
     for log in due {
-      var change = LogChange(of: log.id)
-      change.isRead = used.contains(log.id)
-      var isIdle =
-        run.mayExpireIdleLogs && !change.isRead && log.isIdle(at: run.now)
-
-      if isIdle { isIdle = try log.lastUse.index <= lastIndex(log.idleTime, run, &lastOld) }
-      change.deletes = isIdle || log.hasExpired(at: run.now)
-      if change.deletes { change.lastKept = engine.lastKept(of: log) }
-      if !change.deletes, !log.offsets.isEmpty {
-        let old = try lastIndex(retention(log.settings).age, run, &lastOld)
-        do throws(CommitLogError) {
-          change.start = try start(of: log, run, lastOld: old, reader)
-        } catch {
-          // A pack that is missing or damaged must not keep the other logs from their limits.
-          guard engine.packs.contains(where: { !$0.isSound }), error.damagedSegment == nil else {
-            throw error
-          }
-        }
+      let found: LogTrim? = try visit(log.id, in: run) { () throws(CommitLogError) -> LogTrim? in
+        try trim(of: log, isRead: used.contains(log.id), run, &lastOld, reader)
       }
-      if change.deletes || change.isRead || change.start ?? log.start != log.start {
-        trims.append(
-          LogTrim(change: change, settings: log.settings, lastUse: isIdle ? log.lastUse.index : nil)
-        )
-      }
+      if let found { trims.append(found) }
     }
     return trims
+  }
+
+  private func trim(
+    of log: NamedLog, isRead: Bool, _ run: RetentionRun, _ lastOld: inout LastOld,
+    _ reader: LogReader<D>
+  ) throws(CommitLogError) -> LogTrim? {
+    var change: LogChange = LogChange(of: log.id)
+    change.isRead = isRead
+    var isIdle: Bool = run.mayExpireIdleLogs && !isRead && log.isIdle(at: run.now)
+    if isIdle { isIdle = try log.lastUse.index <= lastIndex(log.idleTime, run, &lastOld) }
+    change.deletes = isIdle || log.hasExpired(at: run.now)
+    if change.deletes { change.lastKept = engine.lastKept(of: log) }
+    if !change.deletes, !log.offsets.isEmpty {
+      let old: UInt64 = try lastIndex(retention(log.settings).age, run, &lastOld)
+      do throws(CommitLogError) {
+        change.start = try start(of: log, run, lastOld: old, reader)
+      } catch {
+        // A pack that is missing or damaged must not keep the other logs from their limits.
+        guard engine.packs.contains(where: { !$0.isSound }), error.damagedSegment == nil else {
+          throw error
+        }
+      }
+    }
+    guard change.deletes || isRead || change.start ?? log.start != log.start else { return nil }
+    if let offset = change.start?.offset {
+      change.deletedEnd = try deletedEnd(before: offset, of: log, run)
+    }
+    return LogTrim(
+      change: change, settings: log.settings, lastUse: isIdle ? log.lastUse.index : nil)
   }
 
   /// After a start, only the time of its file tells how old an entry is. So the segment is closed if it has records that
@@ -255,7 +264,7 @@ extension ReplicaDisk {
     let start = firstStoredOffset(from: run.start.offset)
     guard start < run.end else { return run.applied }
     do throws(CommitLogError) {
-      return min(run.applied, try engine.lastIndex(before: start))
+      return min(run.applied, try lastRemovable(before: start))
     } catch {
       // The record is in a pack that is missing or damaged.
       guard engine.packs.contains(where: { !$0.isSound }), error.damagedSegment == nil else {

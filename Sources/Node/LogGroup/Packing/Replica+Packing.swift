@@ -110,7 +110,9 @@ extension Replica {
       snapshotReceiver.dropPostponed()
     }
     packing.begin(at: now)
-    effects.append(.pack(packingRun(at: now, fetched: fetcher.takeForRun())))
+    var run: PackingRun = packingRun(at: now, fetched: fetcher.takeForRun())
+    run.change = bucket?.takeForRun()
+    effects.append(.pack(run))
   }
 
   /// Handles the result of the effect `pack`.
@@ -132,6 +134,8 @@ extension Replica {
       let faults = engine.packFaults
       emit(packing.note(firstFault: faults.first?.indexes))
       emit(fetcher.request(after: result, members: latest.members.map(\.id), leader: core.leader))
+      bucket?.packed(hasChanged: result.hasMadeChange, at: self.now)
+      if result.hasMadeChange { startBucketJobs() }
       continueSnapshot()
       if faults.contains(where: \.isGap) { yieldLeadership() }
     }

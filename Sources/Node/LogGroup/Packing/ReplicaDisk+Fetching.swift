@@ -116,6 +116,7 @@ extension ReplicaDisk {
     // The lock keeps a snapshot from replacing the log between these steps.
     try checkpointed.withLock { (_) throws(CommitLogError) in
       guard indexes.lowerBound <= liveness.index,
+        indexes.lowerBound > min(engine.evictedThrough, engine.firstIndex - 1),
         indexes.lowerBound >= engine.firstIndex || !lacksRecords(liveness)
       else { return nil }
       if liveness.sorts { try engine.raiseFeatureLevel(to: FeatureLevel.sortedPacks) }

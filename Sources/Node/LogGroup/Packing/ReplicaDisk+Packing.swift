@@ -33,6 +33,7 @@ package struct PackingRun: Sendable {
   let isStalled: Bool
   /// What another server has sent since the last run.
   package let fetched: Pieces?
+  var change: BucketChange?
 }
 
 /// A log with live records that are missing, and the offset at which it has to start to do without them.
@@ -49,6 +50,8 @@ package struct PackingResult: Sendable {
   var lost: LostRecords?
   /// How much more free space it would take to copy a file that is worth it.
   var lackingBytes: UInt64?
+  /// Whether the run has made its `BucketChange`.
+  var hasMadeChange: Bool = false
   package internal(set) var failure: CommitLogError?
   /// How long the run has slept, in nanoseconds.
   package var rested: UInt64 = 0
@@ -89,6 +92,10 @@ struct PackingProgress<D: Disk> {
 extension ReplicaDisk {
   /// - Parameter rest: called often during work that can wait. It may sleep.
   package func pack(_ run: PackingRun, rest: @escaping () -> Void = {}) -> PackingResult {
+    RemoteReads.refusing { packLocally(run, rest: rest) }.value
+  }
+
+  private func packLocally(_ run: PackingRun, rest: @escaping () -> Void) -> PackingResult {
     let isUrgent: Bool =
       run.pressure > .none || packing.isSweeping || run.goal >= engine.firstIndex
       || run.fetched != nil
@@ -103,6 +110,7 @@ extension ReplicaDisk {
       // A `StateAhead` may have a higher level than this log.
       if run.liveness.sorts { try engine.raiseFeatureLevel(to: FeatureLevel.sortedPacks) }
       do throws(CommitLogError) {
+        if let change = run.change { try make(change, run, &result) }
         if let fetched = run.fetched, try !store(fetched, run) { throw .invalidPieces }
         try storeSoundRecords(run)
         if run.isStalled, !run.liveness.isAhead { result.lost = try closeDeadGaps(run) }
@@ -209,7 +217,8 @@ extension ReplicaDisk {
   /// Whether a pack may be copied. A snapshot may have been installed since the run began: the logs of its entries are
   /// unknown to the run, and would look deleted.
   func isUsable(_ pack: PackSummary, _ run: PackingRun) -> Bool {
-    pack.isSound && (pack.indexes.upperBound < engine.firstIndex || run.liveness.isAhead)
+    pack.isSound && !pack.isRemote
+      && (pack.indexes.upperBound < engine.firstIndex || run.liveness.isAhead)
       && (pack.indexes.upperBound <= run.liveness.asOfIndex || mutant == .packsBeyondApplied)
   }
 

@@ -80,14 +80,21 @@ extension ReplicaDisk {
   /// The run with the holds of groups with several logs, as offsets. May wait for the disk.
   func addingGroupHolds(to run: RetentionRun) -> RetentionRun {
     guard !run.basis.groups.isEmpty else { return run }
+    let original: RetentionRun = run
     var run = run
+    func add(_ log: NamedLog?) {
+      _ = try? visit(log?.id ?? 0, in: original) { () throws(CommitLogError) -> Bool? in
+        addGroupHold(on: log, to: &run)
+        return true
+      }
+    }
     let ofServer = engine.options.retention
     for log in ofServer.bytes > 0 || ofServer.age > 0 ? Array(run.logs.all) : run.logs.limited
     where log.settings.retainsForCursors(orElse: run.retainsForCursors) {
-      addGroupHold(on: log, to: &run)
+      add(log)
     }
     if run.settings.retainsForCursors(orElse: run.retainsForCursors) {
-      addGroupHold(on: nil, to: &run)
+      add(nil)
       let maxBytes = run.maxBytesForCursors
       run.hold = run.firstNeeded[0].map { RetentionHold(offset: $0, maxBytes: maxBytes) }
     }

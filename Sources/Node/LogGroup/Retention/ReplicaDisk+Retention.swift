@@ -32,6 +32,12 @@ extension ReplicaDisk {
     try closeSegmentAfterStart(run)
     if let (step, last) = try removeSegment(run) { return .removed(step, through: last) }
     guard run.mayPropose else { return .nothing }
+    defer { deferRest(of: run) }
+    return try findStarts(run)
+  }
+
+  /// The starts that the leader has to move.
+  func findStarts(_ run: RetentionRun) throws(CommitLogError) -> RetentionResult {
     var run = addingGroupHolds(to: run)
     if run.basis.members.hasSubscriptions {
       let ofServer: Retention = engine.options.retention
@@ -40,13 +46,21 @@ extension ReplicaDisk {
       run = run.addingMemberHolds(
         on: limited.filter { $0.settings.retainsForCursors(orElse: run.retainsForCursors) })
     }
-    if run.bytesToRelease > 0, let released = try releaseHolds(run) { return released }
+    if run.bytesToRelease > 0, let released = try releaseHolds(run) {
+      // A job must not end further holds.
+      if run.deferred == nil { deferredLogs = [] }
+      return released
+    }
     let (start, trims) = (try nextStart(run), try trims(run))
-    return start == nil && trims.isEmpty ? .nothing : proposal(start, trims, of: run)
+    return start == nil && trims.isEmpty ? .nothing : .moveStarts(start, trims, run.basis)
   }
 
   /// Where the default log has to start, and which entries can go; nil if that has not changed.
   func nextStart(_ run: RetentionRun) throws(CommitLogError) -> LogStart? {
+    try visit(0, in: run) { () throws(CommitLogError) -> LogStart? in try defaultStart(run) }
+  }
+
+  private func defaultStart(_ run: RetentionRun) throws(CommitLogError) -> LogStart? {
     var start = run.start
     if let target = try target(run), target.index <= run.applied {
       start = LogStart(
@@ -62,6 +76,9 @@ extension ReplicaDisk {
       let freesSegment = engine.segmentEnds.contains { $0 > run.start.index && $0 <= last }
       // A leader that lacks records cannot tell which entries the others still need.
       start.index = freesSegment && !run.mayLackRecords ? last : run.start.index
+    }
+    if start.offset > run.start.offset, start.offset <= run.end {
+      start.deletedEnd = try deletedEnd(before: start.offset, of: nil, run)
     }
     return start.isBeyond(run.start) ? start : nil
   }
@@ -84,13 +101,21 @@ extension ReplicaDisk {
   package func logStart(at offset: UInt64, applied: UInt64) -> LogStart {
     let index: UInt64
     do throws(CommitLogError) {
-      index = min(try engine.lastIndex(before: offset), applied)
+      index = min(try lastRemovable(before: offset), applied)
     } catch {
       // The record at `offset` was removed meanwhile, or cannot be read here. With index 0, the log still starts at
       // `offset`, but this command removes no segments.
       index = 0
     }
     return LogStart(offset: offset, index: index, cause: .request)
+  }
+
+  /// The last entry before a record of the default log; 0 if the record is evicted, and so precedes all segments.
+  func lastRemovable(before offset: UInt64) throws(CommitLogError) -> UInt64 {
+    let index: UInt64? = try withoutBucket { () throws(CommitLogError) -> UInt64 in
+      try engine.lastIndex(before: offset)
+    }
+    return index ?? 0
   }
 
   private func checkpointClosedSegments(_ run: RetentionRun) throws(CommitLogError) {

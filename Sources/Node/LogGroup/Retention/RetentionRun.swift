@@ -39,6 +39,8 @@ package struct RetentionRun: Sendable {
   var began: Instant
   /// This machine's clock, which sets the modification times of files.
   var wallClock: UInt64
+  /// In a `BucketJob`: the ids of the logs for which it repeats the run.
+  var deferred: Set<UInt64>?
 
   /// The first record of a named log that is kept for a cursor; nil if none is.
   func firstNeeded(of log: NamedLog) -> UInt64? {

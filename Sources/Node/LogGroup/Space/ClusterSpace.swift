@@ -97,6 +97,8 @@ struct ClusterSpace {
       && peers.count { $0.isVoter && fits(room($0, appended)) && isCurrent($0.node) } + 1 < quorum
   }
 
+  var leastRoom: UInt64 { peers.reduce(UInt64.max) { min($0, $1.report.room.records) } }
+
   /// Whether a majority without the leader can store a deletion.
   var othersCanDelete: Bool { peers.count { $0.isVoter && !$0.report.isBlocked } >= quorum }
 

@@ -33,7 +33,7 @@ extension ReplicaDisk {
       var after = run
       after.start = chosen ?? run.start
       for trim in trims { after.logs.apply(trim.change, in: run.applied, at: 0) }
-      if try freesSpace(after, since: run) { return proposal(chosen, trims, of: run) }
+      if try freesSpace(after, since: run) { return .moveStarts(chosen, trims, run.basis) }
     }
     return nil
   }
@@ -47,7 +47,9 @@ extension ReplicaDisk {
     guard run.packs else { return false }
     let (before, liveness) = (Liveness(run), Liveness(after))
     let files =
-      engine.packs.filter { $0.isSound && $0.indexes.upperBound < engine.firstIndex }.map {
+      engine.packs.filter {
+        $0.isSound && !$0.isRemote && $0.indexes.upperBound < engine.firstIndex
+      }.map {
         ($0.indexes, $0.bytes)
       }
       + engine.segmentSizes.map { ($0.indexes, $0.bytes) }

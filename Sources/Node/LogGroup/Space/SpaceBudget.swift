@@ -60,7 +60,14 @@ package struct SpaceBudget: Sendable {
     return (bytes - min(bytes, covered?.headroom ?? 0)) * SpacePlan.costOfState
   }
   package var level: FreeSpace.Level { room.records == 0 ? .full : measuredLevel }
+  private(set) var lowRoom: UInt64 = 0
   private(set) var window = Room.unlimited.records
+
+  /// How much may be added before space is low.
+  var spareBytes: UInt64 {
+    guard let last else { return .max }
+    return room.records - min(room.records, lowRoom + last.plan.low / 4)
+  }
 
   /// How much it is worth to copy for more space.
   var pressure: CleaningPressure {
@@ -72,7 +79,7 @@ package struct SpaceBudget: Sendable {
   mutating func measured(_ new: SpaceMeasurement?) {
     guard let new else { return }
     (last, written, window) = (new, new.written, new.plan.window)
-    covered = (new.state, new.plan.headroom)
+    (covered, lowRoom) = ((new.state, new.plan.headroom), new.plan.lowRoom)
     measuredLevel = new.plan.level(free: new.free, before: measuredLevel)
     measuredRoom = Room(
       records: measuredLevel == .full ? 0 : new.free - new.plan.full,

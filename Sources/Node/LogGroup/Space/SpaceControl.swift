@@ -89,6 +89,9 @@ final class SpaceControl {
     otherDefaults = members.filter { cluster.hasOtherDefaults(than: defaults, $0.id) }.map(\.name)
   }
 
+  /// Whether this disk or that of a follower is low on space, by this server's thresholds.
+  var isLowAnywhere: Bool { min(budget.room.records, cluster.leastRoom) <= budget.lowRoom }
+
   func roleChanged() {
     otherDefaults = []
     cluster.restartExhaustion()

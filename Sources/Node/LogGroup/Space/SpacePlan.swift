@@ -56,6 +56,9 @@ package struct SpacePlan: Sendable {
   /// The free space at which records are taken again.
   package var resume: UInt64 { Self.end(of: full) }
 
+  /// The room for records below which cleaning is under pressure.
+  var lowRoom: UInt64 { max(low, resume) - full }
+
   func level(free: UInt64, before: FreeSpace.Level) -> FreeSpace.Level {
     if free < (before == .full ? resume : full) { return .full }
     return free < (before <= .low ? Self.end(of: low) : low) ? .low : .enough

@@ -1,0 +1,87 @@
+import CommitLog
+import Raft
+
+/// Schedules the jobs that read the bucket. It has no timer: retention runs offer the jobs.
+final class BucketSchedule {
+  /// Jobs of one kind.
+  private struct Lane {
+    /// The longest pause, in intervals.
+    let maxPause: UInt64
+    var isBusy: Bool = false
+    var pause: UInt64 = 0
+    var next: Instant = .zero
+
+    mutating func begin(at now: Instant) -> Bool {
+      guard !isBusy, now >= next else { return false }
+      isBusy = true
+      return true
+    }
+
+    /// Each job in a row that was in vain doubles the pause.
+    mutating func end(wasInVain: Bool, interval: UInt64, at now: Instant) {
+      pause = wasInVain ? min(maxPause, max(1, 2 * pause)) : 0
+      (isBusy, next) = (false, now + pause * interval)
+    }
+  }
+
+  /// The failure of the last job for packs.
+  private(set) var failure: CommitLogError?
+  private let interval: UInt64
+  /// Busy until a packing run has made the job's change.
+  private var packs: Lane = Lane(maxPause: 4)
+  private var retention: Lane = Lane(maxPause: 64)
+  private var manifest: String = ""
+  private var change: BucketChange?
+  private var isChanging: Bool = false
+  /// What the last retention job was for.
+  private var deferred: (logs: Set<UInt64>?, revision: Int) = (nil, 0)
+
+  init(every interval: UInt64) { self.interval = interval }
+
+  // MARK: Packs
+
+  /// Whether the applied state names another manifest than at the last call. That ends a pause.
+  func isNew(_ name: String) -> Bool {
+    guard name != manifest else { return false }
+    (manifest, packs.next) = (name, .zero)
+    return true
+  }
+
+  func begin(at now: Instant) -> Bool { packs.begin(at: now) }
+
+  /// Returns the effect that reports the first of a row of failures.
+  func end(_ result: BucketJobResult, at now: Instant) -> ReplicaEffect? {
+    change = result.change
+    if change == nil { packs.end(wasInVain: result.failure != nil, interval: interval, at: now) }
+    defer { failure = result.failure }
+    guard failure == nil, let error = result.failure else { return nil }
+    return .warning("cannot follow the bucket's manifest; retrying", fields: ["error": "\(error)"])
+  }
+
+  /// The change that the packing run which begins now has to make.
+  func takeForRun() -> BucketChange? {
+    isChanging = change != nil
+    return change.take()
+  }
+
+  /// Ends a packing run.
+  func packed(hasChanged: Bool, at now: Instant) {
+    if isChanging { packs.end(wasInVain: !hasChanged, interval: interval, at: now) }
+    isChanging = false
+  }
+
+  // MARK: Retention
+
+  /// - Parameter revision: as in `ReplicaStates`. New settings end the pause, and so do other logs.
+  func begin(_ run: RetentionRun, revision: Int, at now: Instant) -> Bool {
+    if run.deferred != deferred.logs || revision != deferred.revision || run.bytesToRelease > 0 {
+      (retention.pause, retention.next) = (0, now)
+    }
+    guard retention.begin(at: now) else { return false }
+    deferred = (run.deferred, revision)
+    return true
+  }
+
+  /// A job that moves a start changes the revision.
+  func endRetention(at now: Instant) { retention.end(wasInVain: true, interval: interval, at: now) }
+}
