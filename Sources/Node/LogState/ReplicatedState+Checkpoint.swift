@@ -33,6 +33,7 @@ extension ReplicatedState {
     groups = GroupTable(checkpoint.groups)
     kafkaGroups = KafkaGroupTable(checkpoint.kafkaGroups)
     idleTime = checkpoint.idleTime
+    (bucket, lastChange) = (checkpoint.bucket ?? BucketState(), checkpoint.lastChange)
   }
 
   /// The state as a serialized `raft.v1.Checkpoint`.
@@ -59,6 +60,7 @@ extension ReplicatedState {
     checkpoint.idleTime = idleTime
     checkpoint.transactions = transactions.states
     checkpoint.openRecords = logs.allOpen.states
+    if bucket.index > 0 { (checkpoint.bucket, checkpoint.lastChange) = (bucket, lastChange) }
     var writer = WireWriter(capacity: 1024 + 128 * logs.count)
     checkpoint.write(to: &writer)
     producers.forEachState { Checkpoint.write($0, to: &writer) }

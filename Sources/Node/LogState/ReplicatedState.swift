@@ -23,6 +23,9 @@ package struct ReplicatedState: Sendable {
   package internal(set) var featureLevel: UInt32 = 0
   /// The group's members, according to the last configuration entry.
   package internal(set) var members: [Member]
+  package var bucket: BucketState = BucketState()
+  /// The last entry that calls for a restore point. Those of an idle cluster do not. Has a meaning only with a manifest.
+  package internal(set) var lastChange: UInt64 = 0
 
   /// Whether the entries that the state includes may have live records, which have to be fetched. Has a meaning only in a
   /// state from another server, which sets it with `ReplicaDisk.forOtherServer`.
@@ -51,6 +54,11 @@ package struct ReplicatedState: Sendable {
     LogPosition(term: tail.lastTerm, index: tail.nextIndex - 1)
   }
 
+  /// Whether there are changes after the latest restore point.
+  package var lacksRestorePoint: Bool {
+    lastChange > bucket.restoreIndex || bucket.restoreIndex == 0
+  }
+
   package var transactions: TransactionTable { logs.transactions }
 
   /// Whether a producer or a transactional id has been idle for less than `window` by the stored time. Looks at all of them.
@@ -74,6 +82,7 @@ package struct ReplicatedState: Sendable {
       logs.firstID = histories.current
       groups.beginHistory(histories.current)
       kafkaGroups.beginHistory()
+      bucket.isOwned = false
       if mutant != .historyKeepsTransactions { ended = logs.abandonTransactions() }
     }
     cursors.sweep(LogTally.sweptPerEntry)
@@ -83,6 +92,10 @@ package struct ReplicatedState: Sendable {
     tail.lastTerm = header.term
     tail.lastLogTime = header.logTime
     tail.maxTimestamp = header.maxTimestamp
+    switch header.kind {
+    case .noOperation, .cursors, .logs, .groups: break
+    default: lastChange = header.index
+    }
     switch header.kind {
     case .data, .parts: applyRecords(in: entry, skipsParts: skipsParts)
     case .configuration:
@@ -116,6 +129,9 @@ package struct ReplicatedState: Sendable {
       }
     case .cursors:
       if let entry = try? CursorsEntry(serialized: entry.body) {
+        if !entry.cursors.isEmpty || !entry.kafkaGroups.isEmpty || !entry.transactions.isEmpty {
+          lastChange = header.index
+        }
         cursors.apply(entry, at: header.logTime)
         for change in entry.kafkaGroups { kafkaGroups.apply(change) }
         idleTime = max(idleTime, entry.idleTime)
@@ -202,6 +218,13 @@ package struct ReplicatedState: Sendable {
   /// Returns the stamps of Kafka's producers.
   private mutating func applyChanges(in entry: PendingEntry, skipsLogs: Bool) -> [ProducerBatches] {
     guard let all = try? LogChanges(serialized: entry.body) else { return [] }
+    if let new = all.bucket {
+      // Checkpoints without a manifest lack this number, so the servers may differ in it.
+      if bucket.index == 0 { lastChange = entry.header.index - 1 }
+      bucket = new
+    } else if !entry.body.isEmpty {
+      lastChange = entry.header.index
+    }
     for change in all.groups { groups.apply(change) }
     for change in all.sequences { sequences.apply(change) }
     guard !skipsLogs else { return all.sequences }

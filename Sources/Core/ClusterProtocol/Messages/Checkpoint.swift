@@ -27,6 +27,8 @@ package struct Checkpoint: ProtobufMessage {
   package var leaderEpoch: UInt32 = 0
   package var transactions: [TransactionChange] = []
   package var openRecords: [OpenRecordsState] = []
+  package var bucket: BucketState?
+  package var lastChange: UInt64 = 0
 
   package init() {}
 
@@ -58,6 +60,8 @@ package struct Checkpoint: ProtobufMessage {
     FieldDescription(27, "leader_epoch", .uint32),
     FieldDescription(28, "transactions", .message, of: "raft.v1.TransactionChange", repeated: true),
     FieldDescription(29, "open_records", .message, of: "raft.v1.OpenRecordsState", repeated: true),
+    FieldDescription(30, "bucket", .message, of: "raft.v1.BucketState"),
+    FieldDescription(31, "last_change", .uint64),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -86,6 +90,8 @@ package struct Checkpoint: ProtobufMessage {
       case .varint(27): leaderEpoch = try reader.uint32()
       case .length(28): try reader.message(appendingTo: &transactions)
       case .length(29): try reader.message(appendingTo: &openRecords)
+      case .length(30): try reader.message(into: &bucket)
+      case .varint(31): lastChange = try reader.varint()
       default: try reader.skip(tag)
       }
     }
@@ -115,6 +121,8 @@ package struct Checkpoint: ProtobufMessage {
     writer.varint(27, leaderEpoch)
     writer.messages(28, transactions)
     writer.messages(29, openRecords)
+    writer.message(30, bucket)
+    writer.varint(31, lastChange)
   }
 
   /// Field number of `logs`.

@@ -56,6 +56,8 @@ package struct FetchResponse: ProtobufMessage {
   package var isUnlinked: Bool = false
   /// With `onlyLive`: whether removed records may be missing.
   package var lacksRemoved: Bool = false
+  /// With `onlyLive`, instead of records: the manifest that covers the entries, if the server has evicted them.
+  package var manifest: String = ""
 
   package init() {}
 
@@ -66,6 +68,7 @@ package struct FetchResponse: ProtobufMessage {
     FieldDescription(5, "as_of_index", .uint64),
     FieldDescription(6, "is_unlinked", .bool),
     FieldDescription(7, "lacks_removed", .bool),
+    FieldDescription(8, "manifest", .string),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -78,6 +81,7 @@ package struct FetchResponse: ProtobufMessage {
       case .varint(5): asOfIndex = try reader.varint()
       case .varint(6): isUnlinked = try reader.bool()
       case .varint(7): lacksRemoved = try reader.bool()
+      case .length(8): manifest = try reader.string(field: 8)
       default: try reader.skip(tag)
       }
     }
@@ -91,5 +95,6 @@ package struct FetchResponse: ProtobufMessage {
     writer.varint(5, asOfIndex)
     writer.bool(6, isUnlinked)
     writer.bool(7, lacksRemoved)
+    writer.string(8, manifest)
   }
 }

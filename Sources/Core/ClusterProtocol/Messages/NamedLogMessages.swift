@@ -5,16 +5,21 @@ package struct LogChanges: ProtobufMessage, Equatable {
   package var changes: [LogChange] = []
   package var groups: [GroupChange] = []
   package var sequences: [ProducerBatches] = []
+  /// Needs feature level 7.
+  package var bucket: BucketState?
 
   package init() {}
 
   package init(_ changes: [LogChange]) { self.changes = changes }
+
+  package init(bucket: BucketState) { self.bucket = bucket }
 
   package static let descriptorName = "raft.v1.LogChanges"
   package static let fields = [
     FieldDescription(1, "changes", .message, of: "raft.v1.LogChange", repeated: true),
     FieldDescription(2, "groups", .message, of: "raft.v1.GroupChange", repeated: true),
     FieldDescription(3, "sequences", .message, of: "raft.v1.ProducerBatches", repeated: true),
+    FieldDescription(4, "bucket", .message, of: "raft.v1.BucketState"),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -23,6 +28,7 @@ package struct LogChanges: ProtobufMessage, Equatable {
       case .length(1): try reader.message(appendingTo: &changes)
       case .length(2): try reader.message(appendingTo: &groups)
       case .length(3): try reader.message(appendingTo: &sequences)
+      case .length(4): try reader.message(into: &bucket)
       default: try reader.skip(tag)
       }
     }
@@ -32,6 +38,7 @@ package struct LogChanges: ProtobufMessage, Equatable {
     writer.messages(1, changes)
     writer.messages(2, groups)
     writer.messages(3, sequences)
+    writer.message(4, bucket)
   }
 }
 

@@ -1,0 +1,63 @@
+import CommitLog
+import LogGroup
+
+/// The objects of the next manifest. Each is one of the committed manifest, or was uploaded and read back in this round.
+final class Draft<D: Disk> {
+  let session: Session<D>
+  var packs: [PackObject] = []
+
+  init(_ session: Session<D>) { self.session = session }
+
+  func writer(from index: UInt64) -> PackWriter<D> {
+    let writer: PackWriter<D> = PackWriter(inMemory: session.engine, from: index)
+    writer.pace { [session] in session.rest() }
+    return writer
+  }
+
+  /// Appends the pack, or puts it in place of those with the same entries. Drops it if it has more than `most` bytes.
+  func upload(_ writer: PackWriter<D>, atMost most: UInt64 = .max, then: @escaping Step<D>.Next)
+    throws -> Step<D>
+  {
+    let (new, bytes): (PackObject, [UInt8]) = try writer.finish(as: session.newName(.pack))
+    guard new.size <= most else { return try then() }
+    return session.upload(new.stored, bytes) { [self] in
+      let first: Int = packs.firstIndex { $0.indexes.overlaps(new.indexes) } ?? packs.count
+      let count: Int = packs.count { $0.indexes.overlaps(new.indexes) }
+      packs.replaceSubrange(first..<first + count, with: [new])
+      // The latest restore point would keep the old objects for ever.
+      if count > 0 { session.needsRestorePoint = true }
+      return try then()
+    }
+  }
+
+  /// Adds the rest of an object's live records, as far as this server has them. Returns whether that was all.
+  func copyLocally(
+    _ object: PackObject, to writer: PackWriter<D>, _ basis: UploadBasis<D>,
+    cutsBatches: Bool = false
+  ) throws -> Bool {
+    let last: UInt64 = object.indexes.upperBound
+    guard writer.nextIndex <= last else { return true }
+    if basis.isAllDeleted(object) {
+      return try writer.add(Pieces(writer.nextIndex...last, asOfIndex: basis.index))
+    }
+    guard writer.nextIndex > basis.evicted else { return false }
+    // After local damage, the caller turns to another copy.
+    try? writer.add(through: last) { (next) throws(CommitLogError) in
+      try basis.reader.read(next, keeping: basis.live, cutsBatches: cutsBatches)
+    }
+    return writer.nextIndex > last
+  }
+
+  /// Downloads an object, and notes whether it is damaged. Nil if it is.
+  func download(_ object: PackObject) throws -> [UInt8]? {
+    let bytes: [UInt8]? = try session.read(object.name)
+    do throws(CommitLogError) {
+      if let bytes { try object.stored.check(bytes) }
+      session.damaged[object.name] = bytes == nil ? "the object is missing" : nil
+      return bytes
+    } catch {
+      session.damaged[object.name] = error.description
+      return nil
+    }
+  }
+}

@@ -1,0 +1,136 @@
+import ClusterProtocol
+import CommitLog
+import LogGroup
+
+/// Finds out whether this history owns the prefix, or claims it. Ends the job if it does not.
+struct Ownership<D: Disk> {
+  let session: Session<D>
+  let takesOver: Bool
+  /// Runs when the session has its owner number and its manifest.
+  let then: Step<D>.Next
+
+  private var committed: ObjectName? { ObjectName(session.state.manifest) }
+  private var ids: String {
+    "cluster \(session.engine.identity.clusterID) log \(session.engine.identity.logInstanceID)"
+  }
+  /// The content of this history's owner object.
+  private var claim: String { withChecksum("\(ids) history \(session.history)") }
+
+  private func withChecksum(_ line: String) -> String {
+    "\(line)\n\(CRC32C.checksum(Array(line.utf8)))\n"
+  }
+
+  func check() -> Step<D> {
+    session.highestOwner { highest in
+      if highest == session.owner { return try then() }
+      (session.owner, session.manifest) = (nil, nil)
+      if highest > 0 { return identify(highest, mayClaim: takesOver) }
+      if takesOver { return takeOver(after: 0) }
+      if let committed {
+        return disown("the prefix has no owner, but should have \(committed): check bucket.url")
+      }
+      return .request {
+        let items: [ObjectList.Item] = try session.store.list("", after: nil).items
+        // `distlogd check` writes such objects.
+        guard let item = items.first(where: { !$0.name.hasPrefix("check-") }) else {
+          return create(1)
+        }
+        return disown("the prefix is not empty: it has \(item.name.debugDescription)")
+      }
+    }
+  }
+
+  private func identify(_ number: UInt64, mayClaim: Bool) -> Step<D> {
+    .request {
+      let name: String = BucketOwner.name(number)
+      let text: String = String(decoding: try session.store.get(name, range: nil), as: UTF8.self)
+      // Servers that were upgraded from version 1.0 may differ in the id of their history.
+      let isKnown: Bool = session.state.isOwned && committed?.owner == number
+      if isKnown, text.hasPrefix(ids) { return open(as: number) }
+      if text.hasPrefix(claim), number >= committed?.owner ?? 0 { return probe(number) }
+      if mayClaim { return takeOver(after: number) }
+      let line: String = String(text.prefix(128).prefix(while: { $0 != "\n" }))
+      guard text.hasPrefix(withChecksum(line)) else {
+        throw UploadRefusal(
+          "\(name) is damaged; if that lasts, and no other cluster uses the prefix, take it over")
+      }
+      return disown("\(name) names another owner: \(line.debugDescription)")
+    }
+  }
+
+  /// Followers stop evicting with this entry.
+  private func disown(_ why: String) -> Step<D> {
+    session.whyNotOwned = why
+    var state: BucketState = session.state
+    state.isOwned = false
+    return session.state.isOwned ? .commit(state, then: { .done }) : .done
+  }
+
+  /// A take-over that cannot succeed leaves the owner alone.
+  private func takeOver(after highest: UInt64) -> Step<D> {
+    .request {
+      _ = try readManifest(isOwn: false)
+      return create(max(highest, committed?.owner ?? 0) + 1)
+    }
+  }
+
+  private func create(_ number: UInt64) -> Step<D> {
+    .request {
+      _ = try session.create(BucketOwner.name(number), Array(claim.utf8))
+      return identify(number, mayClaim: false)
+    }
+  }
+
+  /// Tries to overwrite the claim with one that means the same.
+  private func probe(_ number: UInt64) -> Step<D> {
+    .request {
+      let other: String = claim + "\(session.term)-\(session.newName(.manifest).counter)\n"
+      guard try !session.create(BucketOwner.name(number), Array(other.utf8)) else {
+        throw UploadRefusal(
+          "the store ignores If-None-Match, so two clusters could own the prefix: use another store"
+        )
+      }
+      return open(as: number)
+    }
+  }
+
+  /// If the manifest exists after the claim, the owner before deletes none of its objects: see `Garbage`.
+  private func open(as number: UInt64) -> Step<D> {
+    .request {
+      session.whyNotOwned = nil
+      session.manifest = try readManifest(isOwn: committed?.owner == number)
+      session.owner = number
+      if !session.state.isOwned || session.manifest?.name.owner != number {
+        session.needsRestorePoint = true
+      }
+      return try then()
+    }
+  }
+
+  /// Nil if uploads have to begin with the first entry.
+  private func readManifest(isOwn: Bool) throws -> Manifest? {
+    guard let name = committed else { return nil }
+    let bytes: [UInt8]? = try session.read(name)
+    var fault: String = "\(name) has expired or is lost"
+    session.damaged[name] = nil
+    do throws(CommitLogError) {
+      if let bytes { return try Manifest(decoding: bytes, named: name) }
+    } catch {
+      guard !error.isOfLaterVersion else { throw error }
+      fault = error.description
+    }
+    if isOwn, let copy = session.engine.manifest, copy.name == name {
+      session.needsRestorePoint = true
+      return copy
+    }
+    let hasAll: Bool = session.engine.evictedThrough == 0
+    // Damage may have happened on the way, which is no reason to upload everything again.
+    if hasAll, bytes == nil || takesOver { return nil }
+    if isOwn { session.damaged[name] = fault }
+    throw UploadRefusal(
+      hasAll
+        ? "\(fault); if that lasts, `distlog-client bucket take-over --yes` uploads all records again"
+        : "\(fault), and the leader lacks evicted records: let a server lead that has them, or restore from the bucket"
+    )
+  }
+}

@@ -1,0 +1,140 @@
+import ClusterProtocol
+import CommitLog
+import LogGroup
+import LogState
+import Raft
+
+/// Makes and commits the next manifest, if one is needed: repairs and cleans objects, then packs the new entries.
+///
+/// Each object is packed as of the newest state, since local files may lack what an earlier one has. The object that reaches
+/// its state's last entry ends the round, and that state is the checkpoint. So no object is as of a later entry.
+final class Round<D: Disk> {
+  /// Whether an interval has passed since the last restore point.
+  let isRegular: Bool
+  let cleans: Bool
+  /// Whether the latest restore point has all changes before the round.
+  private(set) var hasSavedAll: Bool = false
+  private let session: Session<D>
+  private let draft: Draft<D>
+  private let cleaner: Cleaner<D>
+  private var newBytes: UInt64 = 0
+  /// Set only by a mutant.
+  private var firstState: ReplicatedState?
+
+  init(_ session: Session<D>, isRegular: Bool, cleans: Bool) {
+    let draft: Draft<D> = Draft(session)
+    (self.session, self.isRegular, self.cleans) = (session, isRegular, cleans)
+    (self.draft, cleaner) = (draft, Cleaner(draft))
+  }
+
+  /// - Parameter owned: called when this history is known to own the prefix.
+  func begin(takesOver: Bool, owned: @escaping () -> Void) -> Step<D> {
+    let ownership: Ownership<D> = Ownership(session: session, takesOver: takesOver) { [self] in
+      owned()
+      return try session.announce(then: repair)
+    }
+    guard session.mutant == .restorePointOfLaterPacks else { return ownership.check() }
+    return .work { [self] basis in
+      firstState = basis.state
+      return ownership.check()
+    }
+  }
+
+  private func repair() throws -> Step<D> {
+    draft.packs = session.manifest?.packs ?? []
+    if cleans, session.suspects.isEmpty { session.suspects = Set(session.damaged.keys) }
+    return try ObjectRepair(draft: draft) { [self] in
+      cleans ? cleaner.run { [self] in .work(decide) } : .work(decide)
+    }.run()
+  }
+
+  private func decide(_ basis: UploadBasis<D>) throws -> Step<D> {
+    let hasChanges: Bool = basis.state.lacksRestorePoint
+    if session.needsRestorePoint || session.isAwaited || isRegular && hasChanges {
+      return try pack(basis)
+    }
+    (session.cleaning, hasSavedAll) = (cleaner.progress, !hasChanges)
+    return .done
+  }
+
+  private func pack(_ basis: UploadBasis<D>) throws -> Step<D> {
+    let (state, time): (ReplicatedState, UInt64) = (firstState ?? basis.state, basis.time)
+    let last: UInt64 = state.position.index
+    let most: UInt64 = session.options.objectBytes
+    let writer: PackWriter<D> = draft.writer(from: (draft.packs.last?.indexes.upperBound ?? 0) + 1)
+    while writer.nextIndex <= last {
+      session.rest()
+      let pieces: Pieces = try basis.reader.read(
+        writer.nextIndex...last, keeping: basis.live, maxBytes: Int(min(512 << 10, most / 4)))
+      // The margin is for the tables.
+      if writer.nextIndex > writer.firstIndex,
+        writer.rawBytes + UInt64(pieces.bytes.count) > most - most / 128
+      {
+        break
+      }
+      try writer.add(through: pieces.indexes.upperBound) { (_) throws(CommitLogError) in pieces }
+    }
+    let end: UInt64 = writer.nextIndex - 1
+    newBytes += writer.rawBytes
+    return try draft.upload(writer) { [self] in
+      if end == last { return finish(state, time: time) }
+      // Servers may have evicted all that the committed manifest covers.
+      let mayEnd: Bool = end >= session.state.index
+      guard mayEnd, session.isAwaited || newBytes >= session.options.roundBytes else {
+        return .work(pack)
+      }
+      return try commit(nil, time: time)
+    }
+  }
+
+  private func finish(_ state: ReplicatedState, time: UInt64) -> Step<D> {
+    .request { [self] in
+      // Records from another server can be as of an entry that this one has not applied.
+      let last: UInt64 = state.position.index
+      guard isRegular || session.needsRestorePoint,
+        firstState != nil || draft.packs.allSatisfy({ $0.asOfIndex <= last })
+      else { return try commit(nil, time: time) }
+      let bytes: [UInt8] = state.serialized()
+      let checkpoint: StoredObject = StoredObject(session.newName(.checkpoint), bytes)
+      return session.upload(checkpoint, bytes) { [self] in try commit(checkpoint, time: time) }
+    }
+  }
+
+  private func commit(_ checkpoint: StoredObject?, time: UInt64) throws -> Step<D> {
+    let (name, ids): (ObjectName, LogIdentity) = (
+      session.newName(.manifest), session.engine.identity
+    )
+    let manifest: Manifest = Manifest(
+      name: name, time: time, cluster: ids.clusterID, log: ids.logInstanceID,
+      history: session.history, packs: draft.packs, checkpoint: checkpoint,
+      restorePoint: checkpoint == nil ? ObjectName(session.state.restorePoint) : name)
+    var state: BucketState =
+      checkpoint == nil
+      ? session.state
+      : BucketState(restorePoint: name.description, index: manifest.lastIndex, time: time)
+    (state.manifest, state.index, state.isOwned) = (name.description, manifest.lastIndex, true)
+    let bytes: [UInt8] = manifest.encoded
+    guard bytes.count <= Manifest.maxBytes else {
+      throw UploadRefusal(
+        "the manifest would have \(bytes.count) bytes, more than \(Manifest.maxBytes): delete or truncate logs"
+      )
+    }
+    // The manifest precedes this check, so a later owner sees it before deleting anything.
+    return session.upload(StoredObject(name, bytes), bytes) { [self] in
+      session.highestOwner { [self] highest in
+        guard highest == name.owner else { throw UploadRefusal("the prefix has a new owner") }
+        return .commit(state, then: { [self] in try committed(manifest) })
+      }
+    }
+  }
+
+  private func committed(_ manifest: Manifest) throws -> Step<D> {
+    (session.manifest, session.cleaning) = (manifest, cleaner.progress)
+    session.cleaning.uploadedBytes += newBytes
+    let names: Set<ObjectName> = Set(manifest.packs.map(\.name))
+    session.damaged = session.damaged.filter { names.contains($0.key) }
+    session.cleaning.futile = session.cleaning.futile.filter { names.contains($0.key) }
+    if manifest.isRestorePoint { (session.needsRestorePoint, hasSavedAll) = (false, true) }
+    return try session.announce { .done }
+  }
+}

@@ -1,0 +1,39 @@
+package struct ObjectDamage: Sendable, Equatable {
+  package var object: String
+  package var error: String
+
+  package init(object: String, error: String) { (self.object, self.error) = (object, error) }
+}
+
+/// What the leader knows about the bucket.
+package struct UploadStatus: Sendable, Equatable {
+  package enum Phase: String, Sendable {
+    /// The latest restore point has all changes.
+    case current
+    case pending
+    case failing
+    case notOwned = "not-owned"
+    case waiting
+  }
+
+  package var phase: Phase = .pending
+  /// The cause of the last three phases, or why garbage stays.
+  package var detail: String = ""
+  package var manifest: String = ""
+  package var uploadedIndex: UInt64 = 0
+  package var commitIndex: UInt64 = 0
+  /// Of the manifest; 0 until the leader has read it.
+  package var objects: Int = 0
+  package var bytes: UInt64 = 0
+  /// An estimate, from the sizes of the leader's files.
+  package var backlogBytes: UInt64 = 0
+  /// The latest restore point's last entry, and its time in nanoseconds since 1970; 0 if there is none.
+  package var restoreIndex: UInt64 = 0
+  package var restoreTime: UInt64 = 0
+  /// Whether a change has waited three intervals for a restore point, and 30 s unless uploads fail.
+  package var isBehind: Bool = false
+  /// The first objects that are damaged or lost, and not rewritten yet.
+  package var damaged: [ObjectDamage] = []
+
+  package init() {}
+}

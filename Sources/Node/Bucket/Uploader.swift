@@ -1,0 +1,177 @@
+import ClusterProtocol
+package import CommitLog
+package import LogGroup
+import LogState
+package import Raft
+
+/// Keeps the bucket up to date while its replica leads (docs/bucket.md). It has no clock and no thread: its owner calls it on
+/// the replica's event loop, and carries out its actions.
+package final class Uploader<D: Disk> {
+  /// With a short interval, a round that merely takes its time raises no alarm for so many nanoseconds.
+  private static var leastDelayOfAlarm: UInt64 { 30_000_000_000 }
+  private static var maxSuspects: Int { 100_000 }
+  private static var needsLevel: String {
+    "the bucket needs feature level \(FeatureLevel.bucket): finish the upgrade of all servers"
+  }
+
+  private let replica: Replica<D>
+  private let store: any ObjectStore
+  private let options: UploadOptions
+  /// Nil unless this server leads.
+  private var schedule: Schedule<D>?
+  /// The job that waits for the upload thread or for another server. It may be of an earlier term.
+  private var busy: (job: Job<D>, schedule: Schedule<D>, step: UploadStep?)?
+  private var actions: [UploadAction] = []
+  private var takeOvers: [UInt64] = []
+  private var suspects: Set<ObjectName> = []
+  /// Since when some change has been without a restore point.
+  private var changed: Instant?
+  private var lacksRecords: Bool = false
+
+  package init(_ replica: Replica<D>, store: any ObjectStore, options: UploadOptions) {
+    (self.replica, self.store, self.options) = (replica, store, options)
+  }
+
+  /// When `next` must be called even without an event.
+  package var due: Instant { busy == nil ? schedule?.due ?? .never : .never }
+
+  /// Call until it returns nil: after each turn of the replica, after each other call, and at `due`.
+  package func next(at now: Instant) -> UploadAction? {
+    followRole(at: now)
+    guard actions.isEmpty else { return actions.removeFirst() }
+    guard let schedule else { return nil }
+    changed = replica.states.applied.lacksRestorePoint ? changed ?? now : nil
+    let action: UploadAction? = busy == nil ? advance(schedule, at: now) : nil
+    if let step = busy?.step, replica.needsUploadNow || schedule.isLate(at: now) { step.hurry() }
+    return action
+  }
+
+  package func finished(at now: Instant) {
+    guard let (job, own, _) = busy.take(), own === schedule else { return }
+    actions += own.advance(job, at: now)
+  }
+
+  /// Takes the answer to the action `fetch`; nil if there is none.
+  package func fetched(_ pieces: Pieces?, at now: Instant) {
+    guard let job = busy.take()?.job, case .fetch(_, _, let then) = job.step else { return }
+    job.step = .request { try then(pieces) }
+  }
+
+  /// Claims the prefix for this history. An action `answer` follows.
+  package func takeOver(id: UInt64) { takeOvers.append(id) }
+
+  /// Has the leader check an object that a reader could not use, and rewrite it if it is damaged.
+  package func suspect(_ object: String) {
+    guard schedule != nil, suspects.count < Self.maxSuspects, let name = ObjectName(object) else {
+      return
+    }
+    suspects.insert(name)
+  }
+
+  /// Nil unless this server leads. Looks at all local files.
+  package func status(at now: Instant) -> UploadStatus? {
+    guard replica.core.role == .leader else { return nil }
+    let state: ReplicatedState = replica.applied
+    var status: UploadStatus = schedule?.status ?? UploadStatus()
+    (status.manifest, status.uploadedIndex) = (state.bucket.manifest, state.bucket.index)
+    status.commitIndex = state.position.index
+    if state.lastChange > state.bucket.index || state.bucket.index == 0 {
+      status.backlogBytes = localBytes(after: state.bucket.index)
+    }
+    if status.phase == .current, state.lastChange > status.restoreIndex || !suspects.isEmpty {
+      status.phase = .pending
+    }
+    if !hasLevel { (status.phase, status.detail) = (.waiting, Self.needsLevel) }
+    guard let schedule else {
+      (status.restoreIndex, status.restoreTime) = (
+        state.bucket.restoreIndex, state.bucket.restoreTime
+      )
+      return status
+    }
+    if lacksRecords { (status.phase, status.detail) = (.waiting, "the leader may lack records") }
+    // A restore point that is committed, but has no marker, does not count.
+    let isAnnounced: Bool = status.restoreIndex == state.bucket.restoreIndex
+    let waited: UInt64 = now.since(max(schedule.saved, isAnnounced ? changed ?? now : .zero))
+    status.isBehind =
+      status.phase != .notOwned && waited / 3 >= options.interval
+      && (status.phase == .failing || waited >= Self.leastDelayOfAlarm)
+    return status
+  }
+
+  private var hasLevel: Bool { replica.states.applied.featureLevel >= FeatureLevel.bucket }
+
+  private func localBytes(after index: UInt64) -> UInt64 {
+    func share(_ indexes: ClosedRange<UInt64>, of bytes: UInt64) -> UInt64 {
+      let later: UInt64 = indexes.upperBound - min(indexes.upperBound, index)
+      return UInt64(Double(bytes) * min(1, Double(later) / Double(indexes.count)))
+    }
+    var sum: UInt64 = 0
+    for pack in replica.engine.packs { sum += share(pack.indexes, of: pack.bytes) }
+    for segment in replica.engine.segmentSizes { sum += share(segment.indexes, of: segment.bytes) }
+    return sum
+  }
+
+  /// A session begins when the applied state has all entries of earlier leaders.
+  private func followRole(at now: Instant) {
+    let (leads, term): (Bool, UInt64) = (replica.core.role == .leader, replica.core.hard.term)
+    if let old = schedule, !leads || old.session.term != term {
+      for id in old.takingOver + old.waiting { actions.append(.answer(id: id, .notLeader)) }
+      (schedule, changed, suspects, lacksRecords) = (nil, nil, [], false)
+    }
+    if leads, schedule == nil {
+      guard replica.states.applied.tail.lastTerm == term else { return }
+      if hasLevel {
+        let state: ReplicatedState = replica.applied
+        schedule = Schedule(
+          Session(replica, state.bucket, history: state.histories.current, store, options), at: now)
+      }
+    }
+    while let id = takeOvers.popLast() {
+      schedule?.waiting.append(id)
+      guard schedule == nil else { continue }
+      actions.append(.answer(id: id, leads ? .refused(Self.needsLevel) : .notLeader))
+    }
+  }
+
+  private func advance(_ schedule: Schedule<D>, at now: Instant) -> UploadAction? {
+    let session: Session<D> = schedule.session
+    while let name = suspects.popFirst() { session.suspect(name) }
+    (session.isAwaited, session.isUrgent) = (replica.needsUpload, replica.needsUploadNow)
+    if case .commit(let new, let then) = schedule.uploads.step,
+      replica.states.applied.bucket == new
+    {
+      session.state = new
+      (schedule.uploads.step, schedule.uploads.pausedUntil) = (.request(then), .zero)
+    }
+    guard let job = schedule.job(at: now, time: replica.time(at: now)) else { return nil }
+    switch job.step ?? .done {
+    case .done: preconditionFailure("a job without a step has its turn in term \(session.term)")
+    case .request(let body): return run(job, of: schedule, body)
+    case .work(let body):
+      let basis: UploadBasis<D>? = replica.uploadBasis(at: now)
+      lacksRecords = basis == nil
+      if let basis { return run(job, of: schedule) { try body(basis) } }
+      job.pausedUntil = now + options.retryDelay
+      return advance(schedule, at: now)
+    case .fetch(let indexes, let node, _):
+      busy = (job, schedule, nil)
+      return .fetch(indexes, from: node)
+    case .commit(let new, _):
+      // Repeated, since a full disk may refuse or withdraw the entry.
+      job.pausedUntil = now + options.retryDelay
+      return .effects(replica.proposeManifest(new, after: session.state, at: now))
+    }
+  }
+
+  private func run(_ job: Job<D>, of schedule: Schedule<D>, _ body: @escaping Step<D>.Next)
+    -> UploadAction
+  {
+    let session: Session<D> = schedule.session
+    let step: UploadStep = UploadStep { rest in
+      session.rest = rest
+      job.result = Result(catching: body)
+    }
+    busy = (job, schedule, step)
+    return .run(step)
+  }
+}

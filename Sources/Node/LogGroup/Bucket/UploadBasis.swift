@@ -1,0 +1,56 @@
+package import ClusterProtocol
+package import CommitLog
+package import LogState
+package import Raft
+
+/// The leader's applied state with its files of the same moment, which later deletions do not change. It keeps them open, so
+/// it must not be held while waiting for the store.
+package struct UploadBasis<D: Disk> {
+  package let state: ReplicatedState
+  package let reader: PieceReader<D>
+  /// The entries up to this one are not on this server.
+  package let evicted: UInt64
+  /// In nanoseconds since 1970.
+  package let time: UInt64
+  package let otherMembers: [NodeID]
+  fileprivate let liveness: Liveness
+
+  package var index: UInt64 { liveness.index }
+  package var live: LiveLogs { liveness.all }
+
+  /// Whether it is certain without a read that a new pack of these entries would be empty.
+  package func isAllDeleted(_ object: PackObject) -> Bool {
+    liveness.isAllDeleted(object.summary)
+      && object.summary.allLogs { id, _ in
+        liveness.logs[id: id].map { $0.lastDeleted != nil } ?? true
+      }
+  }
+
+  package func isAllLive(_ object: PackObject) -> Bool {
+    liveness.isAllLive(object.summary, maxLogs: .max)
+  }
+}
+
+extension Replica {
+  /// Only for a leader that has applied an entry of its term. Nil while it may lack records unnoticed.
+  package func uploadBasis(at now: Instant) -> UploadBasis<D>? {
+    guard !packing.mayLackRecords else { return nil }
+    let live: Liveness = liveness(at: now)
+    let evicted: UInt64 = engine.evictedThrough
+    return UploadBasis(
+      state: applied, reader: PieceReader(engine, now: live.now, sharesCache: false),
+      evicted: max(evicted, engine.evictedThrough), time: time(at: now) ?? wallClock,
+      otherMembers: applied.members.map(\.id).filter { $0 != id }, liveness: live)
+  }
+
+  /// Appends the entry that names a manifest, if this server can write and its log ends with `old`. Like a deletion, that
+  /// needs no room.
+  package func proposeManifest(_ new: BucketState, after old: BucketState, at now: Instant)
+    -> [ReplicaEffect]
+  {
+    within(now) {
+      guard (try? requireWritable()) != nil, latest.bucket == old else { return }
+      propose(.logs, LogChanges(bucket: new))
+    }
+  }
+}

@@ -1,0 +1,204 @@
+"""What the leader does to the bucket: rounds, cleaning, garbage, repairs and ownership. The checks build on each other."""
+# ci:
+
+import contextlib
+import itertools
+import json
+import pathlib
+import sys
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
+
+import buckets
+import checks
+import clusters
+import servers
+from checks import equal, true, within
+from logclient import Client
+from packing import alarms, distlogd, noise
+from stubs import log_pb2 as pb, log_pb2_grpc as rpc
+
+check = checks.Checks()
+FAST = {"interval": "200ms", "keep": "0s"}
+KEPT = [noise(1000, seed) for seed in range(4)]
+folders = (f"single{number}" for number in itertools.count())
+
+
+def status(server):
+    return rpc.ClusterStub(Client(server).channel).GetStatus(pb.GetStatusRequest(), timeout=30).bucket
+
+
+def await_state(server, state="current"):
+    return within(30, lambda: (found := status(server)).state == state and found, f"the bucket is {state}")
+
+
+def await_rounds(bucket, count=6):
+    """Rounds and collections of garbage begin by listing the owners."""
+    def seen():
+        return sum(request.method == "LIST" and request.name == "owners/" for request in list(bucket.proxy.requests))
+    goal = seen() + count
+    within(30, lambda: seen() >= goal, "the leader looks at the bucket")
+
+
+def await_tidy(server, bucket):
+    def is_tidy():
+        found, names = status(server), bucket.list()
+        kinds = sorted(name.partition("/")[0] for name in names if not name.startswith("owners/") and "/" in name)
+        return found.state == "current" and kinds == ["checkpoints", "manifests", *["packs"] * found.objects, "restore-points"]
+    within(30, is_tidy, "only the latest restore point is left")
+
+
+def largest(bucket, prefix):
+    sizes = bucket.list(prefix)
+    return max(sizes, key=sizes.get)
+
+
+def spoil(bucket, name):
+    data = bytearray(bucket.get(name))
+    data[len(data) // 2] ^= 1
+    bucket.put(name, data)
+
+
+@contextlib.contextmanager
+def single(cluster, bucket, *flags, restores=False):
+    server = cluster.workspace.server(*bucket.flags(**FAST), *flags, data=next(folders))
+    if restores:
+        distlogd("restore", "--from-bucket", *bucket.flags(), "--data-dir", server.data)
+    server.start()
+    try:
+        yield server
+    finally:
+        server.kill()
+
+
+def hand_over(cluster, successor):
+    if cluster.leader() is not successor:
+        rpc.ClusterStub(Client(cluster.leader()).channel).TransferLeadership(
+            pb.TransferLeadershipRequest(to_id=successor.id), timeout=30)
+    within(30, lambda: cluster.leader() is successor, f"{successor.id} leads")
+
+
+@check
+def small_objects_are_merged_and_garbage_goes(cluster, bucket):
+    leader = cluster.leader()
+    client = Client(leader)
+    client.create("kept")
+    await_state(leader)
+    failed, running = (f"packs/{1:016x}-{term:016x}-{1:016x}" for term in (0, 1 << 40))
+    for name in running, "notes.txt", failed:
+        bucket.put(name, b"not of this leader")
+    for value in KEPT:
+        client.produce("kept", value)
+        true(await_state(leader).objects <= 3, "there are few objects")
+    within(30, lambda: failed not in bucket.list(), "an earlier leader's failed upload is deleted")
+    await_rounds(bucket)
+    true({running, "notes.txt"} <= set(bucket.list()), "a later leader's upload and a foreign object stay")
+    bucket.delete(running)
+    await_tidy(leader, bucket)
+
+
+@check
+def an_idle_cluster_uploads_nothing_even_after_an_election(cluster, bucket):
+    before, old = bucket.proxy.count("PUT"), cluster.leader()
+    await_rounds(bucket)
+    hand_over(cluster, next(node for node in cluster.nodes if node is not old))
+    equal(await_state(cluster.leader()).backlog_bytes, 0, "backlog")
+    await_rounds(bucket)
+    equal(bucket.proxy.count("PUT"), before, "uploads")
+
+
+@check
+def a_failed_read_back_or_a_missing_marker_gives_no_restore_point(cluster, bucket):
+    leader = cluster.leader()
+    for fault, prefix, cause in (bucket.proxy.damage, "packs/", "checksum"), (bucket.proxy.down, "restore-points/0", ""):
+        before = await_state(leader).restore_point_index
+        with fault(only=lambda request, prefix=prefix: request.name.startswith(prefix)):
+            Client(leader).produce("default", b"new")
+            true(cause in await_state(leader, "failing").detail, "the status has the cause")
+            equal(status(leader).restore_point_index, before, "the reported restore point")
+            equal(int(max(bucket.list("restore-points/")).split("-")[-2]), before, "the announced restore point")
+        true(await_state(leader).restore_point_index > before, "uploads resume")
+
+
+@check
+def compaction_and_deletion_shrink_the_bucket(cluster, bucket):
+    leader = cluster.leader()
+    client = Client(leader)
+    records = [pb.Record(key=b"%d" % (number % 5), value=noise(10_000, number)) for number in range(100)]
+    for log in "table", "gone":
+        client.create(log)
+        client.log.Produce(pb.ProduceRequest(log=log, records=records), timeout=30)
+    true(await_state(leader).bytes > 2_000_000, "all records are uploaded")
+    client.delete("gone")
+    client.update("table", compact=pb.TOGGLE_ON, compact_after_ms=-1)
+    within(30, lambda: sum(bucket.list().values()) < 150_000, "the dead records leave the bucket")
+    await_tidy(leader, bucket)
+    with single(cluster, bucket.another_proxy(), restores=True) as drill:
+        true(Client(drill).read("table") == [record.value for record in records[-5:]], "each key has its last record")
+
+
+@check
+def damaged_and_lost_objects_are_rewritten(cluster, bucket):
+    leader = cluster.leader()
+    for prefix in "packs/", "checkpoints/", "manifests/":
+        await_tidy(leader, bucket)
+        name = largest(bucket, prefix)
+        spoil(bucket, name)
+        report = json.loads(cluster.client("bucket", "verify", "-o", "json", code=1))
+        equal([found["object"] for found in report["damaged"]], [name], "damaged objects")
+        within(30, lambda name=name: name not in bucket.list(), f"{name} is replaced")
+    await_tidy(leader, bucket)
+    # The listing for garbage finds this.
+    bucket.delete(largest(bucket, "packs/"))
+    await_tidy(leader, bucket)
+    cluster.client("bucket", "verify")
+    within(30, lambda: "BUCKET_DAMAGED" not in alarms(leader), "the alarm ends")
+
+
+@check
+def only_one_of_two_clusters_writes_to_a_prefix(cluster, bucket):
+    leader, shared = cluster.leader(), bucket.another_proxy()
+    with single(cluster, shared) as other:
+        Client(other).produce("default", b"of the other cluster")
+        true("owners/1" in await_state(other, "not-owned").detail, "the status names the owner")
+        await_rounds(shared, 2)
+        equal(shared.proxy.count("PUT", "DELETE"), 0, "changes by the second cluster")
+        cluster.client("bucket", "take-over", "--yes", servers_at=other.address)
+        within(30, lambda: "BUCKET_NOT_OWNED" in alarms(leader), "the first cluster notices")
+        await_tidy(other, bucket)
+        before = bucket.proxy.count("PUT", "DELETE")
+        Client(leader).produce("kept", b"late")
+        await_rounds(bucket, 3)
+        equal(bucket.proxy.count("PUT", "DELETE"), before, "changes by the former owner")
+        # Its objects are gone, so it uploads all again.
+        cluster.client("bucket", "take-over", "--yes")
+        await_state(other, "not-owned")
+    await_tidy(leader, bucket)
+    equal(sorted(bucket.list("owners/")), ["owners/1", "owners/2", "owners/3"])
+
+
+@check
+def a_drill_whose_manifest_has_expired_cannot_take_over(cluster, bucket):
+    leader = cluster.leader()
+    with single(cluster, bucket.another_proxy(), "--bucket-local-bytes", "0", restores=True) as drill:
+        true(Client(drill).read("kept") == [*KEPT, b"late"], "the restored server has all records")
+        Client(leader).produce("default", b"new")
+        await_tidy(leader, bucket)
+        cluster.client("bucket", "take-over", "--yes", servers_at=drill.address, code=1, says="has expired")
+    equal(len(bucket.list("owners/")), 3, "owners")
+
+
+@check
+def a_prefix_with_foreign_objects_is_not_claimed(cluster, bucket):
+    used = bucket.store.bucket()
+    used.put("photo.jpg", b"foreign")
+    with single(cluster, used) as server:
+        true("photo.jpg" in await_state(server, "not-owned").detail, "the status names the object")
+    equal(list(used.list()), ["photo.jpg"])
+
+
+if __name__ == "__main__":
+    checks.give_up_after(300)
+    with servers.Workspace() as space, buckets.Store(space) as store:
+        own = store.bucket()
+        sys.exit(check.run(clusters.Cluster(space, flags=own.flags(**FAST)).start_without_timeouts(), own, only=sys.argv[1:]))
