@@ -55,6 +55,8 @@ final class ReadCall<Reply: ReadReply>: RunningRead {
   /// `withHeartbeat` once anything was sent.
   private var firstPosition = FirstPosition.withHeartbeat
   private var mayWait: Bool
+  /// Whether the wait of a unary call has ended during a read from the bucket.
+  private var endsAfterStep: Bool = false
   /// Whether the call lets others go first.
   private var isYielding = false
   private var isOver = false
@@ -101,6 +103,10 @@ final class ReadCall<Reply: ReadReply>: RunningRead {
     loop.timers.set(for: call, at: .now() + amount) { [weak self] in
       guard let self else { return }
       mayWait = false
+      // A client with a short wait would never learn that the bucket fails.
+      guard !session.awaitsBucket else {
+        return endsAfterStep = session.hasBegun && reply.endsWhileReading
+      }
       if session.isWaiting || session.hasBegun && reply.endsWhileReading { finishEmpty() }
     }
   }
@@ -132,6 +138,7 @@ final class ReadCall<Reply: ReadReply>: RunningRead {
       }
       switch progress {
       case .more: if loop.operations.reader.hasTakenLong(since: began) { return letOthersGo() }
+      case .pending where endsAfterStep: return finishEmpty()
       case .pending: return
       case .atEnd where mayWait:
         if firstPosition == .beforeWaiting || reply.waitsWithPosition(session.source) {

@@ -36,10 +36,12 @@ extension GroupRunner {
     if named.removed.contains(offsets.lowerBound), log.engine.lastPacked > 0 { return offsets }
     // This server lacks the oldest records, usually because it has installed a snapshot, but not yet the entry that deletes them.
     do throws(CommitLogError) {
-      let first = try LogReader(log.engine).first(of: named.parts, from: offsets.lowerBound) {
-        _, _ in true
-      }
-      let stored: UInt64 = first?.header.baseOffset ?? offsets.upperBound
+      let stored: UInt64 = try RemoteReads.refusing { () throws(CommitLogError) -> UInt64 in
+        let first = try LogReader(log.engine).first(of: named.parts, from: offsets.lowerBound) {
+          _, _ in true
+        }
+        return first?.header.baseOffset ?? offsets.upperBound
+      }.value
       return max(offsets.lowerBound, named.start(deletingBefore: stored))..<offsets.upperBound
     } catch {
       // A read of these records reports the error.

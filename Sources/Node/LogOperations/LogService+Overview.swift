@@ -100,9 +100,10 @@ extension LogService {
     let isCancelled = CancelFlag()
     let result: Result<Value, OperationError> = await withTaskCancellationHandler {
       await withCheckedContinuation { continuation in
-        _ = core.coldReads.run(for: subject, on: eventLoop) { _ in
+        _ = core.coldReads.run(for: subject, on: eventLoop) {
+          attempt -> Result<Value, OperationError> in
           isCancelled.value.load(ordering: .relaxed)
-            ? .failure(.deadlineExceeded) : Result(catching: work)
+            ? .failure(.deadlineExceeded) : attempt.fallbackIfSuccessful(Result(catching: work))
         } then: {
           continuation.resume(returning: $0)
         }

@@ -15,7 +15,9 @@ package final class LogServiceCore: Sendable {
   /// Thread that runs reads which may wait for the disk.
   package let coldReads: ReaderThread
   /// Runs reads that must decode each record, on a separate thread.
-  let scans: FilteredScan
+  let scans: ReaderThread
+  /// Takes over the reads of both that need the bucket.
+  package let bucketThreads: BucketThreads
   let sourceWatch: SourceWatch
   let keyMaps: KeyMaps
   let sharedChunks = SharedChunks()
@@ -59,8 +61,9 @@ package final class LogServiceCore: Sendable {
     self.clock = clock
     self.about = about
     self.cluster = cluster
-    self.coldReads = ReaderThread(coldReads)
-    self.scans = FilteredScan(runner.log, on: ReaderThread(scans))
+    bucketThreads = BucketThreads(runner.log)
+    self.coldReads = ReaderThread(coldReads, reading: runner.log, bucketThreads)
+    self.scans = ReaderThread(scans, reading: runner.log, bucketThreads)
     validator = RequestValidator(limits: limits, clock: clock) {
       // The data folder has the level before its entry is applied, also right after a start.
       max(runner.log.engine.featureLevel, runner.logs.featureLevel)
@@ -78,7 +81,7 @@ package final class LogServiceCore: Sendable {
 
   /// Returns the error for a failed read. If the log is damaged, this also starts its repair.
   package func failure(of error: CommitLogError) -> OperationError {
-    runner.noteDamage(error)
+    if error != .needsStore { runner.noteDamage(error) }
     return OperationError(error)
   }
 

@@ -12,6 +12,7 @@ package final class ServiceLoop: @unchecked Sendable {
   package let logWaiters: LogWaiters
   private(set) lazy var readReports = ReadReports(self, core)
   package var sharedRecords = SharedRecords()
+  let bucketLoads: BucketLoads = BucketLoads()
   package let appender: Appender
   private let barrier: ReadBarrier
   /// Whether the server is stopping. New streams then end at once.
@@ -58,7 +59,8 @@ package final class ServiceLoop: @unchecked Sendable {
       guard !isOver else { return }
       if let refusal { return done(.failure(refusal)) }
       job = core.coldReads.run(
-        for: subject, on: eventLoop, { _ in Result(catching: body) }, then: done)
+        for: subject, on: eventLoop, { $0.fallbackIfSuccessful(Result(catching: body)) }, then: done
+      )
     }
     if let log, core.mayBeNew(log) { catchUp(begin) } else { begin() }
     return {

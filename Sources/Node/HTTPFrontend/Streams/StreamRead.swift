@@ -345,7 +345,9 @@ final class StreamRead: HTTPFollower {
       return
     }
     if query.view == nil, now - began >= Self.longestSSE { return end() }
-    if session.isWaiting, now - lastEvent >= Self.longestSilence { send(":\n\n") }
+    if session.isWaiting || session.awaitsBucket, now - lastEvent >= Self.longestSilence {
+      send(":\n\n")
+    }
   }
 
   private func fail(_ status: OperationError) {

@@ -1,3 +1,4 @@
+import CommitLog
 import KafkaWire
 import LogAPI
 import LogOperations
@@ -10,7 +11,7 @@ final class ListOffsetsCall {
   private static let latest: Int64 = -1
   private static let earliest: Int64 = -2
   private static let highestTimestamp: Int64 = -3
-  /// Of tiered storage. All records are local.
+  /// Of tiered storage. Clients see one tier, also with a bucket.
   private static let earliestLocal: Int64 = -4
   private static let latestRemote: Int64 = -5
 
@@ -20,6 +21,8 @@ final class ListOffsetsCall {
   private var response = KafkaListOffsetsResponse()
   /// The searches by time that have not begun, with their places in `response`.
   private var searches: [(topic: Int, partition: Int, log: String, time: Int64, end: UInt64)] = []
+  /// The remaining searches then do without it, so that the response waits for one timeout at most.
+  private var hasBucketFailed: Bool = false
 
   init(
     _ request: KafkaListOffsetsRequest, _ isolation: IsolationLevel,
@@ -89,14 +92,18 @@ final class ListOffsetsCall {
       return call.respond(response, elements: response.topics.count)
     }
     _ = call.loop.service.query(nil, for: call.subject) {
-      [core = call.loop.core] () throws(OperationError) -> FindOffsetResponse in
-      guard time >= 0 else { return try core.findLatest(in: log) }
-      var search: FindOffsetRequest = FindOffsetRequest()
-      (search.log, search.timestampUnixNano) = (
-        log, min(UInt64(time), .max / 1_000_000) * 1_000_000
-      )
-      return try core.findOffset(search)
+      [core = call.loop.core, hasBucketFailed] () throws(OperationError) -> FindOffsetResponse in
+      func find() throws(OperationError) -> FindOffsetResponse {
+        guard time >= 0 else { return try core.findLatest(in: log) }
+        var search: FindOffsetRequest = FindOffsetRequest()
+        (search.log, search.timestampUnixNano) = (
+          log, min(UInt64(time), .max / 1_000_000) * 1_000_000
+        )
+        return try core.findOffset(search)
+      }
+      return try hasBucketFailed ? RemoteReads.refusing(find).value : find()
     } then: { [self] result in
+      if case .failure(.storage(.remote(_, false, _))) = result { hasBucketFailed = true }
       var answer = response.topics[topic].partitions[partition]
       switch result {
       case _ where !call.authorize(.findOffset, on: log):

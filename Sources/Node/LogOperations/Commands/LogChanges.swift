@@ -3,6 +3,7 @@ import CommitLog
 package import GroupAccess
 package import LogAPI
 import LogGroup
+import LogState
 import Protobuf
 import Raft
 
@@ -171,10 +172,42 @@ extension LogServiceCore {
   fileprivate func describe(
     _ name: String, after action: LogRequest.Action, by rights: CallRights
   ) async throws(OperationError) -> LogInfo {
-    guard case .log(let changed) = try await change(name, action, by: rights) else {
-      return describe(try log(named: name))
+    let handle: LogHandle
+    if case .log(let changed) = try await change(name, action, by: rights) {
+      handle = LogHandle(changed, in: runner)
+    } else {
+      handle = try log(named: name)
     }
-    return describe(LogHandle(changed, in: runner))
+    return await bucketThreads.runIfNeeded(
+      for: rights.subject, until: .now + BucketThreads.patience
+    ) {
+      self.describe(handle)
+    }
+  }
+
+  /// Adds where the records that a request deletes end. If that cannot be read, readers may report a loss that they have not had.
+  private func locating(_ request: LogRequest, for subject: String) async -> LogRequest {
+    var request: LogRequest = request
+    let (logs, engine): (CommittedLogs, LogEngine<LinuxDisk>) = (runner.logs, runner.log.engine)
+    guard let first = logs.named[request.name] else { return request }
+    let deadline: ContinuousClock.Instant = .now + BucketThreads.patience
+    if case .truncate(let offset) = request.action, !logs.groups.isEmpty {
+      let end: UInt64 = await bucketThreads.runIfNeeded(for: subject, until: deadline) {
+        engine.deletedEnd(before: offset, of: first)
+      }
+      request.deletedEnd = (first.id, end)
+    }
+    guard case .delete = request.action else { return request }
+    for named in logs.named.partitions(of: first) {
+      let kept: DeletedLog? = await bucketThreads.runIfNeeded(for: subject, until: deadline) {
+        () -> DeletedLog? in
+        engine.lastKept(of: named)
+      }
+      request.lastKept[named.id] = kept
+      // Each may read from the disk, and other requests need this thread.
+      if !named.removed.isEmpty { await Task.yield() }
+    }
+    return request
   }
 
   fileprivate func change(
@@ -183,7 +216,9 @@ extension LogServiceCore {
     if case .truncate = action {} else { try LogName.refuseFirstPartition(name) }
     let name = LogName.meant(by: name)
     guard LogName.isLog(name) else { throw .noSuchLog(name, field: "name") }
-    let outcome = await runner.change(name, action, by: rights)
+    let request: LogRequest = await locating(
+      LogRequest(name, action, by: rights.subject), for: rights.subject)
+    let outcome = await runner.change(request, by: rights)
     if case .refused(.featureLevel) = outcome {
       // A permanent log has had settings since before there were other logs.
       if case .update(let settings) = action, LogName.isPermanent(name) {

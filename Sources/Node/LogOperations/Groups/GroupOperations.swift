@@ -148,12 +148,13 @@ package struct GroupOperations: Sendable {
       return names.count <= found.count + limit
     }
     var response = ListGroupsResponse()
+    let deadline: ContinuousClock.Instant = .now + BucketThreads.patience
     for name in names.sorted().prefix(limit) {
       guard !Task.isCancelled else { throw .deadlineExceeded }
       if let group = kafka.groups[name] {
-        response.groups.append(await kafka.summary(of: group, for: caller.subject))
+        response.groups.append(await kafka.summary(of: group, for: caller.subject, until: deadline))
       } else if let group = found.first(where: { $0.name == name }) {
-        response.groups.append(await summary(of: group, for: caller.subject))
+        response.groups.append(await summary(of: group, for: caller.subject, until: deadline))
       }
     }
     response.more = names.count > limit
@@ -163,18 +164,20 @@ package struct GroupOperations: Sendable {
   /// The first groups as this server knows them, for its metrics.
   package func summaries(limit: Int) async -> [GroupInfo] {
     var all: [GroupInfo] = []
+    let deadline: ContinuousClock.Instant = .now + BucketThreads.patience
     for group in core.runner.logs.groups.all.prefix(limit) {
-      all.append(await summary(of: group, for: ""))
+      all.append(await summary(of: group, for: "", until: deadline))
     }
     guard let kafka = try? await core.kafkaGroups.known() else { return all }
     for group in kafka.groups.all.prefix(limit - all.count) {
-      all.append(await kafka.summary(of: group, for: ""))
+      all.append(await kafka.summary(of: group, for: "", until: deadline))
     }
     return all
   }
 
   func details(of group: ConsumerGroup, for caller: Requester) async -> GroupInfo {
-    var info = await summary(of: group, for: caller.subject)
+    let deadline: ContinuousClock.Instant = .now + BucketThreads.patience
+    var info = await summary(of: group, for: caller.subject, until: deadline)
     let owned = Dictionary(group.slots.map { ($0.owner, UInt32(1)) }, uniquingKeysWith: +)
     info.members = group.members.map { state in
       var member = GroupMemberInfo()
@@ -196,7 +199,7 @@ package struct GroupOperations: Sendable {
       if caller.permits("consume", suspect.log) { slot.error = suspect.error }
       return slot
     }
-    if let found = await oldestSuspect(of: group, for: caller.subject) {
+    if let found = await oldestSuspect(of: group, for: caller.subject, until: deadline) {
       let number: Int = Int(found.slot)
       (info.slots[number].log, info.slots[number].offset) = (found.log, found.record.offset)
       info.slots[number].suspect = true
@@ -213,15 +216,15 @@ package struct GroupOperations: Sendable {
     return info
   }
 
-  private func oldestSuspect(of group: ConsumerGroup, for subject: String) async -> SourceLookup
-    .Found?
-  {
+  private func oldestSuspect(
+    of group: ConsumerGroup, for subject: String, until deadline: ContinuousClock.Instant
+  ) async -> SourceLookup.Found? {
     var ranges: [UInt32: Range<UInt64>] = [:]
     for slot in group.slots where slot.attempts == 0 && slot.workPosition < slot.isolatedUntil {
       ranges[slot.slot] = slot.workPosition..<slot.isolatedUntil
     }
     guard !ranges.isEmpty else { return nil }
-    return try? await core.lookUp(in: group.source, for: subject) {
+    return try? await core.lookUp(in: group.source, for: subject, until: deadline) {
       [ranges] (lookup) throws(CommitLogError) in
       try lookup.first(in: ranges, of: group, limit: Self.maxScannedForSuspect)
     }
@@ -231,7 +234,9 @@ package struct GroupOperations: Sendable {
     group.letters.live(start: core.runner.logs.start).letterCount
   }
 
-  private func summary(of group: ConsumerGroup, for subject: String) async -> GroupInfo {
+  private func summary(
+    of group: ConsumerGroup, for subject: String, until deadline: ContinuousClock.Instant
+  ) async -> GroupInfo {
     var info = GroupInfo()
     (info.name, info.groupID, info.config) = (group.name, group.id, GroupConfig(of: group))
     info.memberCount = UInt32(group.members.count)
@@ -244,7 +249,7 @@ package struct GroupOperations: Sendable {
     info.deadLettersWaiting = waitingLetters(of: group)
     info.redriving = group.letters.queue.letterCount
     let (lowest, isOneLog) = (group.lowestPosition, group.source.log != nil)
-    let found = try? await core.lookUp(in: group.source, for: subject) {
+    let found = try? await core.lookUp(in: group.source, for: subject, until: deadline) {
       (lookup) throws(CommitLogError) in
       let lag = try GroupLag(of: group.slots.map(\.position), in: lookup)
       return (backlog: (lag.records, lag.oldest), lost: try lookup.lost(of: group))
@@ -257,7 +262,7 @@ package struct GroupOperations: Sendable {
     info.lost = found?.lost ?? 0
     guard info.redriving > 0 else { return info }
     info.lag += info.redriving
-    let oldest: UInt64? = try? await core.lookUp(in: group.source, for: subject) {
+    let oldest: UInt64? = try? await core.lookUp(in: group.source, for: subject, until: deadline) {
       (lookup) throws(CommitLogError) -> UInt64 in
       var queue: QueueLookup = QueueLookup(group.letters, from: 0, lookup)
       let letters: [SourceLookup.Found]? = try queue.next(limit: 1)

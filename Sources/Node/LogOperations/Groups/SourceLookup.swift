@@ -225,11 +225,12 @@ struct SourceLookup {
 
 extension LogServiceCore {
   /// Runs `work` on the thread that may wait for the disk.
+  /// - Parameter deadline: ends the wait for the bucket.
   func lookUp<Value: Sendable>(
-    in source: GroupSource, for subject: String,
+    in source: GroupSource, for subject: String, until deadline: ContinuousClock.Instant? = nil,
     _ work: @escaping @Sendable (SourceLookup) throws(CommitLogError) -> Value
   ) async throws(OperationError) -> Value {
-    let result = await coldReads.run(for: subject) {
+    let result = await coldReads.run(for: subject, until: deadline) {
       [runner, sharedSearches] () -> Result<Value, CommitLogError> in
       func attempt() -> Result<Value, CommitLogError> {
         Result { () throws(CommitLogError) in

@@ -59,7 +59,9 @@ package struct KafkaGroupView: Sendable {
     return info
   }
 
-  func summary(of group: KafkaGroup, for subject: String) async -> GroupInfo {
+  func summary(of group: KafkaGroup, for subject: String, until deadline: ContinuousClock.Instant)
+    async -> GroupInfo
+  {
     let progress: KafkaProgress = KafkaProgress(of: group, cursors, core.runner)
     var info = counts(of: group, progress)
     let behind: [KafkaProgress.Partition] = progress.partitions.filter { $0.lag > 0 }
@@ -67,7 +69,7 @@ package struct KafkaGroupView: Sendable {
     for partition in behind.sorted(by: { $0.updated < $1.updated }).prefix(Self.maxLookups) {
       var origin = GroupOrigin()
       (origin.logs, origin.log) = ([partition.name], partition.log)
-      let time = try? await core.lookUp(in: GroupSource(origin), for: subject) {
+      let time = try? await core.lookUp(in: GroupSource(origin), for: subject, until: deadline) {
         (lookup) throws(CommitLogError) in try lookup.backlog(from: partition.next).oldest
       }
       if let time, time > 0 { times.append(time) }
@@ -77,7 +79,7 @@ package struct KafkaGroupView: Sendable {
   }
 
   func details(of group: KafkaGroup, for caller: Requester) async -> GroupInfo {
-    var info = await summary(of: group, for: caller.subject)
+    var info = await summary(of: group, for: caller.subject, until: .now + BucketThreads.patience)
     var owners: [UInt64: String] = [:]
     for (place, state) in group.members.enumerated() {
       var member = GroupMemberInfo()

@@ -91,10 +91,9 @@ package final class KeyLookup: TailWaiter, OpenCall {
   private func stepOffLoop() {
     guard let search else { return }
     guard !loop.isDraining else { return drain() }
-    let scans: FilteredScan = loop.core.scans
-    job = scans.thread.run(for: subject, on: loop.eventLoop) { _ in
+    job = loop.core.scans.run(for: subject, on: loop.eventLoop) { attempt in
       Step { () throws(OperationError) -> GetLatestResponse? in
-        try search.step(scans.logReader, mayBlock: true)
+        try search.step(attempt.readers.logReader, mayBlock: true)
       }
     } then: {
       self.proceed(after: $0)

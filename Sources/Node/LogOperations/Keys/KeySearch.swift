@@ -32,6 +32,10 @@ final class KeySearch: @unchecked Sendable {
   private var maps: [KeyMaps.Map] = []
   private var searched: Int = 0
   private var matches: [Match] = []
+  /// Where an index needs records from the bucket. Other threads take its lock, so they are loaded outside of it.
+  private var evicted: (log: LogHandle, cursor: LogCursor)?
+  /// Keeps them in the cache for the next step.
+  private var loaded: HeldValues?
 
   init(_ request: GetLatestRequest, _ core: LogServiceCore) throws(OperationError) {
     let log: LogHandle = try core.log(named: request.log)
@@ -85,17 +89,25 @@ final class KeySearch: @unchecked Sendable {
       }
       let result: Result<KeyIndex.Progress, OperationError>?
       if mayBlock {
-        result = map.index.withLock { attempt($0) }
+        result = RemoteReads.refusing { map.index.withLock { attempt($0) } }.value
       } else {
         result = map.index.withLockIfAvailable { attempt($0) }
       }
       guard let result else { return nil }
       let progress: KeyIndex.Progress = try result.get()
+      if mayBlock { try loadEvicted(reader) }
       if progress == .full { try awaitMemory() }
       guard progress == .current else { return nil }
       searched += 1
     }
     return try answer(reader, mayBlock: mayBlock)
+  }
+
+  private func loadEvicted(_ reader: LogReader<LinuxDisk>) throws(OperationError) {
+    guard let (log, cursor) = evicted.take() else { return }
+    loaded = reader.prepare(
+      cursor, of: log.parts, limit: log.stableEnd, maxBytes: KeyIndex.readBytes, taking: nil)
+    if let failure = loaded?.failure { throw core.failure(of: failure) }
   }
 
   private func awaitMemory() throws(OperationError) {
@@ -120,6 +132,10 @@ final class KeySearch: @unchecked Sendable {
         from: reader, of: log.parts, in: log.offsets.lowerBound..<log.stableEnd,
         maxRecords: mayBlock ? Self.maxRecords.offLoop : Self.maxRecords.onLoop, mayBlock: mayBlock)
     } catch {
+      if error == .needsStore {
+        evicted = (log, index.cursor)
+        return .wouldBlock
+      }
       guard isOutdated(log) else { throw core.failure(of: error) }
       return .behind
     }

@@ -1,10 +1,9 @@
 import CommitLog
 import LogAPI
-import LogGroup
 
 /// Reads and filters records for consumers on a separate thread. A filter may read the whole log for a few matching
 /// records. On an event loop that would delay all other clients.
-final class FilteredScan: @unchecked Sendable {  // the readers are used on `thread` only
+enum FilteredScan {
   /// Approximate number of bytes to read for one consumer before the next consumer's turn.
   private static let partBytes = 1 << 20
 
@@ -19,29 +18,19 @@ final class FilteredScan: @unchecked Sendable {  // the readers are used on `thr
     var failure: CommitLogError?
   }
 
-  let thread: ReaderThread
-  private let log: CommitLog
-  /// The readers are only for work on `thread`.
-  private(set) lazy var logReader: LogReader<LinuxDisk> = LogReader(log: log)
-  private(set) lazy var reader = RunBatcher(logReader)
-  private(set) lazy var orderReader = OrderReader(log.engine)
-
-  init(_ log: CommitLog, on thread: ReaderThread) {
-    self.log = log
-    self.thread = thread
-  }
-
-  /// Reads from `cursor` on until records match the filter, or until about 1 MiB was read. Call on `thread`.
-  func part(
+  /// Reads from `cursor` on until records match the filter, or until about 1 MiB was read.
+  static func part(
     from cursor: LogCursor, _ limits: RunBatcher.Limits, _ filter: RecordFilter,
-    for job: ReaderThread.Job
+    in attempt: ReaderThread.Attempt
   ) -> Part {
     var part = Part(cursor: cursor)
     var bytes = 0
     do throws(CommitLogError) {
-      while bytes < Self.partBytes, part.records.isEmpty, !part.hasStopped, !job.isCancelled {
+      while bytes < Self.partBytes, part.records.isEmpty, !part.hasStopped, !attempt.job.isCancelled
+      {
         var stop: UInt64?
-        let outcome = try reader.read(&part.cursor, limits, mayBlock: true) { run in
+        let outcome = try attempt.readers.batcher.read(&part.cursor, limits, mayBlock: true) {
+          run in
           bytes += run.bytes.count
           stop = filter.apply(run, &part.records)
         }

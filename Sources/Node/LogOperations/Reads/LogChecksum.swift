@@ -40,6 +40,11 @@ package struct LogChecksum: Sendable {
     var sum = self
     let reader = LogReader(core.runner.log.engine, verifiesAlways: true)
     do throws(CommitLogError) {
+      if request.skipEvicted, bytes == 0, case let local = try firstLocalOffset(),
+        local > cursor.nextOffset
+      {
+        (sum.end, sum.response.evictedEnd) = (cursor.nextOffset, local)
+      }
       while !sum.isDone, sum.bytes < bytes + Self.stepBytes {
         // Runs with gaps depend on how a server stores them, but all servers must end at the same record.
         let room: Int =
@@ -61,6 +66,29 @@ package struct LogChecksum: Sendable {
     sum.response.toOffset = min(end, log.removed.firstKept(from: sum.cursor.nextOffset))
     guard sum.isDone, sum.isOutdated else { return sum }
     return try LogChecksum(request, core)
+  }
+
+  /// The offset after the range's evicted records. Does not ask the bucket.
+  private func firstLocalOffset() throws(CommitLogError) -> UInt64 {
+    let evicted: UInt64 = core.runner.log.engine.evictedThrough
+    guard evicted > 0 else { return cursor.nextOffset }
+    let reader: LogReader<LinuxDisk> = LogReader(log: core.runner.log)
+    var (low, high, probe): (UInt64, UInt64, UInt64) = (cursor.nextOffset, end, cursor.nextOffset)
+    while low < high {
+      let kept: UInt64 = log.removed.firstKept(from: probe)
+      var entry: UInt64 = 0
+      do throws(CommitLogError) {
+        entry = try RemoteReads.refusing { () throws(CommitLogError) -> UInt64 in
+          guard kept < end else { return UInt64.max }
+          return try reader.place(before: kept + 1, of: log.parts)?.entry ?? UInt64.max
+        }.value
+      } catch {
+        guard error.isRemote else { throw error }
+      }
+      if entry > evicted { high = probe } else { low = probe + 1 }
+      probe = low + (high - low) / 2
+    }
+    return min(end, low == cursor.nextOffset ? low : log.removed.firstKept(from: low))
   }
 
   /// Whether records of the range may have been removed meanwhile. The sum may then lack some of them.

@@ -302,8 +302,8 @@ package final class LogSource: ReadSource {
       bytes: limits.bytes)
     let delivery = context.deliveryTracer(of: log.name)
     guard let filter else { return try readStored(limits, delivery, deliver) }
-    return context.step(on: core.scans.thread) { [scans = core.scans, cursor] job in
-      scans.part(from: cursor, limits, filter, for: job)
+    return context.step(on: core.scans) { [cursor] attempt in
+      FilteredScan.part(from: cursor, limits, filter, in: attempt)
     } then: { [self] part throws(OperationError) in
       scanned = (part, delivery)
       return .more
@@ -317,13 +317,14 @@ package final class LogSource: ReadSource {
     var reported: UInt64 = next
     let outcome: ReadOutcome
     do throws(CommitLogError) {
-      outcome = try context.loop.reader.read(
-        &cursor, limits, mayBlock: coldReads >= ReaderThread.maxWarmUps
-      ) { run in
-        let isLast: Bool = limits.log.removed.firstKept(from: run.endOffset) >= limits.offset
-        reported = isLast ? limits.offset : run.endOffset
-        deliver(Batch(records: .stored(run), position: position, next: reported))
-        delivery?.sent(run)
+      outcome = try ReaderThread.readOnLoop(after: coldReads) {
+        (mayBlock: Bool) throws(CommitLogError) -> ReadOutcome in
+        try context.loop.reader.read(&cursor, limits, mayBlock: mayBlock) { run in
+          let isLast: Bool = limits.log.removed.firstKept(from: run.endOffset) >= limits.offset
+          reported = isLast ? limits.offset : run.endOffset
+          deliver(Batch(records: .stored(run), position: position, next: reported))
+          delivery?.sent(run)
+        }
       }
     } catch {
       throw core.failure(of: error)
@@ -340,10 +341,9 @@ package final class LogSource: ReadSource {
       return log.isClosed && log.isStable ? .finished : .atEnd
     case .wouldBlock:
       coldReads += 1
-      return context.prepare(
-        cursor, of: log,
-        limit: limits.records == 1 && request.extent != .stream
-          ? min(limits.offset, next + 1) : limits.offset, maxBytes: limits.bytes)
+      let isSingle: Bool = limits.records == 1 && request.extent != .stream
+      let limit: UInt64 = isSingle ? min(limits.offset, next + 1) : limits.offset
+      return context.prepare(context.loading(cursor, of: log, limit: limit, maxBytes: limits.bytes))
     }
   }
 

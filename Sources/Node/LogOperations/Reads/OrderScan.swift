@@ -175,7 +175,8 @@ struct OrderScan: Sendable {
     } catch .offsetTruncated {
       // Retention was faster. The next step skips what it has removed.
     } catch {
-      step.failure = core.failure(of: error)
+      // Batches do not wait for the bucket. The next step does.
+      if error != .needsStore || step.batches.isEmpty { step.failure = core.failure(of: error) }
     }
     step.position = position
     // Past the records of other logs: their segment may be gone when the consumer comes back.

@@ -121,10 +121,10 @@ package final class OrderSource: ReadSource {
   }
 
   private func findStart() -> ReadStep {
-    context.step(on: core.scans.thread) { [scan, rights = context.rights()] _ in
+    context.step(on: core.scans) { [scan, rights = context.rights()] attempt in
       Result { () throws(OperationError) -> (OrderScan.Step, PermittedLogs) in
         let permitted = PermittedLogs(scan.selection, rights)
-        return (try scan.start(scan.core.scans.orderReader, permitted), permitted)
+        return (try scan.start(attempt.readers.orderReader, permitted), permitted)
       }
     } then: { [self] result throws(OperationError) in
       let start = try result.get()
@@ -204,10 +204,14 @@ package final class OrderSource: ReadSource {
       transactionWait = TransactionWait(in: open.log, of: logs.named)
       return .atEnd
     }
-    return context.step(on: core.scans.thread) {
-      [scan, position, last, rights = context.rights()] _ -> (OrderScan.Step, PermittedLogs) in
-      let (reader, current) = (scan.core.scans.orderReader, former.updated(to: rights))
-      return (scan.step(from: position, through: last, reader, current, former: former), current)
+    return context.step(on: core.scans) {
+      [scan, position, last, rights = context.rights()] attempt -> (OrderScan.Step, PermittedLogs)
+      in
+      let (reader, current) = (attempt.readers.orderReader, former.updated(to: rights))
+      let step: OrderScan.Step = scan.step(
+        from: position, through: last, reader, current, former: former)
+      if !step.batches.isEmpty { attempt.worth = .complete }
+      return (step, current)
     } then: { [self] result throws(OperationError) in
       (scanned, permitted) = (result.0, result.1)
       return .more

@@ -1,7 +1,7 @@
 package import CommitLog
 
 /// Many logs, each from an offset of its own, as the source of a `ReadSession` that fills one response. The failure of one
-/// log does not end the read of the others. Does not check the access rules.
+/// log does not end the read of the others, and none waits while another is loaded from the bucket. Does not check the access rules.
 package final class PartitionSource: ReadSource {
   package struct Partition {
     package let name: String
@@ -12,6 +12,9 @@ package final class PartitionSource: ReadSource {
     /// How many more bytes the response may have of this log.
     fileprivate var room: Int
     fileprivate let isolation: IsolationLevel
+    fileprivate var isServed: Bool = false
+    /// Whether the next records are only in the bucket, and their load has not started.
+    fileprivate var needsLoad: Bool = false
 
     package init(
       _ name: String, _ log: LogHandle?, from cursor: LogCursor, maxBytes: Int,
@@ -74,6 +77,13 @@ package final class PartitionSource: ReadSource {
   private var misses = 0
   /// The places of the logs that the current pass still has to read, the next one last.
   private var unread: [Int] = []
+  /// `BucketLoads.version` when the current pass first left a log to the bucket; nil if it has not.
+  private var loadsVersion: Int?
+  private var hasAwaitedLoads: Bool = false
+  /// Whether a log's load could not start. Logs with records in the response then start none, so that all get their turn.
+  private var lacksLoads: Bool = false
+  /// Keeps the records of the last used load in the cache.
+  private var usedLoad: BucketLoads.Load?
 
   /// The first record or batch is delivered whatever its size. Logs are read in their order.
   /// - Parameter maxCodec: batches with a higher one are delivered as records.
@@ -103,6 +113,7 @@ package final class PartitionSource: ReadSource {
   package func read(_ deliver: (Batch) -> Void) throws(OperationError) -> ReadStep {
     guard let place = unread.last else {
       if isLastPass { return .finished }
+      if let loadsVersion, loadsVersion != context.loop.bucketLoads.version { isStale = true }
       return isStale ? beginPass() : .atEnd
     }
     do throws(OperationError) {
@@ -118,6 +129,10 @@ package final class PartitionSource: ReadSource {
 
   package func wait(_ waiter: any TailWaiter) {
     (hasWaited, isStale) = (true, true)
+    if loadsVersion != nil {
+      hasAwaitedLoads = true
+      context.loop.bucketLoads.wait(waiter, of: context.subject)
+    }
     for partition in partitions {
       guard let log = partition.log, !(log.isClosed && partition.end == log.offsets.upperBound)
       else { continue }
@@ -128,6 +143,7 @@ package final class PartitionSource: ReadSource {
   }
 
   package func stopWaiting(_ waiter: any TailWaiter) {
+    if hasAwaitedLoads { context.loop.bucketLoads.stopWaiting(waiter, of: context.subject) }
     for partition in partitions where hasWaited {
       if let log = partition.log { context.loop.logWaiters.stopWaiting(waiter, for: log.id) }
     }
@@ -136,7 +152,7 @@ package final class PartitionSource: ReadSource {
   // MARK: - One pass over the logs
 
   private func beginPass() -> ReadStep {
-    (unread, isStale) = ([], false)
+    (unread, isStale, loadsVersion) = ([], false, nil)
     for place in partitions.indices where partitions[place].failure == nil {
       do throws(OperationError) {
         if try look(at: &partitions[place]) { unread.append(place) }
@@ -218,25 +234,28 @@ package final class PartitionSource: ReadSource {
     var (size, isTraced, smallerStep): (Int, Bool, Int?) = (0, false, nil)
     let outcome: ReadOutcome
     do throws(CommitLogError) {
-      outcome = try context.loop.logReader.read(
-        &cursor, of: log.parts, limit: end, maxBytes: stepBytes, taking: filter,
-        mayBlock: coldReads >= ReaderThread.maxWarmUps
-      ) { run in
-        let bytes: Int = sizeInResponse(run, place)
-        if bytes > room, case .records(let records) = run, records.count > 1 {
-          return smallerStep = run.byteCount * room / bytes
-        }
-        guard bytes <= mostBytes else { return }
-        size = bytes
-        let estimate: Int = (size / Self.recordCount(of: run) + 1) * min(waiting, room)
-        deliver(
-          Batch(
-            place: place, content: .run(run), bytes: size,
-            expectedBytes: max(
-              size, min(room, estimate, size + min(room, enoughBytes - deliveredBytes)))))
-        switch run {
-        case .records(let records): delivery?.sent(records)
-        case .batch(let batch): isTraced = batch.isTraced
+      outcome = try ReaderThread.readOnLoop(after: coldReads) {
+        (mayBlock: Bool) throws(CommitLogError) -> ReadOutcome in
+        try context.loop.logReader.read(
+          &cursor, of: log.parts, limit: end, maxBytes: stepBytes, taking: filter,
+          mayBlock: mayBlock
+        ) { run in
+          let bytes: Int = sizeInResponse(run, place)
+          if bytes > room, case .records(let records) = run, records.count > 1 {
+            return smallerStep = run.byteCount * room / bytes
+          }
+          guard bytes <= mostBytes else { return }
+          size = bytes
+          let estimate: Int = (size / Self.recordCount(of: run) + 1) * min(waiting, room)
+          deliver(
+            Batch(
+              place: place, content: .run(run), bytes: size,
+              expectedBytes: max(
+                size, min(room, estimate, size + min(room, enoughBytes - deliveredBytes)))))
+          switch run {
+          case .records(let records): delivery?.sent(records)
+          case .batch(let batch): isTraced = batch.isTraced
+          }
         }
       }
     } catch {
@@ -247,7 +266,9 @@ package final class PartitionSource: ReadSource {
     let waits: Bool = outcome == .wouldBlock && (misses == 0 || room >= Self.stepBytes)
     coldReads = waits ? coldReads + 1 : 0
     guard !waits else {
-      return context.prepare(cursor, of: log, limit: end, maxBytes: stepBytes, taking: filter)
+      return try prepare(
+        place, of: log,
+        context.loading(cursor, of: log, limit: end, maxBytes: stepBytes, taking: filter))
     }
     if outcome == .atEnd, cursor.nextOffset == end, gapBytes <= mostBytes {
       size = gapBytes
@@ -258,12 +279,55 @@ package final class PartitionSource: ReadSource {
       if deliveredBytes > 0 { (misses, isLastPass) = (isFull ? Self.maxMisses : misses + 1, true) }
       return nil
     }
-    let before: LogCursor = exchange(&partitions[place].cursor, with: cursor)
-    (partitions[place].room, deliveredBytes) = (
-      partitions[place].room - size, deliveredBytes + size
-    )
+    let before: LogCursor = advance(place, of: log, to: cursor, by: size)
     guard isTraced, let delivery else { return .more }
     return trace(log, from: before, to: cursor.nextOffset, delivery)
+  }
+
+  /// Moves past what was delivered, and returns the former cursor.
+  private func advance(_ place: Int, of log: LogHandle, to cursor: LogCursor, by size: Int)
+    -> LogCursor
+  {
+    let loads: BucketLoads = context.loop.bucketLoads
+    if !loads.isEmpty,
+      let load = loads.remove(
+        at: .init(log: log.id, offset: partitions[place].next), of: context.subject)
+    {
+      usedLoad = load
+    }
+    partitions[place].room -= size
+    partitions[place].isServed = true
+    partitions[place].needsLoad = false
+    deliveredBytes += size
+    return exchange(&partitions[place].cursor, with: cursor)
+  }
+
+  /// The step after a read that would have blocked; nil if the records come from the bucket, and the pass goes on without them.
+  private func prepare(
+    _ place: Int, of log: LogHandle, _ work: @escaping @Sendable () -> HeldValues
+  )
+    throws(OperationError) -> ReadStep?
+  {
+    let loads: BucketLoads = context.loop.bucketLoads
+    let start: BucketLoads.Place = BucketLoads.Place(log: log.id, offset: partitions[place].next)
+    let known: BucketLoads.Load? = loads.load(at: start, of: context.subject)
+    if let failure = known?.result?.failure {
+      coldReads = 0
+      loads.remove(at: start, of: context.subject)
+      throw context.loop.core.failure(of: failure)
+    }
+    if known == nil || known?.result != nil {
+      guard partitions[place].needsLoad else {
+        return context.prepare(work, ifEvicted: { self.partitions[place].needsLoad = true })
+      }
+      if !(lacksLoads && partitions[place].isServed), loads.start(at: start, context, work) {
+        partitions[place].needsLoad = false
+      } else {
+        lacksLoads = true
+      }
+    }
+    (coldReads, loadsVersion) = (0, loadsVersion ?? loads.version)
+    return nil
   }
 
   private static func recordCount(of run: StoredRun) -> Int {
@@ -274,11 +338,11 @@ package final class PartitionSource: ReadSource {
   private func trace(
     _ log: LogHandle, from start: LogCursor, to end: UInt64, _ delivery: DeliveryTracer
   ) -> ReadStep {
-    let scans: FilteredScan = context.loop.core.scans
     isTracing = true
-    return context.step(on: scans.thread) { _ in
+    return context.step(on: context.loop.core.scans) { attempt in
+      attempt.worth = .complete
       var cursor: LogCursor = start
-      _ = try? scans.reader.read(
+      _ = try? attempt.readers.batcher.read(
         &cursor, .init(log: log.parts, offset: end, records: .max, bytes: .max), mayBlock: true
       ) { delivery.sent($0) }
     } then: { _ throws(OperationError) in

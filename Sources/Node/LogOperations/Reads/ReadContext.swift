@@ -23,7 +23,7 @@ package struct ReadContext {
 
   /// The step that runs `work` on `thread`, and then `rest` on the event loop.
   func step<Value>(
-    on thread: ReaderThread, _ work: @escaping @Sendable (ReaderThread.Job) -> Value,
+    on thread: ReaderThread, _ work: @escaping @Sendable (ReaderThread.Attempt) -> Value,
     then rest: @escaping (Value) throws(OperationError) -> ReadStep
   ) -> ReadStep {
     .later { resume in
@@ -33,18 +33,37 @@ package struct ReadContext {
     }
   }
 
-  /// The step after a read that would have blocked. Decoded records stay in the cache while the session resumes.
-  func prepare(
+  /// The work that loads what a read would have blocked for.
+  func loading(
     _ cursor: LogCursor, of log: LogHandle, limit: UInt64, maxBytes: Int,
     taking filter: BatchFilter? = nil
-  ) -> ReadStep {
-    .later { resume in
-      loop.core.coldReads.run(for: subject, on: loop.eventLoop) {
-        [storage = loop.core.runner.log] _ in
-        LogReader(log: storage).prepare(
-          cursor, of: log.parts, limit: limit, maxBytes: maxBytes, taking: filter)
-      } then: { decoded in
-        withExtendedLifetime(decoded) { resume { () throws(OperationError) in .more } }
+  ) -> @Sendable () -> HeldValues {
+    return { [storage = loop.core.runner.log] in
+      LogReader(log: storage).prepare(
+        cursor, of: log.parts, limit: limit, maxBytes: maxBytes, taking: filter)
+    }
+  }
+
+  /// The step after a read that would have blocked. Decoded records stay in the cache while the session resumes.
+  /// - Parameter ifEvicted: is called instead of waiting for the bucket.
+  func prepare(_ load: @escaping @Sendable () -> HeldValues, ifEvicted: (() -> Void)? = nil)
+    -> ReadStep
+  {
+    let waits: Bool = ifEvicted == nil
+    return .later { resume in
+      loop.core.coldReads.run(for: subject, on: loop.eventLoop) { attempt -> HeldValues in
+        let held: HeldValues = load()
+        if !waits || held.failure == nil { attempt.worth = .complete }
+        return held
+      } then: { (decoded: HeldValues) in
+        withExtendedLifetime(decoded) {
+          resume { () throws(OperationError) -> ReadStep in
+            guard let failure = decoded.failure else { return .more }
+            guard let ifEvicted else { throw loop.core.failure(of: failure) }
+            ifEvicted()
+            return .more
+          }
+        }
       }
     }
   }

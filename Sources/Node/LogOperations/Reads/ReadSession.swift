@@ -49,6 +49,7 @@ package final class ReadSession<Source: ReadSource>: TailWaiter, OpenCall {
 
   package var isReady: Bool { phase == .ready }
   package var isWaiting: Bool { phase == .waiting }
+  package var awaitsBucket: Bool { job?.needsBucket ?? false }
   /// Whether the session waits on a server that gets no new records.
   package var isStalled: Bool { isWaiting && loop.core.runner.status.isStalled }
 

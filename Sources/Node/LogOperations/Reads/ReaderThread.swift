@@ -1,19 +1,23 @@
-import LogGroup
 import CommitLog
+import LogGroup
 package import NIOCore
 import Serving
 import Synchronization
 
 /// A thread for reads that may wait for the disk or take long. Clients take turns: however many reads one client has
 /// queued, another client waits for only one of them. A long read should check `Job.isCancelled` now and then.
+///
+/// It never waits for the bucket. Work that needs it fails here, and runs again on `BucketThreads`. So work must be repeatable.
 package final class ReaderThread: Sendable {
   /// One read, which can be cancelled.
   package final class Job: Sendable {
     /// The function that reads; nil once it has started or was cancelled.
-    private let work = Mutex<(@Sendable () -> Void)?>(nil)
+    private let work: Mutex<(@Sendable (Attempt) -> Void)?> = Mutex(nil)
     private let cancelled = Atomic(false)
+    private let remote: Atomic<Bool> = Atomic(false)
 
     package var isCancelled: Bool { cancelled.load(ordering: .relaxed) }
+    var needsBucket: Bool { remote.load(ordering: .relaxed) }
 
     /// Cancels the read. If it is still queued, it never starts, and the memory it holds is freed at once.
     package func cancel() {
@@ -21,54 +25,144 @@ package final class ReaderThread: Sendable {
       work.withLock { $0 = nil }
     }
 
-    fileprivate func put(_ work: @escaping @Sendable () -> Void) {
-      self.work.withLock { $0 = work }
+    func put(_ work: @escaping @Sendable (Attempt) -> Void) {
+      self.work.withLock { if !isCancelled { $0 = work } }
     }
 
-    fileprivate func run() { work.withLock { $0.take() }?() }
+    func noteBucket() { remote.store(true, ordering: .relaxed) }
+
+    func run(_ readers: ThreadReaders) { work.withLock { $0.take() }?(Attempt(self, readers)) }
+  }
+
+  /// One run of a job's work.
+  package final class Attempt {
+    enum Worth {
+      case nothing
+      /// The result lacks only details. It counts if the bucket takes longer than `BucketThreads.patience`.
+      case fallback
+      /// The work is not repeated.
+      case complete
+    }
+
+    let job: Job
+    let readers: ThreadReaders
+    /// What the result is worth if the work was refused the bucket.
+    var worth: Worth = .nothing
+
+    init(_ job: Job, _ readers: ThreadReaders) { (self.job, self.readers) = (job, readers) }
+
+    /// For work that fails unless it can do without the bucket.
+    func fallbackIfSuccessful<Value>(_ result: Result<Value, OperationError>) -> Result<
+      Value, OperationError
+    > {
+      if case .success = result { worth = .fallback }
+      return result
+    }
   }
 
   private let thread: DiskThread
+  private let readers: ThreadReaders
+  private let bucket: BucketThreads
   /// Queued reads, by the client's name in UTF-8.
   private let waiting = Mutex(FairQueue<[UInt8], Job>())
 
-  init(_ thread: DiskThread) { self.thread = thread }
+  init(_ thread: DiskThread, reading log: CommitLog, _ bucket: BucketThreads) {
+    self.thread = thread
+    self.bucket = bucket
+    readers = ThreadReaders(log)
+  }
 
-  /// Runs `work` on this thread, then passes its result to `done` on `eventLoop`.
+  /// Runs `work`, then passes its result to `done` on `eventLoop`.
   /// - Parameter client: the client's name in the access rules.
   package func run<Value>(
-    for client: String, on eventLoop: any EventLoop, _ work: @escaping @Sendable (Job) -> Value,
+    for client: String, on eventLoop: any EventLoop, _ work: @escaping @Sendable (Attempt) -> Value,
     then done: @escaping (Value) -> Void
   ) -> Job {
-    let job = Job()
-    let box = UncheckedBox(done)
-    job.put {
-      let value = UncheckedBox(work(job))
-      eventLoop.execute { box.value(value.value) }
+    let job: Job = Job()
+    var pending: ((Value) -> Void)? = done
+    let finish: UncheckedBox<(Value) -> Void> = UncheckedBox({ (value: Value) -> Void in
+      pending.take()?(value)
+    })
+    job.put { [bucket] attempt in
+      let first: (value: Value, wasRefused: Bool) = RemoteReads.refusing { work(attempt) }
+      let value: UncheckedBox<Value> = UncheckedBox(first.value)
+      guard first.wasRefused, attempt.worth != .complete else {
+        return eventLoop.execute { finish.value(value.value) }
+      }
+      if attempt.worth == .fallback {
+        _ = eventLoop.scheduleTask(in: TimeAmount(BucketThreads.patience)) { () -> Void in
+          job.cancel()
+          finish.value(value.value)
+        }
+      }
+      job.put(Self.reporting(work, to: finish, on: eventLoop))
+      bucket.enqueue(job, for: client)
     }
     enqueue(job, for: client)
     return job
   }
 
-  /// Runs `work` on this thread, and returns its result.
-  func run<Value: Sendable>(for client: String, _ work: @escaping @Sendable () -> Value) async
-    -> Value
-  {
-    await withCheckedContinuation { caller in
-      let job = Job()
-      job.put { caller.resume(returning: work()) }
+  /// The same for work that cannot be repeated, or is known to need the bucket. If there is one, it runs on `BucketThreads`.
+  package func runOnce<Value>(
+    for client: String, on eventLoop: any EventLoop, _ work: @escaping @Sendable (Attempt) -> Value,
+    then done: @escaping (Value) -> Void
+  ) -> Job {
+    let job: Job = Job()
+    job.put(Self.reporting(work, to: UncheckedBox(done), on: eventLoop))
+    if bucket.hasStore { bucket.enqueue(job, for: client) } else { enqueue(job, for: client) }
+    return job
+  }
+
+  /// Runs `work`, and returns its result.
+  /// - Parameter deadline: from then on, the result without the bucket counts.
+  func run<Value: Sendable>(
+    for client: String, until deadline: ContinuousClock.Instant? = nil,
+    _ work: @escaping @Sendable () -> Value
+  ) async -> Value {
+    let first: (value: Value, wasRefused: Bool) = await withCheckedContinuation { caller in
+      let job: Job = Job()
+      job.put { _ in caller.resume(returning: RemoteReads.refusing { work() }) }
       enqueue(job, for: client)
+    }
+    guard first.wasRefused else { return first.value }
+    return await bucket.run(for: client, until: deadline, work) ?? first.value
+  }
+
+  private static func reporting<Value>(
+    _ work: @escaping @Sendable (Attempt) -> Value, to done: UncheckedBox<(Value) -> Void>,
+    on eventLoop: any EventLoop
+  ) -> @Sendable (Attempt) -> Void {
+    return { attempt in
+      let value: UncheckedBox<Value> = UncheckedBox(work(attempt))
+      eventLoop.execute { done.value(value.value) }
     }
   }
 
   private func enqueue(_ job: Job, for client: String) {
     waiting.withLock { $0.append(job, of: Array(client.utf8)) }
-    thread.run { [self] in waiting.withLock { $0.popFirst() }?.run() }
+    thread.run { [self] in waiting.withLock { $0.popFirst() }?.run(readers) }
   }
 }
 
 extension ReaderThread {
   /// If an event loop misses records in the page cache although this thread has read them so many times in a row, the cache is
-  /// too small, and the event loop reads from disk itself.
-  static let maxWarmUps = 5
+  /// too small, and the event loop reads from disk itself. It never reads from the bucket.
+  private static let maxWarmUps: Int = 5
+
+  /// Runs a read on an event loop, for which this thread has loaded the records `warmUps` times.
+  @inline(__always)
+  static func readOnLoop(
+    after warmUps: Int, _ read: (_ mayBlock: Bool) throws(CommitLogError) -> ReadOutcome
+  )
+    throws(CommitLogError) -> ReadOutcome
+  {
+    guard warmUps >= maxWarmUps else { return try read(false) }
+    do throws(CommitLogError) {
+      return try RemoteReads.refusing { () throws(CommitLogError) -> ReadOutcome in try read(true) }
+        .value
+    } catch {
+      guard error == .needsStore else { throw error }
+      return .wouldBlock
+    }
+  }
 }

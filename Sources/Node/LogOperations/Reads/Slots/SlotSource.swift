@@ -180,12 +180,12 @@ package final class SlotSource: ReadSource {
   }
 
   private func scanLater(_ scan: SlotScan, from position: UInt64) -> ReadStep {
-    context.step(on: core.scans.thread) { [log, scans = core.scans] _ in
+    context.step(on: core.scans) { [log] attempt in
       Result { () throws(OperationError) -> SlotChunk? in
         // Another member may have been ahead in the queue.
         if let chunk = scan.shared(at: position) { return chunk }
-        guard let log else { return try scan.scan(from: position, scans.orderReader) }
-        return try scan.scan(log, from: position, scans.reader, mayBlock: true)
+        guard let log else { return try scan.scan(from: position, attempt.readers.orderReader) }
+        return try scan.scan(log, from: position, attempt.readers.batcher, mayBlock: true)
       }
     } then: { [self] result throws(OperationError) in
       if let chunk = try result.get() { try take(chunk) } else { emptyScans += 1 }
