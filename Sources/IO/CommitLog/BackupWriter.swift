@@ -106,6 +106,9 @@ struct BackupWriter<D: Disk> {
     }
   }
 
+  /// Whether evicted records are still to be sent.
+  var needsStore: Bool { header.hasPacks && packed <= min(view.lastEvicted, header.firstIndex - 1) }
+
   /// Estimated total size of the backup's frames in bytes.
   var frameBytes: UInt64 {
     let (firstSegment, firstPosition): (Int, UInt64) =
@@ -297,6 +300,9 @@ package final class BackupStream: @unchecked Sendable {
 
   /// Estimated size of the whole backup in bytes.
   package var estimatedBytes: UInt64 { writer.frameBytes }
+
+  /// Whether `next` may wait for the bucket.
+  package var needsStore: Bool { writer.needsStore }
 
   /// The next piece, about 1 MiB or one larger frame; nil after the last one.
   package func next() throws(CommitLogError) -> [UInt8]? { try writer.next() }

@@ -1,6 +1,6 @@
 extension CommitLog {
   /// Reads the records of the data folder `path` from the offset `start` on (nil: all), even while a server uses it.
-  /// Changes nothing. `record` returns false to stop; `skipped` gets a message for each unreadable part.
+  /// Changes nothing. `record` returns false to stop; `skipped` gets a message for each unreadable or evicted part.
   package static func dump(
     folder path: String, from start: UInt64?, _ options: Options, _ record: (Record) throws -> Bool,
     skipped: (String) -> Void
@@ -20,8 +20,10 @@ extension CommitLog {
     let end = meta.flatMap { $0.current.isClean ? $0.current.nextOffset : nil }
     var expected = from
     var failure: (any Error)?
-    let goesOn = try dumpPacked(folder: path, log: 0, options.codec, skipped: skipped) {
+    let evicted: EvictedOffsets = EvictedOffsets()
+    let goesOn = try dumpPacked(folder: path, log: 0, options.codec, evicted, skipped: skipped) {
       part, content in
+      if let text = evicted.report(from: from, before: part.baseOffset) { skipped(text) }
       guard part.endOffset > from else { return true }
       expected = part.endOffset
       let run: RecordRun = RecordRun(content, part.offsets)
@@ -38,7 +40,9 @@ extension CommitLog {
     let unpacked = expected
     for (number, store) in stores.enumerated() {
       let next = number + 1 < stores.count ? stores[number + 1].header.baseOffset : nil
-      if store.header.baseOffset > expected {
+      if let text = evicted.report(from: expected, before: store.header.baseOffset) {
+        skipped(text)
+      } else if store.header.baseOffset > expected {
         skipped("\(logFolder): offsets \(expected)-\(store.header.baseOffset - 1) are missing")
       }
       expected = max(expected, next ?? 0)
@@ -56,7 +60,12 @@ extension CommitLog {
     _ record: (Record) -> Bool, skipped: (String) -> Void
   ) throws {
     var next: UInt64 = start.offset
+    let evicted: EvictedOffsets = EvictedOffsets()
+    let first: UInt64 = tree.removed.firstKept(from: next)
     func pass(_ part: PartHeader, _ content: UnsafeRawBufferPointer) -> Bool {
+      if part.log == tree.log, let text = evicted.report(from: first, before: part.baseOffset) {
+        skipped(text)
+      }
       guard part.log == tree.log,
         part.endOffset > tree.removed.firstKept(from: max(next, part.baseOffset))
       else { return true }
@@ -75,19 +84,21 @@ extension CommitLog {
     try dumpEntries(folder: path) { (_) -> UInt64? in
       // The segments were opened first, so the dump misses none that a running server packs meanwhile.
       let goesOn: Bool = try dumpPacked(
-        folder: path, log: tree.log, options.codec, skipped: skipped, pass)
+        folder: path, log: tree.log, options.codec, evicted, skipped: skipped, pass)
       return goesOn ? start.index : nil
     } _: { header, body in
       (header.parts(in: body) ?? []).allSatisfy { pass($0, $0.content(in: body)) }
     } skipped: {
       skipped($0)
     }
+    if let text = evicted.report(from: first, before: tree.endOffset) { skipped(text) }
   }
 
   /// Passes the packed parts of the log with this id to `body`, until it returns false; then the result is false, too.
   /// Otherwise like `dump`.
   private static func dumpPacked(
-    folder path: String, log: UInt64, _ codec: (any BlockCodec)?, skipped: (String) -> Void,
+    folder path: String, log: UInt64, _ codec: (any BlockCodec)?, _ evicted: EvictedOffsets,
+    skipped: (String) -> Void,
     _ body: (PartHeader, _ content: UnsafeRawBufferPointer) -> Bool
   ) throws -> Bool {
     let disk = LinuxDisk(readOnly: true)
@@ -102,7 +113,8 @@ extension CommitLog {
     let packs = try Pack.all(disk, in: logFolder, of: identity.logInstanceID, floor: floor) {
       skipped("\($0)")
     }
-    for pack in packs where goesOn {
+    evicted.isPending = packs.first?.isRemote == true
+    for pack in packs where goesOn && !pack.isRemote {
       if pack.file == nil {
         skipped(
           "\(logFolder): the packed records of the entries \(pack.header.indexes) are missing")
@@ -240,6 +252,19 @@ extension CommitLog {
         "\(store.file.path), byte \(place.0): \(what); skipping from offset \(place.1) "
           + "to the next readable record, at offset \(scan.nextOffset)")
     }
+  }
+}
+
+/// The evicted records that a dump skips. Only the log's first local record shows where they end.
+private final class EvictedOffsets {
+  var isPending: Bool = false
+
+  /// The message, at the first call, if any of them were asked for.
+  func report(from first: UInt64, before local: UInt64) -> String? {
+    defer { isPending = false }
+    guard isPending, first < local else { return nil }
+    return
+      "skipping offsets \(first)-\(local - 1), which are evicted to the bucket; read them through a server"
   }
 }
 

@@ -60,6 +60,10 @@ package struct Inspection: Sendable {
   package var offsets: Range<UInt64> = 0..<0
   /// Number of records of named logs, with removed ones that are still on disk.
   package var namedRecords: UInt64 = 0
+  /// The last entry whose records are only in the bucket, and were neither checked nor counted; 0 if there is none.
+  package var lastEvicted: UInt64 = 0
+  /// The entry by which they were evicted.
+  var evictedBy: UInt64 = 0
   package var wasClosed = false
   /// Whether the folder belongs to a server, and not to a log of the library or a backup that was just restored.
   var isReplicated = false
@@ -79,6 +83,12 @@ package struct Inspection: Sendable {
   package var mayLoseReplicatedEntries: Bool {
     isReplicated
       && (hasCut || findings.contains { $0.remedy == .remake && $0.file.hasSuffix("/meta") })
+  }
+  /// Whether a repair would remove the entry by which records were evicted.
+  package var cutsEviction: Bool {
+    findings.contains {
+      if case .cutLog(let index, _) = $0.remedy { index <= evictedBy } else { false }
+    }
   }
   /// Whether a repair removes entries from the end of the log because of damage.
   var hasCut: Bool {
@@ -148,8 +158,16 @@ struct Inspector<D: Disk> {
       faults.append($0)
     }
     for error in faults { note(logFolder, 0, 0, "\(error)", .leave) }
-    bytesInAll += packs.reduce(0) { $0 + $1.header.fileBytes }
-    for pack in packs {
+    for pack in packs where pack.isRemote {
+      result.lastEvicted = min(pack.header.lastIndex, floor.firstIndex - 1)
+      if pack.header.defaultCount > 0 { firstPacked = min(firstPacked, pack.header.defaultStart) }
+    }
+    if result.lastEvicted > 0 {
+      result.evictedBy = try EvictedEntries.read(disk, in: logFolder)?.index ?? 0
+    }
+    let local: [Pack<D.File>] = packs.filter { !$0.isRemote }
+    bytesInAll += local.reduce(0) { $0 + $1.header.fileBytes }
+    for pack in local {
       let header = pack.header
       guard pack.file != nil else {
         let what =

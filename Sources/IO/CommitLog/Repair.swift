@@ -160,7 +160,7 @@ struct Repair<D: Disk> {
     meta.isClean = false
     if old == nil {
       meta.hasPacks = try disk.names(in: logFolder).contains {
-        PackHeader.indexes(named: $0) != nil
+        PackHeader.indexes(named: $0) != nil || $0 == EvictedEntries.fileName
       }
     }
     if let first = stores.first {

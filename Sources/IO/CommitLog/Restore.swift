@@ -1,4 +1,4 @@
-/// Creates a data folder from a backup. Writes and syncs everything in a temporary folder. That gets the target's name in
+/// Creates a data folder from a backup or a manifest. Writes and syncs everything in a temporary folder. That gets the target's name in
 /// one step or, if the target exists, lies inside it: a mount point cannot be replaced. No log opens a part of a restore.
 struct Restore<D: Disk> {
   /// Frames are written and synced in groups of this size, in bytes.
@@ -27,12 +27,36 @@ struct Restore<D: Disk> {
   func run(_ reader: inout BackupReader, _ source: BackupReader.Source) throws
     -> BackupSummary
   {
+    try create { try write(&reader, source) }
+  }
+
+  /// Creates a log without entries, whose records are all in the objects of `manifest`.
+  func run(_ manifest: Manifest, _ restart: LogRestart, state: [UInt8], featureLevel: UInt32) throws
+  {
+    var identity: LogIdentity = options.newIdentity()
+    // The objects have the log's id in their headers.
+    (identity.logInstanceID, identity.featureLevel) = (manifest.log, featureLevel)
+    if keepsClusterID { identity.clusterID = manifest.cluster }
+    let header: BackupHeader = BackupHeader(
+      identity, tail: restart.tail, startOffset: restart.packedStart ?? 0,
+      featureLevel: featureLevel)
+    try create {
+      let engine: LogEngine<D> = try LogEngine(
+        draft, disk: disk, options: options, origin: LogOrigin(identity: identity, header))
+      try engine.restore(manifest, servingFrom: header.startOffset)
+      try engine.saveRestoredState(state)
+      try engine.close()
+    }
+  }
+
+  /// - Parameter fill: writes the temporary folder.
+  private func create<Summary>(_ fill: () throws -> Summary) throws -> Summary {
     try checkTarget()
     noteLeftovers()
-    if isInPlace { return try runInPlace(&reader, source) }
-    let summary: BackupSummary
+    if isInPlace { return try createInPlace(fill) }
+    let summary: Summary
     do {
-      summary = try write(&reader, source)
+      summary = try fill()
       try disk.rename(draft, to: target)
     } catch {
       // Throw the first error, not one from the cleanup.
@@ -44,9 +68,7 @@ struct Restore<D: Disk> {
   }
 
   /// Moves the files out of the temporary folder, the identity file last: it makes the target a data folder.
-  private func runInPlace(_ reader: inout BackupReader, _ source: BackupReader.Source) throws
-    -> BackupSummary
-  {
+  private func createInPlace<Summary>(_ fill: () throws -> Summary) throws -> Summary {
     let (from, to) = (DataFolder(path: draft), DataFolder(path: target))
     let lock = try disk.lock(to.lockFile, folder: target)
     defer { withExtendedLifetime(lock) {} }
@@ -57,10 +79,10 @@ struct Restore<D: Disk> {
       try disk.syncFolder(target)
       try removeDraft()
     }
-    let summary: BackupSummary
+    let summary: Summary
     do {
       try clear()
-      summary = try write(&reader, source)
+      summary = try fill()
       try disk.syncFolder(target)
       try disk.rename(from.logsFolder, to: to.logsFolder)
       try disk.syncFolder(target)
@@ -327,6 +349,17 @@ extension LogEngine {
       disk: disk, target: folder.withoutTrailingSlashes, options: options.checked(),
       keepsClusterID: keepsClusterID)
     return try restore.run(&reader, source)
+  }
+
+  /// Creates a data folder that continues after the last entry of `manifest`, with the replicated state as of that entry.
+  package static func restore(
+    _ manifest: Manifest, _ restart: LogRestart, state: [UInt8], featureLevel: UInt32,
+    into folder: String, disk: D, options: CommitLog.Options, keepsClusterID: Bool
+  ) throws {
+    try Restore(
+      disk: disk, target: folder.withoutTrailingSlashes, options: options.checked(),
+      keepsClusterID: keepsClusterID
+    ).run(manifest, restart, state: state, featureLevel: featureLevel)
   }
 }
 

@@ -101,18 +101,33 @@ final class BackupCall: ServerCallHandler, OpenCall {
   }
 
   private func readNext(_ stream: BackupStream) {
-    read = service.coldReads.run(for: call.subject, on: call.eventLoop) { _ in
+    let next: @Sendable () -> Result<[UInt8]?, CommitLogError> = {
       Result { () throws(CommitLogError) in try stream.next() }
-    } then: { [weak self] result in
-      guard let self, !self.isOver else { return }
-      self.read = nil
-      switch result {
-      case .failure(let error): self.finish(Status(self.service.failure(of: error)))
-      case .success(nil): self.finish(.ok)
-      case .success(let block?):
-        self.block = block[...]
-        self.pump()
+    }
+    if stream.needsStore {
+      read = service.coldReads.runOnce(for: call.subject, on: call.eventLoop) { _ in
+        next()
+      } then: { [weak self] result in
+        self?.send(result)
       }
+    } else {
+      read = service.coldReads.run(for: call.subject, on: call.eventLoop) { _ in
+        next()
+      } then: { [weak self] result in
+        self?.send(result)
+      }
+    }
+  }
+
+  private func send(_ result: Result<[UInt8]?, CommitLogError>) {
+    guard !isOver else { return }
+    read = nil
+    switch result {
+    case .failure(let error): finish(Status(service.failure(of: error)))
+    case .success(nil): finish(.ok)
+    case .success(let next?):
+      block = next[...]
+      pump()
     }
   }
 

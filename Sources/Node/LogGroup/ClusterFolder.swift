@@ -6,7 +6,7 @@ import Protobuf
 
 /// Prepares a data folder for a cluster member. A step that a crash interrupts is repeated at the next start.
 package struct ClusterFolder<D: Disk> {
-  private let path: String
+  let path: String
   private let disk: D
   private let options: CommitLog.Options
   /// The file that records the folder's progress in joining or forming a cluster.
@@ -87,6 +87,12 @@ package struct ClusterFolder<D: Disk> {
 
   /// Whether `verify --repair` has given up entries, and the server must not start yet. See `ClusterRecovery.finishRepair`.
   package var hasUnfinishedRepair: Bool { disk.exists(DataFolder(path: path).unfinishedRepairFile) }
+
+  /// Keeps the server from starting; durable on return.
+  func noteRepairBegun() throws(CommitLogError) {
+    _ = try disk.create(DataFolder(path: path).unfinishedRepairFile)
+    try disk.syncFolder(path)
+  }
 
   /// Lets the server start again; durable on return.
   package func noteRepairFinished() throws(CommitLogError) {
@@ -186,6 +192,16 @@ package struct ClusterFolder<D: Disk> {
     return state.restored(for: members)
   }
 
+  /// Whether the entries of a restored backup name a manifest. That lists another log's objects, and may have expired.
+  private func namesForeignManifest(_ engine: LogEngine<D>, _ members: [Member])
+    throws(CommitLogError) -> Bool
+  {
+    guard engine.featureLevel >= FeatureLevel.bucket, engine.evictedThrough == 0 else {
+      return false
+    }
+    return try OpenedLog(engine, initialMembers: members).applied.bucket != BucketState()
+  }
+
   /// Appends the entries for the members and the feature level, which are the same on all initial members. In the log
   /// of a former single server, they follow the existing records.
   private func writeFirstEntries(
@@ -195,6 +211,9 @@ package struct ClusterFolder<D: Disk> {
     if initialCluster.featureLevel > 0 {
       try engine.raiseFeatureLevel(to: initialCluster.featureLevel)
       entries.append((.level, LevelEntry(initialCluster.featureLevel).serialized()))
+    }
+    if initialCluster.time == 0, try namesForeignManifest(engine, initialCluster.members) {
+      entries.append((.logs, LogChanges(bucket: BucketState()).serialized()))
     }
     var tail = engine.tail
     if initialCluster.members.count > 1 {

@@ -49,11 +49,40 @@ package final class ClusterRecovery<D: Disk> {
   /// every committed entry that any of them has (paper 5.4.1), unless its older records are damaged or missing.
   package var lastEntry: LogPosition { replica.latest.position }
 
-  /// Finds the deletions that `run` repeats.
-  package func missedDeletions() throws(CommitLogError) -> [MissedDeletion] {
-    var search = HoleSearch(replica.engine, replica.latest)
-    return try search.run()
+  package var hasBucket: Bool { !replica.latest.bucket.manifest.isEmpty }
+  /// The last entry whose records are only in the bucket; 0 if there is none.
+  package var lastEvicted: UInt64 {
+    min(replica.engine.evictedThrough, replica.engine.firstIndex - 1)
   }
+
+  /// Why no new history can begin with this log; nil if one can. Objects never change, so unlike local packs they cannot be
+  /// made to fit a log that lacks the entry which has named their manifest.
+  package var refusal: CommitLogError? {
+    guard lastEvicted > 0, let adopted = replica.engine.manifest else { return nil }
+    let named: BucketState = replica.latest.bucket
+    if let name = ObjectName(named.manifest), name >= adopted.name,
+      named.index >= adopted.lastIndex,
+      adopted.packs.allSatisfy({ $0.asOfIndex <= lastEntry.index })
+    {
+      return nil
+    }
+    return .notADataFolder(
+      folder: folder.path,
+      why:
+        "it has evicted records by an entry that its log lacks; use another server, or `distlogd restore --from-bucket`"
+    )
+  }
+
+  /// Finds the deletions that `run` repeats. Reads from the bucket only if the local packs may be ahead of the log.
+  package func missedDeletions() throws(CommitLogError) -> [MissedDeletion] {
+    if let refusal { throw refusal }
+    var search = HoleSearch(replica.engine, replica.latest)
+    return try search.run(
+      after: lastEvicted, readsBucket: !hasReadablePacks || folder.hasUnfinishedRepair)
+  }
+
+  /// Readable packs lack only what committed entries of this log have deleted.
+  private var hasReadablePacks: Bool { (try? replica.engine.checkPacksReadable()) != nil }
 
   /// Makes this server the only member of a new cluster, and returns the new cluster id; durable on return.
   ///
@@ -61,6 +90,8 @@ package final class ClusterRecovery<D: Disk> {
   /// servers reject it, until this method is run again.
   package func run() throws(CommitLogError) -> String {
     let deletions = try missedDeletions()
+    // From here on the packs are readable, but a second attempt has to read from the bucket again.
+    if lastEvicted > 0, !deletions.isEmpty { try folder.noteRepairBegun() }
     try endDoubt()
     let cluster = UniqueID.random()
     try replica.engine.writeIdentity(of: cluster)
@@ -126,8 +157,8 @@ package final class ClusterRecovery<D: Disk> {
   /// - Returns: lost deletions that the packs have applied already. The server has its next leader repeat them.
   @discardableResult
   package func acceptLoss() throws(CommitLogError) -> [MissedDeletion] {
-    // Readable packs lack only what committed entries of this log have deleted.
-    let deletions = (try? replica.engine.checkPacksReadable()) == nil ? try missedDeletions() : []
+    if let refusal { throw refusal }
+    let deletions: [MissedDeletion] = hasReadablePacks ? [] : try missedDeletions()
     if !deletions.isEmpty { try replica.disk.save(deletions) }
     try endDoubt()
     return deletions

@@ -62,10 +62,23 @@ struct HoleSearch<D: Disk> {
     for log in state.logs.all { tracks[log.id] = Track(log.offsets, without: log.removed) }
   }
 
-  mutating func run() throws(CommitLogError) -> [MissedDeletion] {
-    guard engine.lastPacked > 0 else { return [] }
-    try findHoles()
-    try resolveDoubts()
+  /// - Parameters:
+  ///   - evicted: the last entry that is only in the bucket. Its objects reflect no deletion that the log lacks.
+  ///   - readsBucket: whether to look up where each log ends there. Otherwise a hole directly after that is not found.
+  mutating func run(after evicted: UInt64, readsBucket: Bool) throws(CommitLogError)
+    -> [MissedDeletion]
+  {
+    guard engine.lastPacked > 0, evicted == 0 || evicted + 1 < engine.firstIndex else { return [] }
+    if evicted > 0, readsBucket {
+      for (id, end) in try engine.evictedEnds(of: Set(tracks.keys), through: evicted)
+      where end > tracks[id]?.end ?? 0 {
+        tracks[id]?.end = end
+      }
+    } else if evicted > 0 {
+      unreadable = [1...evicted]
+    }
+    try findHoles(from: evicted + 1)
+    try resolveDoubts(from: evicted + 1)
     let mayLackRemovals: Bool = engine.packsLackRemoved
     return tracks.sorted { $0.key < $1.key }.compactMap {
       deletion(of: $0.key, $0.value, mayLackRemovals: mayLackRemovals)
@@ -94,9 +107,9 @@ struct HoleSearch<D: Disk> {
   }
 
   /// Segments have all their records, so only their headers are read.
-  private mutating func findHoles() throws(CommitLogError) {
+  private mutating func findHoles(from first: UInt64) throws(CommitLogError) {
     let (reader, last) = (PieceReader(engine), state.position.index)
-    var next: UInt64 = 1
+    var next: UInt64 = first
     while next <= last {
       let (faults, isPacked): (Int, Bool) = (unreadable.count, next < engine.firstIndex)
       do throws(CommitLogError) {
@@ -127,11 +140,11 @@ struct HoleSearch<D: Disk> {
 
   /// The links of a named log say in which entry a missing part was. If that entry is readable, the part was deleted.
   /// Sorted packs have no links, so some doubts may remain.
-  private mutating func resolveDoubts() throws(CommitLogError) {
+  private mutating func resolveDoubts(from first: UInt64) throws(CommitLogError) {
     let logs = Set(tracks.filter { $0.key != 0 && !$0.value.doubtful.isEmpty }.keys)
     for id in logs { follow(state.logs[id: id].map { Array($0.parts.roots) } ?? [], of: id) }
     let (reader, last) = (PieceReader(engine), state.position.index)
-    var next: UInt64 = 1
+    var next: UInt64 = first
     while !logs.isEmpty, next <= last {
       do throws(CommitLogError) {
         let read = try reader.read(next...last) { logs.contains($0.log) }

@@ -2,7 +2,6 @@ import ArgumentParser
 import ClusterProtocol
 import CommitLog
 import Foundation
-import KafkaRecords
 import LogGroup
 
 struct AcceptLoss: ParsableCommand {
@@ -24,18 +23,18 @@ struct AcceptLoss: ParsableCommand {
   var folder: String
   @Option(help: "The cluster id, to confirm without a prompt.")
   var confirm: String?
+  @OptionGroup(title: "For a folder with evicted records") var bucket: BucketOptions
 
   func run() throws {
     FolderOwner(of: folder)?.become()
-    let recovery = Exit.orLeave { () throws(CommitLogError) in
-      try ClusterRecovery(folder, disk: LinuxDisk(), options: .withCodecs)
-    }
+    let recovery: ClusterRecovery<LinuxDisk> = Exit.orLeave { try bucket.recovery(of: folder) }
     guard let loss = recovery.loss else {
       return note("This server shows no sign of lost records; there is nothing to accept.")
     }
     note("cluster  \(recovery.clusterID)")
     note("server   \(recovery.own?.name ?? "not a member")")
     note("at risk  acknowledged records from offset \(loss.offset) on")
+    try recovery.reviewBucket()
     try requireConfirmation(
       recovery.clusterID, typed: confirm, prompt: "To accept the loss, type the cluster id:")
     Exit.orLeave { () throws(CommitLogError) in

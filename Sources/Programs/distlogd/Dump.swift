@@ -14,7 +14,7 @@ struct Dump: ParsableCommand {
         distlogd dump ./distlog-data --from 1000 -n 10
 
       Prints one JSON object per record, or one line of text with `-o table`. Changes nothing, and also works while the \
-      server runs. Damaged records are skipped and reported on standard error; the exit code is then 10. Records of aborted \
+      server runs. Damaged and evicted records are skipped and reported on standard error; the exit code is then 10. Records of aborted \
       transactions are left out, and those of open ones are marked.
       """)
 

@@ -31,6 +31,7 @@ struct Recover: ParsableCommand {
   var confirm: String?
   @Flag(help: "Continue although old records are missing or damaged on this server.")
   var acceptDamage = false
+  @OptionGroup(title: "For a folder with evicted records") var bucket: BucketOptions
 
   func run() throws {
     OpenFiles.raiseLimit()
@@ -40,9 +41,7 @@ struct Recover: ParsableCommand {
         folder: folder, options: .withCodecs, progress: Progress.meter("verify"))
     }.findings.filter(\.isDamage)
     Progress.clear()
-    let recovery = Exit.orLeave { () throws(CommitLogError) in
-      try ClusterRecovery(folder, disk: LinuxDisk(), options: .withCodecs)
-    }
+    let recovery: ClusterRecovery<LinuxDisk> = Exit.orLeave { try bucket.recovery(of: folder) }
     let names = recovery.members.map(\.name).joined(separator: ", ")
     note("cluster  \(recovery.clusterID)")
     note("server   \(recovery.own?.name ?? "not a member")")
@@ -57,6 +56,7 @@ struct Recover: ParsableCommand {
       note("This server is already the only member; there is nothing to recover.")
       return
     }
+    try recovery.reviewBucket()
     for missed in Exit.orLeave(recovery.missedDeletions) { note("deleted  \(missed)") }
     guard damage.isEmpty || acceptDamage else {
       note(

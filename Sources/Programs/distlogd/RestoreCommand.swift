@@ -8,9 +8,11 @@ import Observability
 struct RestoreCommand: ParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "restore",
-    abstract: "Create the data folder of one server from a backup.",
+    abstract: "Create the data folder of one server from a backup or the bucket.",
     discussion: """
         distlogd restore orders.backup --data-dir ./restored
+        distlogd restore --from-bucket --config node1.yaml --list
+        distlogd restore --from-bucket --config node1.yaml --at -2h
 
       Restore on one server only: each restored folder is a cluster of its own. Start the other servers with empty data \
       folders and --join; they get the records from this one.
@@ -18,29 +20,70 @@ struct RestoreCommand: ParsableCommand {
       The folder must not exist, or be empty; it may be a mount point, and have lost+found. It can be used only when \
       everything is verified and on disk; a damaged backup is rejected. Records keep their offsets. The folder gets a new \
       cluster id unless --keep-cluster-id is given.
+
+      --from-bucket uses the server's settings: bucket.*, and node.dataDir unless --data-dir is given. It checks that all objects \
+      exist, and downloads no records. The new cluster only reads the bucket until `distlog-client bucket take-over --yes`.
       """)
 
   @Argument(help: "The backup file; - is standard input.")
-  var file: String
+  var file: String?
   @Option(name: [.customLong("data-dir"), .customLong("data")], help: "The new data folder.")
   var dataDir: String?
   @Flag(name: .long, help: "Keep the old cluster id. The old cluster must never run again.")
   var keepClusterId = false
   @Flag(name: .long, help: "Create a new cluster id (the default).")
   var newClusterId = false
-  @Flag(name: .long, help: "Read and verify the backup, but write nothing.")
+  @Flag(
+    name: .long, help: "Read and verify the backup, or check the restore point, but write nothing.")
   var dryRun = false
+  @Flag(help: "Restore the bucket's newest restore point.")
+  var fromBucket: Bool = false
+  @Option(
+    parsing: .unconditional,
+    help: ArgumentHelp(
+      "Take the last restore point at or before this time: \(TimePoint.forms).", valueName: "time"))
+  var at: String?
+  @Flag(help: "Only list the bucket's restore points.")
+  var list: Bool = false
+  @Option(name: [.short, .long], help: "For --list: table or json.")
+  var output: OutputForm?
+  @OptionGroup(title: "For --from-bucket") var bucket: BucketOptions
+
+  var logOptions: CommitLog.Options {
+    var options: CommitLog.Options = .withCodecs
+    options.note = { LogSink.standardError.write("distlogd: \($0)\n") }
+    return options
+  }
 
   func validate() throws {
     if keepClusterId, newClusterId {
       throw ValidationError("--keep-cluster-id and --new-cluster-id cannot be combined")
     }
-    if dataDir == nil, !dryRun {
+    guard fromBucket == (file == nil) else {
+      throw ValidationError("name either a backup file or --from-bucket")
+    }
+    if !fromBucket, at != nil || list || bucket.hasFlags {
+      throw ValidationError("--at, --list, --config and --bucket-* need --from-bucket")
+    }
+    if output != nil, !list { throw ValidationError("--output needs --list") }
+    if let at, TimePoint.parse(at) == nil {
+      throw ValidationError(
+        "--at \(at): " + (TimePoint.ambiguity(of: at) ?? "a time is \(TimePoint.forms)"))
+    }
+    if dataDir == nil, !dryRun, !fromBucket {
       throw ValidationError("--data-dir is missing: name the new data folder")
     }
   }
 
   func run() throws {
+    if let file { restore(file) } else { Exit.orLeave(restoreFromBucket) }
+    guard !dryRun, !list else { return }
+    note(
+      "This folder is for one server. Do not restore on the others: each would be a cluster of its own. "
+        + "Start them with empty data folders and --join.")
+  }
+
+  private func restore(_ file: String) {
     let descriptor = file == "-" ? dup(STDIN_FILENO) : open(file, O_RDONLY | O_CLOEXEC)
     guard descriptor >= 0 else {
       Exit.leave(CommitLogError.io(file: file, call: "open", code: errno))
@@ -60,10 +103,8 @@ struct RestoreCommand: ParsableCommand {
     }
     let summary = Exit.orLeave { () throws(any Error) in
       if dryRun { return try CommitLog.inspect(file, source) }
-      var options: CommitLog.Options = .withCodecs
-      options.note = { LogSink.standardError.write("distlogd: \($0)\n") }
       return try CommitLog.restore(
-        file, into: dataDir ?? "", options: options, keepsClusterID: keepClusterId, source)
+        file, into: dataDir ?? "", options: logOptions, keepsClusterID: keepClusterId, source)
     }
     Progress.clear()
     LogSink.standardError.flush(seconds: 1)
@@ -71,9 +112,5 @@ struct RestoreCommand: ParsableCommand {
       "\(dryRun ? "verified" : "restored") \(RecordsText.format(summary.offsets, named: summary.namedRecords)), "
         + "\(summary.bytes) bytes, from cluster "
         + summary.clusterID)
-    guard !dryRun else { return }
-    note(
-      "This folder is for one server. Do not restore on the others: each would be a cluster of its own. "
-        + "Start them with empty data folders and --join.")
   }
 }

@@ -32,6 +32,7 @@ struct Verify: ParsableCommand {
   var force = false
   @Option(name: [.short, .long], help: "table or json.")
   var output = OutputForm.table
+  @OptionGroup(title: "For a folder with evicted records") var bucket: BucketOptions
 
   func validate() throws {
     if force, !repair { throw ValidationError("--force needs --repair") }
@@ -97,6 +98,12 @@ struct Verify: ParsableCommand {
 
   /// Why the folder must stay as it is; nil if it may be repaired.
   private func refusal(_ inspection: Inspection) throws(CommitLogError) -> String? {
+    guard !inspection.cutsEviction else {
+      return """
+        records were evicted by an entry after the damage, so the log cannot end there. In a cluster, start this server: it gets \
+        the records from the others. Otherwise save the newest records with `distlogd dump`, and run `distlogd restore --from-bucket`.
+        """
+    }
     guard !inspection.cutsOldestCheckpoint(in: folder) else {
       return """
         a full disk has left no checkpoint from before the damage, so the log cannot end there. In a cluster, start this server: \
@@ -125,7 +132,7 @@ struct Verify: ParsableCommand {
   }
 
   /// - Returns: false if only `distlogd recover` can finish the repair.
-  private func finishRepair() throws(CommitLogError) -> Bool {
+  private func finishRepair() throws -> Bool {
     let cluster = ClusterFolder(folder)
     guard cluster.hasUnfinishedRepair else { return true }
     // `refusal` has made sure that the file exists.
@@ -134,9 +141,12 @@ struct Verify: ParsableCommand {
       try cluster.noteRepairFinished()
       return true
     }
-    let recovery = try ClusterRecovery(folder, disk: LinuxDisk(), options: .withCodecs)
+    let recovery: ClusterRecovery<LinuxDisk> = try bucket.recovery(of: folder)
     let needsRecovery = recovery.isNeeded
-    if !needsRecovery { for missed in try recovery.finishRepair() { note("\(missed)") } }
+    if !needsRecovery {
+      for missed in try recovery.finishRepair() { note("\(missed)") }
+      try recovery.reviewBucket()
+    }
     try recovery.close()
     return !needsRecovery
   }
@@ -148,6 +158,10 @@ enum OutputForm: String, ExpressibleByArgument, CaseIterable {
 }
 
 enum InspectionText {
+  static func evicted(through last: UInt64) -> String {
+    "the records of entries 1-\(last) are only in the bucket; `distlog-client bucket verify` checks them"
+  }
+
   static func table(_ inspection: Inspection) -> String {
     var table = Table([
       ("SEGMENT", .left), ("OFFSETS", .left), ("FRAMES", .right), ("BYTES", .right),
@@ -164,6 +178,9 @@ enum InspectionText {
         "\n\(finding.file), byte \(finding.position), offset \(finding.offset): \(finding.what)\n"
       text += "  \(remedy(finding.remedy))\n"
     }
+    if inspection.lastEvicted > 0 {
+      text += "\nskipped: \(evicted(through: inspection.lastEvicted))\n"
+    }
     let count = inspection.findings.count
     let verdict = count == 0 ? "sound" : count == 1 ? "1 fault" : "\(count) faults"
     return text + "\n\(RecordsText.format(inspection.offsets, named: inspection.namedRecords)), "
@@ -177,6 +194,7 @@ enum InspectionText {
     object.set("startOffset", inspection.offsets.lowerBound)
     object.set("endOffset", inspection.offsets.upperBound)
     object.set("namedRecords", inspection.namedRecords)
+    object.set("evictedIndex", inspection.lastEvicted)
     object.set("logId", inspection.identity?.logInstanceID.description ?? "")
     object.set(
       "segments",
