@@ -27,25 +27,26 @@ REMOVE, TRANSFER = "/log.v1.Cluster/RemoveServer", "/log.v1.Cluster/TransferLead
 # There is no server to add, promote, remove or transfer to. With the right to do so, the call fails with another error.
 CHANGES = (ADD, PROMOTE, REMOVE, TRANSFER)
 FINISH, LATEST = "/log.v1.Cluster/FinishUpgrade", "/log.v1.Log/GetLatest"
+BUCKET = VERIFY_BUCKET, TAKE_OVER = "/log.v1.Cluster/VerifyBucket", "/log.v1.Cluster/TakeOverBucket"
 WHO_AM_I, CHECK_ACCESS = "/log.v1.Access/WhoAmI", "/log.v1.Access/CheckAccess"
 COMMIT, DELETE_CURSOR = "/log.v1.Cursors/CommitCursor", "/log.v1.Cursors/DeleteCursor"
 GET_CURSOR, LIST_CURSORS = "/log.v1.Cursors/GetCursor", "/log.v1.Cursors/ListCursors"
 PRODUCE_ALL, CREATE = "/log.v1.Log/ProduceAll", "/log.v1.Logs/CreateLog"
 CLOSE, DELETE = "/log.v1.Logs/CloseLog", "/log.v1.Logs/DeleteLog"
-# With the right to call them, these fail with another error: there is no such server, cursor or key, or the default log stays.
-FAILING = (*CHANGES, DELETE_CURSOR, GET_CURSOR, CREATE, CLOSE, DELETE, LATEST)
+# With the right to call them, these fail with another error: there is no such server, cursor, key or bucket, or the default log stays.
+FAILING = (*CHANGES, DELETE_CURSOR, GET_CURSOR, CREATE, CLOSE, DELETE, LATEST, *BUCKET)
 # The right for any log is enough for these.
 FOR_ANY_LOG = (INIT, LIST)
 # These are about the cluster, and need the right for the default log.
 FOR_THE_CLUSTER = (TRANSFER, BACKUP)
 # Requests without the name of a log that must exist. All logs have the same servers.
-NAMELESS = (GET_SERVERS, WATCH, STATUS, INIT, ADD, PROMOTE, REMOVE, FINISH, WHO_AM_I, CHECK_ACCESS, BACKUP)
+NAMELESS = (GET_SERVERS, WATCH, STATUS, INIT, ADD, PROMOTE, REMOVE, FINISH, WHO_AM_I, CHECK_ACCESS, BACKUP, *BUCKET)
 RULES = {PRODUCE: b"produce", PRODUCE_STREAM: b"produce", CONSUME: b"consume", CONSUME_STREAM: b"consume", FIND: b"consume",
          DESCRIBE: b"describe", LIST: b"describe", BACKUP: b"backup", INIT: b"produce", GET_SERVERS: None, STATUS: b"cluster.read",
          CHECKSUM: b"consume", UPDATE: b"configure", TRUNCATE: b"truncate", WATCH: None, WHO_AM_I: None, CHECK_ACCESS: None,
          COMMIT: b"cursor", DELETE_CURSOR: b"cursor", GET_CURSOR: (b"cursor", b"describe"), LIST_CURSORS: (b"cursor", b"describe"),
          PRODUCE_ALL: b"produce", CREATE: b"create", CLOSE: b"configure", DELETE: b"delete", LATEST: b"consume",
-         **dict.fromkeys((*CHANGES, FINISH), b"cluster.admin")}
+         **dict.fromkeys((*CHANGES, FINISH, *BUCKET), b"cluster.admin")}
 # These need the action `group` for the name in their first field. ProcessTests/groups/consumer_groups.py has their rights on logs.
 GROUPS = {f"/log.v1.Groups/{method.name}" for method in log_pb2.DESCRIPTOR.services_by_name["Groups"].methods}
 # ProcessTests/clients/client_transactions.py has the rights of these.
@@ -71,6 +72,7 @@ def request(path, name=""):
             PROMOTE: log_pb2.PromoteServerRequest(id="x"), REMOVE: log_pb2.RemoveServerRequest(id="x"),
             TRANSFER: log_pb2.TransferLeadershipRequest(to_id="x", log=name),
             FINISH: log_pb2.FinishUpgradeRequest(), WHO_AM_I: log_pb2.WhoAmIRequest(),
+            VERIFY_BUCKET: log_pb2.VerifyBucketRequest(), TAKE_OVER: log_pb2.TakeOverBucketRequest(),
             CHECK_ACCESS: log_pb2.CheckAccessRequest(object="default", action="produce"),
             BACKUP: log_pb2.BackupRequest(), LATEST: log_pb2.GetLatestRequest(log=name, key=b"x"),
             LIST: log_pb2.ListLogsRequest(prefix=name), GET_SERVERS: log_pb2.GetServersRequest(log=name),

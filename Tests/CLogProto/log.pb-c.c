@@ -1645,6 +1645,276 @@ void   log__v1__checksum_response__free_unpacked
   assert(message->base.descriptor == &log__v1__checksum_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   log__v1__bucket_info__init
+                     (Log__V1__BucketInfo         *message)
+{
+  static const Log__V1__BucketInfo init_value = LOG__V1__BUCKET_INFO__INIT;
+  *message = init_value;
+}
+size_t log__v1__bucket_info__get_packed_size
+                     (const Log__V1__BucketInfo *message)
+{
+  assert(message->base.descriptor == &log__v1__bucket_info__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t log__v1__bucket_info__pack
+                     (const Log__V1__BucketInfo *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &log__v1__bucket_info__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t log__v1__bucket_info__pack_to_buffer
+                     (const Log__V1__BucketInfo *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &log__v1__bucket_info__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Log__V1__BucketInfo *
+       log__v1__bucket_info__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Log__V1__BucketInfo *)
+     protobuf_c_message_unpack (&log__v1__bucket_info__descriptor,
+                                allocator, len, data);
+}
+void   log__v1__bucket_info__free_unpacked
+                     (Log__V1__BucketInfo *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &log__v1__bucket_info__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   log__v1__bucket_server__init
+                     (Log__V1__BucketServer         *message)
+{
+  static const Log__V1__BucketServer init_value = LOG__V1__BUCKET_SERVER__INIT;
+  *message = init_value;
+}
+size_t log__v1__bucket_server__get_packed_size
+                     (const Log__V1__BucketServer *message)
+{
+  assert(message->base.descriptor == &log__v1__bucket_server__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t log__v1__bucket_server__pack
+                     (const Log__V1__BucketServer *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &log__v1__bucket_server__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t log__v1__bucket_server__pack_to_buffer
+                     (const Log__V1__BucketServer *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &log__v1__bucket_server__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Log__V1__BucketServer *
+       log__v1__bucket_server__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Log__V1__BucketServer *)
+     protobuf_c_message_unpack (&log__v1__bucket_server__descriptor,
+                                allocator, len, data);
+}
+void   log__v1__bucket_server__free_unpacked
+                     (Log__V1__BucketServer *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &log__v1__bucket_server__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   log__v1__verify_bucket_request__init
+                     (Log__V1__VerifyBucketRequest         *message)
+{
+  static const Log__V1__VerifyBucketRequest init_value = LOG__V1__VERIFY_BUCKET_REQUEST__INIT;
+  *message = init_value;
+}
+size_t log__v1__verify_bucket_request__get_packed_size
+                     (const Log__V1__VerifyBucketRequest *message)
+{
+  assert(message->base.descriptor == &log__v1__verify_bucket_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t log__v1__verify_bucket_request__pack
+                     (const Log__V1__VerifyBucketRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &log__v1__verify_bucket_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t log__v1__verify_bucket_request__pack_to_buffer
+                     (const Log__V1__VerifyBucketRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &log__v1__verify_bucket_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Log__V1__VerifyBucketRequest *
+       log__v1__verify_bucket_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Log__V1__VerifyBucketRequest *)
+     protobuf_c_message_unpack (&log__v1__verify_bucket_request__descriptor,
+                                allocator, len, data);
+}
+void   log__v1__verify_bucket_request__free_unpacked
+                     (Log__V1__VerifyBucketRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &log__v1__verify_bucket_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   log__v1__verify_bucket_response__init
+                     (Log__V1__VerifyBucketResponse         *message)
+{
+  static const Log__V1__VerifyBucketResponse init_value = LOG__V1__VERIFY_BUCKET_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t log__v1__verify_bucket_response__get_packed_size
+                     (const Log__V1__VerifyBucketResponse *message)
+{
+  assert(message->base.descriptor == &log__v1__verify_bucket_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t log__v1__verify_bucket_response__pack
+                     (const Log__V1__VerifyBucketResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &log__v1__verify_bucket_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t log__v1__verify_bucket_response__pack_to_buffer
+                     (const Log__V1__VerifyBucketResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &log__v1__verify_bucket_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Log__V1__VerifyBucketResponse *
+       log__v1__verify_bucket_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Log__V1__VerifyBucketResponse *)
+     protobuf_c_message_unpack (&log__v1__verify_bucket_response__descriptor,
+                                allocator, len, data);
+}
+void   log__v1__verify_bucket_response__free_unpacked
+                     (Log__V1__VerifyBucketResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &log__v1__verify_bucket_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   log__v1__damaged_object__init
+                     (Log__V1__DamagedObject         *message)
+{
+  static const Log__V1__DamagedObject init_value = LOG__V1__DAMAGED_OBJECT__INIT;
+  *message = init_value;
+}
+size_t log__v1__damaged_object__get_packed_size
+                     (const Log__V1__DamagedObject *message)
+{
+  assert(message->base.descriptor == &log__v1__damaged_object__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t log__v1__damaged_object__pack
+                     (const Log__V1__DamagedObject *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &log__v1__damaged_object__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t log__v1__damaged_object__pack_to_buffer
+                     (const Log__V1__DamagedObject *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &log__v1__damaged_object__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Log__V1__DamagedObject *
+       log__v1__damaged_object__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Log__V1__DamagedObject *)
+     protobuf_c_message_unpack (&log__v1__damaged_object__descriptor,
+                                allocator, len, data);
+}
+void   log__v1__damaged_object__free_unpacked
+                     (Log__V1__DamagedObject *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &log__v1__damaged_object__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   log__v1__take_over_bucket_request__init
+                     (Log__V1__TakeOverBucketRequest         *message)
+{
+  static const Log__V1__TakeOverBucketRequest init_value = LOG__V1__TAKE_OVER_BUCKET_REQUEST__INIT;
+  *message = init_value;
+}
+size_t log__v1__take_over_bucket_request__get_packed_size
+                     (const Log__V1__TakeOverBucketRequest *message)
+{
+  assert(message->base.descriptor == &log__v1__take_over_bucket_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t log__v1__take_over_bucket_request__pack
+                     (const Log__V1__TakeOverBucketRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &log__v1__take_over_bucket_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t log__v1__take_over_bucket_request__pack_to_buffer
+                     (const Log__V1__TakeOverBucketRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &log__v1__take_over_bucket_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Log__V1__TakeOverBucketRequest *
+       log__v1__take_over_bucket_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Log__V1__TakeOverBucketRequest *)
+     protobuf_c_message_unpack (&log__v1__take_over_bucket_request__descriptor,
+                                allocator, len, data);
+}
+void   log__v1__take_over_bucket_request__free_unpacked
+                     (Log__V1__TakeOverBucketRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &log__v1__take_over_bucket_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   log__v1__backup_request__init
                      (Log__V1__BackupRequest         *message)
 {
@@ -6542,7 +6812,7 @@ const ProtobufCMessageDescriptor log__v1__status_response__limits_entry__descrip
   (ProtobufCMessageInit) log__v1__status_response__limits_entry__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor log__v1__status_response__field_descriptors[17] =
+static const ProtobufCFieldDescriptor log__v1__status_response__field_descriptors[18] =
 {
   {
     "server_id",
@@ -6748,10 +7018,23 @@ static const ProtobufCFieldDescriptor log__v1__status_response__field_descriptor
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "bucket",
+    19,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__StatusResponse, bucket),
+    &log__v1__bucket_info__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned log__v1__status_response__field_indices_by_name[] = {
   12,   /* field[12] = alarms */
   8,   /* field[8] = applied_index */
+  17,   /* field[17] = bucket */
   1,   /* field[1] = cluster_id */
   7,   /* field[7] = commit_index */
   10,   /* field[10] = disk_free_bytes */
@@ -6772,7 +7055,7 @@ static const ProtobufCIntRange log__v1__status_response__number_ranges[2 + 1] =
 {
   { 1, 0 },
   { 11, 9 },
-  { 0, 17 }
+  { 0, 18 }
 };
 const ProtobufCMessageDescriptor log__v1__status_response__descriptor =
 {
@@ -6782,7 +7065,7 @@ const ProtobufCMessageDescriptor log__v1__status_response__descriptor =
   "Log__V1__StatusResponse",
   "log.v1",
   sizeof(Log__V1__StatusResponse),
-  17,
+  18,
   log__v1__status_response__field_descriptors,
   log__v1__status_response__field_indices_by_name,
   2,  log__v1__status_response__number_ranges,
@@ -7488,7 +7771,7 @@ const ProtobufCMessageDescriptor log__v1__transfer_leadership_request__descripto
   (ProtobufCMessageInit) log__v1__transfer_leadership_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor log__v1__checksum_request__field_descriptors[3] =
+static const ProtobufCFieldDescriptor log__v1__checksum_request__field_descriptors[4] =
 {
   {
     "log",
@@ -7526,16 +7809,29 @@ static const ProtobufCFieldDescriptor log__v1__checksum_request__field_descripto
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "skip_evicted",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__ChecksumRequest, skip_evicted),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned log__v1__checksum_request__field_indices_by_name[] = {
   1,   /* field[1] = from_offset */
   0,   /* field[0] = log */
+  3,   /* field[3] = skip_evicted */
   2,   /* field[2] = to_offset */
 };
 static const ProtobufCIntRange log__v1__checksum_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 3 }
+  { 0, 4 }
 };
 const ProtobufCMessageDescriptor log__v1__checksum_request__descriptor =
 {
@@ -7545,14 +7841,14 @@ const ProtobufCMessageDescriptor log__v1__checksum_request__descriptor =
   "Log__V1__ChecksumRequest",
   "log.v1",
   sizeof(Log__V1__ChecksumRequest),
-  3,
+  4,
   log__v1__checksum_request__field_descriptors,
   log__v1__checksum_request__field_indices_by_name,
   1,  log__v1__checksum_request__number_ranges,
   (ProtobufCMessageInit) log__v1__checksum_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor log__v1__checksum_response__field_descriptors[5] =
+static const ProtobufCFieldDescriptor log__v1__checksum_response__field_descriptors[6] =
 {
   {
     "crc32c",
@@ -7614,9 +7910,22 @@ static const ProtobufCFieldDescriptor log__v1__checksum_response__field_descript
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "evicted_end",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__ChecksumResponse, evicted_end),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned log__v1__checksum_response__field_indices_by_name[] = {
   0,   /* field[0] = crc32c */
+  5,   /* field[5] = evicted_end */
   2,   /* field[2] = from_offset */
   1,   /* field[1] = records */
   4,   /* field[4] = removed_records */
@@ -7625,7 +7934,7 @@ static const unsigned log__v1__checksum_response__field_indices_by_name[] = {
 static const ProtobufCIntRange log__v1__checksum_response__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 5 }
+  { 0, 6 }
 };
 const ProtobufCMessageDescriptor log__v1__checksum_response__descriptor =
 {
@@ -7635,11 +7944,453 @@ const ProtobufCMessageDescriptor log__v1__checksum_response__descriptor =
   "Log__V1__ChecksumResponse",
   "log.v1",
   sizeof(Log__V1__ChecksumResponse),
-  5,
+  6,
   log__v1__checksum_response__field_descriptors,
   log__v1__checksum_response__field_indices_by_name,
   1,  log__v1__checksum_response__number_ranges,
   (ProtobufCMessageInit) log__v1__checksum_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor log__v1__bucket_info__field_descriptors[12] =
+{
+  {
+    "url",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__BucketInfo, url),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "state",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__BucketInfo, state),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "detail",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__BucketInfo, detail),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "manifest",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__BucketInfo, manifest),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "uploaded_index",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__BucketInfo, uploaded_index),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "commit_index",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__BucketInfo, commit_index),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "objects",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__BucketInfo, objects),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "bytes",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__BucketInfo, bytes),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "backlog_bytes",
+    9,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__BucketInfo, backlog_bytes),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "restore_point_index",
+    10,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__BucketInfo, restore_point_index),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "restore_point_unix_nano",
+    11,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_FIXED64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__BucketInfo, restore_point_unix_nano),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "servers",
+    12,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Log__V1__BucketInfo, n_servers),
+    offsetof(Log__V1__BucketInfo, servers),
+    &log__v1__bucket_server__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned log__v1__bucket_info__field_indices_by_name[] = {
+  8,   /* field[8] = backlog_bytes */
+  7,   /* field[7] = bytes */
+  5,   /* field[5] = commit_index */
+  2,   /* field[2] = detail */
+  3,   /* field[3] = manifest */
+  6,   /* field[6] = objects */
+  9,   /* field[9] = restore_point_index */
+  10,   /* field[10] = restore_point_unix_nano */
+  11,   /* field[11] = servers */
+  1,   /* field[1] = state */
+  4,   /* field[4] = uploaded_index */
+  0,   /* field[0] = url */
+};
+static const ProtobufCIntRange log__v1__bucket_info__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 12 }
+};
+const ProtobufCMessageDescriptor log__v1__bucket_info__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "log.v1.BucketInfo",
+  "BucketInfo",
+  "Log__V1__BucketInfo",
+  "log.v1",
+  sizeof(Log__V1__BucketInfo),
+  12,
+  log__v1__bucket_info__field_descriptors,
+  log__v1__bucket_info__field_indices_by_name,
+  1,  log__v1__bucket_info__number_ranges,
+  (ProtobufCMessageInit) log__v1__bucket_info__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor log__v1__bucket_server__field_descriptors[4] =
+{
+  {
+    "server_id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__BucketServer, server_id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "evicted_index",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__BucketServer, evicted_index),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "evicted_bytes",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__BucketServer, evicted_bytes),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "manifest_index",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__BucketServer, manifest_index),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned log__v1__bucket_server__field_indices_by_name[] = {
+  2,   /* field[2] = evicted_bytes */
+  1,   /* field[1] = evicted_index */
+  3,   /* field[3] = manifest_index */
+  0,   /* field[0] = server_id */
+};
+static const ProtobufCIntRange log__v1__bucket_server__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 4 }
+};
+const ProtobufCMessageDescriptor log__v1__bucket_server__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "log.v1.BucketServer",
+  "BucketServer",
+  "Log__V1__BucketServer",
+  "log.v1",
+  sizeof(Log__V1__BucketServer),
+  4,
+  log__v1__bucket_server__field_descriptors,
+  log__v1__bucket_server__field_indices_by_name,
+  1,  log__v1__bucket_server__number_ranges,
+  (ProtobufCMessageInit) log__v1__bucket_server__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor log__v1__verify_bucket_request__field_descriptors[1] =
+{
+  {
+    "after",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__VerifyBucketRequest, after),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned log__v1__verify_bucket_request__field_indices_by_name[] = {
+  0,   /* field[0] = after */
+};
+static const ProtobufCIntRange log__v1__verify_bucket_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor log__v1__verify_bucket_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "log.v1.VerifyBucketRequest",
+  "VerifyBucketRequest",
+  "Log__V1__VerifyBucketRequest",
+  "log.v1",
+  sizeof(Log__V1__VerifyBucketRequest),
+  1,
+  log__v1__verify_bucket_request__field_descriptors,
+  log__v1__verify_bucket_request__field_indices_by_name,
+  1,  log__v1__verify_bucket_request__number_ranges,
+  (ProtobufCMessageInit) log__v1__verify_bucket_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor log__v1__verify_bucket_response__field_descriptors[4] =
+{
+  {
+    "objects",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__VerifyBucketResponse, objects),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "bytes",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__VerifyBucketResponse, bytes),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "damaged",
+    3,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Log__V1__VerifyBucketResponse, n_damaged),
+    offsetof(Log__V1__VerifyBucketResponse, damaged),
+    &log__v1__damaged_object__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "next",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__VerifyBucketResponse, next),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned log__v1__verify_bucket_response__field_indices_by_name[] = {
+  1,   /* field[1] = bytes */
+  2,   /* field[2] = damaged */
+  3,   /* field[3] = next */
+  0,   /* field[0] = objects */
+};
+static const ProtobufCIntRange log__v1__verify_bucket_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 4 }
+};
+const ProtobufCMessageDescriptor log__v1__verify_bucket_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "log.v1.VerifyBucketResponse",
+  "VerifyBucketResponse",
+  "Log__V1__VerifyBucketResponse",
+  "log.v1",
+  sizeof(Log__V1__VerifyBucketResponse),
+  4,
+  log__v1__verify_bucket_response__field_descriptors,
+  log__v1__verify_bucket_response__field_indices_by_name,
+  1,  log__v1__verify_bucket_response__number_ranges,
+  (ProtobufCMessageInit) log__v1__verify_bucket_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor log__v1__damaged_object__field_descriptors[2] =
+{
+  {
+    "name",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__DamagedObject, name),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "error",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__DamagedObject, error),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned log__v1__damaged_object__field_indices_by_name[] = {
+  1,   /* field[1] = error */
+  0,   /* field[0] = name */
+};
+static const ProtobufCIntRange log__v1__damaged_object__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor log__v1__damaged_object__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "log.v1.DamagedObject",
+  "DamagedObject",
+  "Log__V1__DamagedObject",
+  "log.v1",
+  sizeof(Log__V1__DamagedObject),
+  2,
+  log__v1__damaged_object__field_descriptors,
+  log__v1__damaged_object__field_indices_by_name,
+  1,  log__v1__damaged_object__number_ranges,
+  (ProtobufCMessageInit) log__v1__damaged_object__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+#define log__v1__take_over_bucket_request__field_descriptors NULL
+#define log__v1__take_over_bucket_request__field_indices_by_name NULL
+#define log__v1__take_over_bucket_request__number_ranges NULL
+const ProtobufCMessageDescriptor log__v1__take_over_bucket_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "log.v1.TakeOverBucketRequest",
+  "TakeOverBucketRequest",
+  "Log__V1__TakeOverBucketRequest",
+  "log.v1",
+  sizeof(Log__V1__TakeOverBucketRequest),
+  0,
+  log__v1__take_over_bucket_request__field_descriptors,
+  log__v1__take_over_bucket_request__field_indices_by_name,
+  0,  log__v1__take_over_bucket_request__number_ranges,
+  (ProtobufCMessageInit) log__v1__take_over_bucket_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor log__v1__backup_request__field_descriptors[2] =
@@ -12645,7 +13396,7 @@ void log__v1__cursors__init (Log__V1__Cursors_Service *service,
                                      &log__v1__cursors__descriptor,
                                      (ProtobufCServiceDestroy) destroy);
 }
-static const ProtobufCMethodDescriptor log__v1__cluster__method_descriptors[9] =
+static const ProtobufCMethodDescriptor log__v1__cluster__method_descriptors[11] =
 {
   { "GetStatus", &log__v1__get_status_request__descriptor, &log__v1__status_response__descriptor },
   { "WatchServers", &log__v1__watch_servers_request__descriptor, &log__v1__get_servers_response__descriptor },
@@ -12656,6 +13407,8 @@ static const ProtobufCMethodDescriptor log__v1__cluster__method_descriptors[9] =
   { "FinishUpgrade", &log__v1__finish_upgrade_request__descriptor, &log__v1__status_response__descriptor },
   { "Checksum", &log__v1__checksum_request__descriptor, &log__v1__checksum_response__descriptor },
   { "Backup", &log__v1__backup_request__descriptor, &log__v1__backup_chunk__descriptor },
+  { "VerifyBucket", &log__v1__verify_bucket_request__descriptor, &log__v1__verify_bucket_response__descriptor },
+  { "TakeOverBucket", &log__v1__take_over_bucket_request__descriptor, &log__v1__status_response__descriptor },
 };
 const unsigned log__v1__cluster__method_indices_by_name[] = {
   2,        /* AddServer */
@@ -12665,7 +13418,9 @@ const unsigned log__v1__cluster__method_indices_by_name[] = {
   0,        /* GetStatus */
   3,        /* PromoteServer */
   4,        /* RemoveServer */
+  10,        /* TakeOverBucket */
   5,        /* TransferLeadership */
+  9,        /* VerifyBucket */
   1         /* WatchServers */
 };
 const ProtobufCServiceDescriptor log__v1__cluster__descriptor =
@@ -12675,7 +13430,7 @@ const ProtobufCServiceDescriptor log__v1__cluster__descriptor =
   "Cluster",
   "Log__V1__Cluster",
   "log.v1",
-  9,
+  11,
   log__v1__cluster__method_descriptors,
   log__v1__cluster__method_indices_by_name
 };
@@ -12750,6 +13505,22 @@ void log__v1__cluster__backup(ProtobufCService *service,
 {
   assert(service->descriptor == &log__v1__cluster__descriptor);
   service->invoke(service, 8, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void log__v1__cluster__verify_bucket(ProtobufCService *service,
+                                     const Log__V1__VerifyBucketRequest *input,
+                                     Log__V1__VerifyBucketResponse_Closure closure,
+                                     void *closure_data)
+{
+  assert(service->descriptor == &log__v1__cluster__descriptor);
+  service->invoke(service, 9, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void log__v1__cluster__take_over_bucket(ProtobufCService *service,
+                                        const Log__V1__TakeOverBucketRequest *input,
+                                        Log__V1__StatusResponse_Closure closure,
+                                        void *closure_data)
+{
+  assert(service->descriptor == &log__v1__cluster__descriptor);
+  service->invoke(service, 10, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
 }
 void log__v1__cluster__init (Log__V1__Cluster_Service *service,
                              Log__V1__Cluster_ServiceDestroy destroy)

@@ -1414,6 +1414,51 @@ void   raft__v1__log_changes__free_unpacked
   assert(message->base.descriptor == &raft__v1__log_changes__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raft__v1__bucket_state__init
+                     (Raft__V1__BucketState         *message)
+{
+  static const Raft__V1__BucketState init_value = RAFT__V1__BUCKET_STATE__INIT;
+  *message = init_value;
+}
+size_t raft__v1__bucket_state__get_packed_size
+                     (const Raft__V1__BucketState *message)
+{
+  assert(message->base.descriptor == &raft__v1__bucket_state__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raft__v1__bucket_state__pack
+                     (const Raft__V1__BucketState *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raft__v1__bucket_state__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raft__v1__bucket_state__pack_to_buffer
+                     (const Raft__V1__BucketState *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raft__v1__bucket_state__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raft__V1__BucketState *
+       raft__v1__bucket_state__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raft__V1__BucketState *)
+     protobuf_c_message_unpack (&raft__v1__bucket_state__descriptor,
+                                allocator, len, data);
+}
+void   raft__v1__bucket_state__free_unpacked
+                     (Raft__V1__BucketState *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raft__v1__bucket_state__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raft__v1__log_change__init
                      (Raft__V1__LogChange         *message)
 {
@@ -3022,7 +3067,7 @@ const ProtobufCMessageDescriptor raft__v1__server_report__write_durations_entry_
   (ProtobufCMessageInit) raft__v1__server_report__write_durations_entry__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raft__v1__server_report__field_descriptors[22] =
+static const ProtobufCFieldDescriptor raft__v1__server_report__field_descriptors[23] =
 {
   {
     "name",
@@ -3288,10 +3333,23 @@ static const ProtobufCFieldDescriptor raft__v1__server_report__field_descriptors
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "bucket",
+    23,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__ServerReport, bucket),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raft__v1__server_report__field_indices_by_name[] = {
   11,   /* field[11] = alarms */
   5,   /* field[5] = applied_index */
+  22,   /* field[22] = bucket */
   16,   /* field[16] = certificate_not_after */
   13,   /* field[13] = cluster_id */
   4,   /* field[4] = commit_index */
@@ -3316,7 +3374,7 @@ static const unsigned raft__v1__server_report__field_indices_by_name[] = {
 static const ProtobufCIntRange raft__v1__server_report__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 22 }
+  { 0, 23 }
 };
 const ProtobufCMessageDescriptor raft__v1__server_report__descriptor =
 {
@@ -3326,7 +3384,7 @@ const ProtobufCMessageDescriptor raft__v1__server_report__descriptor =
   "Raft__V1__ServerReport",
   "raft.v1",
   sizeof(Raft__V1__ServerReport),
-  22,
+  23,
   raft__v1__server_report__field_descriptors,
   raft__v1__server_report__field_indices_by_name,
   1,  raft__v1__server_report__number_ranges,
@@ -3487,7 +3545,7 @@ const ProtobufCMessageDescriptor raft__v1__fetch_request__descriptor =
   (ProtobufCMessageInit) raft__v1__fetch_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raft__v1__fetch_response__field_descriptors[7] =
+static const ProtobufCFieldDescriptor raft__v1__fetch_response__field_descriptors[8] =
 {
   {
     "frames",
@@ -3573,6 +3631,18 @@ static const ProtobufCFieldDescriptor raft__v1__fetch_response__field_descriptor
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "manifest",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__FetchResponse, manifest),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raft__v1__fetch_response__field_indices_by_name[] = {
   4,   /* field[4] = as_of_index */
@@ -3580,13 +3650,14 @@ static const unsigned raft__v1__fetch_response__field_indices_by_name[] = {
   5,   /* field[5] = is_unlinked */
   6,   /* field[6] = lacks_removed */
   3,   /* field[3] = last_index */
+  7,   /* field[7] = manifest */
   2,   /* field[2] = packed_index */
   1,   /* field[1] = start_index */
 };
 static const ProtobufCIntRange raft__v1__fetch_response__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 7 }
+  { 0, 8 }
 };
 const ProtobufCMessageDescriptor raft__v1__fetch_response__descriptor =
 {
@@ -3596,7 +3667,7 @@ const ProtobufCMessageDescriptor raft__v1__fetch_response__descriptor =
   "Raft__V1__FetchResponse",
   "raft.v1",
   sizeof(Raft__V1__FetchResponse),
-  7,
+  8,
   raft__v1__fetch_response__field_descriptors,
   raft__v1__fetch_response__field_indices_by_name,
   1,  raft__v1__fetch_response__number_ranges,
@@ -5060,7 +5131,7 @@ const ProtobufCMessageDescriptor raft__v1__members__descriptor =
   (ProtobufCMessageInit) raft__v1__members__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raft__v1__checkpoint__field_descriptors[23] =
+static const ProtobufCFieldDescriptor raft__v1__checkpoint__field_descriptors[25] =
 {
   {
     "index",
@@ -5338,8 +5409,33 @@ static const ProtobufCFieldDescriptor raft__v1__checkpoint__field_descriptors[23
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "bucket",
+    30,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__Checkpoint, bucket),
+    &raft__v1__bucket_state__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "last_change",
+    31,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__Checkpoint, last_change),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raft__v1__checkpoint__field_indices_by_name[] = {
+  23,   /* field[23] = bucket */
   10,   /* field[10] = cursors */
   14,   /* field[14] = deletions */
   9,   /* field[9] = feature_level */
@@ -5349,6 +5445,7 @@ static const unsigned raft__v1__checkpoint__field_indices_by_name[] = {
   0,   /* field[0] = index */
   13,   /* field[13] = is_packed */
   18,   /* field[18] = kafka_groups */
+  24,   /* field[24] = last_change */
   12,   /* field[12] = last_log */
   20,   /* field[20] = leader_epoch */
   3,   /* field[3] = log_time */
@@ -5371,7 +5468,7 @@ static const ProtobufCIntRange raft__v1__checkpoint__number_ranges[5 + 1] =
   { 20, 15 },
   { 23, 17 },
   { 25, 18 },
-  { 0, 23 }
+  { 0, 25 }
 };
 const ProtobufCMessageDescriptor raft__v1__checkpoint__descriptor =
 {
@@ -5381,7 +5478,7 @@ const ProtobufCMessageDescriptor raft__v1__checkpoint__descriptor =
   "Raft__V1__Checkpoint",
   "raft.v1",
   sizeof(Raft__V1__Checkpoint),
-  23,
+  25,
   raft__v1__checkpoint__field_descriptors,
   raft__v1__checkpoint__field_indices_by_name,
   5,  raft__v1__checkpoint__number_ranges,
@@ -5877,7 +5974,7 @@ const ProtobufCMessageDescriptor raft__v1__log_settings__descriptor =
   (ProtobufCMessageInit) raft__v1__log_settings__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raft__v1__log_changes__field_descriptors[3] =
+static const ProtobufCFieldDescriptor raft__v1__log_changes__field_descriptors[4] =
 {
   {
     "changes",
@@ -5915,8 +6012,21 @@ static const ProtobufCFieldDescriptor raft__v1__log_changes__field_descriptors[3
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "bucket",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__LogChanges, bucket),
+    &raft__v1__bucket_state__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raft__v1__log_changes__field_indices_by_name[] = {
+  3,   /* field[3] = bucket */
   0,   /* field[0] = changes */
   1,   /* field[1] = groups */
   2,   /* field[2] = sequences */
@@ -5924,7 +6034,7 @@ static const unsigned raft__v1__log_changes__field_indices_by_name[] = {
 static const ProtobufCIntRange raft__v1__log_changes__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 3 }
+  { 0, 4 }
 };
 const ProtobufCMessageDescriptor raft__v1__log_changes__descriptor =
 {
@@ -5934,11 +6044,114 @@ const ProtobufCMessageDescriptor raft__v1__log_changes__descriptor =
   "Raft__V1__LogChanges",
   "raft.v1",
   sizeof(Raft__V1__LogChanges),
-  3,
+  4,
   raft__v1__log_changes__field_descriptors,
   raft__v1__log_changes__field_indices_by_name,
   1,  raft__v1__log_changes__number_ranges,
   (ProtobufCMessageInit) raft__v1__log_changes__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raft__v1__bucket_state__field_descriptors[6] =
+{
+  {
+    "manifest",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__BucketState, manifest),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "index",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__BucketState, index),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "is_owned",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__BucketState, is_owned),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "restore_point",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__BucketState, restore_point),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "restore_index",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__BucketState, restore_index),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "restore_time",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_FIXED64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__BucketState, restore_time),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raft__v1__bucket_state__field_indices_by_name[] = {
+  1,   /* field[1] = index */
+  2,   /* field[2] = is_owned */
+  0,   /* field[0] = manifest */
+  4,   /* field[4] = restore_index */
+  3,   /* field[3] = restore_point */
+  5,   /* field[5] = restore_time */
+};
+static const ProtobufCIntRange raft__v1__bucket_state__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 6 }
+};
+const ProtobufCMessageDescriptor raft__v1__bucket_state__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raft.v1.BucketState",
+  "BucketState",
+  "Raft__V1__BucketState",
+  "raft.v1",
+  sizeof(Raft__V1__BucketState),
+  6,
+  raft__v1__bucket_state__field_descriptors,
+  raft__v1__bucket_state__field_indices_by_name,
+  1,  raft__v1__bucket_state__number_ranges,
+  (ProtobufCMessageInit) raft__v1__bucket_state__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raft__v1__log_change__field_descriptors[13] =

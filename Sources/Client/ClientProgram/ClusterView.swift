@@ -110,10 +110,11 @@ package struct ClusterView {
       }
     }
     // These are only warnings: writes continue.
-    for alarm in status.alarms
-    where !["DISK_LOW", "LOG_PINS_SPACE", "RETENTION_DIFFERS", "COMPACTION_LIMITED"].contains(
-      alarm.kind)
-    {
+    let warnings: [String] = [
+      "DISK_LOW", "LOG_PINS_SPACE", "RETENTION_DIFFERS", "COMPACTION_LIMITED", "BUCKET_BEHIND",
+      "BUCKET_NOT_OWNED",
+    ]
+    for alarm in status.alarms where !warnings.contains(alarm.kind) {
       problems.append("\(alarm.server): \(alarm.kind): \(alarm.message)")
     }
     if status.state == "none" { problems.append("\(status.serverID) is not a member") }

@@ -91,6 +91,8 @@ public struct ClusterStatus: Sendable, Equatable {
   public var replicas: [Replica]
   /// The alarms of all servers that the reporting server can reach.
   public var alarms: [Alarm]
+  /// Nil if the cluster has no bucket.
+  public var bucket: BucketStatus?
 
   init(_ response: StatusResponse) {
     serverID = response.serverID
@@ -107,6 +109,7 @@ public struct ClusterStatus: Sendable, Equatable {
     limits = Dictionary(
       response.limits.pairs.map { ($0.key, $0.value) }, uniquingKeysWith: { $1 })
     started = response.startedUnixNano
+    bucket = response.bucket.map { BucketStatus($0) }
     featureLevel = Int(response.featureLevel)
     progress = response.peers.map {
       Progress(
@@ -138,6 +141,8 @@ public struct LogChecksum: Sendable, Equatable {
   public var records: UInt64 = 0
   /// Number of records that compaction and aborts had removed from the whole log. While servers differ in this, their checksums may differ.
   public var removedRecords: UInt64 = 0
+  /// Whether nothing was read, because the server has the records at `offsets` only in the bucket.
+  package var isEvicted: Bool = false
 }
 
 // MARK: - Administration
@@ -207,11 +212,22 @@ extension DistlogClient {
   public func checksum(
     of log: String = "", _ offsets: Range<UInt64>
   ) async throws(DistlogError) -> LogChecksum {
+    try await checksum(of: log, offsets, skipsEvicted: false)
+  }
+
+  package func checksum(
+    of log: String, _ offsets: Range<UInt64>, skipsEvicted: Bool
+  ) async throws(DistlogError) -> LogChecksum {
     var request = ChecksumRequest()
+    request.skipEvicted = skipsEvicted
     request.log = log
     request.fromOffset = offsets.lowerBound
     request.toOffset = offsets.upperBound
     let response: ChecksumResponse = try await call(.checksum, request.serialized())
+    if skipsEvicted, response.evictedEnd > offsets.lowerBound {
+      return LogChecksum(
+        crc32c: 0, offsets: offsets.clamped(to: 0..<response.evictedEnd), isEvicted: true)
+    }
     guard response.fromOffset == offsets.lowerBound, response.toOffset > response.fromOffset
     else {
       throw .unexpectedResponse("a checksum of other offsets than those asked for")

@@ -70,6 +70,7 @@ package struct ChecksumRequest: TableDrivenMessage {
   package var log = ""
   package var fromOffset: UInt64 = 0
   package var toOffset: UInt64 = 0
+  package var skipEvicted: Bool = false
 
   package init() {}
 
@@ -78,6 +79,7 @@ package struct ChecksumRequest: TableDrivenMessage {
     .string(1, "log", \.log),
     .uint64(2, "from_offset", \.fromOffset),
     .uint64(3, "to_offset", \.toOffset),
+    .bool(4, "skip_evicted", \.skipEvicted),
   ]
 }
 
@@ -89,6 +91,8 @@ package struct ChecksumResponse: TableDrivenMessage {
   package var toOffset: UInt64 = 0
   /// Number of offsets that compaction has removed from the whole log.
   package var removedRecords: UInt64 = 0
+  /// If not 0, nothing was read, because the records before this offset are only in the bucket.
+  package var evictedEnd: UInt64 = 0
 
   package init() {}
 
@@ -99,5 +103,6 @@ package struct ChecksumResponse: TableDrivenMessage {
     .uint64(3, "from_offset", \.fromOffset),
     .uint64(4, "to_offset", \.toOffset),
     .uint64(5, "removed_records", \.removedRecords),
+    .uint64(6, "evicted_end", \.evictedEnd),
   ]
 }

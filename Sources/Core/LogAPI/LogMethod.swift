@@ -32,6 +32,8 @@ package enum LogMethod: String, CaseIterable, Sendable {
   case finishUpgrade = "/log.v1.Cluster/FinishUpgrade"
   case checksum = "/log.v1.Cluster/Checksum"
   case backup = "/log.v1.Cluster/Backup"
+  case verifyBucket = "/log.v1.Cluster/VerifyBucket"
+  case takeOverBucket = "/log.v1.Cluster/TakeOverBucket"
   case whoAmI = "/log.v1.Access/WhoAmI"
   case checkAccess = "/log.v1.Access/CheckAccess"
 
@@ -44,7 +46,8 @@ package enum LogMethod: String, CaseIterable, Sendable {
     case .produce, .consume, .getServers, .initProducer, .describeLog, .listLogs, .findOffset,
       .updateLog, .truncateLog, .commitCursor, .getCursor, .listCursors, .deleteCursor, .getStatus,
       .addServer, .promoteServer, .removeServer, .transferLeadership, .finishUpgrade, .checksum,
-      .whoAmI, .checkAccess, .produceAll, .createLog, .closeLog, .deleteLog, .getLatest:
+      .whoAmI, .checkAccess, .produceAll, .createLog, .closeLog, .deleteLog, .getLatest,
+      .verifyBucket, .takeOverBucket:
       .unary
     }
   }
@@ -62,7 +65,7 @@ package enum LogMethod: String, CaseIterable, Sendable {
     case .produce, .produceStream, .initProducer, .updateLog, .truncateLog, .commitCursor,
       .deleteCursor, .getStatus, .addServer, .promoteServer, .removeServer, .transferLeadership,
       .finishUpgrade, .getServers, .whoAmI, .checkAccess, .produceAll, .createLog, .closeLog,
-      .deleteLog:
+      .deleteLog, .verifyBucket, .takeOverBucket:
       false
     }
   }
@@ -80,7 +83,8 @@ package enum LogMethod: String, CaseIterable, Sendable {
     case .commitCursor, .deleteCursor: ["cursor"]
     case .getCursor, .listCursors: ["cursor", "describe"]
     case .getStatus: ["cluster.read"]
-    case .addServer, .promoteServer, .removeServer, .transferLeadership, .finishUpgrade:
+    case .addServer, .promoteServer, .removeServer, .transferLeadership, .finishUpgrade,
+      .verifyBucket, .takeOverBucket:
       ["cluster.admin"]
     case .backup: ["backup"]
     // CheckAccess of another subject needs "cluster.read", which its handler checks.
@@ -108,7 +112,7 @@ package enum LogMethod: String, CaseIterable, Sendable {
       .handler
     case .getServers, .getStatus, .watchServers, .addServer, .promoteServer, .removeServer,
       .transferLeadership,
-      .finishUpgrade, .backup, .whoAmI, .checkAccess:
+      .finishUpgrade, .backup, .whoAmI, .checkAccess, .verifyBucket, .takeOverBucket:
       .cluster
     }
   }

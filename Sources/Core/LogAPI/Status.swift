@@ -33,6 +33,7 @@ package struct StatusResponse: TableDrivenMessage {
   /// Limits of the answering server, in bytes, milliseconds or counts. The keys are names of configuration settings.
   package var limits = NumberMap()
   package var replicas: [ReplicaStatus] = []
+  package var bucket: BucketInfo?
   package var featureLevel: UInt32 = 0
 
   package init() {}
@@ -58,6 +59,7 @@ package struct StatusResponse: TableDrivenMessage {
     .uint32(16, "feature_level", \.featureLevel),
     .numbers(17, "limits", of: "log.v1.StatusResponse.LimitsEntry", \.limits),
     .messages(18, "replicas", \.replicas),
+    .message(19, "bucket", \.bucket),
   ]
 }
 

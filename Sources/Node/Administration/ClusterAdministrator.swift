@@ -11,7 +11,7 @@ import Raft
 
 /// Reports the status of the cluster's servers, and changes the membership and leadership on an operator's request.
 package struct ClusterAdministrator: ClusterOperations {
-  private let runner: GroupRunner
+  let runner: GroupRunner
   private let about: ServerDescription
   private let started: UInt64
   private let limits: [(String, UInt64)]
@@ -34,8 +34,8 @@ package struct ClusterAdministrator: ClusterOperations {
   // MARK: - Status
 
   package func status() async -> StatusResponse {
+    let own: ServerReport = await runner.reportWithBucket()
     let status = runner.status
-    let own = runner.report
     var response = StatusResponse()
     response.serverID = about.nodeID
     response.clusterID = about.clusterID
@@ -71,6 +71,7 @@ package struct ClusterAdministrator: ClusterOperations {
     for member in elsewhere { reports[member.id] = nil }
     reports[runner.id] = (own, .zero)
     response.replicas = replicas(status, reports)
+    response.bucket = bucketInfo(status, reports.mapValues { $0.report })
     response.alarms = status.members.flatMap { member in
       (reports[member.id]?.report.alarms ?? []).map {
         Alarm(member.name, $0.kind, $0.message, since: $0.sinceUnixNano)
@@ -364,7 +365,7 @@ package struct ClusterAdministrator: ClusterOperations {
       reason: "TRANSFER_FAILED", retryAfter: .seconds(1))
   }
 
-  private func leaderRefusal() -> OperationError? {
+  func leaderRefusal() -> OperationError? {
     runner.status.role == .leader ? nil : OperationError(runner.changeRefusal)
   }
 

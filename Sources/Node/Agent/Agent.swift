@@ -1,5 +1,6 @@
 import AccessGate
 import Administration
+import Bucket
 import ClusterProtocol
 import CommitLog
 import Foundation
@@ -17,6 +18,7 @@ import Observability
 package import Ports
 import Protobuf
 import RPC
+import S3
 package import Settings
 import Synchronization
 
@@ -134,9 +136,10 @@ package final class Agent: Sendable {
     // would get no response, and kill the server in the middle of the repair.
     try await ports.openForProbes(frontend.forProbes)
     let peers = prepared.certificates.peers
+    let bucket: (store: MeteredStore, uploads: UploadOptions)? = try openBucket()
     let replica = try await ReplicaOpener(
       configuration, endpoint, PeerClient(tls: peers, on: eventLoops[0]), logger,
-      mayCreate: gate.mayCreate, onDamage: metrics.foundDamage
+      store: bucket?.store, mayCreate: gate.mayCreate, onDamage: metrics.foundDamage
     ) { [self] in
       try await listen(prepared.certificates, segments: $0)
     }.open()
@@ -152,6 +155,7 @@ package final class Agent: Sendable {
       report.writeDurations = .init(metrics.writeDurations)
     }
     settings.tracer = ports.tracer
+    settings.bucket = bucket
     let runner = GroupRunner(
       replica, settings: settings, diskThread: disk, eventLoop: eventLoops[0]
     ) { reporter.report($0) }
@@ -166,6 +170,17 @@ package final class Agent: Sendable {
       $0.keepingMembership = Task { await membership.keep() }
     }
     await watchFiles(prepared, live, runner)
+  }
+
+  /// Makes no request, so a server starts while the store is down.
+  private func openBucket() throws -> (store: MeteredStore, uploads: UploadOptions)? {
+    guard let bucket = configuration.bucket else { return nil }
+    let store: S3Store = try bucket.openStore()
+    logger.info("using a bucket", metadata: ["url": "\(bucket.url)"])
+    return (
+      MeteredStore(store, url: bucket.url) { store.cancel() },
+      UploadOptions(interval: bucket.interval.nanoseconds, keep: bucket.keep.nanoseconds)
+    )
   }
 
   /// Opens the ports for clients and other servers. Returns the advertised address.
@@ -328,6 +343,8 @@ package final class Agent: Sendable {
     await parts.runner?.transferLeadership(within: .seconds(1), by: nil)
     if configuration.leavesOnStop { await parts.membership?.leave() }
     parts.service?.drain()
+    // Otherwise calls that wait for a hanging store would use up the time to drain.
+    await parts.runner?.bucket?.cancel()
     // Accepted records still need acknowledgements from other servers, so the streams from those servers end last.
     let ending = Task { [endpoint] in
       await parts.runner?.drain()
@@ -349,6 +366,7 @@ package final class Agent: Sendable {
     disk.stop()
     coldReads.stop()
     scans.stop()
+    parts.service?.core.bucketThreads.stop()
     return closed
   }
 }

@@ -74,6 +74,7 @@ extension GroupRunner {
     case .applyRetention(let run): applyRetention(run)
     case .pack(let run): pack(run)
     case .compact(let run): compact(run)
+    case .readBucket(let job): bucket?.read(job)
     case .compactionFailed(let log, let error): notice(.compactionFailed(log: log, error))
     case .packed(let last, let bytes): notice(.packed(through: last, bytes: bytes))
     case .packingFailed(let error): notice(.packingFailed(error))

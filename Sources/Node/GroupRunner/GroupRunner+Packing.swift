@@ -38,29 +38,30 @@ extension GroupRunner {
     }
   }
 
-  /// Asks another server for the live records of these entries.
   func fetch(_ indexes: ClosedRange<UInt64>, from node: NodeID) {
+    Task { [self] in
+      let found: Pieces? = await pieces(indexes, of: node)
+      eventLoop.execute { [self] in step { replica.fetched(found, at: $0) } }
+    }
+  }
+
+  /// Asks another server for the live records of these entries.
+  func pieces(_ indexes: ClosedRange<UInt64>, of node: NodeID) async -> Pieces? {
     var request = FetchRequest()
     request.clusterID = "\(identity.clusterID)"
     request.logID = "\(identity.logInstanceID)"
     request.index = indexes.lowerBound
     request.endIndex = indexes.upperBound + 1
     request.onlyLive = true
-    Task { [self, request] in
-      var answer: [UInt8]?
-      if let address = await address(of: node) {
-        answer = try? await questions.ask(
-          .fetch, request.serialized(), at: address, timeout: .seconds(10))
-      }
-      let pieces = answer.flatMap { try? FetchResponse(serialized: $0) }.flatMap { response in
-        indexes.contains(response.lastIndex)
-          ? Pieces(
-            indexes.lowerBound...response.lastIndex, asOfIndex: response.asOfIndex,
-            bytes: response.frames, isUnlinked: response.isUnlinked,
-            lacksRemoved: response.lacksRemoved) : nil
-      }
-      eventLoop.execute { [self] in step { replica.fetched(pieces, at: $0) } }
-    }
+    guard let address = await address(of: node),
+      let answer = try? await questions.ask(
+        .fetch, request.serialized(), at: address, timeout: .seconds(10)),
+      let response = try? FetchResponse(serialized: answer), indexes.contains(response.lastIndex)
+    else { return nil }
+    return Pieces(
+      indexes.lowerBound...response.lastIndex, asOfIndex: response.asOfIndex,
+      bytes: response.frames,
+      isUnlinked: response.isUnlinked, lacksRemoved: response.lacksRemoved)
   }
 
   /// Answers such a request.

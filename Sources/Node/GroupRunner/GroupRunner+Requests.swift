@@ -62,7 +62,11 @@ extension GroupRunner {
   package func truncate(before offset: UInt64, by rights: CallRights?) async -> CommandOutcome {
     var start = replica.disk.logStart(at: offset, applied: status.appliedIndex)
     if !logs.groups.isEmpty, offset <= logs.defaultEnd {
-      start.deletedEnd = log.engine.deletedEnd(before: offset, of: nil)
+      let local: (value: UInt64, wasRefused: Bool) = RemoteReads.refusing {
+        log.engine.deletedEnd(before: offset, of: nil)
+      }
+      start.deletedEnd = local.value
+      if local.wasRefused, let bucket { start.deletedEnd = await bucket.deletedEnd(before: offset) }
     }
     return await request(.moveStart(start), by: rights)
   }

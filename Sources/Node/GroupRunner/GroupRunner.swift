@@ -1,3 +1,4 @@
+package import Bucket
 package import ClusterProtocol
 package import GroupAccess
 import LogState
@@ -27,6 +28,8 @@ package final class GroupRunner: @unchecked Sendable {
     package var completeReport: @Sendable (inout ServerReport) -> Void = { _ in }
     /// Nil if tracing is off.
     package var tracer: Tracer?
+    /// The store is that of the replica's log.
+    package var bucket: (store: MeteredStore, uploads: UploadOptions)?
 
     package init() {}
   }
@@ -58,6 +61,8 @@ package final class GroupRunner: @unchecked Sendable {
   let awaitedJobs: Atomic<Int> = Atomic<Int>(0)
   /// Nil until this server first compacts a log.
   var compactionThread: DiskThread?
+  /// Nil without a bucket.
+  package let bucket: BucketRunner?
 
   /// How callbacks reach the runner between `start` and `stop`. A weak reference would slow down all its reference counting.
   final class Running: @unchecked Sendable { fileprivate(set) var runner: GroupRunner? }
@@ -107,6 +112,11 @@ package final class GroupRunner: @unchecked Sendable {
     timer = DeadlineTimer(on: eventLoop)
     afterPoll = AfterPoll(eventLoop)
     self.notice = notice
+    if let (store, uploads) = settings.bucket {
+      bucket = BucketRunner(replica, store, uploads, on: eventLoop)
+    } else {
+      bucket = nil
+    }
   }
 
   /// Nil if tracing is off. Any thread.
@@ -152,6 +162,7 @@ package final class GroupRunner: @unchecked Sendable {
       publish()
       arm()
       repeatSavedDeletions()
+      bucket?.start(running.runner)
       stallCheck = eventLoop.scheduleRepeatedTask(
         initialDelay: .milliseconds(250), delay: .milliseconds(250)
       ) { [running] _ in running.runner?.maintainLinks() }
@@ -233,6 +244,7 @@ package final class GroupRunner: @unchecked Sendable {
 
   /// Ends all pending requests, then closes the log. Commands that have started get the outcome "unknown".
   package func stop() async throws(CommitLogError) {
+    await bucket?.stop()
     let done = eventLoop.flatSubmit { [self] in
       let promise = stopped ?? eventLoop.makePromise(of: Void.self)
       stopped = promise
@@ -309,6 +321,7 @@ package final class GroupRunner: @unchecked Sendable {
     settleDrain()
     publishTurn()
     arm()
+    bucket?.advance()
   }
 
   private func arm() { timer.arm(for: replica.deadline) { self.tick() } }

@@ -1,5 +1,6 @@
 package import ClusterProtocol
 import GroupAccess
+import LogAPI
 import LogState
 package import Raft
 import CommitLog
@@ -93,6 +94,14 @@ extension GroupRunner {
     await withCheckedContinuation { continuation in
       eventLoop.execute { continuation.resume(returning: look()) }
     }
+  }
+
+  package func reportWithBucket() async -> ServerReport {
+    // First, because it updates the alarms.
+    let info: BucketInfo? = await bucket?.info()
+    var report: ServerReport = self.report
+    report.bucket = info?.serialized() ?? []
+    return report
   }
 
   /// The status of this server, as reported to other servers.

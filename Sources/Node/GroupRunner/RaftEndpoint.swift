@@ -108,9 +108,7 @@ package final class RaftEndpoint: Sendable {
               UnknownOutcomeStatuses(atDeadline: .lostLeader, whenStopping: .lostLeader),
               serialized: { request in
                 await AsyncCall.answer(request) { (call: ForwardedCall) in
-                  call.method == GroupRunner.repeatDeletionsMethod
-                    ? runner.repeatDeletions(call.request)
-                    : await services.run(call).map { ForwardedResponse($0) }
+                  await Self.answer(call, runner, services)
                 }
               })
           }
@@ -136,8 +134,13 @@ package final class RaftEndpoint: Sendable {
         }
       },
       method(.report) { [self] _ in
-        reporter.withLock { $0 }.map { runner in
-          UnaryCall<ReportRequest, ServerReport> { _ in .success(runner.report) }
+        reporter.withLock { $0 }.map { (runner) -> any ServerCallHandler in
+          guard runner.bucket != nil else {
+            return UnaryCall<ReportRequest, ServerReport> { _ in .success(runner.report) }
+          }
+          return AsyncCall { (_: ReportRequest) -> Result<ServerReport, Status> in
+            .success(await runner.reportWithBucket())
+          }
         }
       },
       method(.fetch) { [self] _ in
@@ -149,6 +152,19 @@ package final class RaftEndpoint: Sendable {
       },
       method(.state) { [self] _ in runner.withLock { $0 }.map { StateCall($0) } },
     ]
+  }
+
+  private static func answer(_ call: ForwardedCall, _ runner: GroupRunner, _ services: Services)
+    async
+    -> Result<ForwardedResponse, Status>
+  {
+    switch call.method {
+    case GroupRunner.repeatDeletionsMethod: return runner.repeatDeletions(call.request)
+    case BucketRunner.suspectMethod:
+      runner.bucket?.suspect(String(decoding: call.request, as: UTF8.self))
+      return .success(ForwardedResponse([]))
+    default: return await services.run(call).map { ForwardedResponse($0) }
+    }
   }
 
   /// - Parameter start: creates the handler of a call, or returns nil if this server is not ready for such calls.

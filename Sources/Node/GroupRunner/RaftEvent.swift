@@ -31,6 +31,8 @@ package enum RaftEvent: Sendable {
   case packed(through: UInt64, bytes: UInt64)
   /// The pack of these entries is missing or damaged; nil: none is any more.
   case packFaults(ClosedRange<UInt64>?)
+  /// The bucket has a new restore point, which ends with this entry and has this size.
+  case restorePoint(index: UInt64, bytes: UInt64)
   case packingFailed(CommitLogError)
   case retentionFailed(CommitLogError)
   case compactionFailed(log: String, CommitLogError)

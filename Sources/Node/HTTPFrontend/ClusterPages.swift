@@ -103,6 +103,7 @@ extension JSONObject {
     set("commitIndex", status.commitIndex)
     set("appliedIndex", status.appliedIndex)
     set("started", time: status.startedUnixNano)
+    if let bucket = status.bucket { set("bucket", JSONObject(bucket)) }
     set("servers", list.servers.map { JSONObject($0, in: status) })
     set(
       "alarms",
@@ -114,6 +115,16 @@ extension JSONObject {
         entry.set("since", time: alarm.sinceUnixNano)
         return entry
       })
+  }
+
+  private init(_ bucket: BucketInfo) {
+    self.init()
+    set("url", bucket.url)
+    set("state", bucket.state)
+    set("detail", bucket.detail)
+    set("bytes", bucket.bytes)
+    set("backlogBytes", bucket.backlogBytes)
+    set("restorePointTime", time: bucket.restorePointUnixNano)
   }
 
   private init(_ server: Server, in status: StatusResponse) {

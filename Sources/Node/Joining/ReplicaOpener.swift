@@ -29,7 +29,8 @@ package struct ReplicaOpener: Sendable {
 
   package init(
     _ configuration: AgentConfiguration, _ endpoint: RaftEndpoint, _ client: PeerClient,
-    _ logger: Logger, mayCreate: @escaping @Sendable (_ subject: String, _ log: String) -> Bool,
+    _ logger: Logger, store: (any ObjectStore)?,
+    mayCreate: @escaping @Sendable (_ subject: String, _ log: String) -> Bool,
     onDamage: @escaping @Sendable () -> Void,
     listen: @escaping @Sendable (_ segments: Int) async throws -> PeerAddress
   ) {
@@ -43,6 +44,7 @@ package struct ReplicaOpener: Sendable {
     var options: CommitLog.Options = .withCodecs
     options.segmentBytes = configuration.segmentBytes
     options.retention = configuration.retention
+    options.store = store
     options.note = { note in
       logger.warning("found a problem in the log's files", metadata: ["note": "\(note)"])
     }
@@ -98,6 +100,7 @@ package struct ReplicaOpener: Sendable {
     )
     if configuration.retainsWhenFull { settings.holdsEndAfter = nil }
     settings.freeSpace = configuration.freeSpace
+    settings.localBytes = configuration.bucket?.localBytes
     settings.retainsForCursors = configuration.retainsForCursors
     settings.maxBytesForCursors = UInt64(configuration.maxBytesForCursors)
     settings.useCoordinators(groups: configuration.groupLimits)
@@ -109,6 +112,13 @@ package struct ReplicaOpener: Sendable {
       configuration.dataFolder, disk: LinuxDisk(), settings: settings,
       initialMembers: state.initialCluster?.members ?? [], isNew: false,
       random: SeededRandom(seed: .random(in: .min ... .max)), at: GroupRunner.now())
+    if options.store == nil, replica.engine.evictedThrough > 0 {
+      try replica.engine.close()
+      throw ConfigurationError(
+        "bucket.url is not set, but old records of \(configuration.dataFolder) are only in a bucket: set it. To do without the "
+          + "bucket, first run with bucket.localBytes: all until \"distlog-client bucket status\" shows nothing evicted"
+      )
+    }
     replica.prepareSpace()
     return replica
   }

@@ -90,6 +90,10 @@ package final class ClusterReporter: Sendable {
       logger.info(
         "packed the oldest segment of the log",
         metadata: ["lastEntry": .stringConvertible(last), "bytes": .stringConvertible(bytes)])
+    case .restorePoint(let index, let bytes):
+      logger.info(
+        "the bucket has a new restore point",
+        metadata: ["lastEntry": .stringConvertible(index), "bytes": .stringConvertible(bytes)])
     case .packFaults(let entries?):
       logger.critical(
         "packed records are missing or damaged: requesting them from the other servers",

@@ -60,6 +60,7 @@ package final class ServerMetrics: Sendable {
       await writeCursors(runner, to: &text)
       await writeCompaction(runner, to: &text)
       writeTransactions(runner, to: &text)
+      await runner.bucket?.writeMetrics(to: &text)
       await writeRaft(runner, to: &text)
       runner.tracer?.writeMetrics(to: &text)
     }

@@ -13,6 +13,7 @@ struct ClusterVerifyCommand: Verb {
 
       Every server reads its records from disk and computes checksums; this command compares them. Exits 0 if they are \
       equal; 10 if they differ, a server is damaged, is or may be incomplete, or does not answer, or the servers have no records in common.
+      Records that a server has evicted to the bucket are skipped: `bucket verify` checks those.
       """)
 
   @OptionGroup(visibility: ConnectionOptions.visibility) var connection: ConnectionOptions
@@ -151,9 +152,15 @@ struct ClusterVerifyCommand: Verb {
     var (start, end) = (common.offsets.lowerBound, common.offsets.upperBound)
     var parts: [String: [LogChecksum]] = clients.mapValues { _ in [] }
     var (next, isSame): (UInt64, Bool) = (start, true)
+    var evicted: Int = 0
     while next < end {
       do {
         let sums: [String: LogChecksum] = try await checksums(of: log, next..<end, clients)
+        if let skipped = sums.values.first(where: \.isEvicted)?.offsets {
+          if start == next { start = skipped.upperBound }
+          (next, evicted) = (skipped.upperBound, evicted + skipped.count)
+          continue
+        }
         for (id, sum) in sums { parts[id]?.append(sum) }
         isSame = isSame && areSame(sums)
         next = sums.values.map(\.offsets.upperBound).min() ?? end
@@ -171,7 +178,7 @@ struct ClusterVerifyCommand: Verb {
         }
       }
     }
-    return (parts, start..<end, isSame)
+    return (parts, start..<end, isSame, evicted)
   }
 
   /// Retention moved the log's start to `offset`.
@@ -198,6 +205,7 @@ struct ClusterVerifyCommand: Verb {
       var sums: [String: LogChecksum] = [:]
       for (id, client) in clients.sorted(by: { $0.key < $1.key }) {
         sums[id] = try await checksum(of: log, offsets, at: id, client)
+        if sums[id]?.isEvicted == true { return sums }
       }
       if areSame(sums) || Set(sums.values.map(\.removedRecords)).count == 1 { return sums }
       if let earlier, ContinuousClock.now >= deadline {
@@ -218,7 +226,7 @@ struct ClusterVerifyCommand: Verb {
     of log: String, _ offsets: Range<UInt64>, at id: String, _ client: DistlogClient
   ) async throws -> LogChecksum {
     do {
-      return try await client.checksum(of: log, offsets)
+      return try await client.checksum(of: log, offsets, skipsEvicted: true)
     } catch {
       if error.reason == "OFFSET_TRUNCATED",
         let moved = error.metadata["start"].flatMap(UInt64.init),

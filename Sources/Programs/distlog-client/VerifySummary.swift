@@ -6,7 +6,9 @@ import LogAPI
 /// The output of `cluster verify`: sums over all logs that were compared.
 struct VerifySummary {
   /// The checksums of one log by server, and the offsets that they cover.
-  typealias Comparison = (parts: [String: [LogChecksum]], offsets: Range<UInt64>, isSame: Bool)
+  typealias Comparison = (
+    parts: [String: [LogChecksum]], offsets: Range<UInt64>, isSame: Bool, evicted: Int
+  )
 
   /// Servers that did not answer.
   var missing: [String] = []
@@ -16,6 +18,8 @@ struct VerifySummary {
   private let first: Comparison
   private var logs = 0
   private var records = 0
+  /// Offsets that were skipped, because a server has them only in the bucket.
+  private var evicted: Int = 0
   private var differing: [String] = []
   private var digests: [String: UInt32] = [:]
 
@@ -28,6 +32,7 @@ struct VerifySummary {
 
   mutating func add(_ log: String, _ comparison: Comparison) {
     logs += 1
+    evicted += comparison.evicted
     let counts: [UInt64] = comparison.parts.values.map { parts in
       parts.reduce(0) { $0 + $1.records }
     }
@@ -50,6 +55,9 @@ struct VerifySummary {
       verdict += "; compared \(Self.count(records, "record")) in \(Self.count(logs, "log"))"
       if !isSame { verdict += "; these differ: \(differing.joined(separator: ", "))" }
     }
+    if evicted > 0 {
+      verdict += "; skipped \(Self.count(evicted, "evicted offset")), which `bucket verify` checks"
+    }
     if !incomplete.isEmpty { verdict += "; incomplete: \(incomplete.joined(separator: ", "))" }
     return table.text + verdict + "\n"
   }
@@ -66,6 +74,7 @@ struct VerifySummary {
     object.set("same", isSame)
     object.set("logs", logs)
     object.set("records", records)
+    if evicted > 0 { object.set("evictedOffsets", evicted) }
     object.set("startOffset", first.offsets.lowerBound)
     object.set("endOffset", first.offsets.upperBound)
     object.set("servers", servers)

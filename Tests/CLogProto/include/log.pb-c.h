@@ -54,6 +54,12 @@ typedef struct Log__V1__RemoveServerRequest Log__V1__RemoveServerRequest;
 typedef struct Log__V1__TransferLeadershipRequest Log__V1__TransferLeadershipRequest;
 typedef struct Log__V1__ChecksumRequest Log__V1__ChecksumRequest;
 typedef struct Log__V1__ChecksumResponse Log__V1__ChecksumResponse;
+typedef struct Log__V1__BucketInfo Log__V1__BucketInfo;
+typedef struct Log__V1__BucketServer Log__V1__BucketServer;
+typedef struct Log__V1__VerifyBucketRequest Log__V1__VerifyBucketRequest;
+typedef struct Log__V1__VerifyBucketResponse Log__V1__VerifyBucketResponse;
+typedef struct Log__V1__DamagedObject Log__V1__DamagedObject;
+typedef struct Log__V1__TakeOverBucketRequest Log__V1__TakeOverBucketRequest;
 typedef struct Log__V1__BackupRequest Log__V1__BackupRequest;
 typedef struct Log__V1__BackupChunk Log__V1__BackupChunk;
 typedef struct Log__V1__LogConfig Log__V1__LogConfig;
@@ -953,10 +959,14 @@ struct  Log__V1__StatusResponse
    */
   size_t n_replicas;
   Log__V1__Replica **replicas;
+  /*
+   * absent if none of them has bucket.url
+   */
+  Log__V1__BucketInfo *bucket;
 };
 #define LOG__V1__STATUS_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&log__v1__status_response__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0,NULL, 0, 0, 0,NULL, 0, 0, 0,NULL, 0,NULL }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0,NULL, 0, 0, 0,NULL, 0, 0, 0,NULL, 0,NULL, NULL }
 
 
 struct  Log__V1__Alarm
@@ -1126,10 +1136,11 @@ struct  Log__V1__ChecksumRequest
   char *log;
   uint64_t from_offset;
   uint64_t to_offset;
+  protobuf_c_boolean skip_evicted;
 };
 #define LOG__V1__CHECKSUM_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&log__v1__checksum_request__descriptor) \
-    , (char *)protobuf_c_empty_string, 0, 0 }
+    , (char *)protobuf_c_empty_string, 0, 0, 0 }
 
 
 struct  Log__V1__ChecksumResponse
@@ -1143,10 +1154,138 @@ struct  Log__V1__ChecksumResponse
    * as in LogInfo, of the whole log; compare only responses in which it is equal
    */
   uint64_t removed_records;
+  /*
+   * with skip_evicted: if not 0, nothing was read, because the records before this offset are only in the bucket
+   */
+  uint64_t evicted_end;
 };
 #define LOG__V1__CHECKSUM_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&log__v1__checksum_response__descriptor) \
-    , 0, 0, 0, 0, 0 }
+    , 0, 0, 0, 0, 0, 0 }
+
+
+/*
+ * The cluster's history in its bucket, as the leader sees it.
+ */
+struct  Log__V1__BucketInfo
+{
+  ProtobufCMessage base;
+  char *url;
+  /*
+   * current, pending, failing, not-owned or waiting
+   */
+  char *state;
+  /*
+   * why uploads fail or wait
+   */
+  char *detail;
+  /*
+   * name of the current manifest
+   */
+  char *manifest;
+  /*
+   * last entry in the bucket
+   */
+  uint64_t uploaded_index;
+  uint64_t commit_index;
+  /*
+   * of the current manifest
+   */
+  uint64_t objects;
+  uint64_t bytes;
+  /*
+   * local size of the entries that are not uploaded yet
+   */
+  uint64_t backlog_bytes;
+  /*
+   * last entry of the newest restore point; 0 if there is none
+   */
+  uint64_t restore_point_index;
+  uint64_t restore_point_unix_nano;
+  /*
+   * those with bucket.url that could be reached
+   */
+  size_t n_servers;
+  Log__V1__BucketServer **servers;
+};
+#define LOG__V1__BUCKET_INFO__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&log__v1__bucket_info__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, 0, 0, 0,NULL }
+
+
+/*
+ * What one server reads from the bucket instead of its disk.
+ */
+struct  Log__V1__BucketServer
+{
+  ProtobufCMessage base;
+  char *server_id;
+  /*
+   * last such entry; 0 if there is none
+   */
+  uint64_t evicted_index;
+  /*
+   * size of the objects with these entries
+   */
+  uint64_t evicted_bytes;
+  /*
+   * last entry of the manifest by which it finds them
+   */
+  uint64_t manifest_index;
+};
+#define LOG__V1__BUCKET_SERVER__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&log__v1__bucket_server__descriptor) \
+    , (char *)protobuf_c_empty_string, 0, 0, 0 }
+
+
+struct  Log__V1__VerifyBucketRequest
+{
+  ProtobufCMessage base;
+  /*
+   * `next` of the previous response; empty at first
+   */
+  char *after;
+};
+#define LOG__V1__VERIFY_BUCKET_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&log__v1__verify_bucket_request__descriptor) \
+    , (char *)protobuf_c_empty_string }
+
+
+struct  Log__V1__VerifyBucketResponse
+{
+  ProtobufCMessage base;
+  uint64_t objects;
+  uint64_t bytes;
+  size_t n_damaged;
+  Log__V1__DamagedObject **damaged;
+  /*
+   * empty after the last object
+   */
+  char *next;
+};
+#define LOG__V1__VERIFY_BUCKET_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&log__v1__verify_bucket_response__descriptor) \
+    , 0, 0, 0,NULL, (char *)protobuf_c_empty_string }
+
+
+struct  Log__V1__DamagedObject
+{
+  ProtobufCMessage base;
+  char *name;
+  char *error;
+};
+#define LOG__V1__DAMAGED_OBJECT__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&log__v1__damaged_object__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+
+
+struct  Log__V1__TakeOverBucketRequest
+{
+  ProtobufCMessage base;
+};
+#define LOG__V1__TAKE_OVER_BUCKET_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&log__v1__take_over_bucket_request__descriptor) \
+     }
 
 
 struct  Log__V1__BackupRequest
@@ -3034,6 +3173,120 @@ Log__V1__ChecksumResponse *
 void   log__v1__checksum_response__free_unpacked
                      (Log__V1__ChecksumResponse *message,
                       ProtobufCAllocator *allocator);
+/* Log__V1__BucketInfo methods */
+void   log__v1__bucket_info__init
+                     (Log__V1__BucketInfo         *message);
+size_t log__v1__bucket_info__get_packed_size
+                     (const Log__V1__BucketInfo   *message);
+size_t log__v1__bucket_info__pack
+                     (const Log__V1__BucketInfo   *message,
+                      uint8_t             *out);
+size_t log__v1__bucket_info__pack_to_buffer
+                     (const Log__V1__BucketInfo   *message,
+                      ProtobufCBuffer     *buffer);
+Log__V1__BucketInfo *
+       log__v1__bucket_info__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   log__v1__bucket_info__free_unpacked
+                     (Log__V1__BucketInfo *message,
+                      ProtobufCAllocator *allocator);
+/* Log__V1__BucketServer methods */
+void   log__v1__bucket_server__init
+                     (Log__V1__BucketServer         *message);
+size_t log__v1__bucket_server__get_packed_size
+                     (const Log__V1__BucketServer   *message);
+size_t log__v1__bucket_server__pack
+                     (const Log__V1__BucketServer   *message,
+                      uint8_t             *out);
+size_t log__v1__bucket_server__pack_to_buffer
+                     (const Log__V1__BucketServer   *message,
+                      ProtobufCBuffer     *buffer);
+Log__V1__BucketServer *
+       log__v1__bucket_server__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   log__v1__bucket_server__free_unpacked
+                     (Log__V1__BucketServer *message,
+                      ProtobufCAllocator *allocator);
+/* Log__V1__VerifyBucketRequest methods */
+void   log__v1__verify_bucket_request__init
+                     (Log__V1__VerifyBucketRequest         *message);
+size_t log__v1__verify_bucket_request__get_packed_size
+                     (const Log__V1__VerifyBucketRequest   *message);
+size_t log__v1__verify_bucket_request__pack
+                     (const Log__V1__VerifyBucketRequest   *message,
+                      uint8_t             *out);
+size_t log__v1__verify_bucket_request__pack_to_buffer
+                     (const Log__V1__VerifyBucketRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Log__V1__VerifyBucketRequest *
+       log__v1__verify_bucket_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   log__v1__verify_bucket_request__free_unpacked
+                     (Log__V1__VerifyBucketRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Log__V1__VerifyBucketResponse methods */
+void   log__v1__verify_bucket_response__init
+                     (Log__V1__VerifyBucketResponse         *message);
+size_t log__v1__verify_bucket_response__get_packed_size
+                     (const Log__V1__VerifyBucketResponse   *message);
+size_t log__v1__verify_bucket_response__pack
+                     (const Log__V1__VerifyBucketResponse   *message,
+                      uint8_t             *out);
+size_t log__v1__verify_bucket_response__pack_to_buffer
+                     (const Log__V1__VerifyBucketResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Log__V1__VerifyBucketResponse *
+       log__v1__verify_bucket_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   log__v1__verify_bucket_response__free_unpacked
+                     (Log__V1__VerifyBucketResponse *message,
+                      ProtobufCAllocator *allocator);
+/* Log__V1__DamagedObject methods */
+void   log__v1__damaged_object__init
+                     (Log__V1__DamagedObject         *message);
+size_t log__v1__damaged_object__get_packed_size
+                     (const Log__V1__DamagedObject   *message);
+size_t log__v1__damaged_object__pack
+                     (const Log__V1__DamagedObject   *message,
+                      uint8_t             *out);
+size_t log__v1__damaged_object__pack_to_buffer
+                     (const Log__V1__DamagedObject   *message,
+                      ProtobufCBuffer     *buffer);
+Log__V1__DamagedObject *
+       log__v1__damaged_object__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   log__v1__damaged_object__free_unpacked
+                     (Log__V1__DamagedObject *message,
+                      ProtobufCAllocator *allocator);
+/* Log__V1__TakeOverBucketRequest methods */
+void   log__v1__take_over_bucket_request__init
+                     (Log__V1__TakeOverBucketRequest         *message);
+size_t log__v1__take_over_bucket_request__get_packed_size
+                     (const Log__V1__TakeOverBucketRequest   *message);
+size_t log__v1__take_over_bucket_request__pack
+                     (const Log__V1__TakeOverBucketRequest   *message,
+                      uint8_t             *out);
+size_t log__v1__take_over_bucket_request__pack_to_buffer
+                     (const Log__V1__TakeOverBucketRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Log__V1__TakeOverBucketRequest *
+       log__v1__take_over_bucket_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   log__v1__take_over_bucket_request__free_unpacked
+                     (Log__V1__TakeOverBucketRequest *message,
+                      ProtobufCAllocator *allocator);
 /* Log__V1__BackupRequest methods */
 void   log__v1__backup_request__init
                      (Log__V1__BackupRequest         *message);
@@ -4182,6 +4435,24 @@ typedef void (*Log__V1__ChecksumRequest_Closure)
 typedef void (*Log__V1__ChecksumResponse_Closure)
                  (const Log__V1__ChecksumResponse *message,
                   void *closure_data);
+typedef void (*Log__V1__BucketInfo_Closure)
+                 (const Log__V1__BucketInfo *message,
+                  void *closure_data);
+typedef void (*Log__V1__BucketServer_Closure)
+                 (const Log__V1__BucketServer *message,
+                  void *closure_data);
+typedef void (*Log__V1__VerifyBucketRequest_Closure)
+                 (const Log__V1__VerifyBucketRequest *message,
+                  void *closure_data);
+typedef void (*Log__V1__VerifyBucketResponse_Closure)
+                 (const Log__V1__VerifyBucketResponse *message,
+                  void *closure_data);
+typedef void (*Log__V1__DamagedObject_Closure)
+                 (const Log__V1__DamagedObject *message,
+                  void *closure_data);
+typedef void (*Log__V1__TakeOverBucketRequest_Closure)
+                 (const Log__V1__TakeOverBucketRequest *message,
+                  void *closure_data);
 typedef void (*Log__V1__BackupRequest_Closure)
                  (const Log__V1__BackupRequest *message,
                   void *closure_data);
@@ -4618,6 +4889,14 @@ struct Log__V1__Cluster_Service
                  const Log__V1__BackupRequest *input,
                  Log__V1__BackupChunk_Closure closure,
                  void *closure_data);
+  void (*verify_bucket)(Log__V1__Cluster_Service *service,
+                        const Log__V1__VerifyBucketRequest *input,
+                        Log__V1__VerifyBucketResponse_Closure closure,
+                        void *closure_data);
+  void (*take_over_bucket)(Log__V1__Cluster_Service *service,
+                           const Log__V1__TakeOverBucketRequest *input,
+                           Log__V1__StatusResponse_Closure closure,
+                           void *closure_data);
 };
 typedef void (*Log__V1__Cluster_ServiceDestroy)(Log__V1__Cluster_Service *);
 void log__v1__cluster__init (Log__V1__Cluster_Service *service,
@@ -4634,7 +4913,9 @@ void log__v1__cluster__init (Log__V1__Cluster_Service *service,
       function_prefix__ ## transfer_leadership,\
       function_prefix__ ## finish_upgrade,\
       function_prefix__ ## checksum,\
-      function_prefix__ ## backup  }
+      function_prefix__ ## backup,\
+      function_prefix__ ## verify_bucket,\
+      function_prefix__ ## take_over_bucket  }
 void log__v1__cluster__get_status(ProtobufCService *service,
                                   const Log__V1__GetStatusRequest *input,
                                   Log__V1__StatusResponse_Closure closure,
@@ -4671,6 +4952,14 @@ void log__v1__cluster__backup(ProtobufCService *service,
                               const Log__V1__BackupRequest *input,
                               Log__V1__BackupChunk_Closure closure,
                               void *closure_data);
+void log__v1__cluster__verify_bucket(ProtobufCService *service,
+                                     const Log__V1__VerifyBucketRequest *input,
+                                     Log__V1__VerifyBucketResponse_Closure closure,
+                                     void *closure_data);
+void log__v1__cluster__take_over_bucket(ProtobufCService *service,
+                                        const Log__V1__TakeOverBucketRequest *input,
+                                        Log__V1__StatusResponse_Closure closure,
+                                        void *closure_data);
 typedef struct Log__V1__Transactions_Service Log__V1__Transactions_Service;
 struct Log__V1__Transactions_Service
 {
@@ -4919,6 +5208,12 @@ extern const ProtobufCMessageDescriptor log__v1__remove_server_request__descript
 extern const ProtobufCMessageDescriptor log__v1__transfer_leadership_request__descriptor;
 extern const ProtobufCMessageDescriptor log__v1__checksum_request__descriptor;
 extern const ProtobufCMessageDescriptor log__v1__checksum_response__descriptor;
+extern const ProtobufCMessageDescriptor log__v1__bucket_info__descriptor;
+extern const ProtobufCMessageDescriptor log__v1__bucket_server__descriptor;
+extern const ProtobufCMessageDescriptor log__v1__verify_bucket_request__descriptor;
+extern const ProtobufCMessageDescriptor log__v1__verify_bucket_response__descriptor;
+extern const ProtobufCMessageDescriptor log__v1__damaged_object__descriptor;
+extern const ProtobufCMessageDescriptor log__v1__take_over_bucket_request__descriptor;
 extern const ProtobufCMessageDescriptor log__v1__backup_request__descriptor;
 extern const ProtobufCMessageDescriptor log__v1__backup_chunk__descriptor;
 extern const ProtobufCMessageDescriptor log__v1__log_config__descriptor;

@@ -48,6 +48,7 @@ typedef struct Raft__V1__LogStart Raft__V1__LogStart;
 typedef struct Raft__V1__LogSettings Raft__V1__LogSettings;
 typedef struct Raft__V1__LogSettings__LabelsEntry Raft__V1__LogSettings__LabelsEntry;
 typedef struct Raft__V1__LogChanges Raft__V1__LogChanges;
+typedef struct Raft__V1__BucketState Raft__V1__BucketState;
 typedef struct Raft__V1__LogChange Raft__V1__LogChange;
 typedef struct Raft__V1__CompactionState Raft__V1__CompactionState;
 typedef struct Raft__V1__TombstoneMark Raft__V1__TombstoneMark;
@@ -304,10 +305,14 @@ struct  Raft__V1__ServerReport
   uint64_t logs;
   uint64_t records;
   protobuf_c_boolean may_be_incomplete;
+  /*
+   * a log.v1.BucketInfo with only this server; empty without bucket.url
+   */
+  ProtobufCBinaryData bucket;
 };
 #define RAFT__V1__SERVER_REPORT__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__server_report__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0,NULL, 0, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0, 0,NULL, 0, 0, 0, 0 }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0,NULL, 0, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0, 0,NULL, 0, 0, 0, 0, {0,NULL} }
 
 
 struct  Raft__V1__ServerAlarm
@@ -382,10 +387,14 @@ struct  Raft__V1__FetchResponse
    * only_live: removed records may be missing
    */
   protobuf_c_boolean lacks_removed;
+  /*
+   * only_live, instead of records: the manifest that covers entries which the server has evicted
+   */
+  char *manifest;
 };
 #define RAFT__V1__FETCH_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__fetch_response__descriptor) \
-    , {0,NULL}, 0, 0, 0, 0, 0, 0 }
+    , {0,NULL}, 0, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string }
 
 
 struct  Raft__V1__StateRequest
@@ -889,10 +898,15 @@ struct  Raft__V1__Checkpoint
   Raft__V1__TransactionChange **transactions;
   size_t n_open_records;
   Raft__V1__OpenRecordsState **open_records;
+  Raft__V1__BucketState *bucket;
+  /*
+   * with a manifest: the last entry that calls for a restore point
+   */
+  uint64_t last_change;
 };
 #define RAFT__V1__CHECKPOINT__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__checkpoint__descriptor) \
-    , 0, 0, 0, 0, 0, 0,NULL, 0,NULL, NULL, NULL, 0, 0,NULL, 0,NULL, 0,NULL, 0, 0, NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, 0,NULL, 0,NULL }
+    , 0, 0, 0, 0, 0, 0,NULL, 0,NULL, NULL, NULL, 0, 0,NULL, 0,NULL, 0,NULL, 0, 0, NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, 0,NULL, 0,NULL, NULL, 0 }
 
 
 /*
@@ -1061,10 +1075,47 @@ struct  Raft__V1__LogChanges
    */
   size_t n_sequences;
   Raft__V1__ProducerBatches **sequences;
+  /*
+   * from feature level 7 on; alone in an entry of the kind logs. Replaces the earlier one
+   */
+  Raft__V1__BucketState *bucket;
 };
 #define RAFT__V1__LOG_CHANGES__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__log_changes__descriptor) \
-    , 0,NULL, 0,NULL, 0,NULL }
+    , 0,NULL, 0,NULL, 0,NULL, NULL }
+
+
+/*
+ * The committed manifest of the bucket.
+ */
+struct  Raft__V1__BucketState
+{
+  ProtobufCMessage base;
+  /*
+   * its name; empty if there is none
+   */
+  char *manifest;
+  /*
+   * the last entry that it covers
+   */
+  uint64_t index;
+  /*
+   * false in a new history, and after the leader has found another owner
+   */
+  protobuf_c_boolean is_owned;
+  /*
+   * the manifest of the latest restore point
+   */
+  char *restore_point;
+  uint64_t restore_index;
+  /*
+   * nanoseconds since 1970
+   */
+  uint64_t restore_time;
+};
+#define RAFT__V1__BUCKET_STATE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raft__v1__bucket_state__descriptor) \
+    , (char *)protobuf_c_empty_string, 0, 0, (char *)protobuf_c_empty_string, 0, 0 }
 
 
 struct  Raft__V1__LogChange
@@ -2580,6 +2631,25 @@ Raft__V1__LogChanges *
 void   raft__v1__log_changes__free_unpacked
                      (Raft__V1__LogChanges *message,
                       ProtobufCAllocator *allocator);
+/* Raft__V1__BucketState methods */
+void   raft__v1__bucket_state__init
+                     (Raft__V1__BucketState         *message);
+size_t raft__v1__bucket_state__get_packed_size
+                     (const Raft__V1__BucketState   *message);
+size_t raft__v1__bucket_state__pack
+                     (const Raft__V1__BucketState   *message,
+                      uint8_t             *out);
+size_t raft__v1__bucket_state__pack_to_buffer
+                     (const Raft__V1__BucketState   *message,
+                      ProtobufCBuffer     *buffer);
+Raft__V1__BucketState *
+       raft__v1__bucket_state__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raft__v1__bucket_state__free_unpacked
+                     (Raft__V1__BucketState *message,
+                      ProtobufCAllocator *allocator);
 /* Raft__V1__LogChange methods */
 void   raft__v1__log_change__init
                      (Raft__V1__LogChange         *message);
@@ -3175,6 +3245,9 @@ typedef void (*Raft__V1__LogSettings_Closure)
 typedef void (*Raft__V1__LogChanges_Closure)
                  (const Raft__V1__LogChanges *message,
                   void *closure_data);
+typedef void (*Raft__V1__BucketState_Closure)
+                 (const Raft__V1__BucketState *message,
+                  void *closure_data);
 typedef void (*Raft__V1__LogChange_Closure)
                  (const Raft__V1__LogChange *message,
                   void *closure_data);
@@ -3378,6 +3451,7 @@ extern const ProtobufCMessageDescriptor raft__v1__log_start__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__log_settings__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__log_settings__labels_entry__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__log_changes__descriptor;
+extern const ProtobufCMessageDescriptor raft__v1__bucket_state__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__log_change__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__compaction_state__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__tombstone_mark__descriptor;

@@ -8,10 +8,11 @@ from .groups.interrupts import HandlerTimeout
 from .groups.work import NeverRetry, RetryAfter, Work
 from .logs import LogInfo
 from .reading import Batch
-from .status import AccessDecision, Checksum, ClusterStatus, Identity
+from .status import AccessDecision, BucketStatus, BucketVerification, Checksum, ClusterStatus, Identity
 from .transactions import OpenTransaction
 from .types import NULL, Acknowledgement, Append, Cursor, DistlogError, Gap, PartitionOffset, Record, Server, Tail
 
-__all__ = ["NULL", "AccessDecision", "Acknowledgement", "Append", "Batch", "Checksum", "Client", "ClusterStatus", "Cursor",
-           "DistlogError", "Gap", "GroupInfo", "HandlerTimeout", "Identity", "LogInfo", "Member", "NeverRetry",
-           "OpenTransaction", "PartitionOffset", "Producer", "Record", "RetryAfter", "Server", "Tail", "Work", "aio"]
+__all__ = ["NULL", "AccessDecision", "Acknowledgement", "Append", "Batch", "BucketStatus", "BucketVerification", "Checksum",
+           "Client", "ClusterStatus", "Cursor", "DistlogError", "Gap", "GroupInfo", "HandlerTimeout", "Identity", "LogInfo",
+           "Member", "NeverRetry", "OpenTransaction", "PartitionOffset", "Producer", "Record", "RetryAfter", "Server", "Tail",
+           "Work", "aio"]

@@ -13,8 +13,11 @@ import grpc
 from .cluster import GET_SERVERS, Cluster, is_temporary
 from .messages import message
 from .reading import next_message
-from .status import AccessDecision, Checksum, ClusterStatus, Identity, copy_of, status_of
+from .status import AccessDecision, BucketVerification, Checksum, ClusterStatus, Identity, copy_of, status_of
 from .types import DistlogError, Server
+
+# For how many seconds a server may wait for its store.
+_STORE_WAIT: float = 60
 
 
 class AdministrationCalls:
@@ -104,6 +107,19 @@ class AdministrationCalls:
             finally:
                 call.cancel()
             await asyncio.sleep(0.2)
+
+    async def verify_bucket(self) -> BucketVerification:
+        """Has the leader download all current objects, and rewrite damaged ones whose records a server still has."""
+        pages: list[Any] = []
+        while not pages or pages[-1].next:
+            after: str = pages[-1].next if pages else ""
+            pages.append(await self._cluster.call("/log.v1.Cluster/VerifyBucket", wait=_STORE_WAIT, after=after))
+        return BucketVerification(sum(page.objects for page in pages), sum(page.bytes for page in pages),
+                                  {each.name: each.error for page in pages for each in page.damaged})
+
+    async def take_over_bucket(self) -> ClusterStatus:
+        """Makes this cluster the owner of its bucket. A previous owner that still runs loses the records that it has evicted."""
+        return status_of(await self._cluster.call("/log.v1.Cluster/TakeOverBucket", wait=_STORE_WAIT))
 
     async def who_am_i(self) -> Identity:
         """Who this client is, by its token or certificate."""

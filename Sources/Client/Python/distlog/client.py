@@ -200,6 +200,8 @@ class Client:
     remove_server = blocking.call(aio.Client.remove_server)
     transfer_leadership = blocking.call(aio.Client.transfer_leadership)
     finish_upgrade = blocking.call(aio.Client.finish_upgrade)
+    verify_bucket = blocking.call(aio.Client.verify_bucket)
+    take_over_bucket = blocking.call(aio.Client.take_over_bucket)
     checksum = blocking.call(aio.Client.checksum)
     backup = blocking.stream(aio.Client.backup)
     who_am_i = blocking.call(aio.Client.who_am_i)

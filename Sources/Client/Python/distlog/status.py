@@ -54,6 +54,43 @@ class Alarm:
 
 
 @dataclass(frozen=True)
+class BucketServer:
+    """What one server reads from the bucket instead of its disk."""
+
+    server_id: str
+    evicted_index: int
+    evicted_bytes: int
+    manifest_index: int
+
+
+@dataclass(frozen=True)
+class BucketStatus:
+    """The cluster's history in its bucket."""
+
+    url: str
+    state: str
+    detail: str
+    manifest: str
+    uploaded_index: int
+    commit_index: int
+    objects: int
+    bytes: int
+    backlog_bytes: int
+    restore_point_index: int
+    restore_point_unix_nano: int
+    servers: list[BucketServer]
+
+
+@dataclass(frozen=True)
+class BucketVerification:
+    """How much was checked, and what is wrong with each damaged or missing object."""
+
+    objects: int
+    bytes: int
+    damaged: dict[str, str]
+
+
+@dataclass(frozen=True)
 class ClusterStatus:
     """The state of one server, and what it knows of the others."""
 
@@ -74,6 +111,7 @@ class ClusterStatus:
     peers: list[PeerProgress]
     replicas: list[Replica]
     alarms: list[Alarm]
+    bucket: BucketStatus | None = None
 
 
 @dataclass(frozen=True)
@@ -114,6 +152,8 @@ def copy_of(kind: type[_Value], message: Any, **given: Any) -> _Value:
 
 
 def status_of(answer: Any) -> ClusterStatus:
+    servers: list[BucketServer] = [copy_of(BucketServer, each) for each in answer.bucket.servers]
+    bucket: BucketStatus | None = copy_of(BucketStatus, answer.bucket, servers=servers) if answer.HasField("bucket") else None
     return copy_of(ClusterStatus, answer, limits=dict(answer.limits), alarms=[copy_of(Alarm, each) for each in answer.alarms],
                    peers=[copy_of(PeerProgress, each) for each in answer.peers],
-                   replicas=[copy_of(Replica, each) for each in answer.replicas])
+                   replicas=[copy_of(Replica, each) for each in answer.replicas], bucket=bucket)

@@ -46,6 +46,8 @@ package struct ServerReport: ProtobufMessage {
   package var records: UInt64 = 0
   /// Whether the server lacks old records, unless entries that it has not applied yet delete them.
   package var mayBeIncomplete = false
+  /// A `log.v1.BucketInfo` with only this server; empty without a bucket.
+  package var bucket: [UInt8] = []
 
   package init() {}
 
@@ -71,7 +73,7 @@ package struct ServerReport: ProtobufMessage {
       repeated: true),
     FieldDescription(19, "named_records", .uint64),
     FieldDescription(20, "logs", .uint64), FieldDescription(21, "records", .uint64),
-    FieldDescription(22, "may_be_incomplete", .bool),
+    FieldDescription(22, "may_be_incomplete", .bool), FieldDescription(23, "bucket", .bytes),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -99,6 +101,7 @@ package struct ServerReport: ProtobufMessage {
       case .varint(20): logs = try reader.varint()
       case .varint(21): records = try reader.varint()
       case .varint(22): mayBeIncomplete = try reader.bool()
+      case .length(23): bucket = try reader.byteArray()
       default: try reader.skip(tag)
       }
     }
@@ -127,5 +130,6 @@ package struct ServerReport: ProtobufMessage {
     writer.varint(20, logs)
     writer.varint(21, records)
     writer.bool(22, mayBeIncomplete)
+    writer.bytes(23, bucket)
   }
 }

@@ -3,7 +3,7 @@ import { watchConsumers } from "./consumers.js";
 import { watchLogs } from "./lists.js";
 import { interrupt, show } from "./records.js";
 import { poll, setToken, token } from "./server.js";
-import { $, bytes, fill, number, plural, put, range } from "./view.js";
+import { $, ago, bytes, fill, number, plural, put, range } from "./view.js";
 
 const POLL_MS = 500;
 /** When each server last answered. */
@@ -46,10 +46,20 @@ function serverRow(server, cluster) {
   ];
 }
 
+function bucketNote(bucket) {
+  const point = bucket.restorePointTime ? `restore point ${ago(bucket.restorePointTime)}` : "no restore point";
+  const sizes = bucket.bytes ? `, ${bytes(bucket.bytes)} stored, ${bytes(bucket.backlogBytes)} to upload` : "";
+  return {
+    text: `Bucket ${bucket.state}: ${point}${sizes}`,
+    kind: /current|pending/.test(bucket.state) ? "note" : "note bad", title: `${bucket.url}\n${bucket.detail}`.trim(),
+  };
+}
+
 function showCluster(cluster) {
   const [sentence, isWell] = summary(cluster);
   put($("summary"), { text: sentence, kind: isWell ? "good" : "bad" });
   put($("about"), `as ${cluster.serverId} sees them`);
+  put($("bucket"), cluster.bucket ? bucketNote(cluster.bucket) : "");
   fill($("servers"), cluster.servers.map((server) => serverRow(server, cluster)));
   const alarms = cluster.alarms.map((alarm) => ({ text: `${alarm.serverId}, ${alarm.kind}: ${alarm.message}`, kind: "bad" }));
   const list = alarms.length ? alarms : ["None."];
@@ -124,6 +134,7 @@ function useToken(value) {
   $("sign-out").disabled = !value;
   for (const name of ["servers", "consumers", "logs"]) fill($(name), []);
   $("alarms").replaceChildren();
+  put($("bucket"), "");
   lastUpdate = null;
   show();
 }

@@ -4,6 +4,8 @@ package import GroupAccess
 /// Reports the status of the cluster's servers, and changes the membership and leadership.
 package protocol ClusterOperations: Sendable {
   func status() async -> StatusResponse
+  func verifyBucket(_ request: VerifyBucketRequest) async throws(OperationError)
+    -> VerifyBucketResponse
 
   // The following methods change the cluster. They return nil on success, or else the reason for the failure.
   func add(_ request: AddServerRequest, _ rights: CallRights) async -> OperationError?
@@ -11,4 +13,5 @@ package protocol ClusterOperations: Sendable {
   func remove(_ request: RemoveServerRequest, _ rights: CallRights) async -> OperationError?
   func transfer(_ request: TransferLeadershipRequest, _ rights: CallRights) async -> OperationError?
   func finishUpgrade(_ rights: CallRights) async -> OperationError?
+  func takeOverBucket() async -> OperationError?
 }

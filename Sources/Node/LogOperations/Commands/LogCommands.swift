@@ -119,6 +119,12 @@ package struct LogCommands: Sendable {
       let _: FinishUpgradeRequest = try decode(request)
       if let refusal = await cluster.finishUpgrade(rights) { throw refusal }
       return try await core.clusterStatus(GetStatusRequest()).get().serialized()
+    case .verifyBucket: return try await cluster.verifyBucket(decode(request)).serialized()
+    case .takeOverBucket:
+      let _: TakeOverBucketRequest = try decode(request)
+      try rights.check()
+      if let refusal = await cluster.takeOverBucket() { throw refusal }
+      return try await core.clusterStatus(GetStatusRequest()).get().serialized()
     case .produce, .consume, .consumeStream, .produceStream, .getServers, .watchServers,
       .describeLog, .listLogs, .findOffset, .getCursor, .listCursors, .getStatus, .checksum,
       .backup, .produceAll, .whoAmI, .checkAccess, .getLatest:

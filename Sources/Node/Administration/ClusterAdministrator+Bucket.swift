@@ -1,0 +1,74 @@
+import Bucket
+import ClusterProtocol
+import CommitLog
+import GRPCWire
+import GroupAccess
+import GroupRunner
+package import LogAPI
+import LogGroup
+package import LogOperations
+import Protobuf
+import Raft
+
+extension ClusterAdministrator {
+  /// The leader's view of the bucket, with what each server has evicted. Nil if no server reports a bucket.
+  func bucketInfo(_ status: RaftStatus, _ reports: [NodeID: ServerReport]) -> BucketInfo? {
+    var views: [NodeID: BucketInfo] = [:]
+    for (id, report) in reports where !report.bucket.isEmpty {
+      views[id] = try? BucketInfo(serialized: report.bucket)
+    }
+    let ofLeader: BucketInfo? = status.leader.flatMap { views[$0] }
+    guard var info = ofLeader ?? views[runner.id] ?? views.values.first else { return nil }
+    info.servers = status.members.compactMap { (member) -> BucketServer? in
+      var server: BucketServer? = views[member.id]?.servers.first
+      server?.serverID = member.name
+      return server
+    }
+    if info.state.isEmpty {
+      let lacksSetting: Bool = ofLeader == nil && status.leader.flatMap { reports[$0] } != nil
+      (info.state, info.commitIndex) = (UploadStatus.Phase.waiting.rawValue, status.commitIndex)
+      info.detail =
+        lacksSetting ? "the leader has no bucket.url: set it on all servers" : "no leader answers"
+    }
+    return info
+  }
+
+  package func verifyBucket(_ request: VerifyBucketRequest) async throws(OperationError)
+    -> VerifyBucketResponse
+  {
+    if let refusal = leaderRefusal() { throw refusal }
+    guard let bucket = runner.bucket else { throw noBucket }
+    let after: ObjectName? = ObjectName(request.after)
+    guard after != nil || request.after.isEmpty else {
+      throw .invalid("after", "not the `next` of a response")
+    }
+    // A new leader may not have applied the newest manifest yet.
+    guard await runner.linearizableEnd() != nil else { throw OperationError(runner.changeRefusal) }
+    do { return try await bucket.verify(after: after) } catch {
+      throw leaderRefusal() ?? storeFailure("\(error)")
+    }
+  }
+
+  package func takeOverBucket() async -> OperationError? {
+    if let refusal = leaderRefusal() { return refusal }
+    guard let bucket = runner.bucket else { return noBucket }
+    switch await bucket.takeOver() {
+    case .owned: return nil
+    case .notLeader: return OperationError(runner.changeRefusal)
+    case .refused(let why):
+      return OperationError(.failedPrecondition, why, reason: "TAKE_OVER_REFUSED")
+    case .failed(let why): return storeFailure(why)
+    }
+  }
+
+  private var noBucket: OperationError {
+    OperationError(
+      .failedPrecondition, "the cluster has no bucket: set bucket.url on all servers",
+      reason: "NO_BUCKET")
+  }
+
+  /// Not UNAVAILABLE: clients would take the leader for down, and look for another one until their timeout.
+  private func storeFailure(_ why: String) -> OperationError {
+    OperationError(.aborted, "a request to the bucket failed: \(why)", reason: "BUCKET_FAILED")
+  }
+}

@@ -1,0 +1,34 @@
+import CommitLog
+import Glibc
+import Synchronization
+
+/// The threads that wait for the bucket: one for each kind of work, so that none delays another. Each starts with its first job.
+final class JobThreads: Sendable {
+  enum Work { case upload, localCopy, retention, check }
+
+  /// Nil after `stop`.
+  private let threads: Mutex<[Work: DiskThread]?> = Mutex([:])
+
+  var isStopped: Bool { threads.withLock { $0 == nil } }
+
+  /// Returns false, and drops the job, after `stop`.
+  @discardableResult func run(_ work: Work, _ job: @escaping @Sendable () -> Void) -> Bool {
+    threads.withLock { threads in
+      guard threads != nil else { return false }
+      if threads?[work] == nil {
+        let thread: DiskThread = DiskThread()
+        // On Linux this concerns one thread. At the lowest priority, a busy server would never upload.
+        thread.run { _ = nice(10) }
+        threads?[work] = thread
+      }
+      threads?[work]?.run(job)
+      return true
+    }
+  }
+
+  /// Waits for the queued jobs.
+  func stop() {
+    let started: [Work: DiskThread] = threads.withLock { exchange(&$0, with: nil) } ?? [:]
+    for thread in started.values { thread.stop() }
+  }
+}
