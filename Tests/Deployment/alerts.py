@@ -14,6 +14,7 @@ import urllib.parse
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "Python"))
 
+import buckets
 import checks
 import clusters
 import datafolder
@@ -208,14 +209,34 @@ def a_transaction_that_stays_open(cluster, prometheus):
 
 
 @check
+def a_bucket_that_fails_or_has_another_owner(cluster, prometheus):
+    bucket, proxy = cluster.bucket, cluster.bucket.proxy
+    prometheus.prove("BucketBehind", lambda: [proxy.down(), cluster.client("produce", "one")], proxy.heal)
+
+    def damage():
+        proxy.damage(only=lambda request: request.name.startswith("packs/"))
+        cluster.client("bucket", "verify", code=10)
+    prometheus.prove("BucketDamaged", damage, proxy.heal)
+
+    def take_away():
+        other = cluster.workspace.server(*bucket.flags(), data="other").start()
+        cluster.client("bucket", "take-over", "--yes", servers_at=other.address)
+        other.kill()
+    prometheus.prove("BucketNotOwned", take_away, lambda: cluster.client("bucket", "take-over", "--yes"))
+
+
+@check
 def no_alert_is_left_out(_, prometheus):
     equal(set(re.findall(r"alert: (.*)", RULES.read_text())) - prometheus.proved, set(), "alerts that have not fired")
 
 
 def main():
     checks.give_up_after(900)
-    with servers.Workspace() as workspace:
-        cluster = kafkas.Cluster(workspace, flags=[*clusters.CALM, "--raft-slow-disk-timeout", "2s", "--storage-segment-bytes", "1MiB"])
+    with servers.Workspace() as workspace, buckets.Store(workspace) as store:
+        bucket = store.bucket()
+        cluster = kafkas.Cluster(workspace, flags=[*clusters.CALM, "--raft-slow-disk-timeout", "2s", "--storage-segment-bytes", "1MiB",
+                                                   *bucket.flags(interval="1s")])
+        cluster.bucket = bucket
         prometheus = Prometheus(cluster)
         try:
             return check.run(cluster.start(), prometheus, only=sys.argv[1:])

@@ -12,11 +12,13 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "Python"))
 
 import yaml
 
+import buckets
 import clusters
 import manifests
 import servers
 import web
 from checks import HANG, Checks, equal, true, within
+from logclient import Client
 
 CHART = manifests.REPOSITORY / "deploy" / "helm"
 CERT_MANAGER = {"tls": {"certManager": {"issuerRef": {"name": "distlog-ca"}}}}
@@ -33,6 +35,8 @@ PLATFORM = {
     "securityContext": {"readOnlyRootFilesystem": False},
     "extraVolumes": [{"name": "rules", "secret": {"secretName": "rules"}}],
     "extraVolumeMounts": [{"name": "rules", "mountPath": "/etc/rules"}]}
+RESTORE = {"settings": {"bucket.url": "https://s3.example.com/logs/prod"}, "bucket": {"secretName": "s3", "key": "file"},
+           "bootstrap": False, "restore": {"enabled": True, "at": "-0s"}}
 check = Checks()
 
 
@@ -54,10 +58,11 @@ def pod(values, *words):
 
 @check
 def the_chart_passes_lint_and_its_objects_fit_their_schemas():
-    for values in ({}, EVERYTHING, PLATFORM):
+    for values in ({}, EVERYTHING, PLATFORM, RESTORE):
         result = helm("lint", "--strict", values=values)
         equal(result.returncode, 0, f"exit code of helm lint: {result.stdout}")
-    manifests.validate([*render({}).values(), *render(EVERYTHING, "shop").values(), *render(PLATFORM).values()])
+    manifests.validate([*render({}).values(), *render(EVERYTHING, "shop").values(), *render(PLATFORM).values(),
+                        *render(RESTORE).values()])
 
 
 @check
@@ -128,6 +133,9 @@ def wrong_values_are_refused_by_name():
                           ({"podLabels": {"app.kubernetes.io/name": "a"}}, "own value of app.kubernetes.io/name"),
                           ({"extraVolumes": [{"name": "data"}]}, "extraVolumes: the name data"),
                           ({"tls": {"caBundle": {"key": "a"}}}, "either configMapName or secretName"),
+                          ({"settings": RESTORE["settings"]}, "needs either bucket.secretName"),
+                          ({**RESTORE, "settings": {}}, "restore.enabled needs settings.bucket.url"),
+                          ({**RESTORE, "bootstrap": True}, "restore.enabled needs bootstrap=false"),
                           ({**PLATFORM, "settings": {"tls.ca": "/ca"}}, "only one of tls.caBundle")):
         result = helm("template", values=values)
         true(result.returncode != 0 and cause in result.stderr, f"{values}: {result.stderr}")
@@ -154,6 +162,7 @@ def a_value_without_effect_gets_a_warning():
             ({"settings": {"join.bootstrapExpect": 3}, "bootstrap": False}, ["bootstrap"]),
             ({"settings": {"listen.http": "[::]:8080"}, "http": {"enabled": False}}, ["settings.listen.http"]),
             ({"settings": {"advertise.rpc": "$(POD).a:1"}, "rpc": {"advertise": "$(POD).b:1"}}, ["settings.advertise.rpc"]),
+            ({"bucket": {"secretName": "s3"}}, ["bucket.secretName"]),
             ({"files": {"policy.csv": "p, a, *, consume"}}, ["policy"])):
         result = helm("template", values=values)
         equal((result.returncode, re.findall(r"# Warning: (\S+):", result.stdout)), (0, expected), f"warnings for {values}")
@@ -200,7 +209,7 @@ def pods_take_labels_a_priority_and_security_contexts():
 def an_upgrade_that_reuses_the_values_of_1_1_loses_no_default():
     values = yaml.safe_load((CHART / "values.yaml").read_text())
     values = {key: value for key, value in values.items() if key == "tls" or key not in PLATFORM}
-    del values["tls"]["caBundle"]
+    del values["tls"]["caBundle"], values["bucket"], values["restore"]
     with tempfile.TemporaryDirectory() as folder:
         chart = shutil.copytree(CHART, pathlib.Path(folder) / "distlog")
         (chart / "values.yaml").write_text(yaml.safe_dump(values))
@@ -257,6 +266,35 @@ def a_server_uses_the_settings_the_ca_bundle_and_an_extra_volume():
         kcat = ["kcat", "-L", "-b", f"127.0.0.1:{kafka}"]
         within(10, lambda: f" at distlog-0.localhost:{kafka}" in subprocess.check_output(kcat, text=True, timeout=HANG),
                "Kafka's clients get the advertised address")
+
+
+@check
+def a_server_uploads_with_the_key_of_a_secret_and_the_job_restores_its_volume():
+    with servers.Workspace() as workspace, buckets.Store(workspace) as store:
+        bucket, [rpc] = store.bucket(), clusters.free_ports(1)
+        values = {**RESTORE, "http": {"enabled": False}, "kafka": {"enabled": False}, "settings": {
+            "bucket": {"url": bucket.url, "interval": "100ms"}, "join": {"seeds": [], "bootstrapExpect": 1},
+            "advertise.rpc": f"$(POD).localhost:{rpc}", "node.dataDir": str(workspace.path / "data")}}
+        tls = {key: (workspace.certificates / f"{name}.pem").read_text()
+               for key, name in (("tls.crt", "node1"), ("tls.key", "node1-key"), ("ca.crt", "ca"))}
+        server = FirstPod(workspace, values, {"distlog-tls": tls, "s3": {"file": buckets.credentials_text()}},
+                          "--listen", f"127.0.0.1:{rpc}").start()
+        client = Client(server)
+        client.produce("default", b"kept")
+        ask = clusters.log_pb2_grpc.ClusterStub(client.channel).GetStatus
+        within(10, lambda: ask(clusters.log_pb2.GetStatusRequest(), timeout=HANG).bucket.state == "current", "an upload")
+        server.kill()
+        shutil.rmtree(server.data)
+
+        objects = render(values)
+        job, stateful = objects["Job", "distlog-restore"]["spec"]["template"]["spec"], objects["StatefulSet", "distlog"]["spec"]
+        equal(stateful["replicas"], 0, "servers during a restore")
+        equal(job["volumes"], [*stateful["template"]["spec"]["volumes"],
+                               {"name": "data", "persistentVolumeClaim": {"claimName": "data-distlog-0"}}])
+        equal(objects["PersistentVolumeClaim", "data-distlog-0"]["spec"], stateful["volumeClaimTemplates"][0]["spec"])
+        words = job["containers"][0]["command"][1:] + job["containers"][0]["args"]
+        subprocess.run([servers.program("distlogd"), *map(server.moved, words)], check=True, timeout=HANG)
+        equal(Client(server.start()).log.Consume(clusters.log_pb2.ConsumeRequest(), timeout=HANG).record.value, b"kept")
 
 
 if __name__ == "__main__":

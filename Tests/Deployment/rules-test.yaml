@@ -238,3 +238,30 @@ tests:
     promql_expr_test:
       - {expr: 'count by (alertname) (ALERTS{alertname!="DistlogServerDown", alertstate="firing"})', eval_time: 6m,
          exp_samples: [{labels: '{alertname="DistlogTransactionOpen"}', value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'distlog_alarm{job="distlog", instance="a", kind="BUCKET_BEHIND"}', values: 1x2 stale}
+    alert_rule_test:
+      - {alertname: DistlogBucketBehind, eval_time: 1m, exp_alerts: []}
+      - {alertname: DistlogBucketBehind, eval_time: 3m, exp_alerts: []}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertname!="DistlogServerDown", alertstate="firing"})', eval_time: 2m,
+         exp_samples: [{labels: '{alertname="DistlogBucketBehind"}', value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'distlog_alarm{job="distlog", instance="a", kind="BUCKET_NOT_OWNED"}', values: 1x10 stale}
+    alert_rule_test:
+      - {alertname: DistlogBucketNotOwned, eval_time: 9m, exp_alerts: []}
+      - {alertname: DistlogBucketNotOwned, eval_time: 11m, exp_alerts: []}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertname!="DistlogServerDown", alertstate="firing"})', eval_time: 10m,
+         exp_samples: [{labels: '{alertname="DistlogBucketNotOwned"}', value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'distlog_alarm{job="distlog", instance="a", kind="BUCKET_DAMAGED"}', values: 1x2 stale}
+    alert_rule_test:
+      - {alertname: DistlogBucketDamaged, eval_time: 1m, exp_alerts: []}
+      - {alertname: DistlogBucketDamaged, eval_time: 3m, exp_alerts: []}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertname!="DistlogServerDown", alertstate="firing"})', eval_time: 2m,
+         exp_samples: [{labels: '{alertname="DistlogBucketDamaged"}', value: 1}]}

@@ -14,3 +14,10 @@ acl.policy: /etc/distlog/policy.csv
 # join.seeds: 10.0.0.1:8400,10.0.0.2:8400,10.0.0.3:8400
 # join.bootstrapExpect: 3
 # tls.peerNames: node1,node2,node3
+
+# For a continuous backup in an S3 bucket, the same on all servers. The group distlog must be able to read the credentials.
+# bucket.url: https://s3.example.com/logs/prod
+# bucket.region: us-east-1
+# bucket.credentials: /etc/distlog/bucket-credentials
+# With this, older records are only in the bucket:
+# bucket.localBytes: 50%

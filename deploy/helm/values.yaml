@@ -82,6 +82,17 @@ files: {}
 extraVolumes: []
 extraVolumeMounts: []
 
+# For an S3 bucket, put bucket.url into `settings`, and name the Secret whose `key` is a credentials file in AWS's format.
+# Changes of the Secret take effect without a restart.
+bucket:
+  secretName: ""
+  key: credentials
+# For a new release: instead of the servers, a Job fills the first one's volume from the bucket. Then turn this off.
+restore:
+  enabled: false
+  # A time, such as 2026-03-01T12:00:00Z. Default: the newest restore point.
+  at: ""
+
 storage:
   size: 20Gi
   # Default: the cluster's default class.

@@ -14,6 +14,7 @@ What the values mean for a server, as JSON. All objects take ports and addresses
 {{- include "distlog.resolvePorts" $server }}
 {{- include "distlog.resolveNames" $server }}
 {{- include "distlog.findConflicts" $server }}
+{{- include "distlog.checkBucket" $server }}
 {{- $file := include "distlog.defaultSettings" $server | fromYaml }}
 {{- range $key, $value := $server.settings }}{{ $_ := set $file $key $value }}{{ end }}
 {{- set (pick $server "ofPod" "ports" "warnings") "file" (toYaml $file) | toJson }}
@@ -34,6 +35,9 @@ tls.cert: /etc/distlog/tls/tls.crt
 tls.key: /etc/distlog/tls/tls.key
 tls.ca: /etc/distlog/{{ if .chart.Values.tls.caBundle }}ca-bundle{{ else }}tls{{ end }}/ca.crt
 acl.policy: /etc/distlog/config/policy.csv
+{{- if and (.chart.Values.bucket).secretName .hasBucket }}
+bucket.credentials: /etc/distlog/bucket/credentials
+{{- end }}
 {{- end }}
 
 {{/* Copies `from` into the settings of `to`, with dotted keys. Nested keys win: --set makes those, and values.yaml has dotted ones. */}}
@@ -103,6 +107,23 @@ acl.policy: /etc/distlog/config/policy.csv
     {{- $_ := set $.ofPod $key $value }}
   {{- end }}
   {{- $_ := unset $.settings $key }}
+{{- end }}
+{{- end }}
+
+{{/* Fills `hasBucket`. */}}
+{{- define "distlog.checkBucket" -}}
+{{- $values := .chart.Values }}
+{{- $url := get .settings "bucket.url" | default "" | toString | trim | lower }}
+{{- $_ := set . "hasBucket" (not (has $url (list "" "off" "false" "no"))) }}
+{{- if not .hasBucket }}
+  {{- if ($values.bucket).secretName }}{{ $_ := set .warnings "bucket.secretName" "has no effect without settings.bucket.url" }}{{ end }}
+{{- else if eq (empty ($values.bucket).secretName) (empty (get .settings "bucket.credentials")) }}
+  {{- fail "settings.bucket.url needs either bucket.secretName or settings.bucket.credentials" }}
+{{- end }}
+{{- if ($values.restore).enabled }}
+  {{- if not .hasBucket }}{{ fail "restore.enabled needs settings.bucket.url" }}{{ end }}
+  {{- if $values.bootstrap }}{{ fail "restore.enabled needs bootstrap=false: after a failed restore, empty servers would form a cluster" }}{{ end }}
+  {{- $_ := set .warnings "restore.enabled" "no server runs: set it to false when the Job has completed" }}
 {{- end }}
 {{- end }}
 

@@ -6,7 +6,7 @@ metadata:
   {{- include "distlog.metadata" . | nindent 2 }}
 spec:
   serviceName: {{ include "distlog.name" . }}-peers
-  replicas: {{ .Values.replicas }}
+  replicas: {{ if (.Values.restore).enabled }}0{{ else }}{{ .Values.replicas }}{{ end }}
   # No server is ready without a majority, so they cannot start one after the other.
   podManagementPolicy: Parallel
   selector:
@@ -19,28 +19,7 @@ spec:
       {{- $checksum := dict "checksum/settings" (sha256sum $server.file) }}
       annotations: {{ include "distlog.stringsBeside" (list "podAnnotations" .Values.podAnnotations $checksum) }}
     spec:
-      automountServiceAccountToken: false
-      # The Service would add variables such as DISTLOG_PORT, which look like settings.
-      enableServiceLinks: false
-      terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds }}
-      {{- with .Values.image.pullSecrets }}
-      imagePullSecrets:
-        {{- range . }}
-        - {{ include "distlog.strings" (list "image.pullSecrets" (kindIs "map" . | ternary . (dict "name" .))) }}
-        {{- end }}
-      {{- end }}
-      {{- with .Values.priorityClassName }}
-      priorityClassName: {{ quote . }}
-      {{- end }}
-      nodeSelector: {{ include "distlog.strings" (list "nodeSelector" .Values.nodeSelector) }}
-      {{- with .Values.tolerations }}
-      tolerations:
-        {{- range . }}
-        {{- $strings := include "distlog.strings" (list "tolerations" (omit . "tolerationSeconds")) | fromJson }}
-        - {{ merge (pick . "tolerationSeconds") $strings | toJson }}
-        {{- end }}
-      {{- end }}
-      securityContext: {{ include "distlog.securityContext" (list .Values "podSecurityContext") }}
+      {{- include "distlog.pod" . | nindent 6 }}
       {{- if .Values.oneServerPerNode }}
       affinity:
         podAntiAffinity:
@@ -59,8 +38,6 @@ spec:
               {{- include "distlog.selector" . | nindent 14 }}
       containers:
         - name: distlogd
-          image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
-          imagePullPolicy: {{ .Values.image.pullPolicy }}
           command: [/usr/bin/distlogd, serve, --config, /etc/distlog/config/distlogd.yaml]
           env:
             - name: POD
@@ -89,42 +66,11 @@ spec:
             periodSeconds: 2
             timeoutSeconds: 2
             failureThreshold: 2
-          resources: {{ toJson .Values.resources }}
-          securityContext: {{ include "distlog.securityContext" (list .Values "securityContext") }}
-          volumeMounts:
-            - {name: data, mountPath: /var/lib/distlog}
-            - {name: config, mountPath: /etc/distlog/config, readOnly: true}
-            - {name: tls, mountPath: /etc/distlog/tls, readOnly: true}
-            {{- if .Values.tls.caBundle }}
-            - {name: ca-bundle, mountPath: /etc/distlog/ca-bundle, readOnly: true}
-            {{- end }}
-            {{- range .Values.extraVolumeMounts }}
-            - {{ toJson . }}
-            {{- end }}
+          {{- include "distlog.container" . | nindent 10 }}
       volumes:
-        - name: config
-          configMap:
-            name: {{ include "distlog.name" . }}
-        # The server refuses a key that everybody may read.
-        - name: tls
-          secret: {secretName: {{ include "distlog.secret" . }}, defaultMode: 0440}
-        {{- with include "distlog.caVolume" . }}
-        - {{ . }}
-        {{- end }}
-        {{- range .Values.extraVolumes }}
-        {{- if has .name (list "data" "config" "tls" "ca-bundle") }}
-        {{- fail (printf "extraVolumes: the name %s is that of a volume of the chart" .name) }}
-        {{- end }}
-        - {{ toJson . }}
-        {{- end }}
+        {{- include "distlog.volumes" . | nindent 8 }}
   volumeClaimTemplates:
     - metadata:
         name: data
       spec:
-        accessModes: [ReadWriteOnce]
-        resources:
-          requests:
-            storage: {{ quote .Values.storage.size }}
-        {{- with .Values.storage.className }}
-        storageClassName: {{ quote . }}
-        {{- end }}
+        {{- include "distlog.claim" . | nindent 8 }}

@@ -169,8 +169,32 @@ spec:
             summary: "The transaction {{ $labels.transaction }} has been open for {{ $value | humanizeDuration }}, and readers of its logs wait."
             runbook: docs/operations.md#a-transaction-stays-open
 
+        - alert: DistlogBucketBehind
+          expr: max by (namespace, job) (distlog_alarm{kind="BUCKET_BEHIND"}) == 1
+          for: 2m
+          labels: {severity: warning}
+          annotations:
+            summary: "Uploads to the bucket are late, or a server cannot read it."
+            runbook: docs/operations.md#the-bucket-is-behind
+
+        - alert: DistlogBucketNotOwned
+          expr: max by (namespace, job) (distlog_alarm{kind="BUCKET_NOT_OWNED"}) == 1
+          for: 10m
+          labels: {severity: warning}
+          annotations:
+            summary: "The cluster does not own its bucket, so it uploads nothing."
+            runbook: docs/operations.md#the-bucket-is-not-owned
+
+        - alert: DistlogBucketDamaged
+          expr: max by (namespace, job) (distlog_alarm{kind="BUCKET_DAMAGED"}) == 1
+          for: 2m
+          labels: {severity: critical}
+          annotations:
+            summary: "An object of the bucket is damaged or missing, and was not rewritten."
+            runbook: docs/operations.md#the-bucket-is-damaged
+
         - alert: DistlogAlarm
-          expr: distlog_alarm{kind!~"DISK_LOW|DISK_FULL|STORAGE_FAILED|CERTIFICATE_EXPIRES|GROUP_BLOCKED|GROUP_FAILING"} == 1
+          expr: distlog_alarm{kind!~"DISK_LOW|DISK_FULL|STORAGE_FAILED|CERTIFICATE_EXPIRES|GROUP_BLOCKED|GROUP_FAILING|BUCKET_.*"} == 1
           for: 2m
           labels: {severity: warning}
           annotations:

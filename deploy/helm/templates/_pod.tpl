@@ -1,0 +1,81 @@
+{{/* What the pods of the servers and of a restore have in common. */}}
+
+{{- define "distlog.pod" -}}
+automountServiceAccountToken: false
+# The Service would add variables such as DISTLOG_PORT, which look like settings.
+enableServiceLinks: false
+terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds }}
+{{- with .Values.image.pullSecrets }}
+imagePullSecrets:
+  {{- range . }}
+  - {{ include "distlog.strings" (list "image.pullSecrets" (kindIs "map" . | ternary . (dict "name" .))) }}
+  {{- end }}
+{{- end }}
+{{- with .Values.priorityClassName }}
+priorityClassName: {{ quote . }}
+{{- end }}
+nodeSelector: {{ include "distlog.strings" (list "nodeSelector" .Values.nodeSelector) }}
+{{- with .Values.tolerations }}
+tolerations:
+  {{- range . }}
+  {{- $strings := include "distlog.strings" (list "tolerations" (omit . "tolerationSeconds")) | fromJson }}
+  - {{ merge (pick . "tolerationSeconds") $strings | toJson }}
+  {{- end }}
+{{- end }}
+securityContext: {{ include "distlog.securityContext" (list .Values "podSecurityContext") }}
+{{- end }}
+
+{{- define "distlog.container" -}}
+image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
+imagePullPolicy: {{ .Values.image.pullPolicy }}
+resources: {{ toJson .Values.resources }}
+securityContext: {{ include "distlog.securityContext" (list .Values "securityContext") }}
+volumeMounts:
+  - {name: data, mountPath: /var/lib/distlog}
+  - {name: config, mountPath: /etc/distlog/config, readOnly: true}
+  - {name: tls, mountPath: /etc/distlog/tls, readOnly: true}
+  {{- if .Values.tls.caBundle }}
+  - {name: ca-bundle, mountPath: /etc/distlog/ca-bundle, readOnly: true}
+  {{- end }}
+  {{- if (.Values.bucket).secretName }}
+  - {name: bucket-key, mountPath: /etc/distlog/bucket, readOnly: true}
+  {{- end }}
+  {{- range .Values.extraVolumeMounts }}
+  - {{ toJson . }}
+  {{- end }}
+{{- end }}
+
+{{- define "distlog.volumes" -}}
+- name: config
+  configMap:
+    name: {{ include "distlog.name" . }}
+# The server refuses a key that everybody may read.
+- name: tls
+  secret: {secretName: {{ include "distlog.secret" . }}, defaultMode: 0440}
+{{- with include "distlog.caVolume" . }}
+- {{ . }}
+{{- end }}
+{{- with (.Values.bucket).secretName }}
+- name: bucket-key
+  secret:
+    secretName: {{ quote . }}
+    defaultMode: 0440
+    items: [{key: {{ $.Values.bucket.key | default "credentials" | quote }}, path: credentials}]
+{{- end }}
+{{- range .Values.extraVolumes }}
+{{- if or (has .name (list "data" "config" "tls" "ca-bundle")) (and ($.Values.bucket).secretName (eq .name "bucket-key")) }}
+{{- fail (printf "extraVolumes: the name %s is that of a volume of the chart" .name) }}
+{{- end }}
+- {{ toJson . }}
+{{- end }}
+{{- end }}
+
+{{- define "distlog.claim" -}}
+accessModes: [ReadWriteOnce]
+resources:
+  requests:
+    storage: {{ quote .Values.storage.size }}
+{{- with .Values.storage.className }}
+storageClassName: {{ quote . }}
+{{- end }}
+{{- end }}
