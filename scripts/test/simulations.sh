@@ -15,6 +15,7 @@ if [ "${2:-}" != long ]; then
   for profile in history groups producers topics space; do simulate --seconds 20 --seeds 2 --profile $profile; done
   simulate --seconds 10 --seeds 8 --profile compaction
   simulate --seconds 8 --seed 9 --seeds 4 --profile transactions
+  simulate --seconds 10 --seeds 6 --profile bucket
   exit
 fi
 
@@ -25,6 +26,7 @@ simulate --seconds 20 --seeds 20 --profile producers
 simulate --seconds 20 --seeds 40 --profile topics
 simulate --seconds 20 --seeds 100 --profile compaction
 simulate --seconds 20 --seeds 100 --profile transactions
+simulate --seconds 20 --seeds 100 --profile bucket
 
 # Seeds that once found a bug. Those of shorter runs are in SimulationTests.
 each_seed <<<'411165 415994 500063 600058 606374 700983 701356 800046 800092 816318 1100197 1100653 1300660 2000949 2201295

@@ -21,7 +21,7 @@ extension SimulatedDisk.State {
   /// Renames a folder and all paths in it, in one step. The change is durable when the parent folder is synced.
   mutating func renameFolder(_ path: String, to newPath: String) {
     let parent = String(path[..<(path.lastIndex(of: "/") ?? path.startIndex)])
-    let move = FolderMove(folder: parent, from: path, to: newPath)
+    let move = FolderMove(folder: parent.isEmpty ? "/" : parent, from: path, to: newPath)
     move.apply(to: &names)
     folders = Set(folders.map(move.moved))
     keptFolders = Set(keptFolders.map(move.moved))

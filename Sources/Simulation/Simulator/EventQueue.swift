@@ -24,6 +24,8 @@ struct EventQueue {
     case topics
     case keyedLogs
     case transactions
+    case bucketTick
+    indirect case bucket(node: Int, incarnation: Int, SimulatedBucket.Event)
     /// A node's compactor takes a step on its thread.
     indirect case compact(node: Int, incarnation: Int, CompactionRun)
     indirect case compacted(node: Int, incarnation: Int, CompactionResult)

@@ -178,4 +178,5 @@ package enum Fault: Codable, Equatable, Sendable {
   case backUp(Target)
   /// Replaces the disk of a non-member by an empty one. The node gets a new id (rule 20).
   case wipe(Target, downFor: UInt64)
+  case bucket(BucketFault)
 }

@@ -39,8 +39,10 @@ package enum Profile: String, CaseIterable, Codable, Sendable {
   case compaction
   /// The same with transactional producers: `TransactionClients`. One run in seven has the faults of `history`.
   case transactions
+  /// The clients of `compaction` or `transactions`, with a bucket whose store fails: `SimulatedBucket`.
+  case bucket
 
-  var hasKeyedLogs: Bool { self == .compaction || self == .transactions }
+  var hasKeyedLogs: Bool { self == .compaction || self == .transactions || self == .bucket }
 
   /// Whether it adds clients, which need the latest feature level, to the faults of another profile.
   var addsClients: Bool {
@@ -64,6 +66,7 @@ package enum Profile: String, CaseIterable, Codable, Sendable {
     if seed % 19 == 18, seed >= 8_000_000 { return .topics }
     if seed % 13 == 9, !(100_000..<10_000_000).contains(seed) { return .compaction }
     if seed % 11 == 7, seed > 1_000, !(100_000..<10_000_000).contains(seed) { return .transactions }
+    if seed % 9 == 4, seed >= 100_000_000 { return .bucket }
     let choices: [Profile] = [
       .net, .crash, .disk, .leader, .all, .all, .elections, .elections, .figure8, .reads, .torn,
       .gone, .late, .rot, .clocks,
@@ -78,6 +81,7 @@ extension Plan {
 
   /// Plans faults for `nodes` voters over `duration` nanoseconds. The last 4 s have no faults.
   init(_ profile: Profile, nodes: Int, duration: UInt64, random: inout SeededRandom) {
+    let hasBucket: Bool = profile == .bucket
     var profile: Profile = profile
     if profile.hasKeyedLogs, random.oneIn(2) {
       profile = [.trims, .trims, .space, .space, .rot][random.below(5)]
@@ -86,7 +90,7 @@ extension Plan {
     var writer = PlanWriter(nodes: nodes, end: duration - 4 * Plan.second, random: random.fork())
     if writer.random.oneIn(5) { writer.plan.conditions.largestRecord = 256 << 10 }
     switch profile {
-    case .calm, .history, .groups, .producers, .topics, .compaction, .transactions: break
+    case .calm, .history, .groups, .producers, .topics, .compaction, .transactions, .bucket: break
     case .net, .crash, .disk, .leader, .all: writer.independentFaults(profile)
     case .elections: writer.elections()
     case .figure8: writer.figure8()
@@ -102,6 +106,7 @@ extension Plan {
     case .space: writer.space()
     }
     if profile != .space { writer.joins() }
+    if hasBucket { writer.bucket() }
     self = writer.plan
     for second in 0..<duration / (12 * Plan.second) {
       let node = writer.random.below(nodes)

@@ -79,6 +79,9 @@ extension MutantName {
       .transactionsJudgedByApplied, .transactionIgnoresEpoch, .transactionAnsweredEarly,
       .endNeedsSpace, .delayedEndAccepted, .historyKeepsTransactions:
       .transactions
+    case .uploadsWithoutReadBack, .evictsWithoutReading, .restorePointOfLaterPacks,
+      .garbageIgnoresKeptManifests, .garbageIgnoresOrder, .bucketIgnoresOwner:
+      .bucket
     case .onlyOffsetsHold: .topics
     case .offsetsIgnoreGeneration, .generationBeforeCommit, .rebalanceEndsEarly,
       .failoverEndsSessions:

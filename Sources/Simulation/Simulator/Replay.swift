@@ -26,6 +26,7 @@ struct Replay {
   /// The cursor of the simulated clients; nil before its first commit.
   private(set) var cursor: CursorState?
   private var logs = ReplayedLogs()
+  private(set) var manifest: String = ""
   private var sequences = ReplayedSequences()
   private var group = ReplayedGroup()
   private var kafkaGroup = ReplayedKafkaGroup()
@@ -40,6 +41,7 @@ struct Replay {
     let decoded: DecodedEntry = DecodedEntry(entry, body)
     let changes: LogChanges = decoded.logs
     logs.applyTransactions(in: decoded)
+    manifest = changes.bucket?.manifest ?? manifest
     for change in changes.groups where change.name == GroupJob.name { group.apply(change) }
     for change in changes.sequences { sequences.apply(change) }
     for change in changes.changes where change.deletes { sequences.removeAll(of: change.log) }
@@ -112,6 +114,7 @@ struct Replay {
     guard found?.revision == cursor?.revision, found?.nextOffset == cursor?.nextOffset else {
       return "the cursor differs"
     }
+    guard state.bucket.manifest == manifest else { return "the manifest differs" }
     guard group.matches(state.groups[GroupJob.name]) else { return "the consumer group differs" }
     guard kafkaGroup.matches(state) else { return "the group of Kafka clients differs" }
     guard sequences.matches(state.sequences) else { return "the batches of Kafka producers differ" }

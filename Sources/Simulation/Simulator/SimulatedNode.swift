@@ -1,3 +1,4 @@
+import Bucket
 import ClusterProtocol
 import Raft
 import CommitLog
@@ -10,6 +11,11 @@ struct SimulatedNode {
   var disk: SimulatedDisk
   var replica: Replica<SimulatedDisk>?
   var keyedReader: KeyedReader?
+  var uploader: Uploader<SimulatedDisk>?
+  /// The step that the uploader's thread runs next.
+  var uploadStep: UploadStep?
+  /// The last entry that only the bucket had at the last check.
+  var evicted: UInt64 = 0
   /// Number of process starts and stops, which identifies the current process. Events for an earlier one are dropped.
   var incarnation = 0
   /// Number of disk replacements. A node with an empty disk is a new node (rule 20).

@@ -195,6 +195,7 @@ extension Simulation {
       do throws(CommitLogError) {
         records = try reader.read(from: offset, maxRecords: 1_000, maxBytes: 1 << 20)
       } catch {
+        if isStoreFailure(error) { return }
         return oracle.fail("\(name) cannot read offset \(offset): \(error)")
       }
       guard !records.isEmpty else {

@@ -96,6 +96,7 @@ extension Simulation {
     // Retention removed these records. The consumer continues at the log start, as the option `on_truncated` allows.
     case .offsetTruncated(_, let start): workload.consumers[number].next = start
     case .incomplete: break
+    case .remote where isStoreFailure(error): break
     case .corrupt where mayRot(node): foundDamage(node, error)
     default: oracle.fail("a consumer cannot read from n\(node + 1): \(error)")
     }

@@ -81,6 +81,7 @@ extension Simulation {
     } catch CommitLogError.incomplete where !isHealed || mayRot(node) {
       // The node is catching up.
     } catch {
+      if isStoreFailure(error) { return }
       if mayRot(node), let error = error as? CommitLogError, case .corrupt = error {
         return foundDamage(node, error)
       }

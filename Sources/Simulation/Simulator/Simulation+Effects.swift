@@ -44,9 +44,10 @@ extension Simulation {
         nodes[node].isCheckingRetention = true
         addDiskWork(.retention(run), node)
       case .pack(let run): addDiskWork(.pack(run), node)
+      case .readBucket(let job): add(.read(job), node)
       case .compact(let run):
         addCompactionEvent(.compact(node: node, incarnation: incarnation, run))
-      case .compactionFailed(_, let error): failedToRead(node, error)
+      case .compactionFailed(_, let error): if !error.isRemote { failedToRead(node, error) }
       case .fetch(let indexes, let other):
         send(Fetch(node: node, incarnation: incarnation, indexes: indexes, from: other))
       case .askForState(let request, let other): askForState(node, request, of: other)
@@ -83,6 +84,7 @@ extension Simulation {
     mix(index)
     note("n\(node + 1) installed a snapshot up to entry \(index)")
     checkState(node)
+    bucket?.store.isForbidden = false
     checkPacks(afterSnapshot: node)
     ambush(.installed, node)
   }

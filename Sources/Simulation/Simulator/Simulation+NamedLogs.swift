@@ -285,7 +285,7 @@ extension Simulation {
 
   // MARK: Reading
 
-  private mutating func check(_ records: [Record], from offset: UInt64, of log: NamedLog) {
+  mutating func check(_ records: [Record], from offset: UInt64, of log: NamedLog) {
     if SequenceClients.logs.contains(log.name) { return checkSequences(records, of: log.id) }
     if TopicClients.owns(log.name) { return checkTopics(records, of: log.id) }
     guard !GroupJob.owns(log.name), log.name != StateKind.log else { return }
@@ -341,6 +341,7 @@ extension Simulation {
 
   mutating func failedToRead(_ node: Int, _ error: CommitLogError) {
     if case .incomplete = error { return }
+    if isStoreFailure(error) { return }
     if case .corrupt = error, mayRot(node) { return foundDamage(node, error) }
     oracle.fail("n\(node + 1) cannot read a named log: \(error)")
   }

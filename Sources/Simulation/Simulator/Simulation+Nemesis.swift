@@ -57,6 +57,7 @@ extension Simulation {
       if let node = resolve(target) { takeSpace(node, more: more) }
     case .makeSpace(let percent): makeSpace(percent: percent)
     case .growState(let kind): growState(kind)
+    case .bucket(let fault): injectBucketFault(fault)
     case .rot(let target): if let node = resolve(target) { rot(node) }
     case .backUp(let target): if let node = resolve(target) { backUp(node) }
     case .wipe(let target, let time): if let node = resolve(target) { wipe(node, time) }
@@ -184,6 +185,7 @@ extension Simulation {
   mutating func healAll() {
     isHealed = true
     ambushes.removeAll()
+    if let store = bucket?.store { (store.rates, store.outages) = ([:], [:]) }
     healNetwork()
     freeSpace()
     for node in nodes.indices {

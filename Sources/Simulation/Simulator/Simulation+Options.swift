@@ -49,6 +49,10 @@ extension Simulation {
     package var removedRecords: Int = 0
     /// Number of committed transactions.
     package var transactions: Int = 0
+    /// Number of checked restores from the bucket.
+    package var restores: Int = 0
+    package var evictions: Int = 0
+    package var takeOvers: Int = 0
     package var backups = 0
     /// Number of times that damaged entries were replaced by copies from other nodes.
     package var repairs = 0
@@ -79,6 +83,7 @@ extension Simulation {
         (groupOutputs, "group outputs"), (kafkaOffsets, "Kafka offsets"),
         (sequencedBatches, "Kafka batches"), (partitionTrims, "partition trims"),
         (removedRecords, "removed records"), (transactions, "transactions"),
+        (restores, "restores"), (evictions, "evictions"), (takeOvers, "take-over"),
       ]
       let clients: String = counts.filter { $0.0 > 0 }.map { "\($0) \($1), " }.joined()
       return "seed \(seed), \(nodes) nodes, \(profile.rawValue): \(outcome); \(events) events, "

@@ -52,6 +52,7 @@ extension Simulation {
     let result = replica.disk.pack(run)
     replica.measured(replica.disk.measureSpace())
     checkGrowth(node, replica, since: before, run)
+    checkEviction(node)
     note("n\(node + 1) packs: \(result); it has \(replica.engine.packs.map(\.indexes))")
     if let removed = result.removed {
       mix(removed.through)
@@ -106,7 +107,7 @@ extension Simulation {
     endTurn(fetch.node)
   }
 
-  private mutating func pieces(_ indexes: ClosedRange<UInt64>, of other: NodeID, for node: Int)
+  mutating func pieces(_ indexes: ClosedRange<UInt64>, of other: NodeID, for node: Int)
     -> Pieces?
   {
     let donor = number(other)

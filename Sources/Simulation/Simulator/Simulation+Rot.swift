@@ -30,7 +30,7 @@ extension Simulation {
   }
 
   private static let checkpoint = "checkpoint"
-  private static let rots = [store, ".pack", ".index", checkpoint, "meta", "hardstate"]
+  private static let rots = [store, ".pack", ".index", checkpoint, "meta", "hardstate", "manifest"]
 
   /// Damages both copies of all checkpoints. Only the node's memory and the other nodes still have the state.
   private mutating func rotCheckpoints(_ node: Int) {

@@ -46,7 +46,7 @@ extension Simulation {
 
   /// A node that has lost its checkpoints computes states from the first entry, and with its log's present start. That
   /// start is committed, but perhaps by a later entry than the state's.
-  private var earlyStart: UInt64 {
+  var earlyStart: UInt64 {
     hasLateSnapshots || nodes.contains(where: \.hasLostCheckpoints) ? oracle.start.offset : 0
   }
 

@@ -28,10 +28,12 @@ package struct Simulation {
   var kafkaConsumers: KafkaConsumers?
   /// Nil outside the profile `topics`.
   var topics: TopicClients?
-  /// Nil outside the profiles `compaction` and `transactions`.
+  /// Nil outside the profiles `compaction`, `transactions` and `bucket`.
   var keyed: KeyedClients?
-  /// Nil outside the profile `transactions`.
+  /// Nil unless `hasTransactions`.
   var transactions: TransactionClients?
+  /// Nil outside the profile `bucket`.
+  let bucket: SimulatedBucket?
   /// Whether a node has sent a later snapshot than it should, because its earlier checkpoints were damaged.
   var hasLateSnapshots = false
   var now: UInt64 = 0
@@ -87,6 +89,7 @@ package struct Simulation {
     self.plan = plan
     verdict = Verdict(seed: options.seed, nodes: options.nodes, profile: profile)
     let total = options.nodes + plan.conditions.spares
+    bucket = profile == .bucket ? SimulatedBucket(seed: options.seed, nodes: total) : nil
     network = Network(nodes: total, random: networkRandom)
     nodes = (0..<total).map { [clock] in SimulatedNode($0, clock) }
     workload = Workload(random: workloadRandom)
@@ -123,6 +126,7 @@ package struct Simulation {
     startTopics()
     startKeyedLogs()
     startTransactions()
+    tickBucket()
     if sequences != nil { queue.add(.sequences, at: 500_000_000) }
     queue.add(.progressCheck, at: Simulation.progressInterval)
     // A member that accepts its leader only in the last second has no time left to catch up.
@@ -138,6 +142,19 @@ package struct Simulation {
       // A member with an old version learns only from the leader that it must be upgraded. Its restart begins the wait again.
       if hasMemberIgnoringLeader { run(until: lastStart + nonMembersTimeout) }
     }
+    waitForBucket()
+    // Another owner deletes objects that this cluster needs.
+    let goesOn: Bool = bucket?.checker.hasChangedOwner != true
+    if goesOn { waitForProgress() }
+    (verdict.proposed, verdict.acknowledged) = counted
+    if goesOn, oracle.breach == nil { checkEnd() }
+    verdict.trims = oracle.starts.count
+    verdict.breach = oracle.breach
+    verdict.breachTime = now
+    return verdict
+  }
+
+  private mutating func waitForProgress() {
     waitForGroup()
     waitForKafkaConsumers()
     waitForSequences()
@@ -146,12 +163,6 @@ package struct Simulation {
     waitForCompaction()
     waitForSpace()
     waitForSlowReplication()
-    (verdict.proposed, verdict.acknowledged) = counted
-    if oracle.breach == nil { checkEnd() }
-    verdict.trims = oracle.starts.count
-    verdict.breach = oracle.breach
-    verdict.breachTime = now
-    return verdict
   }
 
   mutating func run(until end: UInt64) {
@@ -162,7 +173,12 @@ package struct Simulation {
       verdict.events += 1
       mix(time)
       watcher.oracle.now = time
+      if let store = bucket?.store {
+        clock.set(time)
+        (store.now, store.isForbidden) = (time, !event.mayWaitForStore)
+      }
       handle(event)
+      bucket?.store.isForbidden = false
     }
   }
 
@@ -193,6 +209,8 @@ package struct Simulation {
     case .topics: useTopics()
     case .keyedLogs: useKeyedLogs()
     case .transactions: useTransactions()
+    case .bucketTick: tickBucket()
+    case .bucket(let node, let incarnation, let event): handle(event, node, incarnation)
     case .compact(let node, let incarnation, let run): compact(node, incarnation, run)
     case .compacted(let node, let incarnation, let result): compacted(node, incarnation, result)
     case .kafkaConsumers: useKafkaConsumers()
@@ -247,6 +265,8 @@ package struct Simulation {
       logInstanceID: UniqueID(high: 9, low: 9))
     settings.log.decoder = LineBatch()
     settings.log.codec = RunLengthCodec()
+    settings.log.store = bucket?.clients[node]
+    settings.localBytes = localBytes(node)
     settings.log.newIdentity = { identity }
     settings.upgradeDelay = startsUpgraded ? 0 : 2_000_000_000
     settings.promotionDelay = 500_000_000
@@ -290,6 +310,7 @@ package struct Simulation {
     planUpgrade(node)
     noteDoubt(node, wasInDoubt: wasInDoubt)
     nodes[node].replica?.prepareSpace()
+    startUploader(node)
     checkState(node)
     setTimer(node)
     openStreams(of: node)
@@ -369,6 +390,7 @@ package struct Simulation {
     nodes[node].durableLog = durableLog(node)
     nodes[node].wasInDoubt = nodes[node].replica?.core.isInDoubt ?? false
     nodes[node].keyedReader = nil
+    (nodes[node].uploader, nodes[node].uploadStep) = (nil, nil)
     nodes[node].replica = nil
     nodes[node].incarnation += 1
     note("n\(node + 1) stops")
@@ -448,5 +470,6 @@ package struct Simulation {
     }
     check(node)
     setTimer(node)
+    runUploader(node)
   }
 }

@@ -229,4 +229,16 @@ package enum MutantName: String, CaseIterable, Sendable {
   case delayedEndAccepted
   /// Breaks rule 56: transactions and their producer ids outlive a restore or a recovery.
   case historyKeepsTransactions
+  /// Breaks the bucket's invariant 3: a manifest lists objects that the leader has not read back.
+  case uploadsWithoutReadBack
+  /// Breaks the bucket's invariant 3: a server evicts packs without reading the tables of their objects itself.
+  case evictsWithoutReading
+  /// Breaks the bucket's invariant 4: a restore point has packs that were cleaned by a later state than its checkpoint.
+  case restorePointOfLaterPacks
+  /// Breaks the bucket's invariant 5: objects are deleted although an earlier manifest that remains lists them.
+  case garbageIgnoresKeptManifests
+  /// Breaks the bucket's invariant 5: objects are deleted although they are newer than the deleter's manifest.
+  case garbageIgnoresOrder
+  /// Breaks the bucket's invariant 6: a history goes on uploading and deleting after another has taken over.
+  case bucketIgnoresOwner
 }

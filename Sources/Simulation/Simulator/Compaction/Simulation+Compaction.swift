@@ -10,7 +10,7 @@ extension Simulation {
   mutating func startKeyedLogs() {
     guard verdict.profile.hasKeyedLogs else { return }
     var clients: KeyedClients = KeyedClients(
-      seed: options.seed, hasTransactions: verdict.profile == .transactions)
+      seed: options.seed, hasTransactions: hasTransactions)
     clients.model.checksHolds = !hasFiniteDisks
     keyed = clients
     queue.add(.keyedLogs, at: Plan.second / 2)
@@ -83,6 +83,7 @@ extension Simulation {
     } catch {
       switch error as? CommitLogError {
       case .incomplete? where !mustBeComplete: break
+      case .remote? where isStoreFailure(error): break
       case .corrupt? where mayRot(node):
         if what.isEmpty, let damage = error as? CommitLogError { foundDamage(node, damage) }
       default: oracle.fail("compaction, \(what)n\(node + 1): \(error)")
@@ -158,7 +159,9 @@ extension Simulation {
       let recovery: ClusterRecovery<SimulatedDisk> = try ClusterRecovery(
         "/data", disk: disk, options: settings.log)
       let last: LogPosition = recovery.lastEntry
-      guard watcher.oracle.hasCommitted(last.index, term: last.term) else { return }
+      guard watcher.oracle.hasCommitted(last.index, term: last.term), recovery.refusal == nil else {
+        return
+      }
       _ = try recovery.run()
       try recovery.close()
       let replica: Replica<SimulatedDisk> = try Replica(

@@ -11,6 +11,8 @@ final class HistoryCluster {
   typealias Node = Replica<SimulatedDisk>
 
   static let path = "/data"
+  /// Leader epochs count seconds. No operator is faster.
+  static let downtime: UInt64 = 10 * Plan.second
 
   private(set) var nodes: [Node] = []
   /// Simulated time in nanoseconds.
@@ -18,18 +20,20 @@ final class HistoryCluster {
   let wallClock: WallClock
   private(set) var events = 0
   private let mutant: RaftMutant?
+  private let store: StoreClient?
   private var random: SeededRandom
   private var effects: [(node: Node, effect: ReplicaEffect)] = []
   private var outcome: CommandOutcome?
 
-  init(mutant: RaftMutant?, random: SeededRandom) {
+  init(mutant: RaftMutant?, random: SeededRandom, store: StoreClient? = nil) {
+    self.store = store
     self.mutant = mutant
     self.random = random
     wallClock = WallClock(time)
   }
 
   var now: UInt64 { time.now }
-  private var instant: Instant { Instant(nanoseconds: now + Plan.second) }
+  var instant: Instant { Instant(nanoseconds: now + Plan.second) }
 
   /// The options of a new process.
   func options() -> CommitLog.Options {
@@ -37,6 +41,10 @@ final class HistoryCluster {
     (options.segmentBytes, options.indexBytes, options.reserveStep) = (32 << 10, 12 * 256, 8 << 10)
     options.clock = { [wallClock] in wallClock.now }
     options.decoder = LineBatch()
+    if let store {
+      options.store = store
+      options.codec = RunLengthCodec()
+    }
     let identity = LogIdentity(clusterID: newID(), storageID: newID(), logInstanceID: newID())
     options.newIdentity = { identity }
     return options
@@ -72,8 +80,7 @@ final class HistoryCluster {
   /// Ends all servers, and starts one on each of these disks.
   func replaceServers(by disks: [SimulatedDisk]) throws {
     nodes = []
-    // Leader epochs count seconds. No operator is faster.
-    time.set(now + 10 * Plan.second)
+    time.set(now + Self.downtime)
     for disk in disks { try start(disk) }
     _ = try leader()
   }
@@ -83,6 +90,10 @@ final class HistoryCluster {
     settings.useCoordinators()
     settings.log = options()
     (settings.retentionInterval, settings.packAfter) = (0, nil)
+    if store != nil {
+      settings.retentionInterval = Plan.second / 4
+      settings.localBytes = random.oneIn(2) ? nil : DiskMark(share: 1, maxBytes: 1)
+    }
     let folder = ClusterFolder(Self.path, disk: disk, options: settings.log)
     var state = try folder.state { member($0) }
     if state.phase != .member { state = try folder.complete(state) }
@@ -145,7 +156,7 @@ final class HistoryCluster {
   }
 
   /// Carries out effects, and all that follow from them.
-  private func carryOut(_ node: Node, _ first: [ReplicaEffect]) {
+  func carryOut(_ node: Node, _ first: [ReplicaEffect]) {
     func add(_ node: Node, _ new: [ReplicaEffect]) {
       effects += (new + node.endTurn(at: instant)).map { (node, $0) }
     }
@@ -164,6 +175,15 @@ final class HistoryCluster {
         add(node, node.read(snapshot, for: id, at: instant))
       case .answer(let batch, let term): batch.answer(term: term)
       case .resolved(_, let resolved): outcome = resolved
+      case .applyRetention(let run) where store != nil:
+        let result: Result<RetentionResult, CommitLogError> = Result { () throws(CommitLogError) in
+          try node.disk.applyRetention(run)
+        }
+        add(node, node.retentionDone(result, at: instant))
+      case .pack(let run) where store != nil:
+        add(node, node.packed(node.disk.pack(run), at: instant))
+      case .readBucket(let job):
+        add(node, node.bucketRead(node.disk.perform(reading: job), at: instant))
       default: break
       }
     }

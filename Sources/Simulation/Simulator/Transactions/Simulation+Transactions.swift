@@ -6,8 +6,12 @@ import SimulatedDisk
 
 /// Connects `TransactionClients` to the simulated cluster.
 extension Simulation {
+  var hasTransactions: Bool {
+    verdict.profile == .transactions || bucket != nil && options.seed / 3 % 2 == 1
+  }
+
   mutating func startTransactions() {
-    guard verdict.profile == .transactions else { return }
+    guard hasTransactions else { return }
     transactions = TransactionClients(seed: options.seed)
     queue.add(.transactions, at: Plan.second / 2)
   }

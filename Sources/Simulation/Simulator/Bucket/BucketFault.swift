@@ -1,0 +1,51 @@
+import Raft
+
+/// What can happen to one request of the store.
+package enum RequestFault: String, CaseIterable, Codable, Sendable {
+  case refused, lostAnswer, damagedRead, damagedWrite
+  /// A PUT or DELETE takes effect up to 3 s after its client has given up.
+  case late
+  /// The request or its answer takes up to 1 s.
+  case slow
+}
+
+/// A fault of the store, or an operator's use of the bucket.
+package enum BucketFault: Codable, Equatable, Sendable {
+  case requests(RequestFault, oneIn: Int)
+  /// Ends all faults of single requests.
+  case heal
+  /// One node cannot reach the store; without a target, none can.
+  case outage(Target?, for: UInt64)
+  /// Damages a stored pack, in runs whose servers keep all records.
+  case rot
+  /// Starts a second cluster from a restore point.
+  case drill
+  case takeOver
+  /// The first cluster tries to take over again.
+  case takeBack
+}
+
+extension PlanWriter {
+  /// Adds the store's faults to those that the plan has.
+  mutating func bucket() {
+    time = Plan.second
+    if random.oneIn(2) {
+      let (drill, takeOver): (UInt64, UInt64) = (end / 4 + random.below(end / 2), ms(100...1_500))
+      add(.bucket(.drill), after: drill)
+      if !random.oneIn(3) { add(.bucket(.takeOver), after: drill + takeOver) }
+      if random.oneIn(3) { add(.bucket(.takeBack), after: drill + takeOver + ms(0...2_500)) }
+    }
+    while !isDone {
+      switch random.below(8) {
+      case 0: add(.bucket(.outage(nil, for: ms(100...2_000))))
+      case 1: add(.bucket(.outage(anyTarget(), for: ms(100...3_000))))
+      case 2: add(.bucket(.rot))
+      default:
+        let fault: RequestFault = RequestFault.allCases[random.below(RequestFault.allCases.count)]
+        add(.bucket(.requests(fault, oneIn: 2 + random.below(12))))
+        add(.bucket(.heal), after: ms(300...2_500))
+      }
+      wait(100...1_200)
+    }
+  }
+}

@@ -1,0 +1,115 @@
+import CommitLog
+import Raft
+
+/// An object store with faults. It records each change, for `BucketChecker`.
+final class SimulatedStore {
+  /// A PUT or a DELETE.
+  struct Change {
+    let name: String
+    /// Nil for a deletion.
+    let bytes: [UInt8]?
+    let history: Int
+  }
+
+  private static let pageItems: Int = 16
+
+  var random: SeededRandom
+  var now: UInt64 = 0
+  /// One request in so many has this fault.
+  var rates: [RequestFault: Int] = [:]
+  /// When the outage of a node ends; under nil, that of all.
+  var outages: [Int?: UInt64] = [:]
+  /// Objects that were damaged after their upload. The checks still read the original.
+  var rotten: Set<String> = []
+  /// Whether the code that now runs must not wait for the store.
+  var isForbidden: Bool = false
+  private(set) var breach: String?
+  private(set) var objects: [String: [UInt8]] = [:]
+  private(set) var requests: Int = 0
+  /// The objects of which a request has got damaged bytes.
+  private(set) var garbled: Set<String> = []
+  /// When a request has last failed.
+  private(set) var lastFailure: UInt64?
+  /// The changes that have taken effect and are not checked yet.
+  var changes: [Change] = []
+  private var late: [(time: UInt64, change: Change)] = []
+  private var everPut: [String: [UInt8]] = [:]
+
+  init(random: SeededRandom) { self.random = random }
+
+  /// Lets the requests arrive that their clients have given up.
+  func deliverLate() {
+    for (time, change) in late where time <= now { _ = apply(change) }
+    late.removeAll { [now] in $0.time <= now }
+  }
+
+  func begin(_ name: String, from node: Int?) throws(ObjectStoreError) {
+    requests += 1
+    if isForbidden { breach = breach ?? "a replica or its disk thread waits for \(name)" }
+    if now < max(outages[nil] ?? 0, outages[node] ?? 0) { throw failure(.unavailable, "an outage") }
+    if hits(.refused) { throw failure(.unavailable, "the request is refused") }
+  }
+
+  func send(_ change: Change) throws(ObjectStoreError) {
+    if let bytes = change.bytes, ObjectName(change.name) != nil,
+      everPut.updateValue(bytes, forKey: change.name) ?? bytes != bytes
+    {
+      breach = breach ?? "invariant 1: the name \(change.name) is used again"
+    }
+    if hits(.late) {
+      late.append((now + random.below(3 * Plan.second), change))
+      throw failure(.unavailable, "the request is late")
+    }
+    let isApplied: Bool = apply(change)
+    if hits(.lostAnswer) { throw failure(.unavailable, "the answer is lost") }
+    guard isApplied else { throw failure(.exists, "\(change.name) exists") }
+  }
+
+  private func apply(_ change: Change) -> Bool {
+    guard (objects[change.name] == nil) != (change.bytes == nil) else { return change.bytes == nil }
+    var bytes: [UInt8]? = change.bytes
+    if ObjectName(change.name) != nil, hits(.damagedWrite) { bytes = bytes.map(damaged) }
+    objects[change.name] = bytes
+    changes.append(change)
+    return true
+  }
+
+  func read(_ name: String, _ range: Range<UInt64>?, hasFaults: Bool) throws(ObjectStoreError)
+    -> [UInt8]
+  {
+    guard var bytes = objects[name] else { throw failure(.missing, "\(name) is missing") }
+    if hasFaults, rotten.contains(name) {
+      bytes[bytes.count / 2] ^= 1
+    }
+    if let range = range?.clamped(to: 0..<UInt64(bytes.count)) {
+      bytes = Array(bytes[Int(range.lowerBound)..<Int(range.upperBound)])
+    }
+    guard hasFaults, hits(.damagedRead) else { return bytes }
+    garbled.insert(name)
+    return damaged(bytes)
+  }
+
+  func page(_ prefix: String, after: String?) -> ObjectList {
+    let names: [String] = objects.keys.filter { $0.hasPrefix(prefix) && $0 > after ?? "" }.sorted()
+    let items: [ObjectList.Item] = names.prefix(Self.pageItems).map {
+      ObjectList.Item(name: $0, size: UInt64(objects[$0]?.count ?? 0))
+    }
+    return ObjectList(items: items, hasMore: names.count > items.count)
+  }
+
+  func hits(_ fault: RequestFault) -> Bool { rates[fault].map { random.oneIn($0) } ?? false }
+
+  private func failure(_ kind: ObjectStoreError.Kind, _ why: String) -> ObjectStoreError {
+    lastFailure = now
+    return ObjectStoreError(kind, why)
+  }
+
+  private func damaged(_ bytes: [UInt8]) -> [UInt8] {
+    guard !bytes.isEmpty else { return bytes }
+    let place: Int = random.below(bytes.count)
+    if place > 0, random.oneIn(4) { return Array(bytes[..<place]) }
+    var bytes: [UInt8] = bytes
+    bytes[place] ^= 1 << UInt8(random.below(8 as Int))
+    return bytes
+  }
+}
