@@ -1,11 +1,14 @@
-"""Three real servers under all faults at once: kills, stops, partitions, power cuts, full disks, clock jumps and upgrades.
+"""Three real servers under all faults at once: kills, stops, partitions, power cuts, full disks, clock jumps, upgrades,
+and a failing bucket.
 
-    chaos.py [--minutes M] [--seed S] [--old FOLDER] [--control]
+    chaos.py [--minutes M] [--seed S] [--old FOLDER] [--local-bytes SIZE] [--control]
 
 Each server has a network namespace, a file system (tmpfs) and a wall clock of its own. In each round of a minute, the faults
 begin and end independently, so they overlap. Then everything is healed, and the cluster must recover without an operator.
 
 The default log keeps everything, and "busy" keeps three minutes, so segments are packed. A consumer follows "busy" all the time.
+The loads of chaos_loads.py and the uploads begin at feature level 7. Every tenth round and at the end, a restore from the
+bucket is compared with what clients were told. --local-bytes is bucket.localBytes.
 With --old, restarted servers change between that version and this one during the first quarter of the run; then the
 feature level is raised, if this one has a higher. Versions before 0.13 can miss a SIGTERM, which fails the run.
 A restart would hide a leak, so node1 has all faults but those that end its process.
@@ -15,6 +18,7 @@ With --control, syncs do nothing, and the script must find a loss. Needs root or
 
 import argparse
 import collections
+import contextlib
 import heapq
 import json
 import os
@@ -32,15 +36,19 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "Python"))
 
 import grpc
 
+import buckets
 import checks
 import clusters
 import ext4
 import faults
+import kafkas
 import network
 import powercut
 import servers
+from chaos_loads import Transfers, Updates
 from checks import equal, true, within
 from history import History, judge
+from kafkaclients import stored
 from logclient import Client
 from stubs import log_pb2
 
@@ -51,6 +59,7 @@ AGE = 180  # seconds for which "busy" keeps records
 PADDING = 1000
 DISK = 1024 * MIB
 HOUR, YEAR = 3600, 365 * 24 * 3600
+FLAGS = ["--storage-segment-bytes", "1MiB"]  # those that all versions know
 MOST_GROWTH = 1_000_000  # bytes an hour
 
 
@@ -67,7 +76,7 @@ class Machine:
         self.mount.mount()
         node.data = self.mount.folder / node.id
         self.size = DISK
-        self.must_run = True
+        self.must_run, self.flags = True, node.flags
         self.clock = workspace.path / f"{node.id}.clock"
         self.clock.write_bytes(bytes(8))
         libraries = [library(workspace, "clock")]
@@ -106,8 +115,8 @@ class Machine:
 class Nemesis:
     """Each kind of fault is a generator, which yields how many seconds pass until its next step."""
 
-    def __init__(self, cluster, machines, options):
-        self.cluster, self.machines, self.options = cluster, machines, options
+    def __init__(self, cluster, machines, bucket, options):
+        self.cluster, self.machines, self.bucket, self.options = cluster, machines, bucket, options
         self.chance = random.Random(options.seed)
         self.new = os.path.dirname(servers.program("distlogd"))
         self.versions = [self.new, options.old] if options.old else [self.new]
@@ -123,6 +132,7 @@ class Nemesis:
         if getattr(machine, "version", version) != version:
             self.note("upgrades" if version == self.new else "downgrades", machine.node.id)
         machine.version = os.environ["DISTLOG_BIN_DIR"] = version
+        machine.node.flags = machine.flags if version == self.new else FLAGS
         machine.node.begin()
         os.environ["DISTLOG_BIN_DIR"] = self.new
         machine.must_run = True
@@ -130,7 +140,8 @@ class Nemesis:
     def round(self):
         self.end = time.monotonic() + ROUND
         steps = [(0, number, self.repeat(fault, pause)) for number, (fault, pause) in enumerate((
-            (self.restart, 10), (self.restart, 25), (self.freeze, 14), (self.partition, 14), (self.fill, 30), (self.jump, 12)))]
+            (self.restart, 10), (self.restart, 25), (self.freeze, 14), (self.partition, 14), (self.fill, 30), (self.jump, 12),
+            (self.outage, 20)))]
         while steps:
             due, number, generator = heapq.heappop(steps)
             time.sleep(max(0, due - time.monotonic()))
@@ -208,6 +219,13 @@ class Nemesis:
         yield self.chance.uniform(0.1, 10)
         machine.set_clock_error(0)
 
+    def outage(self):
+        kind, *arguments = self.chance.choice([["down"], ["hang"], ["damage"], ["lose_answers"], ["delay", 0.3], ["refuse", 503, "SlowDown"]])
+        share, seconds = self.chance.choice([0.3, 1]), self.chance.uniform(1, 10)
+        self.note("faults of the store", kind, share, seconds)
+        with getattr(self.bucket.proxy, kind)(*arguments, only=lambda _: random.random() < share):
+            yield seconds
+
     def finish_upgrade(self):
         self.versions = [self.new]
         for machine in self.machines:
@@ -232,6 +250,10 @@ def await_health(cluster):
     within(15, is_healthy, "each server serves linearizable reads")
 
 
+def cursor(cluster):
+    return Client(cluster.leader()).cursors.GetCursor(log_pb2.GetCursorRequest(log="busy", name="chaos"), timeout=30).next_offset
+
+
 class Names(History):
     """A history of values without their padding, which would take gigabytes. It also has the time of each request."""
 
@@ -250,9 +272,10 @@ class Names(History):
 
 
 class Run:
-    def __init__(self, cluster, machines, options):
-        self.cluster, self.machines, self.options = cluster, machines, options
-        self.nemesis = Nemesis(cluster, machines, options)
+    def __init__(self, cluster, machines, bucket, options):
+        self.cluster, self.machines, self.bucket, self.options = cluster, machines, bucket, options
+        self.nemesis = Nemesis(cluster, machines, bucket, options)
+        self.stack, self.updates, self.transfers = contextlib.ExitStack(), None, None
         for machine in machines:
             self.nemesis.begin(machine, self.nemesis.versions[-1 if machine is not machines[0] else 0])
         Client(cluster.leader(60)).create("busy", retention_ms=1000 * AGE)
@@ -274,6 +297,37 @@ class Run:
              "--key", root.key, "--timeout", "150s", "consume", "--log", "busy", "--follow", "--cursor", "chaos", "--format", "%o %v"],
             stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=open(cluster.workspace.path / "consumer.log", "wb"))
         threading.Thread(target=self._consume, daemon=True).start()
+
+    def add_loads(self):
+        self.cluster.await_brokers()
+        self.updates, self.transfers = Updates(self.cluster), Transfers(self.cluster, self.stack)
+        self.threads += [self._repeat(self.updates.write, 0.2), self._repeat(self.transfers.order, 2)]
+
+    def bucket_status(self):
+        return json.loads(self.cluster.client("-o", "json", "bucket", "status"))
+
+    def await_restore_point(self):
+        index = self.bucket_status()["commitIndex"]
+        within(30, lambda: (status := self.bucket_status())["state"] == "current" or status["restorePointIndex"] >= index, "a new restore point")
+
+    @contextlib.contextmanager
+    def restored(self):
+        """One server with the newest restore point."""
+        bucket = self.bucket.another_proxy()
+        with servers.Workspace() as workspace:
+            cluster = kafkas.Cluster(workspace, 1, [*bucket.flags(), "--acl-policy", str(self.cluster.policy)])
+            subprocess.run([servers.program("distlogd"), "restore", "--from-bucket", "--data", cluster.nodes[0].data, *bucket.flags()],
+                           stdout=subprocess.DEVNULL, check=True, timeout=checks.HANG)
+            yield cluster.start().await_brokers()
+        equal(bucket.proxy.count("PUT", "DELETE"), 0, "writes of a restored server to the bucket")
+
+    def compare(self, node):
+        """The server has all that was acknowledged. The loads must have ended."""
+        equal(judge(self.kept, clusters.read_all(node)), [], f"faults of the default log on {node.id}")
+        left = [(record.offset, record.value.rstrip(b"x")) for record in stored(node, "busy")]
+        true(left and left == self.consumed[-len(left):], f"{node.id} has other records than the consumer got")
+        equal(self.updates.compare(node), self.updates.acknowledged, f"the end of the compacted log on {node.id}")
+        self.transfers.bank.compare(self.transfers.ledger(node), node.id)
 
     def _repeat(self, function, pause):
         def run():
@@ -312,6 +366,9 @@ class Run:
         end = self.busy.last()[1]
         within(15, lambda: self.consumer.poll() is not None or len(self.consumed) > end, "the consumer catches up")
         equal(self.consumer.poll(), None, "exit code of the consumer")
+        if self.transfers:
+            self.transfers.audit()
+            self.await_restore_point()
 
     def check_retention(self):
         """No wrong clock has deleted a record early."""
@@ -331,11 +388,17 @@ class Run:
 @check
 def the_cluster_recovers_after_each_round(run):
     begun, length = time.monotonic(), 60 * run.options.minutes
-    while time.monotonic() < begun + length:
+    while time.monotonic() < begun + length or not run.transfers:
+        if len(run.nemesis.versions) == 1 and not run.transfers:
+            run.add_loads()
         run.nemesis.round()
         run.recover()
         run.check_retention()
         run.sample()
+        if run.transfers and len(run.samples) % 10 == 1:
+            with run.restored() as drill:
+                run.updates.compare(drill.leader())
+                run.transfers.compare_restored(drill)
         if len(run.nemesis.versions) > 1 and time.monotonic() > begun + length / 4:
             run.nemesis.finish_upgrade()
         _, resident, heap, descriptors, threads = run.samples[-1]
@@ -354,15 +417,34 @@ def nothing_is_lost_repeated_or_reordered(run):
         thread.join(200)
     within(15, lambda: len(run.consumed) >= len(run.busy.acknowledged), "the consumer has all records")
     equal(judge(run.busy, run.consumed), [], "faults of what the consumer got")
+    run.transfers.audit()
     true(run.cluster.verify()["same"], "all servers have the same records")
     for node in run.cluster.nodes:
-        equal(judge(run.kept, clusters.read_all(node)), [], f"faults of the default log on {node.id}")
-        left = [(record.offset, record.value.rstrip(b"x")) for answer in Client(node).stream(
-            log="busy", start=log_pb2.START_EARLIEST, stop=log_pb2.STOP_END, consistency=log_pb2.READ_LINEARIZABLE) for record in answer.records]
-        true(left and left == run.consumed[-len(left):], f"{node.id} has other records than the consumer got")
+        run.compare(node)
+    removed = Client(run.cluster.leader()).describe("latest").removed_records
+    true(removed, "nothing was compacted")
+    print(f"  {run.updates.acknowledged} updates, {removed} of them compacted; {len(run.transfers.bank.expected) // 2} transfers")
     equal(run.errors, [], "errors of clients")
     print(f"  acknowledged: {len(run.kept.acknowledged)} records that are kept, {len(run.busy.acknowledged)} that expire; MiB on the disks: "
           f"{[(DISK - ext4.free_bytes(machine.mount.folder)) // MIB for machine in run.machines]}", flush=True)
+
+
+@check
+def the_bucket_restores_everything(run):
+    run.consumer.terminate()
+    run.consumer.wait(checks.HANG)
+    run.await_restore_point()
+    run.cluster.client("bucket", "verify")
+    status, proxy = run.bucket_status(), run.bucket.proxy
+    print(f"  {status}\n  {dict(collections.Counter(request.method for request in proxy.requests))}, {proxy.faults} with a fault", flush=True)
+    equal({server["evictedIndex"] > 0 for server in status["servers"]}, {run.options.local_bytes != "all"}, "whether servers have evicted")
+    position = cursor(run.cluster)
+    for node in run.cluster.nodes:
+        node.kill()
+    with run.restored() as cluster:
+        run.compare(cluster.leader())
+        run.transfers.compare_restored(cluster)
+        equal(cursor(cluster), position, "the restored cursor")
 
 
 @check
@@ -382,21 +464,25 @@ def main():
     parser.add_argument("--minutes", type=float, default=120)
     parser.add_argument("--seed", type=int, default=random.randrange(1 << 32))
     parser.add_argument("--old", type=os.path.abspath)
+    parser.add_argument("--local-bytes", default="all")
     parser.add_argument("--control", action="store_true")
     options = parser.parse_args()
-    servers.POLICY = servers.OLD_POLICY
     if not network.inside_own_network():
         raise SystemExit("this test needs network namespaces: run it as root, with iproute2 installed")
     print(f"seed {options.seed}", flush=True)
     checks.give_up_after(60 * options.minutes + 900)
-    with servers.Workspace() as workspace:
-        cluster = clusters.Cluster(workspace, flags=["--storage-segment-bytes", "1MiB"], places=[network.Place(number) for number in (1, 2, 3)])
+    with servers.Workspace() as workspace, buckets.Store(workspace) as store:
+        bucket = store.bucket(host=network.HOST)
+        flags = [*FLAGS, "--storage-pack-after", "10s", *bucket.flags(interval="3s", keep="1min", local_bytes=options.local_bytes)]
+        cluster = kafkas.Cluster(workspace, flags=flags, places=[network.Place(number) for number in (1, 2, 3)])
+        servers.POLICY = servers.OLD_POLICY
         machines = [Machine(node, restarts=node.number > 1) for node in cluster.nodes]
         try:
-            run = Run(cluster, machines, options)
+            run = Run(cluster, machines, bucket, options)
             for machine in machines[1:]:
                 machine.faults["forget_syncs"] = options.control
-            code = check.run(run)
+            with run.stack:
+                code = check.run(run)
         finally:
             for machine in machines:
                 machine.node.kill()

@@ -148,12 +148,12 @@ class Bank:
             return any(job.result() for job in self._jobs if job.done()) or holds()
         return within(30, step, what)
 
-    def order(self):
-        for number in itertools.islice(self._numbers, TRANSFERS):
+    def order(self, count=TRANSFERS, seconds=HANG):
+        for number in itertools.islice(self._numbers, count):
             (payer, payee), amount = self._chance.sample(range(ACCOUNTS), 2), self._chance.randrange(1, 1000)
             self.expected.update([(number, payer, -amount), (number, payee, amount)])
             self._producer.produce("transfers", json.dumps([number, payer, payee, amount]), partition=number % PARTITIONS)
-        equal(self._producer.flush(HANG), 0, "transfers without a report")
+        equal(self._producer.flush(seconds), 0, "transfers without a report")
 
     def fates(self):
         """The last word of the tellers on each attempt."""

@@ -1,0 +1,90 @@
+"""The loads of chaos.py that need feature level 7: a compacted log, and the bank with its group and transactions."""
+
+import concurrent.futures
+import itertools
+import random
+
+import confluent_kafka as confluent
+
+from checks import HANG, equal, true, within
+from kafka_bank import PARTITIONS, Bank, settings
+from kafkaclients import stored
+from logclient import Client
+
+
+def update(offset):
+    """The key and the value at an offset. Some keys are rare, so old packs keep a few records."""
+    chance = random.Random(offset)
+    key = b"%d" % chance.randrange(chance.choice([20, 20, 20, 500]))
+    return key, None if chance.random() < 0.1 else chance.randbytes(500)
+
+
+class Updates:
+    """An idempotent Kafka producer updates and deletes keys of the compacted log "latest"."""
+
+    def __init__(self, cluster):
+        Client(cluster.leader(60)).create("latest", compact="TOGGLE_ON", compact_after_ms=-1, tombstone_retention_ms=60_000)
+        cluster.await_topic("latest", 1)
+        self.sent = self.acknowledged = 0
+        self._producer = confluent.Producer(settings(cluster, enable_idempotence=True, message_timeout_ms=0))
+
+    def write(self):
+        for key, value in map(update, range(self.sent, self.sent + 10)):
+            self._producer.produce("latest", value, key, on_delivery=self._report)
+        self.sent += 10
+        equal(self._producer.flush(3 * HANG), 0, "updates without a report")
+
+    def _report(self, error, message):
+        equal((error, message.offset()), (None, self.acknowledged), "the error and offset of an update")
+        self.acknowledged += 1
+
+    @staticmethod
+    def compare(node):
+        """Each key has its latest value, on a server that gets no updates. Returns the log's end."""
+        found = {}
+        for record in stored(node, "latest"):
+            found[record.key] = None if record.has_null_value else record.value
+            true((record.key, found[record.key]) == update(record.offset), f"{node.id} has another update at {record.offset}")
+        end = Client(node).offsets("latest")[1]
+        wrong = [key for key, value in dict(map(update, range(end))).items() if found.get(key) != value]
+        equal(wrong, [], f"keys without their latest value on {node.id}")
+        return end
+
+
+class Transfers:
+    """Keeps the tellers of kafka_bank.py busy."""
+
+    def __init__(self, cluster, stack):
+        for topic in "transfers", "ledger":
+            cluster.create(topic, PARTITIONS)
+        # A teller is killed when the thread ends that has started it.
+        self._thread = stack.enter_context(concurrent.futures.ThreadPoolExecutor(1))
+        self.bank = Bank(cluster, stack)
+        self._victims = itertools.cycle(self.bank.tellers.current)
+
+    def order(self):
+        self._thread.submit(self._order).result()
+
+    def audit(self):
+        self._thread.submit(self.bank.audit).result()
+
+    def _order(self):
+        self.bank.tellers.restart_ended()
+        self.bank.order(PARTITIONS, seconds=3 * HANG)
+        if random.random() < 0.1:
+            self.bank.tellers.current[name := next(self._victims)].kill()
+            self.bank.tellers.start(name)
+
+    @staticmethod
+    def ledger(node):
+        return [(partition, record.offset, record.value)
+                for partition in range(PARTITIONS) for record in stored(node, "ledger", partition)]
+
+    def compare_restored(self, cluster):
+        """At any restore point, the group has passed exactly the transfers that are booked. Returns the ledger."""
+        ledger = self.ledger(cluster.leader())
+        with cluster.raw() as raw:
+            passed = sum(max(0, raw.committed("tellers", "transfers", each).committed_offset) for each in range(PARTITIONS))
+        equal(len(ledger), 2 * passed, "entries of the restored ledger")
+        within(15, lambda: set(ledger) <= set(self.bank.seen["Kafka"]), "the restored ledger has only what readers got")
+        return ledger
