@@ -17,7 +17,7 @@ OPTIMIZED := DISTLOG_BIN_DIR="$(CURDIR)/.build/release"
 # AREA and ONLY select tests.
 RUN_TESTS = $(PYTHON) Tests/Python/run.py $(if $(AREA),--area '$(AREA)') $(if $(ONLY),'$(ONLY)')
 
-.PHONY: help deps deps-run deps-test deps-bucket test-bucket build release run up down test test-release test-long test-go test-kafka test-kafka-java check fix ci simulator simulations test-sim release-check certs protos docs bench bench-cold bench-kafka bench-stalls bench-counts bench-logs old dist install \
+.PHONY: help deps deps-run deps-test deps-bucket test-bucket build release run up down test test-release test-long test-go test-kafka test-kafka-java check fix ci simulator simulations test-sim release-check certs protos docs bench bench-cold bench-bucket bench-kafka bench-stalls bench-counts bench-logs old dist install \
 	uninstall test-dist test-deploy soak chaos test-upgrade fuzz sim test-tsan test-asan clean
 
 # Where the simulator is built.
@@ -160,10 +160,14 @@ bench: deps-test release certs ## measure three servers; PEERS=<folder>: other s
 	scripts/build/release.sh distlog-bench
 	@$(if $(AGAINST),scripts/bench/compare.sh '$(AGAINST)',scripts/bench/bench.sh $(if $(PEERS),'$(PEERS)'))
 	@$(if $(AGAINST)$(DISTLOG_BENCH_PARTS),,$(MAKE) bench-cold OLD= OPTIONS=)
+	@$(if $(AGAINST)$(DISTLOG_BENCH_PARTS),,$(MAKE) bench-bucket OPTIONS=)
 	@$(if $(KAFKA),$(MAKE) bench-kafka,$(if $(AGAINST)$(DISTLOG_BENCH_PARTS),,$(MAKE) bench-kafka OLD= OPTIONS='--rows $(TRANSACTION_ROWS)'))
 
 bench-cold: deps-test release ## measure compaction, get and compressed history; OLD=<folder with distlogd of 1.1.0>; OPTIONS=--help
 	@$(OPTIMIZED) $(PYTHON) -B scripts/bench/cold_rows.py --old "$(or $(OLD),$$(scripts/build/old.sh 1.1.0))" $(OPTIONS)
+
+bench-bucket: deps-bucket deps-test release ## measure uploads to a bucket and reads from it; OPTIONS=--help
+	@$(OPTIMIZED) $(PYTHON) -B scripts/bench/bucket_rows.py $(OPTIONS)
 
 bench-kafka: deps-test release ## measure with a librdkafka client; beside KAFKA=<folder of a distribution> and OLD=<folder with distlogd>; OPTIONS=--help
 	@scripts/deps.sh bench-kafka
@@ -205,7 +209,7 @@ uninstall: ## remove what `make install` put below PREFIX
 test-dist: ## run the archive and the package of `make dist` in a bare Debian 12 root (needs root and debootstrap)
 	@scripts/test/dist.sh
 
-test-deploy: deps-test dist ## test-dist, plus the Kubernetes manifests, the Helm chart, the alerts and the runbooks with real servers (needs root); OLD=<folder> to upgrade from
+test-deploy: deps-bucket deps-test dist ## test-dist, plus the Kubernetes manifests, the Helm chart, the alerts and the runbooks with real servers (needs root); OLD=<folder> to upgrade from
 	@scripts/deps.sh deploy
 	@scripts/test/dist.sh
 	promtool test rules Tests/Deployment/rules-test.yaml

@@ -6,6 +6,7 @@ import http.client
 import http.server
 import math
 import socket
+import ssl
 import threading
 import time
 import urllib.parse
@@ -147,6 +148,9 @@ class _Handler(http.server.BaseHTTPRequestHandler):
         def forward(without=None, query=""):
             """A request that lacks a header, or has a longer query, is signed again."""
             if not (without or query):
+                with contextlib.suppress(ConnectionError, ssl.SSLError):
+                    return exchange(self.behind, self.command, self.path, body, request.headers)
+                self.behind.close()  # MinIO closes idle connections, and some after an error
                 return exchange(self.behind, self.command, self.path, body, request.headers)
             headers = {name: value for name, value in request.headers.items() if name not in (without, "authorization")}
             return self.server.store.ask(self.command, self.path + query, body, headers)

@@ -1,7 +1,7 @@
 """The S3 client against a real store, through `distlogd check` and a running server."""
 
 # ci:
-# long: --stalls
+# long:
 
 import json
 import os
@@ -22,6 +22,7 @@ from buckets import KEY, SECRET, credentials_text
 from checks import equal, true, within
 
 check = checks.Checks()
+IS_BRIEF = checks.scaled(True, False)
 RIGHTS = {"s3:ListBucket", "s3:GetObject", "s3:PutObject", "s3:DeleteObject"}
 
 
@@ -65,6 +66,8 @@ def the_host_or_the_path_names_the_bucket(workspace, store):
     url = f"https://{buckets.NAME}.localhost:{bucket.proxy.port}/{bucket.prefix}/"
     run(workspace, bucket, url=url, style="host")
     equal((bucket.proxy.count("PUT"), bucket.list()), (2, {}), "writes, and what is left of them")
+    if IS_BRIEF:
+        return
     run(workspace, bucket, 78, "bucket.style", url=url)
     run(workspace, bucket, 78, "names a bucket", url=f"https://127.0.0.1:{store.port}")
     run(workspace, bucket, 78, "create the bucket", url=f"https://127.0.0.1:{store.port}/other/prefix")
@@ -75,9 +78,11 @@ def a_wrong_setting_is_named(workspace, store):
     bucket = store.bucket()
     run(workspace, bucket, 78, "bucket.region", region="eu-west-1")
     run(workspace, bucket, 78, "check bucket.ca", ca=None)
+    run(workspace, bucket, 78, "bucket.credentials", url=bucket.url.replace("//", f"//{KEY}:{SECRET}@"))
+    if IS_BRIEF:
+        return
     run(workspace, bucket, 78, "check bucket.ca", url=f"https://other.localhost:{store.port}/logs")
     run(workspace, bucket, 78, "must have the endpoint", url="s3://logs/prod")
-    run(workspace, bucket, 78, "bucket.credentials", url=bucket.url.replace("//", f"//{KEY}:{SECRET}@"))
     run(workspace, bucket, 78, "existing file", credentials=credentials_text())
     run(workspace, bucket, 78, "0% to 100%", local_bytes="101%")
     for text, says in [
@@ -94,7 +99,8 @@ def credentials_are_read_as_people_save_them(workspace, store):
     bucket, other = store.bucket(), credentials_text("other").replace("default", "other")
     for content in [(other + credentials_text()).replace("\n", "  ; a comment\r\n").encode("utf-16"),
                     credentials_text().replace("default", "profile backup").encode("utf-8-sig"),
-                    f"# a comment\nexport AWS_ACCESS_KEY_ID=\"{KEY}\"\nexport AWS_SECRET_ACCESS_KEY='{SECRET}'".encode()]:
+                    f"# a comment\nexport AWS_ACCESS_KEY_ID=\"{KEY}\"\nexport AWS_SECRET_ACCESS_KEY='{SECRET}'".encode()
+                    ][:checks.scaled(1, 3)]:
         bucket.credentials.write_bytes(content)
         run(workspace, bucket, direct=True)
 
@@ -102,10 +108,12 @@ def credentials_are_read_as_people_save_them(workspace, store):
 @check
 def a_session_works_and_each_missing_right_is_named(workspace, store):
     bucket = store.bucket()
-    for lacking in *sorted(RIGHTS), "":
+    for lacking in checks.scaled(["s3:DeleteObject"], [*sorted(RIGHTS), ""]):
         key, secret, token = store.session(*RIGHTS - {lacking})
         bucket.credentials.write_text(credentials_text(key, secret, token))
         run(workspace, bucket, 78 if lacking else 0, lacking, hides=[secret, token[:40]])
+    if IS_BRIEF:
+        return
     body = f"<Error><Code>ExpiredToken</Code><Message>{token}</Message><Token-0>{token}</Token-0></Error>".encode()
     bucket.proxy.inject(lambda *_: (400, {}, body))
     run(workspace, bucket, 78, "aws_session_token", hides=[token[:40]])
@@ -114,16 +122,18 @@ def a_session_works_and_each_missing_right_is_named(workspace, store):
 @check
 def transient_errors_are_repeated(workspace, store):
     bucket = store.bucket()
-    for status, code in (503, "SlowDown"), (409, "ConditionalRequestConflict"), (400, "RequestTimeout"):
-        bucket.proxy.refuse(status, code, only=of("PUT"), times=1)
-        run(workspace, bucket)
-    equal(bucket.proxy.faults, 3)
+    errors = [(503, b"SlowDown"), (409, b"ConditionalRequestConflict"), (400, b"RequestTimeout")]
+    answers = [(status, {}, b"<Error><Code>%s</Code></Error>" % code) for status, code in errors]
+    bucket.proxy.inject(lambda *_: answers.pop(), of("PUT"), times=3)
+    run(workspace, bucket)
+    equal(answers, [], "errors that were not sent")
+    if IS_BRIEF:
+        return
     bucket.proxy.refuse(503, "SlowDown")
     run(workspace, bucket, 69, "503 SlowDown")
     equal(bucket.proxy.faults, 3 + 4)
-    if "--stalls" in sys.argv:
-        bucket.proxy.hang()
-        run(workspace, bucket, 69, "too slow")
+    bucket.proxy.hang()
+    run(workspace, bucket, 69, "too slow")
 
 
 @check
@@ -140,6 +150,8 @@ def an_unfit_store_is_refused(workspace, store):
     for header in "Range", "If-None-Match":
         bucket.proxy.inject(lambda _, forward, header=header: forward(without=header.lower()))
         run(workspace, bucket, 78, f"ignores {header}")
+    if IS_BRIEF:
+        return
     bucket.proxy.inject(lambda _, forward: (206, {"content-range": "bytes 0-9/22"}, forward()[2]), of("GET"))
     run(workspace, bucket, 69, "another range")
     bucket.proxy.inject(lambda _, forward: (200, {}, forward()[2][:-5]), of("LIST"))
