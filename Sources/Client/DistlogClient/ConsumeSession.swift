@@ -28,6 +28,8 @@ package final class ConsumeSession {
   private var hasConnected = false
   /// Whether `stream` is at the leader only to get the first position of a read of several logs.
   private var awaitsPosition = false
+  /// The object of the bucket that servers have failed to read since the last record. Heartbeats do not end that outage.
+  private var unreadable: (object: String, since: ContinuousClock.Instant)?
   /// Called once per outage, before the next attempt to reconnect, with the error and the position to continue at. Not
   /// called for an expired access token, because mostly there is a new one.
   package var onReconnect: (@Sendable (DistlogError, ConsumeOptions.Start) -> Void)?
@@ -81,6 +83,7 @@ package final class ConsumeSession {
           warnings.ofPlainName(name, partitions: batch.partitions)
         }
         options.resume(after: batch)
+        if batch.count > 0 { unreadable = nil }
         if awaitsPosition, !batch.position.isEmpty { stream.take()?.cancel() }
         if batch.isStalled { await leaveStalledServer(isolation: actor) }
         return batch
@@ -119,6 +122,12 @@ package final class ConsumeSession {
     let skips = error.reason == "OFFSET_TRUNCATED" && options.lost == .skip
     // A failure of the very first connection attempt is an error, not an outage.
     guard options.reconnects, hasConnected, error.mayResume || skips else { throw error }
+    if let known = unreadable, known.object == error.unreadableObject {
+      guard ContinuousClock.now < known.since + timeout else { throw error }
+      outage.isReported = true
+    } else if let object = error.unreadableObject {
+      unreadable = (object, ContinuousClock.now)
+    }
     // Without a channel, the servers refused the token also for a new call.
     let needsToken = error.isTokenExpired && channel == nil
     if let channel {

@@ -312,12 +312,15 @@ public final class DistlogClient: Sendable {
       } catch {
         guard error.failure.isTransient else { throw doubt ?? error.failure }
         await seeds.recordFailure(error.failure, from: channel)
-        guard .now < lastStart else { throw doubt ?? error.failure }
+        // The last attempts are too short to meet the bucket's failure again.
+        if !(isRepeatable && error.failure.meansSilence) || refusal?.unreadableObject == nil {
+          refusal = error.failure
+        }
+        guard .now < lastStart else { throw doubt ?? refusal ?? error.failure }
         if !isRepeatable, error.outcome == .inDoubt {
           guard await mayRepeat() else { throw error.failure }
           doubt = error.failure
         }
-        refusal = error.failure
       }
     }
   }

@@ -73,6 +73,9 @@ extension DistlogError {
     hint = Self.hint(for: self)
   }
 
+  /// The object of the bucket that a server cannot read at the moment.
+  var unreadableObject: String? { reason == "NOT_READY" ? metadata["object"] : nil }
+
   private static let hintInDoubt = "the records may be in the log: check before you send them again"
 
   /// Sets whether the sent records may be in the log, and updates the hint to match.
@@ -102,6 +105,8 @@ extension DistlogError {
     case "NO_LEADER": "a majority of the servers must be up and able to reach each other"
     case "NOT_MEMBER":
       "use another server, or add this one with `distlog-client cluster add`; `distlogd dump` prints its records"
+    case "NOT_READY" where error.unreadableObject != nil:
+      "try again when the servers can read the bucket; `distlog-client bucket verify` checks it"
     case "NOT_READY":
       "try again in a moment; if a new cluster is being formed, start its other servers"
     case "OFFSET_MISMATCH":

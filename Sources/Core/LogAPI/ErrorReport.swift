@@ -53,7 +53,10 @@ package struct ErrorReport: Error, Sendable {
   }
 
   /// Whether nothing was changed because the server does not lead, or does not lead any more.
-  package var isFromNonLeader: Bool { Self.reasonsOfNonLeader.contains(reason) }
+  package var isFromNonLeader: Bool {
+    // A leader is NOT_READY, too, if it cannot read an object of the bucket.
+    Self.reasonsOfNonLeader.contains(reason) && !metadata.contains { $0.0 == "object" }
+  }
 
   /// The last ones mean that the leader has moved, and another server has its address.
   private static let reasonsOfNonLeader: [String?] = [

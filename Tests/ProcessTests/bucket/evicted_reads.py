@@ -197,11 +197,18 @@ def of_packs(request):
 
 
 @check
+def a_consumer_gives_up_at_its_timeout_despite_heartbeats(scene):
+    with scene.proxy.damage(only=of_packs):
+        equal(scene.cluster.client("consume", "--log", "old-*", "--timeout", "2s", code=75, says="bucket verify"), b"")
+
+
+@check
 def reads_fail_with_the_store_and_recover_with_it(scene):
     for fault in scene.proxy.down, scene.proxy.damage:
         with fault(only=of_packs):
-            all_fail(begin(scene), grpc.StatusCode.UNAVAILABLE, "NOT_READY")
+            begun = begin(scene)
             true(all(group.lag > 0 for group in scene.groups.ListGroups(pb.ListGroupsRequest(), HANG).groups), "no group is done")
+            all_fail(begun, grpc.StatusCode.UNAVAILABLE, "NOT_READY")
     # A Fetch may still get the failure of a load that an earlier one has started.
     checks.within(20, lambda: not any([future.exception() for future, _ in begin(scene).values()]), "no read fails")
     all_succeed(begin(scene))
@@ -256,6 +263,7 @@ def short_waits_make_progress_with_a_slow_store(scene):
 
 @check
 def groups_have_their_lag_and_dead_letters(scene):
+    scene.restart()
     own = scene.groups.JoinGroup(pb.JoinGroupRequest(group="failing"), HANG)
     step = {"epoch": own.slots[0].epoch, "to_position": 30, "error": "bad", "never_retry": True}
     commit = pb.CommitGroupRequest(group="failing", member_id=own.member_id, progress=[step])

@@ -186,6 +186,7 @@ async def follow(cluster: Cluster, request: Any) -> AsyncGenerator[Any, None]:
     heard, server, silence = time.monotonic(), "", cluster.read_pace.limit
     is_of_several: bool = bool(request.logs or request.whole_topic)
     wait: TransactionWait = TransactionWait(follows=not request.stop)
+    unreadable: dict[str, float] = {}  # since when objects of the bucket fail; heartbeats do not end that outage
     while True:
         server = await cluster.reader(failed=server)
         call = cluster.start(server, "/log.v1.Log/ConsumeStream", request)
@@ -195,6 +196,7 @@ async def follow(cluster: Cluster, request: Any) -> AsyncGenerator[Any, None]:
                 if request.whole_topic and not response.partitions:
                     raise topics.unsupported()
                 if response.records:
+                    unreadable.clear()
                     cluster.read_pace.took(min(time.monotonic() - asked, silence))
                 if response.records or response.next_offset >= response.end_offset and not is_of_several:
                     silence = cluster.read_pace.limit
@@ -213,6 +215,8 @@ async def follow(cluster: Cluster, request: Any) -> AsyncGenerator[Any, None]:
                 return
             continue
         except DistlogError as error:
+            if error.reason == "NOT_READY" and "object" in error.metadata:
+                heard = unreadable.setdefault(error.metadata["object"], heard)
             rest = heard + cluster.settings.timeout - time.monotonic()
             if error.reason == "STREAM_STALLED":
                 silence = max(min(2 * silence, rest), SILENCE)  # a large record may be on its way
