@@ -27,7 +27,7 @@ private final class FlakyStore: ObjectStore, @unchecked Sendable {
 
 @Test(arguments: 1...6 as ClosedRange<UInt64>)
 func
-  `readers get each record once while manifests change, packs come back, and store and power fail`(
+  `readers get each record once while manifests change, packs come and go, and store and power fail`(
     seed: UInt64
   ) throws
 {
@@ -67,6 +67,7 @@ func
   (options.store, options.segmentBytes, options.indexBytes, options.reserveStep) = (
     store, 4096, 1200, 4096
   )
+  options.newIdentity = { source.identity }
   var engine = try LogEngine("/copy", disk: SimulatedDisk(), options: options)
   try engine.restart(LogRestart(behind: source.tail))
   try engine.restore(upload(), servingFrom: 0)
@@ -106,6 +107,11 @@ func
     if let isDone = try? engine.install(writer) {
       try #require(isDone && engine.evictedThrough == writer.firstIndex - 1)
       _ = try? engine.adopt(manifest, by: last)
+      if Bool.random(using: &random),
+        let again = try? engine.checkEviction(through: end, by: manifest)
+      {
+        #expect((try? engine.evict(again, by: last)) != false)
+      }
     }
     engine = try LogEngine(
       "/copy", disk: engine.disk.afterPowerCut(.coin, &random), options: options)

@@ -25,7 +25,12 @@ final class BucketReader: Sendable {
   }
 
   func note(_ fault: CommitLogError?, of name: ObjectName) {
-    state.withLock { if $0.listed.contains(name) { $0.faults[name] = fault } }
+    state.withLock { if fault == nil || $0.listed.contains(name) { $0.faults[name] = fault } }
+  }
+
+  /// Also takes those of objects that this server does not read yet.
+  func add(_ faults: [ObjectName: CommitLogError]) {
+    state.withLock { state in for (name, fault) in faults { state.faults[name] = fault } }
   }
 
   /// Exactly these bytes, not verified.

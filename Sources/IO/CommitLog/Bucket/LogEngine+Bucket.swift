@@ -10,7 +10,7 @@ extension LogEngine {
 
   /// The objects that reads have found damaged or lost. The store may return sound bytes the next time.
   package var objectFaults: [ObjectName: CommitLogError] {
-    evictedThrough > 0 ? bucket.reader.faults : [:]
+    bucket.reader.faults
   }
   package func clearFault(of name: ObjectName) { bucket.reader.note(nil, of: name) }
 
@@ -18,7 +18,8 @@ extension LogEngine {
   /// - Parameter index: an entry by which the manifest was committed.
   package func adopt(_ manifest: Manifest, by index: UInt64) throws(CommitLogError) -> Bool {
     let view: LogView<D.File> = currentView
-    guard let old = view.evicted, old.last <= manifest.lastIndex else { return false }
+    guard let old = view.evicted, old.last <= manifest.lastIndex, manifest.log == old.manifest.log
+    else { return false }
     var new: EvictedEntries = old
     new.manifest = manifest
     let differs: Bool = new.objects.map(\.name) != old.objects.map(\.name)

@@ -1,14 +1,14 @@
 /// The objects that cover the entries from 1 on, without a gap (docs/storage.md#objects-in-a-bucket).
 package struct Manifest: Sendable {
   /// What the first `headBytes` of a manifest say.
-  package struct Head: Sendable {
-    package let time: UInt64
-    package let lastIndex: UInt64
-    package let isRestorePoint: Bool
-    fileprivate let format: UInt32
-    fileprivate let bodyChecksum: UInt32
+  private struct Head {
+    let time: UInt64
+    let lastIndex: UInt64
+    let isRestorePoint: Bool
+    let format: UInt32
+    let bodyChecksum: UInt32
 
-    package init?(_ bytes: [UInt8]) {
+    init?(_ bytes: [UInt8]) {
       var reader: LittleEndianReader = LittleEndianReader(bytes[...])
       guard bytes.count >= Manifest.headBytes, reader.number(UInt32.self) == Manifest.magic,
         reader.number(UInt32.self) == CRC32C.checksum(Array(bytes[8..<Int(Manifest.headBytes)]))
@@ -22,7 +22,7 @@ package struct Manifest: Sendable {
   }
 
   package static let maxBytes: Int = 256 << 20
-  package static let headBytes: UInt64 = 36
+  private static let headBytes: UInt64 = 36
   private static let magic: UInt32 = 0x464D_4C44
   private static let format: UInt32 = 1
 

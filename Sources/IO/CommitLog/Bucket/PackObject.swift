@@ -50,12 +50,19 @@ package struct PackObject: Sendable {
   }
 
   func write(to bytes: inout [UInt8]) {
-    var table: [UInt8] = []
-    for section in sections { section.write(to: &table) }
+    let table: [UInt8] = sections.encoded
     stored.write(to: &bytes)
     bytes += header.encoded(for: UniqueID(high: 0, low: 0))
     bytes.addVarint(UInt64(table.count))
     bytes += table
+  }
+}
+
+extension [PackSection] {
+  var encoded: [UInt8] {
+    var table: [UInt8] = []
+    for section in self { section.write(to: &table) }
+    return table
   }
 }
 
