@@ -15,12 +15,12 @@ package final class KeyIndex: @unchecked Sendable {
   /// From so many keys on there are `manyTables`, so that growth needs neither a long pause nor a second copy of all keys.
   private static let manyKeys: Int = 16_384
   private static let manyTables: Int = 256
-  static let readBytes: Int = 256 << 10
+  package static let readBytes: Int = 256 << 10
 
   private let share: KeyIndexBudget.Share
   private let secret: (UInt64, UInt64)
   private var tables: [KeyTable] = [KeyTable()]
-  private var cursor: LogCursor = LogCursor(nextOffset: 0)
+  package private(set) var cursor: LogCursor = LogCursor(nextOffset: 0)
   /// How many of the log's records were deleted or removed when the index last had none of them.
   private var goneAtPurge: UInt64?
   private var keyedRecords: UInt64 = 0

@@ -1,3 +1,4 @@
+import ClusterProtocol
 package import CommitLog
 
 /// Work that waits for the bucket, and so needs a thread of its own. It changes nothing in the log: a packing run or an entry does.
@@ -16,16 +17,41 @@ package struct BucketJob: Sendable {
 /// What decides which entries a server reads from the bucket, and from which objects.
 struct BucketRun: Sendable {
   let liveness: Liveness
-  /// The manifest that the state of `liveness` names.
-  let manifest: ObjectName?
+  /// As of the same entry.
+  let state: BucketState
   /// How much may be fetched back, in bytes.
   var spareBytes: UInt64 = 0
+  /// Nil if this server does not evict.
+  var localBytes: DiskMark?
+  /// How much it has to evict in any case.
+  var lackingBytes: UInt64 = 0
+  /// As in `PackingRun`, like the next one.
+  var needed: UInt64 = .max
+  var goal: UInt64 = 0
+  var referral: Referral?
+}
+
+/// A server's answer to a request for records that it has evicted.
+package struct Referral: Sendable {
+  /// The first of the requested entries.
+  let entry: UInt64
+  package let manifest: ObjectName
+  /// A committed entry at or after the one that names the manifest.
+  package let asOfIndex: UInt64
+
+  package init?(entry: UInt64, manifest: String, asOfIndex: UInt64) {
+    guard let name = ObjectName(manifest), name.kind == .manifest else { return nil }
+    (self.entry, self.manifest, self.asOfIndex) = (entry, name, asOfIndex)
+  }
 }
 
 /// What a job has prepared for the next packing run.
 enum BucketChange: Sendable {
   /// With a committed entry at or after the one that names the manifest.
   case adopt(Manifest, by: UInt64)
+  case evict(Eviction, by: UInt64)
+  /// Records for the replacement of a damaged pack.
+  case repair(Pieces)
   /// The pack is in `ReplicaDisk.downloaded`.
   case fetchBack
 }
@@ -33,6 +59,8 @@ enum BucketChange: Sendable {
 package struct BucketJobResult: Sendable {
   let isRetention: Bool
   var change: BucketChange?
+  /// The last entry of the next file to evict, if the manifest does not cover it.
+  var awaitedIndex: UInt64 = 0
   var retention: RetentionResult = .nothing
   package internal(set) var failure: CommitLogError?
 }

@@ -26,6 +26,10 @@ final class BucketSchedule {
 
   /// The failure of the last job for packs.
   private(set) var failure: CommitLogError?
+  /// As in the result of that job.
+  private(set) var awaitedIndex: UInt64 = 0
+  /// For the next one.
+  var referral: Referral?
   private let interval: UInt64
   /// Busy until a packing run has made the job's change.
   private var packs: Lane = Lane(maxPause: 4)
@@ -51,11 +55,12 @@ final class BucketSchedule {
 
   /// Returns the effect that reports the first of a row of failures.
   func end(_ result: BucketJobResult, at now: Instant) -> ReplicaEffect? {
-    change = result.change
+    (change, awaitedIndex) = (result.change, result.awaitedIndex)
     if change == nil { packs.end(wasInVain: result.failure != nil, interval: interval, at: now) }
     defer { failure = result.failure }
     guard failure == nil, let error = result.failure else { return nil }
-    return .warning("cannot follow the bucket's manifest; retrying", fields: ["error": "\(error)"])
+    return .warning(
+      "cannot evict records or get them from the bucket; retrying", fields: ["error": "\(error)"])
   }
 
   /// The change that the packing run which begins now has to make.

@@ -9,7 +9,9 @@ extension Replica {
   package var bucketFailure: CommitLogError? { bucket?.failure }
 
   /// On the leader: whether eviction waits for an upload.
-  package var needsUpload: Bool { needsUploadNow }
+  package var needsUpload: Bool {
+    needsUploadNow || applied.bucket.index < bucket?.awaitedIndex ?? 0
+  }
 
   /// The same if a disk is low on space.
   package var needsUploadNow: Bool {
@@ -22,6 +24,13 @@ extension Replica {
     bucket != nil && settings.localBytes != nil && applied.featureLevel >= FeatureLevel.bucket
   }
 
+  /// The last entry that this server can expect to evict soon, if it needs the space.
+  var lastEvictable: UInt64 {
+    evicts && bucket?.failure == nil && bucketState.isOwned ? bucketState.index : 0
+  }
+
+  private var bucketState: BucketState { ahead.state?.bucket ?? applied.bucket }
+
   /// Called after each retention run, a new manifest, and a packing run that has made a job's change.
   func startBucketJobs() {
     guard let bucket, diskFailure == nil else { return }
@@ -30,12 +39,45 @@ extension Replica {
     {
       effects.append(.readBucket(BucketJob(work: .retention(run))))
     }
-    guard engine.evictedThrough > 0, bucket.begin(at: now) else { return }
-    let state: BucketState = ahead.state?.bucket ?? applied.bucket
-    var run: BucketRun = BucketRun(
-      liveness: liveness(at: now), manifest: ObjectName(state.manifest))
+    guard
+      settings.localBytes != nil || engine.evictedThrough > 0 || bucket.referral != nil
+        || bucket.failure != nil,
+      bucket.begin(at: now)
+    else { return }
+    let packingRun: PackingRun = self.packingRun(at: now)
+    var run: BucketRun = BucketRun(liveness: liveness(at: now), state: bucketState)
+    (run.goal, run.referral) = (packingRun.goal, bucket.referral.take())
     if settings.localBytes == nil { run.spareBytes = budget.spareBytes }
+    if run.state.isOwned { run.localBytes = settings.localBytes }
+    if packingRun.pressure > .none { run.lackingBytes = max(1, budget.lackingBytes) }
+    if packingRun.pressure < .high { run.needed = packingRun.needed }
     effects.append(.readBucket(BucketJob(work: .packs(run))))
+  }
+
+  /// The answer to another server's effect `fetch`, if this one has evicted the first of its entries.
+  package func referral(for entry: UInt64) -> Referral? {
+    let state: BucketState = bucketState
+    guard entry <= min(engine.evictedThrough, state.index), entry < engine.firstIndex else {
+      return nil
+    }
+    return Referral(
+      entry: entry, manifest: state.manifest, asOfIndex: ahead.index ?? committedIndex)
+  }
+
+  /// Handles such an answer. The next request goes to another server, which may still have the records.
+  package func referred(by referral: Referral, at now: Instant) -> [ReplicaEffect] {
+    within(now) {
+      fetcher.referred()
+      packing.fetchEnded(hasPieces: false, at: self.now)
+      bucket?.referral = referral
+      startBucketJobs()
+    }
+  }
+
+  /// Why this server does not get the records that the others have evicted.
+  package var referralFailure: String? {
+    guard fetcher.wasReferred else { return nil }
+    return bucket == nil ? "bucket.url is not set on this server" : bucketFailure?.description
   }
 
   /// Handles the result of the effect `readBucket`.

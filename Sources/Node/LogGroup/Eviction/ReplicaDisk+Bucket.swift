@@ -1,3 +1,4 @@
+import ClusterProtocol
 import CommitLog
 import LogState
 import Synchronization
@@ -10,7 +11,7 @@ extension ReplicaDisk {
     do throws(CommitLogError) {
       switch job.work {
       case .retention(let run): result.retention = try findStarts(run)
-      case .packs(let run): result.change = try nextChange(run)
+      case .packs(let run): try prepareChange(run, &result)
       }
     } catch {
       result.failure = error
@@ -18,13 +19,42 @@ extension ReplicaDisk {
     return result
   }
 
-  private func nextChange(_ run: BucketRun) throws(CommitLogError) -> BucketChange? {
-    guard let store = engine.options.store else { return nil }
+  private func prepareChange(_ run: BucketRun, _ result: inout BucketJobResult)
+    throws(CommitLogError)
+  {
+    guard let store = engine.options.store else { return }
+    if let referral = run.referral { result.change = try follow(referral, run, store) }
+    guard result.change == nil else { return }
+    let adopted: ObjectName? = engine.manifest?.name
     // After a restart, the applied state may name an earlier manifest than the adopted one.
-    if let name = run.manifest, let adopted = engine.manifest?.name, adopted < name {
-      return .adopt(try Manifest(name, from: store), by: run.liveness.asOfIndex)
+    if let name = ObjectName(run.state.manifest), name >= adopted ?? name {
+      let ends: [UInt64] = filesToEvict(run)
+      let last: UInt64? = ends.last { $0 <= run.state.index }
+      if last == nil { result.awaitedIndex = ends.first ?? 0 }
+      let isNewer: Bool = name != adopted ?? name
+      if isNewer || last != nil {
+        let manifest: Manifest = try readManifest(name, store)
+        // This change stands if eviction fails.
+        if isNewer { result.change = .adopt(manifest, by: run.liveness.asOfIndex) }
+        if let last, let eviction = try prepareEviction(through: last, by: manifest, run, store) {
+          result.change = .evict(eviction, by: run.liveness.asOfIndex)
+        }
+        return
+      }
     }
-    return try download(run) ? .fetchBack : nil
+    if try download(run) { result.change = .fetchBack }
+  }
+
+  func readManifest(_ name: ObjectName, _ store: any ObjectStore) throws(CommitLogError) -> Manifest
+  {
+    if let adopted = engine.manifest, adopted.name == name { return adopted }
+    let manifest: Manifest = try Manifest(name, from: store)
+    // The entries of a restored backup name the manifests of the log that it was taken from.
+    guard manifest.log == engine.identity.logInstanceID else {
+      throw .remote(
+        object: "\(name)", isLost: false, why: "it belongs to another log, \(manifest.log)")
+    }
+    return manifest
   }
 
   /// Copies the live records of the newest remote pack, if there is room.
@@ -52,12 +82,17 @@ extension ReplicaDisk {
   func make(_ change: BucketChange, _ run: PackingRun, _ result: inout PackingResult)
     throws(CommitLogError)
   {
-    result.hasMadeChange = try checkpointed.withLock { (_) throws(CommitLogError) -> Bool in
-      switch change {
-      case .adopt(let manifest, let index): return try engine.adopt(manifest, by: index)
-      case .fetchBack:
-        guard let writer = downloaded.take() else { return false }
-        defer { writer.discard() }
+    switch change {
+    case .adopt(let manifest, let index):
+      result.hasMadeChange = try checkpointed.withLock { (_) throws(CommitLogError) in
+        try engine.adopt(manifest, by: index)
+      }
+    case .evict(let eviction, let index): try evict(eviction, by: index, run, &result)
+    case .repair(let pieces): result.hasMadeChange = try store(pieces, run)
+    case .fetchBack:
+      guard let writer = downloaded.take() else { return }
+      defer { writer.discard() }
+      result.hasMadeChange = try checkpointed.withLock { (_) throws(CommitLogError) -> Bool in
         guard writer.nextIndex == engine.evictedThrough + 1 else { return false }
         return try engine.install(writer)
       }

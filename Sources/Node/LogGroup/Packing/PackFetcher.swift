@@ -12,6 +12,8 @@ struct PackFetcher {
   private var failures = 0
   /// Number of those since the last that has succeeded.
   private var failuresInARow = 0
+  /// Whether a server has answered with a `Referral` since then.
+  private(set) var wasReferred: Bool = false
 
   init(of id: NodeID) { self.id = id }
 
@@ -32,7 +34,7 @@ struct PackFetcher {
   {
     if result.failure == .invalidPieces { (failures, failuresInARow) = (failures + 1, 1) }
     guard let wanted = result.wanted else {
-      failuresInARow = 0
+      (failuresInARow, wasReferred) = (0, false)
       return nil
     }
     // After a failure, the next request waits for the next run.
@@ -51,6 +53,10 @@ struct PackFetcher {
   mutating func answered(_ pieces: Pieces?) {
     (isFetching, fetched) = (false, pieces)
     failuresInARow = pieces == nil ? failuresInARow + 1 : 0
-    if pieces == nil { failures += 1 }
+    if pieces == nil { failures += 1 } else { wasReferred = false }
+  }
+
+  mutating func referred() {
+    (isFetching, wasReferred, failures, failuresInARow) = (false, true, failures + 1, 0)
   }
 }

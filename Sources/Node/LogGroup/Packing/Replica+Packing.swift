@@ -65,7 +65,7 @@ extension Replica {
   package func packSoon() {
     guard
       mayPack || mayCompress && settings.packAfter != nil || engine.lastPacked > 0
-        || packing.mayLackRecords
+        || packing.mayLackRecords || evicts
     else { return }
     packing.runAfterPause(at: now)
   }
@@ -100,7 +100,7 @@ extension Replica {
         UInt64(settings.log.segmentBytes) / 2, (budget.last?.plan.allowance ?? .max) / 4),
       needed: heard.map { $0.match + 1 }.min() ?? .max,
       isStalled: fetcher.hasAskedAllInVain(members: latest.members.count),
-      fetched: fetched)
+      fetched: fetched, lastEvictable: lastEvictable)
   }
 
   func startPacking() {

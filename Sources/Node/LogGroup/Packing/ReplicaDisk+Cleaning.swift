@@ -46,7 +46,7 @@ extension ReplicaDisk {
   /// Segments and packs may take twice the live records, and so many closed segments more.
   private static var spareSegments: UInt64 { 3 }
   /// The same on a leader, while a follower needs the oldest segment.
-  private static var segmentsForFollowers: UInt64 { 16 }
+  static var segmentsForFollowers: UInt64 { 16 }
   /// `tidy` looks at so many packs in a run.
   private static var packsToTidy: Int { 8 }
   /// Copying so much does not delay appends noticeably.
@@ -121,12 +121,14 @@ extension ReplicaDisk {
     }
   }
 
-  /// Whether the oldest segment is to be compressed: it has not been written for `packAfter`, or space is low.
+  /// Whether the oldest segment is to be compressed: it has not been written for `packAfter`, or space is low and eviction
+  /// does not free it.
   private func oldestSegmentRests(_ run: PackingRun) throws(CommitLogError) -> Bool {
     guard run.compressBefore > 0, let oldest = engine.segmentSizes.first,
       oldest.indexes.upperBound <= run.liveness.index,
       oldest.indexes.upperBound < run.needed || engine.segmentCount > Self.segmentsForFollowers
     else { return false }
+    if run.pressure > .none, oldest.indexes.upperBound <= run.lastEvictable { return false }
     // Each segment costs a checkpoint.
     if oldest.isOpen,
       oldest.bytes < max(UInt64(engine.options.segmentBytes / 64), checkpointBytes / 4)
@@ -319,13 +321,21 @@ extension ReplicaDisk {
         bytes: oldest.bytes - min(oldest.bytes, PackSummary.headerBytes))
       try replace(file, deadOneIn: divisor, run)
     }
+    _ = try removePackedSegment(run, &result)
+  }
+
+  /// Removes the oldest segment if packs have its records, and returns whether it has.
+  func removePackedSegment(_ run: PackingRun, _ result: inout PackingResult) throws(CommitLogError)
+    -> Bool
+  {
     let removed = try removeSegment(applied: run.liveness.index) {
       (mayRemove) throws(CommitLogError) in
       try engine.removePackedSegment(mayRemove)
     }
-    guard let removed else { return }
-    result.removed = (removed.last, removed.step.bytes)
+    guard let removed else { return false }
+    result.removed = (removed.last, removed.step.bytes + (result.removed?.bytes ?? 0))
     result.goesOn = true
+    return true
   }
 
   /// Installs a pack for the oldest segment: a copy of its live records if that is worth it, and otherwise the segment itself.

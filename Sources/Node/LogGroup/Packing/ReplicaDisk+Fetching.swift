@@ -6,11 +6,11 @@ import Synchronization
 /// Packs that come from other servers, and live records for them (rule 48). For the thread that packs.
 extension ReplicaDisk {
   /// The entries for which this server needs a pack, but cannot make one.
-  func wanted(_ run: PackingRun) -> ClosedRange<UInt64>? {
+  func wanted(goal: UInt64) -> ClosedRange<UInt64>? {
     let packs = engine.packs
     if let pack = packs.first(where: { !$0.isSound }) { return pack.indexes }
     let last = packs.last?.indexes.upperBound ?? 0
-    return last < run.goal && engine.firstIndex <= run.goal ? last + 1...run.goal : nil
+    return last < goal && engine.firstIndex <= goal ? last + 1...goal : nil
   }
 
   func fits(_ draft: PackWriter<D>, _ wanted: ClosedRange<UInt64>) -> Bool {
@@ -20,7 +20,8 @@ extension ReplicaDisk {
   /// Adds what another server has sent to the pack that is being fetched, and installs that when it is complete.
   /// - Returns: false if the pieces are invalid. Those that are no longer needed are ignored.
   func store(_ fetched: Pieces, _ run: PackingRun) throws(CommitLogError) -> Bool {
-    guard let wanted = wanted(run), fetched.indexes.upperBound <= wanted.upperBound else {
+    guard let wanted = wanted(goal: run.goal), fetched.indexes.upperBound <= wanted.upperBound
+    else {
       return true
     }
     if fetched.isUnlinked {

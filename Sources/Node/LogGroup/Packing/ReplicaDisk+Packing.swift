@@ -33,6 +33,8 @@ package struct PackingRun: Sendable {
   let isStalled: Bool
   /// What another server has sent since the last run.
   package let fetched: Pieces?
+  /// As in `Replica`.
+  let lastEvictable: UInt64
   var change: BucketChange?
 }
 
@@ -124,19 +126,24 @@ extension ReplicaDisk {
         try restoreDefaultStart(run.liveness)
       }
       let canWait: Bool = run.pressure < .high && run.goal < engine.firstIndex
-      if canWait, leaderNeedsLinks(run) {
+      if case .evict = run.change, result.hasMadeChange {
+        // The run's pressure is out of date.
+        result.goesOn = true
+      } else if canWait, leaderNeedsLinks(run) {
         result.goesOn = false
       } else if canWait, try convertOldestPack(run) {
         result.goesOn = true
       } else {
         try clean(run, &result)
+        try closeForEviction(run)
         if run.mayPack, try mergePacks(run) { result.goesOn = true }
       }
       if try tidy(run) { result.goesOn = true }
     } catch {
       result.failure = error
     }
-    if let wanted = wanted(run), !result.goesOn || wanted.lowerBound <= engine.lastPacked {
+    if let wanted = wanted(goal: run.goal), !result.goesOn || wanted.lowerBound <= engine.lastPacked
+    {
       let draft = packing.draft.flatMap { fits($0, wanted) ? $0 : nil }
       result.wanted = (draft?.nextIndex ?? wanted.lowerBound)...wanted.upperBound
     } else {

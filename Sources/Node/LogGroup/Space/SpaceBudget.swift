@@ -69,6 +69,13 @@ package struct SpaceBudget: Sendable {
     return room.records - min(room.records, lowRoom + last.plan.low / 4)
   }
 
+  /// How much has to be freed until it no longer is.
+  var lackingBytes: UInt64 {
+    guard let last else { return 0 }
+    let wanted: UInt64 = last.plan.full + lowRoom + last.plan.low / 4
+    return wanted - min(wanted, last.free)
+  }
+
   /// How much it is worth to copy for more space.
   var pressure: CleaningPressure {
     guard let last else { return .none }

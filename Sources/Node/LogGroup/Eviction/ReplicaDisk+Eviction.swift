@@ -1,0 +1,108 @@
+import ClusterProtocol
+import CommitLog
+import Raft
+import Synchronization
+
+/// Eviction: the bucket's objects replace the oldest packs and segments, or those that this server lacks (docs/disk-space.md).
+extension ReplicaDisk {
+  /// The last entries of the files that have to go, the oldest first.
+  func filesToEvict(_ run: BucketRun) -> [UInt64] {
+    guard let mark = run.localBytes else { return [] }
+    let size: UInt64 = engine.disk.space(of: engine.folder).total
+    let limit: UInt64 = size == 0 ? mark.maxBytes : mark.bytes(of: size)
+    let packs: [PackSummary] = engine.packs
+    var files: [(last: UInt64, bytes: UInt64)] = packs.filter { !$0.isRemote }.map {
+      ($0.indexes.upperBound, $0.bytes)
+    }
+    var total: UInt64 = files.reduce(0) { $0 + $1.bytes }
+    let needed: UInt64 = engine.segmentCount > Self.segmentsForFollowers ? .max : run.needed
+    let packed: UInt64 = packs.last?.indexes.upperBound ?? 0
+    for segment in engine.segmentSizes {
+      total += segment.bytes
+      let last: UInt64 = segment.indexes.upperBound
+      if !segment.isOpen, last > packed, last <= run.liveness.index, last < needed {
+        files.append((last, segment.bytes))
+      }
+    }
+    var excess: UInt64 = max(run.lackingBytes, total - min(total, limit))
+    var ends: [UInt64] = []
+    for file in files where excess > 0 {
+      ends.append(file.last)
+      excess -= min(excess, file.bytes)
+    }
+    return ends
+  }
+
+  /// Nil if another history has taken the bucket over. Waits for the bucket.
+  func prepareEviction(
+    through last: UInt64, by manifest: Manifest, _ run: BucketRun, _ store: any ObjectStore
+  )
+    throws(CommitLogError) -> Eviction?
+  {
+    do throws(ObjectStoreError) {
+      guard try BucketOwner.isCurrent(run.state, in: store) else { return nil }
+    } catch {
+      throw .remote(object: BucketOwner.prefix, isLost: false, why: error.description)
+    }
+    return try engine.checkEviction(
+      through: last, by: manifest, readsTables: mutant != .evictsWithoutReading)
+  }
+
+  /// How this server gets entries that another one has evicted; nil if it no longer lacks them. It need not own the bucket for
+  /// that, or a restored cluster could not grow. Waits for the bucket.
+  func follow(_ referral: Referral, _ run: BucketRun, _ store: any ObjectStore)
+    throws(CommitLogError) -> BucketChange?
+  {
+    guard featureLevel >= FeatureLevel.bucket, let wanted = wanted(goal: run.goal),
+      wanted.contains(referral.entry),
+      referral.manifest >= engine.manifest?.name ?? referral.manifest
+    else { return nil }
+    let manifest: Manifest = try readManifest(referral.manifest, store)
+    guard let object = manifest.packs.first(where: { $0.indexes.contains(referral.entry) }) else {
+      return nil
+    }
+    // A damaged pack may have later entries than the bucket, and is no reason to give up the packs before it.
+    if engine.packs.contains(where: { !$0.isGap && $0.indexes == wanted }) {
+      let last: UInt64 = min(wanted.upperBound, object.indexes.upperBound)
+      return .repair(try read(referral.entry...last, of: object, store))
+    }
+    let last: UInt64 = min(wanted.upperBound, manifest.lastIndex)
+    return .evict(try engine.checkEviction(through: last, by: manifest), by: referral.asOfIndex)
+  }
+
+  private func read(_ indexes: ClosedRange<UInt64>, of object: PackObject, _ store: any ObjectStore)
+    throws(CommitLogError) -> Pieces
+  {
+    let bytes: [UInt8]
+    do throws(ObjectStoreError) { bytes = try store.get("\(object.name)", range: nil) } catch {
+      throw CommitLogError(error, object: object.name)
+    }
+    return try PieceReader(engine, object: object, bytes: bytes).read(
+      indexes, maxBytes: 16 << 20, where: { _ in true })
+  }
+
+  /// For the thread that packs. Segments go without a copy.
+  func evict(
+    _ eviction: Eviction, by index: UInt64, _ run: PackingRun, _ result: inout PackingResult
+  )
+    throws(CommitLogError)
+  {
+    let isDone: Bool = try checkpointed.withLock { (_) throws(CommitLogError) in
+      try engine.evict(eviction, by: index)
+    }
+    while isDone, engine.segmentEnds.first ?? .max <= engine.evictedThrough {
+      // The checkpoint may need it.
+      refillReserve()
+      guard try removePackedSegment(run, &result) else { break }
+    }
+    result.hasMadeChange = isDone
+  }
+
+  /// On a nearly full disk, closes the only segment, so that it can be evicted.
+  func closeForEviction(_ run: PackingRun) throws(CommitLogError) {
+    guard run.lastEvictable > 0, run.pressure >= .high, engine.segmentCount == 1,
+      engine.segmentBytes.oldest > max(run.leastGainOfRoll, checkpointBytes)
+    else { return }
+    try engine.roll()
+  }
+}

@@ -1,0 +1,186 @@
+"""History outgrows the disks: three servers, each on a file system of eight segments.
+
+    outgrown_disks.py [--disk tmpfs|ext4] [--segment-mib N] [--segments N] [CHECK...]
+
+The long form writes 5 GiB to disks of 512 MiB. ext4 needs root, tmpfs a user namespace; without, the script prints NOT TRIED.
+"""
+
+# ci:
+# long: --disk ext4 --segment-mib 64 --segments 80
+
+import argparse
+import contextlib
+import json
+import pathlib
+import random
+import sys
+import zlib
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
+
+import confluent_kafka as confluent
+import grpc
+
+import buckets
+import checks
+import ext4
+import kafkaclients
+import kafkas
+import servers
+import stubs
+import web
+from checks import equal, true, within
+from logclient import Client
+from smalldisks import LONG, MIB, small_disks
+from streams import Stream
+from stubs import log_pb2 as pb
+from stubs import log_pb2_grpc as rpc
+
+check = checks.Checks()
+
+
+def digest(values, size=0, checksum=0):
+    for value in values:
+        size, checksum = size + len(value), zlib.crc32(value, checksum)
+    return size, checksum
+
+
+class History:
+    """A log of records that do not compress. Only their digest is kept."""
+
+    def __init__(self, disks):
+        self.disks, self.count, self.digest = disks, 0, digest([])
+        self.size = min(disks.segment // 16, MIB // 2)
+        disks.client.create("history")
+
+    def accepts(self):
+        value = random.Random(self.count).randbytes(self.size)
+        try:
+            self.disks.client.produce("history", value, expected_offset=self.count)
+        except grpc.RpcError as error:
+            reason = stubs.Failure(error).info.reason
+            # A full leader hands over. Then an earlier attempt may turn out to be stored.
+            if reason != "OFFSET_MISMATCH":
+                true(reason in ("DISK_FULL", "OUTCOME_UNKNOWN", "NO_LEADER", "NOT_LEADER"), f"refusal: {error}")
+                return False
+        self.count, self.digest = self.count + 1, digest([value], *self.digest)
+        return True
+
+    def write(self, segments):
+        for _ in range(segments * self.disks.segment // self.size):
+            within(LONG, self.accepts, f"record {self.count} is stored")
+
+    def settle(self):
+        self.disks.cluster.await_followers().client("cluster", "health", "--wait", "--lag", "0", "--timeout", "60s")
+
+
+def over_grpc(node):
+    request = pb.ConsumeRequest(log="history", stop=pb.STOP_END, max_records=100, consistency=pb.READ_LINEARIZABLE)
+    for answer in Client(node).log.ConsumeStream(request):
+        yield from (record.value for record in answer.records)
+
+
+def over_http(node, count):
+    stream, position = Stream(node, name="history"), "-1"
+    while int(position) < count:
+        answer = stream.get(f"offset={position}")
+        position = answer.headers["stream-next-offset"]
+        yield answer.body
+
+
+def over_kafka(cluster, count):
+    with contextlib.closing(confluent.Consumer(cluster.librdkafka(
+            group_id="none", enable_auto_commit=False, auto_offset_reset="error", fetch_queue_backoff_ms=10))) as consumer:
+        consumer.assign([confluent.TopicPartition("history", 0, 0)])
+        for _ in range(count):
+            yield kafkaclients.take(consumer, 1)[0].value()
+
+
+def is_complete(node, history):
+    with contextlib.suppress(grpc.RpcError):
+        client = Client(node)
+        status = rpc.ClusterStub(client.channel).GetStatus(pb.GetStatusRequest(), timeout=LONG)
+        return client.offsets("history")[1] == history.count and "INCOMPLETE" not in [alarm.kind for alarm in status.alarms]
+
+
+def received_bytes(node):
+    """From the bucket, from other servers, and from its own files."""
+    stream = Stream(node)
+    lines = web.ask(stream.port, path="/metrics", tls=stream.tls).body.decode().splitlines()
+    (line,) = (line for line in lines if line.startswith("distlog_bucket_received_bytes_total"))
+    return int(line.split()[1]) + node.io()["rchar"]
+
+
+@check
+def the_disks_take_many_times_their_size(options, disks, bucket, history):
+    history.write(options.segments)
+    history.settle()
+
+
+@check
+def an_outage_fills_the_disks_and_deleting_still_frees_them(options, disks, bucket, history):
+    disks.cluster.client("log", "create", "scratch")
+    with bucket.proxy.down():
+        disks.fill("scratch")
+        disks.cluster.client("log", "delete", "scratch", "--yes")
+        history.write(1)
+        within(LONG, lambda: not history.accepts() and len(disks.alarms("DISK_FULL")) >= 2, "they are full again")
+    history.write(2)
+    history.settle()
+
+
+@check
+def every_port_reads_all_of_it(options, disks, bucket, history):
+    first, second = (node for node in disks.nodes if node is not disks.cluster.leader())
+    equal(digest(over_grpc(first)), history.digest, "gRPC")
+    equal(digest(over_http(second, history.count)), history.digest, "HTTP")
+    equal(digest(over_kafka(disks.cluster, history.count)), history.digest, "Kafka")
+
+
+@check
+def a_new_server_copies_only_what_is_not_in_the_bucket(options, disks, bucket, history):
+    node = disks.cluster.another().start()
+    within(LONG, lambda: is_complete(node, history), "the new server has caught up")
+    copied = received_bytes(node)
+    print(f"  it has read {copied / MIB:.1f} MiB for a history of {history.digest[0] / MIB:.0f} MiB", file=sys.stderr)
+    true(copied < 8 * disks.segment, f"it has read {copied} bytes")  # a tenth of the long form's history
+    equal(digest(over_grpc(node)), history.digest, "its records")
+
+
+@check
+def a_damaged_list_of_evicted_packs_is_repaired(options, disks, bucket, history):
+    node = disks.nodes[3]
+    equal(node.terminate(), 0, "exit code")
+    (manifest,) = node.data.glob("logs/*/manifest")
+    manifest.write_bytes(bytes(100))
+    node.start()
+    within(LONG, lambda: manifest.exists() and manifest.stat().st_size > 100 and is_complete(node, history), "the repair")
+    equal(next(over_grpc(node)), random.Random(0).randbytes(history.size), "the first record")
+    equal(json.loads(disks.cluster.client("-o", "json", "bucket", "verify", timeout=600))["damaged"], [])
+
+
+def main():
+    parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
+    parser.add_argument("--disk", choices=["tmpfs", "ext4"], default="tmpfs")
+    parser.add_argument("--segment-mib", type=int, default=1)
+    parser.add_argument("--segments", type=int, default=16)
+    parser.add_argument("only", nargs="*")
+    options = parser.parse_args()
+    if not ext4.inside_own_mounts(as_root=options.disk != "tmpfs"):
+        print(f"NOT TRIED: no {options.disk} can be mounted here")
+        return 0
+    checks.give_up_after(150 + 20 * options.segment_mib)
+    with servers.Workspace() as workspace, buckets.Store(workspace) as store:
+        bucket = store.bucket()
+        # No round begins by the clock.
+        flags = bucket.flags(interval="1h", local_bytes="20%")
+        with small_disks(options.disk, options.segment_mib * MIB, (8, 8, 8), *flags, make=kafkas.Cluster) as disks:
+            disks.start()
+            try:
+                return check.run(options, disks, bucket, History(disks), only=options.only)
+            finally:
+                del disks.nodes[3:]  # it has no disk to unmount
+
+
+if __name__ == "__main__":
+    sys.exit(main())
