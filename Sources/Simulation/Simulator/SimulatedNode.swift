@@ -16,6 +16,10 @@ struct SimulatedNode {
   var uploadStep: UploadStep?
   /// The last entry that only the bucket had at the last check.
   var evicted: UInt64 = 0
+  /// The bucket's owner number when the node has last prepared a change of its packs.
+  var ownerNumber: UInt64 = 0
+  /// Whether another node has ever sent it to the bucket for records that it lacked.
+  var wasReferred: Bool = false
   /// Number of process starts and stops, which identifies the current process. Events for an earlier one are dropped.
   var incarnation = 0
   /// Number of disk replacements. A node with an empty disk is a new node (rule 20).

@@ -52,6 +52,8 @@ extension Simulation {
     /// Number of checked restores from the bucket.
     package var restores: Int = 0
     package var evictions: Int = 0
+    /// How often a node was sent to the bucket for records that it lacked.
+    package var referrals: Int = 0
     package var takeOvers: Int = 0
     package var backups = 0
     /// Number of times that damaged entries were replaced by copies from other nodes.
@@ -83,7 +85,8 @@ extension Simulation {
         (groupOutputs, "group outputs"), (kafkaOffsets, "Kafka offsets"),
         (sequencedBatches, "Kafka batches"), (partitionTrims, "partition trims"),
         (removedRecords, "removed records"), (transactions, "transactions"),
-        (restores, "restores"), (evictions, "evictions"), (takeOvers, "take-over"),
+        (restores, "restores"), (evictions, "evictions"), (referrals, "referrals"),
+        (takeOvers, "take-over"),
       ]
       let clients: String = counts.filter { $0.0 > 0 }.map { "\($0) \($1), " }.joined()
       return "seed \(seed), \(nodes) nodes, \(profile.rawValue): \(outcome); \(events) events, "

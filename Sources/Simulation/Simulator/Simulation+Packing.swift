@@ -13,6 +13,7 @@ struct Fetch {
   /// Whether it is on its way back, with `pieces` if the other node has sent any.
   var isAnswered = false
   var pieces: Pieces?
+  var referral: Referral?
 }
 
 extension Simulation.Options {
@@ -83,7 +84,7 @@ extension Simulation {
     let (from, to) =
       fetch.isAnswered ? (number(fetch.from), fetch.node) : (fetch.node, number(fetch.from))
     guard let delay = network.delays(from: from, to: to, answer: nil).0 else {
-      (fetch.isAnswered, fetch.pieces) = (true, nil)
+      (fetch.isAnswered, fetch.pieces, fetch.referral) = (true, nil, nil)
       return queue.add(.fetch(fetch), at: now + 100_000_000)
     }
     queue.add(.fetch(fetch), at: now + min(delay, 100_000_000))
@@ -99,11 +100,22 @@ extension Simulation {
       (fetch.isAnswered, fetch.pieces) = (
         true, pieces(fetch.indexes, of: fetch.from, for: fetch.node)
       )
+      if case let donor = number(fetch.from), id(donor) == fetch.from,
+        nodes[donor].pausedUntil <= now
+      {
+        fetch.referral = nodes[donor].replica?.referral(for: fetch.indexes.lowerBound)
+      }
       send(fetch)
       return removeAtWorstMoment(beside: fetch.node)
     }
     if postpone(.fetch(fetch), fetch.node) { return }
-    carryOut(fetch.node, replica.fetched(fetch.pieces, at: instant))
+    if let referral = fetch.referral {
+      verdict.referrals += 1
+      nodes[fetch.node].wasReferred = true
+      carryOut(fetch.node, replica.referred(by: referral, at: instant))
+    } else {
+      carryOut(fetch.node, replica.fetched(fetch.pieces, at: instant))
+    }
     endTurn(fetch.node)
   }
 

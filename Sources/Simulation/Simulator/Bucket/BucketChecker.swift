@@ -19,7 +19,8 @@ struct BucketChecker {
 
   init(_ store: SimulatedStore) { self.store = store }
 
-  var owner: Int { owners.keys.max().flatMap { owners[$0] } ?? 0 }
+  var ownerNumber: UInt64 { owners.keys.max() ?? 0 }
+  var owner: Int { owners[ownerNumber] ?? 0 }
   var hasChangedOwner: Bool { owners.values.contains(1) }
 
   private func isDeposed(_ name: ObjectName) -> Bool {

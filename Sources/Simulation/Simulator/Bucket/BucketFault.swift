@@ -32,7 +32,7 @@ extension PlanWriter {
     if random.oneIn(2) {
       let (drill, takeOver): (UInt64, UInt64) = (end / 4 + random.below(end / 2), ms(100...1_500))
       add(.bucket(.drill), after: drill)
-      if !random.oneIn(3) { add(.bucket(.takeOver), after: drill + takeOver) }
+      if random.oneIn(2) { add(.bucket(.takeOver), after: drill + takeOver) }
       if random.oneIn(3) { add(.bucket(.takeBack), after: drill + takeOver + ms(0...2_500)) }
     }
     while !isDone {

@@ -65,7 +65,7 @@ extension Simulation {
       let result: BucketJobResult = replica.disk.perform(reading: job)
       if crashes { return crash(node, true, Plan.second / 10) }
       note("n\(node + 1) has read the bucket: \(result.failure?.description ?? "ok")")
-      checkEviction(node)
+      if !job.isRetention { nodes[node].ownerNumber = bucket.checker.ownerNumber }
       return add(.result(result), node)
     case .uploaded:
       nodes[node].uploader?.finished(at: instant)

@@ -57,6 +57,9 @@ extension Simulation {
     else { return }
     note("n\(node + 1) evicts through entry \(engine.evictedThrough)")
     verdict.evictions += 1
+    if !nodes[node].wasReferred, engine.manifest?.name.owner != nodes[node].ownerNumber {
+      oracle.fail("bucket: invariant 6: n\(node + 1) evicts after a take-over")
+    }
     checkBucket()
     do {
       try bucket.checker.checkEviction(
@@ -137,11 +140,13 @@ extension Simulation {
 
   // MARK: Progress
 
-  /// Extends a run until the owner has a new restore point, has repaired its objects and has deleted the garbage.
+  /// Extends a run until the owner has a new restore point, has repaired its objects and deleted the garbage, and the nodes
+  /// have evicted or fetched back.
   mutating func waitForBucket() {
     guard let bucket else { return }
     let (end, known): (UInt64, Int) = (now + 12 * Plan.second, bucket.checker.committed.count)
-    while oracle.breach == nil, let what = missingProgress(bucket, since: known) {
+    let acknowledged: Int = verdict.acknowledged
+    while oracle.breach == nil, let what = missingProgress(bucket, since: known, acknowledged) {
       if leader == nil, needsAcceptedLoss { return }
       guard now < end else {
         return oracle.fail(
@@ -157,12 +162,17 @@ extension Simulation {
     }
   }
 
-  private func missingProgress(_ bucket: SimulatedBucket, since known: Int) -> String? {
+  private func missingProgress(_ bucket: SimulatedBucket, since known: Int, _ acknowledged: Int)
+    -> String?
+  {
     let checker: BucketChecker = bucket.checker
     if checker.hasChangedOwner {
       // A take-over that has failed after its claim leaves the bucket to the next one.
       let isStuck: Bool = checker.owner == 0 || bucket.second?.isRefused == true
       return isStuck || checker.committed.count > known ? nil : "the new owner uploads nothing"
+    }
+    if bucket.localBytes != nil, verdict.acknowledged == acknowledged {
+      return "writes do not resume"
     }
     let isIdle: Bool = leader.flatMap { nodes[$0].uploader?.status(at: instant) }?.phase == .current
     guard isIdle || checker.committed[known...].contains(where: \.isRestorePoint) else {
@@ -183,13 +193,21 @@ extension Simulation {
       return "\(garbage) stays"
     }
     for node in leader.map(members(of:)) ?? [] {
-      guard let engine = nodes[node].replica?.engine else { continue }
+      guard let replica = nodes[node].replica, case let engine = replica.engine else { continue }
       let used: [PackObject] =
         engine.manifest?.packs.filter { $0.indexes.lowerBound <= engine.evictedThrough } ?? []
       if used.contains(where: { !kept.contains($0.name) }) {
         return "n\(node + 1) uses deleted objects"
       }
       if !used.isEmpty, localBytes(node) == nil { return "n\(node + 1) does not fetch back" }
+      // The leader may keep segments for a follower.
+      if let limit = localBytes(node)?.maxBytes, node != leader, storedBytes(replica) > limit,
+        let oldest = engine.packs.first(where: { !$0.isRemote })?.indexes
+          ?? engine.segmentSizes.first(where: { !$0.isOpen })?.indexes,
+        oldest.upperBound <= checker.committed[..<known].last?.lastIndex ?? 0
+      {
+        return "n\(node + 1) does not evict"
+      }
     }
     return nil
   }

@@ -1,5 +1,4 @@
 import CommitLog
-import LogGroup
 
 /// A connection to the `SimulatedStore`. It has no lock, because a run has one thread.
 final class StoreClient: ObjectStore, @unchecked Sendable {
@@ -7,8 +6,6 @@ final class StoreClient: ObjectStore, @unchecked Sendable {
   private let history: Int
   private let node: Int?
   private let hasFaults: Bool
-  /// The highest owner number that it has listed.
-  private(set) var seenOwner: UInt64 = 0
   /// The objects of which it has got any bytes.
   private(set) var read: Set<String> = []
 
@@ -29,9 +26,7 @@ final class StoreClient: ObjectStore, @unchecked Sendable {
 
   func list(_ prefix: String, after: String?) throws(ObjectStoreError) -> ObjectList {
     if hasFaults { try store.begin(prefix, from: node) }
-    let page: ObjectList = store.page(prefix, after: after)
-    for item in page.items { seenOwner = max(seenOwner, BucketOwner.number(item.name) ?? 0) }
-    return page
+    return store.page(prefix, after: after)
   }
 
   private func change(_ name: String, _ bytes: [UInt8]?) throws(ObjectStoreError) {
