@@ -111,6 +111,12 @@ final class Schedule<D: Disk> {
     return actions
   }
 
+  /// Not while a step runs.
+  func suspect(_ names: Set<ObjectName>) {
+    for name in names { session.suspect(name) }
+    updateStatus()
+  }
+
   private func report(_ marker: RestoreMarker?) {
     if let marker { (status.restoreIndex, status.restoreTime) = (marker.index, marker.time) }
   }
@@ -126,6 +132,7 @@ final class Schedule<D: Disk> {
     }
     let isSettled: Bool =
       session.announced != nil && !session.needsRestorePoint && session.suspects.isEmpty
+      && (session.damaged.isEmpty || uploads.step == nil)
     (status.phase, status.detail) = (isSettled ? .current : .pending, "")
     if let why = session.whyNotOwned {
       (status.phase, status.detail) = (.notOwned, why)

@@ -135,7 +135,7 @@ package final class Uploader<D: Disk> {
 
   private func advance(_ schedule: Schedule<D>, at now: Instant) -> UploadAction? {
     let session: Session<D> = schedule.session
-    while let name = suspects.popFirst() { session.suspect(name) }
+    if !suspects.isEmpty { schedule.suspect(exchange(&suspects, with: [])) }
     (session.isAwaited, session.isUrgent) = (replica.needsUpload, replica.needsUploadNow)
     if case .commit(let new, let then) = schedule.uploads.step,
       replica.states.applied.bucket == new

@@ -144,7 +144,7 @@ def damaged_and_lost_objects_are_rewritten(cluster, bucket):
         await_tidy(leader, bucket)
         name = largest(bucket, prefix)
         spoil(bucket, name)
-        report = json.loads(cluster.client("bucket", "verify", "-o", "json", code=1))
+        report = json.loads(cluster.client("bucket", "verify", "-o", "json", code=10))
         equal([found["object"] for found in report["damaged"]], [name], "damaged objects")
         within(30, lambda name=name: name not in bucket.list(), f"{name} is replaced")
     await_tidy(leader, bucket)
@@ -184,7 +184,7 @@ def a_drill_whose_manifest_has_expired_cannot_take_over(cluster, bucket):
         true(Client(drill).read("kept") == [*KEPT, b"late"], "the restored server has all records")
         Client(leader).produce("default", b"new")
         await_tidy(leader, bucket)
-        cluster.client("bucket", "take-over", "--yes", servers_at=drill.address, code=1, says="has expired")
+        cluster.client("bucket", "take-over", "--yes", servers_at=drill.address, code=12, says="has expired")
     equal(len(bucket.list("owners/")), 3, "owners")
 
 
