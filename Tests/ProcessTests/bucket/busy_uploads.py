@@ -1,4 +1,5 @@
 """Restore points under steady writes, and the repair and cleaning of objects that the leader has evicted."""
+# no test: `make test-long` runs it
 # long:
 
 import pathlib
