@@ -3,12 +3,15 @@
 # ci:
 # long:
 
+import contextlib
 import json
 import pathlib
 import random
 import sys
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
+
+import grpc
 
 import buckets
 import checks
@@ -97,6 +100,26 @@ def an_idle_server_reads_no_records(cluster, bucket):
 
 
 @check
+def a_new_server_fetches_all_and_repairs_a_pack_from_the_bucket(cluster, bucket):
+    def reads_all():
+        with contextlib.suppress(grpc.RpcError):
+            return Client(node).read("kept") == VALUES
+    node = cluster.another()
+    node.flags[node.flags.index("--bucket-local-bytes") + 1] = "all"
+    node.start()
+    within(30, lambda: reads_all() and not list(node.data.glob("logs/*/manifest")), "it has fetched the records")
+    equal(node.terminate(), 0, "exit code")
+    packs = [path for path in node.data.glob("logs/*/*.pack") if VALUES[0][:50] in path.read_bytes()]
+    checks.true(packs, "a pack has the first record")
+    for pack in packs:
+        pack.write_bytes(pack.read_bytes().replace(VALUES[0][:50], bytes(50)))
+    node.start()
+    within(30, reads_all, "the pack is repaired")
+    cluster.client("cluster", "remove", node.id, "--yes")
+    node.kill()
+
+
+@check
 def with_all_the_records_come_back(cluster, bucket):
     node = cluster.leader()
     equal(node.terminate(), 0, "exit code")
@@ -114,7 +137,7 @@ def main():
     with servers.Workspace() as workspace, buckets.Store(workspace) as store:
         bucket = store.bucket()
         flags = bucket.flags(interval="300ms", local_bytes="0")
-        cluster = kafkas.cluster(workspace, "--storage-segment-bytes", str(SEGMENT), *flags, count=1)
+        cluster = kafkas.cluster(workspace, "--storage-segment-bytes", str(SEGMENT), "--join-voters", "1", *flags, count=1)
         prepare(cluster)
         return check.run(cluster, bucket)
 

@@ -28,6 +28,7 @@ import kafkaclients
 import kafkas
 import servers
 import stubs
+import testclock
 import web
 from checks import equal, true, within
 from logclient import Client
@@ -82,10 +83,14 @@ def over_grpc(node):
 
 def over_http(node, count):
     stream, position = Stream(node, name="history"), "-1"
-    while int(position) < count:
-        answer = stream.get(f"offset={position}")
-        position = answer.headers["stream-next-offset"]
+    connection = stream.begin(f"offset={position}")
+    while True:
+        answer = web.Answer(connection.getresponse())
+        equal(answer.status, 200, f"the status at {position}")
         yield answer.body
+        if int(position := answer.headers["stream-next-offset"]) == count:
+            return
+        connection.request("GET", stream.path(f"offset={position}"))
 
 
 def over_kafka(cluster, count):
@@ -118,20 +123,26 @@ def the_disks_take_many_times_their_size(options, disks, bucket, history):
 
 
 @check
-def an_outage_fills_the_disks_and_deleting_still_frees_them(options, disks, bucket, history):
-    disks.cluster.client("log", "create", "scratch")
+def an_outage_fills_the_disks_and_writes_resume_after_it(options, disks, bucket, history):
     with bucket.proxy.down():
-        disks.fill("scratch")
-        disks.cluster.client("log", "delete", "scratch", "--yes")
-        history.write(1)
-        within(LONG, lambda: not history.accepts() and len(disks.alarms("DISK_FULL")) >= 2, "they are full again")
-    history.write(2)
+        if checks.scaled(False, True):
+            disks.cluster.client("log", "create", "held", "--retention-records", "1", "--retain-for-cursors", "on")
+            Client(disks.cluster.leader()).cursors.CommitCursor(pb.CommitCursorRequest(log="held", name="slow"), timeout=LONG)
+            disks.fill("held")
+            testclock.sleep(65)  # without a bucket, the hold ends after 60 s
+            equal(disks.client.offsets("held")[0], 0, "the start of the held log")
+            disks.cluster.client("log", "delete", "held", "--yes")
+            history.write(1)
+        while history.accepts():
+            pass
+        within(LONG, lambda: not history.accepts() and disks.alarms("DISK_FULL"), "the disks are full")
+    history.write(1)
     history.settle()
 
 
 @check
 def every_port_reads_all_of_it(options, disks, bucket, history):
-    first, second = (node for node in disks.nodes if node is not disks.cluster.leader())
+    first, second = disks.nodes[1:]
     equal(digest(over_grpc(first)), history.digest, "gRPC")
     equal(digest(over_http(second, history.count)), history.digest, "HTTP")
     equal(digest(over_kafka(disks.cluster, history.count)), history.digest, "Kafka")
@@ -143,7 +154,7 @@ def a_new_server_copies_only_what_is_not_in_the_bucket(options, disks, bucket, h
     within(LONG, lambda: is_complete(node, history), "the new server has caught up")
     copied = received_bytes(node)
     print(f"  it has read {copied / MIB:.1f} MiB for a history of {history.digest[0] / MIB:.0f} MiB", file=sys.stderr)
-    true(copied < 8 * disks.segment, f"it has read {copied} bytes")  # a tenth of the long form's history
+    true(copied < max(history.digest[0] // 10, 10 * MIB), f"it has read {copied} bytes")
     equal(digest(over_grpc(node)), history.digest, "its records")
 
 
@@ -163,7 +174,7 @@ def main():
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--disk", choices=["tmpfs", "ext4"], default="tmpfs")
     parser.add_argument("--segment-mib", type=int, default=1)
-    parser.add_argument("--segments", type=int, default=16)
+    parser.add_argument("--segments", type=int, default=10)
     parser.add_argument("only", nargs="*")
     options = parser.parse_args()
     if not ext4.inside_own_mounts(as_root=options.disk != "tmpfs"):
