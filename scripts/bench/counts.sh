@@ -25,13 +25,24 @@ make_work_folder 4
 out=bench/out/counts
 rm -rf "$out"
 mkdir "$out"
-wrapper=(valgrind --tool=callgrind --instr-atstart=no --collect-systime=yes "--callgrind-out-file=$work/profile.%p" "--vgdb-prefix=$work/vgdb")
+cc -O2 -Wall -shared -fPIC -o "$work/slow_clock.so" scripts/bench/slow_clock.c
+# Callgrind counts `rep movsb` and `rep stosb` once for each byte, so glibc must do without them.
+tunables=glibc.cpu.x86_rep_movsb_threshold=0x40000000:glibc.cpu.x86_rep_stosb_threshold=0x40000000
+wrapper=(env "LD_PRELOAD=$work/slow_clock.so" "SLOW_CLOCK=$work/clock" "GLIBC_TUNABLES=$tunables"
+  valgrind --tool=callgrind --instr-atstart=no --collect-systime=yes "--callgrind-out-file=$work/profile.%p" "--vgdb-prefix=$work/vgdb")
 
 tell_callgrind() { # <command>...
   local process
   for process in "${cluster[@]}"; do
     vgdb "--vgdb-prefix=$work/vgdb" "--pid=$process" "$@" >"$work/vgdb.log" 2>&1 || fail "vgdb $*: $(cat "$work/vgdb.log")"
   done
+}
+
+# Once for each cluster. It begins a second from now, so that no server sees its clock go back.
+slow_clocks() {
+  cmp -s -n 16 "$work/clock" /dev/zero || return 0
+  python3 -c 'import os, struct, time; os.write(1, struct.pack("2q", time.monotonic_ns() + 10**9, time.time_ns() + 10**9))' 1<>"$work/clock"
+  sleep 1
 }
 
 log_end() {
@@ -76,6 +87,7 @@ count() { # <name> <row>
   running[$client]=1
   for _ in $(seq 30); do if [ "$(log_end)" = "$before" ]; then sleep 1; else break; fi; done
   warm_up
+  slow_clocks
   # Not before the servers are connected: their handshakes would time out.
   tell_callgrind instrumentation on
   warm_up
@@ -93,6 +105,7 @@ count() { # <name> <row>
 for build in new ${1:+old}; do
   # Valgrind would take minutes to read the debug information.
   objcopy --strip-debug "${builds[$build]}/distlogd" "$work/distlogd"
+  head -c 16 /dev/zero >"$work/clock"
   launch_cluster "$work" --raft-election-timeout 5s
   for load in "${loads[@]}"; do
     echo "$build: $load" >&2
