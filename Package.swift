@@ -57,7 +57,7 @@ let io: [Target] = [
     products: nio + logging),
   layer(
     "IO", "HTTP1",
-    uses: "TLS", "Gzip", "RPC",
+    uses: "TLS", "Gzip", "Serving", "RPC",
     products: nio + logging + [.product(name: "NIOHTTP1", package: "swift-nio")]),
 ]
 

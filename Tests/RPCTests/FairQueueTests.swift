@@ -5,7 +5,7 @@ import RPC
 
 struct FairQueueTests {
   @Test func `owners take turns, and the entries of each keep their order`() {
-    var queue = FairQueue<String, Int>()
+    let queue = FairQueue<String, Int>()
     for number in 0..<1000 { queue.append(number, of: "many") }
     queue.append(5000, of: "one")
     queue.append(6000, of: "other")

@@ -1,5 +1,6 @@
 import NIOCore
 import RPC
+import Serving
 
 /// A response that goes on whenever a log has new records.
 package protocol HTTPFollower: AnyObject {
@@ -12,16 +13,7 @@ final class FollowerTurns {
   /// A slice lasts as long as the loop's other work before it, within these limits. So a busy loop does not starve followers.
   private static let slices = TimeAmount.microseconds(200)...TimeAmount.milliseconds(4)
 
-  private final class Lane {
-    let subject: String
-    var followers = CircularBuffer<any HTTPFollower>()
-
-    init(_ subject: String) { self.subject = subject }
-  }
-
-  /// Those with followers. Unlike a `FairQueue`, this hashes nothing for each follower of a subject.
-  private var lanes = CircularBuffer<Lane>()
-  private var lanesBySubject: [String: Lane] = [:]
+  private let waiting: FairQueue<String, any HTTPFollower> = FairQueue()
   private let nextSlice: AfterPoll
   /// When the pending or running slice was requested; nil if there is none.
   private var requested: NIODeadline?
@@ -31,21 +23,12 @@ final class FollowerTurns {
   func start() -> EventLoopFuture<Void> { nextSlice.start { [weak self] in self?.runSlice() } }
 
   func add(_ follower: any HTTPFollower, of subject: String) {
-    lane(of: subject).followers.append(follower)
+    waiting.append(follower, of: subject)
     requestSlice()
   }
 
-  private func lane(of subject: String) -> Lane {
-    if let last = lanes.last, last.subject == subject { return last }
-    if let known = lanesBySubject[subject] { return known }
-    let lane = Lane(subject)
-    lanesBySubject[subject] = lane
-    lanes.append(lane)
-    return lane
-  }
-
   private func requestSlice() {
-    guard requested == nil, !lanes.isEmpty else { return }
+    guard requested == nil, !waiting.isEmpty else { return }
     requested = .now()
     nextSlice.request()
   }
@@ -54,9 +37,7 @@ final class FollowerTurns {
     let began = NIODeadline.now()
     let waited = began - (requested ?? began)
     let end = began + min(max(waited, Self.slices.lowerBound), Self.slices.upperBound)
-    while let lane = lanes.popFirst() {
-      let follower = lane.followers.removeFirst()
-      if lane.followers.isEmpty { lanesBySubject[lane.subject] = nil } else { lanes.append(lane) }
+    while let follower: any HTTPFollower = waiting.popFirst() {
       follower.takeTurn()
       if NIODeadline.now() >= end { break }
     }

@@ -35,9 +35,9 @@ package final class LoopTurns {
   /// The current time. Only tests replace this.
   var clock = NIODeadline.now
   private var senders = CircularBuffer<ServerConnection>()
-  private var receivers = FairQueue<[UInt8], ServerConnection>()
-  private var work = FairQueue<[UInt8], () -> Void>()
-  private var jobs = FairQueue<[UInt8], BackgroundJob>()
+  private let receivers = FairQueue<[UInt8], ServerConnection>()
+  private let work = FairQueue<[UInt8], () -> Void>()
+  private let jobs = FairQueue<[UInt8], BackgroundJob>()
   private var background = Background.idle
   /// Times from which on input and work have to wait. nil: no input, or no work, since the last poll of the sockets.
   private var inputEnd: NIODeadline?

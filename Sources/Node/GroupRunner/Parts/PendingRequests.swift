@@ -18,7 +18,7 @@ final class PendingRequests {
   /// Commands that wait for other clients: at most one for each member of a group.
   private var parked: [UInt64: CommandCaller] = [:]
   /// Commands that wait for their turn, by the caller's name in UTF-8.
-  private var queued = FairQueue<[UInt8], QueuedCommand>()
+  private let queued = FairQueue<[UInt8], QueuedCommand>()
   private var reads: [UInt64: Reader] = [:]
   private var nextReadsReport: ContinuousClock.Instant = .now
   /// Starts at random, so that late responses from before a restart match no new request.

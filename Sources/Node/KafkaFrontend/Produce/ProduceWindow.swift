@@ -13,7 +13,7 @@ final class ProduceWindow {
   private var bytes = 0
   private var small = CircularBuffer<ProduceRun>()
   /// By caller, so that more connections give a client no more turns.
-  private var large = FairQueue<String, Ticket>()
+  private let large = FairQueue<String, Ticket>()
   /// The request that another thread converts. There is only one, since nobody knows beforehand how far it expands.
   private var converting: ProduceRun?
   private var isAdvancing = false
