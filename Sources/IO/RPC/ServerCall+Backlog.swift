@@ -18,10 +18,16 @@ final class RequestBacklog {
     case failure(Status)
   }
 
+  /// Not a tuple, which the queue would copy with generic code.
+  struct Message {
+    let bytes: ArraySlice<UInt8>
+    let isCompressed: Bool
+  }
+
   /// Approximate memory of a message besides its bytes.
   static let messageOverhead = 80
 
-  var messages = CircularBuffer<(bytes: ArraySlice<UInt8>, isCompressed: Bool)>()
+  var messages: CircularBuffer<Message> = CircularBuffer()
   /// Memory of `messages` and of the job.
   var bytes = 0
   var wait: Wait?
@@ -67,7 +73,7 @@ extension ServerCall {
 
   func enqueue(_ bytes: ArraySlice<UInt8>, isCompressed: Bool) {
     let backlog = openBacklog()
-    backlog.messages.append((bytes, isCompressed))
+    backlog.messages.append(RequestBacklog.Message(bytes: bytes, isCompressed: isCompressed))
     backlog.bytes += bytes.count + RequestBacklog.messageOverhead
     passBacklog()
   }
@@ -93,7 +99,8 @@ extension ServerCall {
   private func passBacklog(atLeastOne: Bool = false) {
     var isDue = atLeastOne
     while let backlog, backlog.wait == nil, let owner {
-      guard let (bytes, isCompressed) = backlog.messages.first else { return endBacklog() }
+      guard let next: RequestBacklog.Message = backlog.messages.first else { return endBacklog() }
+      let (bytes, isCompressed): (ArraySlice<UInt8>, Bool) = (next.bytes, next.isCompressed)
       if isCompressed, unreturnedBytes < -Self.maxInflatedBytes {
         backlog.wait = .handler
       } else if owner.hasTime(for: isCompressed ? route.maxMessageBytes : bytes.count) || isDue {

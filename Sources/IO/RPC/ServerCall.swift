@@ -270,7 +270,8 @@ package final class ServerCall {
         defer { if state.takesInput { self.deframer = deframer } }
         try deframer.feed(rest, limit: route.maxMessageBytes, hasEncoding: hasEncoding) {
           message in
-          deliver(message.bytes, isCompressed: message.isCompressed, kept: message.kept)
+          // Passing the method itself would allocate.
+          deliver(message.bytes, isCompressed: message.isCompressed) { message.kept() }
         }
       } catch {
         failInOrder(state.receivedBadFraming(error))
