@@ -323,7 +323,8 @@ extension LogEngine {
   package var defaultBytes: UInt64 {
     let view = currentView
     guard !view.offsets.isEmpty else { return 0 }
-    return (view.defaultPacks.map(\.header.defaultBytes) + view.fromStart.defaultBytes).reduce(0, +)
+    let packed: [UInt64] = view.defaultPacks.map { $0.header.defaultBytes }
+    return (packed + view.fromStart.defaultBytes).reduce(0, +)
   }
 
   /// How much of `defaultBytes` is in files whose records all lie before `offset`.

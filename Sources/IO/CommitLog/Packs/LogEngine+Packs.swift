@@ -119,7 +119,8 @@ extension LogEngine {
   /// The entries and the size of each segment that has entries, and whether it is the open one.
   package var segmentSizes: [(indexes: ClosedRange<UInt64>, bytes: UInt64, isOpen: Bool)] {
     let view = currentView
-    let ends = view.segments.dropFirst().map(\.firstIndex) + [view.tail.nextIndex]
+    // A key path of a generic type would be built at each call.
+    let ends: [UInt64] = view.segments.dropFirst().map { $0.firstIndex } + [view.tail.nextIndex]
     return zip(view.segments, ends).filter { $0.firstIndex < $1 }.map {
       ($0.firstIndex...$1 - 1, $0.end, $0 === view.segments.last)
     }
