@@ -266,7 +266,9 @@ import Testing
       var checkpoint = try Checkpoint(serialized: state.serialized())
       (checkpoint.term, checkpoint.histories) = (150_000, histories)
       state = try ReplicatedState(serialized: checkpoint.serialized())
-      let builder = EntryBuilder(FrameBatch(), after: state, term: 150_000, committed: 0, clock: 0)
+      let builder = EntryBuilder(
+        FrameBatch(), after: state.tail, state.producers, state.logs, state.settings, term: 150_000,
+        committed: 0, clock: 0)
       var writer = GroupWriter(builder, after: state, limits: GroupLimits())
       let join = GroupJoin(GroupDefinition(logs: ["default"]), memberName: "restarted")
       let member = try writer.write(GroupRequest("g", subject: "s", .join(join))).member

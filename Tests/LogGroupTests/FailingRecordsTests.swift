@@ -33,7 +33,8 @@ import Testing
   private func turn(_ action: GroupRequest.Action? = nil) throws -> GroupOutcome? {
     let (now, time) = (Instant.zero + milliseconds * 1_000_000, 1 << 62 + milliseconds * 1_000_000)
     let builder = EntryBuilder(
-      FrameBatch(), after: state, term: state.tail.lastTerm, committed: 0, clock: time)
+      FrameBatch(), after: state.tail, state.producers, state.logs, state.settings,
+      term: state.tail.lastTerm, committed: 0, clock: time)
     var writer = GroupWriter(builder, after: state, limits: GroupLimits())
     coordinator.start(state.groups, at: now, time: time)
     coordinator.checkTimers(&writer, at: now)

@@ -15,6 +15,7 @@ package struct ClusterTime: Sendable {
 
   /// How long the clock in a voter's reply is used, in nanoseconds. The voter may correct its clock after the reply.
   private let lifetime: UInt64
+  /// In ascending order of `distance`.
   private var readings: [Reading] = []
   /// The cluster time minus this server's monotonic clock, in nanoseconds; nil while the cluster time is unknown.
   package private(set) var distance: Int64?
@@ -49,11 +50,12 @@ package struct ClusterTime: Sendable {
     readings.removeAll {
       $0.node == node || !voters.contains($0.node) || now.since($0.heard) > lifetime
     }
-    readings.append(Reading(node: node, distance: Self.distance(clock, now), heard: now))
+    let reading: Reading = Reading(node: node, distance: Self.distance(clock, now), heard: now)
+    let place: Int? = readings.firstIndex { $0.distance > reading.distance }
+    readings.insert(reading, at: place ?? readings.count)
     let quorum = voters.count / 2 + 1
     guard readings.count >= quorum else { return }
-    let sorted = readings.map(\.distance).sorted()
-    let reached = sorted[sorted.count - quorum]
-    distance = min(max(distance ?? reached, reached), sorted[quorum - 1])
+    let reached: Int64 = readings[readings.count - quorum].distance
+    distance = min(max(distance ?? reached, reached), readings[quorum - 1].distance)
   }
 }

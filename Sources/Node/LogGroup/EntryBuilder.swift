@@ -55,17 +55,18 @@ package struct EntryBuilder {
   /// A deliberate bug, set only by the simulator.
   package var mutant: RaftMutant?
 
+  /// Takes parts of the `ReplicatedState`, because passing the whole would copy it.
   @inline(__always)
   init(
-    _ batch: FrameBatch, after state: ReplicatedState, term: UInt64, committed: UInt64,
-    clock: UInt64
+    _ batch: FrameBatch, after tail: LogTail, _ producers: ProducerTable, _ logs: LogTable,
+    _ settings: LogSettings, term: UInt64, committed: UInt64, clock: UInt64
   ) {
     require(batch.isEmpty, "EntryBuilder needs an empty frame batch, but got one with entries")
     self.batch = batch
-    tail = state.tail
-    producers = ChangedProducers(state.producers, committed: committed)
-    logs = state.logs
-    defaultRefusal = state.settings.appendRefusal("default")
+    self.tail = tail
+    self.producers = ChangedProducers(producers, committed: committed)
+    self.logs = logs
+    defaultRefusal = settings.appendRefusal("default")
     self.term = term
     self.committed = committed
     self.clock = clock

@@ -85,8 +85,8 @@ extension Replica {
 
   func entryBuilder(_ frames: FrameBatch) -> EntryBuilder {
     var builder = EntryBuilder(
-      frames, after: latest, term: core.hard.term, committed: committedIndex,
-      clock: time(at: now) ?? 0)
+      frames, after: latest.tail, latest.producers, latest.logs, latest.settings,
+      term: core.hard.term, committed: committedIndex, clock: time(at: now) ?? 0)
     if let mayCreate = settings.mayCreate, supports(.logs) {
       builder.mayCreate = { [level = latest.featureLevel] in
         (level >= FeatureLevel.extendedNames || !LogTable.isExtended($1)) && mayCreate($0, $1)

@@ -40,7 +40,7 @@ final class GroupCoordinator: Coordinator {
   // MARK: Timers
 
   func updateTimers(on host: any CoordinatorHost) {
-    guard hasRequests || due != .never || !host.latest.groups.isEmpty else { return }
+    guard hasRequests || due != .never || host.hasGroups else { return }
     // Without room no member can commit, and the reserve is for deletions.
     guard host.takesCommands else { return stop() }
     start(host.latest.groups, at: host.now, time: host.logTime)

@@ -38,9 +38,8 @@ final class KafkaCoordinator: Coordinator {
   var due: Instant { min(timersDue, sweepDue) }
 
   func updateTimers(on host: any CoordinatorHost) {
-    let hasProducers: Bool = host.latest.sequences.count > 0 || host.latest.logs.hasTransactionalIDs
-    let hasTimers: Bool = isStarted ? due <= host.now : hasProducers
-    guard hasRequests || hasTimers || !host.latest.kafkaGroups.isEmpty else { return }
+    let hasTimers: Bool = isStarted ? due <= host.now : host.hasKafkaProducers
+    guard hasRequests || hasTimers || host.hasKafkaGroups else { return }
     // Without room no rebalance can end, so all members keep their partitions.
     guard host.takesCommands else { return stop(on: host) }
     start(host.latest.kafkaGroups, at: host.now, mutant: host.mutant)

@@ -60,7 +60,7 @@ final class TransactionCoordinator: Coordinator {
 
   func updateTimers(on host: any CoordinatorHost) {
     due = .never
-    guard host.latest.logs.hasOpenTransactions,
+    guard host.hasOpenTransactions,
       var next: UInt64 = host.latest.transactions.nextToTimeOut?.deadline
     else { return }
     if host.takesCommands {

@@ -50,9 +50,13 @@ extension Coordinator {
 
 /// What a coordinator may ask of its `Replica`, which documents the members.
 package protocol CoordinatorHost: AnyObject {
-  // Without the attribute, each use would copy the whole state.
+  // A use can copy the whole state in spite of the attribute, so regular checks ask the four properties after these.
   @_borrowed var latest: ReplicatedState { get }
   @_borrowed var applied: ReplicatedState { get }
+  var hasGroups: Bool { get }
+  var hasKafkaGroups: Bool { get }
+  var hasKafkaProducers: Bool { get }
+  var hasOpenTransactions: Bool { get }
   var hasCommittedInTerm: Bool { get }
   var mutant: RaftMutant? { get }
 

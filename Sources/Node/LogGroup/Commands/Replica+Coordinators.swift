@@ -72,6 +72,12 @@ extension Replica {
 }
 
 extension Replica: CoordinatorHost {
+  package var hasGroups: Bool { !states.latest.groups.isEmpty }
+  package var hasKafkaGroups: Bool { !states.latest.kafkaGroups.isEmpty }
+  package var hasKafkaProducers: Bool {
+    states.latest.sequences.count > 0 || states.latest.logs.hasTransactionalIDs
+  }
+  package var hasOpenTransactions: Bool { states.latest.logs.hasOpenTransactions }
   package var hasCommittedInTerm: Bool { core.hasCommittedInTerm }
   package var mutant: RaftMutant? { core.mutant }
   /// The append time of the next entry, in nanoseconds since 1970.
