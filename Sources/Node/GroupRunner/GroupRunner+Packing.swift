@@ -40,13 +40,25 @@ extension GroupRunner {
 
   func fetch(_ indexes: ClosedRange<UInt64>, from node: NodeID) {
     Task { [self] in
-      let found: Pieces? = await pieces(indexes, of: node)
-      eventLoop.execute { [self] in step { replica.fetched(found, at: $0) } }
+      let response: FetchResponse? = await askForPieces(indexes, of: node)
+      let found: Pieces? = response?.pieces(of: indexes)
+      let referral: Referral? = response.flatMap {
+        Referral(entry: indexes.lowerBound, manifest: $0.manifest, asOfIndex: $0.asOfIndex)
+      }
+      eventLoop.execute { [self] in
+        guard let referral else { return step { replica.fetched(found, at: $0) } }
+        step { replica.referred(by: referral, at: $0) }
+      }
     }
   }
 
   /// Asks another server for the live records of these entries.
   func pieces(_ indexes: ClosedRange<UInt64>, of node: NodeID) async -> Pieces? {
+    await askForPieces(indexes, of: node)?.pieces(of: indexes)
+  }
+
+  private func askForPieces(_ indexes: ClosedRange<UInt64>, of node: NodeID) async -> FetchResponse?
+  {
     var request = FetchRequest()
     request.clusterID = "\(identity.clusterID)"
     request.logID = "\(identity.logInstanceID)"
@@ -55,13 +67,9 @@ extension GroupRunner {
     request.onlyLive = true
     guard let address = await address(of: node),
       let answer = try? await questions.ask(
-        .fetch, request.serialized(), at: address, timeout: .seconds(10)),
-      let response = try? FetchResponse(serialized: answer), indexes.contains(response.lastIndex)
+        .fetch, request.serialized(), at: address, timeout: .seconds(10))
     else { return nil }
-    return Pieces(
-      indexes.lowerBound...response.lastIndex, asOfIndex: response.asOfIndex,
-      bytes: response.frames,
-      isUnlinked: response.isUnlinked, lacksRemoved: response.lacksRemoved)
+    return try? FetchResponse(serialized: answer)
   }
 
   /// Answers such a request.
@@ -74,6 +82,13 @@ extension GroupRunner {
       request.index >= 1, request.index < request.endIndex,
       let liveness = try? await eventLoop.submit({ self.replica.liveness(at: Self.now()) }).get()
     else { return .failure(missing) }
+    if let referral = try? await eventLoop.submit({ self.replica.referral(for: request.index) })
+      .get()
+    {
+      var response: FetchResponse = FetchResponse()
+      (response.manifest, response.asOfIndex) = ("\(referral.manifest)", referral.asOfIndex)
+      return .success(response)
+    }
     let found = await attempt(on: maintenanceThread) { (disk) throws(CommitLogError) in
       try disk.pieces(request.index...request.endIndex - 1, liveness)
     }
@@ -96,6 +111,10 @@ extension GroupRunner {
   /// The alarm that this server lacks old records.
   var incompleteAlarm: ServerAlarm? {
     guard replica.isIncomplete else { return nil }
+    if let failure = replica.referralFailure {
+      return ServerAlarm(
+        "INCOMPLETE", "this server lacks old records, and cannot read the bucket: \(failure)")
+    }
     let remedy =
       replica.latest.members.count == 1
       ? "there is no other server to get them from: run \"distlogd verify\" on its data folder, and restore a backup"
@@ -110,5 +129,14 @@ extension GroupRunner {
     }
     return ServerAlarm(
       "INCOMPLETE", "this server lacks old records, or they are damaged; \(remedy)\(lost ?? "")")
+  }
+}
+
+extension FetchResponse {
+  fileprivate func pieces(of indexes: ClosedRange<UInt64>) -> Pieces? {
+    guard indexes.contains(lastIndex) else { return nil }
+    return Pieces(
+      indexes.lowerBound...lastIndex, asOfIndex: asOfIndex, bytes: frames, isUnlinked: isUnlinked,
+      lacksRemoved: lacksRemoved)
   }
 }
