@@ -132,7 +132,7 @@ def disks_that_are_full_slow_or_damaged(cluster, prometheus):
 
     def damage():
         with open(datafolder.segments(node.data)[0].store, "r+b") as store:
-            store.seek(-50, 2)
+            store.seek(10_000)  # among the records: the last entry names a manifest
             store.write(b"damage")
         with contextlib.suppress(AssertionError):  # the read finds the damage, and may fail
             cluster.client("cluster", "verify")

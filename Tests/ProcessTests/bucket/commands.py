@@ -7,6 +7,7 @@ import json
 import os
 import pathlib
 import re
+import subprocess
 import sys
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
@@ -107,10 +108,22 @@ def a_store_that_fails_is_named_by_alarm_command_and_page(cluster, bucket):
 
 
 @check
-def without_a_bucket_each_command_says_so(cluster, _):
-    server = cluster.workspace.server(data="plain").start()
-    for words in ["status"], ["verify"], ["take-over", "--yes"]:
-        cluster.client("bucket", *words, servers_at=server.address, code=12, says="set bucket.url")
+def a_server_with_evicted_records_says_when_it_lacks_the_bucket(cluster, bucket):
+    own, server = bucket.another_proxy(), cluster.workspace.server(data="drill")
+    subprocess.run([servers.program("distlogd"), "restore", "--from-bucket", *own.flags(), "--data-dir", server.data],
+                   check=True, timeout=HANG)
+    refused = subprocess.run(server.command(), capture_output=True, text=True, timeout=HANG)
+    equal((refused.returncode, "are only in a bucket" in refused.stderr), (78, True), refused.stderr)
+    server.flags += own.flags(interval="200ms", local_bytes="0")
+
+    def has_alarm():
+        status = rpc.ClusterStub(client.channel).GetStatus(pb.GetStatusRequest(), timeout=HANG)
+        return any("this server cannot read the bucket" in alarm.message for alarm in status.alarms)
+    with own.proxy.refuse(403, "AccessDenied", only=lambda request: request.name.startswith("packs/")):
+        client = Client(server.start())
+        expect(lambda: client.log.Consume(pb.ConsumeRequest(), timeout=HANG), Code.UNAVAILABLE, "NOT_READY")
+        within(20, has_alarm, "there is an alarm")
+    within(20, lambda: not has_alarm(), "the alarm ends without another read")
 
 
 if __name__ == "__main__":

@@ -10,7 +10,7 @@ package final class MeteredStore: ObjectStore, Sendable {
     package fileprivate(set) var failures: [Operation: UInt64] = [:]
     package fileprivate(set) var sentBytes: UInt64 = 0
     package fileprivate(set) var receivedBytes: UInt64 = 0
-    /// Of the last GET; nil if the store has answered it.
+    /// The last GET that failed, until the store answers one for that object. It may deny only some, such as archived ones.
     fileprivate(set) var failedRead: (object: String, error: ObjectStoreError)?
   }
 
@@ -66,7 +66,8 @@ package final class MeteredStore: ObjectStore, Sendable {
     state.withLock { counts in
       counts.requests[operation, default: 0] += 1
       if failure != nil { counts.failures[operation, default: 0] += 1 }
-      if operation == .get { counts.failedRead = failure.map { (object: name, error: $0) } }
+      guard operation == .get, failure != nil || counts.failedRead?.object == name else { return }
+      counts.failedRead = failure.map { (object: name, error: $0) }
     }
   }
 }

@@ -1,0 +1,43 @@
+"""A server without a bucket, and one whose store has never been up."""
+
+# test:
+
+import pathlib
+import socket
+import sys
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
+
+import buckets
+import checks
+import clusters
+import servers
+
+check = checks.Checks()
+
+
+@check
+def without_a_bucket_each_command_says_so(cluster):
+    for words in ["status"], ["verify"], ["take-over", "--yes"]:
+        cluster.client("bucket", *words, code=12, says="set bucket.url")
+
+
+@check
+def a_server_starts_and_takes_writes_without_its_store(cluster):
+    [node], key = cluster.nodes, cluster.workspace.path / "credentials"
+    key.write_text(buckets.credentials_text())
+    with socket.socket() as closed:
+        closed.bind(("127.0.0.1", 0))
+        node.kill()
+        node.flags += ["--bucket-url", f"http://127.0.0.1:{closed.getsockname()[1]}/logs/a", "--bucket-credentials", str(key),
+                       "--bucket-interval", "100ms"]
+        node.start()
+        cluster.client("produce", "one")
+        cluster.client("bucket", "take-over", "--yes", code=75, says="a request to the bucket failed")
+        checks.within(20, lambda: b"BUCKET_BEHIND" in cluster.client("cluster", "status"), "there is an alarm")
+
+
+if __name__ == "__main__":
+    checks.give_up_after(120)
+    with servers.Workspace() as workspace:
+        sys.exit(check.run(clusters.Cluster(workspace, 1, expected=1).start(), only=sys.argv[1:]))
