@@ -19,7 +19,7 @@ import servers
 from checks import equal, true, within
 from cluster_doubt import tear
 from logclient import Client, request
-from packing import FLAGS, MIB, alarms, await_packing, files, spoil
+from packing import FLAGS, MIB, alarms, await_packing, files, noise, spoil
 from restore_points import LOCAL, await_point, offline, points, restore, status
 from stubs import log_pb2 as pb
 
@@ -90,7 +90,7 @@ def tools_say_what_they_skip(workspace, store):
     expect_all(cluster.start().leader())
 
 
-@check
+@long_check
 def a_repair_repeats_a_truncation_that_ends_after_the_evicted_records(workspace, store):
     cluster, node, bucket = restored(workspace, store, "--storage-pack", "off")
     client = Client(node)
@@ -127,6 +127,23 @@ def a_backup_waits_for_the_store_alone_and_fails_with_it(workspace, store):
 
 
 @long_check
+def a_backup_joins_the_evicted_part_of_an_object_to_local_records(workspace, store):
+    cluster, node, _ = restored(workspace, store, "--bucket-local-bytes", "0")
+    values, backup = [noise(100_000, seed) for seed in range(8)], workspace.path / "joined"
+    # Without ownership nothing is uploaded, so the next object spans segments.
+    write(node, values)
+    cluster.client("bucket", "take-over", "--yes")
+    within(30, lambda: len(files(node, "*.store", "*.pack")) == 1, "the closed segments are evicted")
+    cluster.client("backup", str(backup))
+    equal(node.terminate(), 0)
+    offline("verify", node.data, says="skipped")
+    copy = workspace.server(data="copy")
+    offline("restore", backup, "--data-dir", copy.data)
+    client = Client(copy.start())
+    true(all(client.read(log) == VALUES + values for log in LOGS), "the copy has each record once")
+
+
+@long_check
 def no_history_begins_before_the_entry_of_the_adopted_manifest(workspace, store):
     cluster, node, bucket = restored(workspace, store)
     Client(node).produce("whole", b"the damaged record")
@@ -153,7 +170,7 @@ def recover_keeps_evicted_records_and_needs_a_take_over(workspace, store):
     cluster, node, bucket = restored(workspace, store)
     cluster.client("bucket", "take-over", "--yes")
     cluster.start([cluster.another(), cluster.another()])
-    within(60, lambda: sum(each.role == pb.ROLE_VOTER for each in clusters.servers_of(node).servers) == 3, "there are three voters")
+    within(60, lambda: [each.role for each in clusters.servers_of(node).servers] == [pb.SERVER_ROLE_VOTER] * 3, "three vote")
     for each in cluster.nodes:
         each.kill()
     del cluster.nodes[1:]

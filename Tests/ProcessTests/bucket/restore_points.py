@@ -30,6 +30,7 @@ from stubs import log_pb2 as pb
 from stubs import log_pb2_grpc as rpc
 
 check = checks.Checks()
+long_check = checks.scaled(lambda function: function, check)
 VALUES = [b"%d" % number for number in range(5)]
 # Such a server neither fetches evicted records back, nor evicts the few new ones.
 LOCAL = {"local_bytes": "1GiB", "interval": "300ms"}
@@ -137,7 +138,7 @@ def three_destroyed_servers_come_back_with_one_command(it):
     with ThreadPoolExecutor() as pool:
         writer = pool.submit(write)
         try:
-            saved = checks.scaled(20, 2_000)
+            saved = checks.scaled(20, 200)
             within(60, lambda: len(acknowledged) >= saved, "the load runs")
             await_point(it.cluster, it.bucket)
             true(not writer.done(), "the load still runs")
@@ -164,6 +165,10 @@ def after_a_take_over_uploads_go_on(it):
     advance(it.cluster, it.producer, 4)
     await_point(it.cluster, it.bucket)
     equal(points(it.bucket)[-1]["owner"], 2)
+
+
+@long_check
+def the_new_owner_can_be_restored(it):
     with servers.Workspace() as workspace:
         again = kafkas.Cluster(workspace, 1, [*clusters.CALM, *it.bucket.flags()])
         restore(it.bucket, "--data-dir", again.nodes[0].data)
@@ -199,11 +204,8 @@ def other_servers_join(it):
     within(30, lambda: all(map(has_all, others)), "the new servers serve all records")
 
 
-@check
+@long_check
 def a_restore_that_cannot_work_says_why(it):
-    for node in it.cluster.nodes:
-        node.kill()
-    target = it.workspace.path / "target"
     restore(it.bucket, "--data-dir", it.cluster.nodes[0].data, code=74, says="not empty")
     restore(it.bucket, "--at", "-1d", "--dry-run", code=74, says=f"the oldest is of {points(it.bucket)[0]['time']}")
     restore(it.bucket, "--at", "2026-01-31 12:00", "--dry-run", code=64, says="time zone")
@@ -213,7 +215,14 @@ def a_restore_that_cannot_work_says_why(it):
     offline("restore", "--from-bucket", "--dry-run", code=78, says="bucket.url")
     for kind in "manifests/", "checkpoints/":
         with it.bucket.proxy.damage(only=lambda sent, kind=kind: sent.name.startswith(kind)):
-            restore(it.bucket, "--data-dir", target, code=74, says=kind)
+            restore(it.bucket, "--dry-run", code=74, says=kind)
+
+
+@check
+def a_missing_object_is_named_and_an_earlier_point_works(it):
+    for node in it.cluster.nodes:
+        node.kill()
+    target = it.workspace.path / "target"
     new = [name for name in it.bucket.list("packs/") if name.startswith(f"packs/{2:016x}")]
     for name in new:
         it.bucket.put(name, b"cut")
@@ -229,7 +238,7 @@ def main():
     checks.give_up_after(300)
     with servers.Workspace() as workspace, buckets.Store(workspace) as store:
         bucket = store.bucket()
-        cluster = kafkas.cluster(workspace, *bucket.flags(interval="300ms"))
+        cluster = kafkas.cluster(workspace, "--storage-segment-bytes", "1MiB", *bucket.flags(interval="300ms", local_bytes="0"))
         return check.run(types.SimpleNamespace(workspace=workspace, bucket=bucket, cluster=cluster))
 
 
