@@ -4,6 +4,12 @@ extension LogEngine {
   package func endOfExpired(
     _ retention: Retention, now: UInt64?, keeping hold: RetentionHold?, isShared: Bool
   ) throws(CommitLogError) -> UInt64 {
+    // Retention does without this search while the bucket fails, and deletes more later.
+    if evictedThrough > 0, retention.age > 0, let now, now > retention.age {
+      _ = try currentView.firstPiece(ofDefault: true, packLoader(), skipsFaults: true) {
+        $0.storedBy >= now - retention.age
+      }
+    }
     let target =
       try targetInClosedSegments(retention, now: now, keeping: hold, isShared: isShared)?.offset
       ?? 0

@@ -17,12 +17,16 @@ extension ReplicaDisk {
     run.now = run.now ?? run.wallClock
     let log = run.logs[id: id]
     guard id == 0 || log != nil else { return 0 }
-    addGroupHold(on: log, to: &run)
+    let failure: CommitLogError? = addGroupHold(on: log, to: &run)
     run = run.addingMemberHolds(on: log.map { [$0] } ?? [])
     let present = log?.settings ?? run.settings
     var changed = present
     // Settings that are refused delete nothing.
     guard (try? changed.merge(change)) != nil else { return 0 }
+    // Retention deletes more once the bucket answers.
+    if let failure, failure.isRemote, changed.retainsForCursors(orElse: run.retainsForCursors) {
+      throw failure
+    }
     let start = try endOfExpired(in: log, with: changed, run)
     return try start > endOfExpired(in: log, with: present, run) ? start : 0
   }

@@ -197,7 +197,8 @@ final class PartReader<D: Disk> {
     defer { loader.mayBlock = true }
     do throws(CommitLogError) {
       let key: RecordCache.Key = .init(.entry, tree.log, offset)
-      let known: FoundEntry? = mayBlock ? nil : loader.cache?.value(key)
+      let maySearch: Bool = mayBlock && (view.lastEvicted == 0 || RemoteReads.mayWait)
+      let known: FoundEntry? = maySearch ? nil : loader.cache?.value(key)
       var search: PackSearch<D.File> = PackSearch(tree, from: offset, view, loader)
       let found: PackSearch<D.File>.Found? = try search.first(
         near: known?.index ?? cursor.entry, through: last.index

@@ -74,6 +74,17 @@ extension Replica {
     }
   }
 
+  /// Lets the next job get a missing or damaged pack's records from `entry` on, if no other server sends them.
+  func repairFromBucket(_ entry: UInt64) {
+    guard let bucket, bucket.referral == nil, entry <= bucketState.index,
+      fetcher.hasAskedAllInVain(members: latest.members.count), let fault = engine.packFaults.first
+    else { return }
+    // Filling a gap evicts the packs before it, which only the owner may do.
+    guard !fault.isGap || bucketState.isOwned || entry == engine.evictedThrough + 1 else { return }
+    bucket.referral = Referral(
+      entry: entry, manifest: bucketState.manifest, asOfIndex: ahead.index ?? committedIndex)
+  }
+
   /// Why this server does not get the records that the others have evicted.
   package var referralFailure: String? {
     guard fetcher.wasReferred else { return nil }

@@ -23,7 +23,12 @@ extension ReplicaDisk {
     throws(CommitLogError)
   {
     guard let store = engine.options.store else { return }
-    if let referral = run.referral { result.change = try follow(referral, run, store) }
+    do throws(CommitLogError) {
+      if let referral = run.referral { result.change = try follow(referral, run, store) }
+    } catch {
+      // One unreadable object must not keep this server on a manifest that expires.
+      result.failure = error
+    }
     guard result.change == nil else { return }
     let adopted: ObjectName? = engine.manifest?.name
     // After a restart, the applied state may name an earlier manifest than the adopted one.

@@ -106,6 +106,7 @@ package final class OrderReader<D: Disk> {
   }
 
   package let reader: LogReader<D>
+  private let engine: LogEngine<D>
   /// A deliberate bug, set only by the simulator.
   package var mutant: RaftMutant?
   /// For the id of a log: its start, and the run with the record before that.
@@ -114,6 +115,7 @@ package final class OrderReader<D: Disk> {
   private var checked: (position: OrderPosition, index: UInt64)?
 
   package init(_ engine: LogEngine<D>) {
+    self.engine = engine
     reader = LogReader(engine)
   }
 
@@ -157,9 +159,10 @@ package final class OrderReader<D: Disk> {
     func counts(_ offsets: Range<UInt64>, _ index: UInt64) -> Bool {
       first.map { offsets.lowerBound > 0 && index >= $0 } ?? true
     }
-    if isWanted(.default) {
-      let index =
-        min(logs.index, try reader.lastEntry(beforeDefaultStart: logs.offsets.lowerBound)) + 1
+    if isWanted(.default),
+      let last = try lastEntry(beforeDefaultStart: logs.offsets.lowerBound, from: first ?? 0)
+    {
+      let index: UInt64 = min(logs.index, last) + 1
       if counts(logs.offsets, index) { try body(nil, logs.offsets, index) }
     }
     let isPartial = reader.hasPartialEntries
@@ -170,6 +173,22 @@ package final class OrderReader<D: Disk> {
       let index = isVague ? log.parts.lastEntry ?? 0 : log.start.index
       if counts(log.offsets, index), isWanted(LogLabel(log)) { try body(log, log.offsets, index) }
     }
+  }
+
+  /// Nil if the record at `start` is evicted and the entry `first` is not: a reader of local records must not need the bucket.
+  private func lastEntry(beforeDefaultStart start: UInt64, from first: UInt64)
+    throws(CommitLogError) -> UInt64?
+  {
+    let evicted: UInt64 = engine.evictedThrough
+    do throws(CommitLogError) {
+      return try RemoteReads.refusing { () throws(CommitLogError) -> UInt64 in
+        try reader.lastEntry(beforeDefaultStart: start)
+      }.value
+    } catch {
+      guard error.isRemote else { throw error }
+    }
+    guard first <= max(evicted, engine.evictedThrough) else { return nil }
+    return try reader.lastEntry(beforeDefaultStart: start)
   }
 
   /// Moves a position that lies before the first records on this server to those. If it lies in a partial entry, it is moved past

@@ -135,6 +135,7 @@ extension Replica {
       emit(packing.note(firstFault: faults.first?.indexes))
       emit(fetcher.request(after: result, members: latest.members.map(\.id), leader: core.leader))
       bucket?.packed(hasChanged: result.hasMadeChange, at: self.now)
+      if let wanted = result.wanted { repairFromBucket(wanted.lowerBound) }
       if result.hasMadeChange { startBucketJobs() }
       continueSnapshot()
       if faults.contains(where: \.isGap) { yieldLeadership() }

@@ -102,28 +102,33 @@ extension ReplicaDisk {
   }
 
   /// - Parameter log: nil for the default log.
-  func addGroupHold(on log: NamedLog?, to run: inout RetentionRun) {
+  /// - Returns: why the hold cannot be looked up. It then covers the whole log.
+  @discardableResult
+  func addGroupHold(on log: NamedLog?, to run: inout RetentionRun) -> CommitLogError? {
     let index = run.basis.groups.firstEntry(of: log?.name ?? GroupSource.defaultLog)
-    guard index != .max else { return }
+    guard index != .max else { return nil }
     let offsets = log?.offsets ?? min(run.start.offset, run.end)..<run.end
-    let offset = firstHeld(of: log, in: offsets, fromEntry: index)
-    run.firstNeeded[log?.id ?? 0] = min(offset, run.firstNeeded[log?.id ?? 0] ?? .max)
+    let id: UInt64 = log?.id ?? 0
+    do throws(CommitLogError) {
+      let offset: UInt64 = try firstHeld(of: log, in: offsets, fromEntry: index)
+      run.firstNeeded[id] = min(offset, run.firstNeeded[id] ?? .max)
+      return nil
+    } catch {
+      run.firstNeeded[id] = 0
+      return error
+    }
   }
 
   /// Committed records keep their entries, so a log is searched only when its groups have moved.
   private func firstHeld(of log: NamedLog?, in offsets: Range<UInt64>, fromEntry index: UInt64)
-    -> UInt64
+    throws(CommitLogError) -> UInt64
   {
     let id = log?.id ?? 0
     if let known = groupHolds.withLock({ $0[id] }), known.index == index {
       return max(offsets.lowerBound, known.offset)
     }
-    // What cannot be looked up is kept.
-    guard
-      let offset = try? LogReader(engine).firstOffset(ofNamed: log, in: offsets, fromEntry: index)
-    else {
-      return 0
-    }
+    let offset: UInt64 = try LogReader(engine).firstOffset(
+      ofNamed: log, in: offsets, fromEntry: index)
     // The search passes records that this server still lacks.
     guard
       log?.start.index ?? .max >= engine.firstKeptIndex

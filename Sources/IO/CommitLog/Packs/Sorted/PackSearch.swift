@@ -124,7 +124,8 @@ struct PackSearch<File: DiskFile> {
 
   private mutating func note(_ error: CommitLogError) throws(CommitLogError) {
     guard error != .wouldBlock else { throw error }
-    fault = fault ?? error
+    // Only the bucket's faults are passed on to a thread that must not wait. It would otherwise try forever.
+    if fault == nil || error.isRemote { fault = error }
   }
 
   private func first(in section: PackSection, of pack: Pack<File>, _ fits: (Piece) -> Bool)
