@@ -224,7 +224,7 @@ soak: deps-test release ## mixed load for MINUTES (60) with a leader killed each
 # The newest release before this version.
 PREVIOUS = $(shell awk -v own="$$(grep -o '[0-9]*\.[0-9]*\.[0-9]*' Sources/Core/LogAPI/ProjectVersion.swift)" '/^[0-9]/ && $$1 != own { last = $$1 } END { print last }' scripts/versions.txt)
 
-chaos: deps-bucket deps-test release ## real servers under all faults at once, upgrades from the previous release or VERSION included, for MINUTES (120); LOCAL_BYTES is bucket.localBytes; needs root
+chaos: deps-bucket deps-test release ## real servers under all faults at once, upgrades from the previous release or VERSION included, for MINUTES (120); LOCAL_BYTES=all: without eviction; needs root
 	$(OPTIMIZED) $(PYTHON) Tests/Deployment/chaos.py --minutes $${MINUTES:-120} $(if $(LOCAL_BYTES),--local-bytes $(LOCAL_BYTES)) \
 	  --old "$$(scripts/build/old.sh $(or $(VERSION),$(PREVIOUS)))"
 

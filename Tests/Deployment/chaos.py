@@ -464,7 +464,7 @@ def main():
     parser.add_argument("--minutes", type=float, default=120)
     parser.add_argument("--seed", type=int, default=random.randrange(1 << 32))
     parser.add_argument("--old", type=os.path.abspath)
-    parser.add_argument("--local-bytes", default="all")
+    parser.add_argument("--local-bytes", default="0")
     parser.add_argument("--control", action="store_true")
     options = parser.parse_args()
     if not network.inside_own_network():

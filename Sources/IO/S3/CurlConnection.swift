@@ -16,7 +16,8 @@ final class CurlConnection: @unchecked Sendable {
   private static let stall: (bytesPerSecond: Int, seconds: Int) = (1 << 10, 15)
   private static let cancelMilliseconds: Int32 = 100
   private static let bufferBytes: Int = 256 << 10
-  private static let maxResponseBytes: Int = 2 << 30
+  /// The limits of a response with an object, and of any other. A page of a list has about 1 MiB at most.
+  private static let maxBytes: (object: Int, other: Int) = (2 << 30, 8 << 20)
   /// A larger Content-Length gets its memory only as the bytes arrive.
   private static let maxReservedBytes: Int = 128 << 20
   private static let isStarted: Bool = ccurl_start() == CURLE_OK
@@ -26,6 +27,7 @@ final class CurlConnection: @unchecked Sendable {
   private let message: UnsafeMutablePointer<CChar> = .allocate(capacity: Int(CURL_ERROR_SIZE))
   private let authority: String?
   private var response: S3Response = S3Response()
+  private var readsObject: Bool = false
 
   /// - Parameter authority: a PEM file that replaces the system's CAs.
   init(authority: String?) {
@@ -56,6 +58,7 @@ final class CurlConnection: @unchecked Sendable {
       curl_slist_free_all(headers)
       response = S3Response()
     }
+    readsObject = request.readsObject
     configure()
     ccurl_set_text(easy, CURLOPT_URL, origin + request.target)
     ccurl_set_text(easy, CURLOPT_CUSTOMREQUEST, request.method)
@@ -124,14 +127,24 @@ final class CurlConnection: @unchecked Sendable {
     return header.count
   }
 
+  private var maxResponseBytes: Int {
+    readsObject && ccurl_status(easy) < 300 ? Self.maxBytes.object : Self.maxBytes.other
+  }
+
   private func receive(body: UnsafeRawBufferPointer) -> Int {
-    guard response.body.count + body.count <= Self.maxResponseBytes else { return 0 }
+    guard response.body.count + body.count <= maxResponseBytes else { return 0 }
     response.body.append(contentsOf: body)
     return body.count
   }
 
   private func failure(_ code: CURLcode) -> Failure {
     if code == CURLE_AGAIN { return Failure(text: "the server is stopping") }
+    if code == CURLE_WRITE_ERROR {
+      return Failure(
+        text:
+          "the store answers \(ccurl_status(easy)) with more than \(maxResponseBytes) bytes; check bucket.url"
+      )
+    }
     let broken: [CURLcode] = [
       CURLE_SEND_ERROR, CURLE_RECV_ERROR, CURLE_GOT_NOTHING, CURLE_PARTIAL_FILE,
     ]

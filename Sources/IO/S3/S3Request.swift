@@ -13,6 +13,7 @@ struct S3Request {
   private let query: String
   private let bodyHash: String
 
+  var readsObject: Bool { method == "GET" && query.isEmpty }
   var target: String { query.isEmpty ? path : "\(path)?\(query)" }
 
   init(

@@ -150,6 +150,9 @@ def an_unfit_store_is_refused(workspace, store):
     for header in "Range", "If-None-Match":
         bucket.proxy.inject(lambda _, forward, header=header: forward(without=header.lower()))
         run(workspace, bucket, 78, f"ignores {header}")
+    for status, method in checks.scaled([(502, "GET")], [(502, "GET"), (200, "LIST")]):
+        bucket.proxy.inject(lambda *_, status=status: (status, {}, bytes(9 << 20)), of(method))
+        run(workspace, bucket, 69, f"answers {status} with more than")
     if IS_BRIEF:
         return
     bucket.proxy.inject(lambda _, forward: (206, {"content-range": "bytes 0-9/22"}, forward()[2]), of("GET"))
