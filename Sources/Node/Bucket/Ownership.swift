@@ -45,9 +45,10 @@ struct Ownership<D: Disk> {
       let name: String = BucketOwner.name(number)
       let text: String = String(decoding: try session.store.get(name, range: nil), as: UTF8.self)
       // Servers that were upgraded from version 1.0 may differ in the id of their history.
-      let isKnown: Bool = session.state.isOwned && committed?.owner == number
-      if isKnown, text.hasPrefix(ids) { return open(as: number) }
-      if text.hasPrefix(claim), number >= committed?.owner ?? 0 { return probe(number) }
+      let isKnown: Bool = session.state.isOwned && committed?.owner == number && text.hasPrefix(ids)
+      if isKnown || text.hasPrefix(claim) && number >= committed?.owner ?? 0 {
+        return resume(as: number, isKnown: isKnown, mayClaim: mayClaim)
+      }
       if mayClaim { return takeOver(after: number) }
       let line: String = String(text.prefix(128).prefix(while: { $0 != "\n" }))
       guard text.hasPrefix(withChecksum(line)) else {
@@ -55,6 +56,19 @@ struct Ownership<D: Disk> {
           "\(name) is damaged; if that lasts, and no other cluster uses the prefix, take it over")
       }
       return disown("\(name) names another owner: \(line.debugDescription)")
+    }
+  }
+
+  /// A copy of the data folders has the same claim. Two owners would delete each other's objects.
+  private func resume(as number: UInt64, isKnown: Bool, mayClaim: Bool) -> Step<D> {
+    .request {
+      guard try session.isOvertaken(as: number) else {
+        return isKnown ? open(as: number) : probe(number)
+      }
+      if mayClaim { return takeOver(after: number) }
+      return disown(
+        "the prefix has a later restore point than this cluster: it runs on a copy of data folders, or another one does"
+      )
     }
   }
 
@@ -114,7 +128,16 @@ struct Ownership<D: Disk> {
     var fault: String = "\(name) has expired or is lost"
     session.damaged[name] = nil
     do throws(CommitLogError) {
-      if let bytes { return try Manifest(decoding: bytes, named: name) }
+      if let bytes {
+        let found: Manifest = try Manifest(decoding: bytes, named: name)
+        if found.log == session.engine.identity.logInstanceID,
+          found.lastIndex == session.state.index
+        {
+          return found
+        }
+        // Names are unique only within a prefix.
+        fault = "\(name) belongs to another cluster"
+      }
     } catch {
       guard !error.isOfLaterVersion else { throw error }
       fault = error.description

@@ -123,8 +123,18 @@ final class Round<D: Disk> {
     return session.upload(StoredObject(name, bytes), bytes) { [self] in
       session.highestOwner { [self] highest in
         guard highest == name.owner else { throw UploadRefusal("the prefix has a new owner") }
-        return .commit(state, then: { [self] in try committed(manifest) })
+        return propose(state, manifest)
       }
+    }
+  }
+
+  private func propose(_ state: BucketState, _ manifest: Manifest) -> Step<D> {
+    .request { [self] in
+      if try session.isOvertaken(as: manifest.name.owner) {
+        session.owner = nil
+        throw UploadRefusal("another leader has written a later restore point")
+      }
+      return .commit(state, then: { [self] in try committed(manifest) })
     }
   }
 

@@ -106,6 +106,19 @@ final class Session<D: Disk> {
     }
   }
 
+  /// Whether this owner has a restore point after the committed manifest. Markers follow commits, so a copy of the cluster's
+  /// folders has written it, or else this leader is deposed and can commit nothing.
+  func isOvertaken(as owner: UInt64) throws -> Bool {
+    var next: ObjectName = ObjectName(.manifest, owner: owner, term: 0, counter: 0)
+    if let committed = ObjectName(state.manifest) { next = max(next, committed) }
+    next.counter += 1
+    let page: ObjectList = try store.list(RestoreMarker.prefix, after: RestoreMarker.stem(of: next))
+    return page.items.contains { (item: ObjectList.Item) -> Bool in
+      guard let name = RestoreMarker(item.name)?.manifest else { return false }
+      return name.owner == owner && name >= next
+    }
+  }
+
   /// Writes the marker of the latest restore point, unless it is there. The leader before may not have got to it.
   func announce(then: @escaping Step<D>.Next) throws -> Step<D> {
     guard let marker = RestoreMarker(latestOf: state), marker != announced,

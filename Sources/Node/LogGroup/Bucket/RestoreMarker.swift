@@ -27,8 +27,11 @@ package struct RestoreMarker: Sendable, Equatable, CustomStringConvertible {
     guard description == text else { return nil }
   }
 
-  package var description: String {
-    "\(Self.prefix)\(manifest.description.dropFirst(manifest.kind.prefix.count))-\(index)-\(time)"
+  package var description: String { "\(Self.stem(of: manifest))-\(index)-\(time)" }
+
+  /// How the name of a manifest's marker begins.
+  package static func stem(of manifest: ObjectName) -> String {
+    "\(prefix)\(manifest.description.dropFirst(manifest.kind.prefix.count))"
   }
 
   /// The restore points in a bucket, the oldest first. Waits for the store.
