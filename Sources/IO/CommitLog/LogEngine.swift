@@ -142,7 +142,7 @@ package final class LogEngine<D: Disk>: Sendable {
   package var tail: LogTail { box.current.tail }
   package var offsets: Range<UInt64> { box.current.offsets }
   package var segmentCount: Int { box.current.segments.count }
-  package var sizeBytes: UInt64 { packs.reduce(segmentBytes.all) { $0 + $1.bytes } }
+  package var sizeBytes: UInt64 { localPacks.reduce(segmentBytes.all) { $0 + $1.bytes } }
 
   /// Disk space that the open segment has taken for its next entries.
   package var unwrittenBytes: UInt64 {

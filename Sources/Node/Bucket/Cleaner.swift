@@ -24,12 +24,17 @@ final class Cleaner<D: Disk> {
   /// What this round may still copy, before compression, and how many pages of directories it may read.
   private var bytesLeft: Int
   private var pagesLeft: Int
+  /// How many more logs it may look up. Each object can have all logs, and new entries wait meanwhile.
+  private var logsLeft: Int
+  /// Whether it has found no dead objects and no small neighbors since its last change.
+  private var hasSearched: Bool = false
 
   init(_ draft: Draft<D>) {
     (self.draft, session, progress) = (draft, draft.session, draft.session.cleaning)
     let options: UploadOptions = draft.session.options
     bytesLeft = Int(options.roundBytes / 4 + draft.session.cleaning.uploadedBytes)
     pagesLeft = Int(min(512, 16 + options.interval / 500_000_000))
+    logsLeft = pagesLeft * 16_384
   }
 
   func run(then: @escaping Step<D>.Next) -> Step<D> {
@@ -39,12 +44,15 @@ final class Cleaner<D: Disk> {
       }
       (progress.began, progress.uploadedBytes) = (progress.began ?? basis.state.lastChange, 0)
       let again: Step<D>.Next = { [self] in run(then: then) }
-      if let dead = deadObjects(basis) { return rewrite(dead, then: again) }
+      if !hasSearched, let dead = deadObjects(basis) { return rewrite(dead, then: again) }
       // Merging frees nothing, so it is no reason for a round.
-      if basis.state.lacksRestorePoint, let small = smallNeighbors() {
+      if !hasSearched, basis.state.lacksRestorePoint, let small = smallNeighbors() {
         return rewrite(small, then: again)
       }
+      hasSearched = true
       for object in draft.packs where object.indexes.upperBound > progress.weighed {
+        guard logsLeft > 0 else { return try then() }
+        logsLeft -= Int(clamping: object.summary.logCount)
         session.rest()
         progress.weighed = object.indexes.upperBound
         guard session.damaged[object.name] == nil, !basis.isAllLive(object) else { continue }
@@ -113,6 +121,7 @@ final class Cleaner<D: Disk> {
     _ objects: ArraySlice<PackObject>, to begun: PackWriter<D>? = nil, atMost most: UInt64 = .max,
     then: @escaping Step<D>.Next
   ) -> Step<D> {
+    hasSearched = false
     let writer: PackWriter<D> = begun ?? draft.writer(from: objects.first?.indexes.lowerBound ?? 1)
     // The rest of a batch can take more space than the batch.
     let cuts: Bool = most != .max

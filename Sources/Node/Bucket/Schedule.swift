@@ -127,7 +127,8 @@ final class Schedule<D: Disk> {
       status.manifest = manifest.name.description
       (status.objects, status.bytes) = (manifest.packs.count, manifest.bytes)
     }
-    status.damaged = session.damaged.sorted { $0.key < $1.key }.prefix(Self.maxReportedDamage).map {
+    // Any of them: this runs on the event loop after each step, and all objects may be lost.
+    status.damaged = session.damaged.prefix(Self.maxReportedDamage).sorted { $0.key < $1.key }.map {
       ObjectDamage(object: $0.key.description, error: $0.value)
     }
     let isSettled: Bool =

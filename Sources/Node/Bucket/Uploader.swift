@@ -106,7 +106,7 @@ package final class Uploader<D: Disk> {
       return UInt64(Double(bytes) * min(1, Double(later) / Double(indexes.count)))
     }
     var sum: UInt64 = 0
-    for pack in replica.engine.packs { sum += share(pack.indexes, of: pack.bytes) }
+    for pack in replica.engine.localPacks { sum += share(pack.indexes, of: pack.bytes) }
     for segment in replica.engine.segmentSizes { sum += share(segment.indexes, of: segment.bytes) }
     return sum
   }

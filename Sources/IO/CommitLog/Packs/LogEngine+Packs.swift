@@ -55,12 +55,19 @@ extension LogEngine {
     }
   }
 
+  /// Those that are not remote.
+  package var localPacks: [PackSummary] {
+    currentView.localPacks.map {
+      PackSummary($0.header, $0.sections, isGap: $0.isGap, isSound: $0.isSound)
+    }
+  }
+
   /// As in `Pieces`, for any pack.
   package var packsLackRemoved: Bool { currentView.packs.contains { $0.header.lacksRemoved } }
 
   /// The packs that are missing or damaged.
   package var packFaults: [(indexes: ClosedRange<UInt64>, isGap: Bool)] {
-    currentView.packs.filter { !$0.isSound }.map { ($0.header.indexes, $0.isGap) }
+    currentView.localPacks.filter { !$0.isSound }.map { ($0.header.indexes, $0.isGap) }
   }
 
   /// The last entry that packs cover; 0 if there are none.

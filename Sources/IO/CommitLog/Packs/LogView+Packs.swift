@@ -8,6 +8,12 @@ extension LogView {
   /// Whether a link into this entry cannot be followed: a `PackSearch` finds the parts up to there.
   func isUnlinked(_ index: UInt64) -> Bool { index <= lastSorted && index < firstIndex }
 
+  /// With the gaps. Work that recurs must not look at the others, of which there may be 100,000.
+  var localPacks: ArraySlice<Pack<File>> {
+    let first: Int = packs.indices.firstMatch { !packs[$0].isRemote }
+    return packs[first...]
+  }
+
   var packsBelowFloor: ArraySlice<Pack<File>> {
     packs.isEmpty || firstIndex == 1 ? [] : packs[...packs.place(ofIndex: firstIndex - 1)]
   }
@@ -42,7 +48,8 @@ extension LogView {
 
   /// The same for the offsets of the default log.
   var firstOffset: UInt64 {
-    let pack = packs.first { $0.isGap || $0.header.defaultCount > 0 }
+    var pack: Pack<File>? = placesOfDefault.first.map { packs[$0] }
+    if pack?.isRemote != true { pack = localPacks.first { $0.isGap || $0.header.defaultCount > 0 } }
     return min(floorOffset, pack?.header.defaultStart ?? .max)
   }
 

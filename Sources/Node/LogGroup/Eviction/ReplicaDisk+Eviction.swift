@@ -5,18 +5,20 @@ import Synchronization
 
 /// Eviction: the bucket's objects replace the oldest packs and segments, or those that this server lacks (docs/disk-space.md).
 extension ReplicaDisk {
+  /// The most files or objects in one eviction. Each object may take two requests, and one failure repeats them all.
+  private static var maxEvictedAtOnce: Int { 1_024 }
+
   /// The last entries of the files that have to go, the oldest first.
   func filesToEvict(_ run: BucketRun) -> [UInt64] {
     guard let mark = run.localBytes else { return [] }
     let size: UInt64 = engine.disk.space(of: engine.folder).total
     let limit: UInt64 = size == 0 ? mark.maxBytes : mark.bytes(of: size)
-    let packs: [PackSummary] = engine.packs
-    var files: [(last: UInt64, bytes: UInt64)] = packs.filter { !$0.isRemote }.map {
+    var files: [(last: UInt64, bytes: UInt64)] = engine.localPacks.map {
       ($0.indexes.upperBound, $0.bytes)
     }
     var total: UInt64 = files.reduce(0) { $0 + $1.bytes }
     let needed: UInt64 = engine.segmentCount > Self.segmentsForFollowers ? .max : run.needed
-    let packed: UInt64 = packs.last?.indexes.upperBound ?? 0
+    let packed: UInt64 = files.last?.last ?? engine.evictedThrough
     for segment in engine.segmentSizes {
       total += segment.bytes
       let last: UInt64 = segment.indexes.upperBound
@@ -26,7 +28,7 @@ extension ReplicaDisk {
     }
     var excess: UInt64 = max(run.lackingBytes, total - min(total, limit))
     var ends: [UInt64] = []
-    for file in files where excess > 0 {
+    for file in files.prefix(Self.maxEvictedAtOnce) where excess > 0 {
       ends.append(file.last)
       excess -= min(excess, file.bytes)
     }
@@ -66,8 +68,22 @@ extension ReplicaDisk {
       let last: UInt64 = min(wanted.upperBound, object.indexes.upperBound)
       return .repair(try read(referral.entry...last, of: object, store))
     }
-    let last: UInt64 = min(wanted.upperBound, manifest.lastIndex)
-    return .evict(try engine.checkEviction(through: last, by: manifest), by: referral.asOfIndex)
+    // The first packs of a log have to reach its segments.
+    let first: UInt64 = engine.lastPacked == 0 ? engine.firstIndex : referral.entry
+    let later: ArraySlice<PackObject> = manifest.packs.drop { $0.indexes.upperBound < first }
+    let end: UInt64? = later.prefix(Self.maxEvictedAtOnce).last?.indexes.upperBound
+    let last: UInt64 = min(wanted.upperBound, end ?? manifest.lastIndex)
+    do throws(CommitLogError) {
+      return .evict(try engine.checkEviction(through: last, by: manifest), by: referral.asOfIndex)
+    } catch {
+      // Taking a part of an object needs its directory. If that is lost, all of it will do.
+      guard case .remote(let name, true, _) = error, last > engine.lastPacked,
+        let lost = later.first(where: { $0.indexes.contains(last) }), "\(lost.name)" == name
+      else { throw error }
+      return .evict(
+        try engine.checkEviction(through: lost.indexes.upperBound, by: manifest),
+        by: referral.asOfIndex)
+    }
   }
 
   private func read(_ indexes: ClosedRange<UInt64>, of object: PackObject, _ store: any ObjectStore)

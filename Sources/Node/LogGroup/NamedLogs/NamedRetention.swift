@@ -73,7 +73,7 @@ extension ReplicaDisk {
         change.start = try start(of: log, run, lastOld: old, reader)
       } catch {
         // A pack that is missing or damaged must not keep the other logs from their limits.
-        guard engine.packs.contains(where: { !$0.isSound }), error.damagedSegment == nil else {
+        guard !engine.packFaults.isEmpty, error.damagedSegment == nil else {
           throw error
         }
       }
@@ -267,7 +267,7 @@ extension ReplicaDisk {
       return min(run.applied, try lastRemovable(before: start))
     } catch {
       // The record is in a pack that is missing or damaged.
-      guard engine.packs.contains(where: { !$0.isSound }), error.damagedSegment == nil else {
+      guard !engine.packFaults.isEmpty, error.damagedSegment == nil else {
         throw error
       }
       return 0

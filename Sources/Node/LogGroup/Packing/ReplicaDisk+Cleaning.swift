@@ -70,7 +70,7 @@ extension ReplicaDisk {
     let pressure = run.mayPack ? max(run.pressure, isWanted ? .low : .none) : .none
     let segments = run.mayPack ? movableSegments(run, live: live) : []
     // The largest first: the file that a step frees becomes the reserve for the next one.
-    let packs = engine.packs.filter {
+    let packs = engine.localPacks.filter {
       pressure > .none && isUsable($0, run) && $0.bytes > 0
         && !run.liveness.isAllLive($0, maxLogs: UInt64(Census.maxLogs))
     }.sorted {
@@ -143,7 +143,7 @@ extension ReplicaDisk {
   /// tell whether there is one, since they are compressed. So each run looks at the oldest packs, and at some others in turn.
   func tidy(_ run: PackingRun) throws(CommitLogError) -> Bool {
     guard run.mayCompress, run.pressure < .high, run.began >= packing.nextTidy else { return false }
-    let packs: [PackSummary] = engine.packs.filter { $0.isSorted && $0.bytes > 0 }
+    let packs: [PackSummary] = engine.localPacks.filter { $0.isSorted && $0.bytes > 0 }
     let later: ArraySlice<PackSummary> = packs.dropFirst(2).drop {
       $0.indexes.upperBound <= packing.tidied
     }
@@ -224,7 +224,7 @@ extension ReplicaDisk {
     _ result: inout PackingResult
   ) throws(CommitLogError) -> (file: Candidate, divisor: UInt64)? {
     let firsts = Set(
-      engine.packs.map(\.indexes.lowerBound) + engine.segmentSizes.map(\.indexes.lowerBound))
+      engine.localPacks.map(\.indexes.lowerBound) + engine.segmentSizes.map(\.indexes.lowerBound))
     if packing.censuses.count > firsts.count {
       packing.censuses = packing.censuses.filter { firsts.contains($0.key) }
     }

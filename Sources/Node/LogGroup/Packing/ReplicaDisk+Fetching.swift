@@ -7,9 +7,8 @@ import Synchronization
 extension ReplicaDisk {
   /// The entries for which this server needs a pack, but cannot make one.
   func wanted(goal: UInt64) -> ClosedRange<UInt64>? {
-    let packs = engine.packs
-    if let pack = packs.first(where: { !$0.isSound }) { return pack.indexes }
-    let last = packs.last?.indexes.upperBound ?? 0
+    let last: UInt64 = engine.lastPacked
+    if let fault = engine.packFaults.first { return fault.indexes }
     return last < goal && engine.firstIndex <= goal ? last + 1...goal : nil
   }
 
@@ -40,7 +39,7 @@ extension ReplicaDisk {
     if mutant == .fetchedCountsAsCurrent { fetched.asOfIndex = 0 }
     let isValid = fetched.indexes.lowerBound == draft.nextIndex ? try draft.add(fetched) : true
     // A damaged pack still serves its other records, so it is replaced in one step.
-    let mayEnd = !engine.packs.contains { !$0.isGap && $0.indexes == wanted }
+    let mayEnd = !engine.localPacks.contains { !$0.isGap && $0.indexes == wanted }
     if draft.nextIndex > wanted.upperBound || draft.isFull && mayEnd {
       try install(draft)
     } else {
@@ -53,7 +52,7 @@ extension ReplicaDisk {
   /// damaged in other places.
   func storeSoundRecords(_ run: PackingRun) throws(CommitLogError) {
     var previous: UInt64 = 0
-    while let pack = engine.packs.first(where: { !$0.isSound }), !pack.isGap,
+    while let pack = engine.localPacks.first(where: { !$0.isSound }), !pack.isGap,
       pack.indexes.upperBound < engine.firstIndex,
       case let next = packing.draft.flatMap({ fits($0, pack.indexes) ? $0.nextIndex : nil })
         ?? pack.indexes.lowerBound,
@@ -78,14 +77,14 @@ extension ReplicaDisk {
         Pieces(indexes, asOfIndex: run.liveness.index, lacksRemoved: logs.vectorBytes > 0))
       try install(writer)
     }
-    for pack in engine.packs
+    for pack in engine.localPacks
     where !pack.isSound && pack.indexes.upperBound < engine.firstIndex
       && run.liveness.isAllDeleted(pack)
     {
       try empty(pack.indexes)
     }
     // The newest first: later parts lead to the earlier ones.
-    for gap in engine.packs.filter(\.isGap).map(\.indexes).reversed()
+    for gap in engine.localPacks.filter(\.isGap).map(\.indexes).reversed()
     where gap.upperBound < min(engine.firstIndex, run.liveness.index + 1) {
       let end = { (log: NamedLog) in
         reader.endOfRecords(of: log.parts, from: log.offsets.lowerBound, in: gap)

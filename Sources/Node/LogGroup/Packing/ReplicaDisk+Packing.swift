@@ -231,7 +231,7 @@ extension ReplicaDisk {
 
   /// Merges two small neighbors unless the older one is much larger. So a record is copied only a few times, and there are few files.
   private func mergePacks(_ run: PackingRun) throws(CommitLogError) -> Bool {
-    let (packs, most) = (engine.packs, UInt64(engine.options.segmentBytes))
+    let (packs, most) = (engine.localPacks, UInt64(engine.options.segmentBytes))
     // Merging frees next to nothing, so it does not use the reserve.
     let free: UInt64 = freeBytes
     guard
@@ -263,7 +263,7 @@ extension ReplicaDisk {
   /// Makes the oldest pack with links a sorted one. In this order, links still lead into the others.
   private func convertOldestPack(_ run: PackingRun) throws(CommitLogError) -> Bool {
     guard run.mayCompress,
-      let pack = engine.packs.first(where: {
+      let pack = engine.localPacks.first(where: {
         !$0.isSorted && isUsable($0, run) && !packing.futile.contains($0.indexes)
       }),
       hasRoomToCompress(pack.bytes)
@@ -279,7 +279,7 @@ extension ReplicaDisk {
     throws(CommitLogError)
   {
     guard try write(indexes, bytes: nil, atMost: most, run) != nil else { return }
-    let firsts: Set<UInt64> = Set(engine.packs.map(\.indexes.lowerBound))
+    let firsts: Set<UInt64> = Set(engine.localPacks.map(\.indexes.lowerBound))
     packing.futile = packing.futile.filter { firsts.contains($0.lowerBound) }.union([indexes])
   }
 }
