@@ -1,8 +1,6 @@
 package struct ObjectDamage: Sendable, Equatable {
   package var object: String
   package var error: String
-
-  package init(object: String, error: String) { (self.object, self.error) = (object, error) }
 }
 
 /// What the leader knows about the bucket.

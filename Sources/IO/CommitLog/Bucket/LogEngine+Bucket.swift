@@ -4,8 +4,6 @@ extension LogEngine {
   package var evictedThrough: UInt64 { currentView.lastEvicted }
   /// Nil unless entries are evicted.
   package var manifest: Manifest? { currentView.evicted?.manifest }
-  /// As `EvictedEntries.index`; 0 if there are none.
-  package var manifestIndex: UInt64 { currentView.evicted?.index ?? 0 }
   package var evictedBytes: UInt64 { currentView.evicted?.objects.reduce(0) { $0 + $1.size } ?? 0 }
 
   /// The objects that reads have found damaged or lost. The store may return sound bytes the next time.

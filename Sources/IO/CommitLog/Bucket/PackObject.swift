@@ -8,7 +8,6 @@ package struct PackObject: Sendable {
   package var size: UInt64 { stored.size }
   package var indexes: ClosedRange<UInt64> { header.indexes }
   package var asOfIndex: UInt64 { header.asOfIndex }
-  package var lacksRemoved: Bool { header.lacksRemoved }
   /// As if it were a local pack.
   package var summary: PackSummary { PackSummary(header, sections) }
 
