@@ -36,7 +36,7 @@ PLATFORM = {
     "extraVolumes": [{"name": "rules", "secret": {"secretName": "rules"}}],
     "extraVolumeMounts": [{"name": "rules", "mountPath": "/etc/rules"}]}
 RESTORE = {"settings": {"bucket.url": "https://s3.example.com/logs/prod"}, "bucket": {"secretName": "s3", "key": "file"},
-           "bootstrap": False, "restore": {"enabled": True, "at": "-0s"}}
+           "bootstrap": False, "restore": {"enabled": True, "at": "-0s", "allowLostObjects": True}}
 check = Checks()
 
 
@@ -293,6 +293,7 @@ def a_server_uploads_with_the_key_of_a_secret_and_the_job_restores_its_volume():
                                {"name": "data", "persistentVolumeClaim": {"claimName": "data-distlog-0"}}])
         equal(objects["PersistentVolumeClaim", "data-distlog-0"]["spec"], stateful["volumeClaimTemplates"][0]["spec"])
         words = job["containers"][0]["command"][1:] + job["containers"][0]["args"]
+        equal(words[-3:], ["--at", "-0s", "--allow-lost-objects"])
         subprocess.run([servers.program("distlogd"), *map(server.moved, words)], check=True, timeout=HANG)
         equal(Client(server.start()).log.Consume(clusters.log_pb2.ConsumeRequest(), timeout=HANG).record.value, b"kept")
 

@@ -92,6 +92,8 @@ restore:
   enabled: false
   # A time, such as 2026-03-01T12:00:00Z. Default: the newest restore point.
   at: ""
+  # Restores even if objects are lost. Reads of their records fail.
+  allowLostObjects: false
 
 storage:
   size: 20Gi

@@ -20,13 +20,18 @@ extension RestoreCommand {
       let markers: [RestoreMarker] = try restorePoints(in: store, url: configuration.url)
       guard !list, let marker = markers.last else { return show(markers) }
       try restore(
-        RestorePoint("\(marker.manifest)", in: store), into: dataDir ?? values["node.dataDir"].text)
+        RestorePoint("\(marker.manifest)", in: store, allowsLostPacks: allowLostObjects),
+        into: dataDir ?? values["node.dataDir"].text)
     } catch let error
       where error is RestorePoint.Fault || (error as? CommitLogError)?.isRemote == true
+      || (error as? ObjectStoreError)?.kind == .missing
     {
+      let rest: String =
+        (error as? RestorePoint.Fault)?.isOfPacks == true
+        ? "; --allow-lost-objects restores the other records" : ""
       throw ProgramFailure(
         .localIO, code: "BUCKET_DAMAGED", "this restore point cannot be used: \(error)",
-        hint: "--list shows the restore points, and --at takes an earlier one")
+        hint: "--list shows the restore points, and --at takes an earlier one" + rest)
     }
   }
 
@@ -82,6 +87,9 @@ extension RestoreCommand {
       "\(dryRun ? "checked" : "restored") \(CalendarTime.format(manifest.time)), entry \(manifest.lastIndex): "
         + "\(RecordsText.count(records)), \(manifest.bytes) bytes in the bucket, from cluster \(manifest.cluster)\n"
     )
+    for fault in point.lostPacks {
+      note("Warning: \(fault). Its records are counted above, but reads of them fail.")
+    }
     guard !dryRun else { return }
     note(
       "Start a server on \(folder), with the same bucket.url. It only reads the bucket; unless this is a drill, "

@@ -43,6 +43,10 @@ struct RestoreCommand: ParsableCommand {
     help: ArgumentHelp(
       "Take the last restore point at or before this time: \(TimePoint.forms).", valueName: "time"))
   var at: String?
+  @Flag(
+    help:
+      "Restore even if objects with records are lost. Reads of those records fail with DATA_LOSS.")
+  var allowLostObjects: Bool = false
   @Flag(help: "Only list the bucket's restore points.")
   var list: Bool = false
   @Option(name: [.short, .long], help: "For --list: table or json.")
@@ -64,6 +68,9 @@ struct RestoreCommand: ParsableCommand {
     }
     if !fromBucket, at != nil || list || bucket.hasFlags {
       throw ValidationError("--at, --list, --config and --bucket-* need --from-bucket")
+    }
+    if allowLostObjects, !fromBucket {
+      throw ValidationError("--allow-lost-objects needs --from-bucket")
     }
     if output != nil, !list { throw ValidationError("--output needs --list") }
     if let at, TimePoint.parse(at) == nil {

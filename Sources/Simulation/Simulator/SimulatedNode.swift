@@ -20,6 +20,8 @@ struct SimulatedNode {
   var ownerNumber: UInt64 = 0
   /// Whether another node has ever sent it to the bucket for records that it lacked.
   var wasReferred: Bool = false
+  /// The entries that it had on disk at its last job for packs.
+  var localEntries: [Range<UInt64>] = []
   /// Number of process starts and stops, which identifies the current process. Events for an earlier one are dropped.
   var incarnation = 0
   /// Number of disk replacements. A node with an empty disk is a new node (rule 20).

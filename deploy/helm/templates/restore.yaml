@@ -26,10 +26,16 @@ spec:
       {{- include "distlog.pod" . | nindent 6 }}
       containers:
         - name: distlogd
-          command: [/usr/bin/distlogd, restore, --from-bucket, --config, /etc/distlog/config/distlogd.yaml]
-          {{- with .Values.restore.at }}
-          args: [--at, {{ quote . }}]
-          {{- end }}
+          command: [/usr/bin/distlogd, restore, --config, /etc/distlog/config/distlogd.yaml]
+          args:
+            - --from-bucket
+            {{- with .Values.restore.at }}
+            - --at
+            - {{ quote . }}
+            {{- end }}
+            {{- if .Values.restore.allowLostObjects }}
+            - --allow-lost-objects
+            {{- end }}
           {{- include "distlog.container" . | nindent 10 }}
       volumes:
         {{- include "distlog.volumes" . | nindent 8 }}

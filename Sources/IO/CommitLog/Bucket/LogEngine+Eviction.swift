@@ -1,4 +1,4 @@
-/// Proof that this server has read the tables of the objects with some entries from the bucket.
+/// Proof that this server has read the tables of the objects that replace its local entries from the bucket.
 package struct Eviction: Sendable {
   /// The entries up to this one were evicted already, and were not checked.
   fileprivate let after: UInt64
@@ -6,7 +6,7 @@ package struct Eviction: Sendable {
 }
 
 extension LogEngine {
-  /// Compares the objects of the entries up to `last` that are not evicted yet with their manifest. Waits for the bucket.
+  /// Compares the objects of the entries up to `last` that this log has on disk with their manifest. Waits for the bucket.
   /// - Parameter readsTables: false only for a mutant of the simulator.
   package func checkEviction(through last: UInt64, by manifest: Manifest, readsTables: Bool = true)
     throws(CommitLogError) -> Eviction
@@ -17,7 +17,12 @@ extension LogEngine {
     guard last <= manifest.lastIndex else {
       throw manifest.name.failure("it ends with entry \(manifest.lastIndex), before \(last)")
     }
-    let after: UInt64 = evictedThrough
+    let view: LogView<D.File> = currentView
+    let after: UInt64 = view.lastEvicted
+    var local: [Range<UInt64>] = [view.firstIndex..<view.tail.nextIndex]
+    for pack in view.localPacks where !pack.isGap && pack.header.firstIndex <= last {
+      local.append(Range(pack.header.indexes))
+    }
     var entries: EvictedEntries = EvictedEntries(
       manifest: manifest, index: 0, last: last, defaultEnd: 0)
     entries.defaultEnd = entries.objects.map(\.header.defaultEnd).max() ?? 0
@@ -29,11 +34,14 @@ extension LogEngine {
       let pack: Pack<D.File> = Pack(
         object.header, nil, sections: object.sections,
         remote: RemoteObject(name: object.name, source: .bucket(own)))
+      if let offset = try pack.firstDefaultOffset(after: last) { entries.defaultEnd = offset }
+      // Where no copy is given up, a check protects nothing, and a lost object would keep a server from catching up.
+      let replaced: Range<UInt64> = Range(object.indexes).clamped(to: 0..<last + 1)
+      guard local.contains(where: { $0.overlaps(replaced) }) else { continue }
       let start: [UInt8] = try own.reader.get(0..<UInt64(PackHeader.size), of: object.name)
       guard (try? PackHeader(start, path: "", size: object.size, log: nil)) == object.header,
         try pack.readSections().encoded == object.sections.encoded
       else { throw pack.damaged(at: 0, "its tables differ from those in \(manifest.name)") }
-      if let offset = try pack.firstDefaultOffset(after: last) { entries.defaultEnd = offset }
     }
     return Eviction(after: after, entries: entries)
   }

@@ -14,6 +14,8 @@ struct CommitLookup {
 
   let changes: GroupChanges
   let group: ConsumerGroup
+  /// Ends the waits for the bucket that a commit can do without.
+  let deadline: ContinuousClock.Instant = .now + BucketThreads.patience
 
   private var core: LogServiceCore { changes.core }
   private var caller: Requester { changes.caller }
@@ -31,7 +33,9 @@ struct CommitLookup {
       }
     }
     guard !ranges.isEmpty else { return }
-    let own: [UInt32: [UInt64]]? = try? await core.lookUp(in: group.source, for: caller.subject) {
+    let own: [UInt32: [UInt64]]? = try? await core.lookUp(
+      in: group.source, for: caller.subject, until: deadline
+    ) {
       [group, ranges] (lookup) throws(CommitLogError) -> [UInt32: [UInt64]] in
       var positions: [UInt32: [UInt64]] = [:]
       _ = try lookup.first(in: ranges, of: group, limit: Self.maxScanned) { found in
@@ -57,7 +61,9 @@ struct CommitLookup {
       (places[Int(step.slot)], isRedriving) = (step.to, true)
     }
     guard isRedriving else { return }
-    let slots: [UInt32]? = try? await core.lookUp(in: group.source, for: caller.subject) {
+    let slots: [UInt32]? = try? await core.lookUp(
+      in: group.source, for: caller.subject, until: deadline
+    ) {
       [group, places] (lookup) throws(CommitLogError) -> [UInt32] in
       var queue: QueueLookup = QueueLookup(group.letters, from: 0, lookup)
       return try queue.slots(passedBy: places)

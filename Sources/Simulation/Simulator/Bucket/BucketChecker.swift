@@ -95,8 +95,11 @@ struct BucketChecker {
 
   var remaining: [Manifest] { committed.filter { store.objects["\($0.name)"] != nil } }
 
-  /// Checks a server that has given up its own copy of these entries.
-  func checkEviction(_ indexes: ClosedRange<UInt64>, by manifest: Manifest?, _ client: StoreClient)
+  /// Checks a server that has evicted these entries, and so given up its copy of the `local` ones.
+  func checkEviction(
+    _ indexes: ClosedRange<UInt64>, having local: [Range<UInt64>], by manifest: Manifest?,
+    _ client: StoreClient
+  )
     throws
   {
     guard let manifest, manifest.lastIndex >= indexes.upperBound,
@@ -106,6 +109,9 @@ struct BucketChecker {
     }
     for pack in manifest.packs
     where pack.indexes.overlaps(indexes) && !client.read.contains("\(pack.name)") {
+      guard local.contains(where: { $0.overlaps(pack.indexes.clamped(to: indexes)) }) else {
+        continue
+      }
       throw Breach("invariant 3: a server evicts \(indexes) without having read \(pack.name)")
     }
   }

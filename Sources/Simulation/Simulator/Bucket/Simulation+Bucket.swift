@@ -62,6 +62,12 @@ extension Simulation {
       if crashes {
         nodes[node].disk.faults.powerOffAfter = nodes[node].disk.calls + diskRandom.below(12)
       }
+      if !job.isRetention {
+        nodes[node].localEntries = [replica.engine.firstIndex..<replica.engine.tail.nextIndex]
+        for pack in replica.engine.localPacks where !pack.isGap {
+          nodes[node].localEntries.append(Range(pack.indexes))
+        }
+      }
       let result: BucketJobResult = replica.disk.perform(reading: job)
       if crashes { return crash(node, true, Plan.second / 10) }
       note("n\(node + 1) has read the bucket: \(result.failure?.description ?? "ok")")

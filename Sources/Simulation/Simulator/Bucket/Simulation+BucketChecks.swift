@@ -63,7 +63,8 @@ extension Simulation {
     checkBucket()
     do {
       try bucket.checker.checkEviction(
-        before + 1...engine.evictedThrough, by: engine.manifest, bucket.clients[node])
+        before + 1...engine.evictedThrough, having: nodes[node].localEntries, by: engine.manifest,
+        bucket.clients[node])
     } catch {
       oracle.fail("bucket, n\(node + 1): \(error)")
     }
@@ -152,7 +153,9 @@ extension Simulation {
         return oracle.fail(
           "bucket: no progress without faults: \(what); \(leader.map(uploadStatus) ?? "")")
       }
-      if hasLostSpace { makeSpace(percent: 100, keepsOne: false) }
+      if plan.steps.contains(where: \.fault.takesSpaceForGood) {
+        makeSpace(percent: 100, keepsOne: false)
+      }
       for name in bucket.store.rotten { suspect(name) }
       run(until: now + Plan.second / 2)
     }
@@ -194,6 +197,7 @@ extension Simulation {
     }
     for node in leader.map(members(of:)) ?? [] {
       guard let replica = nodes[node].replica, case let engine = replica.engine else { continue }
+      if engine.packs.contains(where: { !$0.isSound }) { return "n\(node + 1) lacks records" }
       let used: [PackObject] =
         engine.manifest?.packs.filter { $0.indexes.lowerBound <= engine.evictedThrough } ?? []
       if used.contains(where: { !kept.contains($0.name) }) {
