@@ -107,7 +107,7 @@ package final class BucketRunner: @unchecked Sendable {
   func deletedEnd(before offset: UInt64) async -> UInt64 {
     let found: EventLoopPromise<UInt64> = eventLoop.makePromise(of: UInt64.self)
     eventLoop.scheduleTask(in: Self.patience) {}.futureResult.whenComplete { _ in found.succeed(0) }
-    threads.run(.retention) { [engine = replica.disk.engine] in
+    threads.run(.truncation) { [engine = replica.disk.engine] in
       found.succeed(engine.deletedEnd(before: offset, of: nil))
     }
     return (try? await found.futureResult.get()) ?? 0

@@ -4,7 +4,7 @@ import Synchronization
 
 /// The threads that wait for the bucket: one for each kind of work, so that none delays another. Each starts with its first job.
 final class JobThreads: Sendable {
-  enum Work { case upload, localCopy, retention, check }
+  enum Work { case upload, localCopy, retention, truncation, check }
 
   /// Nil after `stop`.
   private let threads: Mutex<[Work: DiskThread]?> = Mutex([:])
