@@ -145,7 +145,7 @@ package final class GRPCService: Sendable {
     case .initProducer, .updateLog, .truncateLog, .commitCursor, .deleteCursor, .createLog,
       .closeLog, .deleteLog, .addServer,
       .promoteServer, .removeServer,
-      .transferLeadership, .finishUpgrade:
+      .transferLeadership, .finishUpgrade, .verifyBucket, .takeOverBucket:
       return change(method, call)
     }
   }

@@ -248,7 +248,9 @@ extension ReplicaDisk {
   ) throws(CommitLogError) -> Value {
     try checkpointed.withLock { (known) throws(CommitLogError) in
       let first = engine.firstIndex
-      let state = try state(through: first - 1, known)
+      var state: ReplicatedState = try state(through: first - 1, known)
+      // A backup has the evicted records itself.
+      state.bucket = BucketState()
       engine.noteCommitted(state.position.index)
       return try begin(state.serialized(), state.position.index)
     }
