@@ -199,5 +199,6 @@ extension Simulation {
         start(node)
       }
     }
+    if bucket != nil { scrub() }
   }
 }

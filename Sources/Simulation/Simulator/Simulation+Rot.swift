@@ -54,6 +54,15 @@ extension Simulation {
     if !isUnderWay { addDiskWork(.repair(file: file), node) }
   }
 
+  /// Lets the running node find all its damage. Unlike `repairAll`, its own repair can use the bucket.
+  mutating func scrub() {
+    guard let node = rottenNode, let replica = nodes[node].replica else { return }
+    for path in nodes[node].disk.paths {
+      try? replica.engine.checkPack(path)
+      if path.hasSuffix(Simulation.store) { addDiskWork(.repair(file: path), node) }
+    }
+  }
+
   /// Repairs the damage that is left at the end of a run.
   mutating func repairAll() {
     guard let node = rottenNode, let replica = nodes[node].replica else { return }

@@ -157,13 +157,14 @@ extension Simulation {
     (replica.engine.packs.map(\.bytes) + replica.engine.segmentSizes.map(\.bytes)).reduce(0, +)
   }
 
-  /// Checks that a packing run has not made the log larger, unless it has stored what another node sent.
+  /// Checks that a packing run has not made the log larger, unless it has stored what another node or the bucket sent.
   mutating func checkGrowth(
     _ node: Int, _ replica: Replica<SimulatedDisk>, since before: UInt64, _ run: PackingRun
   ) {
     let engine = replica.engine
     // A pack stands beside its segment if an error has interrupted the step.
     guard run.fetched == nil, run.mayKeepSegments, !mayRot(node),
+      engine.evictedThrough >= nodes[node].evicted,
       engine.lastPacked < engine.firstIndex, storedBytes(replica) > before
     else { return }
     oracle.fail(

@@ -47,5 +47,16 @@ extension PlanWriter {
       }
       wait(100...1_200)
     }
+    if random.oneIn(2) { plan.steps.removeAll(where: \.fault.takesSpaceForGood) }
+  }
+}
+
+extension Fault {
+  /// Whether it fills a disk with something that cannot be evicted.
+  var takesSpaceForGood: Bool {
+    switch self {
+    case .growState, .takeSpace: true
+    default: false
+    }
   }
 }
