@@ -17,7 +17,7 @@ extension MutantName {
   /// For a mutant that few runs detect: a seed whose run of 20 s does. It only saves time, and may become outdated.
   package var likelySeed: UInt64? {
     switch self {
-    case .transactionsJudgedByApplied: 2
+    case .transactionsJudgedByApplied, .uploadsWithoutReadBack: 2
     case .historyKeepsTransactions: 4
     case .cursorsJudgedByApplied, .removesWhatOtherLogsNeed, .atomicAppendInPieces,
       .fetchedCountsAsCurrent, .snapshotBeforeFetch:
