@@ -263,7 +263,7 @@ def latency(options: argparse.Namespace, scale: float) -> Figures:
         restart(cluster, [])
         client = Client(cluster.leader())
         rate: int = round(write("--duration", "2s")["recordsPerSecond"] / 2)
-        before: list[float] = [p99() for _ in range(7)]
+        before: list[float] = [p99() for _ in range(max(7, round(150 * scale)))]
         client.update("table", **COMPACT)
         during: list[float] = []
         while len(during) < 180:
@@ -276,6 +276,8 @@ def latency(options: argparse.Namespace, scale: float) -> Figures:
         yield "writes: half the highest rate, records a second", rate
         yield "p99 before compaction, ms", statistics.median(before)
         yield "**p99 during compaction, to that (target: at most 1.5)**", statistics.median(during) / statistics.median(before)
+        yield "the worst tenth of the seconds begins at, to that before", (
+            statistics.quantiles(during * 2, n=10)[-1] / statistics.quantiles(before, n=10)[-1])
         yield "worst second during compaction, to the worst before", max(during) / max(before)
         yield "seconds measured during compaction", len(during)
         yield "records removed by then", progress()[0]
