@@ -2,6 +2,7 @@
 
 # ci:
 
+import contextlib
 import pathlib
 import shutil
 import sys
@@ -55,8 +56,11 @@ def prepare(cluster, bucket):
     for _ in range(2):
         client.produce("held", b"new")
     client.produce("", NEW)
-    within(30, lambda: files(node, "*.pack") and not any(b"new" in each.read_bytes() for each in files(node, "*.store")),
-           "the new records are packed")
+
+    def is_packed():
+        with contextlib.suppress(FileNotFoundError):
+            return files(node, "*.pack") and not any(b"new" in each.read_bytes() for each in files(node, "*.store"))
+    within(30, is_packed, "the new records are packed")
 
 
 @check
