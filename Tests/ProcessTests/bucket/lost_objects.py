@@ -24,11 +24,11 @@ check = checks.Checks()
 
 
 def scenario(function):
-    @check
     @functools.wraps(function)
     def run(store):
         with servers.Workspace() as workspace:
             function(workspace, store.bucket())
+    return run
 
 
 def read(node, offset):
@@ -45,6 +45,7 @@ def join(cluster, offset, value):
     return node
 
 
+@check
 @scenario
 def the_rest_is_restored_on_request(workspace, bucket):
     cluster = clusters.Cluster(workspace, 1, 1, flags=["--join-voters", "1", *bucket.flags(**LOCAL)])
@@ -76,6 +77,7 @@ def the_rest_is_restored_on_request(workspace, bucket):
     restore(bucket, "--dry-run", "--allow-lost-objects", code=74, says="checkpoints/")
 
 
+@check
 @scenario
 def a_server_joins_although_a_partly_evicted_object_is_lost(workspace, bucket):
     flags = ["--join-voters", "1", "--storage-segment-bytes", "1MiB", *bucket.flags(interval="300ms", local_bytes="0")]
