@@ -13,8 +13,9 @@ struct Ownership<D: Disk> {
   private var ids: String {
     "cluster \(session.engine.identity.clusterID) log \(session.engine.identity.logInstanceID)"
   }
-  /// The content of this history's owner object.
-  private var claim: String { withChecksum("\(ids) history \(session.history)") }
+  private var claimant: String { "\(ids) history \(session.history) " }
+  /// The content of a new owner object. The manifest tells this cluster from one that runs on a copy of its folders.
+  private var claim: String { withChecksum(claimant + "after \(committed?.description ?? "none")") }
 
   private func withChecksum(_ line: String) -> String {
     "\(line)\n\(CRC32C.checksum(Array(line.utf8)))\n"
@@ -46,11 +47,12 @@ struct Ownership<D: Disk> {
       let text: String = String(decoding: try session.store.get(name, range: nil), as: UTF8.self)
       // Servers that were upgraded from version 1.0 may differ in the id of their history.
       let isKnown: Bool = session.state.isOwned && committed?.owner == number && text.hasPrefix(ids)
-      if isKnown || text.hasPrefix(claim) && number >= committed?.owner ?? 0 {
+      let own: String = committed?.owner == number ? claimant : claim
+      if isKnown || text.hasPrefix(own) && number >= committed?.owner ?? 0 {
         return resume(as: number, isKnown: isKnown, mayClaim: mayClaim)
       }
       if mayClaim { return takeOver(after: number) }
-      let line: String = String(text.prefix(128).prefix(while: { $0 != "\n" }))
+      let line: String = String(text.prefix(256).prefix(while: { $0 != "\n" }))
       guard text.hasPrefix(withChecksum(line)) else {
         throw UploadRefusal(
           "\(name) is damaged; if that lasts, and no other cluster uses the prefix, take it over")

@@ -79,6 +79,8 @@ def of_the_copies_of_a_folder_only_one_uploads(workspace, store):
     equal(bucket.list("restore-points/"), before)
     original.kill()
     take_over(late, bucket)
+    early.start()
+    within(30, lambda: "names another owner" in status(early).detail, "the other copy sees that the claim is not its own")
     server = restored(workspace, bucket)
     server.start()
     equal(Client(server).read("default"), [b"first", b"other"])

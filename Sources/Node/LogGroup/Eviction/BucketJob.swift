@@ -33,6 +33,8 @@ struct BucketRun: Sendable {
 
 /// A server's answer to a request for records that it has evicted.
 package struct Referral: Sendable {
+  /// Whether following it would evict packs that no other server is known to have evicted.
+  var needsOwnership: Bool = false
   /// The first of the requested entries.
   let entry: UInt64
   package let manifest: ObjectName

@@ -80,9 +80,11 @@ extension Replica {
       fetcher.hasAskedAllInVain(members: latest.members.count), let fault = engine.packFaults.first
     else { return }
     // Filling a gap evicts the packs before it, which only the owner may do.
-    guard !fault.isGap || bucketState.isOwned || entry == engine.evictedThrough + 1 else { return }
+    let evicts: Bool = fault.isGap && entry != engine.evictedThrough + 1
+    guard !evicts || bucketState.isOwned else { return }
     bucket.referral = Referral(
       entry: entry, manifest: bucketState.manifest, asOfIndex: ahead.index ?? committedIndex)
+    bucket.referral?.needsOwnership = evicts
   }
 
   /// Why this server does not get the records that the others have evicted.

@@ -41,13 +41,17 @@ extension ReplicaDisk {
   )
     throws(CommitLogError) -> Eviction?
   {
+    guard try owns(store, run) else { return nil }
+    return try engine.checkEviction(
+      through: last, by: manifest, readsTables: mutant != .evictsWithoutReading)
+  }
+
+  private func owns(_ store: any ObjectStore, _ run: BucketRun) throws(CommitLogError) -> Bool {
     do throws(ObjectStoreError) {
-      guard try BucketOwner.isCurrent(run.state, in: store) else { return nil }
+      return try BucketOwner.isCurrent(run.state, in: store)
     } catch {
       throw .remote(object: BucketOwner.prefix, isLost: false, why: error.description)
     }
-    return try engine.checkEviction(
-      through: last, by: manifest, readsTables: mutant != .evictsWithoutReading)
   }
 
   /// How this server gets entries that another one has evicted; nil if it no longer lacks them. It need not own the bucket for
@@ -59,6 +63,7 @@ extension ReplicaDisk {
       wanted.contains(referral.entry),
       referral.manifest >= engine.manifest?.name ?? referral.manifest
     else { return nil }
+    if referral.needsOwnership, try !owns(store, run) { return nil }
     let manifest: Manifest = try readManifest(referral.manifest, store)
     guard let object = manifest.packs.first(where: { $0.indexes.contains(referral.entry) }) else {
       return nil
