@@ -2647,7 +2647,7 @@ const ProtobufCMessageDescriptor raft__v1__deliver_response__descriptor =
   (ProtobufCMessageInit) raft__v1__deliver_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raft__v1__peer_message__field_descriptors[25] =
+static const ProtobufCFieldDescriptor raft__v1__peer_message__field_descriptors[26] =
 {
   {
     "kind",
@@ -2949,6 +2949,18 @@ static const ProtobufCFieldDescriptor raft__v1__peer_message__field_descriptors[
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "waives_notice",
+    30,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__PeerMessage, waives_notice),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raft__v1__peer_message__field_indices_by_name[] = {
   9,   /* field[9] = asked */
@@ -2976,12 +2988,13 @@ static const unsigned raft__v1__peer_message__field_indices_by_name[] = {
   21,   /* field[21] = space_window */
   1,   /* field[1] = term */
   17,   /* field[17] = traces */
+  25,   /* field[25] = waives_notice */
 };
 static const ProtobufCIntRange raft__v1__peer_message__number_ranges[2 + 1] =
 {
   { 1, 0 },
   { 24, 19 },
-  { 0, 25 }
+  { 0, 26 }
 };
 const ProtobufCMessageDescriptor raft__v1__peer_message__descriptor =
 {
@@ -2991,7 +3004,7 @@ const ProtobufCMessageDescriptor raft__v1__peer_message__descriptor =
   "Raft__V1__PeerMessage",
   "raft.v1",
   sizeof(Raft__V1__PeerMessage),
-  25,
+  26,
   raft__v1__peer_message__field_descriptors,
   raft__v1__peer_message__field_indices_by_name,
   2,  raft__v1__peer_message__number_ranges,
@@ -6837,7 +6850,7 @@ const ProtobufCMessageDescriptor raft__v1__deleted_log__descriptor =
   (ProtobufCMessageInit) raft__v1__deleted_log__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raft__v1__named_log_state__field_descriptors[16] =
+static const ProtobufCFieldDescriptor raft__v1__named_log_state__field_descriptors[17] =
 {
   {
     "id",
@@ -7031,12 +7044,25 @@ static const ProtobufCFieldDescriptor raft__v1__named_log_state__field_descripto
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "earlier_ends",
+    17,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raft__V1__NamedLogState, n_earlier_ends),
+    offsetof(Raft__V1__NamedLogState, earlier_ends),
+    &raft__v1__deleted_log__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raft__v1__named_log_state__field_indices_by_name[] = {
   5,   /* field[5] = bytes */
   15,   /* field[15] = compaction */
   3,   /* field[3] = created */
   11,   /* field[11] = creator */
+  16,   /* field[16] = earlier_ends */
   0,   /* field[0] = id */
   12,   /* field[12] = last_record */
   7,   /* field[7] = last_time */
@@ -7053,7 +7079,7 @@ static const unsigned raft__v1__named_log_state__field_indices_by_name[] = {
 static const ProtobufCIntRange raft__v1__named_log_state__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 16 }
+  { 0, 17 }
 };
 const ProtobufCMessageDescriptor raft__v1__named_log_state__descriptor =
 {
@@ -7063,7 +7089,7 @@ const ProtobufCMessageDescriptor raft__v1__named_log_state__descriptor =
   "Raft__V1__NamedLogState",
   "raft.v1",
   sizeof(Raft__V1__NamedLogState),
-  16,
+  17,
   raft__v1__named_log_state__field_descriptors,
   raft__v1__named_log_state__field_indices_by_name,
   1,  raft__v1__named_log_state__number_ranges,

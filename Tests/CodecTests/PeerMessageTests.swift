@@ -17,6 +17,7 @@ import Testing
       VoteResponse(term: 4, electionTerm: 5, isGranted: false, last: nil, incarnation: 9)),
     .append(AppendRequest(term: 4, session: 8, previous: position, commit: 16)),
     .appendResponse(AppendResponse(term: 4, session: 8, outcome: .matches(17))),
+    .appendResponse(AppendResponse(term: 4, session: 8, outcome: .matches(1), waivesNotice: true)),
     .appendResponse(
       AppendResponse(term: 4, session: 8, outcome: .conflict(previous: 20, hint: position))),
     .heartbeat(Heartbeat(term: 4, commit: 16, round: 12)),
@@ -39,8 +40,8 @@ import Testing
     PeerMessage(message, frames: []).write(to: &head, beforeFrames: sent.frames.count)
     #expect(try PeerMessage(serialized: head.bytes() + sent.frames) == received)
     let bytes = sent.serialized()
-    var place = 0..<0
-    let split = try bytes.withUnsafeBytes { try PeerMessage.withoutFrames(in: $0, at: &place) }
+    var split = PeerMessage()
+    let place = try bytes.withUnsafeBytes { try split.mergeWithoutFrames(from: $0) }
     #expect(split == PeerMessage(message, frames: []))
     #expect(Array(bytes[place]) == sent.frames)
     switch message {

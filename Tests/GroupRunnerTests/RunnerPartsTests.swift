@@ -4,6 +4,7 @@ import LogGroup
 import NIOCore
 import NIOEmbedded
 import Raft
+import Serving
 import Testing
 
 @testable import GroupRunner
@@ -76,6 +77,25 @@ import Testing
     timer.cancel()
     loop.advanceTime(by: .nanoseconds(40))
     #expect(fired == [10, 50])
+  }
+
+  @Test func `jobs of a tick keep their order, and an endless chain lets other tasks run`() {
+    let loop = EmbeddedEventLoop()
+    let queue = TickQueue.of(loop)
+    var ran: [Int] = []
+    queue.runAdded { TickQueue.of(loop).add { ran.append(1) } }
+    queue.add { ran.append(2) }
+    queue.runAdded { queue.add { ran.append(3) } }
+    #expect(ran == [1])
+    func chain() {
+      guard !ran.contains(0), ran.count < 100 else { return }
+      ran.append(4)
+      queue.add(chain)
+    }
+    queue.add(chain)
+    loop.assumeIsolated().execute { ran.append(0) }
+    loop.run()
+    #expect(ran == [1, 2, 3, 4, 4, 4, 4, 0])
   }
 
   @Test func `a wait for a status ends with its condition, its limit or the server`() {

@@ -67,6 +67,19 @@ import Testing
     #expect(client.events.last == .data(1, "one two three"))
   }
 
+  @Test func `writes between pumps that stop after each frame arrive in order`() throws {
+    let (client, server) = try Peer.pair()
+    let stream = try openStream(client, server)
+    for text in ["one ", "two ", "three"] {
+      server.write(text, on: stream)
+      client.receive(try server.takeBytes(upTo: 1))
+    }
+    server.session.end(stream)
+    try Peer.exchange(client, server)
+    #expect(client.events.contains(.data(1, "one two three")))
+    #expect(client.events.contains(.end(1)))
+  }
+
   @Test func `each piece of output exceeds the requested size by at most one frame`() throws {
     var settings = HTTP2Settings()
     settings.streamWindow = 8 << 20

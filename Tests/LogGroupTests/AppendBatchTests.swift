@@ -276,6 +276,19 @@ import Testing
     #expect(two.outcomes == [.failed(.outcomeUnknown(reason: "r"))])
   }
 
+  @Test(arguments: [false, true])
+  func `a busy loop is noticed within 16 answers, and none overtakes an earlier one`(
+    isWaiting: Bool
+  ) {
+    let calls = (0..<20).map { _ in NotingCall(isWaiting: isWaiting) }
+    calls[0].mayRunNow = true
+    let batch = batch(calls.map { ($0, inline: false) })
+    place(batch, from: 0)
+    let answered: Int = isWaiting ? 1 : 16
+    #expect(batch.answerAtOnce(term: 1) == answered..<20)
+    #expect(calls.flatMap(\.outcomes).count == answered)
+  }
+
   @Test func `calls are answered in turn, long ones in parts, and each request once`() {
     let (stream, other) = (NotingCall(), NotingCall())
     (stream.turns, other.turns) = ([], [])

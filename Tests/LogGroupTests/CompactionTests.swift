@@ -21,7 +21,7 @@ import Testing
   }
 
   /// A record for each word: "-" has no key, "0" the empty one, and a capital letter is a tombstone.
-  private func write(_ words: String) {
+  private func write(_ words: String, to name: String = "a") {
     let batch = AppendBatch { _, _ in }
     let records = words.split(separator: " ").map { word -> Record in
       var record = Record(
@@ -29,7 +29,7 @@ import Testing
       (record.hasEmptyKey, record.hasNullValue) = (word == "0", word.lowercased() != word)
       return record
     }
-    batch.add(records, log: "a", for: NotingCall())
+    batch.add(records, log: name, for: NotingCall())
     group.carryOut(1, group[1].append(batch, at: group.now))
     group.run(milliseconds: 10)
   }
@@ -95,18 +95,45 @@ import Testing
     #expect(!group[1].applied.logs.awaitsCompaction)
   }
 
-  @Test func `a topic that has grown keeps its tombstones while it has older records`() throws {
+  @Test func `a tombstone stays while its key has a value in another partition`() throws {
     var settings = try log.settings
-    (settings.partitions, settings.tombstoneRetentionMs) = (1, -1)
+    (settings.partitions, settings.tombstoneRetentionMs) = (2, -1)
     group.changeLog("a", .delete)
     group.changeLog("a", .create(settings, ifNotExists: false))
+    write("v w x y z a", to: "a@1")
+    write("A B")
+    #expect(try kept(after: 30) == [0])
+    #expect(group[1].compactionStatus.passes <= 10)
+    write("A", to: "a@1")
+    #expect(try kept(after: 90) == [])
+    #expect(!group[1].applied.logs.awaitsCompaction)
+    group.maxRecordsOfStep = 1
+    write("C")
+    #expect(try kept(after: 12) == [])
+  }
+
+  @Test func `an append deletes an expired log as of its last remaining record`() throws {
     write("a")
-    settings.partitions = 2
-    group.changeLog("a", .update(settings))
+    let index = try log.parts.lastEntry
     write("B")
-    #expect(try kept(after: 12) == [0, 1])
-    write("a")
-    #expect(try kept(after: 12) == [2])
+    #expect(try kept(after: 35) == [0])
+    var settings = LogSettings()
+    settings.expires = 1
+    group.changeLog("a", .update(settings))
+    write("c")
+    let deleted = try #require(group[1].applied.deletions.logs(deletedAfter: 0).last)
+    #expect(deleted.endOffset == 1)
+    #expect(deleted.lastIndex == index)
+  }
+
+  @Test func `a raised lag also spares the tombstones of earlier passes`() throws {
+    write("a A")
+    #expect(try kept(after: 8) == [1])
+    var settings = LogSettings()
+    settings.compactAfterMs = 50_000
+    group.changeLog("a", .update(settings))
+    #expect(try kept(after: 38) == [1])
+    #expect(try kept(after: 40) == [])
   }
 
   @Test func `tombstones expire under continuous passes`() throws {

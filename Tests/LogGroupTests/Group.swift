@@ -4,7 +4,7 @@ import KafkaRecords
 import LogState
 import Raft
 import CommitLog
-import LogGroup
+@testable import LogGroup
 import SimulatedDisk
 import Synchronization
 import TestSupport
@@ -57,6 +57,8 @@ final class Group {
   private var packing: [Int: PackingRun] = [:]
   private var fetching: [Int: (indexes: ClosedRange<UInt64>, from: Int)] = [:]
   private var compacting: [Int: CompactionRun] = [:]
+  /// Shortens the steps of compaction, as a nearly full disk does.
+  var maxRecordsOfStep = Int.max
   private(set) var fetches = 0
   /// `storage.pack` of the nodes that are started from now on.
   var mayPack = true
@@ -320,7 +322,10 @@ final class Group {
       case .send(let packet, let target):
         letters.append(Letter(from: number, to: Int(target.low), packet: packet))
       case .pack(let run): packing[number] = run
-      case .compact(let run): compacting[number] = run
+      case .compact(let run):
+        compacting[number] = CompactionRun(
+          round: run.round, logs: run.logs, rejected: run.rejected,
+          maxRecords: min(run.maxRecords, maxRecordsOfStep), began: run.began)
       case .fetch(let indexes, let other):
         fetching[number] = (indexes, Int(other.low))
         fetches += 1

@@ -70,6 +70,21 @@ func
   options.newIdentity = { source.identity }
   var engine = try LogEngine("/copy", disk: SimulatedDisk(), options: options)
   try engine.restart(LogRestart(behind: source.tail))
+  // Faults go with the packs.
+  try engine.restore(upload(), servingFrom: 0)
+  store.objects = store.objects.mapValues { _ in [] }
+  _ = try? engine.lastIndex(before: 0)
+  #expect(!engine.objectFaults.isEmpty)
+  try engine.restart(LogRestart(behind: source.tail))
+  #expect(engine.objectFaults.isEmpty)
+  // A pack that arrives after the check is not evicted.
+  let unchecked = try engine.checkEviction(through: last, by: upload())
+  let fetched = try PackWriter(engine, from: 1, name: "fetched")
+  try fill(fetched, through: last)
+  try fetched.finish()
+  #expect(try engine.install(fetched))
+  #expect(try !engine.evict(unchecked, by: last))
+  try engine.restart(LogRestart(behind: source.tail))
   try engine.restore(upload(), servingFrom: 0)
   let trees: [PartTree] = [.default] + ["kept", "gone"].compactMap { logs[$0]?.parts }
   var cursors = trees.map { _ in LogCursor(nextOffset: 0) }
@@ -98,6 +113,7 @@ func
       return scan.next > last
     }
     #expect(offsets == Array(0..<30) && engine.packFaults.isEmpty)
+    #expect(engine.defaultBytes == engine.defaultBytes(before: .max))
     let (end, manifest) = (engine.evictedThrough, try upload())
     let writer = try PackWriter(
       engine, from: end - UInt64.random(in: 0..<min(end, 9), using: &random), name: "back")

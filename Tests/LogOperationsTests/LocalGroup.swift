@@ -97,6 +97,7 @@ final class LocalGroup: GroupAccess {
     runner.retention(settings)
   }
 
+  var noticeWaiver: NoticeWaiver { runner.noticeWaiver }
   var keyIndexBudget: KeyIndexBudget { runner.keyIndexBudget }
 
   func previewStart(of id: UInt64, after change: LogSettings) throws(CommitLogError) -> UInt64 {

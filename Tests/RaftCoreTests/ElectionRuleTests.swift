@@ -39,6 +39,25 @@ import Testing
     #expect(lab[2].role == .leader)
   }
 
+  @Test(arguments: [false, true])
+  func `rule 45: pre-votes that cross do not split the votes`(isGrantLost: Bool) {
+    var lab = Lab(voters: 3)
+    lab.elect(1)
+    lab.crash(1)
+    lab.handle(3, .processEnded(n1))
+    lab.timeout(3)
+    lab.handle(2, .processEnded(n1))
+    lab.timeout(2)
+    #expect(lab[2].role == .preCandidate && lab[3].role == .preCandidate)
+    lab.drop { $0.to == n1 }
+    _ = lab.deliverOne()
+    _ = lab.deliverOne()
+    if isGrantLost { lab.drop { $0.to == n2 } }
+    lab.run(nanoseconds: 45_000_000)
+    let winner = lab[isGrantLost ? 3 : 2]
+    #expect(winner.role == .leader && winner.hard.term == 2)
+  }
+
   @Test func `rule 45: the end of another server's process starts no election`() {
     var lab = Lab(voters: 3)
     lab.elect(1)

@@ -22,6 +22,26 @@ import Testing
     }
   }
 
+  @Test func `a waived commit notice comes with the next entries, after a delay, or for a read`() {
+    var lab = led()
+    lab[2].waivesNotice = true
+    for index: UInt64 in 2...3 {
+      lab.propose(1)
+      lab.deliver()
+      #expect(lab.desks.map(\.committed) == [index, index - 1, index])
+    }
+    lab.run(nanoseconds: lab[1].settings.noticeDelay)
+    #expect(lab[2].commit == 3)
+    lab.hold(2, true)
+    lab.propose(1)
+    lab.deliver()
+    lab.handle(2, .read(id: 1))
+    lab.deliver()
+    lab.hold(2, false)
+    lab.deliver()
+    #expect(lab[2].commit == 4)
+  }
+
   @Test func `rule 6: a follower acknowledges only entries that are on its disk`() {
     var lab = led()
     lab.hold(2, true)

@@ -15,6 +15,7 @@ package final class NotingCall: AppendCaller, @unchecked Sendable {
   package private(set) var outcomes: [AppendOutcome] = []
   /// Answers that wait for the call's turn. If nil, answers run at once.
   package var turns: [() -> Void]?
+  package var mayRunNow = false
 
   /// - Parameter isWaiting: whether answers to earlier requests of the call are always pending.
   package init(as subject: String = "tester", isWaiting: Bool = false) {

@@ -169,7 +169,7 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "Uploads to the bucket are late, or a server cannot read it."
+          summary: "Uploads to the bucket or deletions are late, or a server cannot read it."
           runbook: docs/operations.md#the-bucket-is-behind
 
       - alert: DistlogBucketNotOwned

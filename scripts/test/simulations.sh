@@ -15,11 +15,14 @@ if [ "${2:-}" != long ]; then
   for profile in history groups producers topics space; do simulate --seconds 20 --seeds 2 --profile $profile; done
   simulate --seconds 10 --seeds 8 --profile compaction
   simulate --seconds 8 --seed 9 --seeds 4 --profile transactions
-  simulate --seconds 10 --seeds 6 --profile bucket
+  simulate --seconds 10 --seeds 5 --profile bucket
+  simulate --seconds 8 --nodes 3 --seed 13 --seeds 1 --profile bucket # a snapshot skips evicted entries
+  simulate --seconds 10 --seed 1000000000 --seeds 4 # from this seed on, followers waive commit notices
   exit
 fi
 
 simulate --seconds 20 --seeds 500
+simulate --seconds 20 --seed 1000000000 --seeds 100
 simulate --seconds 20 --seeds 20 --profile history
 simulate --seconds 20 --seeds 60 --profile groups
 simulate --seconds 20 --seeds 20 --profile producers
@@ -36,3 +39,5 @@ each_seed --profile space <<<'5100042 5200125 5200196 5200207'
 each_seed --profile space --seconds 20 <<<'9200019 9200304 9201539 9202127'
 each_seed --profile producers <<<'7001020 7001021'
 each_seed --profile transactions --seconds 8 <<<'11'
+each_seed --profile compaction --seconds 20 <<<'1100001072'
+each_seed --profile bucket --seconds 20 <<<'1100001084 1100001171 1100001253 1100001423 1798790590'

@@ -39,6 +39,8 @@ package final class ConsumeSession {
   private var maxSilence: Duration { max(timeout / 2, .milliseconds(600)) }
   /// Number of heartbeats that the server sends per `maxSilence`. With three, one late heartbeat does no harm.
   private static let heartbeatsPerSilence = 3
+  /// For a read that stops: heartbeats name the transaction that it waits for, so a long timeout must not delay them.
+  private static let maxHeartbeatInterval: Duration = .seconds(2)
 
   init(_ options: ConsumeOptions, seeds: Seeds, timeout: Duration) {
     self.options = options
@@ -196,7 +198,9 @@ package final class ConsumeSession {
       channel = try await seeds.reader(before: limit)
       self.channel = channel
     }
-    let request = options.request(heartbeat: maxSilence / Self.heartbeatsPerSilence)
+    var heartbeat: Duration = maxSilence / Self.heartbeatsPerSilence
+    if options.stop != .never { heartbeat = min(heartbeat, Self.maxHeartbeatInterval) }
+    let request = options.request(heartbeat: heartbeat)
     let stream = ConsumeStream(request, on: channel, maxSilence: maxSilence, warnings: warnings)
     self.stream = stream
     return stream

@@ -1,4 +1,5 @@
 internal import GRPCWire
+internal import LogAPI
 internal import Protobuf
 
 /// The error type of this library. For a failed write, `isOutcomeUnknown` says whether the records may be in the log.
@@ -74,7 +75,9 @@ extension DistlogError {
   }
 
   /// The object of the bucket that a server cannot read at the moment.
-  var unreadableObject: String? { reason == "NOT_READY" ? metadata["object"] : nil }
+  var unreadableObject: String? {
+    reason == "NOT_READY" ? metadata[ErrorReport.bucketObjectKey] : nil
+  }
 
   private static let hintInDoubt = "the records may be in the log: check before you send them again"
 

@@ -1,7 +1,22 @@
 /// The 5 bytes before each gRPC message: a flag (1 = compressed) and the length in big-endian order. Source: gRPC over
 /// HTTP/2, "Length-Prefixed-Message".
 @usableFromInline package enum MessagePrefix {
-  @usableFromInline package static let size = 5
+  @inlinable package static var size: Int { 5 }
+
+  /// The first message in `bytes`, and what follows it; nil if it is incomplete, compressed or longer than `limit`.
+  @inlinable @inline(__always)
+  package static func split(_ bytes: UnsafeRawBufferPointer, limit: Int)
+    -> (message: UnsafeRawBufferPointer, rest: UnsafeRawBufferPointer)?
+  {
+    guard let base = bytes.baseAddress, bytes.count >= size, bytes[0] == 0 else { return nil }
+    let length: Int = Int(UInt32(bigEndian: base.loadUnaligned(fromByteOffset: 1, as: UInt32.self)))
+    let end: Int = size + length
+    guard length <= limit, end <= bytes.count else { return nil }
+    return (
+      UnsafeRawBufferPointer(start: base + size, count: length),
+      UnsafeRawBufferPointer(start: base + end, count: bytes.count - end)
+    )
+  }
 
   /// Writes the prefix of an uncompressed message of `length` bytes.
   @inlinable @inline(__always)
@@ -48,6 +63,11 @@ package struct MessageDeframer: Sendable {
 
   /// Whether the last received message is still incomplete.
   package var isMidMessage: Bool { !partial.isEmpty }
+
+  /// How many bytes complete the incomplete message, or at first its prefix; 0 if there is none.
+  package var missingBytes: Int {
+    partial.isEmpty ? 0 : max(expected, MessagePrefix.size) - partial.count
+  }
 
   /// Memory in use, in bytes: the received part of an incomplete message, or the empty buffer kept for the next one.
   package var bufferedBytes: Int { partial.isEmpty ? partial.capacity : partial.count }

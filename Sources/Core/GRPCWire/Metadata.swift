@@ -1,13 +1,13 @@
 import Protobuf
 
 /// The headers or trailers of a call, in order, with lower-case names.
-package struct Metadata: Equatable, Sendable {
-  package struct Entry: Equatable, Sendable {
+@usableFromInline package struct Metadata: Equatable, Sendable {
+  @usableFromInline package struct Entry: Equatable, Sendable {
     package var name: String
     package var value: String
   }
 
-  package private(set) var entries: [Entry] = []
+  @usableFromInline package private(set) var entries: [Entry] = []
 
   package init() {}
 
@@ -15,7 +15,7 @@ package struct Metadata: Equatable, Sendable {
     for (name, value) in pairs { add(name, value) }
   }
 
-  package var isEmpty: Bool { entries.isEmpty }
+  @inlinable package var isEmpty: Bool { entries.isEmpty }
 
   /// Appends a header. The name is converted to lower case, as HTTP/2 requires.
   package mutating func add(_ name: String, _ value: String) {

@@ -22,6 +22,9 @@ package struct ServerCallState: Equatable, Sendable {
   /// Whether messages from the client are still processed: the call is open, and no protocol violation has occurred.
   package var takesInput: Bool { isOpen && input != .failed }
 
+  /// Whether a stream of requests has begun and goes on, so that its messages need no `receivedMessage`.
+  package var isStreaming: Bool { isOpen && input == .open && hasRequest && shape.streamsRequests }
+
   // MARK: - From the client
 
   /// What the server must do with input from the client.
@@ -103,6 +106,14 @@ package struct ServerCallState: Equatable, Sendable {
     case trailers(Status)
     /// The call has already ended: send nothing.
     case ignore
+  }
+
+  /// The usual case of `finish`: a bare OK after a response. Returns false, and changes nothing, in any other case.
+  package mutating func finishIfPlain(_ status: Status) -> Bool {
+    guard isOpen, headersSent, status.code == .ok, status.message.isEmpty, status.details.isEmpty
+    else { return false }
+    isOpen = false
+    return true
   }
 
   /// Ends the call with a status, even if the client is still sending.

@@ -52,10 +52,13 @@ package struct ErrorReport: Error, Sendable {
     ErrorReport(Status.aclDenied(subject: subject, action: action, object: object))
   }
 
+  /// The key of the metadata that names an unreadable object of the bucket.
+  package static let bucketObjectKey: String = "object"
+
   /// Whether nothing was changed because the server does not lead, or does not lead any more.
   package var isFromNonLeader: Bool {
     // A leader is NOT_READY, too, if it cannot read an object of the bucket.
-    Self.reasonsOfNonLeader.contains(reason) && !metadata.contains { $0.0 == "object" }
+    Self.reasonsOfNonLeader.contains(reason) && !metadata.contains { $0.0 == Self.bucketObjectKey }
   }
 
   /// The last ones mean that the leader has moved, and another server has its address.

@@ -1,10 +1,14 @@
 /// How a record's key chooses its partition: `log.v1.Partitioner`. An open enum, as in proto3.
-package struct KeyPartitioner: RawRepresentable, Hashable, Sendable {
-  package let rawValue: Int32
+@usableFromInline package struct KeyPartitioner: RawRepresentable, Hashable, Sendable {
+  @usableFromInline package let rawValue: Int32
 
-  package init(rawValue: Int32) { self.rawValue = rawValue }
+  @inlinable package init(rawValue: Int32) { self.rawValue = rawValue }
 
-  package static var unspecified: KeyPartitioner { KeyPartitioner(rawValue: 0) }
+  @inlinable package static func == (left: KeyPartitioner, right: KeyPartitioner) -> Bool {
+    left.rawValue == right.rawValue
+  }
+
+  @inlinable package static var unspecified: KeyPartitioner { KeyPartitioner(rawValue: 0) }
   /// The default of Kafka's Java client.
   package static var murmur2: KeyPartitioner { KeyPartitioner(rawValue: 1) }
   /// The default of librdkafka, `consistent_random`.

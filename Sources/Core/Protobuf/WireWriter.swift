@@ -49,15 +49,20 @@
   // MARK: - Fields
 
   /// Writes a `uint32` or `uint64` field.
-  @inlinable
+  @inlinable @inline(__always)
   package mutating func varint(_ field: UInt32, _ value: UInt64, always: Bool = false) {
-    guard always || value != 0 else { return }
+    if always || value != 0 { putVarint(field, value) }
+  }
+
+  /// Apart from `varint`, so that an omitted field costs no call.
+  @inlinable
+  mutating func putVarint(_ field: UInt32, _ value: UInt64) {
     reserve(2 * Varint.maxSize)
     put(field << 3)
     used += Varint.write(value, to: base + used)
   }
 
-  @inlinable
+  @inlinable @inline(__always)
   package mutating func varint(_ field: UInt32, _ value: UInt32, always: Bool = false) {
     varint(field, UInt64(value), always: always)
   }
@@ -74,7 +79,7 @@
     varint(field, Varint.zigZag(value), always: always)
   }
 
-  @inlinable
+  @inlinable @inline(__always)
   package mutating func bool(_ field: UInt32, _ value: Bool, always: Bool = false) {
     varint(field, value ? 1 as UInt64 : 0, always: always)
   }

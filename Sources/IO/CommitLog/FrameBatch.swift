@@ -65,7 +65,7 @@ package final class FrameBatch {
       memory = .allocate(byteCount: capacity, alignment: 16)
     }
     finished.removeAll(keepingCapacity: true)
-    (shared, sharedBytes) = ([], 0)
+    if sharedBytes > 0 { (shared, sharedBytes) = ([], 0) }
     finishedBytes = 0
     used = 0
     isOpen = false
@@ -101,13 +101,7 @@ package final class FrameBatch {
   /// Appends a record to the open frame. The record gets the next offset.
   @inline(__always)
   package func append(_ fields: RecordFields) {
-    reserve(
-      fields.value.count + fields.key.count + fields.headers.count + RecordFormat.maxOverhead)
-    let timestamp = fields.timestamp == 0 ? header.logTime : fields.timestamp
-    let offset = header.baseOffset + UInt64(header.recordCount)
-    let behind = RecordFormat.write(
-      fields, offset: offset, term: header.term, timestamp: timestamp, to: memory + used)
-    used = behind - memory
+    let timestamp: UInt64 = write(fields, offset: header.nextOffset)
     header.recordCount += 1
     if timestamp > header.maxTimestamp { header.maxTimestamp = timestamp }
   }
@@ -143,12 +137,7 @@ package final class FrameBatch {
 
   @inline(__always)
   package func appendToPart(_ fields: RecordFields) {
-    reserve(
-      fields.value.count + fields.key.count + fields.headers.count + RecordFormat.maxOverhead)
-    let timestamp = fields.timestamp == 0 ? header.logTime : fields.timestamp
-    let behind = RecordFormat.write(
-      fields, offset: part.endOffset, term: header.term, timestamp: timestamp, to: memory + used)
-    used = behind - memory
+    let timestamp: UInt64 = write(fields, offset: part.endOffset)
     part.recordCount += 1
     if timestamp > part.maxTimestamp { part.maxTimestamp = timestamp }
   }
@@ -286,6 +275,19 @@ package final class FrameBatch {
     finishedBytes = used
     last = header
     return true
+  }
+
+  /// Encodes a record, and returns its timestamp.
+  @inline(__always)
+  private func write(_ fields: RecordFields, offset: UInt64) -> UInt64 {
+    // Sizes of memory cannot overflow.
+    reserve(
+      fields.value.count &+ fields.key.count &+ fields.headers.count &+ RecordFormat.maxOverhead)
+    let timestamp: UInt64 = fields.timestamp == 0 ? header.logTime : fields.timestamp
+    let behind: UnsafeMutableRawPointer = RecordFormat.write(
+      fields, offset: offset, term: header.term, timestamp: timestamp, to: memory + used)
+    used = behind - memory
+    return timestamp
   }
 
   @inline(__always)

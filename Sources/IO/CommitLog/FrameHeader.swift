@@ -1,27 +1,31 @@
 /// The kind of a log entry. Consumers skip all kinds but `data` and `parts`. A server stops at a kind that it does not know, whose
 /// `featureLevel` is nil: if it skipped the entry, its state would differ from that of the other servers.
-package struct FrameKind: RawRepresentable, Sendable, Hashable {
-  package let rawValue: UInt8
-  package init(rawValue: UInt8) { self.rawValue = rawValue }
+@usableFromInline package struct FrameKind: RawRepresentable, Sendable, Hashable {
+  @usableFromInline package let rawValue: UInt8
+  @inlinable package init(rawValue: UInt8) { self.rawValue = rawValue }
+
+  @inlinable package static func == (left: FrameKind, right: FrameKind) -> Bool {
+    left.rawValue == right.rawValue
+  }
 
   /// An entry with records of the default log.
-  package static let data = FrameKind(rawValue: 1)
+  @inlinable package static var data: FrameKind { FrameKind(rawValue: 1) }
   /// A new leader's first entry, which is empty.
-  package static let noOperation = FrameKind(rawValue: 2)
-  package static let configuration = FrameKind(rawValue: 3)
-  package static let logStart = FrameKind(rawValue: 4)
-  package static let producers = FrameKind(rawValue: 5)
-  package static let settings = FrameKind(rawValue: 7)
+  @inlinable package static var noOperation: FrameKind { FrameKind(rawValue: 2) }
+  @inlinable package static var configuration: FrameKind { FrameKind(rawValue: 3) }
+  @inlinable package static var logStart: FrameKind { FrameKind(rawValue: 4) }
+  @inlinable package static var producers: FrameKind { FrameKind(rawValue: 5) }
+  @inlinable package static var settings: FrameKind { FrameKind(rawValue: 7) }
   /// An entry that sets the cluster's feature level.
-  package static let level = FrameKind(rawValue: 8)
-  package static let cursors = FrameKind(rawValue: 9)
+  @inlinable package static var level: FrameKind { FrameKind(rawValue: 8) }
+  @inlinable package static var cursors: FrameKind { FrameKind(rawValue: 9) }
   /// An entry with records of named logs (`PartHeader`). Before them it may have records of the default log or, from
   /// feature level 4 on, what an entry of the kind `logs` has.
-  package static let parts = FrameKind(rawValue: 10)
+  @inlinable package static var parts: FrameKind { FrameKind(rawValue: 10) }
   /// An entry that creates, changes or deletes named logs.
-  package static let logs = FrameKind(rawValue: 11)
+  @inlinable package static var logs: FrameKind { FrameKind(rawValue: 11) }
   /// An entry that changes consumer groups. If the change comes with records, the entry has the kind `parts`.
-  package static let groups = FrameKind(rawValue: 12)
+  @inlinable package static var groups: FrameKind { FrameKind(rawValue: 12) }
 
   package var hasRecords: Bool { self == .data || self == .parts }
 

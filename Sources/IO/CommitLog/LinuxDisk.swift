@@ -240,49 +240,41 @@ package final class LinuxFile: DiskFile {
   package func write(
     _ pieces: [UnsafeRawBufferPointer], at position: UInt64
   ) throws(CommitLogError) {
-    var position = position
-    var next = 0
-    var vectors: [iovec] = []
+    var position: UInt64 = position
+    // The first piece that is not completely written, and how many of its bytes are.
+    var (next, done): (Int, Int) = (0, 0)
     while next < pieces.count {
-      vectors.removeAll(keepingCapacity: true)
-      for piece in pieces[next..<min(pieces.count, next + LinuxFile.maxPieces)] {
-        vectors.append(
-          iovec(
-            iov_base: UnsafeMutableRawPointer(mutating: piece.baseAddress), iov_len: piece.count))
-      }
-      next += vectors.count
-      var first = 0
-      while first < vectors.count {
-        let rest = Int32(vectors.count - first)
-        let written = retrying {
-          vectors.withUnsafeBufferPointer {
-            pwritev(descriptor, $0.baseAddress.map { $0 + first }, rest, off_t(position))
-          }
-        }
-        guard written >= 0 else { throw failure(path, "pwritev", errno) }
-        guard written > 0 || vectors[first].iov_len == 0 else {
-          throw failure(path, "pwritev", EIO)
-        }
-        position += UInt64(written)
-        first = LinuxFile.advance(&vectors, from: first, by: written)
+      let written: Int = writeOnce(pieces, from: next, skipping: done, at: position)
+      guard written >= 0 else { throw failure(path, "pwritev", Int32(-written)) }
+      guard written > 0 || pieces[next].isEmpty else { throw failure(path, "pwritev", EIO) }
+      position += UInt64(written)
+      done += written
+      while next < pieces.count, done >= pieces[next].count {
+        done -= pieces[next].count
+        next += 1
       }
     }
   }
 
-  /// Removes `count` written bytes from the front of the vectors. Returns the number of the first vector with bytes
-  /// left.
-  private static func advance(_ vectors: inout [iovec], from first: Int, by count: Int) -> Int {
-    var first = first
-    var count = count
-    while first < vectors.count, count >= vectors[first].iov_len {
-      count -= vectors[first].iov_len
-      first += 1
+  /// Returns the number of bytes that one system call has written, or its negated error number.
+  private func writeOnce(
+    _ pieces: [UnsafeRawBufferPointer], from first: Int, skipping done: Int, at position: UInt64
+  ) -> Int {
+    let count: Int = min(pieces.count - first, LinuxFile.maxPieces)
+    return withUnsafeTemporaryAllocation(of: iovec.self, capacity: count) {
+      (vectors: UnsafeMutableBufferPointer<iovec>) -> Int in
+      for place in 0..<count {
+        let piece: UnsafeRawBufferPointer = pieces[first + place]
+        vectors[place] = iovec(
+          iov_base: UnsafeMutableRawPointer(mutating: piece.baseAddress), iov_len: piece.count)
+      }
+      vectors[0].iov_base = vectors[0].iov_base?.advanced(by: done)
+      vectors[0].iov_len -= done
+      let written: Int = retrying {
+        pwritev(descriptor, vectors.baseAddress, Int32(count), off_t(position))
+      }
+      return written < 0 ? -Int(errno) : written
     }
-    if first < vectors.count, count > 0 {
-      vectors[first].iov_base = vectors[first].iov_base.map { $0 + count }
-      vectors[first].iov_len -= count
-    }
-    return first
   }
 
   package func read(

@@ -18,6 +18,7 @@ extension LogEngine {
   /// opening then finishes the restart (`init(restart:)`).
   package func restart(_ restart: LogRestart) throws(CommitLogError) {
     try withWriter { (writer) throws(CommitLogError) in try writer.restart(restart) }
+    forgetDroppedObjects()
   }
 }
 

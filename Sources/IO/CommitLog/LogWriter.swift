@@ -18,6 +18,9 @@ struct LogWriter<D: Disk>: Sendable {
   /// The lock on the data folder; released by `close`.
   var lock: D.Lock?
   var tailDoubt: TailDoubt
+  /// The bytes and index entries of the current write. Valid only during `writeChunk`, and kept for their memory.
+  nonisolated(unsafe) var chunkPieces: [UnsafeRawBufferPointer] = []
+  var chunkEntries: [IndexEntry] = []
 
   var active: Segment<D.File> { view.segments[view.segments.count - 1] }
 
@@ -216,8 +219,8 @@ extension LogWriter {
     let index = segment.index
     let start = segment.end
     var end = start
-    var pieces: [UnsafeRawBufferPointer] = []
-    var entries: [IndexEntry] = []
+    chunkPieces.removeAll(keepingCapacity: true)
+    chunkEntries.removeAll(keepingCapacity: true)
     var lastFrame: UnsafeMutableRawPointer?
     var next = progress
     collecting: while next.batch < batches.count {
@@ -225,9 +228,10 @@ extension LogWriter {
       let firstFrame: Int = next.frame
       while next.frame < batch.frames {
         let frame = batch.finished[next.frame]
-        guard fits(frame, in: segment, index, behind: end, entries: index.count + entries.count)
+        guard
+          fits(frame, in: segment, index, behind: end, entries: index.count + chunkEntries.count)
         else { break }
-        entries.append(
+        chunkEntries.append(
           .init(
             relativeOffset: UInt32(frame.baseOffset - segment.baseOffset), position: end))
         end += UInt64(frame.length)
@@ -236,14 +240,14 @@ extension LogWriter {
         lastFrame = memory
         next.frame += 1
       }
-      batch.addBytes(of: firstFrame..<next.frame, to: &pieces)
+      batch.addBytes(of: firstFrame..<next.frame, to: &chunkPieces)
       guard next.frame == batch.frames else { break collecting }
       next = WriteProgress(batch: next.batch + 1, frame: 0)
     }
     if let lastFrame {
       let header = try LogWriter.checked(lastFrame)
-      try put(pieces, entries: entries.count, at: start, end: end, in: segment)
-      for entry in entries { index.append(entry) }
+      try putChunk(at: start, end: end, in: segment, index)
+      for entry in chunkEntries { index.append(entry) }
       segment.publish(end: end)
       view.tail.advance(past: header)
     }
@@ -261,19 +265,18 @@ extension LogWriter {
     }
   }
 
-  /// Writes and syncs `pieces`. If the disk is full, nothing of them stays in the store.
-  private mutating func put(
-    _ pieces: [UnsafeRawBufferPointer], entries: Int, at start: UInt64, end: UInt64,
-    in segment: Segment<D.File>
+  /// Writes and syncs `chunkPieces`. If the disk is full, nothing of them stays in the store.
+  private mutating func putChunk(
+    at start: UInt64, end: UInt64, in segment: Segment<D.File>, _ index: SegmentIndex<D.File>
   ) throws(CommitLogError) {
     try orPoison { (writer) throws(CommitLogError) in
-      try segment.index.reserve(atLeast: segment.index.count + entries)
+      try index.reserve(atLeast: index.count + writer.chunkEntries.count)
       try writer.allocate(upTo: end, in: segment)
       do throws(CommitLogError) {
         try ZeroFill.write(
           after: start..<end, upTo: segment.reserved, step: writer.options.reserveStep,
           to: segment.store)
-        try segment.store.write(pieces, at: start)
+        try segment.store.write(writer.chunkPieces, at: start)
       } catch .diskFull(let file) {
         // The disk can get full during the write if the file system reserves no space. Remove what was written.
         try writer.orPoison(always: true) { (_) throws(CommitLogError) in

@@ -1,18 +1,18 @@
 internal import Protobuf
 
 /// The fields of a record as pointers to memory elsewhere; valid only as long as that memory.
-package struct RecordFields {
-  package var value: UnsafeRawBufferPointer
-  package var key: UnsafeRawBufferPointer
+@usableFromInline package struct RecordFields {
+  @usableFromInline package var value: UnsafeRawBufferPointer
+  @usableFromInline package var key: UnsafeRawBufferPointer
   /// The headers, encoded as field 10 of log.v1.Record, with tags and lengths. The flags for an empty key and a null value
   /// (fields 12 and 13) follow them, so records without flags pay nothing for those.
-  package var headers: UnsafeRawBufferPointer
+  @usableFromInline package var headers: UnsafeRawBufferPointer
   /// The record's time, ns since 1970; 0 = the time of the append.
-  package var timestamp: UInt64
+  @usableFromInline package var timestamp: UInt64
   /// The producer's checksum of the record; 0 if there is none.
-  package var crc32c: UInt32
+  @usableFromInline package var crc32c: UInt32
 
-  package init(
+  @inlinable package init(
     value: UnsafeRawBufferPointer, key: UnsafeRawBufferPointer, headers: UnsafeRawBufferPointer,
     timestamp: UInt64, crc32c: UInt32
   ) {
@@ -66,7 +66,9 @@ enum RecordFormat {
 
   @inline(__always)
   static func varintSize(_ value: UInt64) -> Int {
-    (70 - (value | 1).leadingZeroBitCount) / 7
+    // A byte takes seven bits, and 9 / 64 is close enough to a seventh.
+    let highestBit: Int = (value | 1).leadingZeroBitCount ^ 63
+    return (highestBit &* 9 &+ 73) >> 6
   }
 
   @inline(__always)
@@ -125,7 +127,7 @@ enum RecordFormat {
 
   @inline(__always)
   private static func bytesSize(_ count: Int) -> Int {
-    count == 0 ? 0 : 1 + varintSize(UInt64(count)) + count
+    count == 0 ? 0 : 1 &+ varintSize(UInt64(count)) &+ count
   }
 
   /// Writes one record at `start` and returns its end. There must be space for its fields plus `maxOverhead`.
@@ -134,13 +136,15 @@ enum RecordFormat {
     _ fields: RecordFields, offset: UInt64, term: UInt64, timestamp: UInt64,
     to start: UnsafeMutableRawPointer
   ) -> UnsafeMutableRawPointer {
-    var size = bytesSize(fields.value.count) + bytesSize(fields.key.count) + fields.headers.count
-    if offset != 0 { size += 1 + varintSize(offset) }
-    if term != 0 { size += 1 + varintSize(term) }
-    if timestamp != 0 { size += 9 }
-    if fields.crc32c != 0 { size += 5 }
+    // The sum cannot overflow: there is space for it.
+    var size: Int =
+      bytesSize(fields.value.count) &+ bytesSize(fields.key.count) &+ fields.headers.count
+    if offset != 0 { size &+= 1 &+ varintSize(offset) }
+    if term != 0 { size &+= 1 &+ varintSize(term) }
+    if timestamp != 0 { size &+= 9 }
+    if fields.crc32c != 0 { size &+= 5 }
     start.storeBytes(of: tag, as: UInt8.self)
-    var place = writeVarint(UInt64(size), start + 1)
+    var place = writeVarint(UInt64(truncatingIfNeeded: size), start + 1)
     place = writeBytes(valueTag, fields.value, place)
     if offset != 0 {
       place.storeBytes(of: offsetTag, as: UInt8.self)

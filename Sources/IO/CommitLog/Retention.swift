@@ -297,7 +297,8 @@ extension LogEngine {
     to offset: UInt64, through index: UInt64, cause: RetentionStep.Cause,
     _ prepare: (_ last: UInt64) throws(CommitLogError) -> Bool
   ) throws(CommitLogError) -> RetentionStep? {
-    try withWriter { (writer) throws(CommitLogError) in
+    defer { forgetDroppedObjects() }
+    return try withWriter { (writer) throws(CommitLogError) in
       try writer.advanceStart(to: offset, through: index, cause, prepare)
     }
   }
@@ -323,8 +324,7 @@ extension LogEngine {
   package var defaultBytes: UInt64 {
     let view = currentView
     guard !view.offsets.isEmpty else { return 0 }
-    let packed: [UInt64] = view.defaultPacks.map { $0.header.defaultBytes }
-    return (packed + view.fromStart.defaultBytes).reduce(0, +)
+    return view.fromStart.defaultBytes.reduce(view.packedDefaultBytes, +)
   }
 
   /// How much of `defaultBytes` is in files whose records all lie before `offset`.

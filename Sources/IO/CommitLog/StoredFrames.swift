@@ -7,7 +7,7 @@ package struct FrameFault: Error, Equatable {
 package struct StoredFrames: Sendable {
   package private(set) var bytes: ArraySlice<UInt8> = []
   package private(set) var headers: [FrameHeader] = []
-  /// Position of each frame's first byte, counted from the start of `bytes`.
+  /// Where the frames after the first begin, counted from the start of `bytes`. So a single frame needs no array.
   private var starts: [Int] = []
 
   package init() {}
@@ -42,8 +42,10 @@ package struct StoredFrames: Sendable {
       else { throw FrameFault(what: "entry \(header.index) does not follow \(last.index)") }
     }
     headers.append(header)
-    starts.append(position)
+    if position > 0 { starts.append(position) }
   }
+
+  private func position(of place: Int) -> Int { place == 0 ? 0 : starts[place - 1] }
 
   private static func check(_ bytes: ArraySlice<UInt8>, at position: Int) throws(FrameFault)
     -> FrameHeader
@@ -67,20 +69,21 @@ package struct StoredFrames: Sendable {
 
   /// The body of the frame number `place`, without its header.
   package func body(_ place: Int) -> [UInt8] {
-    let start = bytes.startIndex + starts[place] + FrameHeader.size
+    let start = bytes.startIndex + position(of: place) + FrameHeader.size
     return Array(bytes[start..<start + Int(headers[place].bodyLength)])
   }
 
   /// The part of that body that is no records.
   package func control(_ place: Int) -> [UInt8] {
     let start =
-      bytes.startIndex + starts[place] + FrameHeader.size + headers[place].controlRange.lowerBound
+      bytes.startIndex + position(of: place) + FrameHeader.size
+      + headers[place].controlRange.lowerBound
     return Array(bytes[start..<start + headers[place].controlBytes])
   }
 
   /// The parts of the frame number `place`; nil if they are malformed.
   package func parts(_ place: Int) -> [PartHeader]? {
-    let (start, header) = (starts[place], headers[place])
+    let (start, header) = (position(of: place), headers[place])
     return bytes.withUnsafeBytes {
       header.parts(
         in: UnsafeRawBufferPointer(
@@ -91,8 +94,8 @@ package struct StoredFrames: Sendable {
   /// A batch with the frames from the entry `first` on, ready to be written. Uses the empty batch `spare`, if there is one.
   package func batch(from first: UInt64, into spare: FrameBatch? = nil) -> FrameBatch {
     let batch = spare ?? FrameBatch(capacity: min(bytes.count, 64 << 10))
-    for (header, start) in zip(headers, starts) where header.index >= first {
-      let from: Int = bytes.startIndex + start
+    for (place, header) in headers.enumerated() where header.index >= first {
+      let from: Int = bytes.startIndex + position(of: place)
       batch.appendStored(header, sharing: bytes[from..<from + header.frameBytes])
     }
     return batch

@@ -19,20 +19,16 @@ enum HTTP2Callbacks {
     }
     nghttp2_session_callbacks_set_on_begin_headers_callback(callbacks) { _, frame, user in
       guard let frame else { return 0 }
-      let header = UnsafeRawPointer(frame).load(as: nghttp2_frame_hd.self)
-      return session(user)._withUnsafeGuaranteedRef { $0.beganHeaders(header.stream_id) }
+      return session(user)._withUnsafeGuaranteedRef { $0.beganHeaders(UnsafeRawPointer(frame)) }
     }
-    nghttp2_session_callbacks_set_on_header_callback(callbacks) {
-      _, _, name, nameLength, value, valueLength, _, user in
-      session(user)._withUnsafeGuaranteedRef {
-        $0.header(name, nameLength, value, valueLength)
-      }
+    nghttp2_session_callbacks_set_on_header_callback2(callbacks) { _, _, name, value, _, user in
+      guard let name, let value else { return 0 }
+      return session(user)._withUnsafeGuaranteedRef { $0.header(name, value) }
     }
     nghttp2_session_callbacks_set_on_data_chunk_recv_callback(callbacks) {
-      raw, flags, id, data, length, user in
+      _, flags, id, data, length, user in
       let chunk = UnsafeRawBufferPointer(start: data, count: length)
-      let state = streamState(raw, id)
-      session(user)._withUnsafeGuaranteedRef { $0.dataChunk(chunk, state, flags) }
+      session(user)._withUnsafeGuaranteedRef { $0.dataChunk(chunk, $0.state(of: id), flags) }
       return 0
     }
     nghttp2_session_callbacks_set_on_frame_recv_callback(callbacks) { _, frame, user in
@@ -66,12 +62,6 @@ enum HTTP2Callbacks {
       _, _, frameHeader, length, source, user in
       guard let frameHeader, let state = sourceState(source) else { return 0 }
       return session(user)._withUnsafeGuaranteedRef { $0.sendData(state, frameHeader, length) }
-    }
-    nghttp2_session_callbacks_set_data_source_read_length_callback(callbacks) {
-      _, _, _, connectionWindow, streamWindow, maxFrame, _ in
-      min(
-        Int(connectionWindow), Int(streamWindow),
-        min(Int(maxFrame), HTTP2Session.largestDataFrame))
     }
   }
 

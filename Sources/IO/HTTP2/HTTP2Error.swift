@@ -36,6 +36,7 @@ package struct HTTP2ErrorCode: RawRepresentable, Equatable, Sendable {
   package init(rawValue: UInt32) { self.rawValue = rawValue }
 
   package static let noError = Self(rawValue: 0)
+  static let protocolError: HTTP2ErrorCode = Self(rawValue: 1)
   package static let internalError = Self(rawValue: 2)
   package static let flowControlError = Self(rawValue: 3)
   package static let refusedStream = Self(rawValue: 7)

@@ -4,11 +4,15 @@ import CNghttp2
 /// Other bytes are copied into the list, and again by nghttp2 on submission, so a list can be reused or released after
 /// any call that takes it.
 package final class HTTP2HeaderList {
-  private var fields: [nghttp2_nv] = []
+  /// The first `count` are in use. An array would be retained for each submission.
+  private var fields: UnsafeMutableBufferPointer<nghttp2_nv> = .allocate(capacity: 8)
+  private var count: Int = 0
   /// Names and values that are not static strings, in order.
   private var bytes: [UInt8] = []
 
   package init() {}
+
+  deinit { fields.deallocate() }
 
   package convenience init(_ fields: KeyValuePairs<StaticString, StaticString>) {
     self.init()
@@ -20,7 +24,7 @@ package final class HTTP2HeaderList {
     field.value = UnsafeMutablePointer(mutating: value.utf8Start)
     field.valuelen = value.utf8CodeUnitCount
     field.flags |= UInt8(NGHTTP2_NV_FLAG_NO_COPY_VALUE.rawValue)
-    fields.append(field)
+    add(field)
   }
 
   package func append(_ name: StaticString, _ value: String) {
@@ -28,7 +32,7 @@ package final class HTTP2HeaderList {
     let start = bytes.count
     bytes.append(contentsOf: value.utf8)
     field.valuelen = bytes.count - start
-    fields.append(field)
+    add(field)
   }
 
   package func append(_ name: String, _ value: String) {
@@ -36,19 +40,19 @@ package final class HTTP2HeaderList {
     bytes.append(contentsOf: name.utf8)
     let middle = bytes.count
     bytes.append(contentsOf: value.utf8)
-    fields.append(
+    add(
       nghttp2_nv(
         name: nil, value: nil, namelen: middle - start, valuelen: bytes.count - middle, flags: 0))
   }
 
   /// Calls `body` with the fields in nghttp2's format. The pointers are valid until `body` returns.
+  @inline(__always)
   func withFields<R>(_ body: (UnsafePointer<nghttp2_nv>?, Int) -> R) -> R {
-    if bytes.isEmpty {
-      return fields.withUnsafeBufferPointer { body($0.baseAddress, $0.count) }
-    }
+    defer { withExtendedLifetime(self) {} }
+    if bytes.isEmpty { return body(UnsafePointer(fields.baseAddress), count) }
     return bytes.withUnsafeMutableBufferPointer { bytes in
       var next = bytes.baseAddress
-      for i in fields.indices {
+      for i in 0..<count {
         if fields[i].flags & UInt8(NGHTTP2_NV_FLAG_NO_COPY_NAME.rawValue) == 0 {
           fields[i].name = next
           next = next.map { $0 + fields[i].namelen }
@@ -58,8 +62,19 @@ package final class HTTP2HeaderList {
           next = next.map { $0 + fields[i].valuelen }
         }
       }
-      return fields.withUnsafeBufferPointer { body($0.baseAddress, $0.count) }
+      return body(UnsafePointer(fields.baseAddress), count)
     }
+  }
+
+  private func add(_ field: nghttp2_nv) {
+    if count == fields.count {
+      let larger: UnsafeMutableBufferPointer<nghttp2_nv> = .allocate(capacity: 2 * count)
+      _ = larger.moveInitialize(fromContentsOf: fields)
+      fields.deallocate()
+      fields = larger
+    }
+    fields.initializeElement(at: count, to: field)
+    count += 1
   }
 
   private static func field(named name: StaticString) -> nghttp2_nv {

@@ -1,4 +1,4 @@
-/// Memory shared by the HTTP/2 sessions of one event loop: stream states, large buffers and memory for a header block.
+/// Memory shared by the HTTP/2 sessions of one event loop: stream states and large buffers.
 /// Not Sendable: a pool and its sessions are used on one thread.
 package final class HTTP2Pool {
   /// Largest buffer that an empty `ByteQueue` keeps for itself, in bytes.
@@ -14,9 +14,6 @@ package final class HTTP2Pool {
   private var freeStreams: UnsafeMutablePointer<StreamState>?
   private var freeStreamCount = 0
 
-  /// Memory for one header block, free for the next session that receives one.
-  private var spareBlock: (memory: UnsafeMutableRawPointer, bytes: Int)?
-
   package init() {}
 
   deinit {
@@ -27,20 +24,6 @@ package final class HTTP2Pool {
       stream.deallocate()
     }
     for spare in spares { spare.base.deallocate() }
-    spareBlock?.memory.deallocate()
-  }
-
-  func takeBlock(_ bytes: Int) -> UnsafeMutableRawPointer {
-    guard let spare = spareBlock, spare.bytes == bytes else {
-      return .allocate(byteCount: bytes, alignment: 16)
-    }
-    spareBlock = nil
-    return spare.memory
-  }
-
-  func giveBlock(_ memory: UnsafeMutableRawPointer, _ bytes: Int) {
-    spareBlock?.memory.deallocate()
-    spareBlock = (memory, bytes)
   }
 
   func take(atLeast length: Int) -> (base: UnsafeMutableRawPointer, capacity: Int) {

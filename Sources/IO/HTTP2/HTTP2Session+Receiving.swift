@@ -62,19 +62,22 @@ extension HTTP2Session {
     return flood.pointee.isExceeded ? stopFlood() : 0
   }
 
-  func beganHeaders(_ id: Int32) -> Int32 {
-    block.begin(pool)
+  func beganHeaders(_ frame: UnsafeRawPointer) -> Int32 {
+    let id: Int32 = frame.load(as: nghttp2_frame_hd.self).stream_id
+    block.begin()
     flood.pointee.headerBlockAccepted(to: id)
-    guard role == .server, nghttp2_session_get_stream_user_data(raw, id) == nil else { return 0 }
-    nghttp2_session_set_stream_user_data(raw, id, addStream(id))
+    guard role == .server else { return 0 }
+    let opensStream: Bool = frame.load(as: nghttp2_headers.self).cat == NGHTTP2_HCAT_REQUEST
+    rules = RequestRules(isTrailers: !opensStream)
+    if opensStream { nghttp2_session_set_stream_user_data(raw, id, addStream(id)) }
     return 0
   }
 
-  func header(
-    _ name: UnsafePointer<UInt8>?, _ nameLength: Int, _ value: UnsafePointer<UInt8>?,
-    _ valueLength: Int
-  ) -> Int32 {
-    block.append(name: name, nameLength, value: value, valueLength)
+  @inline(__always)
+  func header(_ name: OpaquePointer, _ value: OpaquePointer) -> Int32 {
+    let field: RequestRules.Role = block.append(
+      name: name, value: value, isRequest: role == .server)
+    guard rules.accept(field) else { return rejectBlock() }
     // Close the connection if the block is far over the limit: HPACK can expand a few bytes enormously (HPACK bomb).
     guard block.listSize <= 16 * settings.maxHeaderListSize else { return stopFlood() }
     guard wantsPause else { return 0 }
@@ -88,6 +91,10 @@ extension HTTP2Session {
     arrivedBytes += chunk.count
     frameBytesLeft -= chunk.count
     guard let state, let delegate else { return }
+    if let left: Int = state.pointee.bodyBytesLeft {
+      state.pointee.bodyBytesLeft = left - chunk.count
+      guard left >= chunk.count else { return resetMalformed(state.pointee.id) }
+    }
     if flags & UInt8(NGHTTP2_FLAG_END_STREAM.rawValue) != 0 {
       state.pointee.isLastFrame = true
       state.pointee.isLastChunk = frameBytesLeft == 0
@@ -101,6 +108,10 @@ extension HTTP2Session {
     switch UInt32(header.type) {
     case NGHTTP2_DATA.rawValue:
       guard endStream, let state = state(of: header.stream_id) else { break }
+      guard (state.pointee.bodyBytesLeft ?? 0) == 0 else {
+        resetMalformed(header.stream_id)
+        break
+      }
       state.pointee.peerEnded = true
       delegate?.receivedEnd(on: HTTP2Stream(state: state))
     case NGHTTP2_HEADERS.rawValue:
@@ -124,6 +135,8 @@ extension HTTP2Session {
 
   func closed(_ state: UnsafeMutablePointer<StreamState>, _ code: UInt32) {
     if code == 0, state.pointee.peerEnded, state.pointee.isEnded { flood.pointee.streamCompleted() }
+    // nghttp2 is about to free the stream, so a write by the delegate must submit nothing.
+    state.pointee.isIdle = false
     delegate?.streamClosed(HTTP2Stream(state: state), HTTP2ErrorCode(rawValue: code))
     release(state)
   }
@@ -141,6 +154,11 @@ extension HTTP2Session {
     endStream: Bool
   ) {
     flood.pointee.openBlock = 0
+    block.complete()
+    defer { block.end() }
+    if role == .server, !acceptRequestBlock(state, category, endStream: endStream) {
+      return resetMalformed(state.pointee.id)
+    }
     state.pointee.peerEnded = endStream
     var kind = HTTP2HeaderKind.trailers
     if category == NGHTTP2_HCAT_REQUEST {
@@ -151,11 +169,35 @@ extension HTTP2Session {
     }
     if kind == .request || kind == .response { state.pointee.hasFinalHeaders = true }
     delegate?.received(block, kind, on: HTTP2Stream(state: state), endStream: endStream)
-    block.end(pool)
   }
 
-  private func state(of id: Int32) -> UnsafeMutablePointer<StreamState>? {
-    nghttp2_session_get_stream_user_data(raw, id)?.assumingMemoryBound(to: StreamState.self)
+  /// Returns false if the complete header block makes the request malformed (RFC 9113 section 8.1).
+  private func acceptRequestBlock(
+    _ state: UnsafeMutablePointer<StreamState>, _ category: nghttp2_headers_category,
+    endStream: Bool
+  ) -> Bool {
+    if category == NGHTTP2_HCAT_REQUEST {
+      // The delegate refuses a block that has lost fields.
+      guard !block.isTooLarge else { return true }
+      guard block.revision == checkedRevision || rules.isComplete(block) else { return false }
+      checkedRevision = block.revision
+      state.pointee.bodyBytesLeft = rules.contentLength(block)
+      if !endStream { return true }
+    }
+    return endStream && (state.pointee.bodyBytesLeft ?? 0) == 0
+  }
+
+  /// Returns the code with which nghttp2 skips the rest of the header block.
+  @inline(never)
+  private func rejectBlock() -> Int32 {
+    block.removeAll()
+    resetMalformed(openHeaderBlock)
+    return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE.rawValue
+  }
+
+  /// RFC 9113 section 8.1.1.
+  private func resetMalformed(_ id: Int32) {
+    nghttp2_submit_rst_stream(raw, 0, id, HTTP2ErrorCode.protocolError.rawValue)
   }
 
   private func stopFlood() -> Int32 {

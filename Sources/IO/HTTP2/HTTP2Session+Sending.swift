@@ -4,6 +4,7 @@ extension HTTP2Session {
   /// Appends queued frames to `output` until none is left or `output` holds `limit` bytes. The last frame may exceed
   /// that.
   package func pump(into output: HTTP2Output, upTo limit: Int) throws(HTTP2Error) {
+    guard nghttp2_session_want_write(raw) != 0 else { return }
     self.output = output
     outputLimit = limit
     defer { self.output = nil }
@@ -32,6 +33,11 @@ extension HTTP2Session {
   }
 
   package var hasDrained: Bool { firstDrained != nil }
+
+  /// Whether the session goes on, and `pump` and `takeDrained` have nothing to do.
+  package var isQuiet: Bool {
+    !hasDrained && nghttp2_session_want_write(raw) == 0 && nghttp2_session_want_read(raw) != 0
+  }
 
   // MARK: - Messages
 
@@ -136,29 +142,29 @@ extension HTTP2Session {
     _ flags: UnsafeMutablePointer<UInt32>
   ) -> Int {
     let buffered = state.pointee.output.count
-    if buffered == 0, !state.pointee.isEnded {
-      state.pointee.isDeferred = true
-      return Int(NGHTTP2_ERR_DEFERRED.rawValue)
-    }
     let taken = min(length, buffered)
     if taken > 0 { flags.pointee |= NGHTTP2_DATA_FLAG_NO_COPY.rawValue }
-    if taken == buffered, state.pointee.isEnded {
-      flags.pointee |= NGHTTP2_DATA_FLAG_EOF.rawValue
-      if let trailers = state.pointee.trailers {
-        state.pointee.trailers = nil
-        flags.pointee |= NGHTTP2_DATA_FLAG_NO_END_STREAM.rawValue
-        _ = trailers.takeRetainedValue().withFields { fields, count in
-          nghttp2_submit_trailer(raw, state.pointee.id, fields, count)
-        }
+    guard taken == buffered else { return taken }
+    // Also if the stream goes on: to submit DATA again costs less than to be asked again, to defer and to resume.
+    flags.pointee |= NGHTTP2_DATA_FLAG_EOF.rawValue
+    if !state.pointee.isEnded {
+      state.pointee.isIdle = true
+      flags.pointee |= NGHTTP2_DATA_FLAG_NO_END_STREAM.rawValue
+    } else if let trailers = state.pointee.trailers {
+      state.pointee.trailers = nil
+      flags.pointee |= NGHTTP2_DATA_FLAG_NO_END_STREAM.rawValue
+      _ = trailers.takeRetainedValue().withFields { fields, count in
+        nghttp2_submit_trailer(raw, state.pointee.id, fields, count)
       }
     }
     return taken
   }
 
+  /// Always takes the frame, so that nghttp2 holds no DATA of an idle stream when `pump` returns.
   func sendData(
     _ state: UnsafeMutablePointer<StreamState>, _ frameHeader: UnsafePointer<UInt8>, _ length: Int
   ) -> Int32 {
-    guard let output, output.count < outputLimit else { return NGHTTP2_ERR_WOULDBLOCK.rawValue }
+    guard let output else { return NGHTTP2_ERR_CALLBACK_FAILURE.rawValue }
     output.append(frameHeader, 9)
     if let payload = state.pointee.output.prefix(length).baseAddress {
       output.append(payload, length)
@@ -166,7 +172,7 @@ extension HTTP2Session {
     state.pointee.output.drop(length)
     flood.pointee.refund(2)
     if state.pointee.output.count == 0, !state.pointee.isEnded { noteDrained(state) }
-    return 0
+    return output.count < outputLimit ? 0 : NGHTTP2_ERR_PAUSE.rawValue
   }
 
   /// After a complete response, resets a request that the client is still sending. The code NO_ERROR tells the client
@@ -193,9 +199,13 @@ extension HTTP2Session {
   }
 
   private func wake(_ state: UnsafeMutablePointer<StreamState>) {
-    guard state.pointee.isDeferred else { return }
-    state.pointee.isDeferred = false
-    nghttp2_session_resume_data(raw, state.pointee.id)
+    guard state.pointee.isIdle else { return }
+    state.pointee.isIdle = false
+    var source: nghttp2_data_provider = provider(state)
+    let flags: UInt8 = UInt8(NGHTTP2_FLAG_END_STREAM.rawValue)
+    if nghttp2_submit_data(raw, flags, state.pointee.id, &source) != 0 {
+      reset(HTTP2Stream(state: state), .internalError)
+    }
   }
 
   private func noteDrained(_ state: UnsafeMutablePointer<StreamState>) {

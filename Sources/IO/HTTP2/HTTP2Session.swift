@@ -8,9 +8,6 @@ import CNghttp2
 package final class HTTP2Session {
   package enum Role: Sendable { case client, server }
 
-  /// Largest payload of a DATA frame to send, in bytes, even if the peer allows more. A TLS record can hold as much.
-  static let largestDataFrame = 16 << 10
-
   package let role: Role
   package let settings: HTTP2Settings
   /// Receives the session's events; not retained. Must be set before the first `receive`.
@@ -35,6 +32,10 @@ package final class HTTP2Session {
   @exclusivity(unchecked) var arrivedBytes = 0
   /// Bytes of the current DATA frame that are still to be received, padding included.
   @exclusivity(unchecked) var frameBytesLeft = 0
+  /// Checks the current header block, on a server.
+  @exclusivity(unchecked) var rules: RequestRules = RequestRules(isTrailers: false)
+  /// The revision of the latest header block that was a complete request.
+  @exclusivity(unchecked) var checkedRevision: Int = -1
   /// Target of the running `pump` call; nil outside `pump`.
   var output: HTTP2Output?
   var outputLimit = 0
@@ -64,7 +65,7 @@ package final class HTTP2Session {
       firstDrained = state.pointee.nextDrained
       pool.giveStream(state)
     }
-    block.deallocate(into: pool)
+    block.deallocate()
     flood.deallocate()
   }
 
@@ -81,6 +82,8 @@ package final class HTTP2Session {
     nghttp2_option_set_max_settings(options, 32)
     distlog_option_set_no_reset_limit(options)
     if role == .client { nghttp2_option_set_peer_max_concurrent_streams(options, 100) }
+    // `RequestRules` replaces these checks.
+    if role == .server { nghttp2_option_set_no_http_messaging(options, 1) }
     let user = Unmanaged.passUnretained(self).toOpaque()
     var memory = pool.smallBlocks.functions
     let code =
@@ -136,6 +139,13 @@ package final class HTTP2Session {
   }
 
   // MARK: - Open streams
+
+  /// The state of a stream that nghttp2 reports. Most frames are of the newest one.
+  @inline(__always)
+  func state(of id: Int32) -> UnsafeMutablePointer<StreamState>? {
+    if let firstStream, firstStream.pointee.id == id { return firstStream }
+    return nghttp2_session_get_stream_user_data(raw, id)?.assumingMemoryBound(to: StreamState.self)
+  }
 
   func addStream(_ id: Int32) -> UnsafeMutablePointer<StreamState> {
     let state = pool.takeStream(id: id)

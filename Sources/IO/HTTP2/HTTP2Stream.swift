@@ -13,9 +13,11 @@ struct StreamState {
   var previous: UnsafeMutablePointer<StreamState>?
   /// Next stream in the session's list of streams whose output buffer `pump` has emptied.
   var nextDrained: UnsafeMutablePointer<StreamState>?
+  /// Bytes that a request with `content-length` has yet to send. Negative if it has sent too many.
+  var bodyBytesLeft: Int?
   var isOnDrainedList = false
-  /// Whether nghttp2 was told that the stream has nothing to send. The next write must then resume the stream.
-  var isDeferred = false
+  /// Whether nghttp2 has taken all of `output`, and no longer asks for more. The next write must then submit DATA.
+  var isIdle: Bool = false
   /// Whether this side has ended the stream: no more bytes can be written.
   var isEnded = false
   /// Whether the HEADERS frame was submitted without END_STREAM, so that a body can be written.

@@ -126,6 +126,9 @@ package final class ClientCall {
     connection.outputAdded()
   }
 
+  /// Sends the connection's output now, not at the end of this event loop tick. Not for use in a `ClientCallHandler`.
+  package func flush() { connection?.flushIfScheduled() }
+
   /// Ends the request: no more messages follow.
   package func halfClose() {
     guard state.halfClose() else { return }

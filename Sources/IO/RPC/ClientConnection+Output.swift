@@ -9,11 +9,11 @@ extension ClientConnection {
 
   /// Sends output until the socket accepts no more. Calls that have nothing left to send are asked for more.
   func flush() {
-    guard let context, phase != .closed, !isFlushing else { return }
+    guard let socket, phase != .closed, !isFlushing else { return }
     isFlushing = true
     serveWaiting()
     sendPendingTLS()
-    if tls == nil || tls?.state == .established { pump(context) }
+    if tls == nil || tls?.state == .established { pump(to: socket) }
     isFlushing = false
     // Streams may have ended in `pump`, too, so that more waiting calls can start.
     serveWaiting()
@@ -26,26 +26,25 @@ extension ClientConnection {
     owner.capacityFreed()
   }
 
-  /// Writes output piece by piece while the socket accepts it. Lets the event loop do other work after 16 pieces.
-  private func pump(_ context: ChannelHandlerContext) {
+  /// Writes output piece by piece while the socket accepts it. Lets the event loop do other work after `maxPiecesPerTurn`.
+  private func pump(to socket: SocketWriter) {
     let output = memory.output
     do {
       for _ in 0..<Self.maxPiecesPerTurn {
-        guard context.channel.isWritable else { return }
+        guard socket.isWritable else { return }
         output.removeAll()
-        var hadDrained: Bool
         repeat {
           try session.pump(into: output, upTo: Self.pieceBytes)
-          hadDrained = session.hasDrained && output.count < Self.pieceBytes
-          if hadDrained { session.takeDrained { Self.call(of: $0)?.readyToSend() } }
-        } while hadDrained
+          guard output.count < Self.pieceBytes else { break }
+          hasNewOutput = false
+          session.takeDrained { Self.call(of: $0)?.readyToSend() }
+        } while hasNewOutput
         if output.count == 0 { return }
         let isAll: Bool = output.count < Self.pieceBytes
-        try send(output.bytes, context)
+        try send(output.bytes, to: socket)
         if isAll { return }
       }
-      isFlushing = false
-      outputAdded()
+      owner.eventLoop.assumeIsolated().execute { self.flush() }
     } catch let error as TLSError {
       fail(.tls, error.description)
     } catch {
@@ -53,7 +52,7 @@ extension ClientConnection {
     }
   }
 
-  private func send(_ bytes: UnsafeRawBufferPointer, _ context: ChannelHandlerContext) throws {
+  private func send(_ bytes: UnsafeRawBufferPointer, to socket: SocketWriter) throws {
     let room = tls?.maxCiphertextBytes(for: bytes.count) ?? bytes.count
     memory.wire.clear(minimumCapacity: room)
     try memory.wire.writeWithUnsafeMutableBytes(minimumWritableBytes: room) { target in
@@ -61,16 +60,16 @@ extension ClientConnection {
       target.copyMemory(from: bytes)
       return bytes.count
     }
-    context.writeAndFlush(wrapOutboundOut(memory.wire), promise: nil)
+    socket.send(memory.wire)
   }
 
   /// Sends pending TLS handshake messages and alerts.
   func sendPendingTLS() {
-    guard let tls, let context, tls.pendingBytes > 0 else { return }
-    var buffer = context.channel.allocator.buffer(capacity: tls.pendingBytes)
+    guard let tls, tls.pendingBytes > 0, let socket else { return }
+    var buffer: ByteBuffer = ByteBufferAllocator().buffer(capacity: tls.pendingBytes)
     _ = buffer.writeWithUnsafeMutableBytes(minimumWritableBytes: tls.pendingBytes) {
       tls.takePending(into: $0)
     }
-    context.writeAndFlush(wrapOutboundOut(buffer), promise: nil)
+    socket.send(buffer)
   }
 }

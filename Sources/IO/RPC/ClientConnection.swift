@@ -1,6 +1,7 @@
 internal import GRPCWire
 import HTTP2
 import NIOCore
+import Serving
 import TLS
 
 /// A TCP connection to a server: TLS, HTTP/2 and the calls in one channel handler.
@@ -9,7 +10,6 @@ import TLS
 /// channel's event loop only.
 final class ClientConnection: ChannelInboundHandler {
   typealias InboundIn = ByteBuffer
-  typealias OutboundOut = ByteBuffer
 
   enum Phase: Equatable {
     case handshaking, awaitingSettings, ready, draining, closed
@@ -21,11 +21,17 @@ final class ClientConnection: ChannelInboundHandler {
   let owner: ChannelCore
   let memory: ClientMemory
   var tls: TLSSession?
-  var context: ChannelHandlerContext?
+  var context: ChannelHandlerContext? {
+    didSet { socket = context.map { SocketWriter($0.channel) } }
+  }
+  private(set) var socket: SocketWriter?
+  private let tickQueue: TickQueue
   private let headers: RequestHeaders
   private var isReading = false
   var isFlushing = false
   private var isFlushScheduled = false
+  /// Set by `outputAdded`.
+  var hasNewOutput: Bool = false
   private var isInputOver = false
   /// Highest stream that the server may have processed, according to its GOAWAY frame.
   var lastStreamID = Int32.max
@@ -38,6 +44,7 @@ final class ClientConnection: ChannelInboundHandler {
     self.configuration = configuration
     self.owner = owner
     memory = ClientMemory.current
+    tickQueue = TickQueue.of(owner.eventLoop)
     var settings = HTTP2Settings()
     settings.streamWindow = configuration.streamWindow
     settings.connectionWindow = configuration.connectionWindow
@@ -84,12 +91,14 @@ final class ClientConnection: ChannelInboundHandler {
 
   /// Schedules a flush at the end of this event loop tick, unless one will happen anyway.
   func outputAdded() {
-    guard !isReading, !isFlushing, !isFlushScheduled, let context else { return }
+    hasNewOutput = true
+    guard !isReading, !isFlushing, !isFlushScheduled else { return }
     isFlushScheduled = true
-    context.eventLoop.assumeIsolated().execute {
-      self.isFlushScheduled = false
-      self.flush()
-    }
+    tickQueue.add { self.flushIfScheduled() }
+  }
+
+  func flushIfScheduled() {
+    if exchange(&isFlushScheduled, with: false) { flush() }
   }
 
   /// Fails all open calls, sends a GOAWAY and closes the connection.
@@ -105,7 +114,6 @@ final class ClientConnection: ChannelInboundHandler {
   func close() {
     tls?.close()
     sendPendingTLS()
-    context?.flush()
     context?.close(promise: nil)
   }
 

@@ -42,6 +42,7 @@ package final class LoopTurns {
   /// Times from which on input and work have to wait. nil: no input, or no work, since the last poll of the sockets.
   private var inputEnd: NIODeadline?
   private var workEnd: NIODeadline?
+  private lazy var tickQueue: TickQueue = .of(eventLoop)
   private let nextTurn: AfterPoll
   private var isTurnPending = false
 
@@ -126,7 +127,7 @@ package final class LoopTurns {
   private func newEnd(_ now: NIODeadline) -> NIODeadline {
     if inputEnd == nil, workEnd == nil {
       // The event loop runs this task after it has read all sockets that have data. Then it polls again.
-      eventLoop.assumeIsolated().execute { (self.inputEnd, self.workEnd) = (nil, nil) }
+      tickQueue.add { (self.inputEnd, self.workEnd) = (nil, nil) }
     }
     return now + Self.inputTime
   }

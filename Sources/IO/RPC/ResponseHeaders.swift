@@ -4,7 +4,9 @@ import HTTP2
 /// Prebuilt response headers, one set for each event loop.
 final class ResponseHeaders {
   /// Response headers, sent before the first message.
-  let begin = HTTP2HeaderList([
+  let begin = HTTP2HeaderList([":status": "200", "content-type": "application/grpc"])
+  /// The same for the first response of a connection, and for a call with compressed requests.
+  let beginWithEncodings: HTTP2HeaderList = HTTP2HeaderList([
     ":status": "200", "content-type": "application/grpc",
     "grpc-accept-encoding": "identity,deflate,gzip",
   ])
@@ -12,7 +14,6 @@ final class ResponseHeaders {
   let ok = HTTP2HeaderList(["grpc-status": "0"])
 
   func trailers(_ status: Status) -> HTTP2HeaderList {
-    if status.code == .ok, status.message.isEmpty, status.details.isEmpty { return ok }
     let list = HTTP2HeaderList()
     for entry in status.trailers().entries { list.append(entry.name, entry.value) }
     return list

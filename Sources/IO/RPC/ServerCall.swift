@@ -35,6 +35,7 @@ package final class ServerCall {
   /// Nil unless the call is traced (`beginSpan`).
   package internal(set) var span: Span?
 
+  private let loop: ServerLoop
   private(set) var route: ServiceRouter.Route
   // Not checked for overlapping accesses, which would cost each message: a change of the state calls nothing.
   @exclusivity(unchecked) var state: ServerCallState
@@ -74,6 +75,7 @@ package final class ServerCall {
     self.route = route
     self.stream = stream
     self.owner = owner
+    loop = owner.loop
     connection = owner.info
     startedAt = owner.readAt
     state = ServerCallState(shape: route.method.shape)
@@ -134,13 +136,19 @@ package final class ServerCall {
     _ fill: (_ index: Int, UnsafeMutableRawBufferPointer) -> Int
   ) {
     let size = count * (MessagePrefix.size + capacity)
-    guard maySend(size) else { return fail(.noMemory(limit: owner?.loop.maxHeldBytes ?? 0)) }
+    guard maySend(size) else { return fail(.noMemory(limit: loop.maxHeldBytes)) }
     let outbound = state.sendMessage()
-    guard outbound != .ignore, let stream, let owner, let session = owner.session else { return }
+    if case .ignore = outbound { return }
+    guard let stream, let owner, let session = owner.session else { return }
     precondition(
       count == 1 || state.shape.streamsResponses, "a call with a single response has \(count)")
-    if outbound == .headersAndMessage {
-      session.respond(owner.loop.headers.begin, endStream: false, on: stream)
+    if case .headersAndMessage = outbound {
+      if owner.hasNamedEncodings, !hasEncoding {
+        session.respond(loop.headers.begin, endStream: false, on: stream)
+      } else {
+        owner.hasNamedEncodings = true
+        session.respond(loop.headers.beginWithEncodings, endStream: false, on: stream)
+      }
       guard !stream.isEnded else { return }
     }
     session.write(size, on: stream) { target in
@@ -169,7 +177,7 @@ package final class ServerCall {
   }
 
   /// Whether `runFairly` would run a body at once. Asking first saves allocating the closure.
-  package var mayRunNow: Bool { owner?.loop.turns.mayRunNow ?? true }
+  package var mayRunNow: Bool { stream == nil || loop.turns.mayRunNow }
 
   /// Lets the client send `bytes` more. Handlers that set `managesFlowControl` call this for each message.
   package func giveBack(_ bytes: Int) {
@@ -187,20 +195,23 @@ package final class ServerCall {
 
   /// Ends the call with `status`. Messages sent before still reach the client.
   package func finish(_ status: Status = .ok) {
-    if state.isOpen { owner?.loop.countEnd(of: self, status) }
-    let ending = state.finish(status)
+    guard state.isOpen, let stream, let owner else { return }
+    loop.countEnd(of: self, status)
+    if state.finishIfPlain(status) {
+      owner.session?.end(stream, trailers: loop.headers.ok)
+    } else {
+      switch state.finish(status) {
+      case .ignore: break
+      case .trailers(let status):
+        owner.session?.end(stream, trailers: loop.headers.trailers(status))
+      case .trailersOnly(let status):
+        owner.session?.respond(loop.headers.trailersOnly(status), endStream: true, on: stream)
+      }
+    }
     handler = nil
     if queuedBytes > 0 || backlog != nil { dropQueued() }
-    releaseMemory(reservedBytes)
-    guard let stream, let owner, let session = owner.session else { return }
-    switch ending {
-    case .ignore: return
-    case .trailers(let status):
-      session.end(stream, trailers: owner.loop.headers.trailers(status))
-    case .trailersOnly(let status):
-      session.respond(owner.loop.headers.trailersOnly(status), endStream: true, on: stream)
-    }
-    owner.needsFlush()
+    if reservedBytes > 0 { releaseMemory(reservedBytes) }
+    if owner.session != nil { owner.needsFlush() }
   }
 
   /// Ends the call like `finish(_:)`, but resets the stream if the client has not read all responses after
@@ -259,42 +270,58 @@ package final class ServerCall {
     unreturnedBytes += chunk.count
     receivedBytes += chunk.count
     guard state.takesInput, !dropsRequest else { return updateWindow() }
-    let rest = deframer.isMidMessage ? chunk : deliverWhole(chunk)
-    if rest.count > 0 {
-      do throws(FramingError) {
-        // Use a local variable, because `feed` calls the handler, which may call methods that access `self.deframer`.
-        var deframer = self.deframer
-        self.deframer = MessageDeframer()
-        deframer.trustsLengths = owner?.isPeer == true
-        // If the call accepts no more input, the deframer is dropped with its buffer.
-        defer { if state.takesInput { self.deframer = deframer } }
-        try deframer.feed(rest, limit: route.maxMessageBytes, hasEncoding: hasEncoding) {
-          message in
-          // Passing the method itself would allocate.
-          deliver(message.bytes, isCompressed: message.isCompressed) { message.kept() }
-        }
-      } catch {
-        failInOrder(state.receivedBadFraming(error))
-      }
+    let missing: Int = min(deframer.missingBytes, chunk.count)
+    var rest: UnsafeRawBufferPointer = chunk
+    if missing > 0 {
+      deframe(UnsafeRawBufferPointer(rebasing: chunk[..<missing]))
+      rest = UnsafeRawBufferPointer(rebasing: chunk[missing...])
     }
-    if rest.count > 0 || heldMessage != nil || backlog != nil { countQueued() }
+    if missing == 0 || state.takesInput && !deframer.isMidMessage { deliverWhole(&rest) }
+    if rest.count > 0, state.takesInput { deframe(rest) }
+    if missing > 0 || rest.count > 0 || heldMessage != nil || backlog != nil { countQueued() }
     updateWindow()
   }
 
-  /// Delivers the complete, uncompressed messages at the start of `chunk` without copying them. Returns the remaining
-  /// bytes, which the deframer must process.
-  private func deliverWhole(_ chunk: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer {
+  /// Processes bytes of messages that may be incomplete, compressed or invalid.
+  private func deframe(_ bytes: UnsafeRawBufferPointer) {
+    do throws(FramingError) {
+      // Use a local variable, because `feed` calls the handler, which may call methods that access `self.deframer`.
+      var deframer = self.deframer
+      self.deframer = MessageDeframer()
+      deframer.trustsLengths = owner?.isPeer == true
+      // If the call accepts no more input, the deframer is dropped with its buffer.
+      defer { if state.takesInput { self.deframer = deframer } }
+      try deframer.feed(bytes, limit: route.maxMessageBytes, hasEncoding: hasEncoding) { message in
+        // Passing the method itself would allocate.
+        deliver(message.bytes, isCompressed: message.isCompressed) { message.kept() }
+      }
+    } catch {
+      failInOrder(state.receivedBadFraming(error))
+    }
+  }
+
+  /// Removes the complete, uncompressed messages from the start of `rest`, and delivers them without a copy.
+  private func deliverWhole(_ rest: inout UnsafeRawBufferPointer) {
     let limit = route.maxMessageBytes
-    var rest = chunk
-    while let base = rest.baseAddress, rest.count >= MessagePrefix.size,
-      base.load(as: UInt8.self) == 0
-    {
-      let length = Int(UInt32(bigEndian: base.loadUnaligned(fromByteOffset: 1, as: UInt32.self)))
-      let end = MessagePrefix.size + length
-      guard length <= limit, end <= rest.count else { break }
-      let message = UnsafeRawBufferPointer(start: base + MessagePrefix.size, count: length)
+    while let (message, after) = MessagePrefix.split(rest, limit: limit) {
       deliver(message, isCompressed: false) { [UInt8](message)[...] }
-      rest = UnsafeRawBufferPointer(start: base + end, count: rest.count - end)
+      rest = after.isEmpty ? after : deliverFollowing(after)
+    }
+  }
+
+  /// Passes further small messages of a stream to the handler, as long as `deliver` would do nothing else. Returns the rest.
+  private func deliverFollowing(_ bytes: UnsafeRawBufferPointer) -> UnsafeRawBufferPointer {
+    guard let owner, let handler else { return bytes }
+    let route: ServiceRouter.Route = self.route
+    let limit: Int = min(route.maxMessageBytes, Self.largeMessageBytes - 1)
+    var rest: UnsafeRawBufferPointer = bytes
+    while let (message, after) = MessagePrefix.split(rest, limit: limit), state.isStreaming,
+      backlog == nil, authorizedGeneration == route.generation.load(ordering: .acquiring),
+      owner.countsWithoutCheck(message.count)
+    {
+      handler.receive(message, on: self)
+      if managesFlowControl { unreturnedBytes -= message.count }
+      rest = after
     }
     return rest
   }
@@ -323,15 +350,15 @@ package final class ServerCall {
 
   /// Called when the HTTP/2 stream was closed. If the call had not ended, its handler is notified with `reason`.
   func closed(_ reason: CallEnd) {
-    if state.isOpen { owner?.loop.countEnd(of: self, Status(.cancelled, "")) }
+    if state.isOpen { loop.countEnd(of: self, Status(.cancelled, "")) }
     let inbound = state.receivedReset()
-    if let counted = counted.take() { owner?.loop.openCalls.end(counted) }
+    if let counted = counted.take() { loop.openCalls.end(counted) }
     if queuedBytes > 0 || backlog != nil { dropQueued() }
-    releaseMemory(reservedBytes)
+    if reservedBytes > 0 { releaseMemory(reservedBytes) }
     if undeliveredBytes > 0 { uncountResponse() }
     stream = nil
     owner = nil
-    guard inbound == .deliver else { return }
+    guard case .deliver = inbound else { return }
     let last = handler
     handler = nil
     last?.ended(reason, on: self)
@@ -359,6 +386,7 @@ package final class ServerCall {
 
   // MARK: - Details
 
+  /// A check that is added here or to `pass` must also end the loop of `deliverFollowing`.
   @inline(__always)
   private func deliver(
     _ message: UnsafeRawBufferPointer, isCompressed: Bool, kept: () -> ArraySlice<UInt8>
@@ -420,7 +448,7 @@ package final class ServerCall {
 
   func updateWindow() {
     guard unreturnedBytes > 0, backlog == nil, bufferedBytes <= Self.maxUnsentBytes else { return }
-    if let stream, let owner, let session = owner.session {
+    if let stream, !stream.isLastChunk, let owner, let session = owner.session {
       session.giveBack(unreturnedBytes, on: stream)
       if !owner.isReading { owner.needsFlush() }
     }

@@ -8,7 +8,11 @@ extension ServerConnection: HTTP2SessionDelegate {
     endStream: Bool
   ) {
     if kind == .request {
-      startCall(RequestFields(block, loop.router), block, on: stream)
+      if let last = lastPlainRequest, last.revision == block.revision {
+        start(last.route, timeout: last.timeout, metadata: nil, on: stream)
+      } else {
+        startCall(RequestFields(block, loop.router), block, on: stream)
+      }
       // A few bytes of HPACK can repeat long headers, and a token that has to be verified.
       if !hasTime(for: Self.workOfHeaders) { session?.pauseAtNextHeader() }
     }
@@ -62,6 +66,7 @@ extension ServerConnection: HTTP2SessionDelegate {
     guard let route = fields.route, fields.isPlain else {
       return startUnusualCall(fields, block, on: stream)
     }
+    lastPlainRequest = (block.revision, route, fields.timeout)
     start(route, timeout: fields.timeout, metadata: nil, on: stream)
   }
 

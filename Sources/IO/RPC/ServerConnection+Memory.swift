@@ -102,8 +102,9 @@ extension ServerCall {
   private static let alwaysSentBytes = 8 << 10
 
   /// Whether the memory limit allows the server to buffer a response message of `size` bytes until the client reads it.
+  @inline(__always)
   func maySend(_ size: Int) -> Bool {
-    let held = state.shape == .serverStreaming ? bufferedBytes : 0
+    let held: Int = if case .serverStreaming = state.shape { bufferedBytes } else { 0 }
     guard held + size > Self.alwaysSentBytes, let owner, isOpen else { return true }
     return owner.hasCapacity(for: size)
   }

@@ -17,6 +17,11 @@ extension ServerConnection {
     if hadLargeWrite { waitToSend() } else { sendChunk() }
   }
 
+  /// Whether there is nothing to send, to ask calls for, or to close.
+  private var isQuiet: Bool {
+    !isClosing && !hasWaitingResponses && session?.isQuiet == true && (tls?.pendingBytes ?? 0) == 0
+  }
+
   private func waitToSend() {
     isWaitingToSend = true
     loop.turns.waitToSend(self)
@@ -25,43 +30,43 @@ extension ServerConnection {
   /// Sends one chunk of output: about `ServerLoop.turnBytes`. Called when the connection's turn comes.
   func sendChunk() {
     isWaitingToSend = false
-    guard !isFlushing, !isReading, !speaksPlainText, let context else { return }
+    guard !isFlushing, !isReading, !isQuiet, !speaksPlainText, let socket else { return }
     isFlushing = true
     let wasBusy = loop.isBusy
     loop.isBusy = true
-    let hasSentAll = sendChunk(context)
+    let hasSentAll = sendChunk(socket)
     loop.isBusy = wasBusy
     isFlushing = false
-    if hasSentAll, isClosing || session?.isFinished == true { finishClosing(context) }
+    if hasSentAll, isClosing || session?.isFinished == true { finishClosing(socket) }
   }
 
   /// Sends buffered output. Asks no calls for more, because a call of another connection may just be using buffers that
   /// all calls of the event loop share.
   func sendReady() {
-    guard !isWaitingToSend, !hadLargeWrite, !isFlushing, !isReading, !speaksPlainText, let context,
-      context.channel.isWritable
+    guard !isWaitingToSend, !hadLargeWrite, !isFlushing, !isReading, !speaksPlainText, let socket,
+      socket.isWritable
     else { return }
     isFlushing = true
     loop.isBusy = true
     loop.output.removeAll()
     fillOutput(asksForMore: false)
-    if write(context) { context.flush() }
+    _ = write(socket)
     loop.isBusy = false
     isFlushing = false
   }
 
   /// Returns true if all output was sent that flow control allows. If not, sending continues when the socket accepts
   /// more data or when the connection's turn comes again.
-  private func sendChunk(_ context: ChannelHandlerContext) -> Bool {
+  private func sendChunk(_ socket: SocketWriter) -> Bool {
     var sent = 0
     while sent < ServerLoop.turnBytes {
-      guard context.channel.isWritable else { return false }
+      guard socket.isWritable else { return false }
+      if sent > 0, isQuiet { return true }
       loop.output.removeAll()
       fillOutput()
-      guard write(context) else { return true }
       sent += loop.output.count
+      guard write(socket) else { return true }
       hadLargeWrite = sent >= TLSSession.maxRecordBytes
-      context.flush()
     }
     waitToSend()
     return false
@@ -90,12 +95,12 @@ extension ServerConnection {
 
   private var isEstablished: Bool {
     guard let tls else { return true }
-    return tls.state == .established || tls.state == .closedByPeer
+    return tls.isEstablished || tls.state == .closedByPeer
   }
 
   /// Writes the output buffer to the socket, encrypted if TLS is used, and pending TLS messages. Returns false if there
   /// was nothing to write.
-  private func write(_ context: ChannelHandlerContext) -> Bool {
+  private func write(_ socket: SocketWriter) -> Bool {
     let plain = loop.output.bytes
     loop.statistics.sentBytes += UInt64(plain.count)
     guard plain.count > 0 || (tls?.pendingBytes ?? 0) > 0 else { return false }
@@ -114,18 +119,18 @@ extension ServerConnection {
         return tls.takePending(into: target)
       }
     }
-    context.write(wrapOutboundOut(loop.wire), promise: nil)
+    socket.send(loop.wire)
     return true
   }
 
-  private func finishClosing(_ context: ChannelHandlerContext) {
+  private func finishClosing(_ socket: SocketWriter) {
     startClosing()
     if let tls {
       tls.close()
       loop.output.removeAll()
-      if write(context) { context.flush() }
+      _ = write(socket)
     }
     tearDown()
-    context.close(promise: nil)
+    context?.close(promise: nil)
   }
 }

@@ -2,6 +2,7 @@ import GRPCWire
 import HTTP2
 import Logging
 import NIOCore
+import Serving
 import TLS
 
 /// A client's connection to the server: TLS, HTTP/2 and the gRPC calls in one channel handler. Input is processed as it
@@ -18,6 +19,7 @@ final class ServerConnection: ChannelDuplexHandler {
   /// The HTTP/2 session. nil before the TLS handshake is complete and after the connection has ended.
   var session: HTTP2Session?
   var context: ChannelHandlerContext?
+  private(set) var socket: SocketWriter?
   /// Index of this connection in `ServerLoop.connections`.
   var listIndex: Int?
   /// Whether the client is another server of the cluster. Set when the client is admitted.
@@ -70,6 +72,10 @@ final class ServerConnection: ChannelDuplexHandler {
   /// Stream with an incomplete header block at the last check, or 0. `openHeaderBlockAt`: when first found.
   var openHeaderBlock: Int32 = 0
   var openHeaderBlockAt: NIODeadline
+  /// What the latest ordinary request has asked for, and the revision of its header block. The next one is often the same.
+  var lastPlainRequest: (revision: Int, route: ServiceRouter.Route, timeout: Duration?)?
+  /// Whether a response has had `grpc-accept-encoding`.
+  var hasNamedEncodings: Bool = false
   /// Objects of ended calls, to be used again for new calls.
   var spareCalls: [ServerCall] = []
   /// Buffered bytes of incomplete requests, over all calls.
@@ -116,7 +122,10 @@ final class ServerConnection: ChannelDuplexHandler {
 
   // MARK: - Channel events
 
-  func handlerAdded(context: ChannelHandlerContext) { self.context = context }
+  func handlerAdded(context: ChannelHandlerContext) {
+    self.context = context
+    socket = SocketWriter(context.channel)
+  }
 
   func channelActive(context: ChannelHandlerContext) {
     guard loop.add(self) else {
@@ -131,7 +140,12 @@ final class ServerConnection: ChannelDuplexHandler {
   func channelRead(context: ChannelHandlerContext, data: NIOAny) {
     let bytes = unwrapInboundIn(data)
     guard !isWaitingToReceive, isPeer || loop.turns.hasTimeForInput() else { return wait(bytes) }
-    receive(bytes)
+    guard isPeer, !loop.isBusy else { return receive(bytes) }
+    // What a server's message causes, such as the response to a write, does not wait for the other sockets.
+    loop.tickQueue.runAdded {
+      receive(bytes)
+      isReading = false
+    }
   }
 
   private func receive(_ bytes: ByteBuffer) {
@@ -214,7 +228,6 @@ final class ServerConnection: ChannelDuplexHandler {
   func channelReadComplete(context: ChannelHandlerContext) {
     isReading = false
     flush()
-    context.fireChannelReadComplete()
   }
 
   func channelWritabilityChanged(context: ChannelHandlerContext) {
@@ -226,6 +239,7 @@ final class ServerConnection: ChannelDuplexHandler {
   func handlerRemoved(context: ChannelHandlerContext) {
     tearDown()
     self.context = nil
+    socket = nil
   }
 
   func errorCaught(context: ChannelHandlerContext, error: any Error) {
@@ -242,7 +256,7 @@ final class ServerConnection: ChannelDuplexHandler {
       if let answer = PlainTextResponse(to: bytes) { startPlainTextResponse(answer) }
     }
     if plainText != nil { return finishPlainTextResponse(bytes) }
-    let wasEstablished = tls.state == .established
+    let wasEstablished = tls.isEstablished
     do throws(TLSError) {
       try tls.receive(bytes, scratch: loop.scratch) { plain in
         if !wasEstablished, session == nil { admit() }
@@ -252,7 +266,7 @@ final class ServerConnection: ChannelDuplexHandler {
     } catch {
       if wasEstablished { cutOff("\(error)") } else { refuse("\(error)") }
     }
-    if tls.state == .closedByPeer { close(nil) }
+    if case .closedByPeer = tls.state { close(nil) }
   }
 
   private func receive(_ plain: UnsafeRawBufferPointer) {
@@ -362,10 +376,10 @@ final class ServerConnection: ChannelDuplexHandler {
 
   /// Starts the response to a client that speaks plain HTTP instead of TLS.
   private func startPlainTextResponse(_ answer: PlainTextResponse) {
-    guard let context, !isClosing else { return }
+    guard let socket, !isClosing else { return }
     loop.logRefusal(self, "it speaks \(answer.what), not TLS")
     plainText = answer
-    context.writeAndFlush(wrapOutboundOut(ByteBuffer(bytes: answer.opening)), promise: nil)
+    socket.send(ByteBuffer(bytes: answer.opening))
   }
 
   /// Sends the rest of the error response and closes the output side. Input is still read for a while: unread input
@@ -373,7 +387,7 @@ final class ServerConnection: ChannelDuplexHandler {
   private func finishPlainTextResponse(_ bytes: UnsafeRawBufferPointer) {
     guard let context, !isClosing, let rest = plainText?.receive(bytes) else { return }
     startClosing()
-    context.writeAndFlush(wrapOutboundOut(ByteBuffer(bytes: rest)), promise: nil)
+    socket?.send(ByteBuffer(bytes: rest))
     context.close(mode: .output, promise: nil)
   }
 

@@ -8,7 +8,7 @@ extension ServerLoop {
   /// Counts an ended call and logs it if necessary.
   func countEnd(of call: ServerCall, _ status: Status) {
     let took = statistics.ended(call.route.position, status.code, since: call.startedAt)
-    call.endSpan(status)
+    if call.span != nil { call.endSpan(status) }
     let isSlow =
       configuration.slowCall.map { took > $0 } ?? false
       && call.shape == .unary && !call.waitsOnPurpose

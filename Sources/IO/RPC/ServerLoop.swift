@@ -3,6 +3,7 @@ import Glibc
 import HTTP2
 import Logging
 import NIOCore
+import Serving
 import TLS
 
 /// State shared by the server connections of one event loop: buffers, prebuilt headers and a one-second timer.
@@ -36,6 +37,7 @@ final class ServerLoop {
   /// Whether a connection is reading or writing. Others must not use the shared buffers meanwhile.
   var isBusy = false
   let turns: LoopTurns
+  lazy var tickQueue: TickQueue = .of(eventLoop)
   let tasks: TaskLimit
   var openCalls = OpenCalls()
   private var isTicking = false
@@ -143,7 +145,7 @@ final class ServerLoop {
     if !isBusy { dirty.last?.sendReady() }
     dirty.append(connection)
     guard dirty.count == 1 else { return }
-    eventLoop.assumeIsolated().execute { self.flushDirty() }
+    tickQueue.add { self.flushDirty() }
   }
 
   private func flushDirty() {

@@ -1,4 +1,5 @@
 import GRPCWire
+import HTTP2
 import Synchronization
 
 /// Finds the method for a request path without creating a string.
@@ -20,7 +21,7 @@ final class ServiceRouter: Sendable {
     }
 
     func matches(_ path: UnsafeRawBufferPointer) -> Bool {
-      self.path.withUnsafeBytes { $0.count == path.count && $0.elementsEqual(path) }
+      self.path.withUnsafeBytes { $0.equals(bytes: path) }
     }
   }
 

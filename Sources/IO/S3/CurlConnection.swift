@@ -1,4 +1,5 @@
 internal import CCurl
+internal import CommitLog
 internal import Foundation
 
 /// Makes HTTP requests with libcurl, and keeps the connection between them. One thread at a time may use it.
@@ -69,6 +70,7 @@ final class CurlConnection: @unchecked Sendable {
       curl_multi_add_handle(multi, easy)
       var code: CURLcode = CURLE_AGAIN
       while code == CURLE_AGAIN, !isCancelled() {
+        Pacing.rest()
         code = ccurl_step(multi, Self.cancelMilliseconds)
       }
       curl_multi_remove_handle(multi, easy)
@@ -133,6 +135,7 @@ final class CurlConnection: @unchecked Sendable {
 
   private func receive(body: UnsafeRawBufferPointer) -> Int {
     guard response.body.count + body.count <= maxResponseBytes else { return 0 }
+    Pacing.rest()
     response.body.append(contentsOf: body)
     return body.count
   }

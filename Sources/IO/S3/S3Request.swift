@@ -1,4 +1,5 @@
 internal import COpenSSL
+internal import CommitLog
 internal import Foundation
 
 /// A request of S3's protocol.
@@ -79,7 +80,11 @@ struct S3Request {
 
   private static func sha256(_ bytes: [UInt8]) -> [UInt8] {
     var digest: [UInt8] = Array(repeating: 0, count: 32)
-    EVP_Digest(bytes, bytes.count, &digest, nil, EVP_sha256(), nil)
+    guard let context = EVP_MD_CTX_new() else { return digest }
+    defer { EVP_MD_CTX_free(context) }
+    guard EVP_DigestInit_ex(context, EVP_sha256(), nil) == 1 else { return digest }
+    Pacing.forEachSlice(of: bytes) { _ = EVP_DigestUpdate(context, $0.baseAddress, $0.count) }
+    EVP_DigestFinal_ex(context, &digest, nil)
     return digest
   }
 

@@ -94,6 +94,9 @@ package final class TLSSession {
     }
   }
 
+  /// Whether `state` is `established`. Comparing it would take a copy.
+  package var isEstablished: Bool { if case .established = state { true } else { false } }
+
   /// TLS version and cipher for logs, such as `TLSv1.3 TLS_AES_128_GCM_SHA256`.
   package var summary: String {
     let cipher = SSL_CIPHER_get_name(SSL_get_current_cipher(ssl)).map { String(cString: $0) }
@@ -112,18 +115,18 @@ package final class TLSSession {
   ) throws(TLSError) {
     precondition(scratch.count >= Self.maxRecordBytes, "scratch of \(scratch.count) bytes")
     if case .failed = state { throw .closed(peer: peer) }
-    if state == .closedByPeer { return }
+    if case .closedByPeer = state { return }
     wire.pointee.input = ciphertext.baseAddress
     wire.pointee.inputCount = ciphertext.count
     defer {
       wire.pointee.input = nil
       wire.pointee.inputCount = 0
     }
-    if state == .handshaking {
+    if case .handshaking = state {
       if isServer { try checkHello(ciphertext) }
       try handshake()
     }
-    if state == .established { try readRecords(scratch, deliver) }
+    if isEstablished { try readRecords(scratch, deliver) }
   }
 
   private func readRecords(
@@ -193,12 +196,12 @@ package final class TLSSession {
     wire.pointee.output = output.baseAddress.map { $0 + drained }
     wire.pointee.outputCount = output.count - drained
     var taken = 0
-    clearErrors()
     let result = SSL_write_ex(ssl, plaintext.baseAddress, plaintext.count, &taken)
     let written = output.count - wire.pointee.outputCount
     wire.pointee.output = nil
     wire.pointee.outputCount = 0
-    guard result == 1 else { throw fail() }
+    // The queue was not cleared, so older errors may be of other work on this thread.
+    guard result == 1 else { throw fail(ERR_peek_last_error()) }
     return written
   }
 
@@ -313,9 +316,8 @@ extension TLSSession {
     refusal = .certificateRefused(peer: peer, code: code, reason: reason)
   }
 
-  /// Marks the session as failed. The reason comes from a callback, or else it is OpenSSL's oldest error.
-  private func fail() -> TLSError {
-    let code = ERR_peek_error()
+  /// Marks the session as failed. The reason comes from a callback, or else from OpenSSL's error `code`.
+  private func fail(_ code: UInt = ERR_peek_error()) -> TLSError {
     ERR_clear_error()
     let error = refusal ?? meaning(of: code)
     state = .failed(error)

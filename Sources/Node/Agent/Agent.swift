@@ -37,6 +37,8 @@ package final class Agent: Sendable {
   private let logger: Logger
   private let readiness: Readiness
   private let metrics = ServerMetrics()
+  /// Writes that take longer are logged.
+  private let slowNanoseconds: UInt64
   private let gate: AccessGate
   private let group: MultiThreadedEventLoopGroup
   private let eventLoops: [any EventLoop]
@@ -117,6 +119,7 @@ package final class Agent: Sendable {
     _ configuration: AgentConfiguration, _ prepared: Prepared, _ logger: Logger
   ) {
     self.configuration = configuration
+    slowNanoseconds = configuration.slowRequest?.nanoseconds ?? .max
     self.logger = logger
     let threads =
       configuration.eventLoops == 0
@@ -276,7 +279,7 @@ package final class Agent: Sendable {
   @Sendable private func noteWrite(_ times: WriteTimes) {
     let duration = times.queued + times.committed
     metrics.committed(requests: times.requests, nanoseconds: duration)
-    guard let limit = configuration.slowRequest, duration > limit.nanoseconds else { return }
+    guard duration > slowNanoseconds else { return }
     logger.warning(
       "a write was slow",
       metadata: [

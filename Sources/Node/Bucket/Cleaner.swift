@@ -53,7 +53,7 @@ final class Cleaner<D: Disk> {
       for object in draft.packs where object.indexes.upperBound > progress.weighed {
         guard logsLeft > 0 else { return try then() }
         logsLeft -= Int(clamping: object.summary.logCount)
-        session.rest()
+        Pacing.rest()
         progress.weighed = object.indexes.upperBound
         guard session.damaged[object.name] == nil, !basis.isAllLive(object) else { continue }
         return try weigh(object, basis.live, then: again)
@@ -67,7 +67,7 @@ final class Cleaner<D: Disk> {
   /// The first neighbors without live records, unless all are empty already.
   private func deadObjects(_ basis: UploadBasis<D>) -> ArraySlice<PackObject>? {
     draft.packs.split { (object: PackObject) -> Bool in
-      session.rest()
+      Pacing.rest()
       return !basis.isAllDeleted(object)
     }.first { $0.contains { $0.summary.logCount > 0 } }
   }

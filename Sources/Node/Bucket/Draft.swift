@@ -9,9 +9,15 @@ final class Draft<D: Disk> {
   init(_ session: Session<D>) { self.session = session }
 
   func writer(from index: UInt64) -> PackWriter<D> {
-    let writer: PackWriter<D> = PackWriter(inMemory: session.engine, from: index)
-    writer.pace { [session] in session.rest() }
+    let writer: PackWriter<D> = PackWriter(
+      inMemory: session.engine, from: index, capacity: Int(session.options.objectBytes))
+    writer.pace { Pacing.rest() }
     return writer
+  }
+
+  /// How much to read at once. Small reads are short and stay in the CPU's cache, but each one of a pack searches a section.
+  func readBytes(for writer: PackWriter<D>) -> Int {
+    writer.nextIndex < session.engine.firstIndex ? 512 << 10 : 96 << 10
   }
 
   /// Appends the pack, or puts it in place of those with the same entries. Drops it if it has more than `most` bytes.
@@ -41,9 +47,10 @@ final class Draft<D: Disk> {
       return try writer.add(Pieces(writer.nextIndex...last, asOfIndex: basis.index))
     }
     guard writer.nextIndex > basis.evicted else { return false }
+    let maxBytes: Int = readBytes(for: writer)
     // After local damage, the caller turns to another copy.
     try? writer.add(through: last) { (next) throws(CommitLogError) in
-      try basis.reader.read(next, keeping: basis.live, cutsBatches: cutsBatches)
+      try basis.reader.read(next, keeping: basis.live, cutsBatches: cutsBatches, maxBytes: maxBytes)
     }
     return writer.nextIndex > last
   }

@@ -17,13 +17,16 @@ final class Garbage<D: Disk> {
   /// - Parameters:
   ///   - current: committed by this owner. Later manifests have only its objects, and those with later names.
   ///   - time: the cluster time.
-  func collect(before current: Manifest, at time: UInt64) -> Step<D> {
+  ///   - lastOld: later restore points are young, whatever their times say. If nil, all are.
+  func collect(before current: Manifest, at time: UInt64, lastOld: ObjectName?) -> Step<D> {
     ifOwner(of: current) { [self] in
       session.list(RestoreMarker.prefix) { [self] items in
         let markers: [RestoreMarker] = items.compactMap { RestoreMarker($0.name) }
         // All before this restore point were replaced long enough ago.
         let oldest: ObjectName? = markers.last { (marker: RestoreMarker) -> Bool in
-          guard let latest = current.restorePoint, marker.manifest <= latest else { return false }
+          guard let latest = current.restorePoint, let lastOld,
+            marker.manifest <= min(latest, lastOld)
+          else { return false }
           return marker.time <= time - min(time, session.options.keep)
         }?.manifest
         let first: ObjectName = oldest ?? ObjectName(.manifest, owner: 0, term: 0, counter: 0)
@@ -67,7 +70,7 @@ final class Garbage<D: Disk> {
   private func note(_ manifest: Manifest) {
     known.insert(manifest.name)
     for object in manifest.objects {
-      session.rest()
+      Pacing.rest()
       lastListed[object.name] = max(lastListed[object.name] ?? manifest.name, manifest.name)
     }
   }
@@ -79,7 +82,7 @@ final class Garbage<D: Disk> {
     session.list(kind.prefix) { [self] items in
       var (sizes, unused): ([ObjectName: UInt64], [String]) = ([:], [])
       for item in items {
-        session.rest()
+        Pacing.rest()
         guard let name = ObjectName(item.name) else { continue }
         sizes[name] = item.size
         if lastListed[name] == nil, name < current.name || session.mutant == .garbageIgnoresOrder {
@@ -95,8 +98,13 @@ final class Garbage<D: Disk> {
   }
 
   private func ifOwner(of current: Manifest, then: @escaping Step<D>.Next) -> Step<D> {
-    session.highestOwner { highest in
+    session.highestOwner { [session] highest in
       guard highest == current.name.owner else { return .done }
+      guard !session.isDisputed else {
+        throw UploadRefusal(
+          "another cluster with copies of the same data folders may need them: stop one of the two, and run "
+            + "`distlog-client bucket take-over --yes` on the one that is to go on")
+      }
       return try then()
     }
   }

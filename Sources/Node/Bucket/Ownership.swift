@@ -23,8 +23,10 @@ struct Ownership<D: Disk> {
 
   func check() -> Step<D> {
     session.highestOwner { highest in
-      if highest == session.owner { return try then() }
+      let endsDispute: Bool = takesOver && session.isDisputed
+      if highest == session.owner, !endsDispute { return try confirm(highest) }
       (session.owner, session.manifest) = (nil, nil)
+      if endsDispute { return takeOver(after: highest) }
       if highest > 0 { return identify(highest, mayClaim: takesOver) }
       if takesOver { return takeOver(after: 0) }
       if let committed {
@@ -38,6 +40,16 @@ struct Ownership<D: Disk> {
         }
         return disown("the prefix is not empty: it has \(item.name.debugDescription)")
       }
+    }
+  }
+
+  /// An idle cluster, too, has to notice a copy before its manifest expires.
+  private func confirm(_ number: UInt64) throws -> Step<D> {
+    if takesOver { return try then() }
+    return .request {
+      guard try session.isOvertaken(as: number) else { return try then() }
+      (session.owner, session.manifest) = (nil, nil)
+      return identify(number, mayClaim: false)
     }
   }
 
@@ -69,17 +81,31 @@ struct Ownership<D: Disk> {
       }
       if mayClaim { return takeOver(after: number) }
       return disown(
-        "the prefix has a later restore point than this cluster: it runs on a copy of data folders, or another one does"
-      )
+        "the prefix has a later restore point than this cluster: it runs on a copy of data folders, or another one does",
+        next: dispute(number))
     }
   }
 
+  /// Keeps the other cluster from deleting objects: nothing shows which of the two is the copy.
+  private func dispute(_ number: UInt64) -> Step<D> {
+    guard committed?.owner == number, !session.isDisputed else { return .done }
+    let mark: Step<D>.Next = {
+      session.sharedOwner = number
+      _ = try session.create(BucketOwner.dispute(number), Array(claim.utf8))
+      return .done
+    }
+    // With a read-only key, the attempts never end, and must not cost an entry each.
+    if session.sharedOwner == number { return .request(mark) }
+    // A deposed leader is overtaken, too.
+    return .confirmLeadership(after: nil, then: mark)
+  }
+
   /// Followers stop evicting with this entry.
-  private func disown(_ why: String) -> Step<D> {
+  private func disown(_ why: String, next: Step<D> = .done) -> Step<D> {
     session.whyNotOwned = why
     var state: BucketState = session.state
     state.isOwned = false
-    return session.state.isOwned ? .commit(state, then: { .done }) : .done
+    return session.state.isOwned ? .commit(state, then: { next }) : next
   }
 
   /// A take-over that cannot succeed leaves the owner alone.
@@ -115,15 +141,42 @@ struct Ownership<D: Disk> {
     .request {
       session.whyNotOwned = nil
       session.manifest = try readManifest(isOwn: committed?.owner == number)
-      session.owner = number
-      if !session.state.isOwned || session.manifest?.name.owner != number {
-        session.needsRestorePoint = true
+      session.salvaged = []
+      guard session.manifest == nil, let lost = committed, session.engine.evictedThrough > 0 else {
+        return try proceed(as: number)
       }
-      return try then()
+      return salvage(lost, as: number)
     }
   }
 
-  /// Nil if uploads have to begin with the first entry.
+  /// Goes on from the earlier manifest by which this server reads its evicted entries. It has the later entries itself.
+  private func salvage(_ lost: ObjectName, as number: UInt64) -> Step<D> {
+    let evicted: UInt64 = session.engine.evictedThrough
+    let packs: [PackObject] =
+      session.engine.manifest?.packs.filter { $0.indexes.lowerBound <= evicted } ?? []
+    return session.list(ObjectName.Kind.pack.prefix) { items in
+      let names: Set<String> = Set(items.map(\.name))
+      // The object that has replaced a missing one would become garbage.
+      if let missing = packs.first(where: { !names.contains($0.name.description) }) {
+        session.damaged[lost] = "the object is lost"
+        throw UploadRefusal(
+          "\(lost) is lost, and so is \(missing.name) of the leader's earlier manifest: let another server lead, or restore from the bucket"
+        )
+      }
+      session.salvaged = packs
+      return try proceed(as: number)
+    }
+  }
+
+  private func proceed(as number: UInt64) throws -> Step<D> {
+    session.owner = number
+    if !session.state.isOwned || session.manifest?.name.owner != number {
+      session.needsRestorePoint = true
+    }
+    return try then()
+  }
+
+  /// Nil if all local entries have to be uploaded.
   private func readManifest(isOwn: Bool) throws -> Manifest? {
     guard let name = committed else { return nil }
     let bytes: [UInt8]? = try session.read(name)
@@ -148,13 +201,13 @@ struct Ownership<D: Disk> {
       session.needsRestorePoint = true
       return copy
     }
-    let hasAll: Bool = session.engine.evictedThrough == 0
+    let canRebuild: Bool = isOwn || session.engine.evictedThrough == 0
     // Damage may have happened on the way, which is no reason to upload everything again.
-    if hasAll, bytes == nil || takesOver { return nil }
+    if canRebuild, bytes == nil || takesOver { return nil }
     if isOwn { session.damaged[name] = fault }
     throw UploadRefusal(
-      hasAll
-        ? "\(fault); if that lasts, `distlog-client bucket take-over --yes` uploads all records again"
+      canRebuild
+        ? "\(fault); if that lasts, `distlog-client bucket take-over --yes` uploads the leader's records again"
         : "\(fault), and the leader lacks evicted records: let a server lead that has them, or restore from the bucket"
     )
   }

@@ -41,7 +41,7 @@ final class Round<D: Disk> {
   }
 
   private func repair() throws -> Step<D> {
-    draft.packs = session.manifest?.packs ?? []
+    draft.packs = session.manifest?.packs ?? session.salvaged
     if cleans, session.suspects.isEmpty { session.suspects = Set(session.damaged.keys) }
     return try ObjectRepair(draft: draft) { [self] in
       cleans ? cleaner.run { [self] in .work(decide) } : .work(decide)
@@ -49,6 +49,14 @@ final class Round<D: Disk> {
   }
 
   private func decide(_ basis: UploadBasis<D>) throws -> Step<D> {
+    // Garbage goes only after a commit, so uploading the new entries again and again would fill the bucket.
+    if let overflow = session.overflow, let old = session.manifest {
+      guard draft.packs.map(\.name) == old.packs.map(\.name) else {
+        return try commit(nil, time: basis.time)
+      }
+      session.cleaning = cleaner.progress
+      throw overflow
+    }
     let hasChanges: Bool = basis.state.lacksRestorePoint
     if session.needsRestorePoint || session.isAwaited || isRegular && hasChanges {
       return try pack(basis)
@@ -62,10 +70,11 @@ final class Round<D: Disk> {
     let last: UInt64 = state.position.index
     let most: UInt64 = session.options.objectBytes
     let writer: PackWriter<D> = draft.writer(from: (draft.packs.last?.indexes.upperBound ?? 0) + 1)
+    let maxBytes: Int = min(draft.readBytes(for: writer), Int(most / 4))
     while writer.nextIndex <= last {
-      session.rest()
+      Pacing.rest()
       let pieces: Pieces = try basis.reader.read(
-        writer.nextIndex...last, keeping: basis.live, maxBytes: Int(min(512 << 10, most / 4)))
+        writer.nextIndex...last, keeping: basis.live, maxBytes: maxBytes)
       // The margin is for the tables.
       if writer.nextIndex > writer.firstIndex,
         writer.rawBytes + UInt64(pieces.bytes.count) > most - most / 128
@@ -115,9 +124,11 @@ final class Round<D: Disk> {
     (state.manifest, state.index, state.isOwned) = (name.description, manifest.lastIndex, true)
     let bytes: [UInt8] = manifest.encoded
     guard bytes.count <= Manifest.maxBytes else {
-      throw UploadRefusal(
+      let overflow: UploadRefusal = UploadRefusal(
         "the manifest would have \(bytes.count) bytes, more than \(Manifest.maxBytes): delete or truncate logs"
       )
+      session.overflow = overflow
+      throw overflow
     }
     // The manifest precedes this check, so a later owner sees it before deleting anything.
     return session.upload(StoredObject(name, bytes), bytes) { [self] in
@@ -140,6 +151,7 @@ final class Round<D: Disk> {
 
   private func committed(_ manifest: Manifest) throws -> Step<D> {
     (session.manifest, session.cleaning) = (manifest, cleaner.progress)
+    (session.salvaged, session.overflow) = ([], nil)
     session.cleaning.uploadedBytes += newBytes
     let names: Set<ObjectName> = Set(manifest.packs.map(\.name))
     session.damaged = session.damaged.filter { names.contains($0.key) }

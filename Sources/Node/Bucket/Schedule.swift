@@ -6,8 +6,9 @@ import Raft
 /// Starts the rounds and the collections of garbage of one term, and lets their steps take turns.
 final class Schedule<D: Disk> {
   private static var maxReportedDamage: Int { 100 }
-  /// A restore point that is late by so many nanoseconds, and by an interval, no longer rests.
-  private static var patience: UInt64 { 60_000_000_000 }
+  /// The share of a core with which a round begins, and the nanoseconds in which it can grow to the whole core.
+  private static var leastPercent: Double { 20 }
+  private static var patience: UInt64 { 10_000_000_000 }
 
   let session: Session<D>
   let uploads: Job<D> = Job()
@@ -25,6 +26,7 @@ final class Schedule<D: Disk> {
   private var nextRestorePoint: Instant
   private var nextCleaning: Instant
   private var nextCollection: Instant
+  private var awaitedSince: Instant?
   private var collectionIsNext: Bool = false
 
   init(_ session: Session<D>, at now: Instant) {
@@ -34,8 +36,15 @@ final class Schedule<D: Disk> {
     report(RestoreMarker(latestOf: session.state))
   }
 
-  func isLate(at now: Instant) -> Bool {
-    now.since(nextRestorePoint) > max(session.options.interval, Self.patience)
+  /// The share of a core for uploads. It grows, at first slowly, until a restore point is late by an interval, or while
+  /// eviction waits. So it reaches what the rate of writes needs, and a round that is in time stays near the least.
+  func percent(at now: Instant) -> UInt64 {
+    let allowed: UInt64 = max(session.options.interval, Self.patience)
+    let late: Double = Double(now.since(nextRestorePoint)) / Double(allowed)
+    let awaited: Double = Double(now.since(awaitedSince ?? now)) / Double(Self.patience)
+    let urgency: Double = min(1, max(late, awaited))
+    let weight: Double = urgency * urgency * urgency
+    return UInt64(Self.leastPercent + (100 - Self.leastPercent) * weight)
   }
 
   /// Not while a step runs.
@@ -55,13 +64,14 @@ final class Schedule<D: Disk> {
   }
 
   /// The job whose step is next.
-  /// - Parameter time: the cluster time.
-  func job(at now: Instant, time: @autoclosure () -> UInt64?) -> Job<D>? {
+  /// `time` and `lastOld` are for `Garbage.collect`.
+  func job(at now: Instant, time: @autoclosure () -> UInt64?, lastOld: ObjectName?) -> Job<D>? {
+    awaitedSince = session.isAwaited ? awaitedSince ?? now : nil
     if uploads.step == nil, now >= roundDue { beginRound(at: now) }
     if collection.step == nil, now >= nextCollection {
       nextCollection = now + min(session.options.interval, session.options.garbageInterval)
       if let current = session.manifest, current.name.owner == session.owner, let time = time() {
-        collection.step = garbage.collect(before: current, at: time)
+        collection.step = garbage.collect(before: current, at: time, lastOld: lastOld)
       }
     }
     let mayUpload: Bool = uploads.step != nil && now >= uploads.pausedUntil
@@ -135,12 +145,13 @@ final class Schedule<D: Disk> {
       session.announced != nil && !session.needsRestorePoint && session.suspects.isEmpty
       && (session.damaged.isEmpty || uploads.step == nil)
     (status.phase, status.detail) = (isSettled ? .current : .pending, "")
+    status.keepsGarbage = false
     if let why = session.whyNotOwned {
       (status.phase, status.detail) = (.notOwned, why)
     } else if let why = uploads.failure {
       (status.phase, status.detail) = (.failing, why)
     } else if let why = collection.failure {
-      status.detail = "deleting old objects has failed: \(why)"
+      (status.keepsGarbage, status.detail) = (true, "cannot delete old objects: \(why)")
     }
   }
 }

@@ -14,11 +14,19 @@ final class Session<D: Disk> {
 
   /// The committed one.
   var state: BucketState
-  /// The one that `state` names; nil before it is read, and if uploads begin with the first entry.
+  /// The one that `state` names; nil before it is read, and if there is none to go on from.
   var manifest: Manifest?
   /// This history's number, once it is known to own the prefix and `manifest` is read.
   var owner: UInt64?
   var whyNotOwned: String?
+  /// Whether the last listing had a dispute of the highest owner.
+  private(set) var isDisputed: Bool = false
+  /// The owner whose later restore point is known to be another cluster's, and not a later leader's.
+  var sharedOwner: UInt64?
+  /// The objects of this server's evicted entries, if the committed manifest is lost.
+  var salvaged: [PackObject] = []
+  /// Set from a manifest that was too large until the next commit.
+  var overflow: UploadRefusal?
   /// The latest restore point that is known to have its marker.
   var announced: RestoreMarker?
   /// Whether a restore point is needed even without new entries.
@@ -30,8 +38,6 @@ final class Session<D: Disk> {
   /// Whether a server waits for a manifest to free space, and whether its disk is low on space.
   var isAwaited: Bool = false
   var isUrgent: Bool = false
-  /// Of the running step.
-  var rest: () -> Void = {}
   private var counter: UInt64 = 0
 
   init(
@@ -75,9 +81,12 @@ final class Session<D: Disk> {
 
   /// Stores an object, and reads it back: some stores accept bytes that do not match their signature.
   func upload(_ object: StoredObject, _ bytes: [UInt8], then: @escaping Step<D>.Next) -> Step<D> {
-    .request { [self] in
+    var unsent: [UInt8] = bytes
+    return .request { [self] in
       // The answer to an earlier attempt may have been lost.
-      _ = try create(object.name.description, bytes)
+      _ = try create(object.name.description, unsent)
+      // The event loop releases this step, and must not have to unmap an object.
+      unsent = []
       if mutant == .uploadsWithoutReadBack, object.name.kind == .pack { return try then() }
       return .request { [self] in
         try object.check(store.get(object.name.description, range: nil))
@@ -102,7 +111,9 @@ final class Session<D: Disk> {
   func highestOwner(then: @escaping (UInt64) throws -> Step<D>) -> Step<D> {
     list(BucketOwner.prefix) { [self] items in
       if mutant == .bucketIgnoresOwner, let owner { return try then(owner) }
-      return try then(items.compactMap { BucketOwner.number($0.name) }.max() ?? 0)
+      let highest: UInt64 = items.compactMap { BucketOwner.number($0.name) }.max() ?? 0
+      isDisputed = items.contains { $0.name == BucketOwner.dispute(highest) }
+      return try then(highest)
     }
   }
 

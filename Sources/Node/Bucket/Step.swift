@@ -13,6 +13,8 @@ enum Step<D: Disk> {
   case work((UploadBasis<D>) throws -> Step<D>)
   case fetch(ClosedRange<UInt64>, from: NodeID, (Pieces?) throws -> Step<D>)
   case commit(BucketState, then: Next)
+  /// Proves that this server still leads, by the commit of a new entry. The uploader sets `after` to the log's last index.
+  case confirmLeadership(after: UInt64?, then: Next)
   case done
 }
 

@@ -24,16 +24,19 @@ package enum UploadAnswer: Sendable, Equatable {
 
 /// Work that makes at most one request of the store. The uploader touches nothing that it uses until `finished`.
 package final class UploadStep: @unchecked Sendable {
-  private let isUrgent: Atomic<Bool> = Atomic(false)
-  private var body: ((_ rest: @escaping () -> Void) -> Void)?
+  private let share: Atomic<UInt64> = Atomic(100)
+  private var body: (() -> Void)?
 
-  init(_ body: @escaping (_ rest: @escaping () -> Void) -> Void) { self.body = body }
+  init(_ body: @escaping () -> Void) { self.body = body }
 
-  /// - Parameter rest: called often during work that can wait. It may sleep.
-  package func run(rest: @escaping () -> Void = {}) {
-    body?({ if !self.isUrgent.load(ordering: .relaxed) { rest() } })
+  /// How much of a core the step should take while entries arrive, from 1 to 100. It can change during `run`.
+  package var percent: UInt64 { share.load(ordering: .relaxed) }
+
+  /// Calls `Pacing.rest` often.
+  package func run() {
+    body?()
     body = nil
   }
 
-  func hurry() { isUrgent.store(true, ordering: .relaxed) }
+  func allow(percent: UInt64) { share.store(percent, ordering: .relaxed) }
 }

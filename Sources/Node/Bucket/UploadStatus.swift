@@ -30,6 +30,8 @@ package struct UploadStatus: Sendable, Equatable {
   package var restoreTime: UInt64 = 0
   /// Whether a change has waited three intervals for a restore point, and 30 s unless uploads fail.
   package var isBehind: Bool = false
+  /// Whether uploads work, but the last collection of garbage has failed.
+  package var keepsGarbage: Bool = false
   /// The first objects that are damaged or lost, and not rewritten yet.
   package var damaged: [ObjectDamage] = []
 

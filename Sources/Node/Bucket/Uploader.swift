@@ -27,9 +27,11 @@ package final class Uploader<D: Disk> {
   /// Since when some change has been without a restore point.
   private var changed: Instant?
   private var lacksRecords: Bool = false
+  private var ages: RestorePointAges
 
   package init(_ replica: Replica<D>, store: any ObjectStore, options: UploadOptions) {
     (self.replica, self.store, self.options) = (replica, store, options)
+    ages = RestorePointAges(atStart: replica.states.applied.bucket)
   }
 
   /// When `next` must be called even without an event.
@@ -37,12 +39,16 @@ package final class Uploader<D: Disk> {
 
   /// Call until it returns nil: after each turn of the replica, after each other call, and at `due`.
   package func next(at now: Instant) -> UploadAction? {
+    if replica.states.applied.bucket.restoreIndex != ages.index {
+      ages.note(replica.states.applied.bucket, at: now)
+    }
+    ages.advance(to: now, keep: options.keep)
     followRole(at: now)
     guard actions.isEmpty else { return actions.removeFirst() }
     guard let schedule else { return nil }
     changed = replica.states.applied.lacksRestorePoint ? changed ?? now : nil
     let action: UploadAction? = busy == nil ? advance(schedule, at: now) : nil
-    if let step = busy?.step, replica.needsUploadNow || schedule.isLate(at: now) { step.hurry() }
+    busy?.step?.allow(percent: replica.needsUploadNow ? 100 : schedule.percent(at: now))
     return action
   }
 
@@ -143,7 +149,14 @@ package final class Uploader<D: Disk> {
       session.state = new
       (schedule.uploads.step, schedule.uploads.pausedUntil) = (.request(then), .zero)
     }
-    guard let job = schedule.job(at: now, time: replica.time(at: now)) else { return nil }
+    if case .confirmLeadership(let index?, let then) = schedule.uploads.step,
+      replica.states.applied.position.index > index
+    {
+      (schedule.uploads.step, schedule.uploads.pausedUntil) = (.request(then), .zero)
+    }
+    guard let job = schedule.job(at: now, time: replica.time(at: now), lastOld: ages.lastOld) else {
+      return nil
+    }
     switch job.step ?? .done {
     case .done: preconditionFailure("a job without a step has its turn in term \(session.term)")
     case .request(let body): return run(job, of: schedule, body)
@@ -160,17 +173,20 @@ package final class Uploader<D: Disk> {
       // Repeated, since a full disk may refuse or withdraw the entry.
       job.pausedUntil = now + options.retryDelay
       return .effects(replica.proposeManifest(new, after: session.state, at: now))
+    case .confirmLeadership(let known, let then):
+      let last: UInt64 = replica.latest.position.index
+      let index: UInt64 = known ?? last
+      job.step = .confirmLeadership(after: index, then: then)
+      job.pausedUntil = now + options.retryDelay
+      guard last <= index else { return advance(schedule, at: now) }
+      return .effects(replica.proposeManifest(session.state, after: session.state, at: now))
     }
   }
 
   private func run(_ job: Job<D>, of schedule: Schedule<D>, _ body: @escaping Step<D>.Next)
     -> UploadAction
   {
-    let session: Session<D> = schedule.session
-    let step: UploadStep = UploadStep { rest in
-      session.rest = rest
-      job.result = Result(catching: body)
-    }
+    let step: UploadStep = UploadStep { job.result = Result(catching: body) }
     busy = (job, schedule, step)
     return .run(step)
   }

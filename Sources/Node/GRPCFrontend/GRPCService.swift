@@ -8,25 +8,37 @@ package import RPC
 import Raft
 import Synchronization
 
-/// The gRPC services of the package log.v1, except `Access`. Passes each call to a handler.
+/// The gRPC services of the package log.v1, except `Access`, on one event loop. Passes each call to a handler.
 package final class GRPCService: Sendable {
   private let core: LogServiceCore
-  private let loops: [GRPCLoop]
+  private let loop: GRPCLoop
 
-  private init(_ service: LogService) {
-    core = service.core
-    loops = service.loops.map(GRPCLoop.init)
+  private init(_ operations: ServiceLoop) {
+    core = operations.core
+    loop = GRPCLoop(operations)
   }
 
-  /// Makes the gRPC service at the first call after the log service has begun to exist.
+  /// Makes the gRPC services at the first call after the log service has begun to exist.
   private final class Slot: Sendable {
     private let operations: LogServiceSlot
-    private let made = AtomicLazyReference<GRPCService>()
+    private let made: Mutex<[GRPCService]> = Mutex([])
 
     init(_ operations: LogServiceSlot) { self.operations = operations }
 
-    var service: GRPCService? {
-      made.load() ?? (try? made.storeIfNil(GRPCService(operations.current.get())))
+    /// The service for the call's event loop. The connection stores it, to save later look-ups.
+    func service(of call: ServerCall) -> GRPCService? {
+      if let attachment = call.connection.attachment, type(of: attachment) == GRPCService.self {
+        return unsafeDowncast(attachment, to: GRPCService.self)
+      }
+      guard case .success(let logs) = operations.current else { return nil }
+      let all: [GRPCService] = made.withLock { services in
+        if services.isEmpty { services = logs.loops.map { GRPCService($0) } }
+        return services
+      }
+      let own: ServiceLoop = logs.loop(on: call.eventLoop)
+      let found: GRPCService? = all.first { $0.loop.operations === own }
+      call.connection.attachment = found
+      return found
     }
   }
 
@@ -46,7 +58,7 @@ package final class GRPCService: Sendable {
         maxMessageBytes: method.maxRequestBytes,
         refusal: { refusal($0).map(method.refusing) }
       ) { call in
-        guard let service = slot.service else {
+        guard let service = slot.service(of: call) else {
           return RejectedCall(method.refusing(Status(OperationError.notReady)), call)
         }
         return service.start(method, call)
@@ -59,7 +71,7 @@ package final class GRPCService: Sendable {
       RPCMethod(
         path: method.path, shape: .unary, maxMessageBytes: 64 << 10, refusal: refusal(.whoAmI)
       ) { call in
-        guard let service = slot.service else {
+        guard let service = slot.service(of: call) else {
           return RejectedCall(Status(OperationError.notReady), call)
         }
         return service.startAsMember(call) { groups.start(method, $0, call) }
@@ -71,7 +83,7 @@ package final class GRPCService: Sendable {
           path: method.path, shape: .unary, maxMessageBytes: method == .commit ? nil : 64 << 10,
           refusal: groups.refusal
         ) { call in
-          slot.service?.start(method, call, groups)
+          slot.service(of: call)?.start(method, call, groups)
             ?? RejectedCall(Status(OperationError.notReady), call)
         }
       }
@@ -92,7 +104,6 @@ package final class GRPCService: Sendable {
     if let refusal = clusterRefusal(call) ?? core.memberRefusal.map({ Status($0) }) {
       return RejectedCall(refusal, call)
     }
-    let loop = loop(of: call)
     return loop.operations.isDraining
       ? RejectedCall(.stopping, call) : handler(loop)
   }
@@ -112,7 +123,6 @@ package final class GRPCService: Sendable {
     if method.readsLog, let refusal = core.memberRefusal.map({ Status($0) }) {
       return RejectedCall(method.refusing(refusal), call)
     }
-    let loop = loop(of: call)
     if method.shape != .unary, loop.operations.isDraining {
       return RejectedCall(method.refusing(.stopping), call)
     }
@@ -232,18 +242,6 @@ package final class GRPCService: Sendable {
         done($0.mapError { Status($0) })
       }
     })
-  }
-
-  /// The log service's state for the call's event loop. The connection stores it, to save later look-ups.
-  private func loop(of call: ServerCall) -> GRPCLoop {
-    if let attachment = call.connection.attachment, type(of: attachment) == GRPCLoop.self {
-      return unsafeDowncast(attachment, to: GRPCLoop.self)
-    }
-    guard let loop = loops.first(where: { $0.operations.eventLoop === call.eventLoop }) else {
-      preconditionFailure("a connection runs on an event loop without a GRPCLoop")
-    }
-    call.connection.attachment = loop
-    return loop
   }
 
   /// The status that refuses a call for another cluster, whose server had this address before; nil for all other calls.

@@ -10,8 +10,10 @@ final class ProduceCall: AppendCaller, ServerCallHandler {
   private(set) var subject = ""
   var cut: LogFailure?
   var hasUnanswered: Bool { false }
-  /// Nil while this handler is a spare of the loop.
-  private var loop: GRPCLoop?
+  /// Owns this handler while it is a spare. Valid while there is a `call`, whose connection refers to it.
+  private unowned let loop: GRPCLoop
+  private let appender: Appender
+  private let reader: ProduceRequestReader
   private var call: ServerCall?
   /// Whether the records were passed to the log. If the call ends after that without a response, the client cannot know
   /// whether they were written.
@@ -20,33 +22,36 @@ final class ProduceCall: AppendCaller, ServerCallHandler {
 
   private static let maxSpares = 512
 
+  private init(_ loop: GRPCLoop) {
+    self.loop = loop
+    (appender, reader) = (loop.appender, loop.requests)
+  }
+
   /// Uses the handler of an acknowledged call again, unless something still refers to it.
   static func start(_ loop: GRPCLoop, _ call: ServerCall) -> ProduceCall {
-    var handler = loop.spareProduceCalls.popLast() ?? ProduceCall()
-    if !isKnownUniquelyReferenced(&handler) { handler = ProduceCall() }
-    handler.begin(loop, call)
+    var handler = loop.spareProduceCalls.popLast() ?? ProduceCall(loop)
+    if !isKnownUniquelyReferenced(&handler) { handler = ProduceCall(loop) }
+    handler.begin(call)
     return handler
   }
 
-  private func begin(_ loop: GRPCLoop, _ call: ServerCall) {
+  private func begin(_ call: ServerCall) {
     cut = nil
     isSubmitted = false
-    self.loop = loop
     self.call = call
     subject = call.subject
     mayForward = call.mayForward
   }
 
   func receive(_ message: UnsafeRawBufferPointer, on call: ServerCall) {
-    guard let loop else { return }
     var request = ParsedRequest(bytes: message.count)
-    if request.parseQuickly(message, loop.requests) { return append(&request, loop, on: call) }
-    call.prepare(message, loop.core.validator) { self.append(&$0, loop, on: call) }
+    if request.parseQuickly(message, reader) { return append(&request, on: call) }
+    call.prepare(message, loop.core.validator) { self.append(&$0, on: call) }
   }
 
   @inline(__always)
-  private func append(_ request: inout ParsedRequest, _ loop: GRPCLoop, on call: ServerCall) {
-    if let refusal = loop.appender.append(
+  private func append(_ request: inout ParsedRequest, on call: ServerCall) {
+    if let refusal = appender.append(
       &request, for: self, rights: call.appendRights, isStream: false, mayForward: mayForward,
       span: call.span)
     {
@@ -64,11 +69,11 @@ final class ProduceCall: AppendCaller, ServerCallHandler {
   }
 
   func committed(_ requests: UnsafeBufferPointer<AppendBatch.Request>, term: UInt64) {
-    guard let call, let request = requests.first else { return }
-    self.call = nil
+    guard let request = requests.first, let call = call.take() else { return }
+    let loop: GRPCLoop = self.loop
     ProduceReply.send(request, term: term, on: call)
     call.finish(.ok)
-    if let loop = loop.take(), loop.spareProduceCalls.count < Self.maxSpares {
+    if loop.spareProduceCalls.count < Self.maxSpares {
       loop.spareProduceCalls.append(self)
     }
   }
@@ -131,7 +136,7 @@ enum ProduceReply {
   ) -> Int {
     var writer = ResponseWriter(buffer)
     writer.varint(field: 1, request.firstOffset)
-    writer.varint(field: 8, request.lastOffset)
+    writer.varint(field: 8, request.firstOffset + UInt64(request.count) - 1)
     writer.fixed64(field: 9, request.timestamp)
     writer.varint(field: 10, request.isDuplicate ? 1 : 0)
     writer.varint(field: 11, term)

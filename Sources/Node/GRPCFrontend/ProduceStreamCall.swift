@@ -29,6 +29,9 @@ final class ProduceStreamCall: AppendCaller, ServerCallHandler, OpenCall {
   /// A stream may last for days, so each of its requests is sampled by itself, unless the client samples.
   private let mayBeginTraces: Bool
   private let loop: GRPCLoop
+  // Those of `loop`. Reaching them through it would count references for each request.
+  private let appender: Appender
+  private let reader: ProduceRequestReader
   private var call: ServerCall?
   private var accepted: UInt64 = 0
   private var answered: UInt64 = 0
@@ -54,6 +57,7 @@ final class ProduceStreamCall: AppendCaller, ServerCallHandler, OpenCall {
 
   init(_ loop: GRPCLoop, _ call: ServerCall) {
     self.loop = loop
+    (appender, reader) = (loop.appender, loop.requests)
     self.call = call
     subject = call.subject
     mayForward = call.mayForward
@@ -68,7 +72,7 @@ final class ProduceStreamCall: AppendCaller, ServerCallHandler, OpenCall {
   func receive(_ message: UnsafeRawBufferPointer, on call: ServerCall) {
     guard !isClosing else { return call.giveBack(message.count) }
     var request = ParsedRequest(bytes: message.count)
-    if request.parseQuickly(message, loop.requests) { return append(&request, on: call) }
+    if request.parseQuickly(message, reader) { return append(&request, on: call) }
     call.prepare(message, loop.core.validator) { [self] in
       if isClosing { call.giveBack($0.bytes) } else { append(&$0, on: call) }
     }
@@ -76,7 +80,7 @@ final class ProduceStreamCall: AppendCaller, ServerCallHandler, OpenCall {
 
   @inline(__always)
   private func append(_ request: inout ParsedRequest, on call: ServerCall) {
-    if let refusal = loop.appender.append(
+    if let refusal = appender.append(
       &request, for: self, rights: call.appendRights, isStream: true, mayForward: mayForward,
       mayBeginTrace: mayBeginTraces)
     {

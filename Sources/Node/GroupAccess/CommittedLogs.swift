@@ -10,10 +10,10 @@ package struct CommittedLogs: Sendable {
   package let deletions: DeletionTable
   package let groups: GroupTable
   /// Index of that entry.
-  package let index: UInt64
+  package private(set) var index: UInt64
   /// The default log's start and end. This server may lack the oldest records.
   package let defaultStart: UInt64
-  package let defaultEnd: UInt64
+  package private(set) var defaultEnd: UInt64
   package let featureLevel: UInt32
   package let histories: Histories
   /// Term of the entry `index`.
@@ -36,6 +36,11 @@ package struct CommittedLogs: Sendable {
     featureLevel = state.featureLevel
     histories = state.histories
     term = state.tail.lastTerm
+  }
+
+  /// Moves on to a later entry with the same `ReplicaStates.tablesRevision`.
+  package mutating func advance(index: UInt64, defaultEnd: UInt64) {
+    (self.index, self.defaultEnd) = (index, defaultEnd)
   }
 }
 

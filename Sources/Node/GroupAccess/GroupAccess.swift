@@ -32,6 +32,7 @@ package protocol GroupAccess: AnyObject, Sendable {
   var committedStart: UInt64 { get }
   var committedEnd: UInt64 { get }
   var lacksAcknowledged: Bool { get }
+  var noticeWaiver: NoticeWaiver { get }
   func log(id: UInt64) -> NamedLog?
   func linearizableEnd() async -> UInt64?
   func cursor(named name: String, of log: UInt64) async -> CursorState?

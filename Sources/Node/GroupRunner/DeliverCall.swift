@@ -34,8 +34,8 @@ final class DeliverCall: ServerCallHandler {
     let packet: Packet
     let traces: [String]
     do {
-      var place: Range<Int> = 0..<0
-      let received: PeerMessage = try PeerMessage.withoutFrames(in: message, at: &place)
+      var received: PeerMessage = PeerMessage()
+      let place: Range<Int> = try received.mergeWithoutFrames(from: message)
       let frames = place.isEmpty ? [] : kept().dropFirst(place.lowerBound).prefix(place.count)
       packet = Packet(
         try received.message(), frames: frames, clock: received.clock,

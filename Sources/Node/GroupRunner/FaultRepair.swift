@@ -251,7 +251,7 @@ extension GroupRunner {
       var response = FetchResponse()
       response.startIndex = status.start.index
       // The other server may give up its own copy of these entries.
-      if log.engine.packs.allSatisfy(\.isSound) {
+      if log.engine.packFaults.isEmpty {
         response.packedIndex = min(log.engine.lastPacked, log.engine.firstIndex - 1)
       }
       if isHere {

@@ -1,9 +1,13 @@
 package import ClusterProtocol
 package import GroupAccess
 package import LogAPI
+package import LogGroup
 import Raft
 
 extension GroupRunner: GroupAccess {
+  /// Readers report to it, so that this server learns of commits at once. Any thread.
+  package var noticeWaiver: NoticeWaiver { replica.noticeWaiver }
+
   package func runOnLeader(_ call: ForwardedCall) async -> Result<[UInt8], ErrorReport>? {
     await askLeader(call)?.mapError { ErrorReport($0) }
   }

@@ -6,34 +6,36 @@ import CommitLog
 import GRPCWire
 import NIOCore
 import RPC
+import Serving
 
 extension GroupRunner {
   func carryOut(_ effects: consuming [ReplicaEffect]) {
     var effects: [ReplicaEffect] = consume effects
     guard !effects.isEmpty else { return }
-    carryOutInOrder(effects)
-    replica.reuse(&effects)
-  }
-
-  private func carryOutInOrder(_ effects: [ReplicaEffect]) {
-    let version = logsVersion
-    defer { if logsVersion != version { onCommit() } }
+    let version: Int = logsVersion
     links.announce(groupLevel: replica.states.latest.featureLevel)
     // Followers learn of a commit before clients do. But a forwarded answer has one more hop to go, so it leaves first.
-    let delaysNotices = effects.contains(where: \.isForwardedAnswer)
-    for effect in effects where !(delaysNotices && effect.isCommitNotice) { carryOut(effect) }
-    guard delaysNotices else { return }
-    for effect in effects where effect.isCommitNotice { carryOut(effect) }
+    if effects.count > 1, effects.contains(where: \.isForwardedAnswer) {
+      let notices: [ReplicaEffect] = effects.filter(\.isCommitNotice)
+      effects.removeAll(where: \.isCommitNotice)
+      effects += notices
+    }
+    // A `for` loop would copy each effect.
+    effects.withUnsafeMutableBufferPointer { $0.reverse() }
+    while !effects.isEmpty { carryOut(effects.removeLast()) }
+    replica.reuse(&effects)
+    if logsVersion != version { onCommit() }
   }
 
-  private func carryOut(_ effect: ReplicaEffect) {
-    switch effect {
+  private func carryOut(_ effect: consuming ReplicaEffect) {
+    switch consume effect {
     case .send(let packet, let node):
       links[node]?.send(packet, traces: writeTracer?.contexts(for: packet.message, to: node) ?? [])
-    case .disk(let jobs) where replica.core.role == .leader && !links.isEmpty:
-      // After the links have sent the entries: the followers have the longer way.
-      eventLoop.assumeIsolated().execute { self.perform(jobs) }
-    case .disk(let jobs): perform(jobs)
+    case .disk(let jobs):
+      // The followers have the longer way.
+      if replica.core.role == .leader { links.flushEntries() }
+      handOver.jobs = jobs
+      diskThread.run { self.performJobs() }
     case .readSnapshot(let node, let session): readSnapshot(for: node, session)
     case .proposed(let batch, let index):
       writeTracer?.proposed(
@@ -153,26 +155,25 @@ extension GroupRunner {
 // MARK: - The disk
 
 extension GroupRunner {
-  private func perform(_ jobs: [DiskJob]) {
-    let given = UncheckedBox(jobs)
-    diskThread.run { [disk = replica.disk, eventLoop, self] in
-      let began = Self.now()
-      let done = UncheckedBox(disk.perform(given.value))
-      let ended = Self.now()
-      if given.value.contains(where: \.isWrite) { settings.onAppend(ended.since(began)) }
-      eventLoop.execute {
-        self.diskDone(done.value)
-        self.writeTracer?.synced(
-          through: self.replica.core.durable, during: began.nanoseconds..<ended.nanoseconds)
-      }
-    }
+  /// Runs on the disk thread.
+  private func performJobs() {
+    let began: Instant = Self.now()
+    handOver.results = replica.disk.perform(handOver.jobs)
+    let ended: Instant = Self.now()
+    handOver.time = began.nanoseconds..<ended.nanoseconds
+    // The event loop can reuse a batch only if nothing else refers to it.
+    let hasWritten: Bool = exchange(&handOver.jobs, with: []).contains(where: \.isWrite)
+    if hasWritten { settings.onAppend(ended.since(began)) }
+    eventLoop.execute { self.tickQueue.runAdded { self.diskDone() } }
   }
 
-  private func diskDone(_ done: DiskTurn) {
+  private func diskDone() {
+    let time: Range<UInt64> = handOver.time
     if isStopping {
       stopped?.succeed()
-    } else {
-      step { replica.done(done, at: $0) }
+    } else if let results = handOver.results.take() {
+      step { replica.done(results, at: $0) }
+      writeTracer?.synced(through: replica.core.durable, during: time)
     }
   }
 

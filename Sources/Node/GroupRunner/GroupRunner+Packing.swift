@@ -43,7 +43,9 @@ extension GroupRunner {
       let response: FetchResponse? = await askForPieces(indexes, of: node)
       let found: Pieces? = response?.pieces(of: indexes)
       let referral: Referral? = response.flatMap {
-        Referral(entry: indexes.lowerBound, manifest: $0.manifest, asOfIndex: $0.asOfIndex)
+        Referral(
+          entry: indexes.lowerBound, manifest: $0.manifest, asOfIndex: $0.asOfIndex,
+          lastEvicted: $0.packedIndex)
       }
       eventLoop.execute { [self] in
         guard let referral else { return step { replica.fetched(found, at: $0) } }
@@ -87,6 +89,7 @@ extension GroupRunner {
     {
       var response: FetchResponse = FetchResponse()
       (response.manifest, response.asOfIndex) = ("\(referral.manifest)", referral.asOfIndex)
+      response.packedIndex = referral.lastEvicted
       return .success(response)
     }
     let found = await attempt(on: maintenanceThread) { (disk) throws(CommitLogError) in
@@ -114,6 +117,12 @@ extension GroupRunner {
     if let failure = replica.referralFailure {
       return ServerAlarm(
         "INCOMPLETE", "this server lacks old records, and cannot read the bucket: \(failure)")
+    }
+    if replica.awaitsBucket, !replica.fetchAwaitsSpace {
+      return ServerAlarm(
+        "INCOMPLETE",
+        "this server lacks old records that were uploaded; it waits for another server, or for the bucket, "
+          + "which the cluster may have to own first: see \"distlog-client bucket status\"")
     }
     let remedy =
       replica.latest.members.count == 1

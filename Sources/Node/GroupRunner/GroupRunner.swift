@@ -55,6 +55,7 @@ package final class GroupRunner: @unchecked Sendable {
   var tlsInUse: TLSContext? { certificate.withLock { $0 } }
 
   let diskThread: DiskThread
+  let handOver: DiskHandOver = DiskHandOver()
   /// Thread for checkpoints and retention, so that votes and appends do not wait for them. `stop` ends it.
   package let maintenanceThread = DiskThread()
   /// Those for which a repair or another server waits. Packing makes no pauses then.
@@ -86,6 +87,7 @@ package final class GroupRunner: @unchecked Sendable {
   /// Completed when all accepted append requests are answered; nil until `drain` is called.
   private var drained: EventLoopPromise<Void>?
   private var stallCheck: RepeatedTask?
+  private(set) lazy var tickQueue: TickQueue = TickQueue.of(eventLoop)
   private var turnIsScheduled = false
   private var lastTurnWasLong = false
   private let afterPoll: AfterPoll
@@ -171,7 +173,7 @@ package final class GroupRunner: @unchecked Sendable {
 
   func committed(end: UInt64) {
     // The replica reports only changes of named logs.
-    if view.publish(replica.committedLogs, end: end) { onLogsChange([0]) }
+    if view.publish(replica, end: end) { onLogsChange([0]) }
   }
 
   /// Returns when `status` meets the condition, after `limit`, or when this server stops. Any thread.
@@ -217,7 +219,7 @@ package final class GroupRunner: @unchecked Sendable {
     guard eventLoop.inEventLoop else {
       return eventLoop.execute { self.receive(packet, from: node, traces: traces) }
     }
-    let before = replica.core.log.lastIndex
+    let before: UInt64 = traces.isEmpty ? .max : replica.core.log.lastIndex
     step { replica.receive(packet, from: node, at: $0) }
     if let writeTracer, replica.core.log.lastIndex > before {
       writeTracer.received(through: replica.core.log.lastIndex, traces)
@@ -308,7 +310,7 @@ package final class GroupRunner: @unchecked Sendable {
     turnIsScheduled = true
     // Otherwise write could follow write while the followers' replies stay unread, and this server would step down.
     if lastTurnWasLong, afterPoll.request() { return }
-    eventLoop.assumeIsolated().execute { self.endTurn() }
+    tickQueue.add { self.endTurn() }
   }
 
   private func endTurn() {

@@ -43,23 +43,24 @@ final class PeerLink {
 
   /// Sends a message. Drops it if there is no connection, because Raft repeats messages that matter.
   func send(_ packet: Packet, traces: [String]) {
-    var message = PeerMessage(packet.message, frames: [], clock: packet.clock)
+    var message: PeerMessage = PeerMessage()
+    message.set(packet.message)
+    message.clock = packet.clock
     message.featureLevel = packet.featureLevel
     message.isIncomplete = packet.isIncomplete
     packet.space?.write(to: &message)
-    message.traces = traces
+    if !traces.isEmpty { message.traces = traces }
     // Taken out, because a stream that ends can make the replica send again.
     var writer = spareWriter.take() ?? WireWriter(capacity: 256)
     writer.removeAll()
     message.write(to: &writer, beforeFrames: packet.frames.count)
-    let stream =
-      switch packet.message {
-      case .append, .snapshot: bulk
-      default: urgent
-      }
+    let stream: PeerStream = message.carriesFrames ? bulk : urgent
     writer.withUnsafeBytes { stream.send($0, followedBy: packet.frames) }
     spareWriter = consume writer
   }
+
+  /// Sends waiting entries now, not at the end of this event loop tick.
+  func flushEntries() { bulk.flush() }
 
   /// Passes on append requests to this server, which leads. `done` gets the result later, never during this call.
   func forward(

@@ -46,6 +46,8 @@ final class PeerStream: ClientCallHandler {
     call.send(head, followedBy: rest)
   }
 
+  func flush() { call?.flush() }
+
   /// Reports messages that were dropped since the last call, like those that a broken stream has lost.
   func reportDropped() {
     if exchange(&hasDropped, with: false) { onEnd(nil) }

@@ -88,6 +88,7 @@ package struct ReplicaOpener: Sendable {
     settings.log = options
     settings.wallClock = wallClock
     settings.raft.heartbeatInterval = configuration.heartbeat.nanoseconds
+    settings.raft.writesBeforeWaiver = 64
     let timeout = configuration.electionTimeout.nanoseconds
     settings.raft.electionTimeout = timeout...(timeout + timeout / 2)
     settings.slowDisk = configuration.slowDisk.nanoseconds

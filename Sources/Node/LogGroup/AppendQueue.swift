@@ -92,21 +92,21 @@ struct AppendQueue {
     written.indices.reduce(0) { written[$1].last > index ? $0 + written[$1].bytes : $0 }
   }
 
-  mutating func takeNextWrite() -> Write { queued.removeFirst() }
+  mutating func takeNextWrite() -> Write { queued.remove(at: 0) }
 
   mutating func add(_ write: Write) { written.append(write) }
 
   // MARK: Passing on
 
   /// When the requests that were queued first arrived; nil if none are queued.
-  var oldest: Instant? { queued.first?.since }
+  var oldest: Instant? { queued.isEmpty ? nil : queued[0].since }
 
   /// Whether the next requests have to be answered after all earlier ones.
   var isNextOrdered: Bool { queued.first?.batches.contains(where: \.isOrdered) == true }
 
   mutating func takeForLeader() -> Write {
     held -= queued[0].cost
-    return queued.removeFirst()
+    return queued.remove(at: 0)
   }
 
   /// Queues requests again, before all others, that were passed on but not written.
@@ -142,14 +142,12 @@ struct AppendQueue {
     }
   }
 
-  /// Removes and returns the writes whose entries are all committed. `index` is the commit index.
-  mutating func takeCommitted(through index: UInt64) -> [Write] {
-    let count = written.prefix { $0.last <= index }.count
-    guard count > 0 else { return [] }
-    let done = Array(written[..<count])
-    written.removeFirst(count)
-    release(done)
-    return done
+  /// Removes and returns the oldest write, if all its entries are committed. `index` is the commit index.
+  @inline(__always)
+  mutating func takeCommitted(through index: UInt64) -> Write? {
+    guard !written.isEmpty, written[0].last <= index else { return nil }
+    held -= written[0].cost
+    return written.remove(at: 0)
   }
 
   /// Removes and returns the unanswered writes with log entries from `index` on. They may already be on disk.

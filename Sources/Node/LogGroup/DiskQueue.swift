@@ -59,13 +59,18 @@ final class DiskQueue {
   func unblock() { isBlocked = false }
 
   /// Removes and returns the jobs that the disk thread can do now; nil if it is busy or there are none.
+  @inline(__always)
   func takeReady(at now: Instant) -> [DiskJob]? {
     guard began == nil, !jobs.isEmpty else { return nil }
-    let ready = retry == nil ? jobs : jobs.filter(\.isSave)
+    let ready: [DiskJob] = retry == nil ? exchange(&jobs, with: []) : takeSaves()
     guard !ready.isEmpty else { return nil }
-    jobs = retry == nil ? [] : jobs.filter { !$0.isSave }
     began = now
     return ready
+  }
+
+  private func takeSaves() -> [DiskJob] {
+    defer { jobs.removeAll(where: \.isSave) }
+    return jobs.filter(\.isSave)
   }
 
   /// Records the results of the disk thread. Jobs that were not done because the disk was full are the next ones again.

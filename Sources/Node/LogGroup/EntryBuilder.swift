@@ -48,28 +48,32 @@ package struct EntryBuilder {
   /// The finished entries.
   package private(set) var entries: [PendingEntry] = []
   /// Whether a client, given by its subject, creates a log by appending to it.
-  package var mayCreate: (_ subject: String, _ log: String) -> Bool = { _, _ in false }
-  var limits = SubjectLimits()
+  package let mayCreate: (_ subject: String, _ log: String) -> Bool
+  private let limits: SubjectLimits
   /// Finds an entry before this batch.
-  var earlierEntry: (_ index: UInt64) -> PendingEntry? = { _ in nil }
+  private let earlierEntry: (_ index: UInt64) -> PendingEntry?
   /// A deliberate bug, set only by the simulator.
-  package var mutant: RaftMutant?
+  package let mutant: RaftMutant?
 
   /// Takes parts of the `ReplicatedState`, because passing the whole would copy it.
   @inline(__always)
   init(
     _ batch: FrameBatch, after tail: LogTail, _ producers: ProducerTable, _ logs: LogTable,
-    _ settings: LogSettings, term: UInt64, committed: UInt64, clock: UInt64
+    _ settings: LogSettings, term: UInt64, committed: UInt64, clock: UInt64,
+    limits: SubjectLimits = SubjectLimits(), mutant: RaftMutant? = nil,
+    mayCreate: @escaping (String, String) -> Bool = { _, _ in false },
+    earlierEntry: @escaping (UInt64) -> PendingEntry? = { _ in nil }
   ) {
+    defaultRefusal = settings.appendRefusal("default")
     require(batch.isEmpty, "EntryBuilder needs an empty frame batch, but got one with entries")
     self.batch = batch
     self.tail = tail
     self.producers = ChangedProducers(producers, committed: committed)
     self.logs = logs
-    defaultRefusal = settings.appendRefusal("default")
-    self.term = term
-    self.committed = committed
-    self.clock = clock
+    (self.term, self.committed, self.clock) = (term, committed, clock)
+    (self.limits, self.mutant) = (limits, mutant)
+    self.mayCreate = mayCreate
+    self.earlierEntry = earlierEntry
     logTime = max(clock, tail.lastLogTime)
   }
 
@@ -83,6 +87,7 @@ package struct EntryBuilder {
     }
   }
 
+  @inline(__always)
   private mutating func place(
     _ request: AppendBatch.Request, of requests: AppendBatch, _ condition: AppendBatch.Condition?,
     _ subject: String, _ records: BatchRecords
@@ -91,11 +96,12 @@ package struct EntryBuilder {
       return place(stream: stream, request, of: requests, subject, records)
     }
     // The usual case: a plain request continues the open entry.
-    if condition == nil, let lastTarget, lastTarget.place == request.log,
-      open == Open(isNamed: lastTarget.log != 0, stamp: nil, log: 0),
+    if condition == nil, let lastTarget, lastTarget.place == request.log, let open,
+      case nil = open.stamp, open.log == 0, open.isNamed == (lastTarget.log != 0),
       batch.openBodyBytes + request.bytes <= Self.maxBytes
     {
-      return placement(append(records, to: lastTarget.log), in: lastTarget.log)
+      let first: (firstOffset: UInt64, timestamp: UInt64) = append(records, to: lastTarget.log)
+      return placement(first, in: lastTarget.log)
     }
     return validateAndPlace(request, of: requests, condition, subject, records)
   }
@@ -409,7 +415,8 @@ package struct EntryBuilder {
     -> AppendBatch.Placement
   {
     guard let routed = request.routed(in: log, logs, entry: tail.nextIndex) else {
-      return placement(append(request.records, to: log), in: log)
+      let first: (firstOffset: UInt64, timestamp: UInt64) = append(request.records, to: log)
+      return placement(first, in: log)
     }
     var first: (firstOffset: UInt64, timestamp: UInt64) = (0, 0)
     for (log, records, number) in routed {
@@ -420,9 +427,9 @@ package struct EntryBuilder {
     return placement(first, in: log)
   }
 
-  /// The outcome for records that have just been added to a log.
+  /// The outcome for records that have just been added to a log. `mutating`, so that the builder is never copied for it.
   @inline(__always)
-  private func placement(_ first: (firstOffset: UInt64, timestamp: UInt64), in log: UInt64)
+  private mutating func placement(_ first: (firstOffset: UInt64, timestamp: UInt64), in log: UInt64)
     -> AppendBatch.Placement
   {
     let count = log == 0 ? 0 : changed.partitions
@@ -430,23 +437,18 @@ package struct EntryBuilder {
   }
 
   /// Adds records to the open entry. Returns the offset and timestamp of the first.
+  @inline(__always)
   private mutating func append(
     _ records: BatchRecords, to log: UInt64
   ) -> (firstOffset: UInt64, timestamp: UInt64) {
     var records = records
-    var timestamp: UInt64?
     if log != 0, log != partLog { beginPart(of: log) }
-    let first = log == 0 ? tail.nextOffset : batch.nextOffsetInPart
+    let first: UInt64 = log == 0 ? tail.nextOffset : batch.nextOffsetInPart
+    if log == 0 { tail.nextOffset += UInt64(records.count) }
+    var timestamp: UInt64?
     while let record = records.next() {
-      let own = record.timestamp == 0 ? logTime : record.timestamp
-      if timestamp == nil { timestamp = own }
-      guard log == 0 else {
-        batch.appendToPart(record)
-        continue
-      }
-      batch.append(record)
-      tail.maxTimestamp = max(tail.maxTimestamp, own)
-      tail.nextOffset += 1
+      if timestamp == nil { timestamp = record.timestamp == 0 ? logTime : record.timestamp }
+      if log == 0 { batch.append(record) } else { batch.appendToPart(record) }
     }
     return (first, timestamp ?? 0)
   }
@@ -485,6 +487,7 @@ package struct EntryBuilder {
     guard batch.end() else { return }
     entries.append(PendingEntry(header: batch.last, body: control, parts: parts))
     (control, parts) = ([], [])
+    tail.maxTimestamp = batch.last.maxTimestamp
     tail.nextIndex += 1
   }
 }

@@ -45,7 +45,7 @@ extension Replica {
     guard let oldest = appends.oldest else { return }
     let path = appendPath(since: oldest)
     if !core.canPropose { refuseFromOthers() }
-    guard appendsDue <= now else { return }
+    guard (core.canPropose ? due(on: path) : appendsDue) <= now else { return }
     switch path {
     case .log: writeQueued()
     case .leader(let leader): forwardQueued(to: leader)
@@ -56,10 +56,13 @@ extension Replica {
 
   /// Time at which `handleQueued` has something to do.
   var appendsDue: Instant {
-    guard let oldest = appends.oldest, forwarder.isEmpty || !appends.isNextOrdered else {
-      return .never
-    }
-    return switch appendPath(since: oldest) {
+    guard let oldest = appends.oldest else { return .never }
+    return due(on: appendPath(since: oldest))
+  }
+
+  private func due(on path: AppendPath) -> Instant {
+    guard forwarder.isEmpty || !appends.isNextOrdered else { return .never }
+    return switch path {
     // Requests that arrive during a write share the one after it.
     case .log: diskQueue.isBusy || nextWriteWaits ? .never : appends.nextWrite(at: now)
     case .leader: forwarder.pauseEnd
@@ -76,36 +79,51 @@ extension Replica {
     write.term = core.hard.term
     write.began = now
     if core.mutant == .duplicateAnsweredEarly, frames.isEmpty { write.last = 0 }
-    appends.add(write)
     for batch in write.batches where !batch.traces.isEmpty && !frames.isEmpty {
       effects.append(.proposed(batch, lastIndex: write.last))
     }
+    appends.add(write)
     submit(frames)
   }
 
+  @inline(__always)
   func entryBuilder(_ frames: FrameBatch) -> EntryBuilder {
-    var builder = EntryBuilder(
-      frames, after: latest.tail, latest.producers, latest.logs, latest.settings,
-      term: core.hard.term, committed: committedIndex, clock: time(at: now) ?? 0)
-    if let mayCreate = settings.mayCreate, supports(.logs) {
-      builder.mayCreate = { [level = latest.featureLevel] in
-        (level >= FeatureLevel.extendedNames || !LogTable.isExtended($1)) && mayCreate($0, $1)
+    let level: UInt32 = latest.featureLevel
+    var mayCreate: (String, String) -> Bool = { _, _ in false }
+    if let permits = settings.mayCreate, supports(.logs) {
+      mayCreate = { (subject: String, log: String) -> Bool in
+        (level >= FeatureLevel.extendedNames || !LogTable.isExtended(log)) && permits(subject, log)
       }
     }
-    builder.limits = settings.subjectLimits.at(featureLevel: latest.featureLevel)
-    builder.earlierEntry = entry
-    builder.mutant = core.mutant
-    return builder
+    // Calls among the arguments would make the compiler copy those before them.
+    let limits: SubjectLimits = settings.subjectLimits.at(featureLevel: level)
+    let (committed, clock): (UInt64, UInt64) = (committedIndex, time(at: now) ?? 0)
+    return EntryBuilder(
+      frames, after: latest.tail, latest.producers, latest.logs, latest.settings,
+      term: core.hard.term, committed: committed, clock: clock, limits: limits,
+      mutant: core.mutant, mayCreate: mayCreate, earlierEntry: entry)
   }
 
   /// Builds the entries. The builder ends here: with its reference to the producer table, `extend` would copy the table.
   @inline(never)
   private func build(_ batches: [AppendBatch], in frames: FrameBatch) -> [PendingEntry] {
     var builder = entryBuilder(frames)
-    var sequenced: SequenceWriter?
     for batch in batches {
       batch.writtenAt = now.nanoseconds
       batch.wasForwarded = false
+    }
+    if batches.contains(where: { $0.isSequenced }) {
+      placeWithSequences(batches, in: &builder)
+    } else {
+      for batch in batches { builder.place(batch) }
+    }
+    builder.end()
+    return builder.entries
+  }
+
+  private func placeWithSequences(_ batches: [AppendBatch], in builder: inout EntryBuilder) {
+    var sequenced: SequenceWriter?
+    for batch in batches {
       if batch.isSequenced {
         if sequenced == nil {
           let table =
@@ -124,8 +142,6 @@ extension Replica {
       }
     }
     sequenced?.flush(to: &builder)
-    builder.end()
-    return builder.entries
   }
 
   /// The entry with this index; nil if it was removed or cannot be read.
@@ -160,7 +176,7 @@ extension Replica {
 
   func answerCommitted() {
     let index = core.mutant == .answersBeforeCommit ? core.durable : committedIndex
-    for write in appends.takeCommitted(through: index) { answer(write) }
+    while let write = appends.takeCommitted(through: index) { answer(write) }
   }
 
   func answer(_ write: AppendQueue.Write) {

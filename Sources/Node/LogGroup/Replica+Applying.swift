@@ -42,7 +42,7 @@ extension Replica {
     ahead.applied(through: index)
     if found.changesLogs, bucket?.isNew(applied.bucket.manifest) == true { startBucketJobs() }
     appends.committed(after: before, through: index, at: now)
-    effects += waiters.committed(through: index)
+    if !waiters.isEmpty { effects += waiters.committed(through: index) }
     answerReads()
   }
 

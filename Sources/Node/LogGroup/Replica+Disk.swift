@@ -3,6 +3,7 @@ package import Raft
 
 /// Passes jobs to the disk thread, one list at a time, and handles the results.
 extension Replica {
+  @inline(__always)
   func startDisk() {
     if let jobs = diskQueue.takeReady(at: now) { effects.append(.disk(jobs)) }
   }

@@ -9,43 +9,67 @@ extension Replica {
   /// message, the message is ignored as if the network had lost it, and the sender retries.
   package func receive(_ packet: Packet, from node: NodeID, at now: Instant) -> [ReplicaEffect] {
     within(now) {
-      var message = packet.message
-      var incoming = StoredFrames()
-      var entries: [PendingEntry] = []
-      if case .append(let request) = message {
-        guard let frames = try? StoredFrames(checking: packet.frames) else { return }
-        // Entries of a deposed leader must not stop this replica.
-        if request.term >= core.hard.term,
-          let error = frames.unreadableEntry(at: settings.featureLevel)
-        {
-          return fence(error)
-        }
-        guard let described = frames.describe(request), let parsed = frames.pendingEntries() else {
-          return
-        }
-        (message, incoming, entries) = (.append(described), frames, parsed)
+      if case .append(let request) = packet.message {
+        return receiveEntries(packet.frames, request, from: node, at: now)
       }
       noteReports(in: packet, from: node)
-      var actions: [Action] = core.handle(.received(message, from: node), at: now)
+      var actions: [Action] = core.handle(.received(packet.message, from: node), at: now)
       for action in actions {
-        switch action {
-        case .write(let first, _, let ticket):
-          entries.removeAll { $0.header.index < first }
-          extend(entries)
-          write(incoming, from: first, ticket)
-        case .storeSnapshotChunk(let chunk): perform(snapshotReceiver.receive(chunk, packet.frames))
-        default: perform(action)
+        if case .storeSnapshotChunk(let chunk) = action {
+          perform(snapshotReceiver.receive(chunk, packet.frames))
+        } else {
+          perform(action)
         }
       }
       core.reuse(&actions)
-      if case .heartbeat = message, core.leader == node { clock.follow(packet.clock, at: now) }
+      if case .heartbeat = packet.message, core.leader == node {
+        clock.follow(packet.clock, at: now)
+      }
+    }
+  }
+
+  private func receiveEntries(
+    _ bytes: ArraySlice<UInt8>, _ request: AppendRequest, from node: NodeID, at now: Instant
+  ) {
+    guard let frames = try? StoredFrames(checking: bytes) else { return }
+    // Entries of a deposed leader must not stop this replica.
+    if request.term >= core.hard.term, let error = frames.unreadableEntry(at: settings.featureLevel)
+    {
+      return fence(error)
+    }
+    guard let described = frames.describe(request), let entries = frames.pendingEntries() else {
+      return
+    }
+    var actions: [Action] = core.handle(.received(.append(described), from: node), at: now)
+    for action in actions {
+      guard case .write(let first, let last, let ticket) = action else {
+        perform(action)
+        continue
+      }
+      extend(
+        first == request.previous.index + 1 ? entries : entries.filter { $0.header.index >= first })
+      write(frames, from: first, ticket)
+      core.waivesNotice = !needsNotice && noticeWaiver.waives(through: last, core.settings, at: now)
+    }
+    core.reuse(&actions)
+  }
+
+  /// Whether a request waits here, or an entry that is not applied has no records or ends a transaction. Few entries are pending
+  /// unless writes overlap, and then the leader sends few notices anyway.
+  private var needsNotice: Bool {
+    if hasAppends || core.hasForwardedReads || reads.deadline < .never || states.pending.count > 16
+    {
+      return true
+    }
+    return states.pending.indices.contains { place in
+      !states.pending[place].header.kind.hasRecords || states.pending[place].endedLogs != nil
     }
   }
 
   /// Passes on what another server reports about itself in its replies.
   private func noteReports(in packet: Packet, from node: NodeID) {
     guard packet.message.hasSpaceReport else { return }
-    clock.note(packet.clock, of: node, voters: core.membership.voters, at: now)
+    clock.note(packet.clock, of: node, voters: core.voters, at: now)
     note(packet.space, from: node)
     guard packet.message.isHeartbeatResponse else { return }
     upgrade.heard(level: packet.featureLevel, from: node)

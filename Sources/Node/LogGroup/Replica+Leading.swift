@@ -60,29 +60,26 @@ extension Replica {
   /// Sends the next AppendEntries message, if any. Returns whether there may be more to send.
   private func pump(to node: NodeID) -> Bool {
     let (plan, actions) = core.appendPlan(to: node)
-    perform(actions)
-    guard let plan else { return false }
+    guard let plan else {
+      perform(actions)
+      return false
+    }
     guard let frames = frames(for: plan) else { return false }
     guard let request = core.appendRequest(plan, through: frames.last) else { return false }
     effects.append(.send(Packet(.append(request), frames: frames.bytes), to: node))
     space.sent(frames.bytes.count, to: node)
     let event = Event.sent(plan, through: frames.last, bytes: frames.bytes.count)
-    var next: [Action] = core.handle(event, at: now)
-    for action in next {
-      if case .replicate = action { continue }
-      perform(action)
-    }
-    core.reuse(&next)
-    return true
+    // The only action that can follow is `replicate`.
+    return !core.handle(event, at: now).isEmpty
   }
 
-  private func frames(for plan: AppendPlan) -> (bytes: ArraySlice<UInt8>, last: UInt64)? {
-    guard plan.last >= plan.first else { return ([], plan.previous.index) }
+  private func frames(for plan: AppendPlan) -> EntrySender.Frames? {
+    guard plan.last >= plan.first else { return EntrySender.Frames(last: plan.previous.index) }
     // Rule 31: no other server gets the only voter's change while this one could still lose it unnoticed.
     if let change = core.changeByOnlyVoter, engine.savedCommitMark < change { return nil }
     guard maySend(to: plan.to) else {
       // An empty probe still finds how far the follower's log matches, so that it can apply and clean what it has.
-      return core.isProbing(plan.to) ? ([], plan.previous.index) : nil
+      return core.isProbing(plan.to) ? EntrySender.Frames(last: plan.previous.index) : nil
     }
     do throws(CommitLogError) {
       return try sender.frames(plan.first...plan.last, durable: core.durable, engine)

@@ -82,7 +82,9 @@ extension Replica {
     }
   }
 
+  @inline(__always)
   func checkLeader() {
+    if core.leader != nil, !leaderSearch.isRunning { return }
     // A server with a failed disk does not ask: it ignores all messages, so it could not follow a leader.
     let searches = core.leader == nil && diskFailure == nil
     emit(searches ? leaderSearch.search(among: latest.members, at: now) : leaderSearch.end())

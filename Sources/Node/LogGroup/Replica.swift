@@ -39,6 +39,7 @@ package final class Replica<D: Disk> {
 
   // Replication.
   var sender: EntrySender
+  package let noticeWaiver: NoticeWaiver = NoticeWaiver()
   var commitWatch = CommitWatch()
   var snapshotSender: SnapshotSender
   var snapshotReceiver = SnapshotReceiver()
@@ -217,7 +218,7 @@ package final class Replica<D: Disk> {
       checkSpace()
       handleQueued()
       runCoordinators()
-      perform(core.handle(.turnEnded, at: self.now))
+      if core.hasTurnWork { perform(core.handle(.turnEnded, at: self.now)) }
       pump()
       startDisk()
       answerCommitted()
@@ -231,6 +232,7 @@ package final class Replica<D: Disk> {
     }
   }
 
+  @inline(__always)
   func within(_ now: Instant, _ body: () -> Void) -> [ReplicaEffect] {
     self.now = max(self.now, now)
     body()
@@ -244,15 +246,17 @@ package final class Replica<D: Disk> {
 
   /// Takes back effects that are carried out, so that the next ones need no allocation.
   package func reuse(_ done: inout [ReplicaEffect]) {
-    guard effects.isEmpty, done.capacity > effects.capacity, done.count <= 256 else { return }
-    done.removeAll(keepingCapacity: true)
+    guard effects.isEmpty, done.capacity > effects.capacity, done.capacity <= 512 else { return }
+    if !done.isEmpty { done.removeAll(keepingCapacity: true) }
     swap(&effects, &done)
   }
 
   func perform(_ actions: consuming [Action]) {
     var actions: [Action] = consume actions
     guard !actions.isEmpty else { return }
-    for place in actions.indices { perform(actions[place]) }
+    // Taking an action from the end moves it; a subscript would copy it.
+    if actions.count > 1 { actions.withUnsafeMutableBufferPointer { $0.reverse() } }
+    while let action = actions.popLast() { perform(action) }
     core.reuse(&actions)
   }
 

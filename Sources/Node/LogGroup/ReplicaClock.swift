@@ -23,9 +23,9 @@ final class ReplicaClock {
   }
 
   /// Nil while the time is unknown.
-  func time(at now: Instant, voters: [NodeID]) -> UInt64? {
+  func time(at now: Instant, voters: @autoclosure () -> [NodeID]) -> UInt64? {
     if mutant == .stampsByOwnClock { return machineClock() }
-    return cluster.time(at: now) ?? (isOnly(among: voters) ? logClock() : nil)
+    return cluster.time(at: now) ?? (isOnly(among: voters()) ? logClock() : nil)
   }
 
   /// If this server was the only voter, the cluster time continues from the log's clock.
@@ -36,10 +36,10 @@ final class ReplicaClock {
   }
 
   /// The value of `Packet.clock`.
-  func stamp(for message: Message, voters: [NodeID], at now: Instant) -> UInt64 {
+  func stamp(for message: Message, voters: @autoclosure () -> [NodeID], at now: Instant) -> UInt64 {
     switch message {
     case .voteResponse, .heartbeatResponse: machineClock()
-    case .heartbeat: time(at: now, voters: voters) ?? 0
+    case .heartbeat: time(at: now, voters: voters()) ?? 0
     default: 0
     }
   }

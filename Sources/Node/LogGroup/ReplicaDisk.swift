@@ -8,7 +8,8 @@ import Synchronization
 /// A replica's files. One thread performs jobs, one at a time. Another thread may save checkpoints and remove segments
 /// in parallel, which can take seconds.
 package final class ReplicaDisk<D: Disk>: @unchecked Sendable {
-  // Safe: `engine` is Sendable, and only the disk thread uses `hardState`, `lastError` and `failure`. Only the thread that packs uses `packing`.
+  // Safe: `engine` is Sendable, and only the disk thread uses `hardState`, `lastError`, `failure` and `single`.
+  // Only the thread that packs uses `packing`.
   package let engine: LogEngine<D>
   private var hardState: HardStateFile<D.File>
   let initialMembers: [Member]
@@ -25,6 +26,8 @@ package final class ReplicaDisk<D: Disk>: @unchecked Sendable {
   let deferredRun: Mutex<RetentionRun?> = Mutex(nil)
   /// An entry before which `settleMissingRecords` has found no live records.
   let completeFrom = Atomic<UInt64>(0)
+  /// A snapshot does not wait for the entries before this one; 0 until the first `Skip`.
+  let skipsBefore: Atomic<UInt64> = Atomic(0)
   /// By the id of a log: the entry from which groups of several logs hold it, and its first offset from there on.
   let groupHolds: Mutex<[UInt64: (index: UInt64, offset: UInt64)]> = Mutex([:])
   /// The bytes of all entries that this process has written.
@@ -42,6 +45,8 @@ package final class ReplicaDisk<D: Disk>: @unchecked Sendable {
   private var lastError: CommitLogError?
   /// The first failure of a job. All later jobs fail too, because they may depend on the failed one.
   private var failure: CommitLogError?
+  /// The batch of a single write while that runs. Kept for its memory.
+  private var single: [FrameBatch] = []
 
   init(
     _ engine: LogEngine<D>, _ hardState: HardStateFile<D.File>, initialMembers: [Member],
@@ -70,11 +75,11 @@ package final class ReplicaDisk<D: Disk>: @unchecked Sendable {
   package func perform(_ jobs: [DiskJob]) -> DiskTurn {
     if let failure { return DiskTurn(results: [.failed(failure)], left: []) }
     var turn = DiskTurn(results: [], left: [])
-    defer { for case .failed(let error) in turn.results { failure = failure ?? error } }
     lastError = nil
     var next = 0
     while next < jobs.count {
-      let end = jobs[next...].firstIndex { !$0.isWrite } ?? jobs.count
+      var end: Int = next
+      while end < jobs.count, jobs[end].isWrite { end += 1 }
       if end - next > 1 {
         next += write(Array(jobs[next..<end]), &turn)
       } else {
@@ -82,13 +87,16 @@ package final class ReplicaDisk<D: Disk>: @unchecked Sendable {
         next += 1
       }
       switch turn.results.last {
-      case .failed: return turn
+      case .failed(let error):
+        failure = error
+        return turn
       case .full:
         turn.diskFullError = lastError
         let rest = jobs[(next - 1)...]
         turn.left = rest.filter { !$0.isSave }
         // Saves term and vote even if the disk is full: their file needs no more space, and elections go on (rule 39).
         for save in rest where save.isSave { turn.results.append(perform(save)) }
+        for case .failed(let error) in turn.results { failure = failure ?? error }
         return turn
       default: break
       }
@@ -119,8 +127,8 @@ package final class ReplicaDisk<D: Disk>: @unchecked Sendable {
     _ batches: [FrameBatch], mark: UInt64
   ) -> (written: Int, error: CommitLogError?) {
     let result = engine.write(batches, committed: mark)
-    for batch in batches[..<result.written] {
-      writtenBytes.add(UInt64(batch.bytes), ordering: .relaxed)
+    for place in 0..<result.written {
+      writtenBytes.add(UInt64(batches[place].bytes), ordering: .relaxed)
     }
     guard result.written > 0, mark >= batches[0].firstIndex ?? .max else { return result }
     do { try engine.saveCommitMark(mark) } catch { return (0, error) }
@@ -194,7 +202,9 @@ package final class ReplicaDisk<D: Disk>: @unchecked Sendable {
         try engine.truncateSuffix(fromIndex: index)
         return .truncated
       case .write(let batch, let ticket, let mark):
-        let (_, error) = write([batch], mark: mark)
+        single.append(batch)
+        let (_, error) = write(single, mark: mark)
+        single.removeLast()
         guard let error else { return .written(ticket: ticket, batch) }
         lastError = error
         guard error.isRetryable else { throw error }

@@ -1,7 +1,6 @@
 import ClusterProtocol
 import CommitLog
 package import LogState
-import Protobuf
 import Raft
 
 /// The replicated state, kept twice: as of the last applied entry, and as of the log's end, against which the leader validates
@@ -15,6 +14,10 @@ package struct ReplicaStates {
   private(set) var pending: [PendingEntry]
   /// Grows whenever members, settings, the feature level or the start may have changed in either state.
   private(set) var revision: Int = 0
+  /// While this stays the same, `applied` gets only records of the default log, in the same term.
+  package private(set) var tablesRevision: Int = 0
+  /// The `tablesRevision` at which the states last shared their tables.
+  private var sharedRevision: Int = 0
 
   init(applied: ReplicatedState, pending: [PendingEntry] = []) {
     self.applied = applied
@@ -24,6 +27,10 @@ package struct ReplicaStates {
   }
 
   mutating func append(_ entry: PendingEntry, _ mutant: RaftMutant? = nil) {
+    if entry.body.isEmpty { add(entry, mutant) } else { add(entry.withDecodedChanges, mutant) }
+  }
+
+  private mutating func add(_ entry: PendingEntry, _ mutant: RaftMutant?) {
     pending.append(entry)
     revise(for: entry.header.kind)
     if let ended = latest.apply(entry, mutant) { pending[pending.count - 1].endedLogs = ended }
@@ -34,6 +41,7 @@ package struct ReplicaStates {
 
   mutating func truncate(from index: UInt64, _ mutant: RaftMutant? = nil) {
     revision += 1
+    tablesRevision += 1
     pending.removeAll { $0.header.index >= index }
     if mutant != .offsetsOutliveTruncation { latest = applied }
     for entry in pending { latest.apply(entry, mutant) }
@@ -42,6 +50,7 @@ package struct ReplicaStates {
   mutating func replace(with snapshot: ReplicatedState) {
     (applied, latest, pending) = (snapshot, snapshot, [])
     revision += 1
+    tablesRevision += 1
   }
 
   private mutating func revise(for kind: FrameKind) {
@@ -63,23 +72,33 @@ package struct ReplicaStates {
     var oldStarts: [UInt64: UInt64] = [:]
     // Then the named logs end up as they are in `latest`, and their parts need not be applied twice.
     let catchesUp =
-      index + 1 >= latest.tail.nextIndex && !pending.contains { $0.header.kind == .logs }
+      index + 1 >= latest.tail.nextIndex
+      && !pending.indices.contains { pending[$0].header.kind == .logs }
       && applied.histories.current == latest.histories.current
     while count < pending.count, pending[count].header.index <= index {
-      for part in pending[count].parts where part.log != changed.last { changed.append(part.log) }
-      if let ended = pending[count].endedLogs { changed += ended }
-      if pending[count].header.kind == .logs {
+      let kind: FrameKind = pending[count].header.kind
+      if kind != .data || !pending[count].body.isEmpty
+        || pending[count].header.term != applied.tail.lastTerm
+      {
+        tablesRevision += 1
+        revise(for: kind)
+        for part in pending[count].parts where part.log != changed.last { changed.append(part.log) }
+        if let ended = pending[count].endedLogs { changed += ended }
+      }
+      if kind == .logStart { found.movesStart = true }
+      if kind == .logs {
+        found.changesLogs = true
         noteChangedLogs(by: pending[count], in: &changed, oldStarts: &oldStarts, &effects)
       }
       applied.apply(pending[count], mutant, skipsParts: catchesUp)
-      revise(for: pending[count].header.kind)
       onEntry?(pending[count], true)
-      if pending[count].header.kind == .logStart { found.movesStart = true }
-      if pending[count].header.kind == .logs { found.changesLogs = true }
       count += 1
     }
     pending.removeFirst(count)
-    if pending.isEmpty { applied.shareTables(with: &latest, hasSkippedParts: catchesUp) }
+    if pending.isEmpty, sharedRevision != tablesRevision {
+      applied.shareTables(with: &latest, hasSkippedParts: catchesUp)
+      sharedRevision = tablesRevision
+    }
     effects.append(.committed(index: index, end: applied.tail.nextOffset))
     if !changed.isEmpty { effects.append(.logsChanged(changed)) }
     if applied.start.offset > defaultStart { oldStarts[0] = defaultStart }
@@ -112,7 +131,7 @@ package struct ReplicaStates {
     by entry: PendingEntry, in ids: inout [UInt64], oldStarts: inout [UInt64: UInt64],
     _ effects: inout [ReplicaEffect]
   ) {
-    let changes = (try? LogChanges(serialized: entry.body))?.changes ?? []
+    let changes = entry.changes?.changes ?? []
     for change in changes where change.deletes {
       guard let log = applied.logs[id: change.log] else { continue }
       effects.append(

@@ -71,12 +71,7 @@ package struct RestorePoint: Sendable {
   {
     var sizes: [String: UInt64] = [:]
     for kind in [ObjectName.Kind.pack, .checkpoint] {
-      var last: String?
-      repeat {
-        let page: ObjectList = try store.list(kind.prefix, after: last)
-        for item in page.items { sizes[item.name] = item.size }
-        last = page.hasMore ? page.items.last?.name : nil
-      } while last != nil
+      for item in try store.allItems(kind.prefix) { sizes[item.name] = item.size }
     }
     var lost: [String] = []
     for object in manifest.objects where sizes["\(object.name)"] != object.size {

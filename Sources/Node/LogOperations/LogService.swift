@@ -5,23 +5,26 @@ package final class LogService: Sendable {
   package let core: LogServiceCore
   /// The service's state, one object for each event loop that serves connections.
   package let loops: [ServiceLoop]
+  /// Those of `loops`, which are slow to retain because they have weak references.
+  private let waiters: [LogWaiters]
 
   /// - Parameter eventLoops: the event loops that serve connections.
   package init(_ core: LogServiceCore, on eventLoops: [any EventLoop]) {
     self.core = core
     loops = eventLoops.map { ServiceLoop($0, core) }
+    waiters = loops.map { $0.logWaiters }
   }
 
   /// Wakes the consumers that wait for any entry. Call on the thread that applies entries, after `logsChanged`.
   package func committed() {
     core.assignments.committed()
-    for loop in loops { loop.logWaiters.committed() }
+    for ofLoop in waiters { ofLoop.committed() }
     core.sourceWatch.committed()
   }
 
   /// Wakes the consumers that wait for records of the logs with these ids; nil: of any. Call on the same thread.
   package func logsChanged(_ logs: [UInt64]?) {
-    for loop in loops { loop.logWaiters.changed(logs) }
+    for ofLoop in waiters { ofLoop.changed(logs) }
     core.sourceWatch.changed(logs)
     core.keyMaps.changed(logs)
   }

@@ -365,13 +365,15 @@ extension ErrorReport {
         .dataLoss, "the record is damaged on disk: \(error)", reason: "RECORD_CORRUPT",
         metadata: [("offset", "\(offset)"), ("segment", file)])
     case .remote(let object, true, _):
-      self.init(.dataLoss, "\(error)", reason: "BUCKET_DAMAGED", metadata: [("object", object)])
+      self.init(
+        .dataLoss, "\(error)", reason: "BUCKET_DAMAGED",
+        metadata: [(ErrorReport.bucketObjectKey, object)])
     case .remote(let object, false, _):
       let slow: String =
         "the records are in the bucket, which has not answered earlier reads in time"
       self.init(
         .unavailable, error == .needsStore ? slow : "\(error)", reason: "NOT_READY",
-        metadata: [("object", object)], retryAfter: .milliseconds(500))
+        metadata: [(ErrorReport.bucketObjectKey, object)], retryAfter: .milliseconds(500))
     case .incomplete:
       self.init(.unavailable, "\(error)", reason: "NOT_READY", retryAfter: .milliseconds(200))
     default:

@@ -1,6 +1,7 @@
 import GroupAccess
 import LogGroup
 import NIOCore
+import Raft
 
 /// Lets the operations of one event loop wait until this server is up to date. Confined to that event loop.
 final class ReadBarrier {
@@ -8,6 +9,8 @@ final class ReadBarrier {
   private let runner: any GroupAccess
   /// Callbacks of the linearizable reads that were requested in this iteration of the event loop.
   private var linearizableReads: [(OperationError?) -> Void] = []
+  /// Reads that wait for a waived commit. They share one timer: thousands of timers would keep the loop from its sockets.
+  private var delayedReads: [() -> Void] = []
 
   init(_ eventLoop: any EventLoop, _ runner: any GroupAccess) {
     self.eventLoop = eventLoop
@@ -31,4 +34,34 @@ final class ReadBarrier {
     }
   }
 
+  // MARK: Waived commit notices
+
+  private var now: Instant { Instant(nanoseconds: NIODeadline.now().uptimeNanoseconds) }
+
+  /// Until `endRead`, the leader notifies this server of each commit at once.
+  func beginRead() { runner.noticeWaiver.beginRead() }
+
+  func endRead() { runner.noticeWaiver.endRead(at: now) }
+
+  /// Notes a read that does not ask the leader. False if this server has just waived the notice of a commit, and still lacks it.
+  func admitRead() -> Bool {
+    guard let index = runner.noticeWaiver.noteRead(at: now) else { return true }
+    return index <= runner.logs.index
+  }
+
+  /// Calls `done` as soon as `admitRead` is true. It polls, because only the first reads in several seconds wait.
+  func awaitWaivedCommit(_ done: @escaping () -> Void) {
+    if admitRead() { return done() }
+    if delayedReads.isEmpty { pollSoon() }
+    delayedReads.append(done)
+  }
+
+  private func pollSoon() {
+    eventLoop.assumeIsolated().scheduleTask(in: .milliseconds(1)) { self.poll() }
+  }
+
+  private func poll() {
+    guard admitRead() else { return pollSoon() }
+    for done in exchange(&delayedReads, with: []) { done() }
+  }
 }

@@ -14,7 +14,7 @@ package final class ServiceLoop: @unchecked Sendable {
   package var sharedRecords = SharedRecords()
   let bucketLoads: BucketLoads = BucketLoads()
   package let appender: Appender
-  private let barrier: ReadBarrier
+  let barrier: ReadBarrier
   /// Whether the server is stopping. New streams then end at once.
   package private(set) var isDraining = false
   package let core: LogServiceCore
@@ -62,7 +62,7 @@ package final class ServiceLoop: @unchecked Sendable {
         for: subject, on: eventLoop, { $0.fallbackIfSuccessful(Result(catching: body)) }, then: done
       )
     }
-    if let log, core.mayBeNew(log) { catchUp(begin) } else { begin() }
+    if let log, core.mayBeNew(log) { catchUp(begin) } else { barrier.awaitWaivedCommit { begin() } }
     return {
       isOver = true
       job?.cancel()

@@ -84,7 +84,7 @@ package struct DeletionTable: Sendable {
     if !change.name.isEmpty, names.contains(change.name) { successors.insert(change.log) }
     guard change.deletes || change.start != nil, let log = table[id: change.log] else { return }
     if change.deletes {
-      noteDeletion(of: log, lastKept: change.lastKept, in: index)
+      noteDeletion(of: log, in: index)
       if logs.count >= 2 * Self.keptLogs { forgetOlderHalf(groups) }
     } else if let start = change.start,
       log.start(deletingBefore: start.offset) > log.offsets.lowerBound
@@ -98,19 +98,11 @@ package struct DeletionTable: Sendable {
     trims.change(id) { ($0.index, $0.end) = (index, end) }
   }
 
-  private mutating func noteDeletion(of log: NamedLog, lastKept: DeletedLog?, in index: UInt64) {
+  private mutating func noteDeletion(of log: NamedLog, in index: UInt64) {
     trims.remove(log.id)
     successors.remove(log.id)
     names.insert(log.name)
-    var deleted = DeletedLog()
-    deleted.endOffset = log.offsets.upperBound
-    deleted.lastIndex = log.parts.lastEntry ?? 0
-    deleted.lastPosition = log.parts.roots.last?.position ?? 0
-    deleted.lastRecord = log.lastRecord
-    // Records may have been appended since the leader has looked it up.
-    if let lastKept, lastKept.endOffset >= log.removed.endOfKept(before: deleted.endOffset) {
-      deleted = lastKept
-    }
+    var deleted: DeletedLog = log.keptEnd
     (deleted.id, deleted.name, deleted.index) = (log.id, log.name, index)
     logs.append(deleted)
   }

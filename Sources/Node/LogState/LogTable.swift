@@ -24,6 +24,8 @@ package struct LogTable: Sendable, Equatable {
   /// The log of the last part. Only this one can be `busy`.
   private var lastAdded: UInt64 = 0
   private var names = SortedTree<Name>()
+  /// Stored, because another module would copy the table to call a getter.
+  package private(set) var count: Int = 0
   /// The highest id that a log has had.
   package private(set) var lastID: UInt64 = 0
   /// New logs get no lower id: an abandoned history may have used it.
@@ -53,7 +55,6 @@ package struct LogTable: Sendable, Equatable {
     left.lastID == right.lastID && left.all.elementsEqual(right.all)
   }
 
-  package var count: Int { logs.count }
   package var nextID: UInt64 { max(lastID + 1, firstID) }
   /// Whether a named log has ever existed. Until then, all records on disk belong to the default log.
   package var wasUsed: Bool { lastID > 0 }
@@ -159,6 +160,7 @@ package struct LogTable: Sendable, Equatable {
       creators.add(-1, to: log.creator)
       names.remove(log.name)
       logs.remove(log.id)
+      count -= 1
       bytes -= log.bytes
       if log.isLimited { limitedCount -= 1 }
       if log.awaitsCompaction { awaitingCount -= 1 }
@@ -170,6 +172,7 @@ package struct LogTable: Sendable, Equatable {
         if !change.removed.isEmpty, let records = DeletionVector(encoded: change.removed) {
           log.remove(records)
         }
+        if let end = change.lastKept { log.note(end: end) }
         if let start = change.start { log.moveStart(to: start) }
         log.noteStream(change, in: index, at: time, room: room)
         if let state = change.compaction { log.compaction = state }
@@ -273,6 +276,7 @@ package struct LogTable: Sendable, Equatable {
     vectorBytes += log.removed.encodedBytes
     creators.add(1, to: log.creator)
     logs.insert(log)
+    count += 1
     names.insert(Name(key: log.name, id: log.id))
     lastID = max(lastID, log.id)
   }

@@ -33,14 +33,15 @@ package struct NamedLog: Keyed, Equatable {
   private final class Extras: Sendable, Equatable {
     let stream: StreamState?
     let times: SubtreeTimes
+    let ends: [DeletedLog]
 
-    init?(_ stream: StreamState?, _ times: SubtreeTimes) {
-      guard stream != nil || !times.ofRoots.isEmpty else { return nil }
-      (self.stream, self.times) = (stream, times)
+    init?(_ stream: StreamState?, _ times: SubtreeTimes, _ ends: [DeletedLog]) {
+      guard stream != nil || !times.ofRoots.isEmpty || !ends.isEmpty else { return nil }
+      (self.stream, self.times, self.ends) = (stream, times, ends)
     }
 
     static func == (left: Extras, right: Extras) -> Bool {
-      left.stream == right.stream && left.times == right.times
+      left.stream == right.stream && left.times == right.times && left.ends == right.ends
     }
   }
 
@@ -123,6 +124,12 @@ package struct NamedLog: Keyed, Equatable {
     }
   }
 
+  /// Ascending; see `keptEnd`.
+  var earlierEnds: [DeletedLog] {
+    get { extras?.ends ?? [] }
+    set { extras = Extras(extras?.stream, subtreeTimes, newValue) }
+  }
+
   /// The first offset that no complete pass has seen.
   package var compactedEnd: UInt64 {
     min(max(facts.compaction?.offset ?? 0, start.offset), parts.endOffset)
@@ -157,7 +164,7 @@ package struct NamedLog: Keyed, Equatable {
       state.note(producer, room: room)
       state.isClosedByProducer = isClosed
     }
-    extras = Extras(state, subtreeTimes)
+    extras = Extras(state, subtreeTimes, earlierEnds)
   }
 
   /// Adds the log's next part, which is in the entry `index`.
@@ -175,7 +182,7 @@ package struct NamedLog: Keyed, Equatable {
     if !parts.hasAscendingTimes || mayBeAhead && SubtreeTimes.isAhead(part) {
       var times: SubtreeTimes = subtreeTimes
       times.add(part, to: parts, highest: maxTimestamp)
-      (extras, parts.hasAscendingTimes) = (Extras(extras?.stream, times), false)
+      (extras, parts.hasAscendingTimes) = (Extras(extras?.stream, times, earlierEnds), false)
     }
     parts.add(part, in: index)
     // `bytesBefore` also counts a change that precedes the part in its entry.
@@ -229,6 +236,9 @@ extension LogSettings {
 }
 
 extension NamedLogStart {
+  /// Whether the part with the first record is unknown. A start in an open transaction stays rough after that is looked up.
+  package var lacksPart: Bool { isRough && partBytes == 0 }
+
   /// The start at `offset`, which is in this part of the entry `index`.
   package init(_ offset: UInt64, in part: PartHeader, of index: UInt64) {
     self.init()
@@ -273,7 +283,8 @@ extension NamedLog {
     maxTimestamp = state.maxTimestamp
     extras = Extras(
       state.stream,
-      SubtreeTimes(state.rootTimestamps.count == parts.roots.count ? state.rootTimestamps : []))
+      SubtreeTimes(state.rootTimestamps.count == parts.roots.count ? state.rootTimestamps : []),
+      state.earlierEnds)
     parts.hasAscendingTimes = subtreeTimes.ofRoots.isEmpty
     if let vector = DeletionVector(encoded: state.removed),
       vector.count(in: offsets) == vector.count
@@ -310,5 +321,6 @@ extension NamedLog {
     writer.packed(14, subtreeTimes.ofRoots) { $0.rawVarint($1) }
     writer.bytes(15, removed.encoded)
     if let compaction = facts.compaction { writer.message(16, compaction) }
+    if let extras { writer.messages(17, extras.ends) }
   }
 }

@@ -129,9 +129,9 @@ package struct ReplicatedState: Sendable {
       }
     case .cursors:
       if let entry = try? CursorsEntry(serialized: entry.body) {
-        if !entry.cursors.isEmpty || !entry.kafkaGroups.isEmpty || !entry.transactions.isEmpty {
-          lastChange = header.index
-        }
+        var idle: CursorsEntry = CursorsEntry()
+        idle.idleTime = entry.idleTime
+        if entry != idle { lastChange = header.index }
         cursors.apply(entry, at: header.logTime)
         for change in entry.kafkaGroups { kafkaGroups.apply(change) }
         idleTime = max(idleTime, entry.idleTime)
@@ -176,7 +176,9 @@ package struct ReplicatedState: Sendable {
     let header: FrameHeader = entry.header
     let stamps: [ProducerBatches]? =
       entry.body.isEmpty ? nil : applyChanges(in: entry, skipsLogs: skipsParts)
-    if !skipsParts {
+    if !skipsParts, let stamps, logs.hasOpenTransactions {
+      logs.addParts(of: entry, with: stamps)
+    } else if !skipsParts {
       var records: UInt32 = UInt32(header.recordCount)
       for part in entry.parts {
         records &+= UInt32(part.recordCount)
@@ -184,7 +186,6 @@ package struct ReplicatedState: Sendable {
           part, in: header.index, lastRecord: featureLevel >= FeatureLevel.groups ? records : 0,
           mayBeAhead: featureLevel >= FeatureLevel.futureTimestamps)
       }
-      if let stamps, logs.hasOpenTransactions { logs.addOpenRecords(stamps, of: entry) }
     }
     guard header.producerID != 0 else { return }
     let (log, baseOffset, count): (UInt64, UInt64, UInt64) = entry.producerRequests
@@ -217,7 +218,7 @@ package struct ReplicatedState: Sendable {
 
   /// Returns the stamps of Kafka's producers.
   private mutating func applyChanges(in entry: PendingEntry, skipsLogs: Bool) -> [ProducerBatches] {
-    guard let all = try? LogChanges(serialized: entry.body) else { return [] }
+    guard let all = entry.changes else { return [] }
     if let new = all.bucket {
       // Checkpoints without a manifest lack this number, so the servers may differ in it.
       if bucket.index == 0 { lastChange = entry.header.index - 1 }
@@ -263,6 +264,8 @@ package struct PendingEntry: Sendable {
   package var parts: [PartHeader]
   /// If the entry ends transactions: the logs in which they had records. Known once it is applied at the log's end.
   package var endedLogs: [UInt64]?
+  /// The decoded `body`. The array is a box, which keeps other entries small.
+  private var decoded: [LogChanges]?
 
   package init(header: FrameHeader, body: [UInt8] = [], parts: [PartHeader] = []) {
     self.header = header
@@ -270,9 +273,22 @@ package struct PendingEntry: Sendable {
     self.parts = parts
   }
 
+  /// The body of an entry with records, or of the kind `logs` or `groups`; nil if it is invalid.
+  package var changes: LogChanges? { decoded?.first ?? (try? LogChanges(serialized: body)) }
+
+  /// A copy that does not decode `changes` again. Its body must not be changed.
+  package var withDecodedChanges: PendingEntry {
+    guard header.kind.hasRecords || header.kind == .logs || header.kind == .groups else {
+      return self
+    }
+    var entry: PendingEntry = self
+    entry.decoded = changes.map { [$0] }
+    return entry
+  }
+
   /// The error for a removal that cannot be decoded. A server that went on would serve the removed records.
   package var invalidRemoval: CommitLogError? {
-    guard header.kind == .logs, let all = try? LogChanges(serialized: body),
+    guard header.kind == .logs, let all = changes,
       let change = all.changes.first(where: { !$0.hasValidRemoval })
     else { return nil }
     return .corrupt(

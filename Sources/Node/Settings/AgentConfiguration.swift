@@ -165,8 +165,9 @@ package struct AgentConfiguration: Sendable {
       "advertise.rpc", advertise != nil || seeds.allSatisfy(\.isLoopback) || !listen.isWildcard,
       "must be set: other servers cannot connect to \(listen)")
     peerNames = read.list("tls.peerNames")
-    electionTimeout = try read.duration(
+    let timeout: Duration = try read.duration(
       "raft.electionTimeout", .milliseconds(values["raft.heartbeat"].text.isEmpty ? 40 : 20))
+    electionTimeout = min(timeout, .seconds(365 * 86_400))  // so that its multiples do not overflow
     heartbeat = min(.milliseconds(50), electionTimeout / 8)
     slowDisk = try read.duration("raft.slowDiskTimeout", .milliseconds(100))
     certificate = try read.file("tls.cert", "this node's certificate")

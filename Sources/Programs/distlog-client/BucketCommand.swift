@@ -124,6 +124,12 @@ extension BucketStatus {
   fileprivate var table: String {
     var table: Table = Table([("bucket", .left), (url, .left)])
     table.add(["state", detail.isEmpty ? state : "\(state): \(detail)"])
+    if state == "not-owned" {
+      table.add([
+        "next",
+        "if this cluster replaces the owner, as after a restore: distlog-client bucket take-over --yes. Never in a drill",
+      ])
+    }
     let point: String = "\(CalendarTime.format(restorePointTime)), up to entry \(restorePointIndex)"
     table.add(["restore point", restorePointIndex == 0 ? "none" : point])
     table.add([

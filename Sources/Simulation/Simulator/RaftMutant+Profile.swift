@@ -23,15 +23,16 @@ extension MutantName {
       .fetchedCountsAsCurrent, .snapshotBeforeFetch:
       12
     case .offsetsExpireByTimeOfDay, .packsBeyondApplied: 13
-    case .staleVotesCounted: 15
     case .compactionStopsWhenFull: 16
-    case .preVotesCountedAsVotes: 21
+    case .preVotesCountedAsVotes, .staleVotesCounted: 21
     case .resendsWholeLog: 26
     case .confirmedByFirstAppend: 30
-    case .packsByUncommitted, .incompleteCountsAsUp: 36
+    case .packsByUncommitted: 31
+    case .incompleteCountsAsUp: 36
     case .endNeedsSpace: 45
     case .lateSurveyCounted: 58
     case .startsAtUncommitted: 68
+    case .duplicateAnsweredEarly: 78
     default: nil
     }
   }

@@ -18,10 +18,11 @@ struct SimulatedNode {
   var evicted: UInt64 = 0
   /// The bucket's owner number when the node has last prepared a change of its packs.
   var ownerNumber: UInt64 = 0
-  /// Whether another node has ever sent it to the bucket for records that it lacked.
-  var wasReferred: Bool = false
-  /// The entries that it had on disk at its last job for packs.
+  /// The last entry for which another node has ever sent it to the bucket.
+  var lastReferred: UInt64 = 0
+  /// The entries that it had on disk before its last packing run, and the committed ones in its segments.
   var localEntries: [Range<UInt64>] = []
+  var committedEntries: Range<UInt64> = 0..<0
   /// Number of process starts and stops, which identifies the current process. Events for an earlier one are dropped.
   var incarnation = 0
   /// Number of disk replacements. A node with an empty disk is a new node (rule 20).

@@ -78,7 +78,7 @@ extension Simulation {
       checkRecords("a backup of n\(node + 1)", engine, end: engine.tail.nextOffset)
       checkKeys(restored: engine, from: node)
       checkKeys(afterRecoveryOf: node)
-    } catch CommitLogError.incomplete where !isHealed || mayRot(node) {
+    } catch CommitLogError.incomplete where !isHealed || mayRot(node) || hasSkipped(node) {
       // The node is catching up.
     } catch {
       if isStoreFailure(error) { return }

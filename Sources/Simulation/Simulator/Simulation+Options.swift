@@ -54,6 +54,8 @@ extension Simulation {
     package var evictions: Int = 0
     /// How often a node was sent to the bucket for records that it lacked.
     package var referrals: Int = 0
+    /// Number of snapshots that have not waited for the bucket.
+    package var skips: Int = 0
     package var takeOvers: Int = 0
     package var backups = 0
     /// Number of times that damaged entries were replaced by copies from other nodes.
@@ -86,7 +88,7 @@ extension Simulation {
         (sequencedBatches, "Kafka batches"), (partitionTrims, "partition trims"),
         (removedRecords, "removed records"), (transactions, "transactions"),
         (restores, "restores"), (evictions, "evictions"), (referrals, "referrals"),
-        (takeOvers, "take-over"),
+        (skips, "skips"), (takeOvers, "take-over"),
       ]
       let clients: String = counts.filter { $0.0 > 0 }.map { "\($0) \($1), " }.joined()
       return "seed \(seed), \(nodes) nodes, \(profile.rawValue): \(outcome); \(events) events, "

@@ -50,6 +50,7 @@ extension Simulation {
   /// Runs a packing run on the disk thread. The node gets its result up to 1.5 ms later.
   mutating func pack(_ node: Int, _ replica: Replica<SimulatedDisk>, _ run: PackingRun) {
     let before = storedBytes(replica)
+    noteLocalEntries(node, replica.engine)
     let result = replica.disk.pack(run)
     replica.measured(replica.disk.measureSpace())
     checkGrowth(node, replica, since: before, run)
@@ -111,7 +112,7 @@ extension Simulation {
     if postpone(.fetch(fetch), fetch.node) { return }
     if let referral = fetch.referral {
       verdict.referrals += 1
-      nodes[fetch.node].wasReferred = true
+      nodes[fetch.node].lastReferred = max(nodes[fetch.node].lastReferred, referral.lastEvicted)
       carryOut(fetch.node, replica.referred(by: referral, at: instant))
     } else {
       carryOut(fetch.node, replica.fetched(fetch.pieces, at: instant))
@@ -166,7 +167,10 @@ extension Simulation {
   /// Checks a node whose log a snapshot has just replaced: it has the live records of the earlier entries.
   mutating func checkPacks(afterSnapshot node: Int) {
     guard options.packs, let replica = nodes[node].replica else { return }
-    if !mayRot(node), replica.engine.packs.contains(where: \.isGap) {
+    if hasSkipped(node) { verdict.skips += 1 }
+    if !mayRot(node),
+      replica.engine.packFaults.contains(where: { $0.isGap && !maySkip($0.indexes, node) })
+    {
       oracle.fail("n\(node + 1) has given up its log before it has fetched the live records")
     }
     readLogs(node)

@@ -31,14 +31,25 @@ extension Simulation {
     guard nodes[node].incarnation == incarnation, let replica = nodes[node].replica else { return }
     if postpone(.retention(node: node, incarnation: incarnation, result), node) { return }
     nodes[node].isCheckingRetention = false
-    if case .success(.moveStarts(let start?, _, _)) = result, start.isBeyond(replica.latest.start) {
-      checkAge(node, start)
-      oracle.noteRequestedStart(start)
-    }
+    if case .success(let found) = result { noteStart(of: found, node, replica) }
     clock.set(now)
     carryOut(node, replica.retentionDone(result, at: instant))
     endTurn(node)
     if case .success(.removed) = result { ambush(.removed, node) }
+  }
+
+  /// Checks and records the log start that retention has found, on disk or in a job that reads the bucket.
+  mutating func noteStart(
+    of result: RetentionResult, _ node: Int, _ replica: Replica<SimulatedDisk>
+  ) {
+    guard case .moveStarts(let start?, _, _) = result, start.isBeyond(replica.latest.start) else {
+      return
+    }
+    note(
+      "n\(node + 1) requests \(start) of \(replica.committedEnd) records by \(replica.engine.options.retention)"
+    )
+    checkAge(node, start)
+    oracle.noteRequestedStart(start)
   }
 
   /// Nanoseconds by which correct clocks may differ, including the time of a retention run.

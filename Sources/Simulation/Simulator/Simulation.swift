@@ -256,6 +256,8 @@ package struct Simulation {
     settings.retentionInterval = plan.conditions.looksAfter
     settings.raft.electionTimeout = plan.conditions.electionTimeout
     settings.raft.windowMessages = 8
+    // Lower seeds keep the runs in which they have found bugs and mutants.
+    if options.seed >= 1_000_000_000 { settings.raft.writesBeforeWaiver = options.seed % 3 }
     settings.raft.repeatedEntries = plan.conditions.repeatedEntries
     settings.log.clock = { [clock = nodes[node].clock] in clock.now }
     settings.log.retention.age = plan.conditions.retentionAge

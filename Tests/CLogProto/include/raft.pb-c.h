@@ -231,10 +231,14 @@ struct  Raft__V1__PeerMessage
    * it cannot store even a deletion
    */
   protobuf_c_boolean is_blocked;
+  /*
+   * append responses: the commit index may wait some ms for the next entries
+   */
+  protobuf_c_boolean waives_notice;
 };
 #define RAFT__V1__PEER_MESSAGE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__peer_message__descriptor) \
-    , RAFT__V1__MESSAGE_KIND__MESSAGE_KIND_UNSPECIFIED, 0, 0, 0, 0, 0, 0, 0, {0,NULL}, 0, 0, 0, 0, 0, 0, 0, 0, 0,NULL, 0, 0, 0, 0, 0, 0, 0 }
+    , RAFT__V1__MESSAGE_KIND__MESSAGE_KIND_UNSPECIFIED, 0, 0, 0, 0, 0, 0, 0, {0,NULL}, 0, 0, 0, 0, 0, 0, 0, 0, 0,NULL, 0, 0, 0, 0, 0, 0, 0, 0 }
 
 
 struct  Raft__V1__ReportRequest
@@ -1161,7 +1165,7 @@ struct  Raft__V1__LogChange
    */
   Raft__V1__CompactionState *compaction;
   /*
-   * with deletes: the log's end without the removed records there; needs feature level 7
+   * if the last stable record is removed: where the remaining ones end; needs feature level 7
    */
   Raft__V1__DeletedLog *last_kept;
 };
@@ -1189,7 +1193,7 @@ struct  Raft__V1__CompactionState
    */
   uint64_t time;
   /*
-   * ascending; they cover all tombstones before the offset
+   * ascending; they cover all tombstones before the offset that have not expired
    */
   size_t n_tombstones;
   Raft__V1__TombstoneMark **tombstones;
@@ -1243,7 +1247,7 @@ struct  Raft__V1__NamedLogStart
    */
   uint64_t time;
   /*
-   * that part has not been looked up yet
+   * that part has not been looked up yet, or is in an open transaction
    */
   protobuf_c_boolean is_rough;
   /*
@@ -1381,10 +1385,15 @@ struct  Raft__V1__NamedLogState
    */
   ProtobufCBinaryData removed;
   Raft__V1__CompactionState *compaction;
+  /*
+   * where the remaining records end, or will after aborts; needs feature level 7
+   */
+  size_t n_earlier_ends;
+  Raft__V1__DeletedLog **earlier_ends;
 };
 #define RAFT__V1__NAMED_LOG_STATE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__named_log_state__descriptor) \
-    , 0, (char *)protobuf_c_empty_string, NULL, 0, NULL, 0, 0, 0, 0, 0,NULL, NULL, (char *)protobuf_c_empty_string, 0, 0,NULL, {0,NULL}, NULL }
+    , 0, (char *)protobuf_c_empty_string, NULL, 0, NULL, 0, 0, 0, 0, 0,NULL, NULL, (char *)protobuf_c_empty_string, 0, 0,NULL, {0,NULL}, NULL, 0,NULL }
 
 
 /*

@@ -57,6 +57,7 @@ package struct FetchResponse: ProtobufMessage {
   /// With `onlyLive`: whether removed records may be missing.
   package var lacksRemoved: Bool = false
   /// With `onlyLive`, instead of records: the manifest that covers the entries, if the server has evicted them.
+  /// `packedIndex` is then its last evicted entry.
   package var manifest: String = ""
 
   package init() {}

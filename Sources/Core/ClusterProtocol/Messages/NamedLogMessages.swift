@@ -65,7 +65,7 @@ package struct LogChange: ProtobufMessage, Equatable {
   package var removed: [UInt8] = []
   /// Set at the end of a pass. Needs feature level 7.
   package var compaction: CompactionState?
-  /// With `deletes`: the log's end without the removed records there. Needs feature level 7.
+  /// If `removed` has the last stable record: where the remaining ones end. Needs feature level 7.
   package var lastKept: DeletedLog?
 
   package init() {}
@@ -137,7 +137,7 @@ package struct NamedLogStart: ProtobufMessage, Equatable {
   package var bytes: UInt64 = 0
   /// Log time, in nanoseconds since 1970.
   package var time: UInt64 = 0
-  /// Whether the part with the first record has not been looked up yet.
+  /// Whether the part with the first record has not been looked up yet, or is in an open transaction.
   package var isRough = false
   /// Size of that part.
   package var partBytes: UInt64 = 0
@@ -210,6 +210,8 @@ package struct NamedLogState: ProtobufMessage, Equatable {
   /// The encoded deletion vector.
   package var removed: [UInt8] = []
   package var compaction: CompactionState?
+  /// Where the remaining records end, or will after aborts. Needs feature level 7.
+  package var earlierEnds: [DeletedLog] = []
 
   package init() {}
 
@@ -231,6 +233,7 @@ package struct NamedLogState: ProtobufMessage, Equatable {
     FieldDescription(14, "root_timestamps", .uint64, repeated: true),
     FieldDescription(15, "removed", .bytes),
     FieldDescription(16, "compaction", .message, of: "raft.v1.CompactionState"),
+    FieldDescription(17, "earlier_ends", .message, of: "raft.v1.DeletedLog", repeated: true),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -253,6 +256,7 @@ package struct NamedLogState: ProtobufMessage, Equatable {
       case .varint(13): lastRecord = try reader.uint32()
       case .length(15): removed = try reader.byteArray()
       case .length(16): try reader.message(into: &compaction)
+      case .length(17): try reader.message(appendingTo: &earlierEnds)
       case .varint(14): rootTimestamps.append(try reader.varint())
       case .length(14):
         try reader.packed { number throws(ProtobufError) in
@@ -280,5 +284,6 @@ package struct NamedLogState: ProtobufMessage, Equatable {
     writer.packed(14, rootTimestamps) { $0.rawVarint($1) }
     writer.bytes(15, removed)
     writer.message(16, compaction)
+    writer.messages(17, earlierEnds)
   }
 }

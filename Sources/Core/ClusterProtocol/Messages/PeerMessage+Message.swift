@@ -13,6 +13,15 @@ extension PeerMessage {
   package init(_ message: Message, frames: [UInt8], clock: UInt64 = 0) {
     self.init()
     self.clock = clock
+    set(message)
+    if carriesFrames { self.frames = frames }
+  }
+
+  /// Whether messages of this kind have `frames`.
+  package var carriesFrames: Bool { kind == Kind.append.rawValue || kind == Kind.snapshot.rawValue }
+
+  /// Fills an empty message. In place, because an initializer copies it.
+  package mutating func set(_ message: Message) {
     term = message.term
     switch message {
     case .preVote(let request): set(.preVote, request)
@@ -24,11 +33,11 @@ extension PeerMessage {
       session = request.session
       set(request.previous)
       commit = request.commit
-      self.frames = frames
     case .appendResponse(let response):
       kind = Kind.appendResponse.rawValue
       session = response.session
       incarnation = response.incarnation
+      waivesNotice = response.waivesNotice
       switch response.outcome {
       case .matches(let match):
         isPositive = true
@@ -51,7 +60,6 @@ extension PeerMessage {
       set(chunk.position)
       number = chunk.start
       isPositive = chunk.isLast
-      self.frames = frames
     case .snapshotResponse(let response):
       kind = Kind.snapshotResponse.rawValue
       session = response.session
@@ -112,7 +120,8 @@ extension PeerMessage {
     let outcome: AppendResponse.Outcome =
       isPositive ? .matches(index) : .conflict(previous: asked, hint: position)
     return AppendResponse(
-      term: term, session: session, outcome: outcome, incarnation: incarnation)
+      term: term, session: session, outcome: outcome, incarnation: incarnation,
+      waivesNotice: waivesNotice)
   }
 
   /// Messages that contain a number this high are rejected. No server counts that far, and two lower numbers can be
@@ -162,20 +171,19 @@ extension PeerMessage {
 }
 
 extension PeerMessage {
-  /// Decodes a message, but leaves its `frames` empty. Sets `frames` to where they are in `bytes`.
-  package static func withoutFrames(in bytes: UnsafeRawBufferPointer, at frames: inout Range<Int>)
-    throws(ProtobufError) -> PeerMessage
+  /// Decodes a message, but leaves its `frames` empty. Returns where they are in `bytes`.
+  package mutating func mergeWithoutFrames(from bytes: UnsafeRawBufferPointer) throws(ProtobufError)
+    -> Range<Int>
   {
-    var message: PeerMessage = PeerMessage()
-    frames = 0..<0
+    var place: Range<Int> = 0..<0
     var reader = WireReader(bytes)
-    try message.merge(from: &reader) { _, found in
+    try merge(from: &reader) { _, found in
       guard let base = bytes.baseAddress, let start = found.baseAddress else {
-        return frames = 0..<0
+        return place = 0..<0
       }
-      frames = start - base..<start - base + found.count
+      place = start - base..<start - base + found.count
     }
-    return message
+    return place
   }
 
   /// Writes a message without `frames`, so that `count` bytes of them can follow.

@@ -41,6 +41,8 @@ package struct PeerMessage: ProtobufMessage {
   package var isExhausted = false
   package var isBlocked = false
   package var retentionDefaults: UInt32 = 0
+  /// As in `AppendResponse`.
+  package var waivesNotice: Bool = false
 
   package init() {}
 
@@ -60,6 +62,7 @@ package struct PeerMessage: ProtobufMessage {
     FieldDescription(24, "record_room", .uint64), FieldDescription(25, "command_room", .uint64),
     FieldDescription(26, "space_window", .uint64), FieldDescription(27, "is_exhausted", .bool),
     FieldDescription(28, "retention_defaults", .uint32), FieldDescription(29, "is_blocked", .bool),
+    FieldDescription(30, "waives_notice", .bool),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -96,6 +99,7 @@ package struct PeerMessage: ProtobufMessage {
       case .varint(27): isExhausted = try reader.bool()
       case .varint(28): retentionDefaults = try reader.uint32()
       case .varint(29): isBlocked = try reader.bool()
+      case .varint(30): waivesNotice = try reader.bool()
       default: try reader.skip(tag)
       }
     }
@@ -127,6 +131,7 @@ package struct PeerMessage: ProtobufMessage {
     writer.bool(27, isExhausted)
     writer.varint(28, retentionDefaults)
     writer.bool(29, isBlocked)
+    writer.bool(30, waivesNotice)
   }
 }
 

@@ -107,6 +107,7 @@ package struct LogTerms: Equatable, Sendable {
 
   /// Position in `runs` of the run that contains `index`, by binary search.
   private func run(of index: UInt64) -> Int {
+    if let last = runs.last, last.firstIndex <= index { return runs.count - 1 }
     var low = 0
     var high = runs.count
     while low < high {

@@ -131,6 +131,8 @@ package struct AppendResponse: Equatable, Sendable {
   package var outcome: Outcome
   /// Random id of the follower's process. After a restart, entries that the earlier process acknowledged may be lost.
   package var incarnation: UInt64
+  /// Whether the follower may learn `RaftSettings.noticeDelay` late that these entries are committed.
+  package var waivesNotice: Bool
 
   package enum Outcome: Equatable, Sendable {
     /// The follower's log matches the leader's up to this index, and these entries are on its disk.
@@ -140,11 +142,15 @@ package struct AppendResponse: Equatable, Sendable {
     case conflict(previous: UInt64, hint: LogPosition)
   }
 
-  package init(term: UInt64, session: UInt64, outcome: Outcome, incarnation: UInt64 = 0) {
+  package init(
+    term: UInt64, session: UInt64, outcome: Outcome, incarnation: UInt64 = 0,
+    waivesNotice: Bool = false
+  ) {
     self.term = term
     self.session = session
     self.outcome = outcome
     self.incarnation = incarnation
+    self.waivesNotice = waivesNotice
   }
 }
 

@@ -39,6 +39,8 @@ struct Progress: Sendable {
   var round: UInt64 = 0
   /// Whether the leader still has to send the latest commit index to this follower.
   var needsCommitIndex = false
+  /// As in the follower's last acknowledgement.
+  var waivesNotice: Bool = false
 
   init(_ node: NodeID, next: UInt64, session: UInt64, at now: Instant) {
     self.node = node

@@ -57,9 +57,22 @@ extension RaftCore {
       return
     }
     resetElectionTimer()
+    // The vote requests have not been sent yet. A new term would only need another save.
+    if role == .candidate, savesPending > 0, !isFenced { return }
     if leader != nil || role != .follower { follow(nil, in: hard.term) }
-    guard mayCampaign else { return }
+    guard mayCampaign, savesPending == 0 else { return }
     startPreVote()
+  }
+
+  /// Lets an election finish on slow disks (rule 17). A candidate expects each voter to need about as long for its save.
+  func extendElectionTimer(afterSaveOf duration: UInt64) {
+    electionDeadline = electionDeadline + min(duration, settings.electionTimeout.lowerBound)
+    guard role == .candidate else { return }
+    let expected: UInt64 = max(duration, lateVoteDelay)
+    let longest: UInt64 = 10 * settings.electionTimeout.lowerBound
+    electionDeadline = electionDeadline + min(2 * expected, longest)
+    lastCampaign = (hard.term, now)
+    lateVoteDelay = 0
   }
 
   /// Asks the voters whether they would vote for this server. `surveyed` is nil in the first round, as in `Election`.
@@ -88,7 +101,11 @@ extension RaftCore {
       term: hard.term, electionTerm: request.term, isGranted: isGranted, last: reportedEnd,
       incarnation: incarnation, round: request.round)
     send(.preVoteResponse(response), to: node)
-    if isGranted { letOtherCampaign() }
+    if isGranted { letCampaign(node) }
+    // The sender is not saving a vote, so a message was lost, and a longer wait does not help.
+    if role == .candidate, membership.isVoter(node), election.response(of: node) == nil {
+      electionDeadline = min(electionDeadline, now + settings.electionTimeout.upperBound)
+    }
   }
 
   /// Whether the candidate's log is good enough for this server's vote (paper section 5.4.1, rules 5 and 32).
@@ -190,6 +207,9 @@ extension RaftCore {
   }
 
   func receivedVoteResponse(_ response: VoteResponse, from node: NodeID) {
+    if role == .preCandidate, response.isGranted, response.electionTerm == lastCampaign.term {
+      lateVoteDelay = now.since(lastCampaign.sent)
+    }
     guard role == .candidate else { return }
     let isCurrent =
       response.electionTerm == hard.term || mutant == .staleVotesCounted

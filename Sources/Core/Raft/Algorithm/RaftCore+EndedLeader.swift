@@ -18,9 +18,19 @@ extension RaftCore {
     electionDeadline = min(electionDeadline, now + UInt64(place) * Self.stagger)
   }
 
-  /// Lets another server, which has asked for a pre-vote, campaign first.
-  func letOtherCampaign() {
-    if isQuick { electionDeadline = max(electionDeadline, now + 2 * Self.stagger) }
+  /// Lets `node`, which has just got this server's pre-vote, campaign first.
+  func letCampaign(_ node: NodeID) {
+    guard isQuick else { return }
+    let later: Instant = now + 2 * Self.stagger
+    let first: NodeID? = membership.voters.first { $0 == node || $0 == id }
+    if role == .preCandidate, first == node {
+      // Two servers that ask at the same time would both become candidates, and split the votes. So the second in the
+      // order gives up its round. It asks again soon, because the first may be unable to win (rule 32).
+      follow(nil, in: hard.term)
+      electionDeadline = later
+    } else {
+      electionDeadline = max(electionDeadline, later)
+    }
   }
 
   func preVoteDenied() {

@@ -130,7 +130,8 @@ extension RaftCore {
     send(
       .appendResponse(
         AppendResponse(
-          term: hard.term, session: session, outcome: .matches(match), incarnation: incarnation)),
+          term: hard.term, session: session, outcome: .matches(match), incarnation: incarnation,
+          waivesNotice: waivesNotice)),
       to: leader)
   }
 }

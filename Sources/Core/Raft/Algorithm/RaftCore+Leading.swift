@@ -3,6 +3,10 @@ extension RaftCore {
 
   func leaderTick() {
     if now >= nextHeartbeat { sendHeartbeats() }
+    if now >= nextNotice {
+      nextNotice = .never
+      notifyCommit()
+    }
     guard now >= nextCheck else { return }
     nextCheck = now + settings.heartbeatInterval
     guard hasQuorumContact else {
@@ -116,10 +120,16 @@ extension RaftCore {
   /// The AppendEntries for `plan` with the entries up to `last`; nil if the plan is outdated.
   package func appendRequest(_ plan: AppendPlan, through last: UInt64) -> AppendRequest? {
     guard isCurrent(plan), last <= log.lastIndex else { return nil }
-    let entries = memberships.entries.filter { $0.index >= plan.first && $0.index <= last }
+    let entries: [StoredMembership] =
+      membershipIndex < plan.first
+      ? [] : memberships.entries.filter { $0.index >= plan.first && $0.index <= last }
+    let run: TermRun = TermRun(term: hard.term, count: last &- plan.previous.index)
+    if plan.first < firstOfTerm || sentRuns.count != 1 || sentRuns[0] != run {
+      sentRuns = log.runs(from: plan.first, through: last)
+    }
     return AppendRequest(
       term: hard.term, session: plan.session, previous: plan.previous,
-      runs: log.runs(from: plan.first, through: last), memberships: entries, commit: commit)
+      runs: sentRuns, memberships: entries, commit: commit)
   }
 
   /// The followers for which `appendPlan` may have something.
@@ -205,6 +215,7 @@ extension RaftCore {
     case .matches(let index):
       guard index <= log.lastIndex else { return }
       progress[place].matched(index, at: now)
+      progress[place].waivesNotice = response.waivesNotice
       advanceCommit()
       reportCommit()
       if transfer?.to == node { finishTransfer() }
@@ -254,7 +265,7 @@ extension RaftCore {
 
   /// Commits the highest index that a majority has on disk, if its entry is of the current term (rules 7 and 9).
   func advanceCommit() {
-    guard role == .leader else { return }
+    guard role == .leader, commit < log.lastIndex else { return }
     let membership = membership
     let counted = mutant == .learnersCounted ? membership.all : membership.voters
     var index: UInt64 = commit
@@ -268,6 +279,7 @@ extension RaftCore {
     guard log.term(at: index) == hard.term || mutant == .oldTermCommittedByCount
     else { return }
     commit = index
+    committedAt = now
     memberships.committed(index)
     for place in progress.indices { progress[place].needsCommitIndex = true }
     afterCommit()
@@ -286,12 +298,18 @@ extension RaftCore {
   }
 
   /// Sends the new commit index at once to followers that have all entries, so that their readers need not wait for the
-  /// next heartbeat. They do not respond: they have just acknowledged these entries.
+  /// next heartbeat. They do not respond: they have just acknowledged these entries. A waived notice waits for the next
+  /// entries, which make it needless.
   func notifyCommit() {
+    let due: Instant = committedAt + settings.noticeDelay
     for place in progress.indices where progress[place].needsCommitIndex {
       guard progress[place].state == .replicating, progress[place].next > log.lastIndex,
         progress[place].match >= commit
       else { continue }
+      if progress[place].waivesNotice, now < due {
+        nextNotice = due
+        continue
+      }
       progress[place].needsCommitIndex = false
       sendHeartbeat(to: progress[place], round: 0)
     }

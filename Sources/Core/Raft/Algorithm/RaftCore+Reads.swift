@@ -23,6 +23,7 @@ struct ForwardedReads: Sendable {
 
 extension RaftCore {
   func read(_ id: UInt64) {
+    waivesNotice = false
     if role == .leader {
       add(PendingRead(requester: nil, id: id))
     } else if leader != nil,

@@ -74,6 +74,8 @@ package final class RaftCore {
 
   /// Number of writes of term and vote in progress. While there are any, this server's messages wait in `heldMessages`.
   var savesPending = 0
+  /// Time since which `savesPending` is above 0.
+  var savingSince: Instant = .zero
   var heldMessages: [(message: Message, to: NodeID)] = []
   /// Log writes in progress, oldest first.
   var writes: [(ticket: UInt64, last: UInt64)] = []
@@ -95,17 +97,29 @@ package final class RaftCore {
   /// The first commit index that a leader has sent since this server started or installed a snapshot.
   package internal(set) var firstLeaderCommit: UInt64?
   var election = Election()
+  /// The term in which this server last asked for votes, and when the requests were sent.
+  var lastCampaign: (term: UInt64, sent: Instant) = (0, .zero)
+  /// How long a vote took, in nanoseconds, that arrived after that campaign had timed out; 0 = none.
+  var lateVoteDelay: UInt64 = 0
   /// Number of the last pre-vote round. Starts at random, so that responses from before a restart do not match.
   var electionRound: UInt64
   /// The last term that this process led; 0 = none.
   var ledTerm: UInt64 = 0
   var forwardedReads = ForwardedReads()
+  /// For the next acknowledgements, as in `AppendResponse`. A linearizable read clears it.
+  package var waivesNotice: Bool = false
 
   // State of the leader.
   var progress: [Progress] = []
   var nextHeartbeat = Instant.never
   /// Time of the next check for contact with a majority. Independent of `nextHeartbeat`, which each read postpones.
   var nextCheck = Instant.never
+  /// Time at which the commit index last rose.
+  var committedAt: Instant = .zero
+  /// Time at which waived commit notices are sent, unless entries have been sent by then.
+  var nextNotice: Instant = .never
+  /// The terms of the entries that were sent last. The next message usually shares this array.
+  var sentRuns: [TermRun] = []
   /// Number of the last heartbeat round; starts at 0 in each term.
   package internal(set) var round: UInt64 = 0
   var lastSession: UInt64 = 0
@@ -146,6 +160,7 @@ package final class RaftCore {
   }
 
   package var membership: Membership { memberships.current.membership }
+  package var voters: [NodeID] { memberships.current.membership.voters }
   /// Index of the log entry that contains the membership in force.
   package var membershipIndex: UInt64 { memberships.current.index }
   package var isHandingOver: Bool { transfer != nil }
@@ -153,6 +168,15 @@ package final class RaftCore {
   package var canPropose: Bool { role == .leader && transfer == nil && !isFenced }
   /// Whether an entry of the current term is committed. All entries before it are then committed as well.
   package var hasCommittedInTerm: Bool { log.term(at: commit) == hard.term }
+  /// Whether reads of this follower wait for a read index.
+  package var hasForwardedReads: Bool {
+    !forwardedReads.pending.isEmpty || !forwardedReads.waiting.isEmpty
+  }
+  /// If false, `Event.turnEnded` would do nothing.
+  package var hasTurnWork: Bool {
+    guard role == .leader else { return !forwardedReads.waiting.isEmpty }
+    return !reads.isEmpty || progress.indices.contains { progress[$0].needsCommitIndex }
+  }
 
   package func handle(_ event: Event, at now: Instant) -> [Action] {
     self.now = max(self.now, now)
@@ -184,12 +208,13 @@ package final class RaftCore {
   /// Takes back a result of `handle`, so that the next one needs no allocation.
   package func reuse(_ done: inout [Action]) {
     guard actions.isEmpty, done.capacity > actions.capacity else { return }
-    done.removeAll(keepingCapacity: true)
+    // For a few elements, `removeAll` costs more.
+    while !done.isEmpty { done.removeLast() }
     swap(&actions, &done)
   }
 
   private var nextDeadline: Instant {
-    if role == .leader { return min(nextHeartbeat, nextCheck) }
+    if role == .leader { return min(nextHeartbeat, min(nextCheck, nextNotice)) }
     return min(electionDeadline, readIndexRetry)
   }
 
@@ -213,6 +238,7 @@ package final class RaftCore {
   func save(_ state: HardState) {
     hard = state
     if mutant == .voteNotPersisted { return }
+    if savesPending == 0 { savingSince = now }
     savesPending += 1
     let saved = mutant == .termSavedWithoutVote ? HardState(term: state.term) : state
     actions.append(.saveHardState(saved))
@@ -224,6 +250,7 @@ package final class RaftCore {
     guard savesPending == 0 else { return }
     for (message, node) in heldMessages { actions.append(.send(message, to: node)) }
     heldMessages.removeAll()
+    extendElectionTimer(afterSaveOf: now.since(savingSince))
     countOwnVote()
   }
 
@@ -252,6 +279,7 @@ package final class RaftCore {
       reportedCommit = ready
       actions.append(.commit(ready))
     }
+    guard isInDoubt else { return }
     // A leader that has committed an entry of its term has all committed entries. A follower cannot tell this from its
     // commit index, which never exceeds the entries received. It waits until a heartbeat confirms its log.
     let isComplete = role == .leader && durable >= firstOfTerm
@@ -290,6 +318,7 @@ package final class RaftCore {
     transfer = nil
     nextHeartbeat = .never
     nextCheck = .never
+    nextNotice = .never
     lastLeaderContact = now
     // It is not known yet up to which index this log matches that of the next leader.
     verified = 0
@@ -320,7 +349,7 @@ package final class RaftCore {
 
   private func turnEnded() {
     guard role == .leader else { return requestReadIndex() }
-    beginReadRound()
+    if !reads.isEmpty { beginReadRound() }
     notifyCommit()
   }
 }

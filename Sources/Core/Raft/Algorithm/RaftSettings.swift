@@ -4,6 +4,10 @@ package struct RaftSettings: Sendable, Equatable {
   package var electionTimeout: ClosedRange<UInt64> = 300_000_000...600_000_000
   /// Time between two heartbeats of a leader.
   package var heartbeatInterval: UInt64 = 50_000_000
+  /// How long a commit notice that a follower has waived may wait for the next entries, which carry the commit index.
+  package var noticeDelay: UInt64 = 5_000_000
+  /// How many writes must come faster than one per `noticeDelay` before a follower waives notices; nil: it never does.
+  package var writesBeforeWaiver: UInt64?
   /// Maximum number of unacknowledged AppendEntries per follower.
   package var windowMessages = 64
   /// Maximum bytes of unacknowledged AppendEntries per follower. Enough for 80 MB/s at a round trip time of 100 ms. If

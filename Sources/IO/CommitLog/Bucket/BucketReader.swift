@@ -14,6 +14,7 @@ final class BucketReader: Sendable {
   init(_ store: (any ObjectStore)?) { self.store = store }
 
   var faults: [ObjectName: CommitLogError] { state.withLock { $0.faults } }
+  var hasManifest: Bool { state.withLock { $0.manifest != nil } }
 
   func adopt(_ evicted: EvictedEntries?) {
     let listed: Set<ObjectName> = Set(evicted?.objects.map(\.name) ?? [])

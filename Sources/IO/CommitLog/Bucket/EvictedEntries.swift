@@ -3,8 +3,23 @@ package struct EvictedEntries: Sendable {
   /// Keeps a view small, which each read copies.
   final class Box: Sendable {
     let entries: EvictedEntries
+    /// Totals of the objects, of which there are too many to visit on an event loop.
+    let bytes: UInt64
+    let asOfIndex: UInt64
+    /// For each object, the size of the default log's records in those before it.
+    let defaultBytesBefore: [UInt64]
 
-    init(_ entries: EvictedEntries) { self.entries = entries }
+    init(_ entries: EvictedEntries) {
+      let objects: ArraySlice<PackObject> = entries.objects
+      var sum: UInt64 = 0
+      self.entries = entries
+      bytes = objects.reduce(0) { $0 &+ $1.size }
+      asOfIndex = objects.reduce(0) { max($0, $1.asOfIndex) }
+      defaultBytesBefore = objects.map { (object: PackObject) -> UInt64 in
+        defer { sum &+= object.header.defaultBytes }
+        return sum
+      }
+    }
   }
 
   package static let fileName: String = "manifest"

@@ -4,13 +4,18 @@ extension LogEngine {
   package var evictedThrough: UInt64 { currentView.lastEvicted }
   /// Nil unless entries are evicted.
   package var manifest: Manifest? { currentView.evicted?.manifest }
-  package var evictedBytes: UInt64 { currentView.evicted?.objects.reduce(0) { $0 + $1.size } ?? 0 }
+  package var evictedBytes: UInt64 { currentView.evictedBox?.bytes ?? 0 }
 
   /// The objects that reads have found damaged or lost. The store may return sound bytes the next time.
   package var objectFaults: [ObjectName: CommitLogError] {
     bucket.reader.faults
   }
   package func clearFault(of name: ObjectName) { bucket.reader.note(nil, of: name) }
+
+  /// Called after a change that may have dropped all packs.
+  func forgetDroppedObjects() {
+    if bucket.reader.hasManifest, evictedThrough == 0 { bucket.reader.adopt(nil) }
+  }
 
   /// Reads the evicted entries by another manifest. Returns false if there are none, or it does not cover them.
   /// - Parameter index: an entry by which the manifest was committed.

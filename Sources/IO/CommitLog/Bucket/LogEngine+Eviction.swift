@@ -3,6 +3,8 @@ package struct Eviction: Sendable {
   /// The entries up to this one were evicted already, and were not checked.
   fileprivate let after: UInt64
   fileprivate let entries: EvictedEntries
+  /// The entries of the objects that were not checked, because this log had none of them.
+  fileprivate let skipped: [Range<UInt64>]
 }
 
 extension LogEngine {
@@ -19,10 +21,7 @@ extension LogEngine {
     }
     let view: LogView<D.File> = currentView
     let after: UInt64 = view.lastEvicted
-    var local: [Range<UInt64>] = [view.firstIndex..<view.tail.nextIndex]
-    for pack in view.localPacks where !pack.isGap && pack.header.firstIndex <= last {
-      local.append(Range(pack.header.indexes))
-    }
+    var skipped: [Range<UInt64>] = []
     var entries: EvictedEntries = EvictedEntries(
       manifest: manifest, index: 0, last: last, defaultEnd: 0)
     entries.defaultEnd = entries.objects.map(\.header.defaultEnd).max() ?? 0
@@ -34,16 +33,27 @@ extension LogEngine {
       let pack: Pack<D.File> = Pack(
         object.header, nil, sections: object.sections,
         remote: RemoteObject(name: object.name, source: .bucket(own)))
-      if let offset = try pack.firstDefaultOffset(after: last) { entries.defaultEnd = offset }
+      do throws(CommitLogError) {
+        if let offset = try pack.firstDefaultOffset(after: last) { entries.defaultEnd = offset }
+      } catch {
+        // If the object is lost, the local records that follow show where the default log goes on.
+        guard case .remote(_, true, _) = error, last < view.firstIndex,
+          view.localPacks.last(where: { $0.isGap })?.header.lastIndex == last
+        else { throw error }
+        entries.defaultEnd = min(entries.defaultEnd, defaultOffsets(inGap: last...last).upperBound)
+      }
       // Where no copy is given up, a check protects nothing, and a lost object would keep a server from catching up.
       let replaced: Range<UInt64> = Range(object.indexes).clamped(to: 0..<last + 1)
-      guard local.contains(where: { $0.overlaps(replaced) }) else { continue }
+      guard view.hasOnDisk(anyOf: replaced) else {
+        skipped.append(replaced)
+        continue
+      }
       let start: [UInt8] = try own.reader.get(0..<UInt64(PackHeader.size), of: object.name)
       guard (try? PackHeader(start, path: "", size: object.size, log: nil)) == object.header,
         try pack.readSections().encoded == object.sections.encoded
       else { throw pack.damaged(at: 0, "its tables differ from those in \(manifest.name)") }
     }
-    return Eviction(after: after, entries: entries)
+    return Eviction(after: after, entries: entries, skipped: skipped)
   }
 
   /// Reads the checked entries from the bucket from now on, and removes their packs; durable on return. They may reach beyond
@@ -52,7 +62,8 @@ extension LogEngine {
   package func evict(_ eviction: Eviction, by index: UInt64) throws(CommitLogError) -> Bool {
     let (view, last): (LogView<D.File>, UInt64) = (currentView, eviction.entries.last)
     guard eviction.after <= view.lastEvicted, view.lastEvicted < last,
-      !view.packs.isEmpty || last + 1 >= view.firstIndex
+      !view.packs.isEmpty || last + 1 >= view.firstIndex,
+      !eviction.skipped.contains(where: { view.hasOnDisk(anyOf: $0) })
     else { return false }
     var later: [Pack<D.File>] = Array(view.packs[view.packs.place(ofIndex: last + 1)...])
     if let next = later.first, next.header.firstIndex <= last {
@@ -64,6 +75,14 @@ extension LogEngine {
     try replaceEvicted(by: entries) { later }
     try disk.removePacks(in: folder, into: reserve) { $0.upperBound <= last }
     return true
+  }
+}
+
+extension LogView {
+  fileprivate func hasOnDisk(anyOf entries: Range<UInt64>) -> Bool {
+    guard !entries.overlaps(firstIndex..<tail.nextIndex) else { return true }
+    let later: ArraySlice<Pack<File>> = packs[packs.place(ofIndex: entries.lowerBound)...]
+    return later.prefix { $0.header.firstIndex < entries.upperBound }.contains { $0.file != nil }
   }
 }
 

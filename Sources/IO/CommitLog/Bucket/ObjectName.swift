@@ -61,14 +61,14 @@ package struct StoredObject: Equatable, Sendable {
   package let checksum: UInt32
 
   package init(_ name: ObjectName, _ bytes: [UInt8]) {
-    (self.name, size, checksum) = (name, UInt64(bytes.count), CRC32C.checksum(bytes))
+    (self.name, size, checksum) = (name, UInt64(bytes.count), Pacing.checksum(bytes))
   }
 
   package func check(_ bytes: [UInt8]) throws(CommitLogError) {
     guard bytes.count == size else {
       throw name.failure("it is damaged: it has \(bytes.count) bytes instead of \(size)")
     }
-    guard CRC32C.checksum(bytes) == checksum else {
+    guard Pacing.checksum(bytes) == checksum else {
       throw name.failure("it is damaged: its checksum is wrong")
     }
   }

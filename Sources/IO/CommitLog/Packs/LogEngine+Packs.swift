@@ -85,8 +85,7 @@ extension LogEngine {
 
   /// The same for all entries before the log's first.
   package func checkPacksReadable() throws(CommitLogError) {
-    let view = currentView
-    try view.checkReadable(view.packsBelowFloor)
+    try currentView.checkPacksReadable()
   }
 
   /// The offsets of the default log that may be in a missing pack: those between the records before and after it.
@@ -263,6 +262,28 @@ extension LogEngine {
     try withWriter { (writer) throws(CommitLogError) in
       try writer.checkWritable()
       if writer.view.packs.isEmpty { try writer.replacePacks(by: [], servingFrom: offset) }
+    }
+  }
+
+  /// Lets a gap end with the entry `index`, unless a pack covers that one. A pack of the next entries can then be installed.
+  package func endGap(at index: UInt64) throws(CommitLogError) {
+    var packs: [Pack<D.File>] = currentView.packs
+    let place: Int = packs.place(ofIndex: index)
+    guard index > 0,
+      place == packs.count || packs[place].isGap && packs[place].header.lastIndex > index
+    else { return }
+    if place < packs.count {
+      let gap: ClosedRange<UInt64> = packs[place].header.indexes
+      packs[place] = Pack(gap: index + 1...gap.upperBound)
+      packs.insert(Pack(gap: gap.lowerBound...index), at: place)
+    } else {
+      if packs.last?.isGap == true { packs.removeLast() }
+      packs.extend(to: index)
+    }
+    try raiseFeatureLevel(to: FeatureLevel.packs)
+    try withWriter { [packs] (writer) throws(CommitLogError) in
+      try writer.checkWritable()
+      try writer.replacePacks(by: packs)
     }
   }
 

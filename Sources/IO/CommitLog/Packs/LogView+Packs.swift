@@ -30,6 +30,11 @@ extension LogView {
     }
   }
 
+  func checkPacksReadable() throws(CommitLogError) {
+    let isRemoteReadable: Bool = evictedBox?.asOfIndex ?? 0 <= tail.commitMark
+    try checkReadable(packsBelowFloor.dropFirst(isRemoteReadable ? localPacks.startIndex : 0))
+  }
+
   /// The pack that covers an entry before the floor; nil if the log has no packs.
   func pack(ofIndex index: UInt64) throws(CommitLogError) -> Pack<File>? {
     guard !packs.isEmpty else { return nil }
@@ -59,9 +64,25 @@ extension LogView {
     return packsBelowFloor.filter { $0.isGap || $0.header.defaultEnd > startOffset }
   }
 
+  /// The size of the default log's records in those.
+  var packedDefaultBytes: UInt64 {
+    guard startOffset < floorOffset, let pack = defaultPack(from: startOffset) else { return 0 }
+    let first: Int = packs.place(ofIndex: pack.header.firstIndex)
+    let before: [UInt64] = evictedBox?.defaultBytesBefore ?? []
+    // The last remote pack may be only a part of its object.
+    let rest: Int = max(first, min(before.count, packsBelowFloor.count) - 1)
+    let remote: UInt64 = rest > first ? before[rest] &- before[first] : 0
+    return packsBelowFloor.dropFirst(rest).reduce(remote) { $0 + $1.header.defaultBytes }
+  }
+
+  /// The offset after the default log's evicted records; 0 if there are none.
+  var evictedDefaultEnd: UInt64 {
+    let count: Int = placesOfDefault.indices.firstMatch { !packs[placesOfDefault[$0]].isRemote }
+    return count == 0 ? 0 : packs[placesOfDefault[count - 1]].header.defaultEnd
+  }
+
   /// The first pack with the default log's record `offset` or a later one.
   func defaultPack(from offset: UInt64) -> Pack<File>? {
-
     let number: Int = placesOfDefault.indices.firstMatch {
       packs[placesOfDefault[$0]].header.defaultEnd > offset
         || packs[placesOfDefault[$0]].header.firstIndex >= firstIndex
@@ -70,7 +91,6 @@ extension LogView {
       pack.header.firstIndex < firstIndex
     else { return nil }
     return pack
-
   }
 
   /// The piece with the default log's record `offset`, which is before the floor; nil if reading would block.
@@ -88,7 +108,7 @@ extension LogView {
       if piece.part.baseOffset <= offset { return piece }
       next = min(next, piece.part.baseOffset)
     }
-    try checkReadable(packsBelowFloor)
+    try checkPacksReadable()
     throw .offsetTruncated(offset: offset, start: next)
   }
 

@@ -58,12 +58,14 @@ package final class PackWriter<D: Disk> {
   }
 
   /// For an object, which `finish(as:)` returns.
-  package convenience init(inMemory engine: LogEngine<D>, from index: UInt64) {
+  /// - Parameter capacity: the most bytes expected. Growing would copy them, and unused pages take no memory.
+  package convenience init(inMemory engine: LogEngine<D>, from index: UInt64, capacity: Int = 0) {
     self.init(engine, from: index, to: nil)
     header.isSorted = true
     encoder = SortedEncoder(engine.options)
     output.isInMemory = true
     output.bytes = [UInt8](repeating: 0, count: PackHeader.size)
+    output.bytes.reserveCapacity(capacity)
   }
 
   /// Without a file, the writer only finds the size that the pack would have.

@@ -41,10 +41,8 @@ extension LogReader {
     var high: UInt64 = offsets.upperBound
     var low: UInt64 = min(high, max(offsets.lowerBound, engine.offsets.lowerBound))
     // A local entry needs no bucket.
-    if case let view = engine.currentView, view.lastEvicted > 0, entry > view.lastEvicted,
-      let evicted = view.packs.last(where: { $0.isRemote && $0.header.defaultCount > 0 })
-    {
-      low = min(high, max(low, evicted.header.defaultEnd))
+    if case let view = engine.currentView, entry > view.lastEvicted {
+      low = min(high, max(low, view.evictedDefaultEnd))
     }
     while low < high {
       let middle: UInt64 = low + (high - low) / 2

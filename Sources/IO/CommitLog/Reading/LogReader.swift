@@ -66,30 +66,32 @@ package final class LogReader<D: Disk> {
   package func prepare(
     _ cursor: LogCursor, of log: PartTree, limit: UInt64, maxBytes: Int, taking filter: BatchFilter?
   ) -> HeldValues {
-    var (cursor, bytes): (LogCursor, Int) = (cursor, 0)
+    // One variable: see scripts/check/closures.sh.
+    var state: (cursor: LogCursor, bytes: Int, mayGather: Bool) = (cursor, 0, true)
     let goesOn: Bool = cursor.entry > 0 && (filter != nil || cursor.inPart.size > 0)
     let most: Int =
       goesOn ? Self.preparedPackBytes : log.log == 0 ? 0 : min(maxBytes, Self.preparedBytes)
-    var mayGather: Bool = true
     parts.loader.held = HeldValues()
     func readNext() throws(CommitLogError) -> Bool {
+      var bytes: Int = 0
       let outcome: ReadOutcome = try read(
-        &cursor, of: log, limit: limit, maxBytes: maxBytes, taking: filter, mayBlock: true
+        &state.cursor, of: log, limit: limit, maxBytes: maxBytes, taking: filter, mayBlock: true
       ) {
         bytes += $0.byteCount
         guard case .batch(let batch) = $0 else { return }
         _ = withUnsafeTemporaryAllocation(byteCount: batch.byteCount, alignment: 1, batch.load)
       }
+      state.bytes += bytes
       guard outcome == .run else { return false }
-      if cursor.entry > 0, bytes < most, cursor.nextOffset < limit,
-        exchange(&mayGather, with: false),
+      if state.cursor.entry > 0, state.bytes < most, state.cursor.nextOffset < limit,
+        exchange(&state.mayGather, with: false),
         parts.gather(
-          after: cursor, of: log.log, limit: limit,
+          after: state.cursor, of: log.log, limit: limit,
           maxBytes: max(most, min(maxBytes, Self.preparedPackBytes)))
       {
         return false
       }
-      return bytes < most && parts.loader.held?.bytes ?? 0 < Self.maxHeldBytes
+      return state.bytes < most && parts.loader.held?.bytes ?? 0 < Self.maxHeldBytes
     }
     do throws(CommitLogError) {
       if try readNext() {

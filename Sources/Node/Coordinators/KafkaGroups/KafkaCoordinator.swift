@@ -20,6 +20,10 @@ final class KafkaCoordinator: Coordinator {
   private var rounds: [String: KafkaRound] = [:]
   /// The ids that were given out, and until when they are kept.
   private var promised: [String: Instant] = [:]
+  /// By the id of a static member: the number of the connection on which it has got that id from this server.
+  private var arrivals: [String: (group: String, connection: UInt64)] = [:]
+  /// The leader's, as of the last `write`.
+  private var term: UInt64 = 0
   private var queue: [(id: UInt64, request: KafkaGroupRequest)] = []
   private var timersDue = Instant.never
   private var sweepDue = Instant.never
@@ -102,6 +106,7 @@ final class KafkaCoordinator: Coordinator {
   func takeAll() -> [UInt64] { exchange(&queue, with: []).map(\.id) }
 
   func write(on host: any CoordinatorHost) {
+    term = host.latest.tail.lastTerm
     let mutant: RaftMutant? = host.mutant
     let clock: UInt64 = mutant == .offsetsExpireByTimeOfDay ? settings.log.clock() : host.idleTime
     var writer: KafkaGroupWriter = KafkaGroupWriter(
@@ -126,6 +131,7 @@ final class KafkaCoordinator: Coordinator {
     if sweepDue <= now {
       sweepDue = now + sweepInterval
       promised = promised.filter { $0.value > now }
+      arrivals = arrivals.filter { writer.groups[$0.value.group]?.members[$0.key] != nil }
       writer.deleteAbandoned()
       writer.storeTimeIfNeeded()
     }
@@ -148,7 +154,12 @@ final class KafkaCoordinator: Coordinator {
   ) throws(KafkaGroupRefusal) -> [KafkaRebalance.Answer] {
     var group: KafkaGroup = try writer.group(of: request)
     let claim: KafkaMemberClaim = request.claim
+    var arrival: (id: String, connection: UInt64)?
     if case .join(let join) = request.action {
+      if claim.id.isEmpty, !claim.instance.isEmpty, let connection = join.connection {
+        try check(connection, replacing: group.members[instance: claim.instance])
+        arrival = (join.member.id, connection.number)
+      }
       if join.takesIDFirst, claim.id.isEmpty, claim.instance.isEmpty,
         promised.count < Self.maxPromised
       {
@@ -161,6 +172,7 @@ final class KafkaCoordinator: Coordinator {
       group, rounds[group.name] ?? KafkaRound(), at: now, mutant: writer.mutant)
     switch request.action {
     case .heartbeat:
+      guard !isReplaced(claim, in: group) else { throw .fencedInstance }
       _ = try group.currentMember(claim, of: request.subject)
       return [(id, group.phase == .joining ? .failed(.rebalancing) : .done)]
     case .commit(let offsets): return [(id, .each(try writer.commit(offsets, request)))]
@@ -180,7 +192,28 @@ final class KafkaCoordinator: Coordinator {
       try writer.admit(writer.group(after: step))
     }
     keep(step.round, of: step.group, at: now)
+    if let arrival {
+      if let old = group.members[instance: claim.instance] { arrivals[old.id] = nil }
+      arrivals[arrival.id] = (group.name, arrival.connection)
+    }
     return step.answers
+  }
+
+  /// A delayed join would fence the member that its own repeat has created. It is recognized as in `ConnectionOrder`.
+  private func check(_ connection: ConnectionStamp, replacing old: KafkaMemberState?)
+    throws(KafkaGroupRefusal)
+  {
+    guard let old else { return }
+    let newest: UInt64 = arrivals[old.id]?.connection ?? 0
+    guard connection.term == term, connection.number >= newest else { throw .staleConnection }
+  }
+
+  /// Whether a static member that has dropped its id has a successor. A client does not return to an older connection.
+  private func isReplaced(_ claim: KafkaMemberClaim, in group: KafkaGroup) -> Bool {
+    guard claim.id.isEmpty, let connection = claim.connection,
+      let member = group.members[instance: claim.instance], let arrival = arrivals[member.id]
+    else { return false }
+    return connection < arrival.connection
   }
 
   private func checkTimers(

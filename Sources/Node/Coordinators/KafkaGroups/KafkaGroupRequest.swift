@@ -93,6 +93,8 @@ package struct KafkaMemberClaim: Equatable, Sendable {
   package var instance: String
   /// Negative for a client that manages its partitions itself.
   package var generation: Int32
+  /// Of a heartbeat: the `ConnectionStamp.number` of its connection.
+  package var connection: UInt64?
 
   package init(_ id: String = "", instance: String? = nil, generation: Int32 = -1) {
     (self.id, self.instance, self.generation) = (id, instance ?? "", generation)
@@ -107,6 +109,8 @@ package struct KafkaJoin: Sendable {
   package var topics: [String] = []
   /// Whether the client can be given its id first (KIP-394), so that a repeated request adds no second member.
   package var takesIDFirst = false
+  /// Without one, the request is never taken for a delayed one.
+  package var connection: ConnectionStamp?
   /// Whether a static member can restart without a rebalance, given its old and new subscription.
   package var mayResume: @Sendable (_ old: [UInt8], _ new: [UInt8], _ assignment: [UInt8]) -> Bool =
     { _, _, _ in true }
@@ -173,4 +177,6 @@ package enum KafkaGroupRefusal: Error, Equatable, Sendable {
   case abandonedOffset
   /// The request has to be repeated.
   case interrupted
+  /// The client may have given up this join. Its connection must be closed without an answer.
+  case staleConnection
 }

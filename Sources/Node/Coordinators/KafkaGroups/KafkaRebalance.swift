@@ -188,6 +188,8 @@ extension KafkaGroup {
   {
     guard let found = claim.instance.isEmpty ? members[claim.id] : members[instance: claim.instance]
     else { throw .unknownMember }
+    // librdkafka drops its id when it misses the coordinator for a session, but sends heartbeats until its next poll.
+    guard !claim.id.isEmpty else { throw .unknownMember }
     guard found.id == claim.id else { throw .fencedInstance }
     guard subject.utf8.elementsEqual(found.subject.utf8) else { throw .unknownMember }
     return found

@@ -54,6 +54,13 @@ package struct TransactionRequest: Sendable {
     }
   }
 
+  /// Whether it asks for the outcome that its producer's last transaction has had.
+  package func repeatsEnd(of transaction: Transaction?) -> Bool {
+    guard case .end(let commits) = action, let head = transaction?.head else { return false }
+    let wanted: TransactionChange.Status = commits ? .committed : .aborted
+    return producer == head.claim && !head.hasTimedOut && head.status == wanted
+  }
+
   package func ends(_ transaction: Transaction?) -> Bool {
     guard let transaction, transaction.isOpen else { return false }
     let isOwner: Bool = producer == transaction.head.claim

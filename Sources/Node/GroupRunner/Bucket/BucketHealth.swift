@@ -8,9 +8,12 @@ struct BucketHealth {
   private static let causeLifetime: UInt64 = 60_000_000_000
 
   private(set) var alarms: [ServerAlarm] = []
-  private let interval: UInt64
+  /// Whether this server follows a leader without a bucket.
+  var leaderLacksBucket: Bool = false
+  let interval: UInt64
   private var before: UploadStatus?
   private var unreadableSince: Instant?
+  private var garbageSince: Instant?
   private var cause: (text: String, seen: Instant)?
 
   init(interval: UInt64) { self.interval = interval }
@@ -21,6 +24,7 @@ struct BucketHealth {
     -> [RaftEvent]
   {
     unreadableSince = readFailure == nil ? nil : unreadableSince ?? now
+    garbageSince = status?.keepsGarbage == true ? garbageSince ?? now : nil
     if let text = status?.phase == .failing || status?.phase == .waiting
       ? status?.detail : readFailure
     {
@@ -57,6 +61,12 @@ struct BucketHealth {
     } else if let unreadableSince, now.since(unreadableSince) / 3 > interval {
       problem =
         "this server cannot read the bucket, so it cannot evict records or serve evicted ones"
+    } else if leaderLacksBucket {
+      return ServerAlarm(
+        "BUCKET_BEHIND",
+        "the leader has no bucket.url, so new records have no backup: set it on all servers")
+    } else if let status, let garbageSince, now.since(garbageSince) / 3 > interval {
+      return ServerAlarm("BUCKET_BEHIND", "the bucket keeps growing; \(status.detail)")
     } else {
       return nil
     }

@@ -23,6 +23,7 @@ package final class BucketRunner: @unchecked Sendable {
   private let uploader: Uploader<LinuxDisk>
   private let verifier: BucketVerifier
   private let threads: JobThreads = JobThreads()
+  private let pacer: UploadPacer
   private let eventLoop: any EventLoop
   private let timer: DeadlineTimer
   /// Nil before `start` and after `cancel`.
@@ -30,6 +31,8 @@ package final class BucketRunner: @unchecked Sendable {
   private var health: BucketHealth
   private var nextReview: Instant = .zero
   private var isProbing: Bool = false
+  /// When to ask the leader of a term whether it has a bucket.
+  private var leaderCheck: (term: UInt64, due: Instant) = (0, .never)
   private var takeOvers: [UInt64: CheckedContinuation<UploadAnswer, Never>] = [:]
   private var lastID: UInt64 = 0
 
@@ -42,6 +45,7 @@ package final class BucketRunner: @unchecked Sendable {
     self.eventLoop = eventLoop
     uploader = Uploader(replica, store: store, options: options)
     verifier = BucketVerifier(store)
+    pacer = UploadPacer { [engine = replica.disk.engine] in engine.tail.nextIndex }
     timer = DeadlineTimer(on: eventLoop)
     health = BucketHealth(interval: options.interval)
   }
@@ -77,6 +81,7 @@ package final class BucketRunner: @unchecked Sendable {
     let now: Instant = GroupRunner.now()
     if now >= nextReview {
       nextReview = now + Self.reviewInterval
+      checkLeader(runner, at: now)
       review()
       reportFaults(runner)
       probe()
@@ -114,9 +119,8 @@ package final class BucketRunner: @unchecked Sendable {
   }
 
   private func run(_ step: UploadStep) {
-    threads.run(.upload) { [engine = replica.disk.engine, self] in
-      let pacer: Pacer = Pacer { engine.tail.nextIndex }
-      step.run(rest: { [threads] in if !threads.isStopped { pacer.rest() } })
+    threads.run(.upload) { [self] in
+      Pacing.run({ step.run() }, resting: { [pacer] in pacer.rest(percent: step.percent) })
       resume { $0.finished(at: GroupRunner.now()) }
     }
   }
@@ -146,6 +150,27 @@ package final class BucketRunner: @unchecked Sendable {
         let call: ForwardedCall = ForwardedCall(
           Self.suspectMethod, Array(name.description.utf8), by: "")
         Task { _ = await runner.askLeader(call) }
+      }
+    }
+  }
+
+  /// A leader without a bucket cannot know that it should have one. Its settings last for its term.
+  private func checkLeader(_ runner: GroupRunner, at now: Instant) {
+    let (term, interval): (UInt64, UInt64) = (replica.core.hard.term, health.interval)
+    if leaderCheck.term != term {
+      leaderCheck = (term, now + 3 * min(interval, UInt64.max / 3))
+      health.leaderLacksBucket = false
+    }
+    guard now >= leaderCheck.due, !runner.isLeader, let id = replica.core.leader,
+      let leader = replica.applied.members.first(where: { $0.id == id })
+    else { return }
+    leaderCheck.due = .never
+    Task { [self] in
+      let lacksBucket: Bool? = await runner.report(of: leader)?.bucket.isEmpty
+      eventLoop.execute { [self] in
+        guard leaderCheck.term == term else { return }
+        health.leaderLacksBucket = lacksBucket == true
+        if lacksBucket == nil { leaderCheck.due = now + interval }
       }
     }
   }

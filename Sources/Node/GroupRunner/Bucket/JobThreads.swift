@@ -9,8 +9,6 @@ final class JobThreads: Sendable {
   /// Nil after `stop`.
   private let threads: Mutex<[Work: DiskThread]?> = Mutex([:])
 
-  var isStopped: Bool { threads.withLock { $0 == nil } }
-
   /// Returns false, and drops the job, after `stop`.
   @discardableResult func run(_ work: Work, _ job: @escaping @Sendable () -> Void) -> Bool {
     threads.withLock { threads in

@@ -3,9 +3,11 @@ import Raft
 
 /// A timer that fires no later than a deadline. Most deadlines are postponed before they are due, so it is not moved each
 /// time: when it fires, its owner checks the deadline again. Confined to one event loop.
-final class DeadlineTimer {
+final class DeadlineTimer: NIOScheduledCallbackHandler, @unchecked Sendable {
   private let eventLoop: any EventLoop
-  private var task: Scheduled<Void>?
+  /// Unlike a scheduled task, this allocates nothing.
+  private var callback: NIOScheduledCallback?
+  private var fire: (() -> Void)?
   private var due = Instant.never
 
   init(on eventLoop: any EventLoop) { self.eventLoop = eventLoop }
@@ -14,18 +16,22 @@ final class DeadlineTimer {
   @inline(__always)
   func arm(for deadline: Instant, _ fire: @escaping () -> Void) {
     guard deadline < due else { return }
-    task?.cancel()
+    callback?.cancel()
     due = deadline
-    task = eventLoop.assumeIsolated().scheduleTask(
-      deadline: .uptimeNanoseconds(deadline.nanoseconds)
-    ) {
-      self.due = .never
-      fire()
-    }
+    self.fire = fire
+    // Cannot fail on the event loop's own thread.
+    callback = try? eventLoop.scheduleCallback(
+      at: .uptimeNanoseconds(deadline.nanoseconds), handler: self)
   }
 
   func cancel() {
-    task?.cancel()
+    callback?.cancel()
     due = .never
+    fire = nil
+  }
+
+  func handleScheduledCallback(eventLoop: some EventLoop) {
+    due = .never
+    fire?()
   }
 }

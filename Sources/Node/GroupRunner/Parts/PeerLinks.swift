@@ -3,16 +3,19 @@ import Raft
 
 /// The links to other servers. A class, because a link that ends makes the replica send on the others. Confined to one event loop.
 final class PeerLinks {
-  private var links: [NodeID: PeerLink] = [:] { didSet { hasReachedAll = false } }
+  private var links: [NodeID: PeerLink] = [:] {
+    didSet { (hasReachedAll, list) = (false, Array(links)) }
+  }
+  /// `links` again: there are so few that a search is faster than hashing.
+  private var list: [(key: NodeID, value: PeerLink)] = []
   private var directory = PeerDirectory()
   /// The feature level that was last set on all links.
   private var announcedLevel: UInt32?
   private var reached: Set<NodeID> = [] { didSet { hasReachedAll = false } }
   private(set) var hasReachedAll = false
 
-  subscript(node: NodeID) -> PeerLink? { links[node] }
+  subscript(node: NodeID) -> PeerLink? { list.first { $0.key == node }?.value }
 
-  var isEmpty: Bool { links.isEmpty }
   var reportedAddresses: [PeerAddress] { directory.reportedAddresses }
 
   func isConnected(_ node: NodeID) -> Bool { links[node]?.isConnected == true }
@@ -47,6 +50,10 @@ final class PeerLinks {
   func expire(at now: Instant) -> Bool {
     for node in directory.takeRemoved(at: now) { links.removeValue(forKey: node)?.close() }
     return directory.forgetReported(at: now, isConnected: isConnected)
+  }
+
+  func flushEntries() {
+    for (_, link) in list { link.flushEntries() }
   }
 
   /// Reopens broken links.

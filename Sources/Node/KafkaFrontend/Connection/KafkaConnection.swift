@@ -31,7 +31,7 @@ final class KafkaConnection: ChannelDuplexHandler {
   let localPort: Int
   let session: ClientSession
   let memory: ConnectionMemory
-  /// Lets the coordinator of transactions recognize a request that was delayed on an abandoned connection.
+  /// Lets the coordinators recognize a request that was delayed on an abandoned connection.
   private(set) var stamp: ConnectionStamp = ConnectionStamp()
   /// The client's name for limits: that of its credentials or, without any, its host.
   private(set) var callerName: String
@@ -42,6 +42,7 @@ final class KafkaConnection: ChannelDuplexHandler {
   private let tls: TLSSession?
   private var context: ChannelHandlerContext?
   private var phase = Phase.serving
+  private var lastAPI: APIKey?
 
   /// Data moves through these four queues in order.
   private var received = CircularBuffer<ByteBuffer>(initialCapacity: 4)
@@ -115,7 +116,10 @@ final class KafkaConnection: ChannelDuplexHandler {
 
   // MARK: - For calls
 
-  func opened(_ call: AnyKafkaCall) { calls.append(call) }
+  func opened(_ call: AnyKafkaCall) {
+    calls.append(call)
+    lastAPI = call.api
+  }
 
   func state<State: KafkaConnectionState>(_ make: () -> State) -> State {
     if let known = states[ObjectIdentifier(State.self)] as? State { return known }
@@ -300,6 +304,10 @@ final class KafkaConnection: ChannelDuplexHandler {
       now > min(lastActive + PortLimits.nextPart, since + PortLimits.request)
     {
       close(CloseReason(.slow, "the rest of a request has not arrived in time"))
+    } else if calls.isEmpty, lastAPI == .addOffsetsToTxn,
+      now > lastActive + PortLimits.afterAddOffsets
+    {
+      close(CloseReason(.slow, "no request has followed AddOffsetsToTxn: the client may be stuck"))
     } else if calls.isEmpty, now > lastActive + PortLimits.idle {
       close(nil)
     }

@@ -48,6 +48,10 @@ extension KafkaCall {
       case .failure(let error):
         loop.core.limitReports.note(error, of: requester)
         respond(failure(KafkaErrorCode(ofGroup: error, unknown: unknown)))
+      case .success(.failed(.staleConnection)):
+        closeConnection(
+          "its \(api.name) may be delayed: the leader has changed, or the instance has used a newer connection"
+        )
       case .success(.failed(let refusal)): respond(failure(KafkaErrorCode(ofGroup: refusal)))
       case .success(let outcome): respond(response(outcome))
       }
@@ -95,7 +99,7 @@ extension KafkaErrorCode {
       case .tooMany: .groupMaxSizeReached
       case .noSuchLog: .unknownTopicOrPartition
       case .beyondEnd, .abandonedOffset: .offsetOutOfRange
-      case .interrupted: .coordinatorNotAvailable
+      case .interrupted, .staleConnection: .coordinatorNotAvailable
       }
   }
 

@@ -26,6 +26,7 @@ enum MemberRequests {
     else { return call.respond(failure(.invalidRequest)) }
     var join = KafkaJoin(member(request, call), protocolType: request.protocolType)
     join.takesIDFirst = call.version >= 4
+    join.connection = call.connectionStamp
     if request.protocolType == KafkaGroup.consumerType {
       join.mayResume = { old, new, assignment in
         topics(of: old) == topics(of: new) && (try? revokes(assignment, from: old)) != true
@@ -77,8 +78,9 @@ enum MemberRequests {
   {
     let response = { (code: KafkaErrorCode) in KafkaHeartbeatResponse { $0.errorCode = code } }
     guard let name = call.admit(group: request.groupId, or: response) else { return }
-    let claim = MemberText.claim(
+    var claim: KafkaMemberClaim = MemberText.claim(
       request.memberId, instance: request.groupInstanceId, generation: request.generationId)
+    claim.connection = call.connectionStamp.number
     call.coordinate(.heartbeat, in: name, as: claim, or: response) { _ in response(.none) }
   }
 

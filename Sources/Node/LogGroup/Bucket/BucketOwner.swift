@@ -7,6 +7,9 @@ package enum BucketOwner {
 
   package static func name(_ number: UInt64) -> String { prefix + String(number) }
 
+  /// The object by which a second cluster with this number keeps the first from deleting anything.
+  package static func dispute(_ number: UInt64) -> String { name(number) + "-disputed" }
+
   package static func number(_ name: String) -> UInt64? {
     guard let number = UInt32(name.dropFirst(prefix.count)), name == Self.name(UInt64(number))
     else { return nil }
@@ -23,12 +26,16 @@ package enum BucketOwner {
 }
 
 extension ObjectStore {
-  func allNames(_ prefix: String) throws(ObjectStoreError) -> [String] {
-    var names: [String] = []
+  func allItems(_ prefix: String) throws(ObjectStoreError) -> [ObjectList.Item] {
+    var items: [ObjectList.Item] = []
     while true {
-      let page: ObjectList = try list(prefix, after: names.last)
-      names += page.items.map(\.name)
-      guard page.hasMore, !page.items.isEmpty else { return names }
+      let page: ObjectList = try list(prefix, after: items.last?.name)
+      items += page.items
+      guard page.hasMore, !page.items.isEmpty else { return items }
     }
+  }
+
+  func allNames(_ prefix: String) throws(ObjectStoreError) -> [String] {
+    try allItems(prefix).map(\.name)
   }
 }

@@ -8,6 +8,8 @@ struct CommandWaiters {
 
   private var waiters: [Waiter] = []
 
+  var isEmpty: Bool { waiters.isEmpty }
+
   mutating func add(_ id: UInt64, _ outcome: CommandOutcome, index: UInt64) {
     waiters.append(Waiter(id: id, index: index, outcome: outcome))
   }

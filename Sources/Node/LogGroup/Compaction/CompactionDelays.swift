@@ -16,6 +16,8 @@ struct CompactionDelays: Sendable {
   }
 
   private var delays: [UInt64: Delay] = [:]
+  /// The marks that were renewed for expired tombstones, by the id of the log.
+  private var rechecks: [UInt64: (end: UInt64, period: UInt64)] = [:]
   /// As in `CompactionStatus`, as of the last call of `finish`.
   private(set) var limitedLogs: [String] = []
 
@@ -37,9 +39,27 @@ struct CompactionDelays: Sendable {
     )
   }
 
+  /// The nanoseconds between two checks of a log's tombstones, if all have expired before and had to stay; otherwise 0.
+  func recheckPeriod(of log: NamedLog) -> UInt64 {
+    guard let recheck = rechecks[log.id], recheck.end == log.compaction.tombstones.last?.end else {
+      return 0
+    }
+    return recheck.period
+  }
+
+  /// Doubles that period if the new mark only renews the last one. A check reads the whole topic, and a value may stay for ever.
+  mutating func noteMark(end: UInt64, of log: NamedLog, _ settings: CompactionSettings) {
+    guard end == log.compaction.tombstones.last?.end else { return }
+    let period: UInt64 = max(2 * recheckPeriod(of: log), settings.quietTime / 4)
+    rechecks[log.id] = (end: end, period: min(period, settings.interval))
+  }
+
+  mutating func forgetRechecks(of log: NamedLog) { rechecks[log.id] = nil }
+
   /// Ends a round, and forgets the logs that have nothing left to compact.
   mutating func finish(_ logs: LogTable) {
     delays = delays.filter { logs[id: $0.key]?.awaitsCompaction == true }
+    rechecks = rechecks.filter { logs[id: $0.key]?.awaitsCompaction == true }
     limitedLogs = delays.values.filter { $0.fitsAt != nil }.map(\.name).sorted()
   }
 }

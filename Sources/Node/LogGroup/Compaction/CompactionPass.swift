@@ -31,6 +31,8 @@ final class CompactionPass {
   private var new: Range<UInt64>
   /// The tombstones before this offset have had their time.
   private let expiredEnd: UInt64
+  /// Those with these keys stay nevertheless.
+  private let topicKeys: TopicKeys?
   private let index: KeyIndex
   private let limits: CompactionSettings
   private let mutant: RaftMutant?
@@ -38,12 +40,15 @@ final class CompactionPass {
   private var cursor: LogCursor = LogCursor(nextOffset: 0)
   private var scanEnd: UInt64 = 0
   private var tombstoneEnd: UInt64 = 0
+  private var keepsExpired: Bool = false
 
   init(
-    of log: NamedLog, new: Range<UInt64>, expiredEnd: UInt64, _ index: KeyIndex,
+    of log: NamedLog, new: Range<UInt64>, expiredEnd: UInt64, except topicKeys: TopicKeys?,
+    _ index: KeyIndex,
     _ limits: CompactionSettings, _ mutant: RaftMutant?
   ) {
     (id, settings) = (log.id, log.settings)
+    self.topicKeys = topicKeys
     (self.new, self.expiredEnd, self.index, self.limits, self.mutant) = (
       new, expiredEnd, index, limits, mutant
     )
@@ -77,11 +82,16 @@ final class CompactionPass {
       let runs: [DeletionVector.Run] = try scan(log, reader, left: &left)
       var finding: CompactionResult.Finding = CompactionResult.Finding(log: id, settings: settings)
       (finding.removed, finding.records) = (DeletionVector(runs), runs)
+      if !runs.isEmpty, finding.removedEnd == log.removed.endOfKept(before: log.stableEnd) {
+        finding.lastKept = lastKept(of: log, without: finding.removed, reader)
+      }
       guard cursor.nextOffset >= scanEnd else { return runs.isEmpty ? .goesOn : .found(finding) }
       var state: CompactionState = log.compaction
       state.offset = new.upperBound
       state.bytes = try reader.appendedBytes(before: new.upperBound, of: log)
       state.tombstones.removeAll { $0.end <= expiredEnd }
+      // Only a mark brings a pass back to the tombstones that stay. Any later one will do.
+      if keepsExpired, state.tombstones.isEmpty { tombstoneEnd = max(tombstoneEnd, expiredEnd) }
       (finding.state, finding.tombstoneEnd) = (state, tombstoneEnd)
       return .found(finding)
     }
@@ -98,6 +108,23 @@ final class CompactionPass {
     let size: Int = log.removed.encodedBytes
     let fits: Bool = vectorBytes + runs * Self.bytesOfRun <= limits.restingVectorBytes
     phase = fits ? .removing : .measuring(log.removed, before: size, peak: size)
+  }
+
+  /// Where the stable records end after a removal; nil if none remains, or if the place cannot be read.
+  private func lastKept<D: Disk>(
+    of log: NamedLog, without removed: DeletionVector, _ reader: LogReader<D>
+  ) -> DeletedLog? {
+    var rest: NamedLog = log
+    rest.remove(removed)
+    let end: UInt64 = rest.removed.endOfKept(before: log.stableEnd)
+    let known: RunPlace? = end == log.offsets.lowerBound ? log.lastDeleted : nil
+    guard end > 0, let place = known ?? (try? reader.place(before: end, of: log.parts)) else {
+      return nil
+    }
+    var kept: DeletedLog = DeletedLog()
+    (kept.endOffset, kept.lastIndex, kept.lastPosition) = (end, place.entry, place.position)
+    kept.lastRecord = (try? reader.recordCount(in: place.entry, before: end, of: log.id)) ?? 0
+    return kept
   }
 
   /// The next records to remove.
@@ -129,6 +156,9 @@ final class CompactionPass {
     if let mutant, mutant == .tombstoneFirst { return isTombstone }
     if let last = index.lastOffset(ofBytes: key), last > record.offset { return true }
     if isTombstone, record.offset >= new.lowerBound { tombstoneEnd = record.offset + 1 }
-    return isTombstone && record.offset < expiredEnd
+    guard isTombstone, record.offset < expiredEnd else { return false }
+    guard topicKeys?.mayContain(key) == true else { return true }
+    keepsExpired = true
+    return false
   }
 }

@@ -13,8 +13,8 @@ struct CompactionPlanner {
   private let pressure: CleaningPressure
   /// The first dead letter that a group may still read by its offset, by the id of the log.
   private var letters: [UInt64: UInt64] = [:]
-  /// Results of `keysMayHaveMoved`, by the id of the log.
-  private var hasGrown: [UInt64: Bool] = [:]
+  /// The size of each log's topic, by the id of the log.
+  private var topicBytes: [UInt64: UInt64] = [:]
   /// Results of `ReplicaDisk.lastIndex`, by the age.
   private var lastOld: [UInt64: UInt64] = [:]
 
@@ -35,22 +35,28 @@ struct CompactionPlanner {
 
   /// Whether `plan` may find work. Reads nothing from the disk.
   func mayBeDue(_ log: NamedLog) -> Bool {
-    if let first = log.compaction.tombstones.first, isOld(first.time, log.tombstoneRetention) {
+    if let first = log.compaction.tombstones.first,
+      isOld(first.time, log.tombstoneRetention, entry: first.index, of: log)
+    {
       return true
     }
     return log.compactedEnd < log.offsets.upperBound && isWorthPass(log, upTo: log.totalBytes)
   }
 
   /// The records that a pass maps, and the offset before which it removes tombstones; nil if none is due.
+  /// - Parameter recheckPeriod: as in `CompactionDelays`.
   mutating func plan<D: Disk>(
-    _ log: NamedLog, _ disk: ReplicaDisk<D>, _ reader: LogReader<D>
+    _ log: NamedLog, recheckPeriod: UInt64, _ disk: ReplicaDisk<D>, _ reader: LogReader<D>
   ) throws(CommitLogError) -> (new: Range<UInt64>, expiredEnd: UInt64)? {
     let letter: UInt64 = letters[log.id] ?? .max
     let held: UInt64 = min(letter, try firstHeld(of: log, disk, reader))
     var expiredEnd: UInt64 = 0
-    for mark in log.compaction.tombstones where !keysMayHaveMoved(in: log, reader) {
-      guard mark.end <= held, isOld(mark.time, log.tombstoneRetention),
-        try mark.index <= lastIndex(olderThan: log.tombstoneRetention, disk)
+    for mark in log.compaction.tombstones {
+      let (age, isTooLong): (UInt64, Bool) = log.tombstoneRetention.addingReportingOverflow(
+        timeSinceExpiry(in: log, recheckPeriod))
+      guard mark.end <= held, !isTooLong, isOld(mark.time, age, entry: mark.index, of: log),
+        try mark.index <= lastIndex(olderThan: log.tombstoneRetention, disk),
+        try !hasYoungRecords(before: mark, of: log, disk, reader)
       else { break }
       expiredEnd = mark.end
     }
@@ -60,49 +66,65 @@ struct CompactionPlanner {
       disk.mutant == .compactionPassesOpen ? log.offsets.upperBound : log.stableEnd
     // When full disks end the holds, a cursor still gets the latest record of each key, tombstones too.
     var end: UInt64 = min(stable, run.bytesToRelease > 0 ? letter : held)
-    let lag: UInt64 = log.compactionLag
-    let last: UInt64 = try lastIndex(olderThan: lag, disk)
-    if start < end, log.parts.lastEntry ?? 0 > last || !isOld(log.lastTime, lag) {
-      let young: PartHeader? = try reader.first(of: log.parts, from: start) {
-        $1 > last || !isOld($0.logTime, lag)
-      }?.header
-      end = min(end, young?.baseOffset ?? end)
-    }
+    if start < end { end = min(end, try firstYoung(of: log, from: start, disk, reader)) }
+    // Each pass puts off the daily one, so rechecks must include the new records.
+    if start < end, expiredEnd > 0, recheckPeriod > 0 { return (start..<end, expiredEnd) }
     if start < end, isWorthPass(log, upTo: try reader.appendedBytes(before: end, of: log)) {
       return (start..<end, expiredEnd)
     }
     return expiredEnd == 0 ? nil : (start..<start, expiredEnd)
   }
 
-  /// Whether the log's topic has records from before its last partition was added. A tombstone may then be all that hides an
-  /// older value in another partition.
-  private mutating func keysMayHaveMoved<D: Disk>(in log: NamedLog, _ reader: LogReader<D>) -> Bool
-  {
-    if log.partitions > 1, hasGrown[log.id] == nil {
+  /// The start of the first part from `start` on that is younger than the lag; `.max` if none is.
+  private mutating func firstYoung<D: Disk>(
+    of log: NamedLog, from start: UInt64, _ disk: ReplicaDisk<D>, _ reader: LogReader<D>
+  ) throws(CommitLogError) -> UInt64 {
+    let lag: UInt64 = log.compactionLag
+    let last: UInt64 = try lastIndex(olderThan: lag, disk)
+    guard log.parts.lastEntry ?? 0 > last || !isOld(log.lastTime, lag, of: log) else { return .max }
+    let young: PartHeader? = try reader.first(of: log.parts, from: start) {
+      $1 > last || !isOld($0.logTime, lag, entry: $1, of: log)
+    }?.header
+    return young?.baseOffset ?? .max
+  }
+
+  /// The lag may have been raised since the pass that made this expired mark.
+  private mutating func hasYoungRecords<D: Disk>(
+    before mark: TombstoneMark, of log: NamedLog, _ disk: ReplicaDisk<D>, _ reader: LogReader<D>
+  ) throws(CommitLogError) -> Bool {
+    guard log.compactionLag > log.tombstoneRetention else { return false }
+    let end: UInt64 = log.removed.endOfKept(before: mark.end)
+    guard end > log.offsets.lowerBound else { return false }
+    return try firstYoung(of: log, from: end - 1, disk, reader) < end
+  }
+
+  /// The tombstones of a topic's partitions expire at the same instants, so that they share one `TopicKeys`. These are up to a
+  /// quarter of the retention apart, or a second for each megabyte to read, or `recheckPeriod`. Returns the nanoseconds since
+  /// the last one.
+  private mutating func timeSinceExpiry(in log: NamedLog, _ recheckPeriod: UInt64) -> UInt64 {
+    guard log.partitions > 1 else { return 0 }
+    if topicBytes[log.id] == nil {
       let all: [NamedLog] = run.logs.partitions(of: log)
-      let grown: UInt64 = all.last?.created ?? 0
-      let hasOlder: Bool = all.contains { partition in
-        guard partition.records > 0, partition.start.time < grown else { return false }
-        // The first records may be removed. Those that cannot be read count as older.
-        let first: PartHeader? =
-          (try? reader.first(of: partition.parts, from: partition.offsets.lowerBound) { _, _ in true
-          })?.header
-        return first?.logTime ?? 0 < grown
-      }
-      for partition in all { hasGrown[partition.id] = hasOlder }
+      let bytes: UInt64 = all.reduce(0) { $0 + $1.bytes }
+      for partition in all { topicBytes[partition.id] = bytes }
     }
-    return hasGrown[log.id] ?? false
+    let bySize: UInt64 = min(topicBytes[log.id] ?? 0, settings.interval / 1_000) * 1_000
+    let longest: UInt64 = max(1, log.tombstoneRetention / 4, bySize, recheckPeriod)
+    // A power of two, so that the instants stay while the size changes.
+    let period: UInt64 = UInt64(1) << (63 - longest.leadingZeroBitCount)
+    return (run.now ?? 0) % period
   }
 
   /// A pass reads the whole log, so the new bytes must be a share of the compacted ones.
   private func isWorthPass(_ log: NamedLog, upTo end: UInt64) -> Bool {
-    if pressure == .full || isOld(max(log.created, log.compaction.time), settings.interval) {
+    if pressure == .full || isOld(max(log.created, log.compaction.time), settings.interval, of: log)
+    {
       return true
     }
     let start: UInt64 = min(log.totalBytes, max(log.compaction.bytes, log.start.bytes))
     let new: UInt64 = end - min(end, start)
     let compacted: UInt64 = log.bytes - min(log.bytes, log.totalBytes - start)
-    let isQuiet: Bool = isOld(log.lastTime, max(log.compactionLag, settings.quietTime))
+    let isQuiet: Bool = isOld(log.lastTime, max(log.compactionLag, settings.quietTime), of: log)
     if isQuiet, compacted <= Self.smallBytes { return true }
     return new >= (isQuiet || pressure != .none ? compacted / 16 : compacted)
   }
@@ -127,9 +149,15 @@ struct CompactionPlanner {
     return max(needed, part?.baseOffset ?? log.offsets.upperBound)
   }
 
-  private func isOld(_ time: UInt64, _ age: UInt64) -> Bool {
-    let now: UInt64 = run.now ?? 0
-    return now - min(now, time) >= age
+  /// Log times never go back, so they stay in the future after a majority's fast clocks are corrected. Meanwhile it is enough
+  /// that this server has had `entry`, by default that of the log's last record, for so long.
+  private func isOld(_ time: UInt64, _ age: UInt64, entry: UInt64? = nil, of log: NamedLog) -> Bool
+  {
+    guard let now = run.now else { return age == 0 }
+    if now - min(now, time) >= age { return true }
+    guard max(log.lastTime, log.compaction.time) > now, let index = entry ?? log.parts.lastEntry
+    else { return false }
+    return index <= run.ages.lastIndex(olderThan: age, at: run.began)
   }
 
   private mutating func lastIndex<D: Disk>(olderThan age: UInt64, _ disk: ReplicaDisk<D>)

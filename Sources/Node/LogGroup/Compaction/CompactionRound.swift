@@ -24,6 +24,10 @@ final class CompactionRound: @unchecked Sendable {
     mayBeDue($0)
   }[...]
   private var pass: CompactionPass?
+  /// Of the last topic with several partitions and expired tombstones.
+  private var topicKeys: TopicKeys?
+  /// The log whose pass waits for `topicKeys`.
+  private var postponed: UInt64?
   /// Set when a read from the bucket has failed, so that each further log does not wait for a timeout.
   fileprivate var skipsBucket: Bool = false
 
@@ -44,13 +48,13 @@ final class CompactionRound: @unchecked Sendable {
     {
       pass = nil
     }
-    while left > 0, let id = pass?.id ?? waiting.popFirst() {
+    while left > 0, let id = pass?.id ?? postponed.take() ?? waiting.popFirst() {
       guard let log = run.logs[id: id], log.compacts else { continue }
       do throws(CommitLogError) {
         guard let outcome = try pass?.step(log, reader, left: &left, vectorBytes: vectorBytes)
         else {
           left -= max(1, settings.stepRecords / Self.maxLogs)
-          try begin(log, disk, reader)
+          try begin(log, in: run, disk, reader, left: &left)
           continue
         }
         switch outcome {
@@ -61,6 +65,7 @@ final class CompactionRound: @unchecked Sendable {
           result.findings.append(finding)
           vectorBytes += finding.removed.encodedBytes
           guard finding.state != nil else { continue }
+          delays.noteMark(end: finding.tombstoneEnd, of: log, settings)
           delays.pause(log, until: run.began + (pass?.isPartial == true ? 0 : pause(for: log)))
         }
       } catch {
@@ -72,7 +77,7 @@ final class CompactionRound: @unchecked Sendable {
       }
       pass = nil
     }
-    guard pass == nil, waiting.isEmpty else { return result }
+    guard pass == nil, postponed == nil, waiting.isEmpty else { return result }
     delays.finish(run.logs)
     result.delays = delays
     return result
@@ -84,15 +89,41 @@ final class CompactionRound: @unchecked Sendable {
     return (!waits || retention.bytesToRelease > 0) && planner.mayBeDue(log)
   }
 
-  private func begin<D: Disk>(_ log: NamedLog, _ disk: ReplicaDisk<D>, _ reader: LogReader<D>)
-    throws(CommitLogError)
-  {
-    guard let plan = try planner.plan(log, disk, reader) else {
+  private func begin<D: Disk>(
+    _ log: NamedLog, in run: CompactionRun, _ disk: ReplicaDisk<D>, _ reader: LogReader<D>,
+    left: inout Int
+  ) throws(CommitLogError) {
+    let period: UInt64 = delays.recheckPeriod(of: log)
+    guard var plan = try planner.plan(log, recheckPeriod: period, disk, reader) else {
       return delays.pause(log, until: retention.began + pause(for: log))
     }
+    if topicKeys?.logs.contains(log.id) == false { topicKeys = nil }
+    if plan.expiredEnd > 0, log.partitions > 1 {
+      let secret: (UInt64, UInt64) = (settings.hashKey.0, settings.hashKey.1 ^ retention.applied)
+      let keys: TopicKeys =
+        topicKeys ?? TopicKeys(run.logs.partitions(of: log), budget, secret: secret)
+      topicKeys = keys
+      if keys.needsStep {
+        postponed = log.id
+        // Lack of space can shorten a step to less than the look at a log costs. But reading keys needs no space.
+        let withheld: Int = settings.stepRecords - run.maxRecords
+        left += withheld
+        defer { left -= withheld }
+        return try keys.step(run.logs, reader, left: &left)
+      }
+      // An unreadable partition keeps the tombstones of the others, but not their superseded records.
+      if keys.hasFailed {
+        plan.expiredEnd = 0
+        // The recheck would stay due, and give each new record a pass.
+        delays.forgetRechecks(of: log)
+      }
+      if keys.hasFailed, plan.new.isEmpty {
+        return delays.backOff(log, first: settings.quietTime / 8, at: retention.began)
+      }
+    }
     pass = CompactionPass(
-      of: log, new: plan.new, expiredEnd: plan.expiredEnd, budget.newIndex(forPass: true), settings,
-      disk.mutant)
+      of: log, new: plan.new, expiredEnd: plan.expiredEnd, except: topicKeys,
+      budget.newIndex(forPass: true), settings, disk.mutant)
   }
 
   /// A look at a log reads from the disk, and a pass writes an entry. Thousands of busy logs must not get one each second.

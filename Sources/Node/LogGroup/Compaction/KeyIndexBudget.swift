@@ -47,7 +47,7 @@ package final class KeyIndexBudget: Sendable {
   package let limit: Int
   private let secret: (UInt64, UInt64)
   private let ofLookups: Share
-  private let ofPasses: Share
+  let ofPasses: Share
   private let uses: Atomic<UInt64> = Atomic(0)
 
   package init(_ settings: CompactionSettings) {

@@ -40,10 +40,13 @@ package struct Referral: Sendable {
   package let manifest: ObjectName
   /// A committed entry at or after the one that names the manifest.
   package let asOfIndex: UInt64
+  /// The last entry for which that server answers so.
+  package let lastEvicted: UInt64
 
-  package init?(entry: UInt64, manifest: String, asOfIndex: UInt64) {
+  package init?(entry: UInt64, manifest: String, asOfIndex: UInt64, lastEvicted: UInt64 = 0) {
     guard let name = ObjectName(manifest), name.kind == .manifest else { return nil }
     (self.entry, self.manifest, self.asOfIndex) = (entry, name, asOfIndex)
+    self.lastEvicted = lastEvicted
   }
 }
 
@@ -63,6 +66,6 @@ package struct BucketJobResult: Sendable {
   var change: BucketChange?
   /// The last entry of the next file to evict, if the manifest does not cover it.
   var awaitedIndex: UInt64 = 0
-  var retention: RetentionResult = .nothing
+  package internal(set) var retention: RetentionResult = .nothing
   package internal(set) var failure: CommitLogError?
 }

@@ -57,27 +57,40 @@ extension Replica {
   /// The answer to another server's effect `fetch`, if this one has evicted the first of its entries.
   package func referral(for entry: UInt64) -> Referral? {
     let state: BucketState = bucketState
-    guard entry <= min(engine.evictedThrough, state.index), entry < engine.firstIndex else {
-      return nil
-    }
+    let last: UInt64 = min(engine.evictedThrough, state.index, engine.firstIndex - 1)
+    guard entry <= last else { return nil }
     return Referral(
-      entry: entry, manifest: state.manifest, asOfIndex: ahead.index ?? committedIndex)
+      entry: entry, manifest: state.manifest, asOfIndex: ahead.index ?? committedIndex,
+      lastEvicted: last)
   }
 
   /// Handles such an answer. The next request goes to another server, which may still have the records.
   package func referred(by referral: Referral, at now: Instant) -> [ReplicaEffect] {
     within(now) {
-      fetcher.referred()
+      fetcher.referred(by: referral, at: self.now)
       packing.fetchEnded(hasPieces: false, at: self.now)
       bucket?.referral = referral
       startBucketJobs()
     }
   }
 
+  /// Nil unless a snapshot has waited long enough for the bucket.
+  /// - Parameter isStalled: as in `PackingRun`. The others may have skipped entries themselves.
+  func dueSkip(isStalled: Bool) -> Skip? {
+    guard let snapshot = snapshotReceiver.postponedPosition, packing.damaged < engine.firstIndex
+    else { return nil }
+    guard let referrals = fetcher.referrals else {
+      return isStalled && bucket != nil ? Skip(snapshot: snapshot, lastEvicted: 0) : nil
+    }
+    let isDue: Bool = referralFailure != nil || now.since(referrals.since) >= Skip.delay
+    return isDue ? Skip(snapshot: snapshot, lastEvicted: referrals.lastEvicted) : nil
+  }
+
   /// Lets the next job get a missing or damaged pack's records from `entry` on, if no other server sends them.
   func repairFromBucket(_ entry: UInt64) {
     guard let bucket, bucket.referral == nil, entry <= bucketState.index,
-      fetcher.hasAskedAllInVain(members: latest.members.count), let fault = engine.packFaults.first
+      fetcher.hasAskedAllInVain(members: latest.members.count),
+      let fault = engine.packFaults.first(where: { $0.indexes.contains(entry) })
     else { return }
     // Filling a gap evicts the packs before it, which only the owner may do.
     let evicts: Bool = fault.isGap && entry != engine.evictedThrough + 1
@@ -87,9 +100,18 @@ extension Replica {
     bucket.referral?.needsOwnership = evicts
   }
 
-  /// Why this server does not get the records that the others have evicted.
+  /// Whether the bucket has a whole pack that this server lacks, and has asked another one for in vain.
+  package var awaitsBucket: Bool {
+    bucket != nil && fetcher.isStalled
+      && engine.packFaults.first?.indexes.upperBound ?? .max <= bucketState.index
+  }
+
+  /// Why this server does not get the records that the others have evicted, or do not send.
   package var referralFailure: String? {
-    guard fetcher.wasReferred else { return nil }
+    guard fetcher.referrals != nil else {
+      let first: UInt64 = engine.packFaults.first?.indexes.lowerBound ?? .max
+      return fetcher.isStalled && first <= bucketState.index ? bucketFailure?.description : nil
+    }
     return bucket == nil ? "bucket.url is not set on this server" : bucketFailure?.description
   }
 

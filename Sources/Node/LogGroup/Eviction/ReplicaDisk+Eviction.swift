@@ -69,7 +69,7 @@ extension ReplicaDisk {
       return nil
     }
     // A damaged pack may have later entries than the bucket, and is no reason to give up the packs before it.
-    if engine.packs.contains(where: { !$0.isGap && $0.indexes == wanted }) {
+    if engine.localPacks.contains(where: { !$0.isGap && $0.indexes == wanted }) {
       let last: UInt64 = min(wanted.upperBound, object.indexes.upperBound)
       return .repair(try read(referral.entry...last, of: object, store))
     }

@@ -24,6 +24,7 @@ struct LeaderSearch {
     (self.id, patience) = (id, Self.timeouts * electionTimeout)
   }
 
+  var isRunning: Bool { since != nil }
   /// Time at which to ask the other servers who the leader is.
   var due: Instant { since.map { $0 + patience } ?? .never }
 

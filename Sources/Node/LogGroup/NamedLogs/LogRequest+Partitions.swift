@@ -32,7 +32,7 @@ extension LogRequest {
     var changes = [first]
     for other in old.map(logs.partitions)?.dropFirst() ?? [] {
       var change = first
-      (change.log, change.lastKept) = (other.id, lastKept[other.id])
+      change.log = other.id
       changes.append(change)
     }
     var id = max(logs.nextID, first.log + 1)

@@ -20,8 +20,6 @@ package struct LogRequest: Sendable {
   let subject: String
   /// For a truncation: `LogChange.deletedEnd`, and the id of the log in which it was looked up.
   package var deletedEnd: (log: UInt64, position: UInt64)?
-  /// For a deletion: `LogChange.lastKept`, by the id of the log.
-  package var lastKept: [UInt64: DeletedLog] = [:]
 
   package init(_ name: String, _ action: Action, by subject: String = "") {
     self.name = name
@@ -84,7 +82,7 @@ package struct LogRequest: Sendable {
         change.start = NamedLogStart(roughly: offset)
         if let deletedEnd, deletedEnd.log == log.id { change.deletedEnd = deletedEnd.position }
       }
-    case .delete: (change.deletes, change.lastKept) = (true, lastKept[log.id])
+    case .delete: change.deletes = true
     }
     if settings != log.settings { change.settings = settings }
     return change

@@ -66,7 +66,6 @@ extension ReplicaDisk {
     var isIdle: Bool = run.mayExpireIdleLogs && !isRead && log.isIdle(at: run.now)
     if isIdle { isIdle = try log.lastUse.index <= lastIndex(log.idleTime, run, &lastOld) }
     change.deletes = isIdle || log.hasExpired(at: run.now)
-    if change.deletes { change.lastKept = engine.lastKept(of: log) }
     if !change.deletes, !log.offsets.isEmpty {
       let old: UInt64 = try lastIndex(retention(log.settings).age, run, &lastOld)
       do throws(CommitLogError) {
@@ -227,6 +226,8 @@ extension ReplicaDisk {
     var start: NamedLogStart
     if let part = try reader.first(of: log.parts, from: offset, where: { _, _ in true }) {
       start = NamedLogStart(offset, in: part.header, of: part.index)
+      // After a truncation into open records, the bytes depend on how their transaction ends.
+      start.isRough = log.start.isRough && log.stableEnd == log.start.offset
     } else {
       // Records may have been appended since the run began.
       start = NamedLogStart(roughly: offset)

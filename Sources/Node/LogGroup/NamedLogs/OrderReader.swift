@@ -141,7 +141,7 @@ package final class OrderReader<D: Disk> {
     var trimmed: [(start: OrderPosition.Start, index: UInt64)] = []
     try forEachStart(logs, trimmedFrom: position.index, isWanted) { log, offsets, index in
       // A start that is not looked up yet may be in any later entry.
-      let last = log?.start.isRough == true ? log?.parts.lastEntry : nil
+      let last = log?.start.lacksPart == true ? log?.parts.lastEntry : nil
       trimmed.append((.init(log: log?.id ?? 0, offset: offsets.lowerBound), last ?? index))
     }
     trimmed.sort { $0.index > $1.index }
@@ -169,7 +169,7 @@ package final class OrderReader<D: Disk> {
     for log in first.map({ [logs.named.trimmed(fromEntry: $0)].joined() }) ?? logs.named.all {
       let isEmptied = log.offsets.isEmpty && log.parts.lastEntry != nil
       // A start that is not looked up yet may be in any later entry. Only whole entries still have the records before it.
-      let isVague = isEmptied || log.start.isRough && first != nil && isPartial
+      let isVague = isEmptied || log.start.lacksPart && first != nil && isPartial
       let index = isVague ? log.parts.lastEntry ?? 0 : log.start.index
       if counts(log.offsets, index), isWanted(LogLabel(log)) { try body(log, log.offsets, index) }
     }

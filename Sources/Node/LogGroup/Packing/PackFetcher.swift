@@ -12,8 +12,8 @@ struct PackFetcher {
   private var failures = 0
   /// Number of those since the last that has succeeded.
   private var failuresInARow = 0
-  /// Whether a server has answered with a `Referral` since then.
-  private(set) var wasReferred: Bool = false
+  /// Of the referrals since then: the time of the first, and the highest evicted entry.
+  private(set) var referrals: (since: Instant, lastEvicted: UInt64)?
 
   init(of id: NodeID) { self.id = id }
 
@@ -34,7 +34,7 @@ struct PackFetcher {
   {
     if result.failure == .invalidPieces { (failures, failuresInARow) = (failures + 1, 1) }
     guard let wanted = result.wanted else {
-      (failuresInARow, wasReferred) = (0, false)
+      (failuresInARow, referrals) = (0, nil)
       return nil
     }
     // After a failure, the next request waits for the next run.
@@ -53,10 +53,11 @@ struct PackFetcher {
   mutating func answered(_ pieces: Pieces?) {
     (isFetching, fetched) = (false, pieces)
     failuresInARow = pieces == nil ? failuresInARow + 1 : 0
-    if pieces == nil { failures += 1 } else { wasReferred = false }
+    if pieces == nil { failures += 1 } else { referrals = nil }
   }
 
-  mutating func referred() {
-    (isFetching, wasReferred, failures, failuresInARow) = (false, true, failures + 1, 0)
+  mutating func referred(by referral: Referral, at now: Instant) {
+    (isFetching, failures, failuresInARow) = (false, failures + 1, 0)
+    referrals = (referrals?.since ?? now, max(referrals?.lastEvicted ?? 0, referral.lastEvicted))
   }
 }

@@ -33,7 +33,9 @@ final class PackingSchedule {
   var awaitsSpace: Bool { failure?.isRetryable == true }
 
   /// Whether a pack, or a segment of a log that starts at `firstIndex`, has to be fetched.
-  func needsRepair(firstIndex: UInt64) -> Bool { hasFaults || damaged >= firstIndex }
+  func needsRepair(firstIndex: @autoclosure () -> UInt64) -> Bool {
+    hasFaults || damaged > 0 && damaged >= firstIndex()
+  }
 
   // MARK: Requests for a run
 

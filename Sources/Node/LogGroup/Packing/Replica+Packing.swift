@@ -112,6 +112,7 @@ extension Replica {
     packing.begin(at: now)
     var run: PackingRun = packingRun(at: now, fetched: fetcher.takeForRun())
     run.change = bucket?.takeForRun()
+    run.skip = dueSkip(isStalled: run.isStalled)
     effects.append(.pack(run))
   }
 

@@ -13,12 +13,14 @@ enum CleaningPressure: Comparable, Sendable {
   case full
 
   /// A file is worth copying if one part in so many of it is dead. Files that free more come first.
-  var divisors: [UInt64] {
-    switch self {
-    case .none: []
-    case .low: [2]
-    case .high: [2, 16]
-    case .full: [2, 16, 128]
+  var divisors: ArraySlice<UInt64> {
+    // One literal: see scripts/check/literals.sh.
+    let all: [UInt64] = [2, 16, 128]
+    return switch self {
+    case .none: all[..<0]
+    case .low: all[..<1]
+    case .high: all[..<2]
+    case .full: all[...]
     }
   }
 

@@ -8,8 +8,14 @@ extension ReplicaDisk {
   /// The entries for which this server needs a pack, but cannot make one.
   func wanted(goal: UInt64) -> ClosedRange<UInt64>? {
     let last: UInt64 = engine.lastPacked
-    if let fault = engine.packFaults.first { return fault.indexes }
-    return last < goal && engine.firstIndex <= goal ? last + 1...goal : nil
+    let faults: [(indexes: ClosedRange<UInt64>, isGap: Bool)] = engine.packFaults
+    guard engine.firstIndex <= goal else { return faults.first?.indexes }
+    let rest: ClosedRange<UInt64>? = last < goal ? last + 1...goal : nil
+    guard skipsBefore.load(ordering: .relaxed) > 0 else { return faults.first?.indexes ?? rest }
+    if let fault = faults.first(where: { !snapshotMaySkip($0.indexes, isGap: $0.isGap) }) {
+      return fault.indexes
+    }
+    return rest ?? faults.first?.indexes
   }
 
   func fits(_ draft: PackWriter<D>, _ wanted: ClosedRange<UInt64>) -> Bool {
@@ -126,11 +132,10 @@ extension ReplicaDisk {
     }
   }
 
-  /// Whether sound packs have the live records from the log's first entry to the entry `index`.
+  /// Whether sound packs have the live records from the log's first entry to the entry `index`, except those of a `Skip`.
   func hasPacks(through index: UInt64) -> Bool {
-    let (packs, first) = (engine.packs, engine.firstIndex)
-    return packs.last?.indexes.upperBound ?? 0 >= index
-      && packs.allSatisfy { $0.isSound || $0.indexes.upperBound < first }
+    engine.lastPacked >= index
+      && engine.packFaults.allSatisfy { snapshotMaySkip($0.indexes, isGap: $0.isGap) }
   }
 
   /// Notes in a state for another server whether the entries that it replaces may have live records.

@@ -36,6 +36,7 @@ package struct PackingRun: Sendable {
   /// As in `Replica`.
   let lastEvictable: UInt64
   var change: BucketChange?
+  var skip: Skip?
 }
 
 /// A log with live records that are missing, and the offset at which it has to start to do without them.
@@ -141,6 +142,11 @@ extension ReplicaDisk {
       if try tidy(run) { result.goesOn = true }
     } catch {
       result.failure = error
+    }
+    if let skip = run.skip, !result.goesOn {
+      do throws(CommitLogError) { result.goesOn = try prepare(skip, run) } catch {
+        result.failure = result.failure ?? error
+      }
     }
     if let wanted = wanted(goal: run.goal), !result.goesOn || wanted.lowerBound <= engine.lastPacked
     {

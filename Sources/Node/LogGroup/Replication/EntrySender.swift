@@ -3,6 +3,12 @@ import Raft
 
 /// Decides which follower is sent entries next, and takes them from the batch that is about to be written, or from disk.
 struct EntrySender {
+  /// The entries of one message, and the index of the last one.
+  struct Frames {
+    var bytes: ArraySlice<UInt8> = []
+    var last: UInt64
+  }
+
   /// Maximum AppendEntries messages that are read from disk for one follower at a time; its replies trigger the next
   /// ones. Reading more would delay heartbeats, and followers would start an election.
   private static let maxDiskReads = 2
@@ -12,7 +18,7 @@ struct EntrySender {
   private var diskReads = 0
   private var batch: FrameBatch?
   /// Entries of `batch` that one follower was sent. The others usually get the same.
-  private var copies: [(first: UInt64, bytes: ArraySlice<UInt8>)] = []
+  private var copies: [(first: UInt64, frames: Frames)] = []
 
   init(maxBytes: Int) { self.maxBytes = maxBytes }
 
@@ -30,26 +36,26 @@ struct EntrySender {
   /// Sets the entries that are about to be written; nil before the disk thread gets them.
   mutating func offer(_ batch: FrameBatch?) {
     self.batch = batch
-    if !copies.isEmpty { copies.removeAll(keepingCapacity: true) }
+    while !copies.isEmpty { copies.removeLast() }
   }
 
   /// The frames for one message, from the first of `indexes` on; nil if they cannot be sent yet.
   mutating func frames(
     _ indexes: ClosedRange<UInt64>, durable: UInt64, _ engine: LogEngine<some Disk>
-  ) throws(CommitLogError) -> (bytes: ArraySlice<UInt8>, last: UInt64)? {
+  ) throws(CommitLogError) -> Frames? {
     let first = indexes.lowerBound
+    for known in copies where known.first == first { return known.frames }
     if let batch, let offered = batch.firstIndex, first >= offered {
       let last = batch.lastIndex(from: first, maxBytes: maxBytes)
-      if let known = copies.first(where: { $0.first == first }) { return (known.bytes, last) }
-      let bytes: ArraySlice<UInt8> = batch.copy(from: first, through: last)
-      copies.append((first, bytes))
-      return (bytes, last)
+      let frames: Frames = Frames(bytes: batch.copy(from: first, through: last), last: last)
+      copies.append((first, frames))
+      return frames
     }
     let end = min(indexes.upperBound, durable)
     // Entries that are not durable yet cannot be read. They are sent after the write.
     guard first <= end else { return nil }
     diskReads += 1
     let found = try engine.frames(from: first, through: end, maxBytes: maxBytes)
-    return found.headers.last.map { (found.bytes, $0.index) }
+    return found.headers.last.map { Frames(bytes: found.bytes, last: $0.index) }
   }
 }

@@ -8,9 +8,9 @@ import Raft
 extension StoredFrames {
   /// Adds the terms and memberships in these frames to their request. Nil if they are invalid or do not fit the request.
   func describe(_ request: AppendRequest) -> AppendRequest? {
-    var described = request
-    described.runs = []
-    described.memberships = []
+    var described: AppendRequest = AppendRequest(
+      term: request.term, session: request.session, previous: request.previous,
+      commit: request.commit)
     guard let first = headers.first else { return described }
     guard first.index == request.previous.index + 1, first.term >= request.previous.term,
       let last = headers.last, last.term <= request.term

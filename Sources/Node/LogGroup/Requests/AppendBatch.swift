@@ -41,6 +41,11 @@ package final class AppendBatch: @unchecked Sendable {
     package fileprivate(set) var timestamp: UInt64 = 0
 
     package var lastOffset: UInt64 { firstOffset + UInt64(count) - 1 }
+
+    fileprivate mutating func place(at offset: UInt64, _ time: UInt64, _ ofTopic: UInt32) {
+      (firstOffset, timestamp) = (offset, time)
+      if ofTopic > 1 { partitions = UInt16(truncatingIfNeeded: ofTopic) }
+    }
   }
 
   /// What must be true at the log's end for a request to be appended.
@@ -198,11 +203,29 @@ package final class AppendBatch: @unchecked Sendable {
   /// Copies a record into the current request.
   package func add(_ record: RecordFields) {
     guard let request = open else { preconditionFailure("no request was begun") }
-    let size = BatchRecords.bytes(of: record)
-    if used + size > capacity { grow(to: used + size) }
-    BatchRecords.write(record, to: memory + used)
-    used += size
     open = (request.start, request.count + 1)
+    store(record)
+  }
+
+  /// Adds a complete request with one record and no condition. Takes half the time of `begin`, `add` and `keep`.
+  package func add(
+    single record: RecordFields, bytes: Int, log: String?, wantsInlineFailure: Bool,
+    for caller: any AppendCaller
+  ) {
+    precondition(open == nil, "the previous request was neither kept nor dropped")
+    let start: Int = used
+    store(record)
+    open = (start, 1)
+    complete(bytes, log, false, wantsInlineFailure, Condition(), caller)
+  }
+
+  @inline(__always)
+  private func store(_ record: RecordFields) {
+    let start: Int = used
+    let end: Int = start + BatchRecords.bytes(of: record)
+    if end > capacity { grow(to: end) }
+    used = end
+    BatchRecords.write(record, to: memory + start)
   }
 
   /// Copies all records of the current request, which must then be kept for a named log.
@@ -294,6 +317,7 @@ package final class AppendBatch: @unchecked Sendable {
       for: caller)
   }
 
+  @inline(never)
   private func grow(to needed: Int) {
     capacity = max(needed, capacity * 2)
     let larger = UnsafeMutableRawPointer.allocate(byteCount: capacity, alignment: 16)
@@ -305,12 +329,14 @@ package final class AppendBatch: @unchecked Sendable {
   package func reset() {
     requests.removeAll(keepingCapacity: requests.capacity <= 64 << 10)
     runs.removeAll(keepingCapacity: runs.capacity <= 64 << 10)
-    conditions.removeAll(keepingCapacity: conditions.capacity <= 64 << 10)
-    logs.removeAll(keepingCapacity: logs.capacity <= 64 << 10)
-    streams.removeAll()
+    if !conditions.isEmpty {
+      conditions.removeAll(keepingCapacity: conditions.capacity <= 64 << 10)
+    }
+    if !logs.isEmpty { logs.removeAll(keepingCapacity: logs.capacity <= 64 << 10) }
+    if !streams.isEmpty { streams = [] }
     if isSequenced { transactionalIDs = [] }
-    (routes, routedParts) = ([], 0)
-    refusals.removeAll()
+    if !routes.isEmpty { (routes, routedParts) = ([], 0) }
+    if !refusals.isEmpty { refusals = [] }
     lastCaller = nil
     used = 0
     recordCount = 0
@@ -318,7 +344,7 @@ package final class AppendBatch: @unchecked Sendable {
     isSequenced = false
     receivedAt = 0
     writtenAt = 0
-    traces = []
+    if !traces.isEmpty { traces = [] }
     settledAt = 0
     wasForwarded = false
     if capacity > Self.maxKeptBytes {
@@ -332,6 +358,7 @@ package final class AppendBatch: @unchecked Sendable {
 
   /// Calls `place` for each request in order. After a failure that ends a call, the call's later requests are rejected
   /// without calling `place`. The requests of an atomic append are passed to `atomically` together.
+  @inline(__always)
   package func placeEach(
     _ place: (
       _ request: Request, _ condition: Condition?, _ subject: String, _ records: BatchRecords
@@ -347,14 +374,7 @@ package final class AppendBatch: @unchecked Sendable {
       }
       runs[number].outcome = .placed
       if requests[runs[number].range.lowerBound].isAtomic {
-        let all = requests[runs[number].range].map { request in
-          AtomicRequest(
-            log: log(of: request), condition: request.condition.map { conditions[$0] },
-            records: BatchRecords(at: memory + request.start, count: request.count))
-        }
-        for (index, placement) in zip(runs[number].range, atomically(all, caller.subject)) {
-          settle(index, of: number, placement)
-        }
+        placeAll(of: number) { atomically($0, caller.subject) }
         continue
       }
       // Only a request that is not placed can cut its call.
@@ -369,9 +389,26 @@ package final class AppendBatch: @unchecked Sendable {
         let records = BatchRecords(at: memory + request.start, count: request.count)
         let condition = request.condition.map { conditions[$0] }
         let placement = place(request, condition, subject, records)
-        if case .placed = placement {} else { mayBeCut = true }
-        settle(index, of: number, placement)
+        if case .placed(let firstOffset, let timestamp, let partitions) = placement {
+          requests[index].place(at: firstOffset, timestamp, partitions)
+        } else {
+          mayBeCut = true
+          settle(index, of: number, placement)
+        }
       }
+    }
+  }
+
+  /// Places the requests of the atomic run `number`.
+  @inline(never)
+  private func placeAll(of number: Int, _ place: ([AtomicRequest]) -> [Placement]) {
+    let all: [AtomicRequest] = requests[runs[number].range].map { request in
+      AtomicRequest(
+        log: log(of: request), condition: request.condition.map { conditions[$0] },
+        records: BatchRecords(at: memory + request.start, count: request.count))
+    }
+    for (index, placement) in zip(runs[number].range, place(all)) {
+      settle(index, of: number, placement)
     }
   }
 
@@ -379,9 +416,7 @@ package final class AppendBatch: @unchecked Sendable {
   func settle(_ index: Int, of number: Int, _ placement: Placement) {
     switch placement {
     case .placed(let firstOffset, let timestamp, let partitions):
-      if partitions > 1 { requests[index].partitions = UInt16(truncatingIfNeeded: partitions) }
-      requests[index].firstOffset = firstOffset
-      requests[index].timestamp = timestamp
+      requests[index].place(at: firstOffset, timestamp, partitions)
     case .duplicate(let firstOffset):
       requests[index].firstOffset = firstOffset
       requests[index].isDuplicate = true
@@ -422,75 +457,5 @@ package final class AppendBatch: @unchecked Sendable {
     else { return request.lastOffset < end(log(of: request)) }
     // All its records are in one entry.
     return request.firstOffset < end(LogTable.name(ofPartition: partition, of: topic))
-  }
-
-  // MARK: - Answering
-
-  /// Why the request at this position is not acknowledged; nil if it is.
-  package func failure(of request: Int) -> LogFailure? {
-    guard case .refused(let failure)? = runs.first(where: { $0.range.contains(request) })?.outcome
-    else { return refusals.first { $0.request == request }?.failure }
-    return requests[request].isDuplicate ? nil : failure
-  }
-
-  /// Answers each call's requests in turn. Those that were not rejected are committed in `term`. Must run on the thread
-  /// that filled the batch.
-  ///
-  /// - Parameter done: called when all requests are answered. The batch must not be reused earlier.
-  package func answer(term: UInt64, then done: @escaping () -> Void = {}) {
-    var next = 0
-    while next < runs.count, runs[next].caller.mayRunNow {
-      answer(runs[next], term)
-      next += 1
-    }
-    guard next < runs.count else { return done() }
-    var unanswered = runs.count - next
-    for number in next..<runs.count {
-      runs[number].caller.runFairly { [self] in
-        answer(runs[number], term)
-        unanswered -= 1
-        if unanswered == 0 { done() }
-      }
-    }
-  }
-
-  private func answer(_ run: Run, _ term: UInt64) {
-    requests.withUnsafeBufferPointer { all in
-      switch run.outcome {
-      case .open:
-        preconditionFailure(
-          "a request was neither written nor rejected")
-      case .placed, .committed:
-        if let first = run.firstRefusal { return answerOneByOne(run, all, first, term) }
-        run.caller.committed(UnsafeBufferPointer(rebasing: all[run.range]), term: term)
-      case .refused(let failure): answerRefused(run, all, failure, term)
-      }
-    }
-  }
-
-  private func answerRefused(
-    _ run: Run, _ all: UnsafeBufferPointer<Request>, _ failure: LogFailure, _ term: UInt64
-  ) {
-    for index in run.range {
-      if all[index].isDuplicate {
-        run.caller.committed(UnsafeBufferPointer(rebasing: all[index...index]), term: term)
-      } else {
-        run.caller.failed(all[index], failure)
-      }
-    }
-  }
-
-  private func answerOneByOne(
-    _ run: Run, _ all: UnsafeBufferPointer<Request>, _ firstRefusal: Int, _ term: UInt64
-  ) {
-    var next = firstRefusal
-    for index in run.range {
-      if next < refusals.count, refusals[next].request == index {
-        run.caller.failed(all[index], refusals[next].failure)
-        next += 1
-      } else {
-        run.caller.committed(UnsafeBufferPointer(rebasing: all[index...index]), term: term)
-      }
-    }
   }
 }

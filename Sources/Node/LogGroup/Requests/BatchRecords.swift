@@ -71,6 +71,7 @@ package struct BatchRecords {
   }
 
   /// Bytes that `write` needs for a record, including the padding after it.
+  @inline(__always)
   static func bytes(of record: RecordFields) -> Int {
     (headerBytes + record.value.count + record.key.count + record.headers.count + 7) & ~7
   }
@@ -84,6 +85,7 @@ package struct BatchRecords {
       .copyMemory(from: batch.bytes)
   }
 
+  @inline(__always)
   static func write(_ record: RecordFields, to header: UnsafeMutableRawPointer) {
     header.storeBytes(of: UInt32(record.value.count), as: UInt32.self)
     header.storeBytes(of: UInt32(record.key.count), toByteOffset: 4, as: UInt32.self)

@@ -5,16 +5,17 @@ struct ChangedProducers {
   /// Maximum uncommitted entries per producer. Less than `ProducerTable.remembered`, so that repeats are recognized.
   private static let maxUncommitted: Int = 48
 
-  private let table: ProducerTable
+  private let known: [UInt64: ProducerTable.Producer]
   private let committed: UInt64
   /// The producers with requests in this batch, each in its state after the latest of these requests.
   private var touched: [UInt64: ProducerTable.Producer] = [:]
 
+  @inline(__always)
   init(_ table: ProducerTable, committed: UInt64) {
-    (self.table, self.committed) = (table, committed)
+    (known, self.committed) = (table.producers, committed)
   }
 
-  subscript(id: UInt64) -> ProducerTable.Producer? { touched[id] ?? table.producers[id] }
+  subscript(id: UInt64) -> ProducerTable.Producer? { touched[id] ?? known[id] }
 
   /// Checks whether a producer's request can be appended at the current end of the log (rule 24). Returns nil if it can,
   /// otherwise the answer, which the client may get only when all entries now in the log are committed.
@@ -38,7 +39,7 @@ struct ChangedProducers {
   mutating func note(
     _ stamp: ProducerStamp, _ count: Int, at offset: UInt64, in index: UInt64, log: UInt64
   ) {
-    if touched[stamp.id] == nil { touched[stamp.id] = table.producers[stamp.id] }
+    if touched[stamp.id] == nil { touched[stamp.id] = known[stamp.id] }
     touched[stamp.id]?.append(
       stamp.sequence, count: UInt64(count), baseOffset: offset, index: index, log: log)
   }

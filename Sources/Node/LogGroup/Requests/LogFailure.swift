@@ -2,7 +2,9 @@ package import CommitLog
 package import LogState
 
 /// Why a request to a log failed, or why its outcome is unknown.
-package enum LogFailure: Error, Hashable, Sendable {
+///
+/// Indirect, so that the outcome of a request that succeeds is cheap to copy.
+package indirect enum LogFailure: Error, Hashable, Sendable {
   /// Not written: the disk is full.
   case diskFull(file: String)
   /// Not written: the server has too many open files.

@@ -26,10 +26,10 @@ extension Replica {
   package var plansAhead: Bool { space.plannedAhead != nil }
 
   /// What this server may still store.
-  package var room: Room { diskQueue.isBlocked ? .nothing : space.budget.room }
+  @inline(__always) package var room: Room { diskQueue.isBlocked ? .nothing : space.budget.room }
 
   /// Whether the leader may be holding back entries from this server.
-  package var isHeldBack: Bool { core.role != .leader && room.commands == 0 }
+  package var isHeldBack: Bool { room.commands == 0 && core.role != .leader }
 
   var spaceReport: SpaceReport {
     space.report(isBlocked: diskQueue.isBlocked, isExhausted: isExhausted)
@@ -104,7 +104,7 @@ extension Replica {
       disk.planAhead(for: ahead.state)
     }
     if let asked = space.budget.askForStateSize(
-      applied: committedIndex, pending: states.pending, at: now)
+      applied: committedIndex, pending: { states.pending }, at: now)
     {
       disk.measureNext(applied, growth: asked.growth)
       if asked.isUrgent { retention.runNow(now) }

@@ -49,8 +49,11 @@ package struct SpaceBudget: Sendable {
   private var growth: StateGrowth = StateGrowth()
   /// Parts of `last`, which is slow to copy.
   private var covered: (state: StateSize, headroom: UInt64)?
+  /// With less room for records, the pressure is high.
+  private var scarceRoom: UInt64 = 0
+  /// Stored, because each turn reads it several times.
+  package private(set) var room: Room = .unlimited
 
-  package var room: Room { measuredRoom.less(appended - min(appended, written) + debt) }
   /// The most that the state at the log's end takes when it is serialized; nil if the disk reports no size.
   package var mostStateBytes: UInt64? { covered.map { $0.state.withAllowance + unmeasuredState } }
   var unmeasuredState: UInt64 { covered.map { growth.unmeasured(since: $0.state) } ?? 0 }
@@ -78,9 +81,8 @@ package struct SpaceBudget: Sendable {
 
   /// How much it is worth to copy for more space.
   var pressure: CleaningPressure {
-    guard let last else { return .none }
     if level == .full { return .full }
-    return room.records < last.plan.full / 4 ? .high : level == .low ? .low : .none
+    return room.records < scarceRoom ? .high : level == .low ? .low : .none
   }
 
   mutating func measured(_ new: SpaceMeasurement?) {
@@ -91,6 +93,12 @@ package struct SpaceBudget: Sendable {
     measuredRoom = Room(
       records: measuredLevel == .full ? 0 : new.free - new.plan.full,
       commands: new.free - min(new.free, new.plan.full - new.plan.allowance))
+    scarceRoom = new.plan.full / 4
+    updateRoom()
+  }
+
+  private mutating func updateRoom() {
+    room = measuredRoom.less(appended - min(appended, written) + debt)
   }
 
   /// Returns whether to measure again: the reserve has to grow, or half of the room is gone, in which indexes and checkpoints are not counted.
@@ -99,32 +107,45 @@ package struct SpaceBudget: Sendable {
     let (before, half, wasCovered) = (room.commands, measuredRoom.commands / 2, debt == 0)
     appended += UInt64(entry.header.frameBytes)
     growth.add(entry, logs: logs)
+    updateRoom()
     return before > half && room.commands <= half || wasCovered && debt > 0
   }
 
   /// Counts an entry that was on disk, but not applied, when this process started.
-  mutating func add(stored entry: PendingEntry, logs: Int) { growth.add(entry, logs: logs) }
+  mutating func add(stored entry: PendingEntry, logs: Int) {
+    growth.add(entry, logs: logs)
+    updateRoom()
+  }
 
-  mutating func stateReplaced(logs: Int) { growth.replaced(logs: logs) }
+  mutating func stateReplaced(logs: Int) {
+    growth.replaced(logs: logs)
+    updateRoom()
+  }
 
   /// As `StateGrowth.ask`. The measurement `isUrgent` if requests may be refused until it is done.
-  mutating func askForStateSize(applied index: UInt64, pending: [PendingEntry], at now: Instant)
-    -> (growth: UInt64, isUrgent: Bool)?
-  {
+  @inline(__always)
+  mutating func askForStateSize(
+    applied index: UInt64, pending: () -> [PendingEntry], at now: Instant
+  ) -> (growth: UInt64, isUrgent: Bool)? {
     guard let covered, growth.total > covered.state.growth else { return nil }
-    let lacksSpace: Bool = pressure >= .high
+    // The pressure is at least high.
+    let lacksSpace: Bool = room.records < max(1, scarceRoom)
     let asked: UInt64? = growth.ask(
       after: covered.state, headroom: covered.headroom, lacksSpace: lacksSpace,
       applied: index, pending: pending, at: now)
     return asked.map { ($0, debt > 0) }
   }
 
-  mutating func withdraw(_ bytes: UInt64) { appended -= bytes }
+  mutating func withdraw(_ bytes: UInt64) {
+    appended -= bytes
+    updateRoom()
+  }
 
   /// A write that has needed the reserve proves the measurement wrong. Returns whether to measure again.
   mutating func note(reserveUses: Int) -> Bool {
     guard measuredRoom.commands > 0, reserveUses > last?.reserveUses ?? .max else { return false }
     measuredRoom = .nothing
+    updateRoom()
     return true
   }
 }

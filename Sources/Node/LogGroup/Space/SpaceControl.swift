@@ -100,11 +100,12 @@ final class SpaceControl {
   func sent(_ bytes: Int, to node: NodeID) { cluster.sent(bytes, to: node) }
 
   /// Whether a follower is sent entries. A full one is, if an entry that may use its reserve has waited long for a commit.
-  func maySend(to node: NodeID, pending: [PendingEntry], waited: UInt64) -> Bool {
+  func maySend(to node: NodeID, pending: @autoclosure () -> [PendingEntry], waited: UInt64) -> Bool
+  {
     cluster.maySend(
       to: node,
       isCommitSlow: waited > timeout
-        && pending.contains {
+        && pending().contains {
           ![.data, .parts, .cursors, .groups, .producers].contains($0.header.kind)
             || $0.endedLogs != nil
         })

@@ -57,9 +57,10 @@ struct StateGrowth: Sendable {
   }
 
   /// Returns `total` as of the applied state, if that state is to be measured now.
+  @inline(__always)
   mutating func ask(
     after size: StateSize, headroom: UInt64, lacksSpace: Bool, applied index: UInt64,
-    pending entries: [PendingEntry], at now: Instant
+    pending entries: () -> [PendingEntry], at now: Instant
   ) -> UInt64? {
     guard size.growth == asked.growth, total > size.growth,
       isReplaced || unmeasured(since: size) > headroom / 2
@@ -67,7 +68,7 @@ struct StateGrowth: Sendable {
           && (logs < size.logs / 2 || now.since(asked.time) >= Self.interval(for: size)),
       index != asked.index
     else { return nil }
-    let pending: UInt64 = entries.reduce(0) { $0 + Self.most(by: $1) }
+    let pending: UInt64 = entries().reduce(0) { $0 + Self.most(by: $1) }
     asked.index = index
     guard total > size.growth + pending else { return nil }
     (asked.growth, asked.time, isReplaced) = (total - pending, now, false)

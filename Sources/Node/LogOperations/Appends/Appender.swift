@@ -36,6 +36,7 @@ package final class Appender: @unchecked Sendable {
   private var fullBatches: [AppendBatch] = []
   private var spares: [AppendBatch] = []
   private var isTurnScheduled = false
+  private lazy var tickQueue: TickQueue = .of(eventLoop)
   /// Nil if tracing is off.
   private let tracer: AppendTracer?
   /// The owner. Closures reach the appender through it: a weak reference to the appender itself would make each request's
@@ -67,9 +68,10 @@ package final class Appender: @unchecked Sendable {
     do throws(OperationError) { log = try self.log(of: request, rights) } catch { return error }
     if let refusal = writeRefusal(mayForward) { return refusal }
     let batch = currentBatch(isStream: isStream)
-    if let refusal = validator.add(
-      &request, log: log, to: batch, for: caller,
-      partitions: core.partitionCount(of: log ?? LogName.default))
+    if !validator.addSingle(&request, log: log, to: batch, for: caller),
+      let refusal = validator.add(
+        &request, log: log, to: batch, for: caller,
+        partitions: core.partitionCount(of: log ?? LogName.default))
     {
       return refusal
     }
@@ -362,7 +364,7 @@ package final class Appender: @unchecked Sendable {
   private func endTurnSoon() {
     guard !isTurnScheduled else { return }
     isTurnScheduled = true
-    eventLoop.assumeIsolated().execute { self.endTurn() }
+    tickQueue.add { self.endTurn() }
   }
 
   private func endTurn() {
@@ -394,11 +396,13 @@ package final class Appender: @unchecked Sendable {
           requests: batch.count, queued: batch.writtenAt - min(batch.writtenAt, batch.receivedAt),
           committed: now - min(now, batch.writtenAt)))
     }
-    batch.answer(term: term) { [self] in
-      tracer?.answered(batch)
-      batch.reset()
-      if spares.count < 4 { spares.append(batch) }
-    }
+    guard let rest = batch.answerAtOnce(term: term) else { return recycle(batch) }
+    batch.answerFairly(rest, term: term) { self.recycle(batch) }
   }
 
+  private func recycle(_ batch: AppendBatch) {
+    tracer?.answered(batch)
+    batch.reset()
+    if spares.count < 4 { spares.append(batch) }
+  }
 }

@@ -69,6 +69,24 @@ package final class RequestValidator: Sendable {
     return nil
   }
 
+  /// Does the same as `add` in fewer steps, if the request is valid and has one record without flags, and no condition. Otherwise
+  /// copies nothing, and returns false.
+  @inline(__always)
+  func addSingle(
+    _ parsed: inout ParsedRequest, log: String?, to batch: AppendBatch, for caller: any AppendCaller
+  ) -> Bool {
+    guard parsed.view.hasRecord, parsed.view.recordCount == 0, parsed.prepared == nil,
+      parsed.view.producerID == 0, parsed.view.producerEpoch == 0, parsed.view.sequence == 0,
+      parsed.view.expectedOffset == nil, parsed.view.partitioner == .unspecified,
+      !parsed.view.record.hasEmptyKey, !parsed.view.record.hasNullValue,
+      refusal(of: parsed.view.record, at: nil) == nil
+    else { return false }
+    batch.add(
+      single: RecordFields(parsed.view.record), bytes: parsed.bytes, log: log,
+      wantsInlineFailure: parsed.view.inlineFailures, for: caller)
+    return true
+  }
+
   @inline(never)
   private func route(of parsed: ParsedRequest, among count: Int32?) -> KeyRoute {
     let view = parsed.view
@@ -147,6 +165,7 @@ package final class RequestValidator: Sendable {
   }
 
   /// Checks a request, except the contents of its records. Returns the reason if the request is invalid.
+  /// `addSingle` skips this, so it must accept only requests that pass.
   @inline(__always)
   private func refusal(of request: ProduceRequestView) -> OperationError? {
     if let refusal = refusal(ofCount: request.recordCount) { return refusal }

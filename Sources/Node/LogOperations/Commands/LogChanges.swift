@@ -185,7 +185,7 @@ extension LogServiceCore {
     }
   }
 
-  /// Adds where the records that a request deletes end. If that cannot be read, readers may report a loss that they have not had.
+  /// Adds where the records that a truncation deletes end. If that cannot be read, readers may report a loss that they have not had.
   private func locating(_ request: LogRequest, for subject: String) async -> LogRequest {
     var request: LogRequest = request
     let (logs, engine): (CommittedLogs, LogEngine<LinuxDisk>) = (runner.logs, runner.log.engine)
@@ -196,16 +196,6 @@ extension LogServiceCore {
         engine.deletedEnd(before: offset, of: first)
       }
       request.deletedEnd = (first.id, end)
-    }
-    guard case .delete = request.action else { return request }
-    for named in logs.named.partitions(of: first) {
-      let kept: DeletedLog? = await bucketThreads.runIfNeeded(for: subject, until: deadline) {
-        () -> DeletedLog? in
-        engine.lastKept(of: named)
-      }
-      request.lastKept[named.id] = kept
-      // Each may read from the disk, and other requests need this thread.
-      if !named.removed.isEmpty { await Task.yield() }
     }
     return request
   }

@@ -131,7 +131,7 @@ struct SourceLookup {
       let (start, offsets) = (log.pointee.start, log.pointee.offsets)
       guard case let records = log.pointee.records, records > 0 else { return }
       count += records
-      if start.index >= max(index, kept), !start.isRough,
+      if start.index >= max(index, kept), !start.lacksPart,
         !log.pointee.removed.contains(start.offset)
       {
         first = min(first, start.index)

@@ -57,9 +57,16 @@ package final class ReadSession<Source: ReadSource>: TailWaiter, OpenCall {
   package func open(_ onEvent: @escaping (ReadEvent) -> Void) {
     guard phase == .opening else { return }
     self.onEvent = onEvent
+    loop.barrier.beginRead()
     if let refusal = loop.core.memberRefusal { return fail(refusal) }
     let need = source.catchUp
-    guard need != .needless else { return begin(doubt: nil) }
+    guard need != .needless else {
+      if loop.barrier.admitRead() { return begin(doubt: nil) }
+      return loop.barrier.awaitWaivedCommit { [weak self] in
+        guard let self else { return }
+        source.context.runFairly { self.begin(doubt: nil) }
+      }
+    }
     // Weak, so that the memory of a cancelled request is freed at once.
     loop.catchUp { [weak self] refusal in
       guard let self else { return }
@@ -98,6 +105,7 @@ package final class ReadSession<Source: ReadSource>: TailWaiter, OpenCall {
   package func close() {
     guard phase != .over else { return }
     if hasBegun { source.stopWaiting(self) }
+    if onEvent != nil { loop.barrier.endRead() }
     (phase, onEvent, uses) = (.over, nil, [:])
     job.take()?.cancel()
     loop.closed(self)

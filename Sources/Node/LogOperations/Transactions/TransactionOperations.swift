@@ -81,6 +81,12 @@ package struct TransactionOperations: Sendable {
       if case .refused(.featureLevel) = outcome {
         throw core.needsLevel(FeatureLevel.transactions, for: "transactions")
       }
+      // A repeat changes nothing, so a linearizable read can stand in for the entry that has no space.
+      if case .refused(.diskFull) = outcome, case .end = request.action,
+        let logs = try? await current(), request.repeatsEnd(of: logs.transactions[request.name])
+      {
+        return .done
+      }
       throw OperationError(core.runner.failure(of: outcome) ?? .noLeader)
     }
     return reported(result, of: request)

@@ -56,16 +56,24 @@ extension LogTable {
     return true
   }
 
-  /// Call after the entry's parts were added. They are in the order of their stamps.
-  mutating func addOpenRecords(_ stamps: [ProducerBatches], of entry: PendingEntry) {
-    var parts: ArraySlice<PartHeader> = entry.parts[...]
-    for stamp in stamps where stamp.isTransactional {
-      guard let offset = stamp.batches.last else { continue }
-      parts = parts.drop { $0.log != stamp.log || $0.baseOffset != offset }
-      guard let part = parts.first else { return }
-      if transactional[0].records.append(part, of: stamp.producer, in: entry.header.index) {
-        updateStableEnd(of: part.log)
+  /// Applies the parts of an entry that may have open records. They are in the order of their stamps.
+  mutating func addParts(of entry: PendingEntry, with stamps: [ProducerBatches]) {
+    let index: UInt64 = entry.header.index
+    var records: UInt32 = UInt32(entry.header.recordCount)
+    var rest: ArraySlice<ProducerBatches> = stamps[...]
+    for part in entry.parts {
+      records &+= UInt32(part.recordCount)
+      rest = rest.drop { !$0.isTransactional || $0.batches.isEmpty }
+      var isFirst: Bool = false
+      if let stamp = rest.first, stamp.log == part.log, stamp.batches.last == part.baseOffset {
+        rest = rest.dropFirst()
+        if transactional[0].records.end(of: stamp.producer, in: part.log) != part.baseOffset {
+          update(part.log) { $0.note(end: $0.writtenEnd) }
+        }
+        isFirst = transactional[0].records.append(part, of: stamp.producer, in: index)
       }
+      add(part, in: index, lastRecord: records, mayBeAhead: true)
+      if isFirst { updateStableEnd(of: part.log) }
     }
   }
 

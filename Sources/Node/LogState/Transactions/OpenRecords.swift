@@ -20,6 +20,8 @@ struct OpenRecords: Sendable {
     /// Producer id and log.
     let key: NumberPair
     let firstOffset: UInt64
+    /// The offset after the last record.
+    private(set) var end: UInt64 = 0
     /// At least the encoded size of `runs`.
     private(set) var bytes: Int
     private var earlier: DeletionVector
@@ -31,6 +33,7 @@ struct OpenRecords: Sendable {
       self.key = key
       self.firstOffset = firstOffset
       (earlier, bytes) = (runs, runs.encodedBytes)
+      for run in runs.runs() { end = run.offsets.upperBound }
     }
 
     var log: UInt64 { key.minor }
@@ -53,6 +56,7 @@ struct OpenRecords: Sendable {
       }
       if recent.count == Self.maxRecent { (earlier, recent) = (runs, []) }
       recent.append(new)
+      end = run.offsets.upperBound
       bytes += Self.size(of: new)
     }
 
@@ -103,6 +107,10 @@ struct OpenRecords: Sendable {
 
   func share(of producer: UInt64, in log: UInt64) -> Share? { shares[NumberPair(producer, log)] }
 
+  func end(of producer: UInt64, in log: UInt64) -> UInt64? {
+    shares.find(NumberPair(producer, log)) { $0.pointee.end }
+  }
+
   func all(in log: UInt64) -> DeletionVector {
     var runs: [DeletionVector.Run] = []
     for first in firsts.elements(from: NumberPair(log, 0), while: { $0.log == log }) {
@@ -149,9 +157,13 @@ struct OpenRecords: Sendable {
     for first in firsts.elements(from: NumberPair(log, 0), while: { $0.key < end }) {
       guard let old = share(of: first.producer, in: log) else { continue }
       remove(old)
-      var rest: DeletionVector = old.runs
-      rest.trim(before: start)
-      add(rest, of: first.producer, to: log, in: first.index)
+      // The size of what is left of a cut run is unknown, and an estimate could take bytes from other records. The log's start
+      // stays rough until the transaction has ended, and its lookup then makes up for the 0.
+      let rest: [DeletionVector.Run] = old.runs.runs(from: start).map { run in
+        run.offsets.lowerBound < start
+          ? DeletionVector.Run(start..<run.offsets.upperBound, bytes: 0) : run
+      }
+      add(DeletionVector(rest), of: first.producer, to: log, in: first.index)
     }
   }
 

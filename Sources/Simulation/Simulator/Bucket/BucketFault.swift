@@ -48,6 +48,16 @@ extension PlanWriter {
       wait(100...1_200)
     }
     if random.oneIn(2) { plan.steps.removeAll(where: \.fault.takesSpaceForGood) }
+    if random.oneIn(3) {
+      // A node misses entries that the others evict, and returns without the store. Then a majority needs it.
+      time = Plan.second
+      let (node, away): (Int, UInt64) = (random.below(nodes), ms(2_000...3_000))
+      let rest: UInt64 = 3 * Plan.second
+      guard time + away + rest < end else { return }
+      add(.crash(.node(node), power: false, downFor: away))
+      add(.bucket(.outage(.node(node), for: rest)), after: away)
+      add(.crash(.node((node + 1) % nodes), power: false, downFor: rest), after: away)
+    }
   }
 }
 

@@ -39,7 +39,7 @@ final class RestoredCluster {
     }
     if let (work, time) = step, time <= bucket.store.now {
       step = nil
-      work.run(rest: {})
+      work.run()
       uploader.finished(at: cluster.instant)
     }
     while let action = uploader.next(at: cluster.instant) {

@@ -50,7 +50,7 @@ extension Simulation {
     case .upload:
       checkBucket()
       let requests: Int = bucket.store.requests
-      nodes[node].uploadStep.take()?.run(rest: {})
+      nodes[node].uploadStep.take()?.run()
       if bucket.store.requests > requests + 1 {
         oracle.fail("a step of the uploader makes several requests")
       }
@@ -61,12 +61,6 @@ extension Simulation {
         !isHealed && nodes[node].diskWork.isEmpty && bucket.store.random.oneIn(100)
       if crashes {
         nodes[node].disk.faults.powerOffAfter = nodes[node].disk.calls + diskRandom.below(12)
-      }
-      if !job.isRetention {
-        nodes[node].localEntries = [replica.engine.firstIndex..<replica.engine.tail.nextIndex]
-        for pack in replica.engine.localPacks where !pack.isGap {
-          nodes[node].localEntries.append(Range(pack.indexes))
-        }
       }
       let result: BucketJobResult = replica.disk.perform(reading: job)
       if crashes { return crash(node, true, Plan.second / 10) }
@@ -79,7 +73,9 @@ extension Simulation {
     case .fetch(let indexes, let other):
       let found: Pieces? = pieces(indexes, of: other, for: node)
       nodes[node].uploader?.fetched(found, at: instant)
-    case .result(let result): carryOut(node, replica.bucketRead(result, at: instant))
+    case .result(let result):
+      noteStart(of: result.retention, node, replica)
+      carryOut(node, replica.bucketRead(result, at: instant))
     }
     endTurn(node)
   }

@@ -50,6 +50,32 @@ extension Simulation {
     throw Breach("\(name) is deleted \(age / 1_000_000) ms after its replacement")
   }
 
+  mutating func noteLocalEntries(_ node: Int, _ engine: LogEngine<SimulatedDisk>) {
+    guard bucket != nil else { return }
+    let first: UInt64 = engine.firstIndex
+    nodes[node].localEntries = engine.localPacks.filter { !$0.isGap }.map { Range($0.indexes) }
+    nodes[node].localEntries.append(first..<engine.tail.nextIndex)
+    nodes[node].committedEntries = first..<max(first, engine.tail.commitMark + 1)
+  }
+
+  /// Whether a snapshot may leave this gap: it has cost the node no pack and no committed entry, and is evicted elsewhere.
+  func maySkip(_ gap: ClosedRange<UInt64>, _ node: Int) -> Bool {
+    let own: [Range<UInt64>] = nodes[node].localEntries.dropLast() + [nodes[node].committedEntries]
+    return wasReferred(for: gap, node) && !own.contains { $0.overlaps(gap) }
+  }
+
+  /// Whether a node has yet to close such a gap.
+  func hasSkipped(_ node: Int) -> Bool {
+    guard let engine = nodes[node].replica?.engine else { return false }
+    return engine.packFaults.contains { $0.isGap && wasReferred(for: $0.indexes, node) }
+  }
+
+  /// The other node's word is not enough: a committed manifest has to cover the entries.
+  private func wasReferred(for gap: ClosedRange<UInt64>, _ node: Int) -> Bool {
+    gap.upperBound <= nodes[node].lastReferred
+      && bucket?.checker.committed.contains { gap.upperBound <= $0.lastIndex } == true
+  }
+
   mutating func checkEviction(_ node: Int) {
     guard let bucket, let engine = nodes[node].replica?.engine,
       case let before = exchange(&nodes[node].evicted, with: engine.evictedThrough),
@@ -57,7 +83,7 @@ extension Simulation {
     else { return }
     note("n\(node + 1) evicts through entry \(engine.evictedThrough)")
     verdict.evictions += 1
-    if !nodes[node].wasReferred, engine.manifest?.name.owner != nodes[node].ownerNumber {
+    if nodes[node].lastReferred == 0, engine.manifest?.name.owner != nodes[node].ownerNumber {
       oracle.fail("bucket: invariant 6: n\(node + 1) evicts after a take-over")
     }
     checkBucket()

@@ -117,6 +117,6 @@ struct KeyedConsumer {
     _ log: NamedLog, _ model: KeyedLog, from position: OrderPosition, isExact: Bool
   ) -> Bool {
     guard let last = model[0..<log.start.offset].last, last.deletedBy > began else { return false }
-    return last.entry >= position.index || log.start.isRough || !isExact
+    return last.entry >= position.index || log.start.lacksPart || !isExact
   }
 }

@@ -1,0 +1,80 @@
+import CommitLog
+import Raft
+import Synchronization
+
+/// Lets a snapshot go ahead without the entries that only the bucket has. They become a gap, which a referral closes later.
+struct Skip: Sendable {
+  /// How long a snapshot waits for a bucket that has not failed, in nanoseconds. Following the referral takes no copy.
+  static let delay: UInt64 = 1_000_000_000
+
+  let snapshot: LogPosition
+  /// Another server has evicted the entries up to this one.
+  let lastEvicted: UInt64
+}
+
+extension ReplicaDisk {
+  /// Whether a snapshot may replace the log although this pack is missing or damaged (rule 48).
+  func snapshotMaySkip(_ indexes: ClosedRange<UInt64>, isGap: Bool) -> Bool {
+    let first: UInt64 = engine.firstIndex
+    guard indexes.upperBound >= first else { return true }
+    return isGap && indexes.upperBound < skipsBefore.load(ordering: .relaxed)
+      && max(first, indexes.lowerBound) > engine.tail.commitMark
+  }
+
+  /// For the thread that packs. First copies the log's own committed records to packs, one segment in a run: this server
+  /// has not checked their objects.
+  /// - Returns: whether another run has to follow.
+  func prepare(_ skip: Skip, _ run: PackingRun) throws(CommitLogError) -> Bool {
+    let (first, tail): (UInt64, LogTail) = (engine.firstIndex, engine.tail)
+    guard first <= min(skip.snapshot.index, run.liveness.index + 1) else { return false }
+    if engine.lastPacked == 0, first > 1, !lacksRecords(run.liveness) {
+      try write(1...first - 1, bytes: 0, run)
+    }
+    // An earlier entry of the snapshot's term is committed, and so is all before it.
+    let committed: UInt64 =
+      tail.lastTerm == skip.snapshot.term ? tail.nextIndex - 1 : tail.commitMark
+    if let own = firstUnpacked(through: min(committed, skip.snapshot.index)) {
+      try endGap(at: own.lowerBound - 1, floor: first)
+      try copyFromSegment(own, run.liveness)
+      return true
+    }
+    let last: UInt64 = min(skip.lastEvicted, skip.snapshot.index)
+    try endGap(at: last, floor: first)
+    skipsBefore.store(max(last + 1, skipsBefore.load(ordering: .relaxed)), ordering: .relaxed)
+    return false
+  }
+
+  /// The first entries that one segment has, and no pack.
+  private func firstUnpacked(through last: UInt64) -> ClosedRange<UInt64>? {
+    var gaps: [ClosedRange<UInt64>] = engine.packFaults.filter { $0.isGap }.map { $0.indexes }
+    gaps.append(engine.lastPacked + 1...UInt64.max)
+    for segment in engine.segmentSizes where segment.indexes.lowerBound <= last {
+      let own: ClosedRange<UInt64> = segment.indexes.clamped(to: 0...last)
+      if let gap = gaps.first(where: { $0.overlaps(own) }) { return gap.clamped(to: own) }
+    }
+    return nil
+  }
+
+  private func endGap(at index: UInt64, floor: UInt64) throws(CommitLogError) {
+    try checkpointed.withLock { (_) throws(CommitLogError) in
+      // A snapshot may have replaced the log meanwhile.
+      guard engine.firstIndex == floor, index + 1 >= floor else { return }
+      try engine.endGap(at: index)
+    }
+  }
+
+  private func copyFromSegment(_ indexes: ClosedRange<UInt64>, _ liveness: Liveness)
+    throws(CommitLogError)
+  {
+    let reader: PieceReader<D> = PieceReader(engine, now: liveness.now, sharesCache: false)
+    let writer: PackWriter<D> = try PackWriter(engine, from: indexes.lowerBound, name: "packed")
+    defer { writer.discard() }
+    try writer.add(through: indexes.upperBound) { (next) throws(CommitLogError) -> Pieces in
+      guard next.lowerBound <= liveness.asOfIndex else {
+        return try reader.read(next, where: { _ in true })
+      }
+      return try reader.read(next.clamped(to: 0...liveness.asOfIndex), keeping: liveness.all)
+    }
+    try install(writer)
+  }
+}
