@@ -65,6 +65,18 @@ import Testing
     #expect(world.beginTurn()?.indices.count == 8)
   }
 
+  @Test func `no record starts while a commit of an earlier epoch is in flight`() throws {
+    var world = MemberWorld(records: 8)
+    try world.complete(.join, .read, .commit)
+    world.beginTurn()
+    world.endTurn(handled: 0, fails: true)
+    world.change(0, newEpoch: true) { $0.position = 1 }  // an operator skips the record
+    try world.complete(.heartbeat, .read)
+    #expect(world.beginTurn() == nil)
+    try world.finish()
+    #expect(world.outputs.sorted() == Array(1..<8))
+  }
+
   @Test func `a member joins again only when its handlers have returned`() throws {
     var world = MemberWorld(records: 8)
     try world.complete(.join, .read)

@@ -75,7 +75,11 @@ struct MemberCore {
   private var beyondGoal: [UInt32: UInt64] = [:]
   /// How long to wait before asking whether the group has reached the goal.
   private var goalDelay = TimeAmount.zero
+  /// Whether a read has waited in vain before the goal. The group's description names the open transaction, once it is a second old.
+  private var isHeldBack: Bool = false
   private var commit = OwnedSlots.Commit()
+  /// Whether a slot of `commit` is lost or has a new epoch, so that the server may refuse it.
+  private var isCommitOutdated: Bool = false
   private var nextCommit = NIODeadline.distantPast
   /// The member reads no more, and ends with this error.
   private var failure: DistlogError?
@@ -107,8 +111,13 @@ struct MemberCore {
 
   /// The first call makes the member join.
   mutating func beginTurn(at now: NIODeadline) -> (GroupTurn?, [Action]) {
-    let turn = !isStopping && now < expiry ? owned.beginTurn() : nil
+    let turn = mayBeginTurn(at: now) ? owned.beginTurn() : nil
     return (turn, advance(at: now))
+  }
+
+  /// A refused commit drops all uncommitted work, so records that began meanwhile would be handled twice.
+  private func mayBeginTurn(at now: NIODeadline) -> Bool {
+    !isStopping && now < expiry && !(isCommitOutdated && calls[.commit] != nil)
   }
 
   mutating func handle(_ event: Event, at now: NIODeadline) -> [Action] {
@@ -155,6 +164,7 @@ struct MemberCore {
       if assignment.groupPaused, !isGroupPaused { actions.append(.report(.groupPaused)) }
       isGroupPaused = assignment.groupPaused
       owned.adopt(assignment.slots)
+      isCommitOutdated = !owned.hasAllSlots(of: commit)
     }
     self.session = session
   }
@@ -213,6 +223,9 @@ struct MemberCore {
       sourceEnd = batch.summary.endPosition
       if batch.summary.closed { goal = min(goal ?? .max, sourceEnd) }
     }
+    if readWaits, batch.entries.isEmpty, let goal, goal < .max, sourceEnd < goal {
+      isHeldBack = true
+    }
     owned.receive(batch, places: readPlaces)
   }
 
@@ -223,7 +236,8 @@ struct MemberCore {
     }
     session?.knowsLimit = true
     guard goal != .max else { return }
-    if goal != nil { goalDelay = min(goalDelay * 2 + .milliseconds(10), .seconds(1)) }
+    if goal != nil, !isHeldBack { goalDelay = min(goalDelay * 2 + .milliseconds(10), .seconds(1)) }
+    isHeldBack = false
     let end = goal ?? info.endPosition
     goal = end
     beyondGoal = [:]
@@ -314,7 +328,7 @@ struct MemberCore {
       // A member whose handler hangs must not take slots again.
       if !isStopping, owned.turns == 0 { begin(.join, .join(join), at: now) }
     }
-    offersTurn = !isStopping && now < expiry && owned.offersTurn
+    offersTurn = mayBeginTurn(at: now) && owned.offersTurn
     return exchange(&actions, with: [])
   }
 
@@ -373,7 +387,7 @@ struct MemberCore {
       }
     }
     guard let next = owned.beginCommit(announcesTrial: !isStopping) else { return }
-    commit = next
+    (commit, isCommitOutdated) = (next, false)
     nextCommit = now + Self.commitInterval
     var request = CommitGroupRequest()
     (request.group, request.memberID, request.progress) = (
@@ -384,7 +398,8 @@ struct MemberCore {
 
   private mutating func describeIfDue(at now: NIODeadline) {
     guard calls[.describe] == nil,
-      goal == nil || session?.knowsLimit == false || (hasReachedGoal && calls[.commit] == nil)
+      goal == nil || isHeldBack || session?.knowsLimit == false
+        || (hasReachedGoal && calls[.commit] == nil)
     else {
       return
     }

@@ -276,6 +276,10 @@ struct OwnedSlots {
     return true
   }
 
+  func hasAllSlots(of commit: Commit) -> Bool {
+    slots.count(where: { commit.marks[$0.incarnation] != nil }) == commit.marks.count
+  }
+
   mutating func stored(_ commit: Commit) {
     for index in slots.indices {
       if let mark = commit.marks[slots[index].incarnation] { slots[index].stored(upTo: mark) }

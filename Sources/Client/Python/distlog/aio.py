@@ -48,6 +48,7 @@ class Client(LogCalls, GroupCalls, TransactionCalls, AdministrationCalls):
     comes from the environment (DISTLOG_SERVERS, DISTLOG_CA, DISTLOG_CERT and so on), or from the context that
     `distlog-client context use` has set. `server_name`: the name in the servers' certificates, if it is not their host.
     `timeout`: how long a request may fail, in seconds, before the application gets the error; 30 by default.
+    Until a server has answered for the first time, the limit is 5 seconds at most.
     `log`: the log of calls that name none. `tracing`: whether written records get the current OpenTelemetry context.
     """
 

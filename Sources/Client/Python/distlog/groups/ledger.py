@@ -105,6 +105,9 @@ class Ledger:
         self._steps = [step for step in self._steps if self._owns(step.slot)]
         self._refresh()
 
+    def has_all_slots(self, commit: Commit) -> bool:
+        return all(map(self._owns, commit.progress))
+
     def _owns(self, slot: Slot) -> bool:
         return self.slots.get(slot.state.slot) is slot
 

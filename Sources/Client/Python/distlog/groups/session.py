@@ -63,6 +63,7 @@ class Session:
         self._closing: asyncio.Task[None] | None = None
         self.is_stopping = False
         self._sent: tuple[Commit, int] | None = None  # the commit without a response, and its member
+        self._is_sent_outdated: bool = False  # a slot of that commit is lost or has a new epoch
         self._failure: BaseException | None = None
         self.dead_letters: int = 0
         self._tracebacks: Tracebacks = Tracebacks()
@@ -225,6 +226,8 @@ class Session:
         while self._takers:
             if self.is_stopping:
                 self._takers.pop(0).give(None)
+            elif self._is_sent_outdated:
+                break  # a refusal drops all uncommitted work, so records that began meanwhile would be handled twice
             elif now < self._expiry and (turn := self._ledger.take(now, self._takers[0].max_records or 1)):
                 turn.taker = self._takers.pop(0)
                 self.watchdog.watch(now)
@@ -318,6 +321,8 @@ class Session:
                 _log.warning('group "%s" is paused: its members wait for `resume_group`', self.group)
             self._level, self._is_paused = assignment.feature_level, assignment.group_paused
             self._ledger.assign(assignment.slots)
+            if self._sent:
+                self._is_sent_outdated = self._sent[1] == self._member and not self._ledger.has_all_slots(self._sent[0])
         self._changed()
 
     # Records
@@ -345,7 +350,7 @@ class Session:
                 self._warn_after(commit)
                 self._ledger.committed(commit)
                 self._adopt(assignment, sent)
-            self._sent = None
+            self._sent, self._is_sent_outdated = None, False
 
     def _refused(self, commit: Commit, error: DistlogError) -> None:
         """Searches for the record whose outputs are refused. Raises the error unless it is that record's own fault."""
