@@ -82,6 +82,7 @@ test: deps-test certs ## run the quick tests; AREA=kafka or ONLY=<regex> runs al
 test-release: deps-test release certs ## each script once, with the optimized programs; also with AREA or ONLY
 	scripts/build/release.sh distlog-bench
 	scripts/check/closures.sh .build/release/distlogd .build/release/distlog-client
+	scripts/check/literals.sh .build/release/distlogd .build/release/distlog-client
 	@$(OPTIMIZED) $(RUN_TESTS) $(if $(ONLY),,'\.py')
 
 test-long: deps-test release certs ## endurance runs, further variants of scripts, and long lists of seeds; also with AREA or ONLY
@@ -144,6 +145,7 @@ docs: deps-run ## make the documentation of the two libraries; any warning is an
 SIM_BUILDER = swift build -c release --scratch-path $(SIM_BUILD) $(BUILD_FLAGS) $(SIM_FLAGS) -Xswiftc -DDISTLOG_MUTANTS
 simulator: deps-run
 	$(SIM_BUILDER) --product distlog-sim
+	$(if $(FAST),scripts/check/literals.sh $(SIM_BUILD)/release/distlog-sim)
 
 test-sim: deps-run ## the simulator's own tests, each mutant, and some seeds of each kind
 	DISTLOG_BUILD_ONLY='distlog-sim|SimulationTests' $(SIM_BUILDER) --build-tests
@@ -243,11 +245,11 @@ test-upgrade: deps-test release ## upgrade from the previous release, or from VE
 fuzz: deps-test ## each fuzz target for FUZZ_SECONDS (60); fails on a crash, a hang, or too much memory
 	@scripts/test/fuzz.sh $${FUZZ_SECONDS:-60}
 
-test-tsan: deps-test certs ## the concurrent tests and a server under load, with ThreadSanitizer
-	@scripts/test/sanitize.sh thread
+test-tsan: deps-bucket deps-test certs ## the concurrent tests and a server under load, with ThreadSanitizer; also with ONLY
+	@scripts/test/sanitize.sh thread '$(ONLY)'
 
-test-asan: deps-test certs ## the tests of raw memory and a server among rough peers, with AddressSanitizer
-	@scripts/test/sanitize.sh address
+test-asan: deps-bucket deps-test certs ## the tests of raw memory and a server among rough peers, with AddressSanitizer; also with ONLY
+	@scripts/test/sanitize.sh address '$(ONLY)'
 
 clean: ## remove what was built; certificates stay
 	rm -rf .build .build-* fuzz-out .tools bench/out bench/data dist Examples/.build

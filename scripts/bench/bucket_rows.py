@@ -28,9 +28,13 @@ import servers
 from cold_rows import MIB, PACK_SOON, VALUE_BYTES, Figures, await_rest, peak_mib, restart, send, started
 from kafka_rows import note, rounded
 from logclient import Client, request
+from stubs import log_pb2 as pb, log_pb2_grpc as rpc
 
 DELAY_SECONDS: float = 0.03
 RECORD_BYTES: int = 1024
+# The shortest interval in which uploads speed up as they do in the default one.
+INTERVAL_SECONDS: int = 10
+RUN_SECONDS: int = 2
 
 
 @contextlib.contextmanager
@@ -88,29 +92,58 @@ def read_rate(cluster: clusters.Cluster, mib: int) -> float:
     return found["mibPerSecond"]
 
 
+def write(cluster: clusters.Cluster, seconds: int, *words: str) -> dict:
+    return ask(cluster, "bench", "produce", "--log", "busy", "--size", str(VALUE_BYTES), "--warmup", "200ms", "--no-verify",
+               "--batch", "100", "--duration", f"{seconds}s", *words)
+
+
+def upload_seconds(leader: clusters.Node) -> float:
+    """The CPU time of the bucket's threads, which have a lower priority than the process."""
+    own: int = os.getpriority(os.PRIO_PROCESS, leader.process.pid)
+    threads: list[list[str]] = []
+    for path in pathlib.Path(f"/proc/{leader.process.pid}/task").iterdir():
+        with contextlib.suppress(OSError):
+            threads.append((path / "stat").read_text().rpartition(")")[2].split())
+    return sum(int(stat[11]) + int(stat[12]) for stat in threads if int(stat[16]) > own) / os.sysconf("SC_CLK_TCK")
+
+
 def latency(bucket: buckets.Bucket, folder: pathlib.Path, scale: float) -> Figures:
-    def write(*words: str) -> dict:
-        return ask(cluster, "bench", "produce", "--log", "busy", "--size", str(VALUE_BYTES), "--warmup", "200ms", "--no-verify",
-                   *words)
-    rate: int = 0
-    p99: list[float] = []
-    for flags in [], bucket.flags(direct=True, interval="1s"):
-        with started(folder, flags) as cluster:
-            Client(cluster.leader()).create("busy")
-            highest: float = write("--duration", "2s")["recordsPerSecond"]
-            rate = rate or round(highest / 2)
-            runs: list[float] = [write("--duration", "2s", "--rate", str(rate))["latencyMilliseconds"]["p99"]
-                                 for _ in range(max(1, round(9 * scale)))]
-            note(f"p99 in ms: {' '.join(map(rounded, runs))}")
-            p99.append(statistics.median(runs))
-            backlog: int = ask(cluster, "bucket", "status")["backlogBytes"] if flags else 0
-    uploaded: int = sum(bucket.list("packs/").values())
-    checks.true(uploaded > 0, "nothing was uploaded during the writes")
+    """Compares runs during uploads with runs between them. These alternate, so the machine's slow times affect both."""
+    # A real store has its own cores. New threads inherit this.
+    for thread in os.listdir(f"/proc/{bucket.store.process.pid}/task"):
+        with contextlib.suppress(ProcessLookupError):
+            os.sched_setscheduler(int(thread), os.SCHED_IDLE, os.sched_param(0))
+    with started(folder, []) as cluster:
+        Client(cluster.leader()).create("busy")
+        rate: int = round(statistics.median(write(cluster, 2)["recordsPerSecond"] for _ in range(3)) / 2)
+    os.sync()
+    during: list[float] = []
+    between: list[float] = []
+    backlog: int = 0
+    with started(folder, bucket.flags(direct=True, interval=f"{INTERVAL_SECONDS}s")) as cluster:
+        leader: clusters.Node = cluster.leader()
+        stub: rpc.ClusterStub = rpc.ClusterStub(Client(leader).channel)
+        Client(leader).create("busy")
+        for _ in range(max(20, round(80 * scale))):
+            before: float = upload_seconds(leader)
+            p99: float = write(cluster, RUN_SECONDS, "--rate", str(rate))["latencyMilliseconds"]["p99"]
+            share: float = (upload_seconds(leader) - before) / RUN_SECONDS
+            backlog = max(backlog, stub.GetStatus(pb.GetStatusRequest(), timeout=checks.HANG).bucket.backlog_bytes)
+            note(f"p99 {rounded(p99)} ms, uploads {share:.0%} of a core")
+            if share >= 0.1:
+                during.append(p99)
+            elif share < 0.01:
+                between.append(p99)
+    written: int = rate * VALUE_BYTES * INTERVAL_SECONDS
+    checks.true(backlog < 3 * written, "uploads have not kept up, so the p99 proves nothing")
+    checks.true(during and between, "uploads have run always, or never")
     yield "writes: half the highest rate, records a second", rate
-    yield "p99 without a bucket, ms", p99[0]
-    yield "**p99 during uploads, to that (target: at most 1.5)**", p99[1] / p99[0]
-    yield "uploaded meanwhile, MiB", uploaded / MIB
-    yield "backlog at the end, MiB", backlog / MIB
+    for title, runs in ("between uploads", between), ("during uploads", during):
+        yield f"runs {title}", len(runs)
+        yield f"p99 {title}: median run, ms", statistics.median(runs)
+        yield f"p99 {title}: worst run, ms", max(runs)
+    yield "**p99 during uploads, to that between (target: at most 1.5)**", statistics.median(during) / statistics.median(between)
+    yield "highest backlog, to the values of an interval", backlog / written
 
 
 def reads(bucket: buckets.Bucket, folder: pathlib.Path, scale: float) -> Figures:

@@ -17,13 +17,20 @@ COLUMNS: list[str] = ["instructions", "system calls", *CALLS]
 SERVERS: dict[str, list[float]] = {"leader": [1, 0, 0], "follower": [0, 0.5, 0.5], "all three": [1, 1, 1]}
 
 
-def read_profile(path: pathlib.Path) -> dict[str, int]:
-    text: str = path.read_text()
+def count_calls(text: str) -> collections.Counter[str]:
     names: dict[str, str] = dict(re.findall(r"^c?fn=\((\d+)\) (.*)", text, re.M))
     calls: collections.Counter[str] = collections.Counter()
     for number, count in re.findall(r"^cfn=\((\d+)\).*\ncalls=(\d+)", text, re.M):
         calls[names[number]] += int(count)
+    return calls
+
+
+def read_profile(path: pathlib.Path) -> dict[str, int]:
+    text: str = path.read_text()
+    calls: collections.Counter[str] = count_calls(text)
     counts: dict[str, int] = dict(zip(COLUMNS, map(int, re.findall(r"^summary: (\d+) (\d+)", text, re.M)[0]), strict=False))
+    # Only under callgrind is reading a clock a system call.
+    counts["system calls"] -= calls["clock_gettime"]
     for column, pattern in CALLS.items():
         counts[column] = sum(count for name, count in calls.items() if re.fullmatch(pattern, name))
         if not counts[column]:

@@ -29,7 +29,7 @@ cc -O2 -Wall -shared -fPIC -o "$work/slow_clock.so" scripts/bench/slow_clock.c
 # Callgrind counts `rep movsb` and `rep stosb` once for each byte, so glibc must do without them.
 tunables=glibc.cpu.x86_rep_movsb_threshold=0x40000000:glibc.cpu.x86_rep_stosb_threshold=0x40000000
 wrapper=(env "LD_PRELOAD=$work/slow_clock.so" "SLOW_CLOCK=$work/clock" "GLIBC_TUNABLES=$tunables"
-  valgrind --tool=callgrind --instr-atstart=no --collect-systime=yes "--callgrind-out-file=$work/profile.%p" "--vgdb-prefix=$work/vgdb")
+  valgrind --tool=callgrind --demangle=no --instr-atstart=no --collect-systime=yes "--callgrind-out-file=$work/profile.%p" "--vgdb-prefix=$work/vgdb")
 
 tell_callgrind() { # <command>...
   local process
@@ -79,13 +79,17 @@ warm_up() {
 }
 
 count() { # <name> <row>
-  local client before place run
+  local client before after place run
   before=$(log_end)
   "$tools/distlog-bench" node --server "$leader" --server-pid "${cluster[0]}" "${credentials[@]}" --folder "$work" \
     --only "$2" --seconds 3600 --quiet </dev/null &
   client=$!
   running[$client]=1
-  for _ in $(seq 30); do if [ "$(log_end)" = "$before" ]; then sleep 1; else break; fi; done
+  for _ in $(seq 30); do
+    write_for 2
+    after=$(log_end)
+    [ "$after" = "$before" ] || break
+  done
   warm_up
   slow_clocks
   # Not before the servers are connected: their handshakes would time out.
@@ -97,7 +101,8 @@ count() { # <name> <row>
     write_for "$seconds"
     tell_callgrind dump
     for place in 0 1 2; do mv "$work/profile.${cluster[place]}".* "$run.$place"; done
-    echo $(($(log_end) - before)) >"$run.writes"
+    after=$(log_end)
+    echo $((after - before)) >"$run.writes"
   done
   stop "$client"
 }
@@ -114,3 +119,6 @@ for build in new ${1:+old}; do
   stop "${cluster[@]}"
 done
 python3 -B scripts/bench/counts.py "$out" "${loads[@]}"
+if [ -e "$out/new-one-caller-1.writes" ]; then
+  python3 -B scripts/bench/hot_functions.py "$tools/distlogd" "$out/new-one-caller-1" >"$out/hot-functions.txt"
+fi

@@ -30,8 +30,11 @@ if [ ! -d "$folder" ]; then
   git archive "$commit" | tar -x -C "$work/source"
   # The same dependencies as this build, so that only our own code differs.
   [ ! -f Package.resolved ] || cp Package.resolved "$work/source"
+  # With that version's own flags, or a comparison would favour this build. Up to 1.0, `make release` had none.
+  build=(swift build --package-path "$work/source" -c release --product)
+  for script in "$work"/source/scripts/{,build/}release.sh; do [ ! -x "$script" ] || build=("$script"); done
   for program in distlogd distlog-client; do
-    swift build --package-path "$work/source" -c release --product $program >&2
+    "${build[@]}" $program >&2
     cp "$work/source/.build/release/$program" "$work/programs"
   done
   mv -T "$work/programs" "$folder"
