@@ -1,4 +1,4 @@
-// Reports those parts of Swift's Mutex and continuations to ThreadSanitizer that it cannot see.
+// Reports those parts of Swift's Mutex, continuations and copy-on-write to ThreadSanitizer that it cannot see.
 //
 // An uncontended Mutex is locked and unlocked by atomic instructions in the program itself, which are instrumented. A
 // contended one uses these three functions of libswiftSynchronization, which is not instrumented. ThreadSanitizer then does
@@ -116,4 +116,58 @@ SWIFT_ASYNC void swift_continuation_await(struct context *context) {
     context->resume_parent = continue_at_once;
   }
   __attribute__((musttail)) return await(context);
+}
+
+// Copy-on-write. A thread changes a buffer in place only if it has the only reference, so all other threads have released
+// theirs, after their last read. libswiftCore counts the references. A variable that two threads share has only one
+// reference, and a race on it is still reported.
+struct object {
+  void *type;
+  // The address that is reported. The object's own address already stands for a task or an actor.
+  uintptr_t references;
+};
+
+// The same test as the replaced one below, under another name.
+extern bool swift_isUniquelyReferenced_nonNull(struct object *) __attribute__((weak));
+
+extern struct {
+  struct object object;
+  intptr_t count;
+} _swiftEmptyArrayStorage __attribute__((weak));
+extern void AnnotateBenignRaceSized(const char *file, int line, void *address, size_t size, const char *why)
+    __attribute__((weak));
+
+static void will_release(intptr_t reference) {
+  // Small and constant strings are negative. Other bridge objects have flags around their address.
+  struct object *object = (struct object *)(reference & 0x00fffffffffffff8);
+  if (!__tsan_release || reference < 0 || !object || object == &_swiftEmptyArrayStorage.object) return;
+  // Leaving out the last release only saves time.
+  if (!swift_isUniquelyReferenced_nonNull(object)) __tsan_release(&object->references);
+}
+
+// Too frequent for a look-up at each call. Only the functions that end in _n use `count`.
+#define RELEASE(name)                                  \
+  void name(intptr_t reference, uint32_t count) {      \
+    static __typeof__(name) *_Atomic original;         \
+    if (!original) original = real(#name);             \
+    will_release(reference);                           \
+    original(reference, count);                        \
+  }
+
+RELEASE(swift_release)
+RELEASE(swift_release_n)
+RELEASE(swift_bridgeObjectRelease)
+RELEASE(swift_bridgeObjectRelease_n)
+
+bool swift_isUniquelyReferenced_nonNull_native(struct object *object) {
+  bool is_unique = swift_isUniquelyReferenced_nonNull(object);
+  if (is_unique && __tsan_acquire) __tsan_acquire(&object->references);
+  return is_unique;
+}
+
+// All empty arrays share one buffer. After `append(contentsOf: [])`, optimised code can take it for unique. The next append
+// then moves its elements, which are none, and sets its count from 0 to 0. Races on this one word are not reported.
+__attribute__((constructor)) static void ignore_count_of_empty_array(void) {
+  if (!AnnotateBenignRaceSized || !&_swiftEmptyArrayStorage) return;
+  AnnotateBenignRaceSized(__FILE__, __LINE__, &_swiftEmptyArrayStorage.count, sizeof(intptr_t), "count of the empty array");
 }

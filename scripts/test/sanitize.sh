@@ -1,22 +1,22 @@
 #!/usr/bin/env bash
-# usage: scripts/test/sanitize.sh thread|address
+# usage: scripts/test/sanitize.sh thread|address [PATTERN]     only the runs whose names match
 # Builds the programs and tests with the sanitizer in a folder of its own, proves that it finds what it must, then runs
 # the tests, the real server under load and rough peers, and clusters under load whose leadership is handed over, whose leaders
 # are stopped and whose disks are full. Fails when any process reported anything.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
-kind=${1:?thread or address}
+kind=${1:?thread or address} pattern=${2:-.}
 case $kind in
   thread)
-    scratch=.build-tsan
+    scratch=.build-tsan library=hints
     suites='GroupRunnerTests|LogOperationsTests|GRPCFrontendTests|RPCTests|HTTP2Tests|DistlogClientTests|CommitLogTests|ObservabilityTests|AccessGateTests'
     ;;
   address)
-    scratch=.build-asan
+    scratch=.build-asan library=plain_malloc
     suites='CommitLogTests|HTTP2Tests|TLSTests|AccessTokensTests|RPCTests|CodecTests|ProtobufTests|GRPCWireTests|LogOperationsTests|GRPCFrontendTests|JSONTests|KafkaWireTests|FuzzTests'
     ;;
-  *) echo "usage: $0 thread|address" >&2; exit 2 ;;
+  *) echo "usage: $0 thread|address [PATTERN]" >&2; exit 2 ;;
 esac
 reports=$PWD/$scratch/reports
 python=.tools/venv/bin/python
@@ -34,27 +34,26 @@ rm -rf "$reports"
 mkdir -p "$reports"
 quietly swiftc -O -g -sanitize="$kind" Tests/Sanitizers/control.swift -o "$scratch/control"
 
+# Swift's crash handler breaks ThreadSanitizer, which then reports a failed CHECK of its own in place of the crash.
+export SWIFT_BACKTRACE=enable=no
 options="log_path=$reports/report:exitcode=66"
 export TSAN_OPTIONS="$options:halt_on_error=0:history_size=4"
 # Leaks are not looked for here: Swift keeps addresses shifted in reference counts, and Foundation with other bits in them, so
 # that LeakSanitizer takes what is alive for lost, by the hundred. The attack tests watch the memory of a real server.
 export ASAN_OPTIONS="$options:detect_leaks=0:detect_stack_use_after_return=0"
-hints=''
-if [ "$kind" = thread ]; then
-  "$compilers/clang" -O1 -shared -fPIC Tests/Sanitizers/hints.c -o "$scratch/hints.so" -ldl
-  hints=$PWD/$scratch/hints.so
-fi
+preloaded=$PWD/$scratch/$library.so
+"$compilers/clang" -O1 -shared -fPIC "Tests/Sanitizers/$library.c" -o "$preloaded" -ldl
 
 # control <what> found|silent: that the sanitizer finds what it must, and nothing else.
 control() {
   local code=0
-  LD_PRELOAD=$hints "$scratch/control" "$1" >"$reports/control.out" 2>&1 || code=$?
-  if [ "$2" = found ] && { [ "$code" -eq 0 ] || ! compgen -G "$reports/report.*" >/dev/null; }; then
+  LD_PRELOAD=$preloaded "$scratch/control" "$1" >"$reports/control.out" 2>&1 || code=$?
+  if [ "$2" = found ] && { [ "$code" -eq 0 ] || ! grep -aqsE 'data race|access race|heap-buffer-overflow' "$reports"/report.*; }; then
     echo "control: $1 was not found" >&2
     exit 1
   fi
-  if [ "$2" = silent ] && compgen -G "$reports/report.*" >/dev/null; then
-    echo "control: $1 was reported, and is in order" >&2
+  if [ "$2" = silent ] && { [ "$code" -ne 0 ] || compgen -G "$reports/report.*" >/dev/null; }; then
+    echo "control: $1 failed or was reported, and is in order" >&2
     exit 1
   fi
   echo "control: $1 is $2"
@@ -62,17 +61,29 @@ control() {
 }
 control mutex silent
 control continuation silent
-if [ "$kind" = thread ]; then control race found; else control overflow found; fi
+if [ "$kind" = thread ]; then
+  for name in {array,dictionary}-copy empty-array; do control "$name" silent; done
+  for name in race {array,dictionary}-{read-write,write-read}; do control "$name" found; done
+else
+  control overflow found
+fi
 
-failed=0
+failed=0 runs=0
 # run <name> <command...>: at most ten minutes.
 run() {
-  local name=$1 started=$SECONDS
+  local name=$1 started=$SECONDS fault=''
   shift
-  if timeout 600 env LD_PRELOAD="$hints" "$@" >"$reports/$name.out" 2>&1; then
+  [[ $name =~ $pattern ]] || return 0
+  runs=$((runs + 1))
+  timeout 600 env LD_PRELOAD="$preloaded" "$@" >"$reports/$name.out" 2>&1 || fault="exit code $?"
+  if [[ -z $fault && $name = *Tests ]] && ! grep -aqE 'Test run with [1-9][0-9]* tests? .*passed' "$reports/$name.out"; then
+    fault="no test has run"
+  fi
+  if [ -z "$fault" ]; then
     echo "$name: passed in $((SECONDS - started)) s"
+    grep -a 'NOT TRIED' "$reports/$name.out" || true
   else
-    echo "$name: FAILED with $? in $((SECONDS - started)) s; see $reports/$name.out" >&2
+    echo "$name: FAILED ($fault) in $((SECONDS - started)) s; see $reports/$name.out" >&2
     failed=1
   fi
 }
@@ -81,12 +92,24 @@ export DISTLOG_BIN_DIR=$PWD/$scratch/release
 export DISTLOG_REAL_TIME=1
 # A small machine has one event loop by default, and then nothing is handed from one to another.
 export DISTLOG_NODE_EVENT_LOOPS=4
-run tests "$only" swift test --skip-build "${flags[@]}" --disable-xctest --no-parallel
+for name in ${suites//|/ }; do
+  # `swift test` takes our own entry point for one of XCTest, and cannot select its tests.
+  run "$name" "$DISTLOG_BIN_DIR/distlogPackageTests.xctest" --no-parallel --filter "^$name\."
+done
+# From here on, a trap is reported with its stack. Some Swift tests trap on purpose.
+traps=:handle_sigill=1:handle_sigtrap=1:handle_abort=1
+TSAN_OPTIONS+=$traps ASAN_OPTIONS+=$traps
 run kill "$python" Tests/ProcessTests/storage/kill_rounds.py --rounds 3
 run rough "$python" Tests/ProcessTests/grpc/rough_peers.py
 run drain "$python" Tests/ProcessTests/operations/stopping.py
 for name in kafka_connections kafka_produce kafka_fetch kafka_values kafka_groups kafka_topics; do
   run "$name" "$python" Tests/ProcessTests/*/"$name.py"
+done
+run headers "$python" Tests/AttackTests/w6_headers.py
+# Compression, compaction, transactions and the bucket, in their short form.
+for name in kafka_batches compressed_folders compacted_reads latest_values kafka_transactions transactional_reads \
+  uploads evicted_reads; do
+  run "$name" DISTLOG_BRIEF=1 "$python" Tests/ProcessTests/*/"$name.py"
 done
 if [ "$kind" = thread ]; then
   run transfers "$python" Tests/ProcessTests/cluster/cluster_kills.py --rounds 6 --kind transfer --producers 32
@@ -95,7 +118,9 @@ if [ "$kind" = thread ]; then
   run groups "$python" Tests/ProcessTests/groups/consumer_groups.py
   run traces "$python" Tests/ProcessTests/operations/traces.py
   run kafka_failover "$python" Tests/ProcessTests/kafka/kafka_failover.py --rounds 2
+  run kafka_bank DISTLOG_BRIEF=1 "$python" Tests/ProcessTests/kafka/kafka_bank.py
 fi
+[ "$runs" -gt 0 ] || { echo "no run matches $pattern" >&2; exit 2; }
 
 found=$(find "$reports" -name 'report.*' -size +0 | wc -l)
 if [ "$found" -gt 0 ]; then
