@@ -34,6 +34,11 @@ def opened(*after, end=False):
     return lambda peer: peer.open(1, CONSUME_STREAM, end=end) + b"".join(after)
 
 
+def second(before, fields):
+    """A header block on stream 3, after one whose fields the server may remember."""
+    return lambda peer: request(*before)(peer) + frame(HEADERS, HEAD, 3, peer.encoder.encode(list(fields)))
+
+
 def request(*fields):
     """A header block with only these fields."""
     return lambda peer: frame(HEADERS, HEAD, 1, peer.encoder.encode(list(fields)))
@@ -331,6 +336,23 @@ def requests():
         Case("more body than content-length", "8.1.1", bad, lambda p: frame(HEADERS, END_HEADERS, 1, p.request(
             CONSUME_STREAM, [("content-length", "2")])) + frame(DATA, 0, 1, bytes(5))),
         Case("two content-lengths", "8.1.1", bad, request(*base, *usual, ("content-length", "0"), ("content-length", "5"))),
+        Case("less body than content-length", "8.1.1", bad, lambda p: frame(HEADERS, END_HEADERS, 1, p.encoder.encode(
+            [*base, *usual, ("content-length", "7")])) + frame(DATA, END_STREAM, 1, bytes(3))),
+        Case("content-length in trailers", "8.1.1", bad, lambda p: opened()(p) + request(("content-length", "7"))(p)),
+        Case("content-length with a sign", "8.1.1", bad, request(*base, *usual, ("content-length", "+0"))),
+        Case("neither :authority nor host", "8.3.1", bad, request(*without(":authority"))),
+        Case("a space in the :method", "8.3.1", bad, request((":method", "PO ST"), *base[1:], *usual)),
+        Case("a space in the :path", "8.3.1", bad, request(*base[:2], (":path", "/a b"), base[3], *usual)),
+        Case("a :scheme that begins with a digit", "8.3.1", bad, request(base[0], (":scheme", "1a"), *base[2:], *usual)),
+        Case("a slash in the :authority", "8.3.1", bad, request(*base[:3], (":authority", "a/b"), *usual)),
+        Case("the first fields of the request before", "8.3.1", bad, second([*base, *usual], base[:2]), stream=3),
+        Case("the request before, with a bad value", "8.2.2", bad, second(
+            [*base, ("te", "trailers")], [*base, ("te", "trailerz")]), stream=3),
+        Case("an incomplete request again", "8.3.1", bad, second(base[:2], base[:2]), stream=3),
+        Case("the request before, with another path", "8.3.1", "grpc:12", second(
+            [*base, *usual], [*base[:2], (":path", base[2][1][:-1] + "_"), base[3], *usual]), stream=3),
+        Case("the request as its own trailers", "8.1", bad, lambda p: frame(HEADERS, END_HEADERS, 1, p.encoder.encode(
+            [*base, *usual])) + request(*base, *usual)(p)),
         Case("no field at all", "8.3.1", bad, frame(HEADERS, HEAD, 1, b"")),
     ]
     return cases

@@ -64,8 +64,9 @@ def check_others_during(target, burst, at_follower=False):
     term = clusters.servers_of(leader).term
     follower = next(node for node in cluster.nodes if node is not leader)
     victim = attack.Target(follower if at_follower else leader, target.workspace)
+    # Before the other client connects: it would answer no PING meanwhile, and the server closes it after 80 s.
+    end, trigger = burst(victim)
     with attack.Connection(leader.address, target.workspace.certificate("nobody"), timeout=60) as other:
-        end, trigger = burst(victim)
         if trigger:
             trigger()
         slowest = 0
@@ -265,4 +266,4 @@ def ended_reads_release_their_memory(target):
 
 
 if __name__ == "__main__":
-    sys.exit(attack.run(check))
+    sys.exit(attack.run(check, seconds=400))

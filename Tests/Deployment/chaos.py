@@ -120,9 +120,8 @@ class Nemesis:
         self.chance = random.Random(options.seed)
         self.new = os.path.dirname(servers.program("distlogd"))
         self.versions = [self.new, options.old] if options.old else [self.new]
-        self.counts = collections.Counter()
+        self.counts, self.end = collections.Counter(), 0
         self.events = open(cluster.workspace.path / "faults.log", "w", buffering=1)
-        self.end = 0
 
     def note(self, kind, *details):
         self.counts[kind] += 1
@@ -234,7 +233,7 @@ class Nemesis:
                 machine.lose_power("all", self.chance)
                 self.begin(machine, self.new)
                 await_health(self.cluster)
-        self.cluster.client("cluster", "upgrade", "--yes")
+        self.cluster.await_followers().client("cluster", "upgrade", "--yes")
 
 
 def await_health(cluster):
@@ -449,9 +448,10 @@ def the_bucket_restores_everything(run):
 
 @check
 def memory_descriptors_and_threads_are_constant(run):
+    """Compares lower quartiles: a server has more while it leads or uploads, and that can be in half of the samples."""
     warm = run.samples[len(run.samples) // 3:]
     part = max(1, len(warm) // 3)
-    first, last = ([statistics.median(column) for column in zip(*samples)] for samples in (warm[:part], warm[-part:]))
+    first, last = ([sorted(column)[part // 4] for column in zip(*samples)] for samples in (warm[:part], warm[-part:]))
     print(f"  node1 after a third of the run and at its end: {first[1] / MIB:.1f} and {last[1] / MIB:.1f} MiB resident, {first[2] / MIB:.2f} and "
           f"{last[2] / MIB:.2f} MiB allocated, {first[3]:.0f} and {last[3]:.0f} descriptors, {first[4]:.0f} and {last[4]:.0f} threads", flush=True)
     if run.options.minutes >= 60:  # a shorter run says too little

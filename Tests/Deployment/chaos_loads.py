@@ -3,6 +3,8 @@
 import concurrent.futures
 import itertools
 import random
+import signal
+import subprocess
 
 import confluent_kafka as confluent
 
@@ -10,6 +12,9 @@ from checks import HANG, equal, true, within
 from kafka_bank import PARTITIONS, Bank, settings
 from kafkaclients import stored
 from logclient import Client
+from teller import REPLACED
+
+MAX_BACKLOG = 20 * PARTITIONS  # entries of the ledger that are ordered, but not booked
 
 
 def update(offset):
@@ -60,17 +65,38 @@ class Transfers:
         # A teller is killed when the thread ends that has started it.
         self._thread = stack.enter_context(concurrent.futures.ThreadPoolExecutor(1))
         self.bank = Bank(cluster, stack)
+        self.bank.tellers.exit_codes.remove(REPLACED)  # no two live tellers have the same name here
         self._victims = itertools.cycle(self.bank.tellers.current)
 
     def order(self):
         self._thread.submit(self._order).result()
 
     def audit(self):
-        self._thread.submit(self.bank.audit).result()
+        self._thread.submit(self._audit).result()
+
+    def _audit(self):
+        try:
+            self.bank.audit()
+        except AssertionError:
+            self._explain()
+            raise
+
+    def _explain(self):
+        """Prints what the tellers wait for, and what the cluster knows of them."""
+        cluster = self.bank.cluster
+        for name, process in self.bank.tellers.current.items():
+            print(f"the stack and the sockets of {name}:", flush=True)
+            process.send_signal(signal.SIGUSR1)
+            sockets = subprocess.check_output(["ss", "-tnpo"], text=True, timeout=HANG).splitlines()
+            print(*(line for line in sockets if f"pid={process.pid}," in line), sep="\n", flush=True)
+        subprocess.run(["tail", "-n", "30", "journal", "faults.log"], cwd=cluster.workspace.path, timeout=HANG)
+        for words in ["cluster", "status"], ["transaction", "list"], ["group", "show", "tellers"]:
+            print(cluster.client(*words).decode(), flush=True)
 
     def _order(self):
         self.bank.tellers.restart_ended()
-        self.bank.order(PARTITIONS, seconds=3 * HANG)
+        if len(self.bank.expected) - len(self.bank.seen["Kafka"]) < MAX_BACKLOG:
+            self.bank.order(PARTITIONS, seconds=3 * HANG)
         if random.random() < 0.1:
             self.bank.tellers.current[name := next(self._victims)].kill()
             self.bank.tellers.start(name)

@@ -13,6 +13,7 @@ import grpc
 import checks
 import contract
 import stubs
+import testclock
 from checks import equal, true
 from contract import LONG, now
 from stubs import expect, log_pb2
@@ -39,6 +40,8 @@ def a_produce_request_without_records_is_refused(c):
 
 
 @check
+@testclock.idle_time()
+@testclock.with_date()  # the timestamp is valid a second later
 def errors_for_invalid_produce_requests_name_the_field(c):
     end = c.root.end()
     good = log_pb2.Record(value=b"v")

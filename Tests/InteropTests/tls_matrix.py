@@ -232,11 +232,11 @@ def unfinished_handshakes_are_dropped_and_do_not_block_others(site):
     """Slow clients (Slowloris) are dropped after about ten seconds, in the handshake and after it.
     Other calls work meanwhile."""
     hello = bytes.fromhex("16030100c8010000c40303") + bytes(100)
-    mute = [socket.create_connection(("127.0.0.1", site.server.port), timeout=20) for _ in range(60)]
-    trickling = [socket.create_connection(("127.0.0.1", site.server.port), timeout=20) for _ in range(20)]
+    mute = [socket.create_connection(("127.0.0.1", site.server.port), timeout=LONG) for _ in range(60)]
+    trickling = [socket.create_connection(("127.0.0.1", site.server.port), timeout=LONG) for _ in range(20)]
     secured = []
     for _ in range(20):
-        plain = socket.create_connection(("127.0.0.1", site.server.port), timeout=20)
+        plain = socket.create_connection(("127.0.0.1", site.server.port), timeout=LONG)
         secured.append(site.context(site.good).wrap_socket(plain, server_hostname="localhost"))
     begun = time.monotonic()
     stop = threading.Event()

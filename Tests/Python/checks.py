@@ -5,6 +5,7 @@ discovery.py compares these names with those that the script declares. So a scri
 
 import os
 import resource
+import select
 import sys
 import threading
 import time
@@ -118,6 +119,17 @@ def within(seconds, holds, what):
         # A question that starts a program or opens a connection would otherwise take a whole processor.
         time.sleep(min(testclock.now() - asked, waited / 4, 0.2))
         testclock.sleep(min(0.005 + waited / 20, 0.05))
+
+
+def next_line(pipe, what):
+    """Like `readline`, but fails if no line comes. It bypasses the buffer of `pipe`, which must be empty."""
+    line = b""
+    while not line.endswith(b"\n"):
+        within(0, lambda: select.select([pipe], [], [], 0.5)[0], what)
+        if not (byte := os.read(pipe.fileno(), 1)):
+            break
+        line += byte
+    return line.decode()
 
 
 def give_up_after(seconds):

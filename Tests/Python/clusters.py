@@ -45,6 +45,14 @@ def free_ports(count):
     return ports
 
 
+def first_port(distances=(0, 100, 200)):
+    """Reserves three consecutive ports at each distance from the one that it returns. The default suits `distlogd dev`."""
+    while True:
+        first = random.randrange(10_000, 32_000)
+        if all(reserve_port(first + distance + number) for distance in distances for number in range(3)):
+            return first
+
+
 def reserve_port(port):
     """Returns whether the port was free."""
     reservation = socket.socket(socket.AF_UNIX)

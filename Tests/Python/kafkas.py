@@ -101,6 +101,7 @@ class Cluster(clusters.Cluster):
     def kcat(self, *words, text=b"", code=0, **settings):
         """Runs kcat with the `settings` of `librdkafka`. Returns the completed process."""
         flags = [word for name, value in self.librdkafka(**settings).items() for word in ("-X", f"{name}={value}")]
+        flags += ["-m", str(int(checks.HANG))]  # by default, it waits 5 s of real time for metadata
         found = subprocess.run(["kcat", *flags, *words], input=text, capture_output=True, timeout=checks.HANG)
         checks.equal(found.returncode, code, f"exit code of kcat {' '.join(words)} ({found.stderr[-400:]})")
         return found

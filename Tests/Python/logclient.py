@@ -43,8 +43,8 @@ class Client:
     def produce_all(self, *requests, timeout=30):
         return self.log.ProduceAll(pb.ProduceAllRequest(requests=requests), timeout=timeout).responses
 
-    def stream(self, **fields):
-        return self.log.ConsumeStream(pb.ConsumeRequest(**{"max_records": 1000, **fields}), timeout=60)
+    def stream(self, timeout=60, **fields):
+        return self.log.ConsumeStream(pb.ConsumeRequest(**{"max_records": 1000, **fields}), timeout=timeout)
 
     def read(self, log, **fields):
         fields = {"start": pb.START_EARLIEST, "consistency": pb.READ_LINEARIZABLE, **fields}

@@ -60,11 +60,8 @@ def checkout():
 
 def dev_ports():
     """Options that give `distlogd dev` free ports."""
-    while True:
-        (first,) = clusters.free_ports(1)
-        ports = [first + distance + number for distance in (0, 100, 200, 300) for number in range(3)]
-        if all(map(clusters.reserve_port, ports[1:])):
-            return f"--port {first} --kafka-port {first + 300}"
+    first = clusters.first_port((0, 100, 200, 300))
+    return f"--port {first} --kafka-port {first + 300}"
 
 
 class Terminal:

@@ -3,10 +3,11 @@
     teller.py SETTINGS NAME FOLDER
 
 It appends the fate of each attempt to FOLDER/journal. If FOLDER has a file named after one of STEPS, the first teller at that
-step removes the file and freezes.
+step removes the file and freezes. On SIGUSR1, it prints its stack.
 """
 
 import contextlib
+import faulthandler
 import json
 import os
 import pathlib
@@ -21,8 +22,8 @@ from confluent_kafka import Consumer, KafkaError, KafkaException, Producer, Topi
 PARTITIONS = 12
 TIMEOUT = 10  # seconds, of a transaction and of a session
 STEPS = ["after-offsets", "after-debit", "during-commit"]
-FENCED, NEVER_OPENED = 75, 76  # exit codes
-FENCES = KafkaError._FENCED, KafkaError.PRODUCER_FENCED, KafkaError.INVALID_PRODUCER_EPOCH, KafkaError.FENCED_INSTANCE_ID
+FENCED, NEVER_OPENED, REPLACED = 75, 76, 77  # exit codes; the last is for a fenced consumer
+FENCES = KafkaError._FENCED, KafkaError.PRODUCER_FENCED, KafkaError.INVALID_PRODUCER_EPOCH
 
 
 def retry(call, *arguments):
@@ -112,10 +113,13 @@ class Teller:
 
 
 if __name__ == "__main__":
+    faulthandler.register(signal.SIGUSR1)
     try:
         Teller(json.loads(sys.argv[1]), sys.argv[2], pathlib.Path(sys.argv[3])).run()
     except KafkaException as failure:
         error = failure.args[0]
         print(f"  {sys.argv[2]}: {error}", file=sys.stderr, flush=True)
+        if error.code() == KafkaError.FENCED_INSTANCE_ID or "group.instance.id" in error.str():
+            os._exit(REPLACED)
         is_fenced = error.code() in FENCES or (error.code() == KafkaError._FATAL and "fenced" in error.str())
         os._exit(FENCED if is_fenced else 1)

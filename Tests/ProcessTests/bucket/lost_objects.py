@@ -94,6 +94,9 @@ def a_server_joins_although_a_partly_evicted_object_is_lost(workspace, bucket):
     client.produce("", b"last")
     node = join(cluster, 3, b"last")
     within(30, lambda: read(node, 0) == grpc.StatusCode.DATA_LOSS, "it reports the loss")
+    with bucket.proxy.down():
+        node = join(cluster, 3, b"last")
+    within(30, lambda: read(node, 0) == grpc.StatusCode.DATA_LOSS, "so does one that has joined without the store")
     client.truncate("default", 4)
     verify = rpc.ClusterStub(client.channel).VerifyBucket
     within(30, lambda: not verify(pb.VerifyBucketRequest(), HANG).damaged, "the lost objects are given up")

@@ -1,4 +1,4 @@
-"""Copied data folders, a used prefix, and local damage that only the bucket can repair."""
+"""Copied data folders, a used prefix, a lost manifest, a missing setting, and local damage that only the bucket can repair."""
 # ci:
 
 import pathlib
@@ -10,13 +10,14 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
 
 import buckets
 import checks
+import clusters
 import servers
 from checks import equal, true, within
 from logclient import Client
-from packing import files
+from packing import alarms, files
 from restore_points import restore
 from stubs import log_pb2 as pb, log_pb2_grpc as rpc
-from uploads import await_state, folders, status
+from uploads import await_rounds, await_state, await_tidy, folders, hand_over, status
 
 check = checks.Checks()
 
@@ -66,7 +67,7 @@ def of_the_copies_of_a_folder_only_one_uploads(workspace, store):
     original = new(workspace, bucket)
     original.start()
     equal(save(original, b"first"), "current")
-    original.process.send_signal(signal.SIGSTOP)
+    original.freeze()
     early, late = (new(workspace, bucket, copy_of=original) for _ in range(2))
     original.process.send_signal(signal.SIGCONT)
     early.start()
@@ -84,6 +85,111 @@ def of_the_copies_of_a_folder_only_one_uploads(workspace, store):
     server = restored(workspace, bucket)
     server.start()
     equal(Client(server).read("default"), [b"first", b"other"])
+    for each in early, late, server:
+        each.kill()
+
+
+def evicting(workspace, bucket):
+    """The owner, with its first record only in the bucket."""
+    stopped(workspace, bucket)
+    server = restored(workspace, bucket)
+    server.flags += ["--bucket-local-bytes", "1GiB"]
+    server.start()
+    await_state(server, "not-owned")
+    take_over(server, bucket)
+    return server
+
+
+@check
+def a_copy_deletes_nothing_of_the_cluster_that_it_has_displaced(workspace, store):
+    bucket = store.bucket()
+    original, other = evicting(workspace, bucket), bucket.another_proxy()
+    await_state(original)
+    original.freeze()
+    copy = new(workspace, other, copy_of=original)
+    original.process.send_signal(signal.SIGCONT)
+    copy.start()
+    Client(copy).truncate("default", 1)
+    within(30, lambda: "owners/2-disputed" in bucket.list("owners/"), "the idle original notices the copy")
+    # As if `bucket.keep` had passed.
+    equal(copy.terminate(), 0)
+    copy.flags += ["--bucket-keep", "0s"]
+    before = set(bucket.list())
+    copy.start()
+    within(30, lambda: "BUCKET_BEHIND" in alarms(copy) and "take-over" in status(copy).detail, "the copy has an alarm")
+    await_rounds(other, 2)
+    equal((before - set(bucket.list()), Client(original).read("default")), (set(), [b"first"]))
+    original.kill()
+    take_over(copy, bucket)
+    await_tidy(copy, bucket)
+    within(30, lambda: "BUCKET_BEHIND" not in alarms(copy), "the alarm ends")
+    copy.kill()
+
+
+@check
+def a_leader_that_may_be_deposed_disputes_nothing(_workspace, store):
+    bucket = store.bucket()
+    with servers.Workspace() as own:
+        cluster = clusters.Cluster(own, flags=bucket.flags(interval="200ms")).start_without_timeouts()
+        leader = cluster.leader()
+        await_state(leader)
+        claim, followers = bucket.get("owners/1"), [node for node in cluster.nodes if node is not leader]
+        bucket.delete("owners/1")
+        await_state(leader, "not-owned")
+        await_rounds(bucket, 3)
+        for node in followers:
+            node.kill()
+        # As a leader of term 1000 would write it.
+        bucket.put(f"restore-points/{1:016x}-{1000:016x}-{1:016x}-1-1", b"later")
+        bucket.put("owners/1", claim)
+        within(30, lambda: "a copy" in status(leader).detail, "the leader sees the later restore point")
+        ask = rpc.ClusterStub(Client(leader).channel).GetStatus
+        within(30, lambda: (found := ask(pb.GetStatusRequest(), timeout=30)).last_index > found.commit_index,
+               "it waits for the commit of a new entry")
+        equal(list(bucket.list("owners/")), ["owners/1"])
+        with bucket.proxy.refuse(403, "AccessDenied", only=lambda request: request.method == "PUT"):
+            followers[0].start()
+            within(30, lambda: bucket.proxy.faults, "with a majority, the leader tries to dispute")
+            index = status(leader).commit_index
+            await_rounds(bucket, 3)
+            equal(status(leader).commit_index, index, "the last entry after more attempts")
+        within(30, lambda: "owners/1-disputed" in bucket.list("owners/"), "the prefix is disputed")
+
+
+@check
+def uploads_go_on_after_the_loss_of_all_manifests(workspace, store):
+    bucket = store.bucket()
+    server = evicting(workspace, bucket)
+    equal(server.terminate(), 0)
+    older = files(server, "manifest")[0].read_bytes()
+    server.start()
+    equal((save(server, b"second"), server.terminate()), ("current", 0))
+    files(server, "manifest")[0].write_bytes(older)
+    packs = {name: bucket.get(name) for name in bucket.list("packs/")}
+    for name in *bucket.list("manifests/"), *packs:
+        bucket.delete(name)
+    server.start()
+    true("earlier manifest" in await_state(server, "failing").detail, "a manifest without its objects is not used")
+    for name, data in packs.items():
+        bucket.put(name, data)
+    equal((save(server, b"third"), server.terminate()), ("current", 0))
+    server = restored(workspace, bucket)
+    equal(Client(server.start()).read("default"), [b"first", b"second", b"third"])
+    server.kill()
+
+
+@check
+def a_follower_reports_a_leader_without_a_bucket(workspace, store):
+    cluster, bucket = clusters.Cluster(workspace), store.bucket()
+    without, follower = cluster.nodes[:2]
+    follower.flags = [*follower.flags, *bucket.flags(interval="200ms")]
+    hand_over(cluster.start_without_timeouts(), without)
+    within(30, lambda: "BUCKET_BEHIND" in alarms(follower), "there is an alarm")
+    true(b"the leader has no bucket.url, so" in cluster.client("cluster", "status"), "it has the cause")
+    hand_over(cluster, follower)
+    within(30, lambda: "BUCKET_BEHIND" not in alarms(follower), "the alarm ends")
+    for node in cluster.nodes:
+        node.kill()
 
 
 @check

@@ -42,9 +42,11 @@ def await_rounds(bucket, count=6):
 
 def await_tidy(server, bucket):
     def is_tidy():
-        found, names = status(server), bucket.list()
+        # In this order: during a repair, the new object makes up for the lost one, and only the status shows that.
+        names, found = bucket.list(), status(server)
         kinds = sorted(name.partition("/")[0] for name in names if not name.startswith("owners/") and "/" in name)
-        return found.state == "current" and kinds == ["checkpoints", "manifests", *["packs"] * found.objects, "restore-points"]
+        expected = ["checkpoints", "manifests", *["packs"] * found.objects, "restore-points"]
+        return found.state == "current" and found.manifest in names and kinds == expected
     within(30, is_tidy, "only the latest restore point is left")
 
 

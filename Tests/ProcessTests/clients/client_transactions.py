@@ -112,21 +112,38 @@ def a_late_confirmation_spares_the_next_transaction(cluster, raw):
 @check
 def reads_say_what_they_wait_for_and_go_on_after_the_abort(cluster, raw):
     cluster.create("held")
-    Producer(raw, "held").write(b"open")
     with connect(cluster, log="held") as client, testclock.idle_time():
+        Producer(raw, "held").write(b"open")
         client.produce(distlog.Record(b"plain", key=b"k"))
-        readers = [start(cluster, *words.split()) for words in (
-            "consume held --timeout 5s", "consume held* --timeout 5s", "consume held --group g", "get held k")]
-        has(run(cluster, "get", "held", "k", "--timeout", "2s", code=75), 'transaction "held" is open')
-        for reader in readers:
-            has(reader.stderr.readline(), 'waiting for the open transaction "held"')
-        has(run(cluster, "group", "show", "g"), 'transaction "held" holds records back')
-        within(5, lambda: metric(cluster, "transaction_oldest_open_seconds") >= 1, "the age is reported")
-        equal(metric(cluster, "transactions_open"), 1)
-        client.abort_transaction("held")
-        equal([(reader.communicate(timeout=checks.HANG)[0], reader.returncode) for reader in readers],
-              [(f"{prefix}plain\n", 0) for prefix in ("", "held\t", "", "")])
+        readers = {words: start(cluster, *words.split()) for words in (
+            "consume held --group g", "consume held --timeout 1h", "consume held* --timeout 5s", "get held k")}
+        try:
+            has(run(cluster, "get", "held", "k", "--timeout", "2s", code=75), 'transaction "held" is open')
+            for words, reader in readers.items():
+                said = checks.next_line(reader.stderr, f"`{words}` says what it waits for")
+                true('waiting for the open transaction "held"' in said, f"`{words}` says {said!r}")
+            has(run(cluster, "group", "show", "g"), 'transaction "held" holds records back')
+            within(5, lambda: metric(cluster, "transaction_oldest_open_seconds") >= 1, "the age is reported")
+            equal(metric(cluster, "transactions_open"), 1)
+        finally:
+            client.abort_transaction("held")
+        for words, reader in readers.items():
+            printed, said = reader.communicate(timeout=checks.HANG)
+            equal((printed, reader.returncode), ("held\tplain\n" if "*" in words else "plain\n", 0), f"`{words}` ({said!r})")
         equal(metric(cluster, "transaction_oldest_open_seconds"), 0)
+
+
+@check
+def a_member_names_a_transaction_that_was_not_named_at_its_start(cluster, raw):
+    cluster.create("twice")
+    producers = {name: Producer(raw, name, "twice").write(name.encode()) for name in ("first", "second")}
+    member = start(cluster, "consume", "twice", "--group", "twice")
+    for name, producer in producers.items():
+        try:
+            has(checks.next_line(member.stderr, f"the member names the transaction {name}"), f'open transaction "{name}"')
+        finally:
+            equal(producer.commit(), None)
+    equal((member.communicate(timeout=checks.HANG)[0], member.returncode), ("first\nsecond\n", 0))
 
 
 @check

@@ -29,6 +29,11 @@ def client(cluster, kind=distlog.Client, **options):
     return kind([node.address for node in cluster.nodes], ca=root.ca, cert=root.certificate, key=root.key, **options)
 
 
+def patient():
+    """For new clients that never give up an attempt because it is slow. Its outcome would be unknown to them."""
+    return unittest.mock.patch("distlog.cluster._FIRST_ATTEMPT", 3600)
+
+
 def raises(kind, function, text=""):
     try:
         found = function()

@@ -21,7 +21,7 @@ import distlog
 import servers
 from checks import equal, true, within
 from logclient import Client
-from python_client import raises
+from python_client import patient, raises
 from slowlink import SlowLink
 
 check = checks.Checks()
@@ -133,7 +133,7 @@ def a_refused_record_fails_alone(server):
            (distlog.Record(b"", timestamp=1 << 62), "INVALID_ARGUMENT")]
     records = bad + [(b"%d" % number, None) for number in range(200)]
     random.Random(1).shuffle(records)
-    with library(server, "refused") as client, client.producer() as producer:
+    with patient(), library(server, "refused") as client, client.producer() as producer:
         futures = [producer.send(record) for record, _ in records]
         raises(distlog.DistlogError, producer.flush, next(reason for _, reason in records if reason))
         equal([future.exception() and future.exception().reason for future in futures], [reason for _, reason in records])

@@ -12,7 +12,6 @@ import pickle
 import random
 import signal
 import sys
-import unittest.mock
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[3] / "Sources" / "Client" / "Python"))
@@ -24,17 +23,12 @@ import python_client
 import servers
 from checks import HANG, equal, true, within
 from logclient import Client
-from python_client import raises
+from python_client import patient, raises
 from python_outcomes import library
 from slowlink import SlowLink
 
 check = checks.Checks()
 VALUES = [b"%d" % number for number in range(7)]
-
-
-def patient():
-    """For new clients that never give up an attempt because it is slow."""
-    return unittest.mock.patch("distlog.cluster._FIRST_ATTEMPT", 3600)
 
 
 def single(workspace):

@@ -76,7 +76,7 @@ def denied(call, action, name):
 
 @check
 def letters_come_back_once_as_they_were_through_a_failover(workspace):
-    cluster = clusters.Cluster(workspace, flags=CREATING).start().await_followers()
+    cluster = clusters.Cluster(workspace, flags=[*CREATING, *clusters.CALM]).start().await_followers()
     leader = cluster.leader(HANG)
     client = Client(next(node for node in cluster.nodes if node is not leader))
     headers = [{"name": "trace", "value": b"t"}, {"name": "distlog-log", "value": b"its own"}]

@@ -105,6 +105,7 @@ def a_failing_record_blocks_its_slot_until_it_is_skipped(cluster):
     with member(cluster, "--group stuck --exec", 'n=$(cat); [ "$n" != 2 ] && echo "$n"', stdout=subprocess.PIPE) as one:
         equal([int(one.stdout.readline()) for _ in range(4)], [0, 1, 3, 5])
         within(20, lambda: "exited with code 1" in run(cluster, "group show stuck"), "the failure is shown")
+        within(20, lambda: show(cluster, "stuck")["lag"] == 2, "the other records are committed")
         equal(json.loads(run(cluster, "group skip stuck --yes -o json"))["skipped"]["offset"], 2)
         equal((one.stdout.read(), one.wait(60)), (b"4\n", 0))
 

@@ -9,7 +9,7 @@ import sys
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
 
 import checks
-import dev
+import clusters
 import servers
 
 check = checks.Checks()
@@ -19,7 +19,7 @@ check = checks.Checks()
 def workers_under_faults_write_each_invoice_once():
     variables = {**os.environ, "PYTHONPATH": servers.REPOSITORY / "Sources/Client/Python",
                  "DISTLOG_RAFT_ELECTION_TIMEOUT": "1s"}
-    done = subprocess.run([sys.executable, servers.REPOSITORY / "Examples/invoices/run.py", "--port", str(dev.first_port()),
+    done = subprocess.run([sys.executable, servers.REPOSITORY / "Examples/invoices/run.py", "--port", str(clusters.first_port()),
                            "--distlogd", servers.program("distlogd")], env=variables, stdout=subprocess.PIPE, text=True)
     print(done.stdout, file=sys.stderr)
     checks.equal(done.returncode, 0, "exit code")

@@ -25,7 +25,7 @@ import sites
 from checks import equal, true, within
 from distlog import DistlogError, Record
 from python_calls import connect, values
-from python_client import raises
+from python_client import patient, raises
 from python_groups import LONG, Panic, copy, prepare, state
 
 check = checks.Checks()
@@ -391,7 +391,7 @@ def main():
     checks.give_up_after(600)
     with servers.Workspace() as workspace:
         server = sites.Site(workspace).start()
-        with connect(server, timeout=LONG) as client:
+        with patient(), connect(server, timeout=LONG) as client:
             return check.run(server, client, only=sys.argv[1:])
 
 

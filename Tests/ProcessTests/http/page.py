@@ -11,10 +11,8 @@ import contextlib
 import json
 import os
 import pathlib
-import random
 import re
 import signal
-import socket
 import subprocess
 import sys
 import threading
@@ -57,7 +55,7 @@ class Dev:
     def __init__(self, workspace):
         self.certificates, self.folder = workspace.path / "dev" / "certs", workspace.path / "dev"
         self.process = subprocess.Popen(
-            [servers.program("distlogd"), "dev", "--data", self.folder, "--port", str(free_range())],
+            [servers.program("distlogd"), "dev", "--data", self.folder, "--port", str(clusters.first_port())],
             stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True, env=os.environ | {"DISTLOG_RAFT_ELECTION_TIMEOUT": clusters.CALM[1], "DISTLOG_RAFT_SLOW_DISK_TIMEOUT": "1h"})
         text = ""
         while "\nready " not in text:
@@ -98,18 +96,6 @@ class Node:
     def signal(self, number):
         found = subprocess.run(["pgrep", "-P", str(self.workspace.process.pid), "-f", f"id {self.id} "], capture_output=True, check=True)
         os.kill(int(found.stdout), number)
-
-
-def free_range():
-    """A port such that all nine that `dev` derives from it are free."""
-    while True:
-        first = random.randrange(10_000, 19_000)
-        try:
-            for port in [first + step + number for step in (0, 100, 200) for number in range(3)]:
-                socket.create_server(("127.0.0.1", port)).close()
-            return first
-        except OSError:
-            continue
 
 
 def until(page, selector, pattern, seconds=10):

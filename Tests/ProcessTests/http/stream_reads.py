@@ -20,6 +20,7 @@ import checks
 import logclient
 import servers
 import streams
+import testclock
 import web
 from checks import equal, true
 from streams import BYTES, JSON, Stream, has, must, offset
@@ -317,6 +318,7 @@ def a_follower_loses_its_stream_with_its_right(node):
 
 
 @check
+@testclock.idle_time()  # the server disconnects a follower that has not read for 60 s
 def a_slow_follower_is_held_back_and_loses_nothing(node):
     server = node.workspace.server("--listen-http", "127.0.0.1:0", data="slow").start()
     stream, client = Stream(server).having(), logclient.Client(server)

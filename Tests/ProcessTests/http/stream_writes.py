@@ -236,6 +236,11 @@ def the_default_log_is_a_stream_of_bytes(node):
         true("default" in answer.json()["detail"], "a sentence")
 
 
+def follow(client, **fields):
+    """A reader without a deadline, which would be in real time: a second of idle time can take 16."""
+    return client.stream(timeout=None, **fields)
+
+
 @check
 @testclock.idle_time()
 @testclock.with_date()
@@ -243,7 +248,7 @@ def a_stream_expires_unless_it_is_used(node):
     client = logclient.Client(node)
     kept = Stream(node)
     kept.put(stream_ttl=3)
-    reader = client.stream(log=kept.name, heartbeat_ms=1000)
+    reader = follow(client, log=kept.name, heartbeat_ms=1000)
     true(b"after 3 s without a read or write" in node.cluster.client("log", "show", kept.name), "the operator sees it")
     node.cluster.client("log", "set", kept.name, "--expires-in", "none")
     reader.cancel()
@@ -251,9 +256,9 @@ def a_stream_expires_unless_it_is_used(node):
     followed.put(stream_ttl=3)
     events = followed.events("offset=now")
     consumed.put(stream_ttl=3)
-    calls = [client.stream(log=consumed.name)]
+    calls = [follow(client, log=consumed.name)]
     in_order.put(stream_ttl=3)
-    calls.append(client.stream(logs=[in_order.name]))
+    calls.append(follow(client, logs=[in_order.name]))
     idle.put(stream_ttl=3)
     has(idle.head(), stream_ttl="3")
     equal(client.describe(idle.name).config.expire_idle_ms, 3000)
@@ -292,9 +297,9 @@ def a_reader_keeps_a_log_that_begins_to_expire_later(node):
         client.produce(large.name, bytes(500_000))
     events = followed.events("offset=now")
     small_window = stubs.channel(node.address, node.cluster.root, **{"grpc.http2.bdp_probe": 0})
-    calls = [client.stream(log=consumed.name, heartbeat_ms=1000), client.stream(logs=[in_order.name], heartbeat_ms=1000),
-             client.stream(logs=[recreated.name], on_truncated=pb.ON_TRUNCATED_EARLIEST, heartbeat_ms=1000),
-             rpc.LogStub(small_window).ConsumeStream(pb.ConsumeRequest(logs=[large.name, behind.name], start=pb.START_EARLIEST), timeout=60)]
+    calls = [follow(client, log=consumed.name, heartbeat_ms=1000), follow(client, logs=[in_order.name], heartbeat_ms=1000),
+             follow(client, logs=[recreated.name], on_truncated=pb.ON_TRUNCATED_EARLIEST, heartbeat_ms=1000),
+             rpc.LogStub(small_window).ConsumeStream(pb.ConsumeRequest(logs=[large.name, behind.name], start=pb.START_EARLIEST))]
     for call in calls:
         next(call)
     recreated.ask("DELETE", 204)

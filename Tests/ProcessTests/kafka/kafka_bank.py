@@ -103,6 +103,7 @@ class Tellers:
 
     def __init__(self, cluster, stack):
         self._cluster, self._stack, self.current = cluster, stack, {}
+        self.exit_codes = {teller.FENCED, teller.NEVER_OPENED, teller.REPLACED}
         for name in "ann", "bob", "cy":
             self.start(name)
 
@@ -115,7 +116,7 @@ class Tellers:
     def restart_ended(self):
         for name, process in self.current.items():
             if process.poll() is not None:
-                true(process.returncode in (teller.FENCED, teller.NEVER_OPENED), f"{name} ends with {process.returncode}")
+                true(process.returncode in self.exit_codes, f"{name} ends with {process.returncode}")
                 self.start(name)
 
     def frozen(self):
@@ -152,7 +153,8 @@ class Bank:
         for number in itertools.islice(self._numbers, count):
             (payer, payee), amount = self._chance.sample(range(ACCOUNTS), 2), self._chance.randrange(1, 1000)
             self.expected.update([(number, payer, -amount), (number, payee, amount)])
-            self._producer.produce("transfers", json.dumps([number, payer, payee, amount]), partition=number % PARTITIONS)
+            self._producer.produce("transfers", json.dumps([number, payer, payee, amount]), partition=number % PARTITIONS,
+                                   on_delivery=lambda error, _: equal(error, None, "the error of a transfer"))
         equal(self._producer.flush(seconds), 0, "transfers without a report")
 
     def fates(self):
@@ -161,7 +163,11 @@ class Bank:
 
     def audit(self):
         for port, seen in self.seen.items():
-            self.until(lambda seen=seen: len(seen) >= len(self.expected), f"all transfers are read over {port}")
+            # How long a backlog takes depends on the machine, so only a standstill fails.
+            while (count := len(seen)) < len(self.expected):
+                counts = {name: len(records) for name, records in self.seen.items()}
+                self.until(lambda seen=seen, count=count: len(seen) > count,
+                           f"more of {len(self.expected)} entries are read over {port}, after {counts}")
             self.compare(list(seen), port)
 
     def compare(self, records, where):
@@ -207,7 +213,7 @@ def play(bank, number):
     victim.send_signal(signal.SIGCONT)
     if fault == "replaced while frozen":
         bank.until(lambda: victim.poll() is not None, "the zombie ends")
-        equal(victim.returncode, teller.FENCED, "the zombie's exit code")
+        true(victim.returncode in (teller.FENCED, teller.REPLACED), f"the zombie ends with {victim.returncode}")
 
 
 @check

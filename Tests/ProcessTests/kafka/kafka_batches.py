@@ -85,6 +85,8 @@ class Ports:
     def __init__(self, cluster):
         self.cluster, self.node = cluster, cluster.leader()
         self.kafka, self.client, self.tls = cluster.raw(self.node), Client(self.node), cluster.tls()
+        # Without a wait, a Fetch ends before a large batch or a block of a pack that is no longer cached.
+        self.kafka.fetch = functools.partial(self.kafka.fetch, wait_ms=30_000)
 
     def create(self, topic, data=(), partitions=1, configs=None):
         equal(error(self.kafka.create(topic, partitions, configs)), None, f"error of creating {topic}")
@@ -202,7 +204,7 @@ def no_reader_gets_the_deleted_records_of_a_batch(ports):
 @check
 def zstd_is_converted_for_a_fetch_before_version_10(ports):
     for version in 4, 9, 10:
-        answer = ports.kafka.fetch("kept", version=version, wait_ms=30_000)  # Without a wait, it ends before a large batch.
+        answer = ports.kafka.fetch("kept", version=version)
         same(from_fetch(answer), RECORDS, f"version {version}")
         equal({CODECS[header(one).attributes] for one in batches(answer)}, set(CODECS if version >= 10 else CODECS[:-1]))
     same(from_fetch(ports.kafka.fetch("kept", END - 2, version=9)), RECORDS[-2:], "from within a batch")

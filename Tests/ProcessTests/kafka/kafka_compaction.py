@@ -185,6 +185,16 @@ def searches_sizes_and_deletions_count_remaining_records(_, __, kafka):
     equal(read(kafka, "plain", 11, version=10), [(END, b"n")])
 
 
+def wait_for_removals(client):
+    def removed():
+        return {log: client.describe(log).removed_records for log in expected}
+    expected = {topic + suffix: count for topic in TOPICS for suffix, count in (("", END - len(KEPT)), ("@1", 2))}
+    try:
+        within(60, lambda: removed() == expected, "the topics are compacted")
+    except AssertionError as failure:
+        raise AssertionError(f"{failure}: removed are {removed()}, expected {expected}") from None
+
+
 def main():
     checks.give_up_after(300)
     with servers.Workspace() as workspace:
@@ -196,8 +206,7 @@ def main():
                 write(kafka, topic, WRITTEN)
                 write(kafka, topic, "zZ", 1)
                 equal(replace(kafka, topic, own | AT_ONCE), None)
-            within(60, lambda: all([client.describe(log).removed_records for log in (topic, f"{topic}@1")] == [END - len(KEPT), 2]
-                                   for topic in TOPICS), "the topics are compacted")
+            wait_for_removals(client)
             return check.run(cluster, client, kafka, only=sys.argv[1:])
 
 

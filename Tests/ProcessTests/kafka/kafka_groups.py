@@ -18,6 +18,7 @@ import kafkas
 import servers
 import web
 from checks import equal, true, within
+from kafka_transactions import closes
 from kafkamembers import HOUR, Member, assignment, subscription
 from rawkafka import batch, error
 
@@ -82,6 +83,27 @@ def a_static_member_restarts_without_a_rebalance(cluster):
         {"member_id": "", "group_instance_id": name} for name in ("pod", "none")])
     equal(list(map(error, answer.members)), [None, "UNKNOWN_MEMBER_ID"])
     equal(describe(new.connection, "static").group_state, "Empty")
+
+
+@check
+def a_static_member_does_not_fence_itself(cluster):
+    abandoned = Member(cluster, "sole", "pod")
+    equal(abandoned.beat(), "UNKNOWN_MEMBER_ID")
+    live = Member(cluster, "sole", "pod").enter()
+    closes(abandoned.join)
+    equal(live.beat(), None, "after its delayed join")
+    live.names["member_id"] = ""
+    equal([live.beat(), live.sync()], ["UNKNOWN_MEMBER_ID"] * 2, "after it has dropped its id")
+    equal((live.enter().generation, live.leave(), delete(live.connection, "sole")), (1, None, None))
+
+
+@check
+def a_replaced_static_member_is_fenced_without_its_id(cluster):
+    old = Member(cluster, "replaced", "pod").enter()
+    new = Member(cluster, "replaced", "pod").enter()
+    old.names["member_id"] = ""
+    equal((old.beat(), new.beat()), ("FENCED_INSTANCE_ID", None))
+    equal((new.leave(), delete(new.connection, "replaced")), (None, None))
 
 
 @check

@@ -10,6 +10,7 @@ allocates in nearly every step of a loop. The long run has the sizes of docs/lim
 # long:
 
 import functools
+import os
 import pathlib
 import sys
 
@@ -37,7 +38,9 @@ class Counted(kafkas.Cluster):
         library = faults.compile_library(workspace.path, servers.REPOSITORY / "Tests/Load/allocations.c")
         self.file, self.tls = workspace.path / "allocations", functools.cache(self.tls)
         self.file.write_bytes(bytes(24))
-        self.nodes[0].wrapper = ["env", f"LD_PRELOAD={library}", f"ALLOCATIONS_FILE={self.file}"]
+        # Both define `clock_gettime`, so the test clock comes first.
+        libraries = ":".join(filter(None, [os.environ.get("LD_PRELOAD"), str(library)]))
+        self.nodes[0].wrapper = ["env", f"LD_PRELOAD={libraries}", f"ALLOCATIONS_FILE={self.file}"]
 
     def cost(self, work, *arguments):
         before = int.from_bytes(self.file.read_bytes()[16:], sys.byteorder)

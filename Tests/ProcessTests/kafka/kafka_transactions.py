@@ -1,10 +1,14 @@
 """Kafka's transactions, request by request. Usage: kafka_transactions.py [CHECK ...]"""
 
+import contextlib
 import functools
 import pathlib
 import sys
+import threading
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
+
+import confluent_kafka as confluent
 
 import checks
 import kafkas
@@ -324,7 +328,8 @@ def a_delayed_request_does_not_reach_the_next_transaction(cluster, kafka):
 def a_transaction_outlasts_its_leader_but_a_connection_does_not(cluster, kafka):
     first, second = leader(cluster), follower(cluster)
     one = producer(kafka, "moved").but(connection=cluster.raw(leader(cluster))).write(b"a")
-    abandoned = one.but()
+    abandoned, late = one.but(), Member(cluster, "moved", "pod")
+    equal(late.beat(), "UNKNOWN_MEMBER_ID")
 
     def lead(node):
         cluster.client("cluster", "transfer", node.id)
@@ -334,9 +339,41 @@ def a_transaction_outlasts_its_leader_but_a_connection_does_not(cluster, kafka):
     lead(second)
     equal(one.commit(), None)
     one.write(b"b")
+    Member(cluster, "moved", "pod").enter()
     lead(first)
     closes(abandoned.commit)
+    closes(late.join)
     equal((one.abort(), read(cluster, "moved")), (None, ([b"a", MARKER], 2, 2)))
+
+
+@check
+def librdkafka_sends_offsets_after_its_coordinator_has_left_the_brokers(cluster, kafka):
+    """Comes last, because it ends the leader. Without `PortLimits.afterAddOffsets`, the client hangs beyond any timeout."""
+    cluster.create("left")
+    client = confluent.Producer(cluster.librdkafka(transactional_id="left") | {"log_level": 0})
+    group = confluent.Consumer({"group.id": "left", "log_level": 0}).consumer_group_metadata()
+    client.init_transactions(checks.HANG)
+
+    def move(offset):
+        client.begin_transaction()
+        client.produce("left", b"a")
+        equal(client.flush(checks.HANG), 0, "records without a report")
+        client.send_offsets_to_transaction([confluent.TopicPartition("left", 0, offset)], group)
+        client.commit_transaction()
+    move(1)
+    cluster.client("cluster", "transfer", follower(cluster).id)
+    within(15, lambda: cluster.leader() is follower(cluster), "the leader has changed")
+    leader(cluster).kill()
+
+    def is_left_out():
+        with contextlib.suppress(confluent.KafkaException):
+            return len(client.list_topics("left", checks.HANG).brokers) == 2
+    within(15, is_left_out, "the client has dropped the old leader")
+    mover = threading.Thread(target=move, args=[2], daemon=True)
+    mover.start()
+    with cluster.raw() as new:
+        within(15, lambda: position(new, "left") == 2, "the offset is committed")
+    mover.join()
 
 
 if __name__ == "__main__":

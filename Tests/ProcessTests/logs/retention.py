@@ -50,7 +50,7 @@ def retention_removes_whole_segments_and_reads_below_the_start_fail(workspace):
                grpc.StatusCode.OUT_OF_RANGE, "OFFSET_TRUNCATED", start)
         expect(lambda: list(log.ConsumeStream(log_pb2.ConsumeRequest(offset=0), timeout=LONG)),
                grpc.StatusCode.OUT_OF_RANGE, "OFFSET_TRUNCATED", start)
-    true("removed the oldest segment of the log" in server.log(), "the server has not logged it")
+    within(5, lambda: "removed the oldest segment of the log" in server.log(), "the server logs it")
     equal(server.terminate(), 0, "exit code")
     server.start()
     with stubs.channel(server.address, workspace.certificate("root")) as channel:

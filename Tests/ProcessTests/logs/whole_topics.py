@@ -107,6 +107,16 @@ def no_name_is_cut(cluster, client):
 
 
 @check
+def an_atomic_append_reports_the_partitions_of_each_topic(cluster, client):
+    counts = {"of-three": 3, "of-two": 2}
+    for topic, count in counts.items():
+        client.create(topic, partitions=count)
+    equal([answer.partitions for answer in client.produce_all(*(request(topic, b"x") for topic in counts))], [3, 2])
+    for topic in counts:
+        client.delete(topic)
+
+
+@check
 def the_plain_name_says_that_it_means_partition_0(cluster, client):
     for topic, count, reported in ("three", 3, 3), ("one", 1, 0), ("plain", 0, 0):
         client.create(topic, partitions=count)

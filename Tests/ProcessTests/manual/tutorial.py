@@ -28,6 +28,7 @@ check = checks.Checks()
 LIBRARY = "Sources/Client/Python"
 PLACEHOLDERS = {"port": r"\d+", "token": r"[\w.-]+", "addresses": r"(?:127\.0\.0\.1:\d+,?){3}",
                 "time": r"(?:\d+ min )?[\d.,]+ [num]?s", "worker": r"\S+-\d+-[0-9a-f]+"}
+WAITING = re.compile(rf"^warning: no leader answers; waiting up to {PLACEHOLDERS['time']} more\n", re.M)
 # Instead of the installation: the tests' Python has all that the library needs.
 OFFLINE = f"ln -s {shlex.quote(sys.prefix)} venv; export PYTHONPATH={shlex.quote(str(servers.REPOSITORY / LIBRARY))}"
 
@@ -42,6 +43,8 @@ def follow(step, terminal, install=False):
     end = testclock.now() + checks.HANG
     while True:
         printed = terminal.run(step.commands)
+        if step.marker == "may wait for a leader":
+            printed = WAITING.sub("", printed)
         try:
             return step.compare(printed, PLACEHOLDERS)
         except AssertionError:

@@ -9,7 +9,6 @@ import pathlib
 import re
 import shutil
 import signal
-import socket
 import subprocess
 import sys
 import tempfile
@@ -18,6 +17,8 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
 
 import checks
 import clusters
+import servers
+import testclock
 import web
 from checks import equal, true, within
 
@@ -30,29 +31,12 @@ STOPPED_WITHIN = 30
 HTTP, HEALTH = 100, 200
 
 
-def first_port():
-    """The port of the first of three servers whose ports are all free."""
-    while True:
-        port = clusters.free_ports(1)[0]
-        held = []
-        try:
-            for number in range(3):
-                for distance in (0, HTTP, HEALTH):
-                    held.append(socket.create_server(("127.0.0.1", port + distance + number)))
-            return port
-        except OSError:
-            continue
-        finally:
-            for listener in held:
-                listener.close()
-
-
 class Dev:
     """A running `distlogd dev`, whose output goes to files."""
 
     def __init__(self, folder, *words, port=None, settings=None):
         self.folder = folder
-        self.port = port or first_port()
+        self.port = port or clusters.first_port()
         self.out, self.err = folder.with_suffix(".out"), folder.with_suffix(".err")
         with self.out.open("w") as out, self.err.open("w") as err:
             self.process = subprocess.Popen(
@@ -83,7 +67,7 @@ class Dev:
         """Runs commands in a shell with the settings that the program has printed for the user."""
         run = subprocess.run(
             ["bash", "-c", f"source {self.folder}/context.sh\n{commands}"], capture_output=True, text=True, timeout=60,
-            env={"PATH": "/usr/bin:/bin", "HOME": "/nonexistent"})
+            env={"PATH": "/usr/bin:/bin", "HOME": "/nonexistent", "DISTLOG_TIMEOUT": servers.CLIENT_TIMEOUT})
         equal(run.returncode, code, f"exit code of {commands}, which said {run.stderr}")
         return run.stdout
 
@@ -95,7 +79,7 @@ class Dev:
 def is_gone(process):
     try:
         return "\nState:\tZ" in pathlib.Path(f"/proc/{process}/status").read_text()
-    except FileNotFoundError:
+    except (FileNotFoundError, ProcessLookupError):
         return True
 
 
@@ -233,6 +217,7 @@ def init_creates_a_valid_configuration(work):
 
 
 if __name__ == "__main__":
+    testclock.start()
     checks.give_up_after(240)
     place = pathlib.Path(tempfile.mkdtemp(prefix="distlog-dev."))
     try:

@@ -61,7 +61,7 @@ def a_leader_and_a_follower_with_a_torn_write_accept_writes(workspace):
     follower.kill()
     tear(follower)
     follower.start()
-    true("torn write" in follower.log(), "the follower's log was cut")
+    within(10, lambda: "torn write" in follower.log(), "the follower's log was cut")
     producer.produce(20)
     equal(cluster.leader(), leader, "leader")
     third.start()
@@ -97,6 +97,7 @@ def a_loss_in_doubt_has_to_be_accepted_by_an_operator(workspace):
     follower.begin()
     cluster.leader(within=20)
     producer.produce(20)
+    cluster.await_same_end()
     for node in [leader, follower]:
         equal(judge(history, clusters.read_all(node)), [], node.id)
 

@@ -82,7 +82,7 @@ def a_server_that_knows_no_peers_gets_its_state_from_the_cluster(workspace):
     damage_checkpoints(first)
     producer.produce(10)
     first.start()
-    true("does not vote" in first.log(), "it reports that it does not vote")
+    within(10, lambda: "does not vote" in first.log(), "it reports that it does not vote")
     equal(sorted(server.id for server in servers_of(first).servers), [node.id for node in cluster.nodes])
     true(cluster.verify()["same"], "all servers have the same records")
     # It also knows what the producer has sent.
@@ -94,7 +94,7 @@ def a_server_that_knows_no_peers_gets_its_state_from_the_cluster(workspace):
     first.kill()
     damage_entry(first)
     first.start()
-    true("the damaged entries were restored" in first.log(), first.log()[-2000:])
+    within(10, lambda: "the damaged entries were restored" in first.log(), first.log()[-2000:])
     cluster.verify()
     for node in cluster.nodes:
         equal(judge(history, clusters.read_all(node, start), start), [], node.id)
@@ -123,7 +123,7 @@ def a_server_starts_if_the_others_have_removed_its_damaged_entries(workspace):
         producer.produce(10)
         known = len(node.log())
         node.start()
-        true("the damaged entries need no repair" in node.log()[known:], node.log()[known:])
+        within(10, lambda known=known: "the damaged entries need no repair" in node.log()[known:], node.log()[known:])
         cluster.verify()
         equal(judge(history, clusters.read_all(node, start), start), [], node.id)
     producer.close()

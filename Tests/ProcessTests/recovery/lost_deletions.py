@@ -40,6 +40,8 @@ def with_holes(workspace):
             client.produce_all(request("short", noise(size, seed)), *(request(name, b"x") for name in ("", "empty", "whole")))
         for _ in range(20):
             client.produce("busy", bytes(MIB // 4))
+        for node in holed, other:
+            Client(node).read("whole")  # it catches up; before that, it would pass for packed
         await_packing(cluster.nodes)
     for _ in range(5):
         client.produce_all(request("short", b"x"), request("", b"x"))

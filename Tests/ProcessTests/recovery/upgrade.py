@@ -106,7 +106,7 @@ def upgrade_cluster(old, new, end):
     use_programs(old)
     help_text = subprocess.run([servers.program("distlogd"), "serve", "--help"], capture_output=True, check=True).stdout
     if b"--raft-election-timeout" not in help_text:
-        return print("NOT TRIED: the earlier version does not support clusters")
+        return print("  does not apply: the earlier version does not support clusters")
     with servers.Workspace() as workspace:
         cluster = clusters.Cluster(workspace, flags=SMALL_SEGMENTS + clusters.CALM)
         history = History()
@@ -305,7 +305,7 @@ def streams_are_written_only_when_all_servers_know_them(old, new):
         leader = cluster.start().leader()
         use_programs(new)
         if leader.call(lambda channel: log_pb2_grpc.ClusterStub(channel).GetStatus(log_pb2.GetStatusRequest(), timeout=30)).feature_level >= 4:
-            return print("NOT TRIED: the earlier version knows streams")
+            return print("  does not apply: the earlier version knows streams")
         first, second = [node for node in cluster.nodes if node is not leader]
         for node in first, second, leader:
             node.terminate()
@@ -322,7 +322,7 @@ def streams_are_written_only_when_all_servers_know_them(old, new):
 @check
 def the_kafka_port_serves_once_the_upgrade_is_finished(old, new):
     if highest_level(old) >= 6:
-        return print("NOT TRIED: the earlier version has a Kafka port")
+        return print("  does not apply: the earlier version has a Kafka port")
     with servers.Workspace() as workspace:
         use_programs(old)
         cluster = kafkas.Cluster(workspace)

@@ -17,6 +17,7 @@ import subprocess
 import sys
 import tarfile
 import threading
+import timeit
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
 
@@ -385,10 +386,11 @@ def a_follower_serves_no_record_whose_deletion_was_acknowledged(workspace):
         equal(reader.read("", consistency=pb.READ_LINEARIZABLE, **begin), [b"x"], f"the records from {start} on")
 
 
-def alone(workspace, *names):
+def alone(workspace, *names, wrapper=()):
     """A cluster of one server, with these logs and a busy one."""
-    cluster = clusters.Cluster(workspace, count=1, expected=1, seeds=1, flags=FLAGS).start()
-    client = Client(cluster.leader(60))
+    cluster = clusters.Cluster(workspace, count=1, expected=1, seeds=1, flags=FLAGS)
+    cluster.nodes[0].wrapper += wrapper
+    client = Client(cluster.start().leader(60))
     for name in names:
         client.create(name)
     client.create("busy", retention_records=1)
@@ -403,13 +405,13 @@ def fill_and_pack(node):
 
 @check
 def a_consumer_of_many_small_packed_records_does_not_hold_up_others(workspace):
-    cluster, node, client = alone(workspace)
-    # Each request is an entry of its own, and so a piece of its own in a pack.
-    cluster.client("produce", "--batch", "1", "--max-in-flight", "1", text=b"x\n" * 3000, timeout=200)
+    cluster, node, client = alone(workspace, wrapper=["env", "-u", "TEST_CLOCK"])  # that clock can stretch 2 ms to 32
+    cluster.client("produce", "--batch", "1", "--max-in-flight", "1", text=b"x\n" * 3000, timeout=200)  # a piece for each request
     fill_and_pack(node)
-    sizes = [len(answer.records) for answer in client.stream(start=pb.START_EARLIEST, stop=pb.STOP_END, max_records=10_000, max_bytes=MIB)]
-    equal(sum(sizes), 3000, "records")
-    true(max(sizes) < 1500, f"the event loop has looked up {max(sizes)} pieces without a break")
+    read = lambda: [len(answer.records) for answer in client.stream(stop=pb.STOP_END, max_records=10_000, max_bytes=MIB)]
+    equal(sum(sizes := read()), 3000, "records")  # a break is due after 2 ms, in which an optimized server may read them all
+    cost = min(timeit.repeat(read, timer=node.cpu_seconds, number=1, repeat=10)) * max(sizes) / 3000  # with the least other work
+    true(max(sizes) < 1500 or cost < 0.008, f"{max(sizes)} pieces were looked up without a break, in {cost:.3f} s of CPU")
 
 
 @check

@@ -3,13 +3,16 @@
     transaction_state.py [CHECK ...]
 """
 
+import contextlib
 import json
+import os
 import pathlib
 import sys
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
 
 import checks
+import ext4
 import grpc
 import kafkas
 import servers
@@ -161,7 +164,12 @@ def removed_records_at_the_end_of_a_deleted_log_are_no_loss(cluster):
     answers = client.in_order("tail*", start=pb.START_EARLIEST, max_records=1)[1]
     first, last = (answer.position for answer in answers if answer.HasField("record"))
     groups = stopped_around(client, "tail", 1)
-    equal(one.write(b"aborted").abort(), None)
+    other = Producer(one.connection, "tail-other", "tail")
+    for each in [one, other] * 6:
+        each.write(b"aborted")
+    equal([one.abort(), other.abort(), one.write(b"again").abort()], [None] * 3)
+    cluster.nodes[0].terminate()
+    client = Client(cluster.start().await_brokers().leader())
     client.delete("tail")
     reports = [after(client, position, "tail*", heartbeat_ms=60_000) for position in (last, first)]
     equal(reports, [[("tail", "LOG_DELETED", 0)], [("tail", "LOG_DELETED", 1)]])
@@ -192,6 +200,30 @@ def transactions_outlast_packing_and_a_crash_but_not_a_restore(cluster):
     equal((client.read("kept"), one.connection.committed("kept", "kept").committed_offset), ([b"0", b"2", b"after"], 1))
     equal([one.commit(), other.commit(), other.send(b"late")], ["PRODUCER_FENCED"] * 2 + ["INVALID_PRODUCER_EPOCH"])
     equal([other.init(), other.write(b"4").commit()], [None] * 2)
+
+
+@check
+def the_end_of_a_transaction_can_be_repeated_on_a_full_disk(cluster):
+    (node,), small = cluster.nodes, cluster.workspace.path / "small"
+    small.mkdir()
+    if not ext4.namespace_possible(small):
+        print("NOT TRIED: transactions on a full disk, because no mount namespace can be made here")
+        return
+    node.kill()
+    node.data, node.wrapper = small / "data", [*ext4.namespace(), "sh", "-c", ext4.MOUNT, str(small)]
+    one = begin(cluster.start().await_brokers(), "full")[1].write(b"0")
+    other = Producer(one.connection, "other", "full").write(b"1")
+    with contextlib.suppress(OSError):
+        pathlib.Path(f"/proc/{node.pid}/root{small}/filler").write_bytes(bytes(24 << 20))
+    # The segment has space allocated ahead, and commands may use some of the reserve.
+    for size in 100_000, 4000:
+        true(any(one.send(os.urandom(size)) for _ in range(1000)), "records are not refused")
+    for size in 4000, 400:
+        true(any(error(one.connection.commit("full", "full", n % 2, metadata=str(n % 2) * size)) for n in range(1000)),
+             "offsets are not refused")
+    true(any(one.but(epoch=9).commit() != "PRODUCER_FENCED" for _ in range(1000)), "commands are not refused")
+    equal([one.commit(), one.commit(), other.abort(), other.abort()], [None] * 4)
+    true(all([one.abort(), other.commit(), one.but(epoch=9).commit()]), "another outcome or epoch passes for a repeat")
 
 
 if __name__ == "__main__":
