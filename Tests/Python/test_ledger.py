@@ -1,22 +1,31 @@
-"""The bookkeeping of a group's member in the Python library, under random orders of reads, handlers, commits and epochs."""
+"""The bookkeeping of a group's member in the Python library, under random and scripted orders of its events."""
 
 # test:
 
+import asyncio
+import functools
 import pathlib
 import random
 import sys
+import types
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Sources" / "Client" / "Python"))
+
+import grpc
 
 import checks
 from checks import equal, true
 from distlog.groups.ledger import Ledger
+from distlog.groups.session import Session
 from distlog.messages import message
-from distlog.types import message_of
+from distlog.types import DistlogError, message_of
 
 check = checks.Checks()
 GroupSlot, Response = message("log.v1.GroupSlot"), message("log.v1.ReadGroupResponse")
+Assignment = message("log.v1.GroupAssignment")
 SLOTS, END = 4, 80
+DAY_MS = 86_400_000
+FENCED = DistlogError(grpc.StatusCode.FAILED_PRECONDITION, "FENCED", "by the script")
 
 
 class World:
@@ -206,6 +215,122 @@ def gained_slots_are_not_read_beyond_the_memory_limit():
             batch = {"slots": [number], "positions": [number], "records": [{"value": bytes(2 << 20)}]}
             ledger.add(slots, Response(batches=[batch], positions=[number + 1]))
     equal(sum(len(slot.queue) for slot in ledger.slots.values()), 32)
+
+
+class Scripted(Session):
+    """A session with one handler, whose calls wait for `answer`. The source has three records, all in slot 0."""
+
+    def __init__(self):
+        join = {"config": {"logs": ["in"]}, "start": {"start": "START_EARLIEST"}}
+        super().__init__(types.SimpleNamespace(_message=message_of, _open=set()), "g", join, False, None)
+        self.loop, self.calls, self.started = asyncio.new_event_loop(), [], []
+        self.handler = types.SimpleNamespace(max_records=None, give=self.note_start)
+
+    def note_start(self, turn):
+        if turn:
+            self.started.append(turn.works[0].offset)
+
+    async def _call(self, method, wait=0, **fields):
+        if method == "ReadGroup" and min(fields["positions"]) < 3:
+            own = range(fields["positions"][0], 3) if fields["slots"][0] == 0 else []
+            batch = {"slots": [0] * len(own), "positions": own, "records": [{"offset": at} for at in own]}
+            return Response(batches=[batch], positions=[3] * len(fields["slots"]))
+        self.calls.append((method, future := self.loop.create_future()))
+        return await future
+
+    def settle(self):
+        """No task waits for a clock or a socket, so a fixed number of passes through the event loop is enough."""
+        for _ in range(100):
+            self.loop.run_until_complete(asyncio.sleep(0))
+        equal(self._failure, None, "the member's error")
+
+    def answer(self, method, outcome):
+        """Ends the oldest open call of a method."""
+        waiting = [future for name, future in self.calls if name == method and not future.done()]
+        true(waiting, f"{method} is called")
+        (waiting[0].set_exception if isinstance(outcome, Exception) else waiting[0].set_result)(outcome)
+        self.settle()
+
+    def end_turn(self, fails=False):
+        (turn,) = self.turns
+        if fails:
+            turn.fail(ValueError())
+        turn.done()
+        self.loop.call_soon(self.exchange, turn, self.handler)
+        self.settle()
+
+
+def assigned(generation, *slots, member=1):
+    """Each slot is an epoch and a position."""
+    return Assignment(group_id=1, member_id=member, generation=generation, session_ms=DAY_MS, processing_limit_ms=DAY_MS,
+                      feature_level=7, slots=[GroupSlot(slot=n, epoch=epoch, position=at) for n, (epoch, at) in enumerate(slots)])
+
+
+def scripted(script):
+    """Runs `script` with a member whose handler has the first record."""
+    @functools.wraps(script)
+    def run():
+        member = Scripted()
+        try:
+            member.exchange(None, member.handler)
+            member.loop.create_task(member.open())
+            member.settle()
+            member.answer("JoinGroup", assigned(1, (1, 0)))
+            script(member)
+        finally:
+            for task in asyncio.all_tasks(member.loop):
+                task.cancel()
+            member.settle()
+            member.loop.close()
+    return run
+
+
+@check
+@scripted
+def the_record_after_a_skipped_one_is_handled_once(member):
+    skipped = assigned(2, (2, 1))
+    member.end_turn(fails=True)
+    member.answer("HeartbeatGroup", skipped)
+    member.answer("CommitGroup", FENCED)
+    for _ in range(2):  # the regular heartbeat, and the one that asks for the positions
+        member.answer("HeartbeatGroup", skipped)
+    member.end_turn()
+    equal(member.started, [0, 1, 2])
+
+
+@check
+@scripted
+def a_member_goes_on_when_an_overtaken_commit_was_stored(member):
+    member.end_turn(fails=True)
+    member.answer("HeartbeatGroup", assigned(3, (3, 1)))
+    member.answer("CommitGroup", assigned(2, (2, 0)))
+    equal(member.started, [0, 1])
+
+
+@check
+@scripted
+def a_commit_of_an_ended_session_does_not_hold_up_the_next(member):
+    member.end_turn(fails=True)
+    member.answer("HeartbeatGroup", assigned(2, (2, 1)))
+    member.answer("HeartbeatGroup", FENCED)
+    member.answer("JoinGroup", assigned(4, (3, 1), member=2))
+    equal(member.started, [0, 1])
+    member.answer("CommitGroup", FENCED)
+    member.end_turn()
+    equal(member.started, [0, 1, 2])
+
+
+@check
+@scripted
+def a_heartbeat_from_before_a_refusal_does_not_bring_back_committed_records(member):
+    member.end_turn()
+    member.answer("CommitGroup", assigned(2, (1, 1), (1, 0)))
+    member.end_turn()
+    member.end_turn()
+    member.answer("CommitGroup", FENCED)  # for slot 1, which has a new epoch
+    member.answer("HeartbeatGroup", assigned(2, (1, 0), (1, 0)))
+    member.answer("HeartbeatGroup", assigned(3, (1, 1), (2, 0)))
+    equal(member.started, [0, 1, 2, 1])
 
 
 if __name__ == "__main__":

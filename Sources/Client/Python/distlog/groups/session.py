@@ -64,6 +64,7 @@ class Session:
         self.is_stopping = False
         self._sent: tuple[Commit, int] | None = None  # the commit without a response, and its member
         self._is_sent_outdated: bool = False  # a slot of that commit is lost or has a new epoch
+        self._drops: int = 0  # how often a refused commit has made the member forget its positions
         self._failure: BaseException | None = None
         self.dead_letters: int = 0
         self._tracebacks: Tracebacks = Tracebacks()
@@ -296,13 +297,15 @@ class Session:
                     raise
 
     async def _heartbeat(self, wait: float) -> None:
-        member, sent = self._member, time.monotonic()
+        member, drops, sent = self._member, self._drops, time.monotonic()
         # The watchdog holds handlers to the processing limit, and the servers a member whose loop was left.
         busy = max((sent - turn.began for turn in self.turns if turn.is_left), default=0)
         is_leaving = self.is_stopping and not self.has_crashed
         try:
-            self._adopt(await self._call("HeartbeatGroup", wait, member_id=member, generation=self._generation,
-                                         busy_ms=int(busy * 1000), takes_redrives=True, leaving=is_leaving), sent)
+            assignment = await self._call("HeartbeatGroup", wait, member_id=member, generation=self._generation,
+                                          busy_ms=int(busy * 1000), takes_redrives=True, leaving=is_leaving)
+            if drops == self._drops:  # otherwise its positions may be from before the latest commits
+                self._adopt(assignment, sent)
         except DistlogError as error:
             if error.reason != "FENCED":
                 raise
@@ -343,6 +346,7 @@ class Session:
                     self._refused(commit, error)
                 elif member == self._member:
                     # An earlier attempt may have been stored, so only the servers know the positions.
+                    self._drops += 1
                     self._ledger.assign([])
                     await self._heartbeat(wait=0)
             else:
