@@ -209,9 +209,12 @@ def reads_fail_with_the_store_and_recover_with_it(scene):
             begun = begin(scene)
             true(all(group.lag > 0 for group in scene.groups.ListGroups(pb.ListGroupsRequest(), HANG).groups), "no group is done")
             all_fail(begun, grpc.StatusCode.UNAVAILABLE, "NOT_READY")
-    # A Fetch may still get the failure of a load that an earlier one has started.
-    checks.within(20, lambda: not any([future.exception() for future, _ in begin(scene).values()]), "no read fails")
-    all_succeed(begin(scene))
+
+    def without_failures():
+        # A Fetch may get the failure of an earlier one's load, even after a success: each event loop keeps its own.
+        begun = begin(scene)
+        return not any([future.exception() for future, _ in begun.values()]) and begun
+    all_succeed(checks.within(20, without_failures, "no read fails"))
 
 
 @check

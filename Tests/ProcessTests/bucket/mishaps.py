@@ -185,7 +185,8 @@ def a_follower_reports_a_leader_without_a_bucket(workspace, store):
     follower.flags = [*follower.flags, *bucket.flags(interval="200ms")]
     hand_over(cluster.start_without_timeouts(), without)
     within(30, lambda: "BUCKET_BEHIND" in alarms(follower), "there is an alarm")
-    true(b"the leader has no bucket.url, so" in cluster.client("cluster", "status"), "it has the cause")
+    # The leader leaves out a report that takes more than a second.
+    within(30, lambda: b"the leader has no bucket.url, so" in cluster.client("cluster", "status"), "it has the cause")
     hand_over(cluster, follower)
     within(30, lambda: "BUCKET_BEHIND" not in alarms(follower), "the alarm ends")
     for node in cluster.nodes:

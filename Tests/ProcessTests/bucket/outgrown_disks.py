@@ -104,8 +104,10 @@ def over_kafka(cluster, count):
 def is_complete(node, history):
     with contextlib.suppress(grpc.RpcError):
         client = Client(node)
+        # In this order: a snapshot that does not wait for the bucket brings the end offset, and leaves a gap.
+        end = client.offsets("history")[1]
         status = rpc.ClusterStub(client.channel).GetStatus(pb.GetStatusRequest(), timeout=LONG)
-        return client.offsets("history")[1] == history.count and "INCOMPLETE" not in [alarm.kind for alarm in status.alarms]
+        return end == history.count and "INCOMPLETE" not in [alarm.kind for alarm in status.alarms]
 
 
 def received_bytes(node):

@@ -91,7 +91,13 @@ def small_objects_are_merged_and_garbage_goes(cluster, bucket):
         bucket.put(name, b"not of this leader")
     for value in KEPT:
         client.produce("kept", value)
-        true(await_state(leader).objects <= 3, "there are few objects")
+        await_state(leader)
+
+    def is_merged():
+        # Only a round with new entries merges, and not if they arrive between its cleaning and its packing.
+        client.produce("default", b"new")
+        return await_state(leader).objects <= 3
+    within(30, is_merged, "all objects are merged, except the newest and an empty first one")
     within(30, lambda: failed not in bucket.list(), "an earlier leader's failed upload is deleted")
     await_rounds(bucket)
     true({running, "notes.txt"} <= set(bucket.list()), "a later leader's upload and a foreign object stay")
