@@ -3,6 +3,7 @@ import GRPCWire
 import LogAPI
 import Protobuf
 import RPC
+import Synchronization
 import TestSupport
 import Testing
 
@@ -69,14 +70,23 @@ import Testing
   }()
 
   @Test func `a failed request counts as not written only if its error proves it`() async throws {
+    let received = Mutex<Set<Int>>([])
     let method = RPCMethod.produce { _ in
-      Script { message, _, call in call.finish(Self.cases[Self.number(in: message)].status) }
+      Script { message, _, call in
+        let number = Self.number(in: message)
+        received.withLock { _ = $0.insert(number) }
+        call.finish(Self.cases[number].status)
+      }
     }
     // The client repeats requests that were not written until the timeout.
     try await ScriptedServer.with([method], timeout: .milliseconds(300)) { client in
       for (number, one) in Self.cases.enumerated() {
-        let error = await #expect(throws: DistlogError.self) {
-          try await client.produce([ClientRecord("\(number)")])
+        var error: DistlogError?
+        // On a busy machine, the timeout can pass before the request is sent.
+        for _ in 0..<100 where !received.withLock({ $0.contains(number) }) {
+          error = await #expect(throws: DistlogError.self) {
+            try await client.produce([ClientRecord("\(number)")])
+          }
         }
         let saysNotWritten = error?.isOutcomeUnknown == false
         #expect(!saysNotWritten || !one.mayBeWritten, "\(one.status)")
