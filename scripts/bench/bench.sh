@@ -7,7 +7,7 @@
 #   DISTLOG_BENCH_SECONDS   how long to measure each row (default 4; with PEERS 1.5)
 #   DISTLOG_BENCH_PARTS     runs only these parts, and keeps the results of the others: pair-1, pair-2 and so on, peer-NAME,
 #                           groups, followers, kafka, memory, failover, readers, large-log, references, curves; or only: report
-#   DISTLOG_BENCH_OLD       a folder with distlogd of 1.0.0, to which the targets refer (default: scripts/build/old.sh builds it)
+#   DISTLOG_BENCH_OLD       a folder with distlogd of 1.1.0, to which the targets refer (default: scripts/build/old.sh builds it)
 #   DISTLOG_BENCH_FOLDER    where the data goes, on the disk to measure (default: bench/data)
 #   DISTLOG_BIN_DIR         where the programs are (default: the release build)
 set -euo pipefail
@@ -25,7 +25,7 @@ for script in ${systems:+"$systems"/*/run.sh}; do
 done
 seconds=${DISTLOG_BENCH_SECONDS:-$([ $# -gt 0 ] && echo 1.5 || echo 4)}
 tools=${DISTLOG_BIN_DIR:-$(swift build -c release --show-bin-path)}
-old=${DISTLOG_BENCH_OLD:-$(scripts/build/old.sh 1.0.0)}
+old=${DISTLOG_BENCH_OLD:-$(scripts/build/old.sh 1.1.0)}
 clean_up_at_exit
 make_work_folder 16
 out=bench/out

@@ -32,15 +32,15 @@ PEER_ROWS = [
 ] + [("etcd.*,txn of 100 puts,128,8", "etcd", PIPELINED), ("etcd.*,range linearizable b1000,128,1", "etcd", "consume, batches, one stream"),
      *((f"etcd.*,put,128,{count}", "etcd", f"produce, 128 B, {count} in flight") for count in (1, 64, 256))]
 
-# (title, row, figure, target as a ratio to 1.0.0). A target of 1 means "not worse".
+# (title, row, figure, target as a ratio to 1.1.0). A target of 1 means "not worse".
 TARGETS = [
-    ("256 callers, one record a call", CALLERS, RATE, 2),
-    ("64 callers", "produce, 128 B, 64 in flight", RATE, 2),
-    ("1 caller, p50", ALONE, "p50", 0.65),
-    ("pipelined produce, 8 connections", PIPELINED, RATE, 1.5),
-    ("pipelined produce, 1 KiB", "pipelined produce, 1 KiB, 8 connections", RATE, 1.5),
-    ("CPU of all servers, pipelined", PIPELINED, CPU, 0.67),
-    ("10,000 logs in turn", "pipelined, 10000 logs in turn", RATE, 2),
+    ("256 callers, one record a call", CALLERS, RATE, 1),
+    ("64 callers", "produce, 128 B, 64 in flight", RATE, 1),
+    ("1 caller, p50", ALONE, "p50", 0.7),
+    ("pipelined produce, 8 connections", PIPELINED, RATE, 1),
+    ("pipelined produce, 1 KiB", "pipelined produce, 1 KiB, 8 connections", RATE, 1),
+    ("CPU of all servers, pipelined", PIPELINED, CPU, 1),
+    ("10,000 logs in turn", "pipelined, 10000 logs in turn", RATE, 1),
     ("pipelined produce, 1 connection", "pipelined produce, 128 B, 1 connection", RATE, 1),
     ("consume in batches", "consume, batches, one stream", RATE, 1),
     ("consume, one record a message", "consume, one record a message, one stream", RATE, 1),
@@ -92,8 +92,8 @@ class Results:
 
 
 def compared(title, figure, ratios, target=1, is_rate=False, ahead=None):
-    """A line whose target is a ratio to 1.0.0."""
-    wanted = "not worse" if target == 1 else f"{target} x 1.0.0"
+    """A line whose target is a ratio to 1.1.0."""
+    wanted = "not worse" if target == 1 else f"{target} x 1.1.0"
     if not ratios:
         return Line(title, figure, wanted, None, ahead or {})
     ratio, margin = statistics.median(ratios), ACCEPTED_LOSS if target == 1 else 0
@@ -127,9 +127,9 @@ def lines(results):
 
 def leader_limit(results):
     rows = []
-    for title, name, key, target in TARGETS:
+    for title, name, key, _ in TARGETS:
         runs = [row for row in results.pairs.new.get(name, {}).values() if row["records"] and "leaderMicrosecondsPerRecord" in row]
-        if runs and key == RATE and target > 1:
+        if runs and key == RATE and not re.search("^consume|1 connection", name):
             leader = statistics.median(row["leaderMicrosecondsPerRecord"] for row in runs)
             thread = statistics.median(1e6 * row["serverBusiestThread"] / row[RATE] for row in runs)
             stored = statistics.median(row["storedBytesPerRecord"] for row in runs) / 3
@@ -182,10 +182,10 @@ def summary(results):
         f"{sum(bool(each.is_reached) for each in found)} of {sum(each.is_reached is not None for each in found)} targets are reached.")
     rows = [[each.title, each.figure, each.to_old, *factors(each, systems),
              each.target, {True: "yes", False: "no", None: "not compared"}[each.is_reached]] for each in found]
-    note = f"Medians of {len(results.rounds)} pairs with 1.0.0, and the range of their ratios; records have 128 bytes; CPU and disk are for one record."
+    note = f"Medians of {len(results.rounds)} pairs with 1.1.0, and the range of their ratios; records have 128 bytes; CPU and disk are for one record."
     if systems:
         note += "\nA factor under another system says how many times better distlog is; each was measured once between the pairs."
-    head = ["Three servers", "distlog", "to 1.0.0", *systems, "target", "reached"]
+    head = ["Three servers", "distlog", "to 1.1.0", *systems, "target", "reached"]
     return "\n\n".join([sentence, table(head, rows, left={0, len(head) - 2, len(head) - 1}), note])
 
 
