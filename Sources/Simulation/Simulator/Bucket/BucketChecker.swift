@@ -16,6 +16,8 @@ struct BucketChecker {
   var mayClaim: Set<Int> = []
   /// Owner numbers under which a manifest was committed after a take-over. One may have been on its way.
   private var lateOwners: Set<UInt64> = []
+  /// Deleted manifests. A delayed upload can bring one back until the next collection, which no writer can prevent.
+  private var expired: Set<ObjectName> = []
 
   init(_ store: SimulatedStore) { self.store = store }
 
@@ -91,9 +93,12 @@ struct BucketChecker {
     for manifest in remaining where manifest.objects.contains(where: { $0.name == name }) {
       throw Breach("invariant 5: \(name) is deleted, but \(manifest.name) lists it")
     }
+    if name.kind == .manifest { expired.insert(name) }
   }
 
-  var remaining: [Manifest] { committed.filter { store.objects["\($0.name)"] != nil } }
+  var remaining: [Manifest] {
+    committed.filter { store.objects["\($0.name)"] != nil && !expired.contains($0.name) }
+  }
 
   /// Checks a server that has evicted these entries, and so given up its copy of the `local` ones.
   func checkEviction(
