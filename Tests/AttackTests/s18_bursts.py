@@ -24,7 +24,7 @@ INIT_PRODUCER = "/log.v1.Producers/InitProducer"
 COMMIT, LIST_CURSORS = "/log.v1.Cursors/CommitCursor", "/log.v1.Cursors/ListCursors"
 AT_ONCE = 250  # streams of a connection
 CONNECTIONS = 130 if attack.STRICT else 40
-SLOWEST = 0.5  # seconds that another client may wait in a benchmark
+SLOWEST = 0.2  # seconds that another client may wait in a benchmark; a longer stall can cause an election
 MOST_WORK = 5.0  # CPU seconds that the leader may spend before that client has its turn
 check = checks.Checks()
 

@@ -5,6 +5,17 @@ import Testing
 @Suite struct DueQueueTests {
   private final class Item {}
 
+  @Test(arguments: [0, 1]) func `elements beyond the limit stay for the next time`(step: UInt64) {
+    let items = (0..<5).map { _ in Item() }
+    var queue = DueQueue<Int>()
+    for (number, item) in items.enumerated() {
+      queue.set(number, due: UInt64(number) * step, id: ObjectIdentifier(item))
+    }
+    let batches = (0..<3).map { _ in queue.pop(through: 9, atMost: 2) }
+    #expect(batches.map(\.count) == [2, 2, 1])
+    #expect(batches.joined().sorted() == Array(items.indices))
+  }
+
   @Test func `elements come out when they are due, whatever was removed or replaced`() {
     let items = (0..<200).map { _ in Item() }
     var (queue, model) = (DueQueue<Int>(), [Int: UInt64]())

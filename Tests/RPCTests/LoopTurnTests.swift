@@ -143,6 +143,18 @@ struct LoopTurnTests {
     #expect(done == ["read 0", "read 1", "write 0", "read 2", "write 1"])
   }
 
+  @Test func `work of timers that are due one after another waits for a poll`() {
+    var done: [Int] = []
+    for number in 0..<100 {
+      loop.turns.run(for: "a") { done.append(number) }
+      eventLoop.run()
+    }
+    #expect(done.count == LoopTurns.maxRenewals)
+    loop.turns.takeTurn()
+    #expect(done == Array(0..<100))
+    #expect(loop.turns.mayRunNow)
+  }
+
   /// Runs turns. Returns the most work that one of them has done, or the read before them.
   private func mostWorkOfOneTurn() -> Int {
     var most = clock.done.count

@@ -23,6 +23,9 @@ package final class LoopTurns {
   static let chunksPerTurnAlone = 10
   /// Maximum time for client input between two polls of the sockets: about 1% of the election timeout.
   static let inputTime = TimeAmount.milliseconds(4)
+  /// How often work gets a new `inputTime` without proof that the loop has polled. It does not poll while a timer is due, so
+  /// thousands of timers that each start a little work could keep it from its sockets.
+  static let maxRenewals: Int = 8
 
   private enum Background {
     case idle
@@ -42,6 +45,8 @@ package final class LoopTurns {
   /// Times from which on input and work have to wait. nil: no input, or no work, since the last poll of the sockets.
   private var inputEnd: NIODeadline?
   private var workEnd: NIODeadline?
+  /// How often `workEnd` was set since the last turn or input.
+  private var renewals: Int = 0
   private lazy var tickQueue: TickQueue = .of(eventLoop)
   private let nextTurn: AfterPoll
   private var isTurnPending = false
@@ -108,7 +113,10 @@ package final class LoopTurns {
   func isInputOverdue() -> Bool { isInputOver(by: Self.inputTime) }
 
   /// Whether input from a client may be processed at once. If not, the connection has to wait for its turn.
-  func hasTimeForInput() -> Bool { receivers.isEmpty && !isInputOver() }
+  func hasTimeForInput() -> Bool {
+    renewals = 0
+    return receivers.isEmpty && !isInputOver()
+  }
 
   private func isInputOver(by margin: TimeAmount = .zero) -> Bool {
     let now = clock()
@@ -119,14 +127,16 @@ package final class LoopTurns {
 
   private func isWorkOver() -> Bool {
     let now = clock()
-    let end = workEnd ?? newEnd(now)
-    workEnd = end
-    return now >= end
+    if let workEnd { return now >= workEnd }
+    guard renewals < Self.maxRenewals else { return true }
+    renewals += 1
+    workEnd = newEnd(now)
+    return false
   }
 
   private func newEnd(_ now: NIODeadline) -> NIODeadline {
     if inputEnd == nil, workEnd == nil {
-      // The event loop runs this task after it has read all sockets that have data. Then it polls again.
+      // The event loop runs this task after it has read all sockets that have data.
       tickQueue.add { (self.inputEnd, self.workEnd) = (nil, nil) }
     }
     return now + Self.inputTime
@@ -142,6 +152,7 @@ package final class LoopTurns {
 
   /// Runs one turn: some output, some input, some work.
   func takeTurn() {
+    renewals = 0
     if background == .ended { startJob() }
     for _ in 0..<(senders.count > 1 ? Self.chunksPerTurn : Self.chunksPerTurnAlone) {
       senders.popFirst()?.sendChunk()

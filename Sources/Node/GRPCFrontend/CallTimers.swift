@@ -7,6 +7,10 @@ import RPC
 /// SwiftNIO's own timers do not suit thousands of calls: cancelling one searches all others, and the event loop reads no
 /// socket while any is due. These share one timer, and run when it is their caller's turn.
 final class CallTimers {
+  private static let maxAtOnce: Int = 1000
+  /// Lets the event loop read its sockets, even if more timers are due already.
+  private static let pause: TimeAmount = .milliseconds(1)
+
   private let eventLoop: any EventLoop
   private var queue = DueQueue<(call: ServerCall, body: () -> Void)>()
   private var timer: (due: UInt64, task: Scheduled<Void>)?
@@ -21,16 +25,18 @@ final class CallTimers {
 
   func cancel(for call: ServerCall) { queue.remove(ObjectIdentifier(call)) }
 
-  private func arm() {
+  private func arm(notBefore earliest: UInt64 = 0) {
     guard let due = queue.next, due < timer?.due ?? .max else { return }
     timer?.task.cancel()
-    let task = eventLoop.assumeIsolated().scheduleTask(deadline: .uptimeNanoseconds(due)) {
-      self.timer = nil
-      for (call, body) in self.queue.pop(through: NIODeadline.now().uptimeNanoseconds) {
-        call.runFairly(body)
-      }
-      self.arm()
-    }
-    timer = (due, task)
+    let deadline: NIODeadline = .uptimeNanoseconds(max(due, earliest))
+    timer = (due, eventLoop.assumeIsolated().scheduleTask(deadline: deadline, fire))
+  }
+
+  private func fire() {
+    timer?.due = 0  // so that the bodies do not arm it
+    let now: UInt64 = NIODeadline.now().uptimeNanoseconds
+    for (call, body) in queue.pop(through: now, atMost: Self.maxAtOnce) { call.runFairly(body) }
+    timer = nil
+    arm(notBefore: (NIODeadline.now() + Self.pause).uptimeNanoseconds)
   }
 }

@@ -1,24 +1,26 @@
 /// Elements in the order of a number at which they are due, such as an offset or a time. A binary heap that knows where
 /// each element is, so that removing one takes logarithmic time, too.
-package struct DueQueue<Element> {
-  private var heap: [(due: UInt64, id: ObjectIdentifier, element: Element)] = []
-  private var places: [ObjectIdentifier: Int] = [:]
+///
+/// Inlinable, because generic code takes several times as long to move an element.
+@usableFromInline package struct DueQueue<Element> {
+  @usableFromInline var heap: [(due: UInt64, id: ObjectIdentifier, element: Element)] = []
+  @usableFromInline var places: [ObjectIdentifier: Int] = [:]
 
-  package init() {}
+  @usableFromInline package init() {}
 
   package var isEmpty: Bool { heap.isEmpty }
   /// The lowest number of any element.
-  package var next: UInt64? { heap.first?.due }
+  @inlinable package var next: UInt64? { heap.first?.due }
 
   /// Adds an element, or replaces the one with this id.
-  package mutating func set(_ element: Element, due: UInt64, id: ObjectIdentifier) {
+  @inlinable package mutating func set(_ element: Element, due: UInt64, id: ObjectIdentifier) {
     remove(id)
     heap.append((due, id, element))
     restoreOrder(at: heap.count - 1)
   }
 
   @discardableResult
-  package mutating func remove(_ id: ObjectIdentifier) -> Element? {
+  @inlinable package mutating func remove(_ id: ObjectIdentifier) -> Element? {
     guard let place = places.removeValue(forKey: id) else { return nil }
     heap.swapAt(place, heap.count - 1)
     let removed = heap.removeLast()
@@ -27,21 +29,24 @@ package struct DueQueue<Element> {
   }
 
   /// Removes and returns the elements that are due at `limit` or before, in order.
-  package mutating func pop(through limit: UInt64) -> [Element] {
+  @inlinable package mutating func pop(through limit: UInt64, atMost most: Int = .max) -> [Element]
+  {
     // The followers of a log all wait for the same record.
-    if let next, next <= limit, heap.allSatisfy({ $0.due == next }) {
+    if let next, next <= limit, heap.count <= most, heap.allSatisfy({ $0.due == next }) {
       defer { self = DueQueue() }
       return heap.map { $0.element }
     }
     var found: [Element] = []
-    while let id = next ?? 0 <= limit ? heap.first?.id : nil, let element = remove(id) {
+    while found.count < most, let id = next ?? 0 <= limit ? heap.first?.id : nil,
+      let element = remove(id)
+    {
       found.append(element)
     }
     return found
   }
 
   /// Moves the element at `start` up or down to where it belongs.
-  private mutating func restoreOrder(at start: Int) {
+  @inlinable mutating func restoreOrder(at start: Int) {
     var place = start
     func move(to other: Int) {
       heap.swapAt(place, other)
