@@ -136,7 +136,7 @@ struct Ownership<D: Disk> {
     }
   }
 
-  /// If the manifest exists after the claim, the owner before deletes none of its objects: see `Garbage`.
+  /// If the manifest has not expired after the claim, the owner before deletes none of its objects: see `Garbage`.
   private func open(as number: UInt64) -> Step<D> {
     .request {
       session.whyNotOwned = nil
@@ -176,10 +176,18 @@ struct Ownership<D: Disk> {
     return try then()
   }
 
+  /// A delayed upload can bring back a manifest whose objects are deleted. All markers up to it were deleted before.
+  private func hasExpired(_ name: ObjectName) throws -> Bool {
+    let page: ObjectList = try session.store.list(RestoreMarker.prefix, after: nil)
+    let oldest: ObjectName? = page.items.compactMap { RestoreMarker($0.name)?.manifest }.min()
+    return oldest.map { name < $0 } ?? false
+  }
+
   /// Nil if all local entries have to be uploaded.
   private func readManifest(isOwn: Bool) throws -> Manifest? {
     guard let name = committed else { return nil }
-    let bytes: [UInt8]? = try session.read(name)
+    var bytes: [UInt8]? = try session.read(name)
+    if !isOwn, bytes != nil, try hasExpired(name) { bytes = nil }
     var fault: String = "\(name) has expired or is lost"
     session.damaged[name] = nil
     do throws(CommitLogError) {

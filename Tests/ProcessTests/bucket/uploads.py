@@ -190,9 +190,15 @@ def a_drill_whose_manifest_has_expired_cannot_take_over(cluster, bucket):
     leader = cluster.leader()
     with single(cluster, bucket.another_proxy(), "--bucket-local-bytes", "0", restores=True) as drill:
         true(Client(drill).read("kept") == [*KEPT, b"late"], "the restored server has all records")
+        name = await_state(leader).manifest
+        manifest = bucket.get(name)
         Client(leader).produce("default", b"new")
         await_tidy(leader, bucket)
         cluster.client("bucket", "take-over", "--yes", servers_at=drill.address, code=12, says="has expired")
+        # A delayed upload brings it back, and the owner does not get to delete it again.
+        with bucket.proxy.down(only=lambda request: request.name == name):
+            bucket.put(name, manifest)
+            cluster.client("bucket", "take-over", "--yes", servers_at=drill.address, code=12, says="has expired")
     equal(len(bucket.list("owners/")), 3, "owners")
 
 
