@@ -34,6 +34,7 @@ final class FairInput: ChannelDuplexHandler {
   func channelRead(context: ChannelHandlerContext, data: NIOAny) {
     let bytes = unwrapInboundIn(data)
     if waiting.readableBytes == 0 { waiting = bytes } else { waiting.writeImmutableBuffer(bytes) }
+    connection?.loop.turns.notePoll()
     resume()
     guard waiting.readableBytes > 0 else { return }
     if memory == nil { memory = connection?.memory() }

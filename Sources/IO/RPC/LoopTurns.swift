@@ -114,9 +114,12 @@ package final class LoopTurns {
 
   /// Whether input from a client may be processed at once. If not, the connection has to wait for its turn.
   func hasTimeForInput() -> Bool {
-    renewals = 0
+    notePoll()
     return receivers.isEmpty && !isInputOver()
   }
+
+  /// To be called for input from a socket, which proves that the loop has polled.
+  package func notePoll() { renewals = 0 }
 
   private func isInputOver(by margin: TimeAmount = .zero) -> Bool {
     let now = clock()
@@ -152,7 +155,7 @@ package final class LoopTurns {
 
   /// Runs one turn: some output, some input, some work.
   func takeTurn() {
-    renewals = 0
+    notePoll()
     if background == .ended { startJob() }
     for _ in 0..<(senders.count > 1 ? Self.chunksPerTurn : Self.chunksPerTurnAlone) {
       senders.popFirst()?.sendChunk()

@@ -92,6 +92,7 @@ final class KafkaConnection: ChannelDuplexHandler {
     port.log.receivedBytes.add(bytes.readableBytes, ordering: .relaxed)
     memory.count(bytes.readableBytes)
     received.append(bytes)
+    port.turns.notePoll()
     advance()
   }
 
