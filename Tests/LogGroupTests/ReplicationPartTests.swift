@@ -49,9 +49,21 @@ import Testing
   @Test func `a postponed snapshot is acknowledged until it is installed, once`() {
     var receiver = SnapshotReceiver()
     receiver.postpone(snapshot)
-    expect(receiver.resume(mayInstall: false), .acknowledge(session: 1, received: 3))
-    expect(receiver.resume(mayInstall: true), .install(snapshot))
-    expect(receiver.resume(mayInstall: true), .ignore)
+    expect(
+      receiver.resume(mayInstall: false, lacksSpace: false), .acknowledge(session: 1, received: 3))
+    expect(receiver.resume(mayInstall: true, lacksSpace: false), .install(snapshot))
+    expect(receiver.resume(mayInstall: true, lacksSpace: false), .ignore)
+
+    // A lack of space ends the acknowledgements until the next snapshot, but does not prevent the installation.
+    for _ in 0..<2 {
+      receiver.postpone(snapshot)
+      expect(
+        receiver.resume(mayInstall: false, lacksSpace: false), .acknowledge(session: 1, received: 3)
+      )
+      expect(receiver.resume(mayInstall: false, lacksSpace: true), .ignore)
+      expect(receiver.resume(mayInstall: false, lacksSpace: false), .ignore)
+    }
+    expect(receiver.resume(mayInstall: true, lacksSpace: true), .install(snapshot))
   }
 
   @Test func `a follower gets two reads from disk at a time, and only durable entries`() throws {

@@ -48,7 +48,7 @@ extension Replica {
       return
     }
     let mayInstall = disk.hasPacks(through: position.index) && core.mayInstallSnapshot
-    perform(snapshotReceiver.resume(mayInstall: mayInstall))
+    perform(snapshotReceiver.resume(mayInstall: mayInstall, lacksSpace: packing.awaitsSpace))
     if !mayInstall { packing.retry(after: now) }
   }
 

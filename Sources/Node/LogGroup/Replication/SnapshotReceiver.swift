@@ -12,6 +12,8 @@ struct SnapshotReceiver {
 
   private var partial: StateSnapshot?
   private var postponed: StateSnapshot?
+  /// Whether the disk has been too full since `postponed` arrived.
+  private var hasLackedSpace: Bool = false
 
   /// The last entry of the snapshot that waits for packed records; nil if none does.
   var postponedPosition: LogPosition? { postponed?.position }
@@ -30,13 +32,19 @@ struct SnapshotReceiver {
   }
 
   /// Keeps a snapshot until the live records of the entries that it replaces are here.
-  mutating func postpone(_ snapshot: StateSnapshot) { postponed = snapshot }
+  mutating func postpone(_ snapshot: StateSnapshot) {
+    (postponed, hasLackedSpace) = (snapshot, false)
+  }
 
   mutating func dropPostponed() { postponed = nil }
 
-  mutating func resume(mayInstall: Bool) -> Step {
+  /// Acknowledgements keep the leader from starting over. They end once space is lacking: after a deletion, a later snapshot
+  /// may be smaller, and need no packs.
+  mutating func resume(mayInstall: Bool, lacksSpace: Bool) -> Step {
     guard let snapshot = postponed else { return .ignore }
     guard mayInstall else {
+      if lacksSpace { hasLackedSpace = true }
+      guard !hasLackedSpace else { return .ignore }
       return .acknowledge(session: snapshot.session, received: UInt64(snapshot.count))
     }
     postponed = nil
