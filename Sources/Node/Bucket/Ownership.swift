@@ -110,8 +110,8 @@ struct Ownership<D: Disk> {
 
   /// A take-over that cannot succeed leaves the owner alone.
   private func takeOver(after highest: UInt64) -> Step<D> {
-    .request {
-      _ = try readManifest(isOwn: false)
+    fetchManifest(isOwn: false) { (bytes: [UInt8]?) throws -> Step<D> in
+      _ = try decodeManifest(bytes, isOwn: false)
       return create(max(highest, committed?.owner ?? 0) + 1)
     }
   }
@@ -138,9 +138,10 @@ struct Ownership<D: Disk> {
 
   /// If the manifest has not expired after the claim, the owner before deletes none of its objects: see `Garbage`.
   private func open(as number: UInt64) -> Step<D> {
-    .request {
-      session.whyNotOwned = nil
-      session.manifest = try readManifest(isOwn: committed?.owner == number)
+    let isOwn: Bool = committed?.owner == number
+    session.whyNotOwned = nil
+    return fetchManifest(isOwn: isOwn) { (bytes: [UInt8]?) throws -> Step<D> in
+      session.manifest = try decodeManifest(bytes, isOwn: isOwn)
       session.salvaged = []
       guard session.manifest == nil, let lost = committed, session.engine.evictedThrough > 0 else {
         return try proceed(as: number)
@@ -176,18 +177,23 @@ struct Ownership<D: Disk> {
     return try then()
   }
 
-  /// A delayed upload can bring back a manifest whose objects are deleted. All markers up to it were deleted before.
-  private func hasExpired(_ name: ObjectName) throws -> Bool {
-    let page: ObjectList = try session.store.list(RestoreMarker.prefix, after: nil)
-    let oldest: ObjectName? = page.items.compactMap { RestoreMarker($0.name)?.manifest }.min()
-    return oldest.map { name < $0 } ?? false
+  /// Passes on the committed manifest, or nil if it is missing or has expired.
+  private func fetchManifest(isOwn: Bool, then: @escaping ([UInt8]?) throws -> Step<D>) -> Step<D> {
+    .request {
+      guard let name = committed, let bytes = try session.read(name) else { return try then(nil) }
+      if isOwn { return try then(bytes) }
+      // A delayed upload can bring back a manifest whose objects are deleted. All markers up to it were deleted before.
+      return .request {
+        let page: ObjectList = try session.store.list(RestoreMarker.prefix, after: nil)
+        let oldest: ObjectName? = page.items.compactMap { RestoreMarker($0.name)?.manifest }.min()
+        return try then(name < oldest ?? name ? nil : bytes)
+      }
+    }
   }
 
   /// Nil if all local entries have to be uploaded.
-  private func readManifest(isOwn: Bool) throws -> Manifest? {
+  private func decodeManifest(_ bytes: [UInt8]?, isOwn: Bool) throws -> Manifest? {
     guard let name = committed else { return nil }
-    var bytes: [UInt8]? = try session.read(name)
-    if !isOwn, bytes != nil, try hasExpired(name) { bytes = nil }
     var fault: String = "\(name) has expired or is lost"
     session.damaged[name] = nil
     do throws(CommitLogError) {

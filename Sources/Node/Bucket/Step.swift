@@ -7,7 +7,7 @@ import Raft
 enum Step<D: Disk> {
   typealias Next = () throws -> Step<D>
 
-  /// Makes at most one request, or two that only read, before it changes anything. If the store is unavailable, it is repeated.
+  /// Makes at most one request, before it changes anything. If the store is unavailable, it is repeated.
   case request(Next)
   /// Works with the newest state, and makes no request.
   case work((UploadBasis<D>) throws -> Step<D>)
