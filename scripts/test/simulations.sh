@@ -43,3 +43,4 @@ each_seed --profile compaction --seconds 20 <<<'1100001072'
 each_seed --profile bucket --seconds 20 <<<'1100001084 1100001171 1100001253 1100001423 1798790590'
 each_seed <<<'1799000239' # a delayed upload brings back an expired manifest
 each_seed <<<'1799000349' # a full follower holds a snapshot from before the deletions
+each_seed <<<'1799001031' # a snapshot takes longer to send than a segment to fill

@@ -75,11 +75,21 @@ extension Replica {
     packing.replaceSegment(endingAt: engine.segmentEnds.first { $0 >= index } ?? 0, at: now)
   }
 
+  /// Whether the entry after the snapshot that a follower is getting has been removed. No segments are kept for it then:
+  /// they would stay at their limit, so that one new segment would make its next snapshot too old as well.
+  private func needsAnotherSnapshot(_ node: NodeID) -> Bool {
+    guard let session = core.snapshotSession(of: node),
+      let position = snapshotSender.position(for: node, session: session)
+    else { return false }
+    return position.index + 1 < engine.firstIndex
+  }
+
   /// The input of a packing run that starts now.
   package func packingRun(at now: Instant, fetched: Pieces? = nil) -> PackingRun {
     let heard = core.followers.filter {
       now.since($0.lastHeard) < settings.raft.electionTimeout.lowerBound
     }
+    let served: [FollowerStatus] = heard.filter { !needsAnotherSnapshot($0.node) }
     let isRash: Bool =
       core.mutant == .packsByUncommitted
       || core.mutant == .packsByUncommittedRemovals
@@ -98,7 +108,7 @@ extension Replica {
       damaged: packing.damaged, pressure: pressure,
       leastGainOfRoll: min(
         UInt64(settings.log.segmentBytes) / 2, (budget.last?.plan.allowance ?? .max) / 4),
-      needed: heard.map { $0.match + 1 }.min() ?? .max,
+      needed: served.map { $0.match + 1 }.min() ?? .max,
       isStalled: fetcher.hasAskedAllInVain(members: latest.members.count),
       fetched: fetched, lastEvictable: lastEvictable)
   }

@@ -39,6 +39,12 @@ struct SnapshotSender {
 
   init(chunkBytes: Int) { self.chunkBytes = chunkBytes }
 
+  /// The last entry of the snapshot of this session; nil until it has been read.
+  func position(for node: NodeID, session: UInt64) -> LogPosition? {
+    guard let snapshot = sending[node], snapshot.session == session else { return nil }
+    return snapshot.position
+  }
+
   /// Frees the snapshots of replication sessions that have ended.
   mutating func keep(where isCurrent: (NodeID, _ session: UInt64) -> Bool) {
     sending = sending.filter { isCurrent($0.key, $0.value.session) }
