@@ -44,3 +44,4 @@ each_seed --profile bucket --seconds 20 <<<'1100001084 1100001171 1100001253 110
 each_seed <<<'1799000239' # a delayed upload brings back an expired manifest
 each_seed <<<'1799000349' # a full follower holds a snapshot from before the deletions
 each_seed <<<'1799001031' # a snapshot takes longer to send than a segment to fill
+each_seed <<<'1799001018' # a server of an older level fetches sorted pieces

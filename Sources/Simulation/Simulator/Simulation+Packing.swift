@@ -64,6 +64,7 @@ extension Simulation {
     switch result.failure {
     case nil, .io, .poisoned, .diskFull, .incomplete: break
     case .corrupt where mayRot(node): break
+    case .laterVersion where nodes[node].isOldVersion: break
     case let error?: oracle.fail("n\(node + 1) cannot pack: \(error)")
     }
     let delay = 10_000 + diskRandom.below(1_500_000 as UInt64)

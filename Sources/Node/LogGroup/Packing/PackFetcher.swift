@@ -32,7 +32,9 @@ struct PackFetcher {
   mutating func request(after result: PackingResult, members: [NodeID], leader: NodeID?)
     -> ReplicaEffect?
   {
-    if result.failure == .invalidPieces { (failures, failuresInARow) = (failures + 1, 1) }
+    if result.failure == .invalidPieces || result.failure?.isOfLaterVersion == true {
+      (failures, failuresInARow) = (failures + 1, 1)
+    }
     guard let wanted = result.wanted else {
       (failuresInARow, referrals) = (0, nil)
       return nil

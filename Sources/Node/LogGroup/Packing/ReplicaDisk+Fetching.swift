@@ -30,7 +30,9 @@ extension ReplicaDisk {
       return true
     }
     if fetched.isUnlinked {
-      guard featureLevel >= FeatureLevel.sortedPacks else { return false }
+      guard featureLevel >= FeatureLevel.sortedPacks else {
+        throw .laterVersion(what: "the response of another server", level: FeatureLevel.sortedPacks)
+      }
       try engine.raiseFeatureLevel(to: FeatureLevel.sortedPacks)
     }
     if let draft = packing.draft, !fits(draft, wanted) || fetched.isUnlinked && !draft.isSorted {
