@@ -11,8 +11,8 @@ package struct OrderPosition: Sendable, Equatable {
   package var record: UInt32 = 0
   /// The parts that begin before this byte of the entry's frame lie before the place. A partial entry may lack them, and their number of records.
   package var part: UInt32 = 0
-  /// Where logs started when the consumer began with their oldest records. It has not lost the records before. Has only
-  /// logs whose start it has not reached yet.
+  /// Where logs started when the consumer began with their oldest records. It has not lost the records before. A log stays
+  /// until the consumer reads it in a whole entry after its deleted records.
   package var starts: [Start] = []
   /// Stands for the starts of further logs, if there are too many: deleted records up to this entry do not count as lost.
   /// `OrderReader.gaps` reports those that were deleted after the read began.
@@ -352,7 +352,11 @@ package final class OrderReader<D: Disk> {
     if let known = position.starts.firstIndex(where: { $0.log == whole.log }) {
       let start = position.starts[known].offset
       lost = min(UInt64(skipped - passed), next - min(next, start))
-      if next >= start, !isPartial { place.starts.remove(at: known) }
+      // The entry may become partial while the position is in it, and then lack the record before the start.
+      let deletedEntry: UInt64 = log?.lastDeleted?.entry ?? 0
+      if !isPartial, whole.offset(after: 0) >= start, whole.entry > deletedEntry {
+        place.starts.remove(at: known)
+      }
     }
     guard skipped < count || lost > 0 else { return true }
     var hasTakenAll = false
