@@ -141,19 +141,39 @@ extension LogWriter {
         try writer.removeSegment(dropped)
         try writer.disk.syncFolder(writer.folder)
       }
+      let writes: [Range<UInt64>] = writer.writesToErase(in: segment, from: ordinal)
       segment.index.removeEntries(from: ordinal)
       segment.publish(end: cut)
-      let kept = writer.livesOnReserve ? segment.reserved : cut
-      segment.publish(reserved: cut)
-      try segment.store.truncate(to: cut)
-      if kept > cut, (try? segment.store.reserve(from: cut, to: kept)) == true {
-        segment.publish(reserved: kept)
+      let isErased: Bool = try segment.store.erase(writes)
+      if !isErased {
+        let kept: UInt64 = writer.livesOnReserve ? segment.reserved : cut
+        segment.publish(reserved: cut)
+        try segment.store.truncate(to: cut)
+        if kept > cut, (try? segment.store.reserve(from: cut, to: kept)) == true {
+          segment.publish(reserved: kept)
+        }
+        try segment.store.sync()
       }
-      try segment.store.sync()
       // Make readers clear their caches once more: they may have cached old bytes since the new view was published.
       writer.view.epoch += 1
       writer.box.publish(writer.view)
     }
+  }
+
+  /// The bytes of each write from the frame `ordinal` on. The newest is first, so a crash while they are erased leaves only a
+  /// torn write. Empty if the store is to be truncated instead: it can spare the space, or is damaged.
+  private func writesToErase(in segment: Segment<D.File>, from ordinal: Int) -> [Range<UInt64>] {
+    let count: Int = segment.index.count
+    guard ordinal < count, reserve.isScarce(options) else { return [] }
+    var writes: [Range<UInt64>] = []
+    var end: UInt64 = segment.end
+    for number in (ordinal..<count).reversed() {
+      guard let frame = try? segment.frame(at: number), frame.position < end else { return [] }
+      guard frame.header.startsWrite || number == ordinal else { continue }
+      writes.append(frame.position..<end)
+      end = frame.position
+    }
+    return writes
   }
 
   /// Removes all records from `offset` on, which must be the first of its batch.
@@ -215,5 +235,22 @@ extension LogWriter {
         try writer.disk.removeAllPacks(in: writer.folder, into: writer.reserve)
       }
     }
+  }
+}
+
+extension DiskFile {
+  /// Overwrites the ranges with zeros, each durably before the next. Returns false if there are none, or if that needs more
+  /// space than is free, as on a copy-on-write file system.
+  func erase(_ ranges: [Range<UInt64>]) throws(CommitLogError) -> Bool {
+    for range in ranges {
+      do throws(CommitLogError) {
+        try writeZeros(from: range.lowerBound, to: range.upperBound)
+      } catch {
+        guard case .diskFull = error else { throw error }
+        return false
+      }
+      try sync()
+    }
+    return !ranges.isEmpty
   }
 }

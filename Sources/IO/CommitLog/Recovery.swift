@@ -306,8 +306,12 @@ struct Recovery<D: Disk> {
         "\(found.store.path): removed \(end - scan.position) bytes of a torn write at byte "
           + "\(scan.position), offset \(scan.nextOffset) (a crash interrupted this write)")
       try noteUncertainTail()
-      try found.store.truncate(to: scan.position)
-      segment.publish(reserved: scan.position)
+      let torn: [Range<UInt64>] = reserve.isScarce(options) ? [scan.position..<end] : []
+      let isErased: Bool = try found.store.erase(torn)
+      if !isErased {
+        try found.store.truncate(to: scan.position)
+        segment.publish(reserved: scan.position)
+      }
     }
     // An earlier process may have written frames without syncing them. Sync them before they are read.
     try found.store.sync()

@@ -108,6 +108,13 @@ package final class Reserve<D: Disk>: Sendable {
     }
   }
 
+  /// Whether the open segment must keep its disk space: another program could take what it frees, and a deletion may have no other.
+  func isScarce(_ options: CommitLog.Options) -> Bool {
+    guard !isComplete else { return false }
+    let space: DiskSpace = disk.space(of: folder)
+    return space.total > 0 && space.free < options.indexBytes
+  }
+
   // MARK: Refilling
 
   /// Call before a file is removed or replaced. While the reserve is incomplete, a second name keeps its space until `refill`.
