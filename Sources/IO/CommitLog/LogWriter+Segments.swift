@@ -244,7 +244,10 @@ extension DiskFile {
   func erase(_ ranges: [Range<UInt64>]) throws(CommitLogError) -> Bool {
     for range in ranges {
       do throws(CommitLogError) {
-        try writeZeros(from: range.lowerBound, to: range.upperBound)
+        // A header goes last. Without it, recovery could take a frame inside a value for a later write.
+        for start in stride(from: range.lowerBound, to: range.upperBound, by: 1 << 18).reversed() {
+          try writeZeros(from: start, to: min(range.upperBound, start + (1 << 18)))
+        }
       } catch {
         guard case .diskFull = error else { throw error }
         return false
