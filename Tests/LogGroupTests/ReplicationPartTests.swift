@@ -48,7 +48,7 @@ import Testing
 
   @Test func `a postponed snapshot is acknowledged until it is installed, once`() {
     var receiver = SnapshotReceiver()
-    receiver.postpone(snapshot)
+    receiver.postpone(snapshot, at: .zero)
     expect(
       receiver.resume(mayInstall: false, lacksSpace: false), .acknowledge(session: 1, received: 3))
     expect(receiver.resume(mayInstall: true, lacksSpace: false), .install(snapshot))
@@ -56,7 +56,7 @@ import Testing
 
     // A lack of space ends the acknowledgements until the next snapshot, but does not prevent the installation.
     for _ in 0..<2 {
-      receiver.postpone(snapshot)
+      receiver.postpone(snapshot, at: .zero)
       expect(
         receiver.resume(mayInstall: false, lacksSpace: false), .acknowledge(session: 1, received: 3)
       )

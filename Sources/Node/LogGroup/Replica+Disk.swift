@@ -47,7 +47,7 @@ extension Replica {
     case .notInstalled: perform(core.handle(.snapshotFailed, at: now))
     case .needsPacks(let snapshot):
       perform(core.handle(.snapshotFailed, at: now))
-      snapshotReceiver.postpone(snapshot)
+      snapshotReceiver.postpone(snapshot, at: now)
       packing.runNow(now)
     case .written(let ticket, _):
       perform(core.handle(.written(ticket: ticket), at: now))

@@ -48,7 +48,8 @@ extension Replica {
       return
     }
     let mayInstall = disk.hasPacks(through: position.index) && core.mayInstallSnapshot
-    perform(snapshotReceiver.resume(mayInstall: mayInstall, lacksSpace: packing.awaitsSpace))
+    let lacksSpace: Bool = packing.awaitsSpace && now >= snapshotReceiver.keptUntil
+    perform(snapshotReceiver.resume(mayInstall: mayInstall, lacksSpace: lacksSpace))
     if !mayInstall { packing.retry(after: now) }
   }
 

@@ -14,6 +14,8 @@ struct SnapshotReceiver {
   private var postponed: StateSnapshot?
   /// Whether the disk has been too full since `postponed` arrived.
   private var hasLackedSpace: Bool = false
+  /// Until then, a lack of space does not count: a second for each MB, since a large snapshot is costly to send again.
+  private(set) var keptUntil: Instant = .zero
 
   /// The last entry of the snapshot that waits for packed records; nil if none does.
   var postponedPosition: LogPosition? { postponed?.position }
@@ -32,7 +34,8 @@ struct SnapshotReceiver {
   }
 
   /// Keeps a snapshot until the live records of the entries that it replaces are here.
-  mutating func postpone(_ snapshot: StateSnapshot) {
+  mutating func postpone(_ snapshot: StateSnapshot, at now: Instant) {
+    keptUntil = now + min(UInt64(snapshot.count) * 1_000, 60_000_000_000)
     (postponed, hasLackedSpace) = (snapshot, false)
   }
 
