@@ -126,6 +126,7 @@ def with_all_the_records_come_back(cluster, bucket):
     node.flags[node.flags.index("--bucket-local-bytes") + 1] = "all"
     node.start()
     within(30, lambda: evicted_index(cluster) == 0, "nothing is evicted")
+    cluster.await_followers()
     with bucket.proxy.down():
         client = Client(node)
         for name, values in {"": VALUES[5:], "trimmed": VALUES[25:], "kept": VALUES, "keyed": LATEST}.items():

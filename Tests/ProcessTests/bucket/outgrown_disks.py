@@ -168,6 +168,7 @@ def a_damaged_list_of_evicted_packs_is_repaired(options, disks, bucket, history)
     manifest.write_bytes(bytes(100))
     node.start()
     within(LONG, lambda: manifest.exists() and manifest.stat().st_size > 100 and is_complete(node, history), "the repair")
+    disks.cluster.await_followers()  # the repair needs no leader, but the read does
     equal(next(over_grpc(node)), random.Random(0).randbytes(history.size), "the first record")
     equal(json.loads(disks.cluster.client("-o", "json", "bucket", "verify", timeout=600))["damaged"], [])
 
