@@ -15,9 +15,8 @@ enum ZeroFill {
     after next: Range<UInt64>, upTo reserved: UInt64, step: Int, to file: some DiskFile
   ) throws(CommitLogError) {
     let (stretch, end) = (UInt64(min(zeros.count, step)), next.upperBound)
-    // Smaller writes rarely begin a block. For larger ones, writing each byte twice takes longer than the journal.
-    guard (stretch / 128...stretch / 4).contains(end - next.lowerBound),
-      next.lowerBound / stretch < end / stretch
+    // For larger writes, writing each byte twice takes longer than the journal.
+    guard end - next.lowerBound <= stretch / 4, next.lowerBound / stretch < end / stretch
     else { return }
     do throws(CommitLogError) {
       let count = Int(min(stretch - end % stretch, reserved - end))
