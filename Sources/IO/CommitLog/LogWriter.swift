@@ -26,11 +26,8 @@ struct LogWriter<D: Disk>: Sendable {
 
   /// Whether the space of the open segment is the last that entries have.
   var livesOnReserve: Bool {
-    guard !reserve.isComplete, !reserve.has(.entries), active.reserved > active.end else {
-      return false
-    }
-    let space = disk.space(of: folder)
-    return space.total > 0 && space.free < options.indexBytes
+    active.reserved > active.end && reserve.isScarce(options)
+      && !reserve.replaces(unwritten: active.reserved - active.end)
   }
 
   func checkWritable() throws(CommitLogError) {

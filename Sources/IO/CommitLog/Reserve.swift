@@ -115,6 +115,11 @@ package final class Reserve<D: Disk>: Sendable {
     return space.total > 0 && space.free < options.indexBytes
   }
 
+  /// Whether the file for entries can commit a deletion, or is no smaller than what the open segment has left.
+  func replaces(unwritten bytes: UInt64) -> Bool {
+    has(.entries) && held[.entries] ?? 0 >= min(bytes, Self.firstBytes)
+  }
+
   // MARK: Refilling
 
   /// Call before a file is removed or replaced. While the reserve is incomplete, a second name keeps its space until `refill`.

@@ -1,0 +1,58 @@
+import CommitLog
+import SimulatedDisk
+import Testing
+
+/// The open segment has the last space of a disk, and another program takes all that becomes free.
+@Suite struct LastSpaceTests {
+  private let options = {
+    var options = CommitLog.Options.small(TestClock(), segmentBytes: 8192)
+    (options.keepsReserve, options.reserveStep) = (true, 8192)
+    return options
+  }()
+  private let record = Record(value: Array(repeating: 7, count: 700))
+
+  /// A log of four writes. Its reserve is too small for a fifth.
+  private func besieged(_ disk: SimulatedDisk) throws -> SimulatedLog {
+    disk.volume = .init(size: 1 << 20)
+    let log = try SimulatedLog("/log", disk: disk, options: options)
+    for _ in 0..<4 { _ = try log.append([record]) }
+    try log.reserve.refill(to: [.entries: 256, .index: 256], checkpointBytes: 0)
+    disk.volume?.appetite = .max
+    try log.reserve.refill(to: [.entries: 8192, .index: 256], checkpointBytes: 0)
+    try #require(log.reserve.held[.entries] == 256)
+    return log
+  }
+
+  @Test(arguments: ["roll", "restart", "truncate"])
+  func `it keeps that space`(step: String) throws {
+    let disk = SimulatedDisk()
+    var log = try besieged(disk)
+    switch step {
+    case "roll": try log.roll()
+    case "truncate": try log.truncateSuffix(from: 1)
+    default:
+      try log.close()
+      log = try SimulatedLog("/log", disk: disk, options: options)
+    }
+    _ = try log.append([record])
+    #expect(try log.allRecords().count == (step == "truncate" ? 2 : 5))
+  }
+
+  @Test(arguments: CrashFate.allCases)
+  func `a power cut while entries are erased leaves the earlier ones`(fate: CrashFate) throws {
+    for calls in 0..<100 {
+      let disk = SimulatedDisk()
+      let log = try besieged(disk)
+      disk.faults.powerOffAfter = disk.calls + calls
+      let isDone = (try? log.truncateSuffix(from: 1)) != nil
+      var random = SeededRandom(seed: UInt64(calls))
+      let after = try SimulatedLog(
+        "/log", disk: disk.afterPowerCut(fate, &random), options: options)
+      let values = try after.allRecords().map(\.value)
+      #expect(Set(values) == [record.value] && values.count <= (isDone ? 1 : 4))
+      _ = try after.append([record])
+      if isDone { return }
+    }
+    Issue.record("the truncation never ended")
+  }
+}
