@@ -3468,7 +3468,7 @@ const ProtobufCMessageDescriptor raft__v1__server_alarm__descriptor =
   (ProtobufCMessageInit) raft__v1__server_alarm__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raft__v1__fetch_request__field_descriptors[5] =
+static const ProtobufCFieldDescriptor raft__v1__fetch_request__field_descriptors[6] =
 {
   {
     "cluster_id",
@@ -3530,6 +3530,18 @@ static const ProtobufCFieldDescriptor raft__v1__fetch_request__field_descriptors
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "takes_unlinked",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__FetchRequest, takes_unlinked),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raft__v1__fetch_request__field_indices_by_name[] = {
   0,   /* field[0] = cluster_id */
@@ -3537,11 +3549,12 @@ static const unsigned raft__v1__fetch_request__field_indices_by_name[] = {
   2,   /* field[2] = index */
   1,   /* field[1] = log_id */
   4,   /* field[4] = only_live */
+  5,   /* field[5] = takes_unlinked */
 };
 static const ProtobufCIntRange raft__v1__fetch_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 5 }
+  { 0, 6 }
 };
 const ProtobufCMessageDescriptor raft__v1__fetch_request__descriptor =
 {
@@ -3551,7 +3564,7 @@ const ProtobufCMessageDescriptor raft__v1__fetch_request__descriptor =
   "Raft__V1__FetchRequest",
   "raft.v1",
   sizeof(Raft__V1__FetchRequest),
-  5,
+  6,
   raft__v1__fetch_request__field_descriptors,
   raft__v1__fetch_request__field_indices_by_name,
   1,  raft__v1__fetch_request__number_ranges,

@@ -66,7 +66,7 @@ extension GroupRunner {
     request.logID = "\(identity.logInstanceID)"
     request.index = indexes.lowerBound
     request.endIndex = indexes.upperBound + 1
-    request.onlyLive = true
+    (request.onlyLive, request.takesUnlinked) = (true, true)
     guard let address = await address(of: node),
       let answer = try? await questions.ask(
         .fetch, request.serialized(), at: address, timeout: .seconds(10))
@@ -96,6 +96,10 @@ extension GroupRunner {
       try disk.pieces(request.index...request.endIndex - 1, liveness)
     }
     switch found {
+    case .success(let pieces?) where pieces.isUnlinked && !request.takesUnlinked:
+      return .failure(
+        Status(
+          .failedPrecondition, "these records need feature level 7: upgrade the server that asks"))
     case .success(let pieces?):
       var response = FetchResponse()
       response.frames = pieces.bytes

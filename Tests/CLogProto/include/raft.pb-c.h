@@ -354,10 +354,14 @@ struct  Raft__V1__FetchRequest
    * return only the live records, as pieces of a pack; needs end_index
    */
   protobuf_c_boolean only_live;
+  /*
+   * the requester knows is_unlinked; otherwise such an answer is refused
+   */
+  protobuf_c_boolean takes_unlinked;
 };
 #define RAFT__V1__FETCH_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__fetch_request__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0 }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0, 0 }
 
 
 struct  Raft__V1__FetchResponse

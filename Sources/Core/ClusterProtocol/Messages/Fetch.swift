@@ -9,6 +9,8 @@ package struct FetchRequest: ProtobufMessage {
   package var endIndex: UInt64 = 0
   /// Whether to return only the live records of the entries, as a pack has them.
   package var onlyLive = false
+  /// Whether the requester knows `FetchResponse.isUnlinked`. Version 1.1 would store such pieces as if they had links.
+  package var takesUnlinked: Bool = false
 
   package init() {}
 
@@ -16,7 +18,7 @@ package struct FetchRequest: ProtobufMessage {
   package static let fields = [
     FieldDescription(1, "cluster_id", .string), FieldDescription(2, "log_id", .string),
     FieldDescription(3, "index", .uint64), FieldDescription(4, "end_index", .uint64),
-    FieldDescription(5, "only_live", .bool),
+    FieldDescription(5, "only_live", .bool), FieldDescription(6, "takes_unlinked", .bool),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -27,6 +29,7 @@ package struct FetchRequest: ProtobufMessage {
       case .varint(3): index = try reader.varint()
       case .varint(4): endIndex = try reader.varint()
       case .varint(5): onlyLive = try reader.bool()
+      case .varint(6): takesUnlinked = try reader.bool()
       default: try reader.skip(tag)
       }
     }
@@ -38,6 +41,7 @@ package struct FetchRequest: ProtobufMessage {
     writer.varint(3, index)
     writer.varint(4, endIndex)
     writer.bool(5, onlyLive)
+    writer.bool(6, takesUnlinked)
   }
 }
 
