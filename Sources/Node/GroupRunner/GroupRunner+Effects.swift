@@ -32,10 +32,12 @@ extension GroupRunner {
     case .send(let packet, let node):
       links[node]?.send(packet, traces: writeTracer?.contexts(for: packet.message, to: node) ?? [])
     case .disk(let jobs):
-      // The followers have the longer way.
-      if replica.core.role == .leader { links.flushEntries() }
+      // An answer needs half of the followers, which have the longer way, and this disk. The others come last.
+      let isLeader: Bool = replica.core.role == .leader
+      if isLeader { links.flushEntriesToHalf() }
       handOver.jobs = jobs
       diskThread.run { self.performJobs() }
+      if isLeader { links.flushEntries() }
     case .readSnapshot(let node, let session): readSnapshot(for: node, session)
     case .proposed(let batch, let index):
       writeTracer?.proposed(

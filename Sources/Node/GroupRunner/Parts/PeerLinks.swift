@@ -52,6 +52,10 @@ final class PeerLinks {
     return directory.forgetReported(at: now, isConnected: isConnected)
   }
 
+  func flushEntriesToHalf() {
+    for (_, link) in list.prefix((list.count + 1) / 2) { link.flushEntries() }
+  }
+
   func flushEntries() {
     for (_, link) in list { link.flushEntries() }
   }
