@@ -358,7 +358,9 @@ final class Group {
     carryOut(
       number,
       node.read(
-        node.disk.readSnapshot(session: session, node.livenessIfPacking), for: reader, at: now))
+        node.disk.readSnapshot(
+          session: session, node.livenessIfPacking, room: node.room(of: reader)), for: reader,
+        at: now))
   }
 
   /// Runs retention, as a server does once a second, until there is nothing left to do.

@@ -11,10 +11,10 @@ import Testing
 
 /// Rule 39 for the replicated state: the reserve covers its checkpoint.
 @Suite struct StateSpaceTests {
-  private func commit(_ number: Int, on group: Group) -> CommandOutcome? {
+  private func commit(_ number: Int, on group: Group, of leader: Int = 1) -> CommandOutcome? {
     let offset = KafkaOffset("gone", next: 0, metadata: String(repeating: "m", count: 2_000))
     return group.request(
-      .kafkaGroup(KafkaGroupRequest("g\(number)", subject: "", .commit([offset]))), of: 1)
+      .kafkaGroup(KafkaGroupRequest("g\(number)", subject: "", .commit([offset]))), of: leader)
   }
 
   @Test(arguments: [false, true])
@@ -44,6 +44,33 @@ import Testing
     group.run(milliseconds: 500)
     #expect(group[1].applied.logs["gone"] == nil)
     #expect(try group.readable("kept", on: 1) == (isBesieged ? 1 : 2))
+  }
+
+  @Test
+  func
+    `a follower refuses a snapshot that leaves no reserve, and gets one from after the deletion`()
+    throws
+  {
+    let (group, leader) = try Group.withLogs(3)
+    let small = leader % 3 + 1
+    group.append(to: ["kept"])
+    group.cutPower(small)
+    for number in 0..<60 { _ = commit(number, on: group, of: leader) }
+    for _ in 0..<100 { group.append(to: ["gone"]) }
+    group.changeLog("gone", .truncate(before: 100))
+    for _ in 0..<8 {
+      try group.applyRetention(leader)
+      group.run(milliseconds: 400)
+    }
+    try group.start(small)
+    group.limit(small, room: 250_000)
+    try group.maintain(rounds: 8)
+    try #require(group[small].snapshotAwaitsSpace && group[small].engine.reserve.isComplete)
+    #expect(group.changeLog("gone", .delete) == .done)
+    group.run(milliseconds: 5_000)
+    try group.maintain(rounds: 8)
+    #expect(group[small].applied.position == group[leader].applied.position)
+    #expect(try !group[small].snapshotAwaitsSpace && group.readable("kept", on: small) == 1)
   }
 
   @Test func `a request is refused if its partitions multiply it beyond the room`() throws {

@@ -62,6 +62,11 @@ extension GroupRunner {
         "DISK_FULL",
         "free disk space is below storage.full: this server takes no more records, reads work; \(spaceRemedy)"
       )
+    case (nil, _) where replica.snapshotAwaitsSpace:
+      ServerAlarm(
+        "DISK_FULL",
+        "there is no room for the leader's snapshot, so this server falls behind: delete a large log, or enlarge the disk"
+      )
     case (nil, .low):
       ServerAlarm("DISK_LOW", "free disk space is below storage.low: free some, or retain less")
     case (nil, .enough): nil

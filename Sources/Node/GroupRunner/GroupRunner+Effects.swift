@@ -180,9 +180,10 @@ extension GroupRunner {
   }
 
   private func readSnapshot(for node: NodeID, _ session: UInt64) {
+    let room: UInt64 = replica.room(of: node)
     let liveness = replica.livenessIfPacking
     maintenanceThread.run { [disk = replica.disk, eventLoop, self] in
-      let result = UncheckedBox(disk.readSnapshot(session: session, liveness))
+      let result = UncheckedBox(disk.readSnapshot(session: session, liveness, room: room))
       eventLoop.execute { self.step { self.replica.read(result.value, for: node, at: $0) } }
     }
   }

@@ -45,6 +45,9 @@ extension Replica {
     case .truncated, .confirmed, .raised, .full: break
     case .installed(let state): installed(state)
     case .notInstalled: perform(core.handle(.snapshotFailed, at: now))
+    case .needsSpace(let position):
+      perform(core.handle(.snapshotFailed, at: now))
+      snapshotReceiver.refuse(position)
     case .needsPacks(let snapshot):
       perform(core.handle(.snapshotFailed, at: now))
       snapshotReceiver.postpone(snapshot, at: now)

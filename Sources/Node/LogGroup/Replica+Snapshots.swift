@@ -12,6 +12,10 @@ extension Replica {
     effects += snapshotSender.send(to: node, session: session, from: start, term: core.hard.term)
   }
 
+  func snapshotInProgress(to node: NodeID) -> StateSnapshot? {
+    core.snapshotSession(of: node).flatMap { snapshotSender.snapshot(for: node, session: $0) }
+  }
+
   /// Handles the result of the effect `readSnapshot`.
   package func read(
     _ result: Result<StateSnapshot, CommitLogError>, for node: NodeID, at now: Instant
@@ -21,6 +25,7 @@ extension Replica {
       case .success(let snapshot):
         let session = core.snapshotSession(of: node)
         snapshotSender.read(snapshot, for: node, session: session)
+        chargeSnapshot(to: node)
         if let session { sendSnapshot(to: node, session, from: 0) }
       case .failure(let error):
         snapshotSender.readFailed()
@@ -54,7 +59,7 @@ extension Replica {
   }
 
   func installed(_ state: ReplicatedState) {
-    snapshotReceiver.dropPostponed()
+    snapshotReceiver.forget()
     packSoon()
     states.replace(with: state)
     space.budget.stateReplaced(logs: state.logs.count)

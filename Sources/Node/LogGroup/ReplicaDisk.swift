@@ -136,13 +136,30 @@ package final class ReplicaDisk<D: Disk>: @unchecked Sendable {
   }
 
   /// A snapshot for a follower: the state before the log's first entry. Any thread may call this.
-  /// - Parameter liveness: nil if the members cannot fetch packed records.
-  package func readSnapshot(session: UInt64, _ liveness: Liveness?) -> Result<
-    StateSnapshot, CommitLogError
-  > {
+  /// - Parameters:
+  ///   - liveness: nil if the members cannot fetch packed records.
+  ///   - room: the follower's. If it is too small, and deletions have halved the state since, the snapshot is the current state.
+  package func readSnapshot(session: UInt64, _ liveness: Liveness?, room: UInt64 = .max)
+    -> Result<StateSnapshot, CommitLogError>
+  {
+    let first: Result<StateSnapshot, CommitLogError> = snapshot(through: 0, session, liveness)
+    guard case .success(let old) = first, UInt64(old.count) * SpacePlan.costOfSnapshot > room,
+      case let half = CheckpointFile<D>.size(ofBody: old.count) / 2,
+      half >= CheckpointFile<D>.size(ofBody: 0),
+      packs, engine.featureLevel >= FeatureLevel.laterCheckpoints, let liveness,
+      case .success(let current) = snapshot(through: liveness.index, session, liveness),
+      CheckpointFile<D>.size(ofBody: current.count) <= half
+    else { return first }
+    return .success(current)
+  }
+
+  /// The snapshot as of the applied entry `index`, or the earliest later one that this log can give.
+  private func snapshot(through index: UInt64, _ session: UInt64, _ liveness: Liveness?)
+    -> Result<StateSnapshot, CommitLogError>
+  {
     Result { () throws(CommitLogError) in
       var state = try checkpointed.withLock { (known) throws(CommitLogError) in
-        forOtherServer(try self.state(through: engine.firstIndex - 1, known))
+        forOtherServer(try self.state(through: max(index, engine.firstIndex - 1), known))
       }
       // The follower may have the only copy of what this server lacks, so it must keep its log until it has packs.
       if let liveness, lacksRecords(liveness) { state.isPacked = true }
@@ -172,17 +189,20 @@ package final class ReplicaDisk<D: Disk>: @unchecked Sendable {
       guard
         !state.isPacked || hasPacks(through: state.position.index) || mutant == .snapshotBeforeFetch
       else { return .needsPacks(snapshot) }
+      let size: UInt64 = CheckpointFile<D>.size(ofBody: bytes.count)
+      guard affords(snapshot: size, keepsPacks: state.isPacked) else {
+        return .needsSpace(state.position)
+      }
       if mutant == .snapshotInstalledBeforeDurable { try engine.restart(state.restart) }
       do throws(CommitLogError) {
         try engine.raiseFeatureLevel(to: state.featureLevel)
         // A small one would take the file that the new log needs.
-        let isLarge: Bool =
-          CheckpointFile<D>.size(ofBody: bytes.count) > CheckpointFile<D>.size(ofBody: 0)
+        let isLarge: Bool = size > CheckpointFile<D>.size(ofBody: 0)
         try engine.checkpoints.snapshot.write(
           serialized: bytes, using: isLarge ? engine.reserve : nil)
       } catch {
         guard error.isRetryable else { throw error }
-        return .notInstalled
+        return .needsSpace(state.position)
       }
       try engine.restart(state.restart)
       try engine.checkpoints.adoptSnapshot(state)

@@ -77,8 +77,10 @@ package enum DiskResult {
   case confirmed
   case raised
   indirect case installed(ReplicatedState)
-  /// The disk is full or the snapshot is invalid. The log is unchanged.
+  /// The snapshot is invalid. The log is unchanged.
   case notInstalled
+  /// The disk is too full for the snapshot that ends with this entry. The log is unchanged.
+  case needsSpace(LogPosition)
   /// The snapshot can be installed when packs reach its last entry. The log is unchanged.
   case needsPacks(StateSnapshot)
   case failed(CommitLogError)

@@ -12,7 +12,8 @@ extension Replica {
   /// Nil if anything is unusual.
   package var steadyState: SteadyState? {
     guard let leader = core.leader, core.hasCommittedInTerm, leaderAbsence == nil,
-      diskQueue.isHealthy, spaceLevel == .enough, !isHeldBack, !mayBeIncomplete, !isCommitStalled,
+      diskQueue.isHealthy, spaceLevel == .enough, !isHeldBack, !snapshotAwaitsSpace,
+      !mayBeIncomplete, !isCommitStalled,
       otherDefaults.isEmpty
     else { return nil }
     return SteadyState(term: core.hard.term, leader: leader, revision: states.revision)

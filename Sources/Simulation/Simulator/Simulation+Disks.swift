@@ -54,7 +54,8 @@ extension Simulation {
       carryOut(node, replica.done(turn, at: instant))
       endTurn(node)
     case .snapshot(let other, let session):
-      let found = replica.disk.readSnapshot(session: session, replica.livenessIfPacking)
+      let found = replica.disk.readSnapshot(
+        session: session, replica.livenessIfPacking, room: replica.room(of: other))
       carryOut(node, replica.read(found, for: other, at: instant))
       endTurn(node)
     case .retention(let run): applyRetention(node, replica, run)

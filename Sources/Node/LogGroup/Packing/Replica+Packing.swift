@@ -32,7 +32,8 @@ extension Replica {
   }
 
   private var pressure: CleaningPressure {
-    if case .diskFull = packing.failure ?? diskFullError { .full } else { budget.pressure }
+    if case .diskFull = packing.failure ?? diskFullError { return .full }
+    return snapshotAwaitsSpace ? .full : budget.pressure
   }
 
   /// What is live as of the last committed state that this server knows.
@@ -78,10 +79,7 @@ extension Replica {
   /// Whether the entry after the snapshot that a follower is getting has been removed. No segments are kept for it then:
   /// they would stay at their limit, so that one new segment would make its next snapshot too old as well.
   private func needsAnotherSnapshot(_ node: NodeID) -> Bool {
-    guard let session = core.snapshotSession(of: node),
-      let position = snapshotSender.position(for: node, session: session)
-    else { return false }
-    return position.index + 1 < engine.firstIndex
+    snapshotInProgress(to: node).map { $0.position.index + 1 < engine.firstIndex } ?? false
   }
 
   /// The input of a packing run that starts now.
@@ -117,7 +115,7 @@ extension Replica {
     guard now >= packing.due else { return }
     guard !hasFailedLog else { return packing.cancel() }
     if let position = snapshotReceiver.postponedPosition, !core.needsSnapshot(position) {
-      snapshotReceiver.dropPostponed()
+      snapshotReceiver.forget()
     }
     packing.begin(at: now)
     var run: PackingRun = packingRun(at: now, fetched: fetcher.takeForRun())

@@ -16,6 +16,8 @@ struct SnapshotReceiver {
   private var hasLackedSpace: Bool = false
   /// Until then, a lack of space does not count: a second for each MB, since a large snapshot is costly to send again.
   private(set) var keptUntil: Instant = .zero
+  /// The last entry of the latest snapshot, if the disk was too full for it.
+  private(set) var refusedPosition: LogPosition?
 
   /// The last entry of the snapshot that waits for packed records; nil if none does.
   var postponedPosition: LogPosition? { postponed?.position }
@@ -36,10 +38,13 @@ struct SnapshotReceiver {
   /// Keeps a snapshot until the live records of the entries that it replaces are here.
   mutating func postpone(_ snapshot: StateSnapshot, at now: Instant) {
     keptUntil = now + min(UInt64(snapshot.count) * 1_000, 60_000_000_000)
-    (postponed, hasLackedSpace) = (snapshot, false)
+    (postponed, hasLackedSpace, refusedPosition) = (snapshot, false, nil)
   }
 
-  mutating func dropPostponed() { postponed = nil }
+  mutating func refuse(_ position: LogPosition) { refusedPosition = position }
+
+  /// Call when the log no longer needs a snapshot.
+  mutating func forget() { (postponed, refusedPosition) = (nil, nil) }
 
   /// Acknowledgements keep the leader from starting over. They end once space is lacking: after a deletion, a later snapshot
   /// may be smaller, and need no packs.

@@ -39,10 +39,10 @@ struct SnapshotSender {
 
   init(chunkBytes: Int) { self.chunkBytes = chunkBytes }
 
-  /// The last entry of the snapshot of this session; nil until it has been read.
-  func position(for node: NodeID, session: UInt64) -> LogPosition? {
+  /// The snapshot of this session; nil until it has been read.
+  func snapshot(for node: NodeID, session: UInt64) -> StateSnapshot? {
     guard let snapshot = sending[node], snapshot.session == session else { return nil }
-    return snapshot.position
+    return snapshot
   }
 
   /// Frees the snapshots of replication sessions that have ended.

@@ -97,6 +97,11 @@ struct ClusterSpace {
       && peers.count { $0.isVoter && fits(room($0, appended)) && isCurrent($0.node) } + 1 < quorum
   }
 
+  /// For commands, as reported.
+  func room(of node: NodeID) -> UInt64 {
+    peers.first { $0.node == node }?.report.room.commands ?? .max
+  }
+
   var leastRoom: UInt64 { peers.reduce(UInt64.max) { min($0, $1.report.room.records) } }
 
   /// Whether a majority without the leader can store a deletion.

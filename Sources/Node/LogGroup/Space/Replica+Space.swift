@@ -31,6 +31,14 @@ extension Replica {
   /// Whether the leader may be holding back entries from this server.
   package var isHeldBack: Bool { room.commands == 0 && core.role != .leader }
 
+  /// Whether this server needs a snapshot for which its disk was too full.
+  package var snapshotAwaitsSpace: Bool {
+    snapshotReceiver.refusedPosition.map { core.needsSnapshot($0) } ?? false
+  }
+
+  /// On the leader: the room for commands that a follower has reported.
+  package func room(of node: NodeID) -> UInt64 { space.room(of: node) }
+
   var spaceReport: SpaceReport {
     space.report(isBlocked: diskQueue.isBlocked, isExhausted: isExhausted)
   }
@@ -39,8 +47,15 @@ extension Replica {
 
   func note(_ report: SpaceReport?, from node: NodeID) {
     space.heard(report, from: node, uncommitted: appends.bytes(after: committedIndex), at: now)
+    chargeSnapshot(to: node)
     updateClusterSpace()
     space.compareDefaults(after: report, of: latest.members)
+  }
+
+  /// A follower's report does not include the snapshot that it is getting. The entries after that must leave its reserve alone.
+  func chargeSnapshot(to node: NodeID) {
+    guard let snapshot = snapshotInProgress(to: node) else { return }
+    space.sent(snapshot.count * Int(SpacePlan.costOfSnapshot), to: node)
   }
 
   func updateClusterSpace() { space.update(core.membership, isExhausted: isExhausted, at: now) }
@@ -111,7 +126,7 @@ extension Replica {
     }
     if core.role == .leader {
       if !room.takes(records: waitingBytes) { handOver() }
-    } else if room.commands == 0 || packing.awaitsSpace {
+    } else if room.commands == 0 || packing.awaitsSpace || snapshotAwaitsSpace {
       askForDeletions()
     }
   }

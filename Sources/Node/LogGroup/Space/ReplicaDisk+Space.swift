@@ -66,6 +66,17 @@ extension ReplicaDisk {
     return space.free >= space.plan.resume + bytes
   }
 
+  /// Whether the disk can keep a reserve once a snapshot's file of this size has replaced the log. Without room for the
+  /// next checkpoint, no segment could ever be removed.
+  func affords(snapshot bytes: UInt64, keepsPacks: Bool) -> Bool {
+    let saved: UInt64 = stateSizes.withLock { max($0.saved, CheckpointFile<D>.size(ofBody: 0)) }
+    guard bytes > saved, let space = freeSpace() else { return true }
+    var reserve: [ReserveSlot: UInt64] = space.plan.reserve
+    reserve[.checkpoint] = bytes
+    let freed: UInt64 = engine.checkpoints.sizes.reduce(keepsPacks ? 0 : engine.sizeBytes, +)
+    return space.free + freed >= reserve.values.reduce(bytes, +)
+  }
+
   /// Fits the reserve to the state, and measures what is left. Nil if the disk reports no size.
   package func measureSpace() -> SpaceMeasurement? {
     if let next = stateSizes.withLock({ $0.next.take() }) {

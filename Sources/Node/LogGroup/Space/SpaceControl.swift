@@ -97,6 +97,8 @@ final class SpaceControl {
     cluster.restartExhaustion()
   }
 
+  func room(of node: NodeID) -> UInt64 { cluster.room(of: node) }
+
   func sent(_ bytes: Int, to node: NodeID) { cluster.sent(bytes, to: node) }
 
   /// Whether a follower is sent entries. A full one is, if an entry that may use its reserve has waited long for a commit.
