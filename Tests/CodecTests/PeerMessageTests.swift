@@ -26,6 +26,9 @@ import Testing
     .readIndexResponse(ReadIndexResponse(term: 4, id: 5, index: 0)),
     .readIndexResponse(ReadIndexResponse(term: 4, id: 5, index: nil)),
     .snapshot(SnapshotChunk(term: 4, session: 8, position: position, start: 1 << 20, isLast: true)),
+    .snapshot(
+      SnapshotChunk(term: 4, session: 8, position: position, start: 0, isLast: true, isUrgent: true)
+    ),
     .snapshotResponse(SnapshotResponse(term: 4, session: 8, received: 1 << 20)),
   ]
 

@@ -46,10 +46,11 @@ import Testing
     #expect(try group.readable("kept", on: 1) == (isBesieged ? 1 : 2))
   }
 
-  @Test
+  @Test(arguments: [false, true])
   func
-    `a follower refuses a snapshot that leaves no reserve, and gets one from after the deletion`()
-    throws
+    `a follower refuses a snapshot that leaves no reserve, until a deletion shrinks it or needs its vote`(
+      isNeeded: Bool
+    ) throws
   {
     let (group, leader) = try Group.withLogs(3)
     let small = leader % 3 + 1
@@ -66,8 +67,11 @@ import Testing
     group.limit(small, room: 250_000)
     try group.maintain(rounds: 8)
     try #require(group[small].snapshotAwaitsSpace && group[small].engine.reserve.isComplete)
-    #expect(group.changeLog("gone", .delete) == .done)
+    group.hold(small % 3 + 1, isNeeded)
+    group.changeLog("gone", .delete)
     group.run(milliseconds: 5_000)
+    #expect(group[leader].applied.logs["gone"] == nil)
+    group.hold(small % 3 + 1, false)
     try group.maintain(rounds: 8)
     #expect(group[small].applied.position == group[leader].applied.position)
     #expect(try !group[small].snapshotAwaitsSpace && group.readable("kept", on: small) == 1)

@@ -9,7 +9,9 @@ extension Replica {
 
   func sendSnapshot(to node: NodeID, _ session: UInt64, from start: UInt64) {
     snapshotSender.keep { core.isSendingSnapshot(to: $0, session: $1) }
-    effects += snapshotSender.send(to: node, session: session, from: start, term: core.hard.term)
+    effects += snapshotSender.send(
+      to: node, session: session, from: start, term: core.hard.term,
+      isUrgent: core.membership.isVoter(node) && isCommitSlow)
   }
 
   func snapshotInProgress(to node: NodeID) -> StateSnapshot? {

@@ -138,17 +138,17 @@ package final class ReplicaDisk<D: Disk>: @unchecked Sendable {
   /// A snapshot for a follower: the state before the log's first entry. Any thread may call this.
   /// - Parameters:
   ///   - liveness: nil if the members cannot fetch packed records.
-  ///   - room: the follower's. If it is too small, and deletions have halved the state since, the snapshot is the current state.
+  ///   - room: the follower's. If it is too small, a log with packs sends its current state, if deletions have made that smaller.
   package func readSnapshot(session: UInt64, _ liveness: Liveness?, room: UInt64 = .max)
     -> Result<StateSnapshot, CommitLogError>
   {
     let first: Result<StateSnapshot, CommitLogError> = snapshot(through: 0, session, liveness)
-    guard case .success(let old) = first, UInt64(old.count) * SpacePlan.costOfSnapshot > room,
-      case let half = CheckpointFile<D>.size(ofBody: old.count) / 2,
-      half >= CheckpointFile<D>.size(ofBody: 0),
-      packs, engine.featureLevel >= FeatureLevel.laterCheckpoints, let liveness,
+    guard case .success(let old) = first, old.cost > room,
+      case let size = CheckpointFile<D>.size(ofBody: old.count),
+      size > CheckpointFile<D>.size(ofBody: 0),
+      engine.lastPacked > 0, engine.featureLevel >= FeatureLevel.laterCheckpoints, let liveness,
       case .success(let current) = snapshot(through: liveness.index, session, liveness),
-      CheckpointFile<D>.size(ofBody: current.count) <= half
+      CheckpointFile<D>.size(ofBody: current.count) < size
     else { return first }
     return .success(current)
   }
@@ -190,7 +190,7 @@ package final class ReplicaDisk<D: Disk>: @unchecked Sendable {
         !state.isPacked || hasPacks(through: state.position.index) || mutant == .snapshotBeforeFetch
       else { return .needsPacks(snapshot) }
       let size: UInt64 = CheckpointFile<D>.size(ofBody: bytes.count)
-      guard affords(snapshot: size, keepsPacks: state.isPacked) else {
+      guard snapshot.isUrgent || affords(snapshot: size, keepsPacks: state.isPacked) else {
         return .needsSpace(state.position)
       }
       if mutant == .snapshotInstalledBeforeDurable { try engine.restart(state.restart) }
@@ -201,8 +201,9 @@ package final class ReplicaDisk<D: Disk>: @unchecked Sendable {
         try engine.checkpoints.snapshot.write(
           serialized: bytes, using: isLarge ? engine.reserve : nil)
       } catch {
+        if case .diskFull = error { return .needsSpace(state.position) }
         guard error.isRetryable else { throw error }
-        return .needsSpace(state.position)
+        return .notInstalled
       }
       try engine.restart(state.restart)
       try engine.checkpoints.adoptSnapshot(state)

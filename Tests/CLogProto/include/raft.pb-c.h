@@ -228,7 +228,7 @@ struct  Raft__V1__PeerMessage
    */
   uint32_t retention_defaults;
   /*
-   * it cannot store even a deletion
+   * it cannot store even a deletion; snapshot: the leader cannot commit one without the receiver
    */
   protobuf_c_boolean is_blocked;
   /*

@@ -60,6 +60,7 @@ extension PeerMessage {
       set(chunk.position)
       number = chunk.start
       isPositive = chunk.isLast
+      isBlocked = chunk.isUrgent
     case .snapshotResponse(let response):
       kind = Kind.snapshotResponse.rawValue
       session = response.session
@@ -158,7 +159,8 @@ extension PeerMessage {
     case .snapshot:
       return .snapshot(
         SnapshotChunk(
-          term: term, session: session, position: position, start: number, isLast: isPositive))
+          term: term, session: session, position: position, start: number, isLast: isPositive,
+          isUrgent: isBlocked))
     case .snapshotResponse:
       return .snapshotResponse(SnapshotResponse(term: term, session: session, received: number))
     case .timeoutNow: return .timeoutNow(term: term)

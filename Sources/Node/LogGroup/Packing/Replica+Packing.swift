@@ -76,10 +76,19 @@ extension Replica {
     packing.replaceSegment(endingAt: engine.segmentEnds.first { $0 >= index } ?? 0, at: now)
   }
 
-  /// Whether the entry after the snapshot that a follower is getting has been removed. No segments are kept for it then:
+  /// Whether a follower lacks the room for its snapshot, or the entry after that has been removed. No segments are kept for it then:
   /// they would stay at their limit, so that one new segment would make its next snapshot too old as well.
   private func needsAnotherSnapshot(_ node: NodeID) -> Bool {
-    snapshotInProgress(to: node).map { $0.position.index + 1 < engine.firstIndex } ?? false
+    snapshotInProgress(to: node).map {
+      $0.position.index + 1 < engine.firstIndex || $0.cost > room(of: node)
+    } ?? false
+  }
+
+  /// The last entry for which a snapshot needs packs; 0 if none does. Those fetched for a refused one are kept for the next.
+  private var snapshotGoal: UInt64 {
+    if let position = snapshotReceiver.postponedPosition { return position.index }
+    guard snapshotAwaitsSpace, let index = snapshotReceiver.refusedPosition?.index else { return 0 }
+    return engine.lastPacked >= index ? index : 0
   }
 
   /// The input of a packing run that starts now.
@@ -102,7 +111,7 @@ extension Replica {
       compressBefore: mayCompress ? clock - min(clock, settings.packAfter ?? .max) : 0,
       knowsDeletions: mayFetch && knowsDeletions,
       isAlone: latest.members.count == 1 && core.role == .leader && core.hasCommittedInTerm,
-      goal: max(packing.damaged, snapshotReceiver.postponedPosition?.index ?? 0),
+      goal: max(packing.damaged, snapshotGoal),
       damaged: packing.damaged, pressure: pressure,
       leastGainOfRoll: min(
         UInt64(settings.log.segmentBytes) / 2, (budget.last?.plan.allowance ?? .max) / 4),

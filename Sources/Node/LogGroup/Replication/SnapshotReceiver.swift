@@ -31,6 +31,7 @@ struct SnapshotReceiver {
       bytes.count <= Checkpoint.maxBytes - Int(chunk.start)
     else { return .ignore }
     partial?.append(bytes)
+    partial?.isUrgent = chunk.isUrgent
     if chunk.isLast, let snapshot = partial.take() { return .install(snapshot) }
     return .acknowledge(session: chunk.session, received: chunk.start + UInt64(bytes.count))
   }

@@ -8,10 +8,15 @@ package struct StateSnapshot: CustomStringConvertible {
   /// Kept as they arrive. Growing one array of them would stall Raft's loop.
   private var chunks: [[UInt8]]
   private(set) var count: Int
+  /// As in its last chunk.
+  var isUrgent: Bool = false
 
   init(session: UInt64, position: LogPosition, bytes: [UInt8] = []) {
     (self.session, self.position, chunks, count) = (session, position, [bytes], bytes.count)
   }
+
+  /// The room that it takes on a disk: the two copies of its checkpoint, and the reserve for its state.
+  var cost: UInt64 { UInt64(count) * (2 + SpacePlan.costOfState) }
 
   /// Copies the chunks of a received snapshot.
   var bytes: [UInt8] {
@@ -51,7 +56,9 @@ struct SnapshotSender {
   }
 
   /// Sends the chunk that starts at byte `start`. Has the snapshot read from disk first if necessary.
-  mutating func send(to node: NodeID, session: UInt64, from start: UInt64, term: UInt64)
+  mutating func send(
+    to node: NodeID, session: UInt64, from start: UInt64, term: UInt64, isUrgent: Bool = false
+  )
     -> [ReplicaEffect]
   {
     guard let snapshot = sending[node], snapshot.session == session else {
@@ -64,7 +71,7 @@ struct SnapshotSender {
     let end = min(snapshot.bytes.count, first + chunkBytes)
     let chunk = SnapshotChunk(
       term: term, session: session, position: snapshot.position, start: start,
-      isLast: end == snapshot.bytes.count)
+      isLast: end == snapshot.bytes.count, isUrgent: isUrgent)
     return [.send(Packet(.snapshot(chunk), frames: snapshot.bytes[first..<end]), to: node)]
   }
 

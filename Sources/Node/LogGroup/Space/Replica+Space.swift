@@ -55,7 +55,7 @@ extension Replica {
   /// A follower's report does not include the snapshot that it is getting. The entries after that must leave its reserve alone.
   func chargeSnapshot(to node: NodeID) {
     guard let snapshot = snapshotInProgress(to: node) else { return }
-    space.sent(snapshot.count * Int(SpacePlan.costOfSnapshot), to: node)
+    space.sent(Int(snapshot.cost), to: node)
   }
 
   func updateClusterSpace() { space.update(core.membership, isExhausted: isExhausted, at: now) }
@@ -103,8 +103,10 @@ extension Replica {
     return space.admit(state: bytes, expires: expires, own: own)
   }
 
-  func maySend(to node: NodeID) -> Bool {
-    space.maySend(to: node, pending: states.pending, waited: commitWatch.waited(at: now))
+  func maySend(to node: NodeID) -> Bool { space.maySend(to: node, isCommitSlow: isCommitSlow) }
+
+  var isCommitSlow: Bool {
+    space.isCommitSlow(pending: states.pending, waited: commitWatch.waited(at: now))
   }
 
   // MARK: A full disk

@@ -66,15 +66,19 @@ extension ReplicaDisk {
     return space.free >= space.plan.resume + bytes
   }
 
-  /// Whether the disk can keep a reserve once a snapshot's file of this size has replaced the log. Without room for the
-  /// next checkpoint, no segment could ever be removed.
+  /// Whether the next checkpoint fits once a snapshot's file of this size has replaced the log. Otherwise no segment could ever be removed.
   func affords(snapshot bytes: UInt64, keepsPacks: Bool) -> Bool {
     let saved: UInt64 = stateSizes.withLock { max($0.saved, CheckpointFile<D>.size(ofBody: 0)) }
-    guard bytes > saved, let space = freeSpace() else { return true }
-    var reserve: [ReserveSlot: UInt64] = space.plan.reserve
-    reserve[.checkpoint] = bytes
-    let freed: UInt64 = engine.checkpoints.sizes.reduce(keepsPacks ? 0 : engine.sizeBytes, +)
-    return space.free + freed >= reserve.values.reduce(bytes, +)
+    guard bytes > saved, case let free = freeBytes, free < 2 * bytes else { return true }
+    let log: UInt64 =
+      engine.unwrittenBytes + (keepsPacks ? engine.segmentBytes.all : engine.sizeBytes)
+    let checkpoints: UInt64 = engine.checkpoints.sizes.reduce(
+      engine.reserve.held[.checkpoint] ?? 0, +)
+    // Such a pack is a second name of its segment.
+    let linked: UInt64 = engine.localPacks.reduce(0) {
+      $1.isSegment && $1.indexes.upperBound >= engine.firstIndex ? $0 + $1.bytes : $0
+    }
+    return free + log + checkpoints >= 2 * bytes + linked
   }
 
   /// Fits the reserve to the state, and measures what is left. Nil if the disk reports no size.

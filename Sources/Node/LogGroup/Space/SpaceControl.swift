@@ -101,16 +101,18 @@ final class SpaceControl {
 
   func sent(_ bytes: Int, to node: NodeID) { cluster.sent(bytes, to: node) }
 
-  /// Whether a follower is sent entries. A full one is, if an entry that may use its reserve has waited long for a commit.
-  func maySend(to node: NodeID, pending: @autoclosure () -> [PendingEntry], waited: UInt64) -> Bool
-  {
-    cluster.maySend(
-      to: node,
-      isCommitSlow: waited > timeout
-        && pending().contains {
-          ![.data, .parts, .cursors, .groups, .producers].contains($0.header.kind)
-            || $0.endedLogs != nil
-        })
+  /// As in `ClusterSpace`.
+  func maySend(to node: NodeID, isCommitSlow: @autoclosure () -> Bool) -> Bool {
+    cluster.maySend(to: node, isCommitSlow: isCommitSlow())
+  }
+
+  /// Whether an entry that may use the reserve of a full follower has waited long for a commit.
+  func isCommitSlow(pending: @autoclosure () -> [PendingEntry], waited: UInt64) -> Bool {
+    waited > timeout
+      && pending().contains {
+        ![.data, .parts, .cursors, .groups, .producers].contains($0.header.kind)
+          || $0.endedLogs != nil
+      }
   }
 
   // MARK: Admission

@@ -4,8 +4,6 @@ package import CommitLog
 package struct SpacePlan: Sendable {
   /// By how much a byte of replicated state raises `full`: a checkpoint has two copies, and the reserve takes over two checkpoints.
   static let costOfState: UInt64 = 6
-  /// The room that a byte of a snapshot takes: that, and the checkpoint which it becomes.
-  static let costOfSnapshot: UInt64 = costOfState + 2
 
   /// Records stop at this much free space, with the reserve counted as free.
   package let full: UInt64
