@@ -119,7 +119,7 @@ struct BackupHeader: Equatable, Sendable {
       unsupported = .laterVersion(what: file, level: featureLevel)
     }
     if unsupported != nil, startOffset <= nextOffset { return }
-    guard stateBytes <= 2 << 30, firstIndex >= 1, firstIndex <= nextIndex,
+    guard stateBytes <= 3 << 30, firstIndex >= 1, firstIndex <= nextIndex,
       hasPacks ? firstIndex > 1 : baseOffset <= startOffset,
       startOffset <= nextOffset,
       max(max(nextIndex, nextOffset), max(termBefore, lastTerm)) < CountLimit.end

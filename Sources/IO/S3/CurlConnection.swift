@@ -18,7 +18,7 @@ final class CurlConnection: @unchecked Sendable {
   private static let cancelMilliseconds: Int32 = 100
   private static let bufferBytes: Int = 256 << 10
   /// The limits of a response with an object, and of any other. A page of a list has about 1 MiB at most.
-  private static let maxBytes: (object: Int, other: Int) = (2 << 30, 8 << 20)
+  private static let maxBytes: (object: Int, other: Int) = (3 << 30, 8 << 20)
   /// A larger Content-Length gets its memory only as the bytes arrive.
   private static let maxReservedBytes: Int = 128 << 20
   private static let isStarted: Bool = ccurl_start() == CURLE_OK

@@ -28,8 +28,9 @@ from logclient import Client
 
 check = checks.Checks()
 (raft,) = stubs.generate("raft_pb2")
-MAX_STATE_BYTES = 2 << 30
+MAX_STATE_BYTES = 3 << 30
 MIB = 1 << 20
+MAX_VECTOR_BYTES = 256 * MIB  # deletion vectors, which the tables here lack
 HOUR_MS = 3_600_000
 LARGE = 1 << 40
 PATIENCE = 600  # seconds; a server needs a while to load the whole state
@@ -119,7 +120,7 @@ def a_follower_catches_up_with_the_largest_state(workspace, divisor):
         within(PATIENCE, lambda node=node: len(list(node.data.glob("logs/*/*.store"))) == 1, "segments are removed")
     more = b"".join(tables(divisor))
     # The rest is for what has no fixed limit, and is small: links to records, deleted logs, waiting dead letters.
-    true(len(more) * divisor < MAX_STATE_BYTES / 2, f"the state takes {len(more) * divisor // MIB} MiB")
+    true(len(more) * divisor + MAX_VECTOR_BYTES < MAX_STATE_BYTES / 2, f"the state takes {len(more) * divisor // MIB} MiB")
     for node in other, leader:
         equal(node.terminate(), 0, "exit code")
         add_to_checkpoint(node, more)

@@ -33,7 +33,7 @@ package struct Checkpoint: ProtobufMessage {
   package init() {}
 
   /// Maximum serialized size in bytes. A larger checkpoint from another server is rejected. All tables at their limits must fit.
-  package static let maxBytes = 2 << 30
+  package static let maxBytes = 3 << 30
 
   package static let descriptorName = "raft.v1.Checkpoint"
   package static let fields = [
