@@ -113,9 +113,8 @@ extension Replica {
 
   /// Called at the end of each turn.
   func checkSpace() {
-    // Cleaning comes first: it needs the reserve for this server's own state.
     if case let index = ahead.index, index != space.plannedAhead,
-      index == nil || packing.isExhausted || packing.awaitsSpace || !mayPack
+      index == nil || mayPlanAhead
     {
       space.plannedAhead = index
       disk.planAhead(for: ahead.state)
@@ -131,6 +130,13 @@ extension Replica {
     } else if room.commands == 0 || packing.awaitsSpace || snapshotAwaitsSpace {
       askForDeletions()
     }
+  }
+
+  /// Whether the reserve may shrink to the leader's state. Cleaning comes first: it needs the reserve for this server's own.
+  /// Entries that wait for the disk must not take all that this frees, or neither they nor a snapshot could ever be stored.
+  private var mayPlanAhead: Bool {
+    (packing.isExhausted || packing.awaitsSpace || !mayPack)
+      && space.budget.unwritten < disk.checkpointBytes / 2
   }
 
   private func handOver() {
