@@ -336,6 +336,8 @@ package struct ClusterAdministrator: ClusterOperations {
         return .invalid("to_id", "\(request.toID) is a learner, which cannot lead")
       }
       if member.id == runner.id { return nil }
+      // A server that has just started can be healthy before this one has connected to it.
+      await runner.wait(within: .seconds(1)) { $0.reachable.contains(member.id) }
       guard runner.status.reachable.contains(member.id) else {
         return OperationError(
           .failedPrecondition, "\(request.toID) is down: choose another server",

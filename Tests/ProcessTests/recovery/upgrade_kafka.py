@@ -21,6 +21,7 @@ import checks
 import kafkas
 import servers
 from checks import equal, true, within
+from clusters import servers_of
 from kafka_failover import GROUP, MAX_UNANSWERED, PARTITIONS, TOPIC, Group, Writer, committed, judge
 from kafka_topics import SET, edit
 from packing import distlogd
@@ -53,7 +54,9 @@ def upgrade(cluster, old, progress):
         cluster.client("cluster", "health", "--wait")
 
     def lead(node):
-        if cluster.leader() is not node:
+        if (leader := cluster.leader()) is not node:
+            # Version 1.1 refuses a transfer at once if it has not yet connected to a server that has just started.
+            within(10, lambda: all(server.reachable for server in servers_of(leader).servers), "the leader reaches all")
             cluster.client("cluster", "transfer", node.id)
         progress()
     first, second, third = cluster.nodes
