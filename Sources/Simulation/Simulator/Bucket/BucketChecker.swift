@@ -14,8 +14,8 @@ struct BucketChecker {
   private var owners: [UInt64: Int] = [:]
   /// The histories that have been told to take over.
   var mayClaim: Set<Int> = []
-  /// Owner numbers under which a manifest was committed after a take-over. One may have been on its way.
-  private var lateOwners: Set<UInt64> = []
+  /// The manifest that each owner number has committed after a take-over. One may have been on its way.
+  private var lateManifests: [UInt64: ObjectName] = [:]
   /// Deleted manifests. A delayed upload can bring one back until the next collection, which no writer can prevent.
   private var expired: Set<ObjectName> = []
 
@@ -33,7 +33,10 @@ struct BucketChecker {
   mutating func follow(_ state: BucketState, at index: UInt64, of history: Int) throws -> Manifest?
   {
     guard let name = ObjectName(state.manifest), name != current[history]?.name else { return nil }
-    if isDeposed(name), !lateOwners.insert(name.owner).inserted {
+    // Later states repeat the name, which is not in `current` if the new owner has deleted the manifest.
+    if isDeposed(name), let late: ObjectName = lateManifests.updateValue(name, forKey: name.owner),
+      late != name
+    {
       throw Breach("invariant 6: a former owner goes on with \(name)")
     }
     guard let bytes = store.objects[state.manifest] else {
