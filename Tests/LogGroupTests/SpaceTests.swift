@@ -64,6 +64,30 @@ import Testing
         && group.readable("kept", on: small) == 1)
   }
 
+  @Test func `a full follower forgets unwritten entries once the others have committed them`()
+    throws
+  {
+    let (group, leader) = try Group.withLogs(3)
+    let (small, other) = (leader % 3 + 1, (leader + 1) % 3 + 1)
+    group.append(to: ["kept"])
+    group.limit(small, room: -30_000)
+    group.run(milliseconds: 200)
+    for _ in 0..<20 { #expect(group.append(to: ["gone"], bytes: 10_000)) }
+    group.besiege(small)
+    group.hold(other, true)
+    group.changeLog("kept", .truncate(before: 1))
+    group.run(milliseconds: 2_000)
+    try #require(group[small].engine.reserve.timesUsed > 0)
+    try #require(group.offsets("gone", on: small).count < 20)
+    group.hold(other, false)
+    group.run(milliseconds: 1_000)
+    #expect(group[small].core.log.lastIndex == group[small].core.durable)
+    #expect(group[small].diskFullError == nil && group[small].spaceLevel == .full)
+    group.limit(small, room: 1 << 20)
+    try group.maintain()
+    #expect(try group.readable("gone", on: small) == 20)
+  }
+
   @Test func `the room of a voter that lags does not let records into the reserve of another`()
     throws
   {

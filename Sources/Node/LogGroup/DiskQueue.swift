@@ -53,7 +53,15 @@ final class DiskQueue {
   /// Holds back the jobs that have found the disk full, and those behind them.
   func retryLater(at now: Instant) { retry = retry ?? now + fullDiskRetry }
 
+  /// Whether entries wait for space, and no other job depends on them.
+  var mayDropEntries: Bool {
+    isBlocked && !isBusy && jobs.allSatisfy { $0.isForEntries || $0.isSave || $0.isInstallation }
+  }
+
   func dropEntries() { jobs.removeAll(where: \.isForEntries) }
+
+  /// For a follower that has dropped its entries: it may catch up by a snapshot, without another write.
+  func forgetError() { diskFullError = nil }
 
   /// The entries that have found the disk full are withdrawn.
   func unblock() { isBlocked = false }

@@ -25,14 +25,19 @@ extension Replica {
     let index = core.durable + 1
     guard index <= core.log.lastIndex else { return }
     perform(core.handle(.withdrawn(from: index), at: now))
-    for entry in states.pending where entry.header.index >= index { space.withdraw(entry) }
-    states.truncate(from: index)
+    forgetEntries(from: index)
     effects += waiters.withdrawn(from: index)
     compaction.stop()
     stopCoordinators()
-    diskQueue.unblock()
     effects.append(.withdrawn(from: index))
     withdrawAppends(from: index)
+  }
+
+  /// Undoes `extend` for entries that will not be written.
+  func forgetEntries(from index: UInt64) {
+    for entry in states.pending where entry.header.index >= index { space.withdraw(entry) }
+    states.truncate(from: index)
+    diskQueue.unblock()
   }
 
   func apply(through index: UInt64) {

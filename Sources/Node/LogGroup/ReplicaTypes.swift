@@ -47,8 +47,7 @@ package enum DiskJob {
     return false
   }
 
-  /// Whether the job writes log entries, or raises the feature level for one. If the disk is full, the only member of
-  /// a cluster drops these jobs.
+  /// Whether the job writes log entries, or raises the feature level for one. On a full disk, these jobs may be dropped.
   var isForEntries: Bool {
     switch self {
     case .write, .raiseLevel: true

@@ -33,6 +33,8 @@ package enum Event: Sendable {
   case transfer(to: NodeID)
   /// The disk is full: the leader drops its unwritten entries from this index on. Requires `RaftCore.canWithdraw`.
   case withdrawn(from: UInt64)
+  /// The disk is full: a follower drops all its writes. Requires `RaftCore.canForgetUnwritten`.
+  case writesDropped
   /// A disk write failed: this server ignores all Raft messages until it is restarted (rule 8).
   case diskFailed
   /// This server's disk has stopped responding (true), or responds again (false).

@@ -114,6 +114,20 @@ extension RaftCore {
     }
   }
 
+  /// Whether this follower may forget its unwritten entries, as a restart would. It has acknowledged none of them. But voters
+  /// rely on a process to have all entries of the term that it has led, and an earlier membership may be forgotten.
+  package var canForgetUnwritten: Bool {
+    role == .follower && durable < log.lastIndex && membershipIndex <= durable
+      && log.term(at: durable + 1) ?? 0 > ledTerm
+  }
+
+  func forgetUnwritten() {
+    require(canForgetUnwritten, "\(id) cannot forget the entries after \(durable)")
+    log.truncate(from: durable + 1)
+    (verified, commit) = (min(verified, durable), min(commit, durable))
+    writes.removeAll()
+  }
+
   /// Raises the commit index to the leader's, but at most to `known`, up to which both logs match (rule 12).
   private func commit(upTo leaderCommit: UInt64, known: UInt64) {
     let index = min(leaderCommit, known)

@@ -197,6 +197,7 @@ package final class RaftCore {
     case .read(let id): read(id)
     case .transfer(let node): beginTransfer(to: node)
     case .withdrawn(let index): withdraw(from: index)
+    case .writesDropped: forgetUnwritten()
     case .diskFailed: diskFailed()
     case .diskStalled(let isStalled): diskStalled(isStalled)
     case .turnEnded: turnEnded()

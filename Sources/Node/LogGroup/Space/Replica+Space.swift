@@ -113,8 +113,10 @@ extension Replica {
 
   /// Called at the end of each turn.
   func checkSpace() {
+    if diskQueue.isBlocked { dropNeedlessWrites() }
+    // Cleaning comes first: it needs the reserve for this server's own state.
     if case let index = ahead.index, index != space.plannedAhead,
-      index == nil || mayPlanAhead
+      index == nil || packing.isExhausted || packing.awaitsSpace || !mayPack
     {
       space.plannedAhead = index
       disk.planAhead(for: ahead.state)
@@ -132,11 +134,16 @@ extension Replica {
     }
   }
 
-  /// Whether the reserve may shrink to the leader's state. Cleaning comes first: it needs the reserve for this server's own.
-  /// Entries that wait for the disk must not take all that this frees, or neither they nor a snapshot could ever be stored.
-  private var mayPlanAhead: Bool {
-    (packing.isExhausted || packing.awaitsSpace || !mayPack)
-      && space.budget.unwritten < disk.checkpointBytes / 2
+  /// Drops entries that wait for space once the others have committed them. They would take all that cleaning frees, the
+  /// reserve's share too, and keep a snapshot waiting.
+  private func dropNeedlessWrites() {
+    guard ahead.index ?? 0 >= core.log.lastIndex, core.canForgetUnwritten, diskQueue.mayDropEntries,
+      let last = space.budget.last, last.free < last.plan.full
+    else { return }
+    diskQueue.dropEntries()
+    diskQueue.forgetError()
+    perform(core.handle(.writesDropped, at: now))
+    forgetEntries(from: core.durable + 1)
   }
 
   private func handOver() {

@@ -62,8 +62,6 @@ package struct SpaceBudget: Sendable {
     let bytes: UInt64 = unmeasuredState
     return (bytes - min(bytes, covered?.headroom ?? 0)) * SpacePlan.costOfState
   }
-  /// The bytes of entries that were not yet written at the last measurement.
-  var unwritten: UInt64 { appended - min(appended, written) }
   package var level: FreeSpace.Level { room.records == 0 ? .full : measuredLevel }
   private(set) var lowRoom: UInt64 = 0
   private(set) var window = Room.unlimited.records
@@ -100,7 +98,7 @@ package struct SpaceBudget: Sendable {
   }
 
   private mutating func updateRoom() {
-    room = measuredRoom.less(unwritten + debt)
+    room = measuredRoom.less(appended - min(appended, written) + debt)
   }
 
   /// Returns whether to measure again: the reserve has to grow, or half of the room is gone, in which indexes and checkpoints are not counted.
