@@ -69,7 +69,9 @@ struct KeyedConsumer {
     let isWarned: Bool = try reader.order.skipRemoved(&to, logs) { names.contains($0.name) }
     if isWarned,
       !wanted.contains(where: {
-        mayHaveLost($0, model[$0], from: from, isExact: reader.order.reader.hasPartialEntries)
+        mayHaveLost(
+          $0, model[$0], from: from, isExact: reader.order.reader.hasPartialEntries,
+          isUncounted: true)
       })
     {
       throw Breach("false loss: \(names.sorted()) from \(from), as of entry \(index)")
@@ -113,10 +115,14 @@ struct KeyedConsumer {
   }
 
   /// - Parameter isExact: whether the server can know the entry of the last deleted record, once the start is looked up.
+  /// - Parameter isUncounted: whether the report is about removed or packed entries.
   private func mayHaveLost(
-    _ log: NamedLog, _ model: KeyedLog, from position: OrderPosition, isExact: Bool
+    _ log: NamedLog, _ model: KeyedLog, from position: OrderPosition, isExact: Bool,
+    isUncounted: Bool = false
   ) -> Bool {
     guard let last = model[0..<log.start.offset].last, last.deletedBy > began else { return false }
+    // A start from before `FeatureLevel.sortedPacks` has only the entry of the first remaining record.
+    if isUncounted, log.lastDeleted == nil, log.start.index >= position.index { return true }
     return last.entry >= position.index || log.start.lacksPart || !isExact
   }
 }
