@@ -191,6 +191,23 @@ import Testing
         == all.dropFirst(6).filter { $0 != "quiet3" })
   }
 
+  @Test func `a position keeps the start of a log until that is looked up`() throws {
+    let (group, _, _) = try filled()
+    change(group, "quiet", .truncate(before: 3))
+    try #require(group[1].applied.logs["quiet"]?.start.lacksPart == true)
+    var position: OrderPosition?
+    #expect(try consume(group[1], ["quiet"], from: &position, most: 2) == ["quiet3", "quiet4"])
+    #expect(position?.starts.first?.offset == 3)
+    var behind: OrderPosition? = position
+    try pack(group, 1)
+    group.propose(1, [Self.rounds], to: "quiet")
+    let rest: [String] = (5...Self.rounds).map { "quiet\($0)" }
+    #expect(try consume(group[1], ["quiet"], from: &position) == rest)
+    #expect(position?.starts.isEmpty == true)
+    change(group, "quiet", .truncate(before: 6))
+    #expect(try consume(group[1], ["quiet"], from: &behind) == nil)
+  }
+
   @Test(arguments: [CrashFate.none, .all, .torn])
   func `rule 48: a power cut at any call of packing loses nothing, and brings nothing back`(
     _ fate: CrashFate

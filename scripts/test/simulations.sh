@@ -46,6 +46,8 @@ each_seed <<<'1799000349' # a full follower holds a snapshot from before the del
 each_seed <<<'1799001031' # a snapshot takes longer to send than a segment to fill
 each_seed <<<'1799001018' # a server of an older level fetches sorted pieces
 each_seed <<<'1799001079' # packing removes the part in which a reader has begun
+each_seed <<<'1799420197' # a reader passes a start that is not looked up yet
+each_seed <<<'1799420138' # a start from an older level lacks the place of the last deleted record
 each_seed <<<'1799001049' # a new leader replaces an entry in the last space of a full disk
 each_seed <<<'1799410036' # a former owner's last manifest is deleted before its entry commits
 each_seed --profile space <<<'1799224004 1799232014' # a snapshot leaves no room for the next checkpoint

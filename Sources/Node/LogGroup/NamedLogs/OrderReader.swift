@@ -12,7 +12,7 @@ package struct OrderPosition: Sendable, Equatable {
   /// The parts that begin before this byte of the entry's frame lie before the place. A partial entry may lack them, and their number of records.
   package var part: UInt32 = 0
   /// Where logs started when the consumer began with their oldest records. It has not lost the records before. A log stays
-  /// until the consumer reads it in a whole entry after its deleted records.
+  /// until the consumer reads it in a whole entry that the log's state shows to be after its deleted records.
   package var starts: [Start] = []
   /// Stands for the starts of further logs, if there are too many: deleted records up to this entry do not count as lost.
   /// `OrderReader.gaps` reports those that were deleted after the read began.
@@ -353,7 +353,7 @@ package final class OrderReader<D: Disk> {
       let start = position.starts[known].offset
       lost = min(UInt64(skipped - passed), next - min(next, start))
       // The entry may become partial while the position is in it, and then lack the record before the start.
-      let deletedEntry: UInt64 = log?.lastDeleted?.entry ?? 0
+      let deletedEntry: UInt64 = log.map(Self.lastPossiblyDeletedEntry) ?? 0
       if !isPartial, whole.offset(after: 0) >= start, whole.entry > deletedEntry {
         place.starts.remove(at: known)
       }
@@ -372,5 +372,11 @@ package final class OrderReader<D: Disk> {
       (position, hasTakenAll) = (found.position(after: taken), taken == run.count)
     }
     return hasTakenAll
+  }
+
+  /// The last entry in which `skipRemoved` may suspect deleted records of a log, whatever packing removes.
+  private static func lastPossiblyDeletedEntry(of log: NamedLog) -> UInt64 {
+    if let place = log.lastDeleted { return place.entry }
+    return log.start.lacksPart ? UInt64.max : log.start.index
   }
 }
