@@ -129,6 +129,8 @@ def one_fill(cluster, disks, load, whom, chance):
     checks.in_time(took, RESUMED_WITHIN, "resuming")
     for node in cluster.nodes:
         true(node.is_up(), f"{node.id} is up")
+    # Otherwise the next fill could meet a follower that is still behind.
+    cluster.client("cluster", "health", "--wait", "--timeout", "60s", timeout=90)
     return took
 
 
