@@ -206,11 +206,12 @@ class Cluster:
         return self.await_followers()
 
     def await_followers(self):
-        """Waits until all running servers know a confirmed leader. `cluster health` does not: it tolerates a few seconds
-        of silence."""
+        """Waits until all running servers know a confirmed leader, and serve reads. `cluster health` does not: it tolerates
+        a few seconds of silence."""
         def agree():
             names = {servers_of(node).leader_id for node in self.up()}
-            return len(names) == 1 and any(node.id in names and is_confirmed(node) for node in self.up())
+            return (len(names) == 1 and any(node.id in names and is_confirmed(node) for node in self.up())
+                    and None not in map(end_offset, self.up()))
         checks.within(60, agree, "all servers know the leader")
         return self
 
@@ -284,11 +285,8 @@ class Cluster:
         checks.within(20, self._all_equal_ends, "all servers have the same end offset")
 
     def _all_equal_ends(self):
-        ends = set()
-        for node in self.up():
-            ends.add(node.call(lambda channel: log_pb2_grpc.LogsStub(channel).DescribeLog(
-                log_pb2.DescribeLogRequest(), timeout=LONG)).end_offset)
-        return len(ends) == 1
+        ends = set(map(end_offset, self.up()))
+        return len(ends) == 1 and None not in ends
 
 
 def check_removed_server_is_harmless(removed, others, go_on):
@@ -311,6 +309,17 @@ def check_removed_server_is_harmless(removed, others, go_on):
 def servers_of(node, timeout=LONG):
     return node.call(lambda channel: log_pb2_grpc.LogStub(channel).GetServers(
         log_pb2.GetServersRequest(include_learners=True), timeout=timeout))
+
+
+def end_offset(node):
+    """The end of the default log; None while the server knows the leader only from other servers, and so refuses reads."""
+    try:
+        return node.call(lambda channel: log_pb2_grpc.LogsStub(channel).DescribeLog(
+            log_pb2.DescribeLogRequest(), timeout=LONG)).end_offset
+    except grpc.RpcError as error:
+        if (info := stubs.Failure(error).info) and info.reason == "NOT_MEMBER":
+            return None
+        raise
 
 
 def is_confirmed(node):
