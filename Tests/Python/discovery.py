@@ -45,12 +45,14 @@ class Run:
     def floods(self):
         return self.folder == "AttackTests"
 
-    def faults(self, code, output, may_skip):
+    def faults(self, code, output, may_skip, errors=""):
         """What is wrong with a run. If a script stops early, names are missing, whatever its exit code is."""
         passed = re.findall(r"^ok (.*)", output, re.M)
         found = re.findall(r"^FAIL (.*)", output, re.M)
         if code and not found:
-            found = re.findall(r"^[\w.]*(?:Error|Expired): .{,400}", output, re.M)[-1:]
+            # An error of grpcio has its status in indented lines.
+            causes = re.findall(r"^[\w.]*(?:Error|Exception|Expired|Rendezvous): .*(?:\n\t.*)*", output + errors, re.M)
+            found = [" ".join(cause.split())[:400] for cause in causes[-1:]]
         skipped = NOT_TRIED.findall(output)
         missing = [name for name in self.expected if name not in passed]
         if not self.expected:
@@ -78,7 +80,8 @@ class SwiftRun:
         return [sys.executable, TESTS / "Python/testclock.py", QUICK_BUILD / "distlogPackageTests.xctest", "--no-parallel",
                 "--filter", rf"^{self.folder}\."]
 
-    def faults(self, code, output, may_skip):
+    def faults(self, code, output, may_skip, errors=""):
+        output += errors
         found = re.findall(r"^.*(?:recorded an issue|\) → |Fatal error).*", output, re.M) + [f"exit code {code}"] if code else []
         if not code and not re.search(r"Test run with [1-9]\d* tests? .*passed", output):
             found.append("no test has run")

@@ -79,7 +79,7 @@ def run_all(runs, lanes):
         outcomes[str(run)] = outcome
         (logs / (re.sub(r"\W+", "-", str(run)) + ".log")).write_text(outcome.output + outcome.errors)
         # A machine without namespaces or mounts cannot run all tests. CI must.
-        faults = run.faults(outcome.code, outcome.output + run.is_swift * outcome.errors, may_skip="CI" not in os.environ)
+        faults = run.faults(outcome.code, outcome.output, may_skip="CI" not in os.environ, errors=outcome.errors)
         left_out += [f"{run}: {line.strip()}" for line in discovery.NOT_TRIED.findall(outcome.output)]
         print(f"[{len(outcomes)}/{len(runs)}] {'FAILED' if faults else 'passed'} {run} in {outcome.seconds:.0f} s"
               f" ({outcome.cpu_seconds:.0f} s of CPU)", flush=True)

@@ -45,6 +45,8 @@ def only_a_script_that_completes_all_its_checks_passes(folder):
     equal(faults(0, "ok one\n", False), ["not ok: two"])
     equal(faults(0, "ok one\nFAIL two: broken\n", False), ["two: broken", "not ok: two"])
     equal(faults(1, "ok one\nTraceback\nAssertionError: why\n", False), ["AssertionError: why", "not ok: two", "exit code 1"])
+    equal(faults(1, "ok one\nok two\n", False, "Traceback\ngrpc._channel._InactiveRpcError: <RPC:\n\tdetails = why\n>\n"),
+          ["grpc._channel._InactiveRpcError: <RPC: details = why", "exit code 1"])
     equal(faults(3, "ok one\nok two\n", False), ["exit code 3"])
     equal(faults(0, "NOT TRIED: no mounts\n", True), [])
     equal(faults(0, "NOT TRIED: no mounts\n", False), ["NOT TRIED: no mounts"])
