@@ -71,7 +71,7 @@ struct KeyedConsumer {
       !wanted.contains(where: {
         mayHaveLost(
           $0, model[$0], from: from, isExact: reader.order.reader.hasPartialEntries,
-          isUncounted: true)
+          placedFrom: model.sortsFrom)
       })
     {
       throw Breach("false loss: \(names.sorted()) from \(from), as of entry \(index)")
@@ -115,14 +115,16 @@ struct KeyedConsumer {
   }
 
   /// - Parameter isExact: whether the server can know the entry of the last deleted record, once the start is looked up.
-  /// - Parameter isUncounted: whether the report is about removed or packed entries.
+  /// - Parameter placedFrom: for a report about removed or packed entries, the entry from which deletions store their place.
   private func mayHaveLost(
     _ log: NamedLog, _ model: KeyedLog, from position: OrderPosition, isExact: Bool,
-    isUncounted: Bool = false
+    placedFrom: UInt64 = 0
   ) -> Bool {
     guard let last = model[0..<log.start.offset].last, last.deletedBy > began else { return false }
     // A start from before `FeatureLevel.sortedPacks` has only the entry of the first remaining record.
-    if isUncounted, log.lastDeleted == nil, log.start.index >= position.index { return true }
+    if last.deletedBy < placedFrom, log.lastDeleted == nil, log.start.index >= position.index {
+      return true
+    }
     return last.entry >= position.index || log.start.lacksPart || !isExact
   }
 }

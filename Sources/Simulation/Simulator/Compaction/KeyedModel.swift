@@ -2,6 +2,7 @@ import ClusterProtocol
 import CommitLog
 import LogGroup
 import LogState
+import Protobuf
 import Raft
 
 /// The logs of `KeyedClients` without compaction. It follows the committed entries, and checks each removal (rules 53 to 55).
@@ -10,6 +11,8 @@ struct KeyedModel {
   /// The last entry that it has followed.
   private(set) var index: UInt64 = 0
   private(set) var removedRecords: Int = 0
+  /// The entry that has raised the level to `FeatureLevel.sortedPacks`.
+  private(set) var sortsFrom: UInt64 = .max
   /// By id, with the deleted ones.
   private var logs: [UInt64: KeyedLog] = [:]
   private var transactions: ReplayedTransactions = ReplayedTransactions()
@@ -84,6 +87,11 @@ struct KeyedModel {
     while index < oracle.lastCommitted {
       let entry: Oracle.Fingerprint = oracle.committed[Int(index)]
       index += 1
+      if FrameKind(rawValue: entry.kind) == .level,
+        try LevelEntry(serialized: oracle.bodies[index] ?? []).level >= FeatureLevel.sortedPacks
+      {
+        sortsFrom = min(sortsFrom, index)
+      }
       let decoded: DecodedEntry = oracle.entry(index)
       let changes: LogChanges = decoded.logs
       for ending in transactions.apply(decoded) {
