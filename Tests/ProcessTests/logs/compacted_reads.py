@@ -10,8 +10,10 @@ import sys
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
 
 import checks
+import clusters
 import kafkas
 import servers
+import stubs
 import web
 from checks import equal, true, within
 from consumer_groups import Group, refused
@@ -24,6 +26,7 @@ from stubs import log_pb2 as pb
 from stubs import log_pb2_grpc as rpc
 
 check = checks.Checks()
+(raft,) = stubs.generate("raft_pb2")
 # A word is a request, and a letter a record with that key. Capitals are tombstones, and a dot has no key.
 LOGS = {"s-inner": "a.bc bb dbe c.e", "s-edges": "xy yab xZ YY", "s-gone": "ab AB", "s-topic": "pq rpqp", "s-topic@1": "uv u wV"}
 TOPIC = ["s-topic", "s-topic@1"]
@@ -251,6 +254,20 @@ def readers_of_packs_get_the_same(cluster, model, plain, late):
         model.client.produce("filler", bytes(1 << 19))
     within(60, lambda: not segment.exists(), "the records are in a pack")
     compare(leader, model)
+
+
+@check
+def a_server_that_needs_links_gets_no_records_of_sorted_packs(cluster, model, plain, late):
+    leader = cluster.leader()
+    ids = clusters.servers_of(leader)
+
+    def fetch(**fields):
+        request = raft.FetchRequest(cluster_id=ids.cluster_id, log_id=ids.instance_id, index=1, end_index=2, only_live=True, **fields)
+        return leader.call(lambda channel: channel.unary_unary("/raft.v1.Raft/Fetch")(request.SerializeToString(), timeout=checks.HANG),
+                           cluster.workspace.certificate(late.id))
+    true(raft.FetchResponse.FromString(fetch(takes_unlinked=True)).is_unlinked, "the pieces have no links")
+    refusal = stubs.failure(fetch)
+    true(refusal.code == Code.FAILED_PRECONDITION and "feature level 7" in refusal.message, refusal.message)
 
 
 @check
