@@ -13,6 +13,9 @@ package enum ReserveSlot: String, CaseIterable, Sendable {
   case names = "reserve-names"
 }
 
+/// How many files were taken from the reserve, and how many of them became part of a segment.
+package typealias ReserveUses = (all: Int, forEntries: Int)
+
 /// Files of zeros that keep the disk space which freeing space needs (docs/disk-space.md). When the disk refuses a new file, one
 /// of these is renamed and overwritten instead. So its blocks are never free for another program to take.
 ///
@@ -36,6 +39,7 @@ package final class Reserve<D: Disk>: Sendable {
   private let sizes: Mutex<Sizes>
   private let lacksSpace: Atomic<Bool>
   private let uses = Atomic(0)
+  private let usesForEntries: Atomic<Int> = Atomic(0)
   private let total = Atomic<UInt64>(0)
 
   init(_ disk: D, in folder: String, isEnabled: Bool) {
@@ -55,6 +59,7 @@ package final class Reserve<D: Disk>: Sendable {
   package var isComplete: Bool { !lacksSpace.load(ordering: .relaxed) }
   /// How many files were taken from the reserve.
   package var timesUsed: Int { uses.load(ordering: .relaxed) }
+  package var counts: ReserveUses { (timesUsed, usesForEntries.load(ordering: .relaxed)) }
 
   private func path(_ slot: ReserveSlot) -> String { folder + "/" + slot.rawValue }
 
@@ -74,6 +79,7 @@ package final class Reserve<D: Disk>: Sendable {
       sizes[slot] = nil
       lacksSpace.store(true, ordering: .relaxed)
       uses.add(1, ordering: .relaxed)
+      if slot == .entries || slot == .index { usesForEntries.add(1, ordering: .relaxed) }
       try disk.syncFolder(folder)
       return file
     }

@@ -5,7 +5,6 @@ group_full_disks.py [CHECK ...]
 
 import pathlib
 import sys
-import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
 
@@ -29,22 +28,11 @@ def fill_behind_a_group(disks, source):
     return member
 
 
-def cleaning_rests(disks):
-    """While a pack replaces a segment that is still open, both take space, and even a commit may find none."""
-    def files():
-        return {path for node in disks.nodes for path in node.data.glob("logs/*/*")}
-    disks.fill("held")
-    before = files()
-    time.sleep(1.5)  # servers measure their free space every second
-    return files() == before
-
-
 @check
 def a_refused_commit_counts_no_attempt_and_progress_frees_the_disks():
     with small_disks("tmpfs", MIB, (8, 8, 8), "--logs-retain-when-full", "on") as disks:
         member = fill_behind_a_group(disks, "he*")
         first = member.positions()[0]
-        within(LONG, lambda: cleaning_rests(disks), "cleaning ends")
         member.move(first, attempt=True)
         refused(lambda: member.move(first + 1, request("", disks.value)), "DISK_FULL", Code.RESOURCE_EXHAUSTED)
         refused(lambda: member.move(first, error="no"), "DISK_FULL", Code.RESOURCE_EXHAUSTED)

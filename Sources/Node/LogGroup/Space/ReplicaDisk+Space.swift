@@ -100,14 +100,14 @@ extension ReplicaDisk {
 
   private func freeSpace() -> SpaceMeasurement? {
     // In this order, a write in between makes the result too small, never too large.
-    let (written, uses) = (writtenBytes.load(ordering: .relaxed), engine.reserve.timesUsed)
+    let (written, uses) = (writtenBytes.load(ordering: .relaxed), engine.reserve.counts)
     let (unwritten, held) = (engine.unwrittenBytes, engine.reserve.held)
     let space = engine.disk.space(of: engine.folder)
     guard space.total > 0 else { return nil }
     let plan = plan(total: space.total)
     var free = space.free + unwritten + held.values.reduce(0, +)
     // A quota does not show in the free space, but keeps the reserve from being refilled.
-    if uses > 0, held[.entries] == nil, plan.reserve[.entries] != nil { free -= space.free }
+    if uses.all > 0, held[.entries] == nil, plan.reserve[.entries] != nil { free -= space.free }
     // Only entries can use what the open segment has taken ahead. They must not grow a state that has no room for its checkpoint.
     let needed: UInt64 = 2 * stateSizes.withLock { $0.planned.bytes }
     if space.free + (held[.checkpoint] ?? 0) < needed { free -= unwritten }

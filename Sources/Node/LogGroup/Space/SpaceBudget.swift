@@ -30,8 +30,7 @@ package struct SpaceMeasurement: Sendable {
   package let plan: SpacePlan
   /// The bytes of all entries that this process had written before.
   let written: UInt64
-  /// As in `Reserve`.
-  let reserveUses: Int
+  let reserveUses: ReserveUses
   /// The size for which `plan` is made.
   let state: StateSize
 }
@@ -141,10 +140,16 @@ package struct SpaceBudget: Sendable {
     updateRoom()
   }
 
-  /// A write that has needed the reserve proves the measurement wrong. Returns whether to measure again.
-  mutating func note(reserveUses: Int) -> Bool {
-    guard measuredRoom.commands > 0, reserveUses > last?.reserveUses ?? .max else { return false }
-    measuredRoom = .nothing
+  /// Any use of the reserve stops records until the next measurement. Commands stop only if an entry has needed it: on a full
+  /// disk, cleaning uses it all the time. Returns whether to measure again.
+  mutating func note(reserveUses uses: ReserveUses) -> Bool {
+    guard measuredRoom.commands > 0, let known = last?.reserveUses else { return false }
+    if uses.forEntries > known.forEntries {
+      measuredRoom = .nothing
+    } else {
+      guard uses.all > known.all, measuredRoom.records > 0 else { return false }
+      measuredRoom = Room(records: 0, commands: measuredRoom.commands - room.records)
+    }
     updateRoom()
     return true
   }

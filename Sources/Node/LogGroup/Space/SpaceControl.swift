@@ -59,7 +59,7 @@ final class SpaceControl {
   func withdraw(_ entry: PendingEntry) { budget.withdraw(UInt64(entry.header.frameBytes)) }
 
   /// Returns whether to measure again.
-  func note(reserveUses: Int) -> Bool { budget.note(reserveUses: reserveUses) }
+  func note(reserveUses: ReserveUses) -> Bool { budget.note(reserveUses: reserveUses) }
 
   func report(isBlocked: Bool, isExhausted: Bool) -> SpaceReport {
     SpaceReport(
