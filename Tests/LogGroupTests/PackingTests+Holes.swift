@@ -15,9 +15,11 @@ extension PackingTests {
     try #require(engine.lastPacked > 0)
     let writer = try PackWriter(engine, from: 1, name: "fetched")
     try writer.add(through: engine.lastPacked) { (next) throws(CommitLogError) in
-      try PieceReader(engine).read(next, asOfIndex: asOfIndex) {
+      var pieces = try PieceReader(engine).read(next) {
         $0.log > 1 || !(3..<5).contains($0.baseOffset)
       }
+      pieces.asOfIndex = max(pieces.asOfIndex, asOfIndex)
+      return pieces
     }
     try writer.finish()
     try #require(try engine.install(writer))

@@ -28,6 +28,25 @@ import Testing
     #expect(group.changeLog("gone", .delete) == .done)
   }
 
+  @Test(arguments: [-1, 1 << 20])
+  func `commands go on while a pack is written into the reserve, and records stop`(_ room: Int)
+    throws
+  {
+    let (group, leader) = try Group.withLogs(1)
+    group.limit(leader, room: room)
+    let (engine, disk) = (group[leader].engine, group.disks[0])
+    disk.volume?.foreign += room + 1
+    let bytes = disk.space(of: engine.folder).free + 1
+    _ = try engine.reserve.create(engine.folder + "/draft", bytes: bytes)
+    try #require(engine.reserve.timesUsed == 1)
+    for name in ["first", "second"] {
+      let outcome = group.request(
+        .changeCursor(CursorChange(name: name, nextOffset: 0)), of: leader)
+      #expect(![nil, .refused(.diskFull)].contains(outcome))
+      #expect(group[leader].room.records == 0)
+    }
+  }
+
   @Test func `a full leader hands over only if a majority has room`() throws {
     let (group, leader) = try Group.withLogs(3)
     group.limit(leader % 3 + 1, room: -1)
@@ -62,6 +81,53 @@ import Testing
     #expect(
       try group[small].applied.position == group[leader].applied.position
         && group.readable("kept", on: small) == 1)
+  }
+
+  @Test(arguments: [false, true])
+  func `a full follower serves what it cleans, unless that lacks records by a later deletion`(
+    _ isDeletionLater: Bool
+  ) throws {
+    let (group, leader) = try Group.withLogs(3)
+    let small = leader % 3 + 1
+    for _ in 0..<10 { group.append(to: ["kept", nil, "gone"]) }
+    if !isDeletionLater { group.changeLog("gone", .delete) }
+    group.run(milliseconds: 200)
+    group.limit(small, room: -30_000)
+    group.besiege(small)
+    group.run(milliseconds: 200)
+    group.append(to: ["kept"])
+    if isDeletionLater { group.changeLog("gone", .delete) }
+    group.run(milliseconds: 1_000)
+    try group.maintain()
+    try #require(group[small].liveness(at: group.now).isAhead && group[small].engine.lastPacked > 0)
+    for log in ["kept", nil] {
+      #expect((try? group.readable(log, on: small)) == (isDeletionLater ? nil : 10))
+    }
+  }
+
+  @Test func `a first pack is not read while it covers segments that a later deletion has removed`()
+    throws
+  {
+    let (group, leader) = try Group.withLogs(3)
+    let small = leader % 3 + 1
+    for log in ["gone", "kept"] {
+      for _ in 0..<20 { group.append(to: [log]) }
+      for number in 1...3 { try group[number].engine.roll() }
+    }
+    group.limit(small, room: -30_000)
+    group.besiege(small)
+    group.run(milliseconds: 200)
+    group.append(to: ["kept"])
+    group.changeLog("gone", .delete)
+    try group.applyRetention(leader)
+    group.run(milliseconds: 1_000)
+    let (node, engine) = (group[small], group[small].engine)
+    try group.maintain()
+    try #require(node.liveness(at: group.now).isAhead && engine.firstIndex > 1)
+    if engine.lastPacked == 0 {
+      try node.disk.write(1...engine.firstIndex - 1, bytes: 0, node.packingRun(at: group.now))
+    }
+    #expect(throws: CommitLogError.self) { try engine.checkPacksReadable() }
   }
 
   @Test func `a full follower forgets unwritten entries once the others have committed them`()

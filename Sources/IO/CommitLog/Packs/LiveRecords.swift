@@ -21,6 +21,13 @@ package struct LiveRecords: Sendable {
       || keepsLastDeleted && start > 0 && offsets.contains(start - 1)
   }
 
+  /// Whether a pack that is cleaned by a later state of the log may lack something of this part that is needed here.
+  func needsMore(of part: PartHeader, than later: LiveRecords?) -> Bool {
+    guard keeps(part.offsets) else { return false }
+    guard let later, later.keeps(part.offsets) else { return true }
+    return later.cuts(part) && later.count(in: part.offsets) < count(in: part.offsets)
+  }
+
   /// Whether a sorted pack needs only some of the records that a kept part has.
   func cuts(_ part: PartHeader) -> Bool {
     guard part.log != 0, part.storedCount > 0 else { return false }

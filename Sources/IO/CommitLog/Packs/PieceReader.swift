@@ -53,18 +53,15 @@ package struct PieceReader<D: Disk> {
 
   /// The wanted records of the first of these entries, and of those after it up to about `maxBytes`. A log without packs
   /// has none before its first entry.
-  /// - Parameters:
-  ///   - asOfIndex: the entry as of which `isWanted` decides.
-  ///   - logs: covers the wanted ones, so that a sorted pack need not read the headers of others.
+  /// - Parameter logs: covers the wanted ones, so that a sorted pack need not read the headers of others.
   package func read(
-    _ indexes: ClosedRange<UInt64>, asOfIndex: UInt64 = 0, maxBytes: Int = 512 << 10,
-    of logs: LogSet? = nil,
+    _ indexes: ClosedRange<UInt64>, maxBytes: Int = 512 << 10, of logs: LogSet? = nil,
     where isWanted: (PartHeader) -> Bool
   ) throws(CommitLogError) -> Pieces {
     if view.isClosed { throw .closed }
     region.forget()
     let first = indexes.lowerBound
-    var pieces = Pieces(indexes, asOfIndex: asOfIndex, isUnlinked: sorts)
+    var pieces = Pieces(indexes, asOfIndex: 0, isUnlinked: sorts)
     var last = min(indexes.upperBound, lastPacked)
     if first > lastPacked {
       let segment = view.segments[view.segment(ofIndex: first)]
@@ -72,7 +69,7 @@ package struct PieceReader<D: Disk> {
         indexes, into: &pieces.bytes, maxBytes
       ) { isWanted($0.part) }
     } else if let pack = pack(of: first) {
-      pieces.asOfIndex = max(asOfIndex, pack.header.asOfIndex)
+      pieces.asOfIndex = pack.header.asOfIndex
       pieces.lacksRemoved = pack.header.lacksRemoved
       let own: ClosedRange<UInt64> = first...min(last, pack.header.lastIndex)
       let earlier: HeldValues? = exchange(&loader.held, with: HeldValues())
@@ -94,14 +91,19 @@ package struct PieceReader<D: Disk> {
   }
 
   /// The same for the live records.
-  /// - Parameter cutsBatches: whether a batch with removed records is replaced by the others, which can take more space.
+  /// - Parameters:
+  ///   - earlier: if the pieces lack nothing that is live in this state, they count as of its entry.
+  ///   - cutsBatches: whether a batch with removed records is replaced by the others, which can take more space.
   package func read(
-    _ indexes: ClosedRange<UInt64>, keeping logs: LiveLogs, cutsBatches: Bool = false,
-    maxBytes: Int = 512 << 10
+    _ indexes: ClosedRange<UInt64>, keeping logs: LiveLogs, earlier: LiveLogs? = nil,
+    cutsBatches: Bool = false, maxBytes: Int = 512 << 10
   ) throws(CommitLogError) -> Pieces {
     var (needsCut, lacksRemoved): (Bool, Bool) = (false, false)
-    var pieces: Pieces = try read(indexes, asOfIndex: logs.asOfIndex, maxBytes: maxBytes) { part in
-      guard let live = logs.records(part.log) else { return false }
+    var earlier: LiveLogs? = earlier.flatMap { indexes.upperBound <= $0.asOfIndex ? $0 : nil }
+    var pieces: Pieces = try read(indexes, maxBytes: maxBytes) { part in
+      let live: LiveRecords? = logs.records(part.log)
+      if earlier?.records(part.log)?.needsMore(of: part, than: live) == true { earlier = nil }
+      guard let live else { return false }
       if !live.removed.isEmpty { lacksRemoved = true }
       guard live.keeps(part.offsets) else { return false }
       precondition(
@@ -110,6 +112,7 @@ package struct PieceReader<D: Disk> {
       needsCut = needsCut || sorts && live.cuts(part)
       return true
     }
+    pieces.asOfIndex = max(pieces.asOfIndex, (earlier ?? logs).asOfIndex)
     if lacksRemoved { pieces.lacksRemoved = true }
     if needsCut { pieces.cut(to: logs, cutsBatches ? decoder : nil) }
     return pieces

@@ -38,12 +38,12 @@ extension Replica {
 
   /// What is live as of the last committed state that this server knows.
   package func liveness(at now: Instant) -> Liveness {
-    liveness(of: ahead.state ?? applied, at: now)
+    liveness(of: ahead.state ?? applied, ahead: ahead.index, at: now)
   }
 
-  private func liveness(of state: ReplicatedState, at now: Instant) -> Liveness {
+  private func liveness(of state: ReplicatedState, ahead: UInt64?, at now: Instant) -> Liveness {
     Liveness(
-      of: state, applied: committedIndex, ahead: ahead.state?.position.index,
+      of: state, applied: committedIndex, ahead: ahead,
       now: time(at: now).map { max($0, wallClock) },
       sorts: state.featureLevel >= FeatureLevel.sortedPacks)
   }
@@ -104,7 +104,7 @@ extension Replica {
     let clock: UInt64 = wallClock
     return PackingRun(
       liveness: liveness(
-        of: isRash ? latest : ahead.state ?? applied, at: now),
+        of: isRash ? latest : ahead.state ?? applied, ahead: ahead.index, at: now),
       began: now, mayPack: mayPack,
       mayKeepSegments: applied.featureLevel >= FeatureLevel.segmentPacks,
       mayCompress: mayCompress,
@@ -117,7 +117,9 @@ extension Replica {
         UInt64(settings.log.segmentBytes) / 2, (budget.last?.plan.allowance ?? .max) / 4),
       needed: served.map { $0.match + 1 }.min() ?? .max,
       isStalled: fetcher.hasAskedAllInVain(members: latest.members.count),
-      fetched: fetched, lastEvictable: lastEvictable)
+      fetched: fetched, lastEvictable: lastEvictable,
+      applied: ahead.state?.featureLevel == applied.featureLevel
+        ? liveness(of: applied, ahead: nil, at: now) : nil)
   }
 
   func startPacking() {

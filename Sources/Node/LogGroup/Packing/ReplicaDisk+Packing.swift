@@ -37,6 +37,8 @@ package struct PackingRun: Sendable {
   let lastEvictable: UInt64
   var change: BucketChange?
   var skip: Skip?
+  /// If `liveness` is ahead: what is live for this server's readers. They can use a new pack that lacks none of it.
+  var applied: Liveness?
 }
 
 /// A log with live records that are missing, and the offset at which it has to start to do without them.
@@ -175,6 +177,8 @@ extension ReplicaDisk {
     refillReserve()
     let reader = PieceReader(engine, now: liveness.now, prefersPacks: true, sharesCache: false)
     var (logs, least): (LiveLogs, UInt64) = (liveness.all, .max)
+    // Retention may have removed whole segments by the later state, and the first pack covers their entries.
+    let earlier: LiveLogs? = run.applied.flatMap { lacksRecords($0) ? nil : $0.all }
     let hasRemovals: Bool = liveness.logs.vectorBytes > 0
     if mutant == .stateAheadCountsAsApplied { logs.asOfIndex = liveness.index }
     if mutant == .cutCountsAsCurrent, hasRemovals { logs.asOfIndex = 0 }
@@ -183,7 +187,7 @@ extension ReplicaDisk {
       func fill(_ writer: PackWriter<D>) throws(CommitLogError) -> UInt64 {
         writer.pace(by: packing.rest)
         try writer.add(through: indexes.upperBound) { (next) throws(CommitLogError) in
-          try reader.read(next, keeping: logs, cutsBatches: cutsBatches)
+          try reader.read(next, keeping: logs, earlier: earlier, cutsBatches: cutsBatches)
         }
         try writer.finish()
         least = min(least, writer.bytes)
