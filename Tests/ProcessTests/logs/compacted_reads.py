@@ -262,8 +262,9 @@ def a_server_that_needs_links_gets_no_records_of_sorted_packs(cluster, model, pl
     ids = clusters.servers_of(leader)
 
     def fetch(**fields):
-        request = raft.FetchRequest(cluster_id=ids.cluster_id, log_id=ids.instance_id, index=1, end_index=2, only_live=True, **fields)
-        return leader.call(lambda channel: channel.unary_unary("/raft.v1.Raft/Fetch")(request.SerializeToString(), timeout=checks.HANG),
+        request = raft.FetchRequest(
+            cluster_id=ids.cluster_id, log_id=ids.instance_id, index=1, end_index=2, only_live=True, **fields).SerializeToString()
+        return leader.call(lambda channel: channel.unary_unary("/raft.v1.Raft/Fetch")(request, timeout=checks.HANG),
                            cluster.workspace.certificate(late.id))
     true(raft.FetchResponse.FromString(fetch(takes_unlinked=True)).is_unlinked, "the pieces have no links")
     refusal = stubs.failure(fetch)
