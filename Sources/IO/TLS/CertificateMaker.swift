@@ -1,6 +1,6 @@
 internal import COpenSSL
 
-/// Creates a certificate authority (CA) and certificates signed by it, for development clusters on one machine.
+/// Creates a certificate authority (CA) and certificates signed by it.
 package struct CertificateMaker {
   /// A certificate and its private key, both in PEM form.
   package struct Pair {
@@ -25,26 +25,49 @@ package struct CertificateMaker {
 
   /// Certificate and key of the CA that signs the certificates created by `make`, in PEM form.
   package let authority: Pair
-  private static let organisation = "distlog development"
+  /// Whether the CA is one of `production()`. Its servers' certificates are valid only for the hosts that are named.
+  package let isForProduction: Bool
+  private static let productionOrganisation: String = "distlog cluster"
   private static let authorityDays = 3650
-  private static let days = 825
 
-  /// Creates a new CA. Throws `TLSError.setup` if OpenSSL fails.
+  /// Creates a new CA for development. Throws `TLSError.setup` if OpenSSL fails.
   package init() throws(TLSError) {
-    authority = try Self.make("distlog development CA", .authority, signedBy: nil)
+    self.init(authority: try Self.make("distlog development CA", .authority, forProduction: false))
   }
 
   /// Uses an existing CA. `make` parses the PEM text and throws if it is invalid.
-  package init(authority: Pair) { self.authority = authority }
+  package init(authority: Pair) {
+    self.authority = authority
+    let identity = (try? Signer(authority)).map { signer in
+      withExtendedLifetime(signer) { PeerIdentity(x509: signer.certificate) }
+    }
+    isForProduction = identity.map(Self.isForProduction) ?? false
+  }
+
+  package static func isForProduction(_ authority: PeerIdentity) -> Bool {
+    authority.subject.hasSuffix(",O=\(productionOrganisation)")
+  }
+
+  /// Creates a new CA for one cluster. Its name is unique, because CAs and revocation lists are looked up by name.
+  package static func production() throws(TLSError) -> CertificateMaker {
+    let name = "distlog CA \(String(UInt64.random(in: 0 ... .max), radix: 16))"
+    return CertificateMaker(authority: try make(name, .authority, forProduction: true))
+  }
 
   /// Creates a certificate with the common name (CN) `name`, at most 64 characters (RFC 5280, ub-common-name).
-  /// - Parameter hosts: names and IP addresses of the server, besides `localhost`, 127.0.0.1 and ::1.
-  package func make(_ name: String, _ use: Use, hosts: [String] = []) throws(TLSError) -> Pair {
-    try Self.make(name, use, hosts: hosts, signedBy: authority)
+  /// - Parameter hosts: names and IP addresses of the server. For development, `localhost`, 127.0.0.1 and ::1 are added.
+  package func make(
+    _ name: String, _ use: Use, hosts: [String] = [], days: Int = 825
+  ) throws(TLSError) -> Pair {
+    let local = isForProduction ? [] : ["localhost", "127.0.0.1", "::1"]
+    return try Self.make(
+      name, use, forProduction: isForProduction, hosts: local + hosts, days: days,
+      signedBy: authority)
   }
 
   private static func make(
-    _ name: String, _ use: Use, hosts: [String] = [], signedBy authority: Pair?
+    _ name: String, _ use: Use, forProduction: Bool, hosts: [String] = [],
+    days: Int = authorityDays, signedBy authority: Pair? = nil
   ) throws(TLSError) -> Pair {
     guard let certificate = X509_new(), let key = cossl_new_p256_key() else {
       throw .setup(OpenSSLError.takeText())
@@ -56,11 +79,11 @@ package struct CertificateMaker {
     let signer = try authority.map(Signer.init)
     let subject = X509_get_subject_name(certificate)
     let issuer = signer.map { X509_get_subject_name($0.certificate) } ?? subject
-    let lasts = use == .authority ? authorityDays : days
+    let organisation = forProduction ? productionOrganisation : "distlog development"
     guard X509_set_version(certificate, 2) == 1, setSerial(certificate),  // 2 means version 3
       // Valid since an hour ago, for peers whose clock is slow.
       X509_time_adj_ex(X509_getm_notBefore(certificate), 0, -3600, nil) != nil,
-      X509_time_adj_ex(X509_getm_notAfter(certificate), Int32(lasts), 0, nil) != nil,
+      X509_time_adj_ex(X509_getm_notAfter(certificate), Int32(days), 0, nil) != nil,
       X509_set_pubkey(certificate, key) == 1, add("O", organisation, to: subject),
       add("CN", name, to: subject), X509_set_issuer_name(certificate, issuer) == 1,
       extensions(of: use, hosts).allSatisfy({
@@ -83,11 +106,7 @@ package struct CertificateMaker {
       ]
     case .node:
       leaf("serverAuth,clientAuth") + [
-        (
-          NID_subject_alt_name,
-          (["DNS:localhost", "IP:127.0.0.1", "IP:::1"] + hosts.map(alternativeName))
-            .joined(separator: ",")
-        )
+        (NID_subject_alt_name, hosts.map(alternativeName).joined(separator: ","))
       ]
     case .client: leaf("clientAuth")
     }

@@ -7,9 +7,9 @@ import TLS
 struct CertCommand: ParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "cert",
-    abstract: "Create and revoke development certificates, and check any certificate.",
+    abstract: "Create and revoke certificates, and check any certificate.",
     discussion: """
-        distlog-client cert create alice
+        distlog-client cert create alice --client
         distlog-client cert check client.pem
       """,
     subcommands: [

@@ -7,14 +7,14 @@ import TLS
 struct CertCreateCommand: Verb {
   static let configuration = CommandConfiguration(
     commandName: "create",
-    abstract: "Create a server or client certificate, signed by a development CA.",
+    abstract: "Create a server or client certificate.",
     discussion: """
         distlog-client cert create node4 --host 10.0.0.4
         distlog-client cert create alice --client
 
       The CA certificate is --ca or DISTLOG_CA (default: certs/ca.pem). Its key must be in the same folder: ca-key.pem for \
       ca.pem, as `distlogd init`, `distlogd dev` and `make certs` create them. NAME.pem and NAME-key.pem are written to that \
-      folder. Use them for development only.
+      folder. In production, use the CA of `distlogd init --servers`: other CAs' server certificates also name localhost.
       """)
 
   @OptionGroup(visibility: ConnectionOptions.visibility) var connection: ConnectionOptions
@@ -27,7 +27,7 @@ struct CertCreateCommand: Verb {
 
   @Option(
     help: ArgumentHelp(
-      "Name or IP address of the server, besides localhost; can be repeated.", valueName: "host"))
+      "Name or IP address of the server; can be repeated.", valueName: "host"))
   var host: [String] = []
 
   @Flag(help: "Replace the files if they exist.")
@@ -59,6 +59,11 @@ struct CertCreateCommand: Verb {
         hint: "choose another name, or use --force")
     }
     let maker = CertificateMaker(authority: try authority.read())
+    if maker.isForProduction, !client, host.isEmpty {
+      throw ProgramFailure(
+        .usage, code: "USAGE", "a server certificate of this CA needs --host",
+        hint: "for a client, use --client")
+    }
     let pair: CertificateMaker.Pair
     do {
       pair = try maker.make(name, client ? .client : .node, hosts: host)
@@ -71,10 +76,27 @@ struct CertCreateCommand: Verb {
     // Write the key first, so that no certificate is ever left without its key.
     try Self.write(pair.key, to: key, mode: 0o600)
     try Self.write(pair.certificate, to: certificate, mode: 0o644)
+    if let nameWarning { context.notes.warn(nameWarning) }
     var object = JSONObject()
     object.set("certificate", certificate)
     object.set("key", key)
     try context.show(json: object.text, table: "created \(certificate) and \(key)\n")
+  }
+
+  /// What else the holder of a certificate with this name could pass for.
+  private var nameWarning: String? {
+    if let kind = ["user", "token"].first(where: { name.utf8.starts(with: "\($0):".utf8) }) {
+      return "this certificate gets what the file of access rules allows the \(kind) of that name; "
+        + "choose a name that does not begin with \"\(kind):\""
+    }
+    guard name.hasPrefix("node") else { return nil }
+    if client {
+      return
+        "servers before 1.3 take this client for a server if tls.peerNames matches its name, as node* does"
+    }
+    guard host.isEmpty, name.last?.isNumber != true else { return nil }
+    return
+      "this is a server certificate, which has all rights where tls.peerNames is node*; for a client, use --client"
   }
 
   /// Reads a certificate or a key in PEM form.

@@ -1,3 +1,4 @@
+import AccessControl
 import AccessTokens
 import CommitLog
 import Foundation
@@ -193,8 +194,12 @@ final class DevFolder {
     try replace(certificate(name), with: pair.certificate, mode: 0o644)
   }
 
-  /// Writes a temporary file with permissions `mode`, then renames it: no reader sees a partial file.
   func replace(_ path: String, with text: String, mode: mode_t) throws {
+    try Self.replace(path, with: text, mode: mode)
+  }
+
+  /// Writes a temporary file with permissions `mode`, then renames it: no reader sees a partial file.
+  static func replace(_ path: String, with text: String, mode: mode_t) throws {
     let new = path + ".new"
     unlink(new)
     let descriptor = open(new, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode)
@@ -211,24 +216,15 @@ final class DevFolder {
     }
   }
 
+  /// The rules that allow `root` everything. The action `peer` has no effect.
+  static let administratorRules: String = Action.allCases.filter { $0 != .peer }
+    .map { "p, root, *, \($0.rawValue)" }.joined(separator: "\n")
+
   /// The same text as certs/policy.csv.
   private static let policy = """
     # Access rules: p, subject (the certificate's common name), object (a log, or * for all), action[, deny].
     # Everything else is denied, so the client "nobody" may do nothing. Changes take effect within 2 s.
-    p, root, *, produce
-    p, root, *, consume
-    p, root, *, describe
-    p, root, *, create
-    p, root, *, configure
-    p, root, *, truncate
-    p, root, *, delete
-    p, root, *, cursor
-    p, root, *, group
-    p, root, *, transaction
-    p, root, *, cluster.read
-    p, root, *, cluster.admin
-    p, root, *, backup
-    p, root, *, metrics
+    \(administratorRules)
     # On an HTTP port without TLS (http.tls: off), a client without a token is called anonymous. To let it write and read:
     # p, anonymous, *, produce
     # p, anonymous, *, consume

@@ -2,23 +2,35 @@ import ArgumentParser
 import Foundation
 import Settings
 
-/// Writes a commented configuration file, certificates and access rules for one server.
+/// Writes configuration files, certificates and access rules: for a cluster, or for one development server.
 struct InitCommand: ParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "init",
-    abstract: "Make a folder with a commented configuration file and certificates.",
+    abstract: "Make configuration files and certificates, for a cluster or one server.",
     discussion: """
+        distlogd init prod --servers 10.0.0.1,10.0.0.2,10.0.0.3
+        distlogd init prod --add 10.0.0.4
+        distlogd init prod --renew
         distlogd init ./log1
-        distlogd serve --config ./log1/distlogd.yaml
 
-      The certificates are for development. In production, name your own in the file. Valid certificates and access rules \
-      in the folder are kept. If it already has a configuration file, the command fails.
+      With --servers, it writes a folder to copy to each machine, one for the administrator, and one with the CA's key, \
+      which no server needs.
+
+      Without options, it writes a commented configuration file for one server, and certificates for development. Valid \
+      certificates and access rules in the folder are kept. If it already has a configuration file, the command fails.
       """)
 
   @Argument(help: "The folder for the configuration file and certificates; created if missing.")
   var folder = "distlog"
 
+  @OptionGroup var cluster: ClusterSetupOptions
+
   func run() {
+    guard cluster.isGiven else { return writeDevelopmentServer() }
+    Exit.write(Exit.orLeave { () throws(any Error) in try ClusterSetup(folder, cluster).run() })
+  }
+
+  private func writeDevelopmentServer() {
     let text = Exit.orLeave { () throws(any Error) in
       let folder = try DevFolder(self.folder, nodes: 1)
       let file = folder.file("distlogd.yaml")
@@ -53,7 +65,8 @@ struct InitCommand: ParsableCommand {
     let name = folder.nodes[0]
     let values = [
       "node.id": name, "node.dataDir": folder.file(name), "tls.cert": folder.certificate(name),
-      "tls.key": folder.key(name), "tls.ca": folder.certificate("ca"), "tls.peerNames": "node*",
+      "tls.key": folder.key(name), "tls.ca": folder.certificate("ca"),
+      "tls.peerNames": ServerFolder.names.joined(separator: ","),
       "acl.policy": folder.file("policy.csv"),
     ]
     let examples = [
