@@ -216,7 +216,7 @@ test-deploy: deps-bucket deps-test dist ## test-dist, plus the Kubernetes manife
 	@scripts/test/dist.sh
 	promtool test rules Tests/Deployment/rules-test.yaml
 	HELM=$$(scripts/test/conda-program.sh helm kubernetes-helm); export HELM; \
-	for test in chart.py pods.py "pods.py --helm" alerts.py "runbooks.py $(if $(OLD),--old $(OLD))"; do \
+	for test in chart.py pods.py "pods.py --helm" "pods.py --folders" alerts.py "runbooks.py $(if $(OLD),--old $(OLD))"; do \
 	  DISTLOG_BIN_DIR=$$PWD/dist/image/usr/bin $(PYTHON) Tests/Deployment/$$test; done
 
 soak: deps-test release ## mixed load for MINUTES (60) with a leader killed each minute: nothing lost, nothing leaked, no false alarm

@@ -22,6 +22,7 @@ from logclient import Client
 
 CHART = manifests.REPOSITORY / "deploy" / "helm"
 CERT_MANAGER = {"tls": {"certManager": {"issuerRef": {"name": "distlog-ca"}}}}
+FOLDERS = {"folders": ["node1", "node2", "node3"]}
 EVERYTHING = {
     "image": {"tag": "next", "pullSecrets": ["registry"]}, "replicas": 5, "bootstrap": False, "oneServerPerNode": False,
     "tls": {"secretName": "given", "certManager": {"issuerRef": {"name": "ca"}, "extraDnsNames": ["example.com"]}},
@@ -62,11 +63,11 @@ def pod(values, *words):
 
 @check
 def the_chart_passes_lint_and_its_objects_fit_their_schemas():
-    for values in ({}, EVERYTHING, PLATFORM, RESTORE, KEYLESS):
+    for values in ({}, EVERYTHING, PLATFORM, RESTORE, KEYLESS, FOLDERS):
         result = helm("lint", "--strict", values=values)
         equal(result.returncode, 0, f"exit code of helm lint: {result.stdout}")
     manifests.validate([*render({}).values(), *render(EVERYTHING, "shop").values(), *render(PLATFORM).values(),
-                        *render(RESTORE).values(), *render(KEYLESS).values()])
+                        *render(RESTORE).values(), *render(KEYLESS).values(), *render({**RESTORE, **FOLDERS}).values()])
 
 
 @check
@@ -123,6 +124,12 @@ def nested_settings_replace_the_defaults():
 
 
 @check
+def folders_of_another_ca_need_no_revocation_list():
+    true("ca.crl" in str(pod(FOLDERS)), "the list is not used")
+    true("ca.crl" not in str(pod(FOLDERS, "--set", "settings.tls.crl=")), "the list is still needed")
+
+
+@check
 def wrong_values_are_refused_by_name():
     for values, cause in (({"replicas": 2}, "replicas"), ({"replicas": 5}, "bootstrap=false"), ({"kafak": {}}, "kafak"),
                           ({"kafka": {"advertise": "example.com:9092"}}, "advertise"),
@@ -143,6 +150,8 @@ def wrong_values_are_refused_by_name():
                            "only one of bucket.secretName"),
                           ({**RESTORE, "settings": {}}, "restore.enabled needs settings.bucket.url"),
                           ({**RESTORE, "bootstrap": True}, "restore.enabled needs bootstrap=false"),
+                          ({"folders": ["node1"]}, "a Secret for each replica"),
+                          ({**FOLDERS, **CERT_MANAGER}, "only one of folders and tls"),
                           ({**PLATFORM, "settings": {"tls.ca": "/ca"}}, "only one of tls.caBundle")):
         result = helm("template", values=values)
         true(result.returncode != 0 and cause in result.stderr, f"{values}: {result.stderr}")
@@ -170,6 +179,7 @@ def a_value_without_effect_gets_a_warning():
             ({"settings": {"listen.http": "[::]:8080"}, "http": {"enabled": False}}, ["settings.listen.http"]),
             ({"settings": {"advertise.rpc": "$(POD).a:1"}, "rpc": {"advertise": "$(POD).b:1"}}, ["settings.advertise.rpc"]),
             ({"bucket": {"secretName": "s3"}}, ["bucket.secretName"]),
+            (FOLDERS, []), ({**FOLDERS, "policy": EVERYTHING["policy"]}, ["policy"]),
             ({"files": {"policy.csv": "p, a, *, consume"}}, ["policy"])):
         result = helm("template", values=values)
         equal((result.returncode, re.findall(r"# Warning: (\S+):", result.stdout)), (0, expected), f"warnings for {values}")
@@ -236,6 +246,7 @@ def an_upgrade_that_reuses_the_values_of_1_1_loses_no_default():
     values = yaml.safe_load((CHART / "values.yaml").read_text())
     values = {key: value for key, value in values.items() if key == "tls" or key not in PLATFORM}
     del values["tls"]["caBundle"], values["bucket"], values["restore"], values["serviceAccount"], values["extraEnv"]
+    del values["folders"]
     with tempfile.TemporaryDirectory() as folder:
         chart = shutil.copytree(CHART, pathlib.Path(folder) / "distlog")
         (chart / "values.yaml").write_text(yaml.safe_dump(values))

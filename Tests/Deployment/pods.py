@@ -2,6 +2,7 @@
 
     pods.py [IMAGE]      the folder with the image's files; default: dist/image
     pods.py --helm ...   that of the Helm chart, with the names that it asks of cert-manager, and clients of all ports
+    pods.py --folders    the same with the folders of `distlogd init`
 
 Each pod has a network namespace, the image as its read-only root, and the user, volumes, environment, command and probes of
 the manifests. A file /etc/hosts takes the place of the cluster's DNS. The Secret is made as docs/deployment.md says.
@@ -28,6 +29,8 @@ import servers
 from checks import equal, true, within
 
 RENDERED = chart.render(chart.CERT_MANAGER) if "--helm" in sys.argv else None
+if "--folders" in sys.argv:
+    RENDERED = chart.render({"folders": [f"node{number}" for number in range(1, 6)]})
 
 
 def named(kind, name="distlog"):
@@ -48,11 +51,13 @@ def project(folder, files, mode):
     version = folder / f"..{len(list(folder.iterdir()))}"
     version.mkdir()
     for name, text in files.items():
+        (version / name).parent.mkdir(exist_ok=True)
         (version / name).write_text(text)
         (version / name).chmod(mode)
         os.chown(version / name, 0, USER["fsGroup"])
-        if not (folder / name).is_symlink():
-            (folder / name).symlink_to(f"..data/{name}")
+        top = name.partition("/")[0]
+        if not (folder / top).is_symlink():
+            (folder / top).symlink_to(f"..data/{top}")
     (folder / "..new").symlink_to(version.name)
     (folder / "..new").replace(folder / "..data")
 
@@ -122,21 +127,33 @@ class Site:
         self.hosts.touch()
         subprocess.run(["mount", "--bind", self.hosts, "/etc/hosts"], check=True)  # for the client, in our own namespace
         page = (servers.REPOSITORY / "docs/deployment.md").read_text().replace("\\\n", "")
-        for line in re.findall(r"^(?:distlogd init|distlog-client cert create distlog-server) .*", page, re.MULTILINE):
-            if RENDERED and "cert create" in line:
-                wanted = named("Certificate")["spec"]
-                line = shlex.join(["distlog-client", "cert", "create", wanted["commonName"], "--ca", "pki/certs/ca.pem",
-                                   *(f"--host={name}" for name in wanted["dnsNames"])])
-            subprocess.run(line, shell=True, cwd=self.path, env=self.programs, check=True, stdout=subprocess.DEVNULL)
+        lines = [re.search(r"^distlogd init .*", page, re.MULTILINE)[0],
+                 "distlogd init prod --add=distlog-{3,4}.distlog-peers.distlog.svc",
+                 "distlog-client cert create nobody --client --ca prod/ca/ca.pem", "mv prod/ca/nobody* prod/admin"]
+        if "--helm" in sys.argv:
+            wanted = named("Certificate")["spec"]
+            lines.append(shlex.join(["distlog-client", "cert", "create", wanted["commonName"], "--ca", "prod/ca/ca.pem",
+                                     *(f"--host={name}" for name in wanted["dnsNames"])]))
+            page = page.replace("prod/node1/server", f"prod/ca/{wanted['commonName']}")
+        subprocess.run(["bash", "-ec", "\n".join(lines)], cwd=self.path, env=self.programs, check=True, stdout=subprocess.DEVNULL)
         for volume in POD["volumes"]:
             if "configMap" in volume:
                 project(self.path / volume["name"], named("ConfigMap", volume["configMap"]["name"])["data"], 0o644)
+                continue
+            if "projected" in volume:
+                self.project_folders()
                 continue
             line = re.search(f"create secret generic {volume['secret']['secretName']} .*", page)[0]
             files = {name: (self.path / path).read_text() for name, path in re.findall(r"--from-file=(\S+)=(\S+)", line)}
             project(self.path / volume["name"], files, volume["secret"]["defaultMode"])
         self.pods = [Pod(self, number) for number in range(SET["replicas"])]
         self.records = []
+
+    def project_folders(self):
+        [volume] = [volume for volume in POD["volumes"] if "projected" in volume]
+        files = {item["path"]: (self.path / "prod" / source["secret"]["name"] / item["key"]).read_text()
+                 for source in volume["projected"]["sources"] for item in source["secret"]["items"]}
+        project(self.path / volume["name"], files, volume["projected"]["defaultMode"])
 
     def publish(self):
         """Names each pod, and lets the Service for clients lead to the second one."""
@@ -152,7 +169,7 @@ class Site:
         return subprocess.run(
             ["distlog-client", "--servers", f"distlog.{NAMESPACE}.svc:8400", "--ca", "ca.pem", "--cert", f"{who}.pem",
              "--tls-key", f"{who}-key.pem", *words],
-            cwd=self.path / "pki/certs", env=self.programs, capture_output=True, text=True, timeout=60)
+            cwd=self.path / "prod/admin", env=self.programs, capture_output=True, text=True, timeout=60)
 
     def run(self, *words):
         result = self.client(*words)
@@ -162,7 +179,7 @@ class Site:
     def check_other_ports(self):
         """Writes a record with kcat, and reads all with kcat and curl."""
         def output(*words, text=""):
-            result = subprocess.run(words, cwd=self.path / "pki/certs", input=text, capture_output=True, text=True, timeout=60)
+            result = subprocess.run(words, cwd=self.path / "prod/admin", input=text, capture_output=True, text=True, timeout=60)
             equal(result.returncode, 0, f"exit code of {words[0]}: {result.stderr}")
             return result.stdout
         address = {port["name"]: f"distlog.{NAMESPACE}.svc:{port['port']}" for port in named("Service")["spec"]["ports"]}
@@ -229,9 +246,15 @@ def pod_0_founds_no_cluster_when_it_has_lost_its_volume(site):
 @check
 def changed_rules_apply_without_a_restart(site):
     equal(site.client("consume", who="nobody").returncode, 77, "exit code")
-    files = named("ConfigMap")["data"]
-    files["policy.csv"] += "p, nobody, *, consume\n"
-    project(site.path / "config", files, 0o644)
+    rule = "p, nobody, *, consume\n"
+    if "--folders" in sys.argv:
+        for policy in site.path.glob("prod/*/policy.csv"):
+            policy.write_text(policy.read_text() + rule)
+        site.project_folders()
+    else:
+        files = named("ConfigMap")["data"]
+        files["policy.csv"] += rule
+        project(site.path / "config", files, 0o644)
     within(10, lambda: site.client("consume", who="nobody").returncode == 0, "the new rule applies")
 
 
@@ -251,7 +274,7 @@ def main():
     if os.geteuid() != 0 or not network.inside_own_network():
         return "this test needs root and network namespaces"
     os.umask(0o022)
-    folders = [word for word in sys.argv[1:] if word != "--helm"]
+    folders = [word for word in sys.argv[1:] if word not in ("--helm", "--folders")]
     image = pathlib.Path(folders[0]).resolve() if folders else servers.REPOSITORY / "dist" / "image"
     with servers.Workspace() as workspace:
         site = Site(workspace, image)

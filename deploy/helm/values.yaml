@@ -13,6 +13,10 @@ replicas: 3
 # replicas: then no loss of volumes leads to a new, empty cluster.
 bootstrap: true
 
+# Secrets with the servers' folders of `distlogd init --servers`, one for each pod in order. Certificates, revocation list and
+# rules then come from there, not from `tls` and `policy`, and clients with a password need no certificate.
+folders: []
+
 tls:
   # The Secret with tls.crt, tls.key and ca.crt. Default: <name>-tls. It must exist, unless cert-manager fills it.
   secretName: ""
@@ -61,7 +65,8 @@ settings:
 # Longer than shutdown.drain.
 terminationGracePeriodSeconds: 40
 
-# Changes take effect without a restart. The subject is the common name of a client's certificate.
+# Changes take effect without a restart. The subject is the common name of a client's certificate. This default lacks
+# `transaction` and `access`, so that an upgrade grants nothing. certs/policy.csv has all actions.
 policy: |
   p, root, *, produce
   p, root, *, consume

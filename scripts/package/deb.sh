@@ -14,8 +14,9 @@ cp -r "$prefix" "$root/usr"
 mv "$root/usr/share/zsh/site-functions" "$root/usr/share/zsh/vendor-completions"
 mv "$root/usr/share/doc/distlog/LICENSE" "$root/usr/share/doc/distlog/copyright"
 install -D -m 644 -t "$root/lib/systemd/system" deploy/systemd/distlogd.service
-install -D -m 644 -t "$root/etc/distlog" deploy/debian/distlogd.yaml certs/policy.csv
-install -D -m 755 -t "$root/DEBIAN" deploy/debian/postinst deploy/debian/prerm
+install -D -m 644 -t "$root/etc/distlog" deploy/debian/distlogd.yaml
+install -D -m 644 -t "$root/usr/share/distlog" certs/policy.csv
+install -D -m 755 -t "$root/DEBIAN" deploy/debian/postinst deploy/debian/prerm deploy/debian/postrm
 (cd "$root" && find etc -type f -printf '/%p\n' | sort >DEBIAN/conffiles)
 cat >"$root/DEBIAN/control" <<END
 Package: distlog

@@ -60,7 +60,11 @@ volumeMounts:
     name: {{ include "distlog.name" . }}
 # The server refuses a key that everybody may read.
 - name: tls
+  {{- if .Values.folders }}
+  {{- include "distlog.folderVolume" . | nindent 2 }}
+  {{- else }}
   secret: {secretName: {{ include "distlog.secret" . }}, defaultMode: 0440}
+  {{- end }}
 {{- with include "distlog.caVolume" . }}
 - {{ . }}
 {{- end }}

@@ -14,6 +14,7 @@ What the values mean for a server, as JSON. All objects take ports and addresses
 {{- include "distlog.resolvePorts" $server }}
 {{- include "distlog.resolveNames" $server }}
 {{- include "distlog.findConflicts" $server }}
+{{- if .Values.folders }}{{ include "distlog.resolveFolders" $server }}{{ end }}
 {{- include "distlog.checkBucket" $server }}
 {{- $file := include "distlog.defaultSettings" $server | fromYaml }}
 {{- range $key, $value := $server.settings }}{{ $_ := set $file $key $value }}{{ end }}
