@@ -98,12 +98,12 @@ let node: [Target] = [
     "Serving", "LogState", "LogGroup", "Coordinators", "GroupAccess", products: [nioCore]),
   layer(
     "Node", "GRPCFrontend",
-    uses: "Protobuf", "GRPCWire", "Raft", "ClusterProtocol", "LogAPI", "CommitLog", "Serving",
-    "RPC", "LogGroup", "LogOperations",
+    uses: "Protobuf", "GRPCWire", "Raft", "ClusterProtocol", "LogAPI", "CommitLog", "TLS",
+    "Serving", "RPC", "LogGroup", "LogOperations",
     products: nio),
   layer(
     "Node", "Settings",
-    uses: "AccessControl", "LogAPI", "CommitLog", "TLS", "S3", "LogGroup", "Coordinators",
+    uses: "AccessControl", "LogAPI", "CommitLog", "TLS", "S3", "RPC", "LogGroup", "Coordinators",
     "GroupRunner",
     products: logging + [yams]),
   layer(
@@ -117,8 +117,8 @@ let node: [Target] = [
     products: nio + logging),
   layer(
     "Node", "HTTPFrontend",
-    uses: "Protobuf", "GRPCWire", "JSON", "LogAPI", "Serving", "HTTP1", "LogState", "LogGroup",
-    "LogOperations", "AccessGate", "Observability",
+    uses: "Protobuf", "GRPCWire", "JSON", "LogAPI", "Serving", "RPC", "HTTP1", "LogState",
+    "LogGroup", "LogOperations", "Settings", "AccessGate", "Observability",
     products: nio + logging,
     embedding: "Page/page.html", "Page/page.css", "Page/page.js", "Page/records.js",
     "Page/record.js", "Page/lists.js", "Page/consumers.js", "Page/server.js", "Page/view.js",
@@ -147,7 +147,7 @@ let node: [Target] = [
   layer(
     "Node", "Agent",
     uses: "Protobuf", "GRPCWire", "Raft", "ClusterProtocol", "CommitLog", "TLS", "S3", "RPC",
-    "Bucket", "GroupAccess", "GroupRunner", "LogOperations", "GRPCFrontend", "Settings",
+    "LogGroup", "Bucket", "GroupAccess", "GroupRunner", "LogOperations", "GRPCFrontend", "Settings",
     "AccessGate", "Observability", "HTTPFrontend", "Ports", "Administration", "Joining",
     products: nio + logging),
 ]

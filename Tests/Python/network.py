@@ -39,6 +39,14 @@ def inside_own_network():
     os.execvp("unshare", [*prefix, sys.executable, *sys.argv])
 
 
+def name_hosts(addresses):
+    """Gives names to addresses, for this script and its places. Call it after `inside_own_network`."""
+    with open("/run/hosts", "w") as file:
+        file.writelines(f"{address} {name}\n" for name, address in {"localhost": "127.0.0.1", **addresses}.items())
+    _run("mount", "--bind", "/run/hosts", "/etc/hosts")
+    os.environ["no_proxy"] = "*"  # no proxy is reachable from here
+
+
 class Place:
     """The network namespace of one server. `host` is its address, and `wrapper` a command that runs another one there."""
 
@@ -53,6 +61,10 @@ class Place:
         self._ip("link", "set", "lo", "up")
         self._ip("address", "add", f"{self.host}/24", "dev", "net")
         self._ip("link", "set", "net", "up")
+
+    def run(self, *command, **options):
+        """Runs a command there, which must succeed. Returns its output."""
+        return subprocess.check_output([*self.wrapper, *command], text=True, timeout=120, **options)
 
     def _ip(self, *words):
         _run("ip", "-netns", self.name, *words)

@@ -27,8 +27,9 @@ def intermediate(root, name="issuing CA"):
     return ca
 
 
-def leaf(ca, common_name=None, names=(LOOPBACK,), curve=ec.SECP256R1, usages=authority.BOTH, begins=-DAY / 1440, lasts=DAY):
-    key = ec.generate_private_key(curve())
+def leaf(ca, common_name=None, names=(LOOPBACK,), curve=ec.SECP256R1, usages=authority.BOTH, begins=-DAY / 1440, lasts=DAY,
+         key=None):
+    key = key or ec.generate_private_key(curve())
     subject = authority.name(common_name) if common_name else x509.Name([])
     return authority.Leaf(_builder(ca, subject, key, begins, lasts)
                           .add_extension(x509.SubjectAlternativeName(names), critical=not common_name)

@@ -60,7 +60,8 @@ import Testing
     #expect(
       pair.serverError?.description
         == "certificate of 10.0.0.9:50000 is signed by an unknown CA (CN=other,O=distlog test); "
-        + "to trust that CA, add its certificate to the file named by --tls-ca (tls.ca)")
+        + "to trust that CA, add its certificate to the file named by --tls-ca (tls.ca)"
+        + ", but never a public CA on a server, which would admit all its clients")
     #expect(
       pair.clientError?.description == "localhost:8400 refused the TLS connection: "
         + "this side's certificate is not signed by a CA that it trusts (unknown CA)")

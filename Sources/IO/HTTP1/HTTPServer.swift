@@ -18,6 +18,8 @@ package final class HTTPServer: Sendable {
     /// Maximum number of connections on each event loop.
     let connectionsPerLoop: Int
     let logger: Logger
+    /// Nil admits clients from all addresses.
+    package var filter: PlaintextFilter?
 
     package init(
       host: String, port: Int, tls: TLSContext?, memory: MemoryBudget, connectionsPerLoop: Int,
@@ -85,7 +87,10 @@ package final class HTTPServer: Sendable {
       .childChannelOption(.tcpOption(.tcp_nodelay), value: 1)
       .childChannelOption(.allowRemoteHalfClosure, value: true)
       .childChannelInitializer { channel in
-        channel.eventLoop.makeCompletedFuture { try add(to: channel, all) }
+        channel.eventLoop.makeCompletedFuture {
+          try configuration.filter?.admit(channel)
+          try add(to: channel, all)
+        }
       }
       .listen(host: configuration.host, port: configuration.port).get()
     return HTTPServer(listener.localAddress?.port ?? configuration.port, listener, all)

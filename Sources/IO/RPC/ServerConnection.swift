@@ -295,6 +295,7 @@ final class ServerConnection: ChannelDuplexHandler {
     guard !isClosing else { return }
     if tls != nil { loop.statistics.handshakes += 1 }
     info.identity = tls?.peerIdentity
+    info.externalHosts = tls?.externalHosts
     isPeer = loop.configuration.isPeer(info)
     // If certificates were reloaded during the handshake, this client's may no longer be accepted.
     if let current = loop.tls, tls?.context !== current { recheckRights(by: current) }

@@ -6,6 +6,8 @@ package final class ServerConnectionInfo {
   package let eventLoop: any EventLoop
   /// The client's identity from its certificate; nil without TLS, or if the client sent no certificate.
   package internal(set) var identity: PeerIdentity?
+  /// The names by which the client knows the servers; nil if it uses the advertised ones.
+  package internal(set) var externalHosts: ExternalHosts?
   /// The client's `address:port`.
   package let remoteAddress: String
   /// The client's name for limits: its certificate's subject or, without a certificate, its host.

@@ -10,6 +10,8 @@ extension PeerIdentity {
     serialNumber = X509Text.serialNumber(x509)
     notBefore = X509Text.seconds(X509_get0_notBefore(x509)) ?? 0
     notAfter = X509Text.seconds(X509_get0_notAfter(x509)) ?? 0
+    // All bits are set if the certificate has no such extension.
+    mayBeServer = X509_get_extended_key_usage(x509) & UInt32(XKU_SSL_SERVER | XKU_SGC) != 0
     readAlternativeNames(x509)
   }
 

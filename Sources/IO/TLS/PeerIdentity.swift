@@ -18,6 +18,8 @@ package struct PeerIdentity: Sendable, Equatable {
   package var notBefore: Int64 = 0
   /// End of the validity period, in seconds since 1970.
   package var notAfter = Int64.max
+  /// False if the certificate has an extended key usage that excludes servers (RFC 5280 section 4.2.1.12).
+  package var mayBeServer: Bool = true
 
   /// Which name in a certificate the access rules refer to.
   package enum SubjectSource: String, Sendable, CaseIterable {

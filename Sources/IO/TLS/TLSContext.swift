@@ -22,6 +22,7 @@ package final class TLSContext: @unchecked Sendable {  // SSL_CTX has a thread-s
   var allowsNoProtocol: Bool { protocols.contains("http/1.1") || protocols.contains("kafka") }
   /// Identity in this side's certificate; nil for a client without a certificate.
   package let certificate: PeerIdentity?
+  package private(set) var external: ExternalCertificate?
 
   /// The validity of the revocation list of each CA, by the CA's name.
   package let revocationLists: [String: Validity]
@@ -52,7 +53,7 @@ package final class TLSContext: @unchecked Sendable {  // SSL_CTX has a thread-s
     certificate: String, key: String, ca: String, crl: String? = nil,
     allowsPartialChain: Bool = false,
     minimumVersion: MinimumVersion = .tls12, clientAuth: ClientAuthentication = .require,
-    protocols: [String] = ["h2"]
+    protocols: [String] = ["h2"], external: ExternalCertificate? = nil
   ) throws(TLSError) -> TLSContext {
     let context = try TLSContext(
       TLS_server_method(), ca: ca, crl: crl, allowsPartialChain: allowsPartialChain,
@@ -67,6 +68,10 @@ package final class TLSContext: @unchecked Sendable {  // SSL_CTX has a thread-s
     SSL_CTX_set_alpn_select_cb(context.pointer, ProtocolChoice.selectFunction, nil)
     // Send the names of the accepted CAs: they help a client that has several certificates to choose one.
     SSL_CTX_set_client_CA_list(context.pointer, SSL_load_client_CA_file(ca))
+    context.external = external
+    if external != nil {
+      SSL_CTX_set_cert_cb(context.pointer, ExternalCertificate.selectFunction, nil)
+    }
     return context
   }
 
@@ -119,7 +124,7 @@ package final class TLSContext: @unchecked Sendable {  // SSL_CTX has a thread-s
 
   deinit { SSL_CTX_free(pointer) }
 
-  private static func setRules(
+  static func setRules(
     _ pointer: OpaquePointer, _ minimumVersion: MinimumVersion
   ) throws(TLSError) {
     let version = minimumVersion == .tls13 ? TLS1_3_VERSION : TLS1_2_VERSION

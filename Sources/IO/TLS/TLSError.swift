@@ -32,6 +32,15 @@ package enum TLSError: Error, Equatable, Sendable, CustomStringConvertible {
     return code == X509_V_ERR_HOSTNAME_MISMATCH || code == X509_V_ERR_IP_ADDRESS_MISMATCH
   }
 
+  /// Whether no CA of a certificate's chain is trusted.
+  package var isUnknownAuthority: Bool {
+    guard case .certificateRefused(_, let code, _) = self else { return false }
+    return [
+      X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN, X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY,
+      X509_V_ERR_UNABLE_TO_VERIFY_LEAF_SIGNATURE,
+    ].contains(code)
+  }
+
   package var description: String {
     switch self {
     case .file(let path, let problem, let remedy): "\(path) \(problem); \(remedy)"

@@ -3,6 +3,17 @@ internal import Glibc
 
 /// Loads certificate, key and CA files. Each file is checked by itself, so that an error names the file and the remedy.
 enum TLSFiles {
+  /// The group of settings that names a certificate and its key.
+  enum SettingGroup: String {
+    case tls, external
+
+    var source: String {
+      self == .tls ? "run `make certs` to create development certificates" : "get it from your CA"
+    }
+
+    func option(_ name: String) -> String { "--\(rawValue)-\(name) (\(rawValue).\(name))" }
+  }
+
   static func loadAuthority(_ path: String?, into context: OpaquePointer) throws(TLSError) {
     guard let path else {
       guard SSL_CTX_set_default_verify_paths(context) == 1 else {
@@ -65,7 +76,7 @@ enum TLSFiles {
 
   /// Loads a certificate and its key. Returns the identity in the certificate; nil if both are nil.
   static func loadCertificate(
-    _ certificate: String?, key: String?, into context: OpaquePointer
+    _ certificate: String?, key: String?, into context: OpaquePointer, _ group: SettingGroup = .tls
   ) throws(TLSError) -> PeerIdentity? {
     guard let certificate else {
       guard let key else { return nil }
@@ -78,8 +89,9 @@ enum TLSFiles {
         path: "certificate file \(certificate)", problem: "is given without a key",
         remedy: "give its key with --tls-key (tls.key)")
     }
-    try requireReadable(certificate, what: "certificate file", option: "--tls-cert (tls.cert)")
-    try requireReadable(key, what: "key file", option: "--tls-key (tls.key)")
+    try requireReadable(
+      certificate, what: "certificate file", option: group.option("cert"), source: group.source)
+    try requireReadable(key, what: "key file", option: group.option("key"), source: group.source)
     guard SSL_CTX_use_certificate_chain_file(context, certificate) == 1 else {
       throw .file(
         path: "certificate file \(certificate)",
@@ -118,7 +130,7 @@ enum TLSFiles {
 
   private static func requireReadable(
     _ path: String, what: String, option: String,
-    source: String = "run `make certs` to create development certificates"
+    source: String = SettingGroup.tls.source
   ) throws(TLSError) {
     var status = stat()
     guard stat(path, &status) == 0 else {

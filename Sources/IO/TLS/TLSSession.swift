@@ -43,6 +43,10 @@ package final class TLSSession {
   package private(set) var state = State.handshaking
   /// Identity in the peer's verified certificate; nil before the handshake ends, or if a client presented none.
   package private(set) var peerIdentity: PeerIdentity?
+  /// Whether this server has presented its external certificate.
+  var isExternal: Bool = false
+  /// The names by which the client knows the servers; nil if it uses the advertised ones.
+  package var externalHosts: ExternalHosts? { isExternal ? context.external?.hosts : nil }
 
   private let isServer: Bool
   private let ssl: OpaquePointer

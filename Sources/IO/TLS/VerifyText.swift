@@ -39,6 +39,7 @@ enum VerifyText {
       X509_V_ERR_UNABLE_TO_VERIFY_LEAF_SIGNATURE:
       "is signed by an unknown CA (\(issuer)); "
         + "to trust that CA, add its certificate to the file named by --tls-ca (tls.ca)"
+        + ", but never a public CA on a server, which would admit all its clients"
     case X509_V_ERR_CERT_SIGNATURE_FAILURE:
       "has an invalid signature; another CA with the same name signed it (\(issuer))"
     case X509_V_ERR_INVALID_PURPOSE:

@@ -4,7 +4,7 @@ import Ports
 package import Settings
 
 extension Agent {
-  /// Reads certificates, access rules and keys as a start would, and reports what will not work.
+  /// Reads certificates, access rules, keys and the data folder as a start would, and reports what will not work.
   /// - Throws: the error of `prepare`, or `ConfigurationError` if the other servers could not connect to this one.
   package static func check(
     _ configuration: AgentConfiguration, warn: (String) -> Void
@@ -21,9 +21,16 @@ extension Agent {
     let peers = PeerCheck(configuration, certificates, certificates.peerNames)
     let expiries = FileAlarms.ofExpiry(certificates).map(\.message)
     for warning in gate.ruleWarnings + gate.keyWarnings + expiries + peers.doubts { warn(warning) }
+    for risk in peers.risks { warn(risk) }
+    if case let taken = prepared.addresses.inUse, !taken.isEmpty {
+      warn(
+        "a program listens on \(taken.joined(separator: ", ")); unless that is this server, it will not start"
+      )
+    }
     guard !peers.hasPeers || peers.obstacles.isEmpty else {
       throw ConfigurationError(peers.obstacles.joined(separator: "\n"))
     }
     for obstacle in peers.obstacles { warn(obstacle) }
+    try StoredLogCheck.run(configuration)
   }
 }

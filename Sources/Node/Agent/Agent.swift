@@ -31,6 +31,7 @@ package final class Agent: Sendable {
     let gate: AccessGate
     /// The versions of the files that were read, to notice later changes.
     let files: WatchedFiles
+    let addresses: ListenCheck
   }
 
   private let configuration: AgentConfiguration
@@ -61,7 +62,7 @@ package final class Agent: Sendable {
     let slow = configuration.slowRequest.map { TimeAmount($0) }
     return HTTPFrontend(
       gate, slot, readiness, metrics.http, RequestLog(logger, slow: slow),
-      origins: configuration.httpOrigins
+      origins: configuration.httpOrigins, plaintext: configuration.plaintext
     ) {
       [weak self] in await self?.metricsText() ?? ""
     }
@@ -85,16 +86,16 @@ package final class Agent: Sendable {
   // MARK: - Starting
 
   /// Raises the limit of open files, and reads the files with certificates, access rules and keys for access tokens.
-  /// - Throws: `TLSError`, `PolicyError`, `TokenError` or `ConfigurationError`. An error in a file names the file.
+  /// - Throws: `TLSError`, `PolicyError`, `TokenError`, `ListenError` or `ConfigurationError`. An error in a file names the file.
   package static func prepare(_ configuration: AgentConfiguration) throws -> Prepared {
     // Checks the limit of open files for a log with one segment. `Ports` repeats this with the actual number.
-    _ = try ConnectionLimits(wanted: configuration.connections, segments: 1)
+    _ = try ConnectionLimits(configuration, segments: 1)
     _ = try KeySetDownload(configuration)
     // Recorded before the files are read, so that the reloader notices a change in between.
     let files = WatchedFiles(configuration)
     return Prepared(
       certificates: try Certificates(configuration), gate: try AccessGate(configuration),
-      files: files)
+      files: files, addresses: try ListenCheck(configuration))
   }
 
   /// Starts a server: opens its log or, if it has none, first joins or forms a cluster. Returns when the server accepts
@@ -104,7 +105,7 @@ package final class Agent: Sendable {
     let prepared = try prepare(configuration)
     let peers = PeerCheck(configuration, prepared.certificates, prepared.certificates.peerNames)
     let obstacles = peers.hasPeers || configuration.revocations != nil ? peers.obstacles : []
-    for problem in obstacles + (peers.hasPeers ? peers.doubts : []) {
+    for problem in obstacles + peers.risks + (peers.hasPeers ? peers.doubts : []) {
       logger.warning("\(problem)")
     }
     let agent = Agent(configuration, prepared, logger)

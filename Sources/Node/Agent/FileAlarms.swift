@@ -13,11 +13,17 @@ enum FileAlarms {
       return "\(validity.end < now ? "expired" : "expires") on \(date)"
     }
     var alarms: [ServerAlarm] = []
-    if let own = certificates.rpc.certificate?.validity, own.endsSoon(at: now) {
-      alarms.append(
-        ServerAlarm(
-          "CERTIFICATE_EXPIRES",
-          "this server's certificate \(end(own)): replace the files tls.cert and tls.key"))
+    let own: [(name: String, group: String, identity: PeerIdentity?)] = [
+      ("certificate", "tls", certificates.rpc.certificate),
+      ("external certificate", "external", certificates.rpc.external?.identity),
+    ]
+    let expiring: [String] = own.compactMap { name, group, identity in
+      guard let validity = identity?.validity, validity.endsSoon(at: now) else { return nil }
+      return
+        "this server's \(name) \(end(validity)): replace the files \(group).cert and \(group).key"
+    }
+    if !expiring.isEmpty {
+      alarms.append(ServerAlarm("CERTIFICATE_EXPIRES", expiring.joined(separator: "; ")))
     }
     let lists = certificates.rpc.revocationLists.filter { $0.value.endsSoon(at: now) }
     if let (issuer, list) = lists.min(by: { ($0.value.end, $0.key) < ($1.value.end, $1.key) }) {

@@ -12,7 +12,11 @@ package struct LiveSettings: Sendable {
     var keys: [String] {
       switch self {
       case .settings: ["tls.reload"]
-      case .certificates: ["tls.cert", "tls.key", "tls.ca", "tls.crl", "tls.partialChain"]
+      case .certificates:
+        [
+          "tls.cert", "tls.key", "tls.ca", "tls.crl", "tls.partialChain", "external.cert",
+          "external.key", "external.hosts",
+        ]
       case .rules: ["acl.policy"]
       case .tokenKeys: ["auth.jwt.jwks", "auth.jwt.ca", "auth.jwt.issuer", "auth.jwt.audience"]
       }
@@ -63,6 +67,7 @@ package struct LiveSettings: Sendable {
     configuration.authority = new.authority
     configuration.revocations = new.revocations
     configuration.allowsPartialChain = new.allowsPartialChain
+    configuration.external = new.external
     configuration.policy = new.policy
     configuration.tokenKeys = new.tokenKeys
     configuration.tokenKeysAuthority = new.tokenKeysAuthority

@@ -11,6 +11,7 @@ struct WatchedFiles: Sendable {
     tls = [
       configuration.certificate, configuration.key, configuration.authority,
       configuration.revocations, configuration.collectorAuthority,
+      configuration.external?.certificate, configuration.external?.key,
     ].compactMap(\.self).map(Self.state)
     rules = Self.state(of: configuration.policy)
     tokenKeys = configuration.tokenKeys.map(Self.state) ?? []

@@ -131,7 +131,10 @@ package final class GRPCService: Sendable {
     case .produceAll: return ProduceAllCall(loop, call)
     case .produceStream: return ProduceStreamCall(loop, call)
     case .consume, .consumeStream: return ConsumeCall<ConsumeRequest>(loop, call)
-    case .getServers: return UnaryCall { [core] in core.servers($0).mapError { Status($0) } }
+    case .getServers:
+      return UnaryCall { [core, hosts = call.connection.externalHosts] in
+        core.servers($0).map { $0.naming(hosts) }.mapError { Status($0) }
+      }
     case .watchServers: return WatchServersCall(loop, call)
     case .describeLog: return read(loop, of: \.name, core.describeLog)
     case .listLogs:

@@ -45,7 +45,9 @@ final class WatchServersCall: ServerCallHandler, OpenCall {
   private func sendLatest() {
     guard let request, isOutdated, call.bufferedBytes == 0 else { return }
     isOutdated = false
-    call.send(service.servers(includeLearners: request.includeLearners))
+    call.send(
+      service.servers(includeLearners: request.includeLearners).naming(
+        call.connection.externalHosts))
   }
 
   // MARK: - Ending

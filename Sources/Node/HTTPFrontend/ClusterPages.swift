@@ -4,6 +4,7 @@ import JSON
 import LogAPI
 import LogOperations
 import Protobuf
+import Settings
 
 /// The state of the cluster and of its logs as JSON, for the page /ui and for scripts.
 extension HTTPFrontend {
@@ -12,7 +13,10 @@ extension HTTPFrontend {
   func cluster(_ reply: Reply, _ caller: Caller) {
     if let refusal = gate.denial(of: .getStatus, to: caller) { return reply.fail(refusal) }
     guard let service = service(reply) else { return }
-    reply.later({ await service.cluster().map { JSONObject($0, $1).text } }, then: reply.json)
+    let notice: String? = plaintext?.notice
+    reply.later(
+      { await service.cluster().map { JSONObject($0, $1, plaintext: notice).text } },
+      then: reply.json)
   }
 
   func logs(_ reply: Reply, _ caller: Caller) {
@@ -90,7 +94,7 @@ extension HTTPRequest {
 
 /// The names are those of `distlog-client -o json`.
 extension JSONObject {
-  fileprivate init(_ status: StatusResponse, _ list: GetServersResponse) {
+  fileprivate init(_ status: StatusResponse, _ list: GetServersResponse, plaintext: String?) {
     self.init()
     set("serverId", status.serverID)
     set("clusterId", status.clusterID)
@@ -104,6 +108,7 @@ extension JSONObject {
     set("appliedIndex", status.appliedIndex)
     set("started", time: status.startedUnixNano)
     if let bucket = status.bucket { set("bucket", JSONObject(bucket)) }
+    if let plaintext { set("plaintext", plaintext) }
     set("servers", list.servers.map { JSONObject($0, in: status) })
     set(
       "alarms",

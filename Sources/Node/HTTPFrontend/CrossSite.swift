@@ -1,6 +1,7 @@
 import HTTP1
 import LogAPI
 import LogOperations
+import RPC
 
 /// Refuses requests that a page of another site makes in a user's browser. The browser would add the user's client
 /// certificate to them, or reach a server on the user's own machine.
@@ -14,13 +15,17 @@ extension HTTPExchange {
 
   /// The status that refuses a request made by a page of another site; nil for all others.
   /// - Parameter isAllowed: whether the site may make this request.
-  func crossSiteRefusal(isAllowed: Bool) -> OperationError? {
+  /// - Parameter names: those of this server, if the port has no TLS and listens beyond loopback.
+  func crossSiteRefusal(isAllowed: Bool, names: [String]?) -> OperationError? {
     let hosts = request.values("host")
     guard hosts.count == 1 else { return .badRequest("the request needs one Host header") }
-    // Without TLS, the port is open on a loopback address only. If another host name leads there, an attacker has set
-    // its address to this machine (DNS rebinding).
-    if !client.usesTLS, !Self.isLoopback(hosts[0]) {
-      return .foreign("the host \(hosts[0]) is not this machine")
+    // Without TLS, nothing proves that a name is this server's. An attacker may have set the address of their own name to
+    // this machine (DNS rebinding). That is impossible with an IP address.
+    if !client.usesTLS, case let name = Self.name(in: hosts[0]), !Loopback.contains(name) {
+      guard let names else { return .foreign("the host \(hosts[0]) is not this machine") }
+      guard names.contains(name) || IPNetwork.isAddress(name) else {
+        return .foreign("the host \(name) is not in http.hosts")
+      }
     }
     if isAllowed { return nil }
     if let site = request.values("sec-fetch-site").first, site != "same-origin", site != "none" {
@@ -30,17 +35,28 @@ extension HTTPExchange {
     if let origin = request.values("origin").first, origin.lowercased() != own.lowercased() {
       return .foreign("it comes from a page of \(origin), which is not in http.origins")
     }
+    // Beyond loopback, browsers send Sec-Fetch-Site only with TLS, and a GET for an image or script has no Origin.
+    if names != nil, let page = request.values("referer").first,
+      !page.lowercased().hasPrefix(own.lowercased() + "/")
+    {
+      return .foreign("it comes from a page of another site, which is not in http.origins")
+    }
     return nil
   }
 
-  private static func isLoopback(_ host: String) -> Bool {
-    Loopback.contains(
-      host.hasPrefix("[") ? host.dropFirst().prefix { $0 != "]" } : host.prefix { $0 != ":" })
+  private static func name(in host: String) -> String {
+    (host.hasPrefix("[") ? host.dropFirst().prefix { $0 != "]" } : host.prefix { $0 != ":" })
+      .lowercased()
   }
 }
 
 /// The headers that let a page of an allowed origin use a response (the Fetch standard's CORS protocol).
 enum CORS {
+  /// Makes a browser withhold a response from a page of another site that has hidden its Referer.
+  static let noEmbedding: (name: String, value: String) = (
+    "cross-origin-resource-policy", "same-origin"
+  )
+
   static func headers(for origin: String) -> Headers {
     [
       ("access-control-allow-origin", origin), ("access-control-allow-credentials", "true"),

@@ -4,11 +4,13 @@ import LogAPI
 package import LogOperations
 import NIOCore
 package import Observability
+package import Settings
 
 /// The pages that a server offers over HTTP, and who may use them.
 package final class HTTPFrontend: Sendable {
   let gate: AccessGate
   let slot: LogServiceSlot
+  let plaintext: PlaintextSettings?
   private let readiness: Readiness
   private let statistics: HTTPStatistics
   private let log: RequestLog
@@ -24,6 +26,7 @@ package final class HTTPFrontend: Sendable {
   package init(
     _ gate: AccessGate, _ slot: LogServiceSlot, _ readiness: Readiness,
     _ statistics: HTTPStatistics, _ log: RequestLog, origins: [String],
+    plaintext: PlaintextSettings?,
     metricsText: @escaping @Sendable () async -> String
   ) {
     self.gate = gate
@@ -32,6 +35,7 @@ package final class HTTPFrontend: Sendable {
     self.statistics = statistics
     self.log = log
     self.origins = origins
+    self.plaintext = plaintext
     self.metricsText = metricsText
   }
 
@@ -76,9 +80,13 @@ package final class HTTPFrontend: Sendable {
     let reply = Reply(exchange, statistics, log)
     let origin = exchange.origin(among: origins)
     if let origin { reply.headers = CORS.headers(for: origin) }
+    // Streams always have this header.
+    if plaintext?.httpHosts != nil, reply.request.streamPath == nil {
+      reply.headers.append(CORS.noEmbedding)
+    }
     // Any site may link to the page, which has no data of its own.
     let isAllowed = origin != nil || StaticFile(exchange.request) != nil
-    if let refusal = exchange.crossSiteRefusal(isAllowed: isAllowed) {
+    if let refusal = exchange.crossSiteRefusal(isAllowed: isAllowed, names: plaintext?.httpHosts) {
       reply.fail(refusal)
     } else if origin != nil, exchange.request.method == "OPTIONS" {
       reply.send(CORS.preflight)

@@ -20,6 +20,8 @@ package final class KafkaServer: Sendable {
     /// The address that clients are sent to. Port 0 stands for the one that the server listens on.
     package var advertised: (host: String, port: Int)
     package var connectionsPerLoop = 1024
+    /// Nil admits clients from all addresses.
+    package var filter: PlaintextFilter?
     /// Whether Metadata creates missing topics.
     package var createsTopics = false
     package var defaultPartitions: Int32 = 1
@@ -79,6 +81,7 @@ package final class KafkaServer: Sendable {
       .childChannelOption(.allowRemoteHalfClosure, value: true)
       .childChannelInitializer { [loops] channel in
         channel.eventLoop.makeCompletedFuture {
+          try configuration.filter?.admit(channel)
           guard let loop = loops.first(where: { $0.eventLoop === channel.eventLoop }) else {
             preconditionFailure("connection on an event loop outside the server's group")
           }

@@ -20,18 +20,46 @@ package struct Certificates: Sendable {
 
   /// - Throws: `TLSError` or `ConfigurationError`. The error names the file.
   package init(_ configuration: AgentConfiguration) throws {
-    rpc = try Self.server(configuration, protocols: ["h2"])
+    let external: ExternalCertificate? = try configuration.external.map {
+      try ExternalCertificate(certificate: $0.certificate, key: $0.key, hosts: $0.hosts)
+    }
+    rpc = try Self.server(configuration, configuration.rpcClientAuth, external, protocols: ["h2"])
+    try Self.checkExternal(configuration, rpc)
     http =
       configuration.listenHTTP != nil && configuration.usesHTTPS
-      ? try Self.server(configuration, protocols: ["http/1.1"]) : nil
-    kafka =
-      configuration.kafka?.usesTLS == true
-      ? try Self.server(configuration, protocols: ["kafka"]) : nil
+      ? try Self.server(
+        configuration, configuration.httpClientAuth, external, protocols: ["http/1.1"]) : nil
+    kafka = try configuration.kafka.flatMap {
+      $0.usesTLS
+        ? try Self.server(configuration, $0.clientAuth, external, protocols: ["kafka"]) : nil
+    }
     peers = try TLSContext.client(
       ca: configuration.authority, certificate: configuration.certificate, key: configuration.key,
       crl: configuration.revocations, allowsPartialChain: configuration.allowsPartialChain)
     collector = configuration.collector?.usesTLS == true ? try Self.collector(configuration) : nil
     peerNames = PeerNames(configuration, own: rpc.certificate)
+  }
+
+  private static func checkExternal(_ configuration: AgentConfiguration, _ server: TLSContext)
+    throws(ConfigurationError)
+  {
+    guard let settings = configuration.external, let external = server.external else { return }
+    let (file, host) = (settings.certificate, settings.ownHost)
+    guard let identity = external.identity, identity.mayBeServer else {
+      throw ConfigurationError(
+        "external.cert: \(file) is not a server certificate (its extended key usage lacks serverAuth)"
+      )
+    }
+    guard external.isFor(host: host) else {
+      throw ConfigurationError(
+        "external.cert: \(file) is not valid for \(host), but for [\(identity.dnsNames.joined(separator: ", "))]; "
+          + "add that alternative name, or change external.hosts")
+    }
+    guard external.isPresented(by: server, for: host) else {
+      throw ConfigurationError(
+        "external.hosts: tls.cert is valid for \(host), too, so no client would get external.cert; "
+          + "give clients outside a name of their own")
+    }
   }
 
   private static func collector(_ configuration: AgentConfiguration) throws -> TLSContext {
@@ -48,14 +76,15 @@ package struct Certificates: Sendable {
 
   /// - Parameter protocols: names of the protocols that the port speaks, for ALPN.
   private static func server(
-    _ configuration: AgentConfiguration, protocols: [String]
+    _ configuration: AgentConfiguration, _ clientAuth: TLSContext.ClientAuthentication,
+    _ external: ExternalCertificate?, protocols: [String]
   ) throws -> TLSContext {
     let tls = try TLSContext.server(
       certificate: configuration.certificate, key: configuration.key,
       ca: configuration.authority, crl: configuration.revocations,
       allowsPartialChain: configuration.allowsPartialChain,
-      minimumVersion: configuration.minimumTLS, clientAuth: configuration.clientAuth,
-      protocols: protocols)
+      minimumVersion: configuration.minimumTLS, clientAuth: clientAuth,
+      protocols: protocols, external: external)
     guard tls.isForServers else {
       throw ConfigurationError(
         "tls.cert: \(configuration.certificate) is not a server certificate (its extended key usage"

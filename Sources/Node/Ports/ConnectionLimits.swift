@@ -12,6 +12,9 @@ package struct ConnectionLimits {
   /// Minimum number of client connections. The server does not start if it can accept fewer.
   private static let minConnections = 16
 
+  /// Maximum number of connections to the port for probes.
+  static let ofProbes: Int = 512
+
   /// Maximum number of client connections.
   let connections: Int
   /// Maximum number of further connections, for TLS handshakes and servers of the cluster.
@@ -19,6 +22,18 @@ package struct ConnectionLimits {
 
   /// Maximum number of connections to the HTTP port, and to the Kafka port.
   static func ofHTTP(wanted: Int) -> Int { min(wanted, OpenFiles.raiseLimit() / 4) }
+
+  /// The limits of a server whose other ports have all their connections.
+  package init(_ configuration: AgentConfiguration, segments: Int, _ logger: Logger? = nil)
+    throws(ConfigurationError)
+  {
+    let http: Int =
+      configuration.listenHTTP == nil ? 0 : Self.ofHTTP(wanted: configuration.httpConnections)
+    let kafka: Int = Self.ofHTTP(wanted: configuration.kafka?.connections ?? 0)
+    let probes: Int = configuration.listenHealth == nil ? 0 : Self.ofProbes
+    try self.init(
+      wanted: configuration.connections, segments: segments, others: http + kafka + probes, logger)
+  }
 
   /// Allows as many of the `wanted` connections as are possible with `limit` open files, and logs a warning if these are
   /// not all. Two files are reserved for each segment, although most need only one, so that the log can grow.

@@ -9,7 +9,8 @@ package struct ListenError: Error, CustomStringConvertible {
   /// - Parameter flag: the flag of the setting with this address.
   init(_ address: PeerAddress, _ error: any Error, flag: String = "--listen") {
     guard let error = error as? IOError else {
-      description = "cannot listen on \(address): \(error)"
+      let isUnknown: Bool = error is SocketAddressError || error is SocketAddressError.UnknownHost
+      description = "cannot listen on \(address): \(isUnknown ? "unknown host" : "\(error)")"
       return
     }
     let reason = String(cString: strerror(error.errnoCode))

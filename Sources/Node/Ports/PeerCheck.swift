@@ -8,6 +8,8 @@ package struct PeerCheck {
   package private(set) var obstacles: [String] = []
   /// What works only if the other servers are set up differently, or may surprise.
   package private(set) var doubts: [String] = []
+  /// How others than intended could be admitted. This concerns a single server, too.
+  package private(set) var risks: [String] = []
   /// Whether the settings name other servers. A single server needs no certificate that is good for peers.
   package let hasPeers: Bool
 
@@ -19,6 +21,7 @@ package struct PeerCheck {
     guard let own = certificates.rpc.certificate else { return }
     checkHandshake(configuration, certificates, own)
     checkName(configuration, names, own)
+    findRisks(configuration, names)
     if certificates.kafka != nil, let host = configuration.kafka?.advertised.host {
       do {
         try certificates.rpc.rehearse(with: certificates.peers, host: host, peer: "this server")
@@ -33,6 +36,21 @@ package struct PeerCheck {
     obstacles = obstacles.map { "other servers cannot connect: \($0)" }
   }
 
+  private mutating func findRisks(_ configuration: AgentConfiguration, _ names: PeerNames) {
+    for pattern in names.patterns where pattern.hasSuffix("*") {
+      risks.append(
+        "tls.peerNames: \(pattern) also makes a client with such a name a server, unless its certificate is for "
+          + "clientAuth only; list the servers' names")
+    }
+    guard let path = configuration.external?.certificate, let file = try? CertificateFile(path)
+    else { return }
+    if (try? file.refusal(by: configuration.authority, asServer: true)) == .some(nil) {
+      risks.append(
+        "tls.ca has the CA of external.cert, and so admits all its clients; if it is a public CA, remove it there"
+      )
+    }
+  }
+
   private mutating func checkHandshake(
     _ configuration: AgentConfiguration, _ certificates: Certificates, _ own: PeerIdentity
   ) {
@@ -42,6 +60,11 @@ package struct PeerCheck {
     do {
       try certificates.rpc.rehearse(
         with: certificates.peers, host: host, peer: "this server (tls.cert)")
+    } catch  where error.isUnknownAuthority {
+      obstacles.append(
+        "tls.cert is signed by an unknown CA (\(own.issuer)); it needs the cluster's own CA of tls.ca, and any intermediate "
+          + "certificates after it. A certificate from a public CA belongs in external.cert: in tls.ca, that CA would admit "
+          + "all its clients")
     } catch {
       obstacles.append(
         error.isWrongHost

@@ -3,7 +3,7 @@ import Settings
 import TLS
 
 /// Recognises the servers of the cluster by one field of their certificates. The field is the same for all callers: a
-/// certificate that lacks it has no name.
+/// certificate that lacks it has no name. A certificate that was made for a client is never that of a server.
 package struct PeerNames: Sendable {
   let field: PeerIdentity.SubjectSource
   /// A `*` at a pattern's end matches any suffix.
@@ -38,7 +38,8 @@ package struct PeerNames: Sendable {
   }
 
   func accepts(_ identity: PeerIdentity?) -> Bool {
-    identity?.names(from: field).contains(where: matches) ?? false
+    guard let identity, identity.mayBeServer else { return false }
+    return identity.names(from: field).contains(where: matches)
   }
 
   private func matches(_ name: String) -> Bool {

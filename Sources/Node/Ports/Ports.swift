@@ -24,9 +24,6 @@ package final class Ports: Sendable {
     var kafka: KafkaServer?
   }
 
-  /// Maximum number of connections to the port for probes.
-  private static let probeConnections = 512
-
   private let configuration: AgentConfiguration
   private let group: MultiThreadedEventLoopGroup
   private let logger: Logger
@@ -49,7 +46,7 @@ package final class Ports: Sendable {
   package func openForProbes(_ handlers: HTTPServer.Handlers) async throws {
     guard let address = configuration.listenHealth else { return }
     let health = try await listen(
-      address, nil, MemoryBudget(limit: 4 << 20), connections: Self.probeConnections,
+      address, nil, MemoryBudget(limit: 4 << 20), connections: ConnectionLimits.ofProbes,
       flag: "--listen-health", handlers)
     open.withLock { $0.health = health }
   }
@@ -67,10 +64,7 @@ package final class Ports: Sendable {
       host: configuration.listen.host, port: configuration.listen.port, tls: certificates.rpc)
     rpc.maxMessageBytes = configuration.messageBytes
     let httpConnections = ConnectionLimits.ofHTTP(wanted: configuration.httpConnections)
-    let limits = try ConnectionLimits(
-      wanted: configuration.connections, segments: segments,
-      others: (configuration.listenHTTP == nil ? 0 : httpConnections) + kafkaConnections
-        + (configuration.listenHealth == nil ? 0 : Self.probeConnections), logger)
+    let limits = try ConnectionLimits(configuration, segments: segments, logger)
     rpc.maxConnections = limits.connections
     rpc.spareConnections = limits.spare
     rpc.streamsPerConnection = configuration.streamsPerConnection
@@ -91,7 +85,7 @@ package final class Ports: Sendable {
     guard let address = configuration.listenHTTP else { return }
     let http = try await listen(
       address, certificates.http, server.memory, connections: httpConnections,
-      flag: "--listen-http", handlers)
+      flag: "--listen-http", filter: filter(for: certificates.http), handlers)
     open.withLock { $0.http = http }
   }
 
@@ -104,6 +98,7 @@ package final class Ports: Sendable {
       host: settings.listen.host, port: settings.listen.port, gate, slot, memory, logger)
     port.advertised = (settings.advertised.host, settings.advertised.port)
     port.connectionsPerLoop = max(1, kafkaConnections / Array(group.makeIterator()).count)
+    port.filter = filter(for: certificates.kafka)
     port.createsTopics = configuration.createsLogs
     port.defaultPartitions = Int32(settings.partitions)
     port.readsFromFollowers = settings.readFrom == .anyServer
@@ -123,15 +118,21 @@ package final class Ports: Sendable {
     ConnectionLimits.ofHTTP(wanted: configuration.kafka?.connections ?? 0)
   }
 
+  /// Without `plaintext.networks`, a port without TLS listens on loopback, and needs no filter.
+  private func filter(for tls: TLSContext?) -> PlaintextFilter? {
+    tls == nil ? configuration.plaintext.map { PlaintextFilter($0.networks, logger) } : nil
+  }
+
   private func listen(
     _ address: PeerAddress, _ tls: TLSContext?, _ memory: MemoryBudget, connections: Int,
-    flag: String,
+    flag: String, filter: PlaintextFilter? = nil,
     _ handlers: HTTPServer.Handlers
   ) async throws -> HTTPServer {
-    let http = HTTPServer.Configuration(
+    var http = HTTPServer.Configuration(
       host: address.host, port: address.port, tls: tls, memory: memory,
       connectionsPerLoop: max(1, connections / Array(group.makeIterator()).count),
       logger: logger)
+    http.filter = filter
     do {
       return try await HTTPServer.start(http, group: group, handlers)
     } catch {

@@ -63,7 +63,10 @@ package struct AgentConfiguration: Sendable {
   /// How often certificates and access rules are checked for changes; zero turns this off.
   package var reload: Duration
   package var minimumTLS: TLSContext.MinimumVersion
-  package var clientAuth: TLSContext.ClientAuthentication
+  package var rpcClientAuth: TLSContext.ClientAuthentication
+  package var httpClientAuth: TLSContext.ClientAuthentication
+  package var external: ExternalSettings?
+  package var plaintext: PlaintextSettings?
   package var subject: PeerIdentity.SubjectSource
   /// File or URL with the keys that verify access tokens; nil if the server accepts none.
   package var tokenKeys: String?
@@ -134,9 +137,6 @@ package struct AgentConfiguration: Sendable {
     listen = try read.address("listen.rpc", ports: 0...65535)
     listenHTTP = try read.optionalAddress("listen.http")
     usesHTTPS = try read.choice("http.tls", Switch.self) == .on
-    try read.check(
-      "http.tls", usesHTTPS || listenHTTP?.isLoopback != false,
-      "off is possible only if listen.http is a loopback address, such as 127.0.0.1:8080")
     httpOrigins = TypedText.words(values["http.origins"].text).map { $0.lowercased() }
     try read.check(
       "http.origins",
@@ -179,7 +179,8 @@ package struct AgentConfiguration: Sendable {
     try read.check(
       "tls.reload", reload == .zero || reload >= .milliseconds(100), "must be 0s or at least 100ms")
     minimumTLS = try read.choice("tls.minVersion", TLSContext.MinimumVersion.self)
-    clientAuth = try read.choice("tls.clientAuth", TLSContext.ClientAuthentication.self)
+    rpcClientAuth = try read.clientAuth(of: "rpc", usesTLS: true)
+    httpClientAuth = try read.clientAuth(of: "http", usesTLS: usesHTTPS)
     tokenKeys = values["auth.jwt.jwks"].text.isEmpty ? nil : values["auth.jwt.jwks"].text
     tokenKeysAuthority = values["auth.jwt.ca"].text.isEmpty ? nil : values["auth.jwt.ca"].text
     tokenIssuer = values["auth.jwt.issuer"].text
@@ -229,6 +230,8 @@ package struct AgentConfiguration: Sendable {
     traceRatio = try read.share("trace.ratio")
     drain = try read.duration("shutdown.drain", .zero)
     kafka = try kafkaSettings(read)
+    external = try ExternalSettings(reading: read, nodeID: nodeID)
+    plaintext = try PlaintextSettings(reading: read, for: self)
     bucket = try BucketConfiguration(reading: read)
     for key in Setting.all.filter(\.isDeprecated).map(\.key) where !values[key].text.isEmpty {
       do {
@@ -244,6 +247,7 @@ package struct AgentConfiguration: Sendable {
 
   private func kafkaSettings(_ read: SettingReader) throws(ConfigurationError) -> KafkaSettings? {
     let usesTLS = try read.choice("kafka.tls", Switch.self) == .on
+    let clientAuth = try read.clientAuth(of: "kafka", usesTLS: usesTLS)
     let connections = try read.integer("limits.kafkaConnections", 1...100_000)
     let readFrom: KafkaSettings.ReadFrom = try read.choice(
       "kafka.readFrom", KafkaSettings.ReadFrom.self)
@@ -252,9 +256,6 @@ package struct AgentConfiguration: Sendable {
     let given =
       read.values["advertise.kafka"].text.isEmpty ? nil : try read.address("advertise.kafka")
     guard let address = try read.optionalAddress("listen.kafka") else { return nil }
-    try read.check(
-      "kafka.tls", usesTLS || address.isLoopback,
-      "off is possible only if listen.kafka is a loopback address, such as 127.0.0.1:9092")
     // The server's certificate is valid for the host that it advertises for gRPC.
     let host = address.isWildcard || address.host == listen.host ? advertise?.host : nil
     let announced = given ?? PeerAddress(host: host ?? address.host, port: address.port)
@@ -262,8 +263,9 @@ package struct AgentConfiguration: Sendable {
       "advertise.kafka", !announced.isWildcard,
       "must name this server: clients cannot connect to \(announced)")
     return KafkaSettings(
-      listen: address, advertised: announced, usesTLS: usesTLS, connections: connections,
-      partitions: partitions, readFrom: readFrom, maxTransactionTimeout: timeout)
+      listen: address, advertised: announced, usesTLS: usesTLS, clientAuth: clientAuth,
+      connections: connections, partitions: partitions, readFrom: readFrom,
+      maxTransactionTimeout: timeout)
   }
 
   private mutating func setDeprecated(_ key: String, _ read: SettingReader)
@@ -285,7 +287,7 @@ package struct AgentConfiguration: Sendable {
     }
   }
 
-  private static func isOfName(_ character: Character) -> Bool {
+  static func isOfName(_ character: Character) -> Bool {
     character.isASCII && (character.isLetter || character.isNumber || "._-".contains(character))
   }
 }
@@ -313,8 +315,8 @@ extension AgentConfiguration {
 }
 
 extension PeerAddress {
-  fileprivate var isWildcard: Bool { host == "0.0.0.0" || host == "::" }
-  fileprivate var isLoopback: Bool { Loopback.contains(host) }
+  package var isWildcard: Bool { host == "0.0.0.0" || host == "::" }
+  var isLoopback: Bool { Loopback.contains(host) }
 }
 
 extension Duration {

@@ -1,4 +1,5 @@
 package import GroupRunner
+package import TLS
 
 /// The settings of the port for Kafka's clients.
 package struct KafkaSettings: Sendable {
@@ -12,6 +13,7 @@ package struct KafkaSettings: Sendable {
   /// Its port is 0 if any free port may be used.
   package var advertised: PeerAddress
   package var usesTLS: Bool
+  package var clientAuth: TLSContext.ClientAuthentication
   package var connections: Int
   /// For topics that are created without a partition count.
   package var partitions: Int

@@ -9,12 +9,17 @@ extension Setting {
   var isPath: Bool {
     [
       "node.dataDir", "tls.cert", "tls.key", "tls.ca", "tls.crl", "auth.jwt.jwks", "acl.policy",
-      "trace.ca", "auth.jwt.ca", "bucket.ca", "bucket.credentials",
+      "trace.ca", "auth.jwt.ca", "bucket.ca", "bucket.credentials", "external.cert", "external.key",
     ].contains(key)
   }
 
   /// Whether a file may have the value as a YAML list.
-  var isList: Bool { ["join.seeds", "tls.peerNames", "http.origins"].contains(key) }
+  var isList: Bool {
+    [
+      "join.seeds", "tls.peerNames", "http.origins", "http.hosts", "external.hosts",
+      "plaintext.networks",
+    ].contains(key)
+  }
 
   /// Whether `word`, a spelling of YAML's null, is also a valid name for this setting. It stays one: with the default, a
   /// server would change its identity, or admit others.

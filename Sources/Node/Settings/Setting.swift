@@ -49,11 +49,18 @@ extension Setting {
     tls.crl                     |                | PEM file: revocation lists of every CA in tls.ca (default: none).
     tls.reload                  | 2s             | How often certificates and access rules are checked for changes; 0s = on SIGHUP only.
     tls.minVersion              | 1.2            | Minimum TLS version: 1.2 or 1.3.
-    tls.peerNames               |                | Names in the servers' certificates (common names, or as in auth.subject), separated by commas, such as node* (default: this server's own).
-    tls.clientAuth              | require        | Certificates of clients: require, or optional if they have access tokens.
-    http.tls                    | on             | TLS on listen.http, on or off; off only on a loopback address, where clients are then called anonymous.
+    tls.peerNames               |                | Names in the servers' certificates (common names, or as in auth.subject), separated by commas, such as node1,node2,node3 (default: this server's own).
+    tls.clientAuth              | require        | Certificates of clients: require, or optional if they have passwords or access tokens.
+    external.cert               |                | PEM file: a certificate chain for clients outside, such as from a public CA, which admits nobody (default: none).
+    external.key                |                | PEM file: the private key of the certificate in external.cert, mode 0600.
+    external.hosts              |                | The servers' names for those clients: <id>.log.example.com, where <id> is each node.id, or node1=a.example.com and so on, separated by commas.
+    plaintext.networks          |                | Networks whose clients may use a port with http.tls or kafka.tls off, such as 10.1.0.0/16, separated by commas (default: only loopback).
+    http.tls                    | on             | TLS on listen.http, on or off; off only on a loopback address or with plaintext.networks; clients are then called anonymous.
+    http.clientAuth             |                | Certificates of clients on listen.http: require or optional (default: tls.clientAuth).
+    http.hosts                  |                | Names of this server for HTTP without TLS beyond loopback, besides the advertised ones, separated by commas.
     http.origins                |                | Origins of the web pages that may use listen.http, such as https://app.example.com, separated by commas (default: none).
-    kafka.tls                   | on             | TLS on listen.kafka, on or off; off only on a loopback address, where clients are then called anonymous.
+    kafka.tls                   | on             | TLS on listen.kafka, on or off; off only on a loopback address or with plaintext.networks; clients are then called anonymous.
+    kafka.clientAuth            |                | Certificates of clients on listen.kafka: require or optional (default: tls.clientAuth).
     kafka.partitions            | 1              | Partitions of a topic that a Kafka client creates without a count.
     kafka.readFrom              | leader         | The servers that serve Kafka's consumers: leader, or any that is up to date; set it on all servers.
     kafka.offsetRetention       | 7d             | How long the offsets of a Kafka group without members are kept; 0s = for ever.
@@ -105,6 +112,7 @@ extension Setting {
     limits.groupsPerSubject     | 0              | Most consumer groups that one subject may create; 0 = no limit.
     limits.membersPerSubject    | 0              | Most members that one subject may have in all consumer groups; 0 = no limit.
     limits.consumerStall        | 10min          | Close a stream whose client reads nothing for this long.
+    rpc.clientAuth              |                | Certificates of clients on listen.rpc: require or optional (default: tls.clientAuth).
     rpc.reflection              | on             | gRPC server reflection, on or off.
     log.level                   | info           | Log only messages of at least this level: trace, debug, info, notice, warning, error or critical.
     log.slowRequest             | 1s             | Log calls that take longer than this; 0s = never. Streams are not timed.

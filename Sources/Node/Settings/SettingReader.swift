@@ -2,6 +2,7 @@ internal import Foundation
 internal import GroupRunner
 internal import LogAPI
 internal import LogGroup
+internal import TLS
 
 /// Parses single settings. Errors name the key, where the value came from, and what is allowed.
 final class SettingReader {
@@ -121,6 +122,19 @@ final class SettingReader {
       throw wrong(key, "one of \(Choice.allCases.map(\.rawValue).joined(separator: ", "))")
     }
     return choice
+  }
+
+  /// - Parameter port: `rpc`, `http` or `kafka`.
+  func clientAuth(of port: String, usesTLS: Bool) throws(ConfigurationError)
+    -> TLSContext.ClientAuthentication
+  {
+    let (key, type) = ("\(port).clientAuth", TLSContext.ClientAuthentication.self)
+    let standard = try choice("tls.clientAuth", type)
+    if trimmed(key).isEmpty { return standard }
+    let own = try choice(key, type)
+    try check(
+      key, usesTLS || own == .optional, "cannot require certificates, because \(port).tls is off")
+    return own
   }
 
   func list(_ key: String) -> [String] {

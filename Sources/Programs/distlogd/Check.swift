@@ -3,7 +3,6 @@ import ArgumentParser
 import ClientProgram
 import CommitLog
 import Foundation
-import Joining
 import LogGroup
 import S3
 import Settings
@@ -15,8 +14,8 @@ struct Check: AsyncParsableCommand {
     discussion: """
         distlogd check --config node1.yaml
 
-      Prints every setting and where it comes from. Also checks that the data folder is writable and its format is supported. \
-      Exits 0 if `serve` would start with these settings, otherwise with the exit code of `serve`: 78 or 74. \
+      Prints every setting and where it comes from. Also checks the addresses to listen on, and the data folder except for its records. \
+      Exits 0 if `serve` would start with these settings, otherwise with the exit code of `serve`: 78, 74 or 69. The server may be running, so a port in use is only a warning. \
       Exits 78, too, if the servers in join.seeds could not connect to one with this certificate. \
       With bucket.url, tries each kind of request: exits 78 if the store refuses one, and 69 if it does not answer. \
       Exits 74 if the newest restore point cannot be used.
@@ -30,33 +29,31 @@ struct Check: AsyncParsableCommand {
   func run() async throws {
     let values = Exit.orLeave { try options.values() }
     let width = Setting.all.map(\.key.count).max() ?? 0
-    for setting in Setting.all {
+    let lines: [String] = Setting.all.map { setting in
       let value = values[setting.key]
       let padded = setting.key.padding(toLength: width, withPad: " ", startingAt: 0)
-      print("\(padded)  \(value.text.isEmpty ? "-" : value.text)  (\(value.origin))")
+      return "\(padded)  \(value.text.isEmpty ? "-" : value.text)  (\(value.origin))"
     }
+    say(lines.joined(separator: "\n"))
     // Also if the settings are not valid: a misspelt variable may be the cause.
     for warning in (try? AgentConfiguration(values))?.warnings ?? values.warnings {
-      FileHandle.standardError.write(Data("warning: \(warning)\n".utf8))
+      warn(warning)
     }
     do {
       let configuration = try AgentConfiguration(values)
-      try await Agent.check(configuration) {
-        try? FileHandle.standardError.write(contentsOf: Data("warning: \($0)\n".utf8))
-      }
-      try configuration.checkDataFolder()
+      try await Agent.check(configuration, warn: warn)
       if let bucket: BucketConfiguration = configuration.bucket {
         try check(bucket.openStore(), folder: configuration.dataFolder)
       }
     } catch {
       Exit.leave(error)
     }
-    print("ok")
+    say("ok")
   }
 
   private func check(_ store: S3Store, folder: String) throws {
     signal(SIGPIPE, SIG_IGN)
-    print("the bucket's key is the one \(store.keyOrigin)")
+    say("the bucket's key is the one \(store.keyOrigin)")
     for warning in try store.check(owners: BucketOwners.prefix) { warn(warning) }
     let choices: RestoreChoices = try RestoreChoices(in: store)
     guard let newest = choices.points.last else { return try checkWithoutRestorePoint(folder) }
@@ -69,7 +66,7 @@ struct Check: AsyncParsableCommand {
         hint:
           "a running leader rewrites what its servers still have: see `distlog-client bucket status`"
       )
-      print("the bucket has the restore point \(marker.text)")
+      say("the bucket has the restore point \(marker.text)")
     }
   }
 
@@ -81,10 +78,13 @@ struct Check: AsyncParsableCommand {
         "the bucket has no restore point, although \(folder) has evicted records",
         hint: "check bucket.url, and see `distlog-client bucket status`")
     }
-    print("the bucket has no restore point, so nothing can be restored from it yet")
+    say("the bucket has no restore point, so nothing can be restored from it yet")
   }
 
+  /// `print` would fill a buffer, which a pipe gets in parts, between the warnings.
+  private func say(_ line: String) { Exit.write(line + "\n") }
+
   private func warn(_ warning: String) {
-    FileHandle.standardError.write(Data("warning: \(warning)\n".utf8))
+    try? FileHandle.standardError.write(contentsOf: Data("warning: \(warning)\n".utf8))
   }
 }

@@ -50,6 +50,22 @@ struct ServerOptions: ParsableCommand {
   var tlsPeerNames: String?
   @Option(name: .long, help: help("tls.clientAuth"))
   var tlsClientAuth: String?
+  @Option(name: .long, help: help("rpc.clientAuth"))
+  var rpcClientAuth: String?
+  @Option(name: .long, help: help("http.clientAuth"))
+  var httpClientAuth: String?
+  @Option(name: .long, help: help("kafka.clientAuth"))
+  var kafkaClientAuth: String?
+  @Option(name: .long, help: help("external.cert"))
+  var externalCert: String?
+  @Option(name: .long, help: help("external.key"))
+  var externalKey: String?
+  @Option(name: .long, help: help("external.hosts"))
+  var externalHosts: String?
+  @Option(name: .long, help: help("plaintext.networks"))
+  var plaintextNetworks: String?
+  @Option(name: .long, help: help("http.hosts"))
+  var httpHosts: String?
   @Option(name: .long, help: help("http.tls"))
   var httpTls: String?
   @Option(name: .long, help: help("http.origins"))
@@ -233,6 +249,10 @@ struct ServerOptions: ParsableCommand {
       "kafka.partitions": kafkaPartitions, "kafka.offsetRetention": kafkaOffsetRetention,
       "kafka.maxTransactionTimeout": kafkaMaxTransactionTimeout,
       "kafka.readFrom": kafkaReadFrom, "limits.kafkaConnections": limitsKafkaConnections,
+      "rpc.clientAuth": rpcClientAuth, "http.clientAuth": httpClientAuth,
+      "kafka.clientAuth": kafkaClientAuth, "external.cert": externalCert,
+      "external.key": externalKey, "external.hosts": externalHosts,
+      "plaintext.networks": plaintextNetworks, "http.hosts": httpHosts,
     ]
   }
 

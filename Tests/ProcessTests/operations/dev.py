@@ -196,7 +196,8 @@ def init_creates_a_valid_configuration(work):
     def run(*words, code=0):
         done = subprocess.run([PROGRAM, *words], capture_output=True, text=True, timeout=60)
         equal(done.returncode, code, f"exit code of {words}, which said {done.stderr}")
-        return done.stdout + done.stderr
+        # Other programs on this machine may use the default ports.
+        return done.stdout + re.sub(r"warning: a program listens on .*\n", "", done.stderr)
     file = work / "my log/distlogd.yaml"
     true(f"distlogd serve --config" in run("init", file.parent), "it says how to start")
     as_made = run("check", "--config", file)

@@ -46,8 +46,8 @@ def a_cluster_forms_with_only_alternative_names_and_the_issuing_ca(workspace):
     put(workspace, ca, node1=named(ca, "node1.log", "localhost"), node2=second, root=named(ca, "root"), stranger=stranger)
     nodes = [Site(workspace, name=name) for name in ("node1", "node2")]
     for node in nodes:
-        node.set({"join.seeds": ",".join(one.address for one in nodes), "join.bootstrapExpect": 2, "tls.peerNames": "node*",
-                  "tls.crl": node.write(f"{node.port}.crl", ca.revocations())})
+        node.set({"join.seeds": ",".join(one.address for one in nodes), "join.bootstrapExpect": 2,
+                  "tls.peerNames": "node1.log,node2.log", "tls.crl": node.write(f"{node.port}.crl", ca.revocations())})
         for key, value in (("tls.partialChain", "on"), ("auth.subject", "san-dns")):
             true(key in node.check(code=78), f"check names {key}")
             node.set({key: value})
@@ -73,6 +73,15 @@ def peers_are_recognised_by_one_field(workspace):
         site = Site(workspace, {"auth.subject": "san-dns", "tls.peerNames": "node*"}).start()
         equal([is_peer(site, "common"), is_peer(site, "alternative")], expected, f"peers of a server with CN {common_name}")
         equal(site.terminate(), 0)
+
+
+@check
+def a_certificate_for_a_client_is_never_a_peer(workspace):
+    site = Site(workspace, {"tls.peerNames": "node*"})
+    true("node* also makes a client" in site.check(), "check warns of the pattern")
+    site.start().logs("node* also makes a client")
+    site.client("cert", "create", "node-mailer", "--client")
+    equal([is_peer(site, "node-mailer"), is_peer(site, "node2")], [False, True])
 
 
 @check

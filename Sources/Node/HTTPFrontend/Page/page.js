@@ -65,6 +65,7 @@ function showCluster(cluster) {
   fill($("servers"), cluster.servers.map((server) => serverRow(server, cluster)));
   const alarms = cluster.alarms.map((alarm) => ({ text: `${alarm.serverId}, ${alarm.kind}: ${alarm.message}`, kind: "bad" }));
   const list = alarms.length ? alarms : ["None."];
+  if (cluster.plaintext) list.push({ text: `Note: on ${cluster.serverId}, ${cluster.plaintext}.`, kind: "bad" });
   if ($("alarms").textContent !== list.map((alarm) => alarm.text ?? alarm).join("")) {
     $("alarms").replaceChildren(...list.map((alarm) => put(document.createElement("li"), alarm)));
   }

@@ -1,0 +1,78 @@
+"""`distlogd check` refuses what `serve` refuses. Usage: check_command.py [check...]"""
+
+import pathlib
+import re
+import subprocess
+import sys
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
+
+import checks
+import servers
+from checks import equal, true
+from sites import Site
+
+check = checks.Checks()
+
+
+def run(site, verb, wrapper=()):
+    return subprocess.run([*wrapper, servers.program("distlogd"), verb, "--config", site.file], stdout=subprocess.PIPE,
+                          stderr=subprocess.STDOUT, text=True, timeout=checks.HANG, check=False)
+
+
+def both_refuse(site, code, words, wrapper=()):
+    for verb in ("check", "serve"):
+        done = run(site, verb, wrapper)
+        error = done.stdout.partition("distlogd: ")[2]
+        equal((done.returncode, words in error), (code, True), f"{verb}, for {words!r}, said {error!r}")
+
+
+@check
+def settings_that_cannot_work(workspace):
+    node, client = workspace.certificate("node2"), workspace.certificate("root")
+    external = {"external.cert": node.certificate, "external.key": node.key, "external.hosts": "log.test"}
+    for settings, code, words in (
+            ({"listen.http": "127.0.0.1:8080", "listen.health": "127.0.0.1:8080"}, 69, "listen.http and listen.health"),
+            ({"listen.kafka": "192.0.2.1:9092"}, 69, "no such address"),
+            ({"listen.http": "192.0.2.1:8080", "http.tls": "off"}, 78, "plaintext.networks"),
+            ({"listen.kafka": "192.0.2.1:9092", "kafka.tls": "off"}, 78, "plaintext.networks"),
+            ({"plaintext.networks": "10.0.0.1/8"}, 78, "first address"),
+            ({"kafka.tls": "off", "kafka.clientAuth": "require"}, 78, "kafka.tls is off"),
+            ({"external.cert": node.certificate}, 78, "external.key"),
+            (external, 78, "not valid for log.test"),
+            (external | {"external.key": workspace.path / "none"}, 78, "--external-key"),
+            (external | {"external.cert": client.certificate, "external.key": client.key}, 78, "serverAuth"),
+            (external | {"external.hosts": "localhost"}, 78, "a name of their own"),
+            (external | {"external.hosts": "192.0.2.1"}, 78, "a DNS name"),
+            (external | {"external.hosts": "node2=log.test"}, 78, "node1=NAME"),
+            ({"node.dataDir": f"{sys.executable}/data"}, 74, sys.executable)):
+        both_refuse(Site(workspace, settings), code, words)
+    both_refuse(Site(workspace, {"listen.health": "127.0.0.1:0"}), 78, "open files", ["prlimit", "--nofile=512"])
+
+
+@check
+def a_running_server_passes_and_a_broken_folder_does_not(workspace):
+    site = Site(workspace).start()
+    true(f"listens on {site.address}" in site.check(), "a warning")
+    equal(site.terminate(), 0)
+    equal(site.check(), "", "warnings")
+    # Without this capability, root obeys a file's mode, too.
+    (site.data / "lock").chmod(0o400)
+    both_refuse(site, 74, "lock", ["setpriv", "--bounding-set=-dac_override"] if site.data.stat().st_uid == 0 else [])
+    (site.data / "lock").chmod(0o600)
+    (site.data / "formation").write_text("damaged")
+    both_refuse(site, 74, "formation")
+    (site.data / "unfinished-repair").touch()
+    both_refuse(site, 74, "a repair is not finished")
+
+
+@check
+def a_pipe_gets_whole_lines_in_their_order(workspace):
+    for settings, last in (({}, "ok"), ({"node.dataDir": sys.executable}, "distlogd: .*")):
+        printed = run(Site(workspace, {"tls.peerNames": "node*", **settings}), "check").stdout
+        true(re.fullmatch(rf"(\w+\.\S+  .*\)\n)+warning: tls.peerNames: .*\n{last}\n", printed), printed)
+
+
+if __name__ == "__main__":
+    checks.give_up_after(300)
+    sys.exit(check.run_apart(servers.Workspace, only=sys.argv[1:]))
