@@ -7,14 +7,15 @@ struct Dev: AsyncParsableCommand {
     discussion: """
         distlogd dev
         distlogd dev --nodes 1 --data /tmp/distlog-dev
+        distlogd dev --nodes 1 --listen 0.0.0.0 --advertise distlog --plaintext 172.16.0.0/12
 
-      Creates certificates and access rules, starts the servers on loopback and prints commands to try in another terminal. \
+      Creates certificates and access rules, starts the servers, by default on loopback, and prints commands to try in another terminal. \
       Ctrl-C stops the servers; the next start continues with their data. A server that is killed restarts after 5 s. \
       Settings in the environment, such as DISTLOG_STORAGE_SEGMENT_BYTES, apply to all servers, except those for addresses, \
       certificates and access.
 
-      Each server has four ports: for gRPC, for HTTP (100 higher), for health and metrics (200 higher), and for Kafka. The servers also \
-      accept the tokens of `distlog-client token mint --dev`. A link opens the page /ui with a token that can read everything.
+      Each server has four ports: for gRPC, for HTTP (100 higher), for health and metrics (200 higher, always on loopback), and for Kafka. The servers also \
+      accept passwords, and the tokens of `distlog-client token mint --dev`. A link opens the page /ui with a token that can read everything.
 
       When all servers are ready, prints `ready nodes=... rpc=... http=... health=...` as the last line. Exits 0 after Ctrl-C, \
       74 if the folder cannot be used, or with the exit code of a server that does not start.
@@ -30,6 +31,7 @@ struct Dev: AsyncParsableCommand {
     help:
       "Kafka port of the first server (default: 9092; free ports if it is taken, or with --port).")
   var kafkaPort: Int?
+  @OptionGroup var network: DevNetwork
 
   private static let usualPort = 8401
 
@@ -51,14 +53,14 @@ struct Dev: AsyncParsableCommand {
     let kafkaPorts =
       if let kafkaPort { folder.nodes.indices.map { kafkaPort + $0 } } else {
         await DevKafkaPorts.free(
-          folder.nodes.count, from: port == Self.usualPort ? DevKafkaPorts.usual : nil)
+          folder.nodes.count, on: network.listen,
+          from: port == Self.usualPort ? DevKafkaPorts.usual : nil)
       }
     let cluster = Exit.orLeave { () throws(any Error) in
       try folder.provide()
-      let kcat = folder.kcatConfiguration(kafkaPorts.map(DevServer.address))
-      try folder.replace(folder.file("kcat.conf"), with: kcat, mode: 0o600)
+      try folder.adapt(to: network, kafkaPorts: kafkaPorts)
       return DevCluster(
-        folder, port: port, kafkaPorts: kafkaPorts, viewerToken: try folder.viewerToken())
+        folder, network, port: port, kafkaPorts: kafkaPorts, viewerToken: try folder.viewerToken())
     }
     let status = await cluster.run(signals)
     guard status == 0 else { throw ExitCode(status) }

@@ -4,6 +4,7 @@ import Foundation
 /// Starts, restarts and stops the server processes of `distlogd dev`.
 final class DevCluster {
   private let folder: DevFolder
+  private let network: DevNetwork
   private let servers: [DevServer]
   private let program: String
   private let viewerToken: String
@@ -16,13 +17,17 @@ final class DevCluster {
 
   private static let restartSeconds = 5.0
 
-  init(_ folder: DevFolder, port: Int, kafkaPorts: [Int], viewerToken: String) {
+  init(
+    _ folder: DevFolder, _ network: DevNetwork, port: Int, kafkaPorts: [Int], viewerToken: String
+  ) {
     self.viewerToken = viewerToken
     self.folder = folder
+    self.network = network
     let ports = folder.nodes.indices.map { port + $0 }
-    let seeds = ports.map(DevServer.address)
+    let seeds = ports.map(network.address)
     servers = folder.nodes.enumerated().map { index, name in
-      DevServer(name, in: folder, port: ports[index], kafkaPort: kafkaPorts[index], seeds: seeds)
+      DevServer(
+        name, in: folder, network, port: ports[index], kafkaPort: kafkaPorts[index], seeds: seeds)
     }
     program = Self.ownPath
     (events, eventSink) = AsyncStream.makeStream()
@@ -61,6 +66,9 @@ final class DevCluster {
       note("\(name) is ready")
       if !isReady, servers.allSatisfy(\.isReady) {
         isReady = true
+        if let networks = network.plaintext {
+          note("warning: plain text is on: Kafka and HTTP need no credentials from \(networks)")
+        }
         Exit.write(welcome())
       }
     case .ended(let name, let status, let bySignal):
@@ -145,6 +153,8 @@ final class DevCluster {
     func list(_ addresses: KeyPath<DevServer, String>) -> String {
       servers.map { $0[keyPath: addresses] }.joined(separator: ",")
     }
+    let caveat: String =
+      network.usesTLS ? ", which first warns that it does not know this cluster's CA" : ""
     return """
       \(table.text)
       Try these commands in another terminal. Ctrl-C stops the servers and keeps their data.
@@ -158,9 +168,9 @@ final class DevCluster {
         \(curl)
         kcat -F \(DevFolder.quoted(folder.file("kcat.conf"))) -b \(list(\.kafka)) -C -t default -o -3 -e
 
-      Watch it in a browser, which first warns that it does not know this cluster's CA:
+      Watch it in a browser\(caveat):
 
-        https://\(servers[servers.count - 1].http)/ui#token=\(viewerToken)
+        \(network.usesTLS ? "https" : "http")://\(servers[servers.count - 1].http)/ui#token=\(viewerToken)
 
       ready nodes=\(list(\.name)) rpc=\(list(\.rpc)) http=\(list(\.http)) health=\(list(\.health))
 
@@ -169,7 +179,7 @@ final class DevCluster {
 
   /// An example for HTTP.
   private var curl: String {
-    let command = "curl -K \(DevFolder.quoted(folder.file("curl.conf")))"
+    let command = network.usesTLS ? "curl -K \(DevFolder.quoted(folder.file("curl.conf")))" : "curl"
     return
       #"\#(command) -X POST \#(servers[0].http) -d '{"record": {"value": "TGV0J3MgR28gIzEK"}}'"#
   }

@@ -25,36 +25,41 @@ final class DevServer {
 
   /// The environment without the settings that `dev` makes itself, such as addresses and certificates.
   private static let environment = ProcessInfo.processInfo.environment.filter { variable in
-    !["CONFIG", "LISTEN_", "ADVERTISE_", "JOIN_", "TLS_", "HTTP_", "AUTH_", "KAFKA_TLS"].contains {
-      variable.key.hasPrefix("DISTLOG_\($0)")
-    }
+    variable.key == "DISTLOG_HTTP_HOSTS"
+      || ![
+        "CONFIG", "LISTEN_", "ADVERTISE_", "JOIN_", "TLS_", "HTTP_", "AUTH_", "KAFKA_TLS",
+        "KAFKA_CLIENT_AUTH", "RPC_CLIENT_AUTH", "EXTERNAL_", "PLAINTEXT_",
+      ].contains {
+        variable.key.hasPrefix("DISTLOG_\($0)")
+      }
   }
 
   /// - Parameters:
   ///   - port: the port for gRPC. HTTP is on the port + 100, health on the port + 200.
   ///   - seeds: the gRPC addresses of all servers.
-  init(_ name: String, in folder: DevFolder, port: Int, kafkaPort: Int, seeds: [String]) {
+  init(
+    _ name: String, in folder: DevFolder, _ network: DevNetwork, port: Int, kafkaPort: Int,
+    seeds: [String]
+  ) {
     self.name = name
     log = folder.file("\(name).log")
-    rpc = Self.address(port)
-    http = Self.address(port + 100)
-    health = Self.address(port + 200)
-    kafka = Self.address(kafkaPort)
+    rpc = network.address(port)
+    http = network.address(port + 100)
+    health = "127.0.0.1:\(port + 200)"
+    kafka = network.address(kafkaPort)
     let joining =
       seeds.count == 1
       ? [] : ["--expect", "\(seeds.count)", "--join", seeds.joined(separator: ",")]
     arguments =
       [
-        "serve", "--stop-with-stdin", "--id", name, "--data", folder.file(name), "--listen", rpc,
-        "--listen-http", http, "--listen-health", health, "--tls-cert", folder.certificate(name),
+        "serve", "--stop-with-stdin", "--id", name, "--data", folder.file(name),
+        "--listen-health", health, "--tls-cert", folder.certificate(name),
         "--tls-key", folder.key(name), "--tls-ca", folder.certificate("ca"), "--tls-peer-names",
         "node*", "--tls-client-auth", "optional", "--auth-jwt-jwks", folder.tokenKeySet,
         "--auth-jwt-issuer", DevFolder.tokenIssuer, "--auth-jwt-audience", DevFolder.tokenAudience,
-        "--acl-policy", folder.file("policy.csv"), "--log-format", "text", "--listen-kafka", kafka,
-      ] + joining
+        "--acl-policy", folder.file("policy.csv"), "--log-format", "text",
+      ] + network.flags(rpc: port, http: port + 100, kafka: kafkaPort) + joining
   }
-
-  static func address(_ port: Int) -> String { "127.0.0.1:\(port)" }
 
   var id: Int32 { process?.processIdentifier ?? 0 }
   var isRunning: Bool { process != nil }

@@ -1,0 +1,101 @@
+"""`distlogd dev` beyond loopback, with its clients in another network namespace. Usage: containers.py [check...]"""
+
+import contextlib
+import os
+import pathlib
+import re
+import subprocess
+import sys
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
+
+import confluent_kafka
+import yaml
+
+import checks
+import network
+import servers
+import sites
+import web
+from checks import equal, true, within
+
+check = checks.Checks()
+
+
+@contextlib.contextmanager
+def running(workspace, place, words, variables):
+    """Yields what `distlogd` has printed when it is ready."""
+    output = workspace.path / "dev.out"
+    with output.open("w") as file:
+        process = subprocess.Popen([*place.wrapper, servers.program("distlogd"), *words], stdout=file, stderr=file,
+                                   env=os.environ | variables)
+
+    def is_ready():
+        true(process.poll() is None, f"it has ended: {output.read_text()}")
+        return "\nready " in output.read_text()
+    try:
+        within(60, is_ready, "the servers are ready")
+        yield output.read_text()
+    finally:
+        process.terminate()
+        process.wait(checks.HANG)
+
+
+def paste(workspace, printed):
+    """Runs the printed examples for curl and kcat, and the command line. Returns the output."""
+    lines = [f"source {workspace.path}/dev/context.sh", f"distlog-client --timeout {servers.CLIENT_TIMEOUT} produce first",
+             re.search(r"(?m)^  (curl .*)", printed)[1], re.search(r"(?m)^  (kcat .*)", printed)[1] + " -m 60"]
+    return subprocess.check_output(["bash", "-ec", "\n".join(lines)], text=True, timeout=checks.HANG)
+
+
+@check
+def the_compose_file_serves_a_kafka_client_with_default_settings(workspace):
+    service = yaml.safe_load((servers.REPOSITORY / "deploy/compose.yaml").read_text())["services"]["distlog"]
+    volume, container = service["volumes"][0].split(":")[1], network.Place(1)
+    words = [re.sub(r"\$\{\w+:-(.*)}", r"\1", word).replace(f"={volume}", f"={workspace.path}/dev")
+             for word in service["command"]]
+    with running(workspace, container, words, service["environment"]) as printed:
+        _, program, *arguments = service["healthcheck"]["test"]
+        probe = [*container.wrapper, servers.program(program), *arguments]
+        within(15, lambda: subprocess.run(probe, capture_output=True, check=False).returncode == 0, "the container is healthy")
+        true("plain text is on" in printed, printed)
+        true(all(f"distlog:{ports.split(':')[2]}" in printed for ports in service["ports"]), printed)
+
+        producer = confluent_kafka.Producer({"bootstrap.servers": "distlog:9092"})
+        producer.produce("orders", b"tea")
+        equal(producer.flush(checks.HANG), 0, "records that wait")
+        consumer = confluent_kafka.Consumer(
+            {"bootstrap.servers": "distlog:9092", "group.id": "app", "auto.offset.reset": "earliest"})
+        consumer.subscribe(["orders"])
+        equal(consumer.poll(checks.HANG).value(), b"tea")
+        consumer.close()
+        true("first\nLet's Go #1\n" in paste(workspace, printed), "the examples work")
+        equal(web.ask(8501, path="/v1/logs", host="distlog", headers={"host": "other.test"}).status, 403)
+
+
+@check
+def without_plaintext_the_ports_need_tls_and_credentials(workspace):
+    place = network.Place(2)
+    words = ["dev", "--nodes=2", f"--data={workspace.path}/dev", f"--listen={place.host}"]
+    with running(workspace, place, words, {"DISTLOG_RAFT_ELECTION_TIMEOUT": "1500ms"}) as printed:
+        true("first\nLet's Go #1\n" in paste(workspace, printed), "the examples work")
+        tls = web.context(ca=workspace.path / "dev/certs/ca.pem")
+        equal(web.ask(8501, path="/v1/logs", host=place.host, tls=tls).status, 401)
+
+
+@check
+def addresses_that_cannot_work_are_refused(workspace):
+    for flag, advice in (("--listen=0.0.0.0", "--advertise"), ("--advertise=distlog", "--listen"),
+                         ("--advertise=a,DNS:b", "without a port"), ("--listen=0.0.0.0:1", "without a port"),
+                         ("--plaintext=on", "10.0.0.0/8")):
+        said = sites.run("distlogd", "dev", "--data", workspace.path / "dev", flag, code=64)
+        true(advice in said, said)
+
+
+if __name__ == "__main__":
+    checks.give_up_after(300)
+    if not network.inside_own_network():
+        print("NOT TRIED: no network namespace can be created here")
+        sys.exit()
+    network.name_hosts({"distlog": "10.77.0.1"})
+    sys.exit(check.run_apart(servers.Workspace, only=sys.argv[1:]))
