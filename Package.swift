@@ -45,6 +45,7 @@ let io: [Target] = [
   cSources("IO", "COpenSSLStart", uses: "COpenSSL"),
   layer("IO", "TLS", uses: "COpenSSL", "COpenSSLStart"),
   layer("IO", "AccessTokens", uses: "Protobuf", "GRPCWire", "SavedText", "JSON", "COpenSSL"),
+  layer("IO", "Passwords", uses: "ClusterProtocol", "COpenSSL"),
   layer("IO", "HTTP2", uses: "CNghttp2"),
   layer("IO", "Gzip", uses: "CZlib"),
   layer("IO", "Compression", uses: "CZlib", "CSnappy", "CLz4", "CZstd", "Gzip"),
@@ -108,8 +109,13 @@ let node: [Target] = [
     products: logging + [yams]),
   layer(
     "Node", "AccessGate",
-    uses: "Protobuf", "GRPCWire", "AccessControl", "LogAPI", "TLS", "AccessTokens", "Serving",
-    "RPC", "Settings"),
+    uses: "Protobuf", "GRPCWire", "AccessControl", "ClusterProtocol", "LogAPI", "TLS",
+    "AccessTokens", "Passwords", "Serving", "RPC", "LogState", "Settings", products: [nioCore]),
+  layer(
+    "Node", "Users",
+    uses: "Protobuf", "GRPCWire", "AccessControl", "Raft", "ClusterProtocol", "LogAPI", "CommitLog",
+    "Passwords", "RPC", "LogState", "LogGroup", "Coordinators", "GroupAccess", "GroupRunner",
+    "LogOperations", "GRPCFrontend", "AccessGate", products: [nioCore]),
   layer(
     "Node", "Observability",
     uses: "Metrics", "JSON", "Raft", "ClusterProtocol", "LogAPI", "CommitLog", "Serving", "RPC",
@@ -147,8 +153,9 @@ let node: [Target] = [
   layer(
     "Node", "Agent",
     uses: "Protobuf", "GRPCWire", "Raft", "ClusterProtocol", "CommitLog", "TLS", "S3", "RPC",
-    "LogGroup", "Bucket", "GroupAccess", "GroupRunner", "LogOperations", "GRPCFrontend", "Settings",
-    "AccessGate", "Observability", "HTTPFrontend", "Ports", "Administration", "Joining",
+    "LogState", "LogGroup", "Bucket", "GroupAccess", "GroupRunner", "LogOperations", "GRPCFrontend",
+    "Settings", "AccessGate", "Users", "Observability", "HTTPFrontend", "Ports", "Administration",
+    "Joining",
     products: nio + logging),
 ]
 

@@ -3136,6 +3136,501 @@ void   log__v1__check_access_response__free_unpacked
   assert(message->base.descriptor == &log__v1__check_access_response__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   log__v1__access_rule__init
+                     (Log__V1__AccessRule         *message)
+{
+  static const Log__V1__AccessRule init_value = LOG__V1__ACCESS_RULE__INIT;
+  *message = init_value;
+}
+size_t log__v1__access_rule__get_packed_size
+                     (const Log__V1__AccessRule *message)
+{
+  assert(message->base.descriptor == &log__v1__access_rule__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t log__v1__access_rule__pack
+                     (const Log__V1__AccessRule *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &log__v1__access_rule__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t log__v1__access_rule__pack_to_buffer
+                     (const Log__V1__AccessRule *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &log__v1__access_rule__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Log__V1__AccessRule *
+       log__v1__access_rule__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Log__V1__AccessRule *)
+     protobuf_c_message_unpack (&log__v1__access_rule__descriptor,
+                                allocator, len, data);
+}
+void   log__v1__access_rule__free_unpacked
+                     (Log__V1__AccessRule *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &log__v1__access_rule__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   log__v1__create_user_request__init
+                     (Log__V1__CreateUserRequest         *message)
+{
+  static const Log__V1__CreateUserRequest init_value = LOG__V1__CREATE_USER_REQUEST__INIT;
+  *message = init_value;
+}
+size_t log__v1__create_user_request__get_packed_size
+                     (const Log__V1__CreateUserRequest *message)
+{
+  assert(message->base.descriptor == &log__v1__create_user_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t log__v1__create_user_request__pack
+                     (const Log__V1__CreateUserRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &log__v1__create_user_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t log__v1__create_user_request__pack_to_buffer
+                     (const Log__V1__CreateUserRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &log__v1__create_user_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Log__V1__CreateUserRequest *
+       log__v1__create_user_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Log__V1__CreateUserRequest *)
+     protobuf_c_message_unpack (&log__v1__create_user_request__descriptor,
+                                allocator, len, data);
+}
+void   log__v1__create_user_request__free_unpacked
+                     (Log__V1__CreateUserRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &log__v1__create_user_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   log__v1__rotate_password_request__init
+                     (Log__V1__RotatePasswordRequest         *message)
+{
+  static const Log__V1__RotatePasswordRequest init_value = LOG__V1__ROTATE_PASSWORD_REQUEST__INIT;
+  *message = init_value;
+}
+size_t log__v1__rotate_password_request__get_packed_size
+                     (const Log__V1__RotatePasswordRequest *message)
+{
+  assert(message->base.descriptor == &log__v1__rotate_password_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t log__v1__rotate_password_request__pack
+                     (const Log__V1__RotatePasswordRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &log__v1__rotate_password_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t log__v1__rotate_password_request__pack_to_buffer
+                     (const Log__V1__RotatePasswordRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &log__v1__rotate_password_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Log__V1__RotatePasswordRequest *
+       log__v1__rotate_password_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Log__V1__RotatePasswordRequest *)
+     protobuf_c_message_unpack (&log__v1__rotate_password_request__descriptor,
+                                allocator, len, data);
+}
+void   log__v1__rotate_password_request__free_unpacked
+                     (Log__V1__RotatePasswordRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &log__v1__rotate_password_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   log__v1__delete_user_request__init
+                     (Log__V1__DeleteUserRequest         *message)
+{
+  static const Log__V1__DeleteUserRequest init_value = LOG__V1__DELETE_USER_REQUEST__INIT;
+  *message = init_value;
+}
+size_t log__v1__delete_user_request__get_packed_size
+                     (const Log__V1__DeleteUserRequest *message)
+{
+  assert(message->base.descriptor == &log__v1__delete_user_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t log__v1__delete_user_request__pack
+                     (const Log__V1__DeleteUserRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &log__v1__delete_user_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t log__v1__delete_user_request__pack_to_buffer
+                     (const Log__V1__DeleteUserRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &log__v1__delete_user_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Log__V1__DeleteUserRequest *
+       log__v1__delete_user_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Log__V1__DeleteUserRequest *)
+     protobuf_c_message_unpack (&log__v1__delete_user_request__descriptor,
+                                allocator, len, data);
+}
+void   log__v1__delete_user_request__free_unpacked
+                     (Log__V1__DeleteUserRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &log__v1__delete_user_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   log__v1__change_rules_request__init
+                     (Log__V1__ChangeRulesRequest         *message)
+{
+  static const Log__V1__ChangeRulesRequest init_value = LOG__V1__CHANGE_RULES_REQUEST__INIT;
+  *message = init_value;
+}
+size_t log__v1__change_rules_request__get_packed_size
+                     (const Log__V1__ChangeRulesRequest *message)
+{
+  assert(message->base.descriptor == &log__v1__change_rules_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t log__v1__change_rules_request__pack
+                     (const Log__V1__ChangeRulesRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &log__v1__change_rules_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t log__v1__change_rules_request__pack_to_buffer
+                     (const Log__V1__ChangeRulesRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &log__v1__change_rules_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Log__V1__ChangeRulesRequest *
+       log__v1__change_rules_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Log__V1__ChangeRulesRequest *)
+     protobuf_c_message_unpack (&log__v1__change_rules_request__descriptor,
+                                allocator, len, data);
+}
+void   log__v1__change_rules_request__free_unpacked
+                     (Log__V1__ChangeRulesRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &log__v1__change_rules_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   log__v1__change_access_response__init
+                     (Log__V1__ChangeAccessResponse         *message)
+{
+  static const Log__V1__ChangeAccessResponse init_value = LOG__V1__CHANGE_ACCESS_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t log__v1__change_access_response__get_packed_size
+                     (const Log__V1__ChangeAccessResponse *message)
+{
+  assert(message->base.descriptor == &log__v1__change_access_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t log__v1__change_access_response__pack
+                     (const Log__V1__ChangeAccessResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &log__v1__change_access_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t log__v1__change_access_response__pack_to_buffer
+                     (const Log__V1__ChangeAccessResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &log__v1__change_access_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Log__V1__ChangeAccessResponse *
+       log__v1__change_access_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Log__V1__ChangeAccessResponse *)
+     protobuf_c_message_unpack (&log__v1__change_access_response__descriptor,
+                                allocator, len, data);
+}
+void   log__v1__change_access_response__free_unpacked
+                     (Log__V1__ChangeAccessResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &log__v1__change_access_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   log__v1__list_users_request__init
+                     (Log__V1__ListUsersRequest         *message)
+{
+  static const Log__V1__ListUsersRequest init_value = LOG__V1__LIST_USERS_REQUEST__INIT;
+  *message = init_value;
+}
+size_t log__v1__list_users_request__get_packed_size
+                     (const Log__V1__ListUsersRequest *message)
+{
+  assert(message->base.descriptor == &log__v1__list_users_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t log__v1__list_users_request__pack
+                     (const Log__V1__ListUsersRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &log__v1__list_users_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t log__v1__list_users_request__pack_to_buffer
+                     (const Log__V1__ListUsersRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &log__v1__list_users_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Log__V1__ListUsersRequest *
+       log__v1__list_users_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Log__V1__ListUsersRequest *)
+     protobuf_c_message_unpack (&log__v1__list_users_request__descriptor,
+                                allocator, len, data);
+}
+void   log__v1__list_users_request__free_unpacked
+                     (Log__V1__ListUsersRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &log__v1__list_users_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   log__v1__list_users_response__init
+                     (Log__V1__ListUsersResponse         *message)
+{
+  static const Log__V1__ListUsersResponse init_value = LOG__V1__LIST_USERS_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t log__v1__list_users_response__get_packed_size
+                     (const Log__V1__ListUsersResponse *message)
+{
+  assert(message->base.descriptor == &log__v1__list_users_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t log__v1__list_users_response__pack
+                     (const Log__V1__ListUsersResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &log__v1__list_users_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t log__v1__list_users_response__pack_to_buffer
+                     (const Log__V1__ListUsersResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &log__v1__list_users_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Log__V1__ListUsersResponse *
+       log__v1__list_users_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Log__V1__ListUsersResponse *)
+     protobuf_c_message_unpack (&log__v1__list_users_response__descriptor,
+                                allocator, len, data);
+}
+void   log__v1__list_users_response__free_unpacked
+                     (Log__V1__ListUsersResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &log__v1__list_users_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   log__v1__user_info__init
+                     (Log__V1__UserInfo         *message)
+{
+  static const Log__V1__UserInfo init_value = LOG__V1__USER_INFO__INIT;
+  *message = init_value;
+}
+size_t log__v1__user_info__get_packed_size
+                     (const Log__V1__UserInfo *message)
+{
+  assert(message->base.descriptor == &log__v1__user_info__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t log__v1__user_info__pack
+                     (const Log__V1__UserInfo *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &log__v1__user_info__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t log__v1__user_info__pack_to_buffer
+                     (const Log__V1__UserInfo *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &log__v1__user_info__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Log__V1__UserInfo *
+       log__v1__user_info__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Log__V1__UserInfo *)
+     protobuf_c_message_unpack (&log__v1__user_info__descriptor,
+                                allocator, len, data);
+}
+void   log__v1__user_info__free_unpacked
+                     (Log__V1__UserInfo *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &log__v1__user_info__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   log__v1__list_rules_request__init
+                     (Log__V1__ListRulesRequest         *message)
+{
+  static const Log__V1__ListRulesRequest init_value = LOG__V1__LIST_RULES_REQUEST__INIT;
+  *message = init_value;
+}
+size_t log__v1__list_rules_request__get_packed_size
+                     (const Log__V1__ListRulesRequest *message)
+{
+  assert(message->base.descriptor == &log__v1__list_rules_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t log__v1__list_rules_request__pack
+                     (const Log__V1__ListRulesRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &log__v1__list_rules_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t log__v1__list_rules_request__pack_to_buffer
+                     (const Log__V1__ListRulesRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &log__v1__list_rules_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Log__V1__ListRulesRequest *
+       log__v1__list_rules_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Log__V1__ListRulesRequest *)
+     protobuf_c_message_unpack (&log__v1__list_rules_request__descriptor,
+                                allocator, len, data);
+}
+void   log__v1__list_rules_request__free_unpacked
+                     (Log__V1__ListRulesRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &log__v1__list_rules_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   log__v1__list_rules_response__init
+                     (Log__V1__ListRulesResponse         *message)
+{
+  static const Log__V1__ListRulesResponse init_value = LOG__V1__LIST_RULES_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t log__v1__list_rules_response__get_packed_size
+                     (const Log__V1__ListRulesResponse *message)
+{
+  assert(message->base.descriptor == &log__v1__list_rules_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t log__v1__list_rules_response__pack
+                     (const Log__V1__ListRulesResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &log__v1__list_rules_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t log__v1__list_rules_response__pack_to_buffer
+                     (const Log__V1__ListRulesResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &log__v1__list_rules_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Log__V1__ListRulesResponse *
+       log__v1__list_rules_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Log__V1__ListRulesResponse *)
+     protobuf_c_message_unpack (&log__v1__list_rules_response__descriptor,
+                                allocator, len, data);
+}
+void   log__v1__list_rules_response__free_unpacked
+                     (Log__V1__ListRulesResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &log__v1__list_rules_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   log__v1__group_config__init
                      (Log__V1__GroupConfig         *message)
 {
@@ -10493,6 +10988,658 @@ const ProtobufCMessageDescriptor log__v1__check_access_response__descriptor =
   (ProtobufCMessageInit) log__v1__check_access_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
+static const ProtobufCFieldDescriptor log__v1__access_rule__field_descriptors[4] =
+{
+  {
+    "subject",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__AccessRule, subject),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "object",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__AccessRule, object),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "action",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__AccessRule, action),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "denies",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__AccessRule, denies),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned log__v1__access_rule__field_indices_by_name[] = {
+  2,   /* field[2] = action */
+  3,   /* field[3] = denies */
+  1,   /* field[1] = object */
+  0,   /* field[0] = subject */
+};
+static const ProtobufCIntRange log__v1__access_rule__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 4 }
+};
+const ProtobufCMessageDescriptor log__v1__access_rule__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "log.v1.AccessRule",
+  "AccessRule",
+  "Log__V1__AccessRule",
+  "log.v1",
+  sizeof(Log__V1__AccessRule),
+  4,
+  log__v1__access_rule__field_descriptors,
+  log__v1__access_rule__field_indices_by_name,
+  1,  log__v1__access_rule__number_ranges,
+  (ProtobufCMessageInit) log__v1__access_rule__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor log__v1__create_user_request__field_descriptors[3] =
+{
+  {
+    "name",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__CreateUserRequest, name),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "password",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__CreateUserRequest, password),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "grant",
+    3,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Log__V1__CreateUserRequest, n_grant),
+    offsetof(Log__V1__CreateUserRequest, grant),
+    &log__v1__access_rule__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned log__v1__create_user_request__field_indices_by_name[] = {
+  2,   /* field[2] = grant */
+  0,   /* field[0] = name */
+  1,   /* field[1] = password */
+};
+static const ProtobufCIntRange log__v1__create_user_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor log__v1__create_user_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "log.v1.CreateUserRequest",
+  "CreateUserRequest",
+  "Log__V1__CreateUserRequest",
+  "log.v1",
+  sizeof(Log__V1__CreateUserRequest),
+  3,
+  log__v1__create_user_request__field_descriptors,
+  log__v1__create_user_request__field_indices_by_name,
+  1,  log__v1__create_user_request__number_ranges,
+  (ProtobufCMessageInit) log__v1__create_user_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor log__v1__rotate_password_request__field_descriptors[3] =
+{
+  {
+    "name",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__RotatePasswordRequest, name),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "password",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__RotatePasswordRequest, password),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "keep_old_seconds",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__RotatePasswordRequest, keep_old_seconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned log__v1__rotate_password_request__field_indices_by_name[] = {
+  2,   /* field[2] = keep_old_seconds */
+  0,   /* field[0] = name */
+  1,   /* field[1] = password */
+};
+static const ProtobufCIntRange log__v1__rotate_password_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor log__v1__rotate_password_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "log.v1.RotatePasswordRequest",
+  "RotatePasswordRequest",
+  "Log__V1__RotatePasswordRequest",
+  "log.v1",
+  sizeof(Log__V1__RotatePasswordRequest),
+  3,
+  log__v1__rotate_password_request__field_descriptors,
+  log__v1__rotate_password_request__field_indices_by_name,
+  1,  log__v1__rotate_password_request__number_ranges,
+  (ProtobufCMessageInit) log__v1__rotate_password_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor log__v1__delete_user_request__field_descriptors[1] =
+{
+  {
+    "name",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__DeleteUserRequest, name),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned log__v1__delete_user_request__field_indices_by_name[] = {
+  0,   /* field[0] = name */
+};
+static const ProtobufCIntRange log__v1__delete_user_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor log__v1__delete_user_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "log.v1.DeleteUserRequest",
+  "DeleteUserRequest",
+  "Log__V1__DeleteUserRequest",
+  "log.v1",
+  sizeof(Log__V1__DeleteUserRequest),
+  1,
+  log__v1__delete_user_request__field_descriptors,
+  log__v1__delete_user_request__field_indices_by_name,
+  1,  log__v1__delete_user_request__number_ranges,
+  (ProtobufCMessageInit) log__v1__delete_user_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor log__v1__change_rules_request__field_descriptors[2] =
+{
+  {
+    "grant",
+    1,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Log__V1__ChangeRulesRequest, n_grant),
+    offsetof(Log__V1__ChangeRulesRequest, grant),
+    &log__v1__access_rule__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "revoke",
+    2,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Log__V1__ChangeRulesRequest, n_revoke),
+    offsetof(Log__V1__ChangeRulesRequest, revoke),
+    &log__v1__access_rule__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned log__v1__change_rules_request__field_indices_by_name[] = {
+  0,   /* field[0] = grant */
+  1,   /* field[1] = revoke */
+};
+static const ProtobufCIntRange log__v1__change_rules_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor log__v1__change_rules_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "log.v1.ChangeRulesRequest",
+  "ChangeRulesRequest",
+  "Log__V1__ChangeRulesRequest",
+  "log.v1",
+  sizeof(Log__V1__ChangeRulesRequest),
+  2,
+  log__v1__change_rules_request__field_descriptors,
+  log__v1__change_rules_request__field_indices_by_name,
+  1,  log__v1__change_rules_request__number_ranges,
+  (ProtobufCMessageInit) log__v1__change_rules_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor log__v1__change_access_response__field_descriptors[4] =
+{
+  {
+    "unconfirmed",
+    1,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_STRING,
+    offsetof(Log__V1__ChangeAccessResponse, n_unconfirmed),
+    offsetof(Log__V1__ChangeAccessResponse, unconfirmed),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "warnings",
+    2,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_STRING,
+    offsetof(Log__V1__ChangeAccessResponse, n_warnings),
+    offsetof(Log__V1__ChangeAccessResponse, warnings),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "granted",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__ChangeAccessResponse, granted),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "revoked",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__ChangeAccessResponse, revoked),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned log__v1__change_access_response__field_indices_by_name[] = {
+  2,   /* field[2] = granted */
+  3,   /* field[3] = revoked */
+  0,   /* field[0] = unconfirmed */
+  1,   /* field[1] = warnings */
+};
+static const ProtobufCIntRange log__v1__change_access_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 4 }
+};
+const ProtobufCMessageDescriptor log__v1__change_access_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "log.v1.ChangeAccessResponse",
+  "ChangeAccessResponse",
+  "Log__V1__ChangeAccessResponse",
+  "log.v1",
+  sizeof(Log__V1__ChangeAccessResponse),
+  4,
+  log__v1__change_access_response__field_descriptors,
+  log__v1__change_access_response__field_indices_by_name,
+  1,  log__v1__change_access_response__number_ranges,
+  (ProtobufCMessageInit) log__v1__change_access_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor log__v1__list_users_request__field_descriptors[1] =
+{
+  {
+    "after",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__ListUsersRequest, after),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned log__v1__list_users_request__field_indices_by_name[] = {
+  0,   /* field[0] = after */
+};
+static const ProtobufCIntRange log__v1__list_users_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor log__v1__list_users_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "log.v1.ListUsersRequest",
+  "ListUsersRequest",
+  "Log__V1__ListUsersRequest",
+  "log.v1",
+  sizeof(Log__V1__ListUsersRequest),
+  1,
+  log__v1__list_users_request__field_descriptors,
+  log__v1__list_users_request__field_indices_by_name,
+  1,  log__v1__list_users_request__number_ranges,
+  (ProtobufCMessageInit) log__v1__list_users_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor log__v1__list_users_response__field_descriptors[2] =
+{
+  {
+    "users",
+    1,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Log__V1__ListUsersResponse, n_users),
+    offsetof(Log__V1__ListUsersResponse, users),
+    &log__v1__user_info__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "more",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__ListUsersResponse, more),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned log__v1__list_users_response__field_indices_by_name[] = {
+  1,   /* field[1] = more */
+  0,   /* field[0] = users */
+};
+static const ProtobufCIntRange log__v1__list_users_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor log__v1__list_users_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "log.v1.ListUsersResponse",
+  "ListUsersResponse",
+  "Log__V1__ListUsersResponse",
+  "log.v1",
+  sizeof(Log__V1__ListUsersResponse),
+  2,
+  log__v1__list_users_response__field_descriptors,
+  log__v1__list_users_response__field_indices_by_name,
+  1,  log__v1__list_users_response__number_ranges,
+  (ProtobufCMessageInit) log__v1__list_users_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor log__v1__user_info__field_descriptors[5] =
+{
+  {
+    "name",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__UserInfo, name),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "mechanisms",
+    2,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_STRING,
+    offsetof(Log__V1__UserInfo, n_mechanisms),
+    offsetof(Log__V1__UserInfo, mechanisms),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "password_set_unix_nano",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_FIXED64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__UserInfo, password_set_unix_nano),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "old_password_end_unix_nano",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_FIXED64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__UserInfo, old_password_end_unix_nano),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "rules",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__UserInfo, rules),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned log__v1__user_info__field_indices_by_name[] = {
+  1,   /* field[1] = mechanisms */
+  0,   /* field[0] = name */
+  3,   /* field[3] = old_password_end_unix_nano */
+  2,   /* field[2] = password_set_unix_nano */
+  4,   /* field[4] = rules */
+};
+static const ProtobufCIntRange log__v1__user_info__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 5 }
+};
+const ProtobufCMessageDescriptor log__v1__user_info__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "log.v1.UserInfo",
+  "UserInfo",
+  "Log__V1__UserInfo",
+  "log.v1",
+  sizeof(Log__V1__UserInfo),
+  5,
+  log__v1__user_info__field_descriptors,
+  log__v1__user_info__field_indices_by_name,
+  1,  log__v1__user_info__number_ranges,
+  (ProtobufCMessageInit) log__v1__user_info__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor log__v1__list_rules_request__field_descriptors[2] =
+{
+  {
+    "subject",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__ListRulesRequest, subject),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "after",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__ListRulesRequest, after),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned log__v1__list_rules_request__field_indices_by_name[] = {
+  1,   /* field[1] = after */
+  0,   /* field[0] = subject */
+};
+static const ProtobufCIntRange log__v1__list_rules_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor log__v1__list_rules_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "log.v1.ListRulesRequest",
+  "ListRulesRequest",
+  "Log__V1__ListRulesRequest",
+  "log.v1",
+  sizeof(Log__V1__ListRulesRequest),
+  2,
+  log__v1__list_rules_request__field_descriptors,
+  log__v1__list_rules_request__field_indices_by_name,
+  1,  log__v1__list_rules_request__number_ranges,
+  (ProtobufCMessageInit) log__v1__list_rules_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor log__v1__list_rules_response__field_descriptors[2] =
+{
+  {
+    "rules",
+    1,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Log__V1__ListRulesResponse, n_rules),
+    offsetof(Log__V1__ListRulesResponse, rules),
+    &log__v1__access_rule__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "more",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__ListRulesResponse, more),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned log__v1__list_rules_response__field_indices_by_name[] = {
+  1,   /* field[1] = more */
+  0,   /* field[0] = rules */
+};
+static const ProtobufCIntRange log__v1__list_rules_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor log__v1__list_rules_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "log.v1.ListRulesResponse",
+  "ListRulesResponse",
+  "Log__V1__ListRulesResponse",
+  "log.v1",
+  sizeof(Log__V1__ListRulesResponse),
+  2,
+  log__v1__list_rules_response__field_descriptors,
+  log__v1__list_rules_response__field_indices_by_name,
+  1,  log__v1__list_rules_response__number_ranges,
+  (ProtobufCMessageInit) log__v1__list_rules_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
 static const ProtobufCFieldDescriptor log__v1__group_config__field_descriptors[8] =
 {
   {
@@ -14018,6 +15165,89 @@ void log__v1__access__init (Log__V1__Access_Service *service,
 {
   protobuf_c_service_generated_init (&service->base,
                                      &log__v1__access__descriptor,
+                                     (ProtobufCServiceDestroy) destroy);
+}
+static const ProtobufCMethodDescriptor log__v1__users__method_descriptors[6] =
+{
+  { "CreateUser", &log__v1__create_user_request__descriptor, &log__v1__change_access_response__descriptor },
+  { "RotatePassword", &log__v1__rotate_password_request__descriptor, &log__v1__change_access_response__descriptor },
+  { "DeleteUser", &log__v1__delete_user_request__descriptor, &log__v1__change_access_response__descriptor },
+  { "ListUsers", &log__v1__list_users_request__descriptor, &log__v1__list_users_response__descriptor },
+  { "ChangeRules", &log__v1__change_rules_request__descriptor, &log__v1__change_access_response__descriptor },
+  { "ListRules", &log__v1__list_rules_request__descriptor, &log__v1__list_rules_response__descriptor },
+};
+const unsigned log__v1__users__method_indices_by_name[] = {
+  4,        /* ChangeRules */
+  0,        /* CreateUser */
+  2,        /* DeleteUser */
+  5,        /* ListRules */
+  3,        /* ListUsers */
+  1         /* RotatePassword */
+};
+const ProtobufCServiceDescriptor log__v1__users__descriptor =
+{
+  PROTOBUF_C__SERVICE_DESCRIPTOR_MAGIC,
+  "log.v1.Users",
+  "Users",
+  "Log__V1__Users",
+  "log.v1",
+  6,
+  log__v1__users__method_descriptors,
+  log__v1__users__method_indices_by_name
+};
+void log__v1__users__create_user(ProtobufCService *service,
+                                 const Log__V1__CreateUserRequest *input,
+                                 Log__V1__ChangeAccessResponse_Closure closure,
+                                 void *closure_data)
+{
+  assert(service->descriptor == &log__v1__users__descriptor);
+  service->invoke(service, 0, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void log__v1__users__rotate_password(ProtobufCService *service,
+                                     const Log__V1__RotatePasswordRequest *input,
+                                     Log__V1__ChangeAccessResponse_Closure closure,
+                                     void *closure_data)
+{
+  assert(service->descriptor == &log__v1__users__descriptor);
+  service->invoke(service, 1, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void log__v1__users__delete_user(ProtobufCService *service,
+                                 const Log__V1__DeleteUserRequest *input,
+                                 Log__V1__ChangeAccessResponse_Closure closure,
+                                 void *closure_data)
+{
+  assert(service->descriptor == &log__v1__users__descriptor);
+  service->invoke(service, 2, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void log__v1__users__list_users(ProtobufCService *service,
+                                const Log__V1__ListUsersRequest *input,
+                                Log__V1__ListUsersResponse_Closure closure,
+                                void *closure_data)
+{
+  assert(service->descriptor == &log__v1__users__descriptor);
+  service->invoke(service, 3, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void log__v1__users__change_rules(ProtobufCService *service,
+                                  const Log__V1__ChangeRulesRequest *input,
+                                  Log__V1__ChangeAccessResponse_Closure closure,
+                                  void *closure_data)
+{
+  assert(service->descriptor == &log__v1__users__descriptor);
+  service->invoke(service, 4, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void log__v1__users__list_rules(ProtobufCService *service,
+                                const Log__V1__ListRulesRequest *input,
+                                Log__V1__ListRulesResponse_Closure closure,
+                                void *closure_data)
+{
+  assert(service->descriptor == &log__v1__users__descriptor);
+  service->invoke(service, 5, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void log__v1__users__init (Log__V1__Users_Service *service,
+                           Log__V1__Users_ServiceDestroy destroy)
+{
+  protobuf_c_service_generated_init (&service->base,
+                                     &log__v1__users__descriptor,
                                      (ProtobufCServiceDestroy) destroy);
 }
 static const ProtobufCMethodDescriptor log__v1__groups__method_descriptors[14] =

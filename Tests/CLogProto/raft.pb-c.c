@@ -1414,6 +1414,186 @@ void   raft__v1__log_changes__free_unpacked
   assert(message->base.descriptor == &raft__v1__log_changes__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raft__v1__access_changes__init
+                     (Raft__V1__AccessChanges         *message)
+{
+  static const Raft__V1__AccessChanges init_value = RAFT__V1__ACCESS_CHANGES__INIT;
+  *message = init_value;
+}
+size_t raft__v1__access_changes__get_packed_size
+                     (const Raft__V1__AccessChanges *message)
+{
+  assert(message->base.descriptor == &raft__v1__access_changes__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raft__v1__access_changes__pack
+                     (const Raft__V1__AccessChanges *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raft__v1__access_changes__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raft__v1__access_changes__pack_to_buffer
+                     (const Raft__V1__AccessChanges *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raft__v1__access_changes__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raft__V1__AccessChanges *
+       raft__v1__access_changes__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raft__V1__AccessChanges *)
+     protobuf_c_message_unpack (&raft__v1__access_changes__descriptor,
+                                allocator, len, data);
+}
+void   raft__v1__access_changes__free_unpacked
+                     (Raft__V1__AccessChanges *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raft__v1__access_changes__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raft__v1__access_change__init
+                     (Raft__V1__AccessChange         *message)
+{
+  static const Raft__V1__AccessChange init_value = RAFT__V1__ACCESS_CHANGE__INIT;
+  *message = init_value;
+}
+size_t raft__v1__access_change__get_packed_size
+                     (const Raft__V1__AccessChange *message)
+{
+  assert(message->base.descriptor == &raft__v1__access_change__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raft__v1__access_change__pack
+                     (const Raft__V1__AccessChange *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raft__v1__access_change__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raft__v1__access_change__pack_to_buffer
+                     (const Raft__V1__AccessChange *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raft__v1__access_change__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raft__V1__AccessChange *
+       raft__v1__access_change__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raft__V1__AccessChange *)
+     protobuf_c_message_unpack (&raft__v1__access_change__descriptor,
+                                allocator, len, data);
+}
+void   raft__v1__access_change__free_unpacked
+                     (Raft__V1__AccessChange *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raft__v1__access_change__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raft__v1__stored_rule__init
+                     (Raft__V1__StoredRule         *message)
+{
+  static const Raft__V1__StoredRule init_value = RAFT__V1__STORED_RULE__INIT;
+  *message = init_value;
+}
+size_t raft__v1__stored_rule__get_packed_size
+                     (const Raft__V1__StoredRule *message)
+{
+  assert(message->base.descriptor == &raft__v1__stored_rule__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raft__v1__stored_rule__pack
+                     (const Raft__V1__StoredRule *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raft__v1__stored_rule__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raft__v1__stored_rule__pack_to_buffer
+                     (const Raft__V1__StoredRule *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raft__v1__stored_rule__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raft__V1__StoredRule *
+       raft__v1__stored_rule__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raft__V1__StoredRule *)
+     protobuf_c_message_unpack (&raft__v1__stored_rule__descriptor,
+                                allocator, len, data);
+}
+void   raft__v1__stored_rule__free_unpacked
+                     (Raft__V1__StoredRule *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raft__v1__stored_rule__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raft__v1__password_verifier__init
+                     (Raft__V1__PasswordVerifier         *message)
+{
+  static const Raft__V1__PasswordVerifier init_value = RAFT__V1__PASSWORD_VERIFIER__INIT;
+  *message = init_value;
+}
+size_t raft__v1__password_verifier__get_packed_size
+                     (const Raft__V1__PasswordVerifier *message)
+{
+  assert(message->base.descriptor == &raft__v1__password_verifier__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raft__v1__password_verifier__pack
+                     (const Raft__V1__PasswordVerifier *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raft__v1__password_verifier__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raft__v1__password_verifier__pack_to_buffer
+                     (const Raft__V1__PasswordVerifier *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raft__v1__password_verifier__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raft__V1__PasswordVerifier *
+       raft__v1__password_verifier__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raft__V1__PasswordVerifier *)
+     protobuf_c_message_unpack (&raft__v1__password_verifier__descriptor,
+                                allocator, len, data);
+}
+void   raft__v1__password_verifier__free_unpacked
+                     (Raft__V1__PasswordVerifier *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raft__v1__password_verifier__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raft__v1__bucket_state__init
                      (Raft__V1__BucketState         *message)
 {
@@ -3170,7 +3350,7 @@ const ProtobufCMessageDescriptor raft__v1__server_report__write_durations_entry_
   (ProtobufCMessageInit) raft__v1__server_report__write_durations_entry__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raft__v1__server_report__field_descriptors[23] =
+static const ProtobufCFieldDescriptor raft__v1__server_report__field_descriptors[24] =
 {
   {
     "name",
@@ -3448,8 +3628,21 @@ static const ProtobufCFieldDescriptor raft__v1__server_report__field_descriptors
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "access_revision",
+    24,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__ServerReport, access_revision),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raft__v1__server_report__field_indices_by_name[] = {
+  23,   /* field[23] = access_revision */
   11,   /* field[11] = alarms */
   5,   /* field[5] = applied_index */
   22,   /* field[22] = bucket */
@@ -3477,7 +3670,7 @@ static const unsigned raft__v1__server_report__field_indices_by_name[] = {
 static const ProtobufCIntRange raft__v1__server_report__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 23 }
+  { 0, 24 }
 };
 const ProtobufCMessageDescriptor raft__v1__server_report__descriptor =
 {
@@ -3487,7 +3680,7 @@ const ProtobufCMessageDescriptor raft__v1__server_report__descriptor =
   "Raft__V1__ServerReport",
   "raft.v1",
   sizeof(Raft__V1__ServerReport),
-  23,
+  24,
   raft__v1__server_report__field_descriptors,
   raft__v1__server_report__field_indices_by_name,
   1,  raft__v1__server_report__number_ranges,
@@ -5247,7 +5440,7 @@ const ProtobufCMessageDescriptor raft__v1__members__descriptor =
   (ProtobufCMessageInit) raft__v1__members__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raft__v1__checkpoint__field_descriptors[25] =
+static const ProtobufCFieldDescriptor raft__v1__checkpoint__field_descriptors[26] =
 {
   {
     "index",
@@ -5549,8 +5742,21 @@ static const ProtobufCFieldDescriptor raft__v1__checkpoint__field_descriptors[25
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "access",
+    32,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__Checkpoint, access),
+    &raft__v1__access_changes__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raft__v1__checkpoint__field_indices_by_name[] = {
+  25,   /* field[25] = access */
   23,   /* field[23] = bucket */
   10,   /* field[10] = cursors */
   14,   /* field[14] = deletions */
@@ -5584,7 +5790,7 @@ static const ProtobufCIntRange raft__v1__checkpoint__number_ranges[5 + 1] =
   { 20, 15 },
   { 23, 17 },
   { 25, 18 },
-  { 0, 25 }
+  { 0, 26 }
 };
 const ProtobufCMessageDescriptor raft__v1__checkpoint__descriptor =
 {
@@ -5594,7 +5800,7 @@ const ProtobufCMessageDescriptor raft__v1__checkpoint__descriptor =
   "Raft__V1__Checkpoint",
   "raft.v1",
   sizeof(Raft__V1__Checkpoint),
-  25,
+  26,
   raft__v1__checkpoint__field_descriptors,
   raft__v1__checkpoint__field_indices_by_name,
   5,  raft__v1__checkpoint__number_ranges,
@@ -6090,7 +6296,7 @@ const ProtobufCMessageDescriptor raft__v1__log_settings__descriptor =
   (ProtobufCMessageInit) raft__v1__log_settings__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raft__v1__log_changes__field_descriptors[4] =
+static const ProtobufCFieldDescriptor raft__v1__log_changes__field_descriptors[5] =
 {
   {
     "changes",
@@ -6140,8 +6346,21 @@ static const ProtobufCFieldDescriptor raft__v1__log_changes__field_descriptors[4
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "access",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__LogChanges, access),
+    &raft__v1__access_changes__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raft__v1__log_changes__field_indices_by_name[] = {
+  4,   /* field[4] = access */
   3,   /* field[3] = bucket */
   0,   /* field[0] = changes */
   1,   /* field[1] = groups */
@@ -6150,7 +6369,7 @@ static const unsigned raft__v1__log_changes__field_indices_by_name[] = {
 static const ProtobufCIntRange raft__v1__log_changes__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 4 }
+  { 0, 5 }
 };
 const ProtobufCMessageDescriptor raft__v1__log_changes__descriptor =
 {
@@ -6160,11 +6379,358 @@ const ProtobufCMessageDescriptor raft__v1__log_changes__descriptor =
   "Raft__V1__LogChanges",
   "raft.v1",
   sizeof(Raft__V1__LogChanges),
-  4,
+  5,
   raft__v1__log_changes__field_descriptors,
   raft__v1__log_changes__field_indices_by_name,
   1,  raft__v1__log_changes__number_ranges,
   (ProtobufCMessageInit) raft__v1__log_changes__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raft__v1__access_changes__field_descriptors[3] =
+{
+  {
+    "changes",
+    1,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raft__V1__AccessChanges, n_changes),
+    offsetof(Raft__V1__AccessChanges, changes),
+    &raft__v1__access_change__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "revision",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__AccessChanges, revision),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "secret",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__AccessChanges, secret),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raft__v1__access_changes__field_indices_by_name[] = {
+  0,   /* field[0] = changes */
+  1,   /* field[1] = revision */
+  2,   /* field[2] = secret */
+};
+static const ProtobufCIntRange raft__v1__access_changes__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor raft__v1__access_changes__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raft.v1.AccessChanges",
+  "AccessChanges",
+  "Raft__V1__AccessChanges",
+  "raft.v1",
+  sizeof(Raft__V1__AccessChanges),
+  3,
+  raft__v1__access_changes__field_descriptors,
+  raft__v1__access_changes__field_indices_by_name,
+  1,  raft__v1__access_changes__number_ranges,
+  (ProtobufCMessageInit) raft__v1__access_changes__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raft__v1__access_change__field_descriptors[7] =
+{
+  {
+    "subject",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__AccessChange, subject),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "kind",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__AccessChange, kind),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "granted",
+    3,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raft__V1__AccessChange, n_granted),
+    offsetof(Raft__V1__AccessChange, granted),
+    &raft__v1__stored_rule__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "revoked",
+    4,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raft__V1__AccessChange, n_revoked),
+    offsetof(Raft__V1__AccessChange, revoked),
+    &raft__v1__stored_rule__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "verifiers",
+    5,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raft__V1__AccessChange, n_verifiers),
+    offsetof(Raft__V1__AccessChange, verifiers),
+    &raft__v1__password_verifier__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "keep_old_seconds",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__AccessChange, keep_old_seconds),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "password_time",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_FIXED64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__AccessChange, password_time),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raft__v1__access_change__field_indices_by_name[] = {
+  2,   /* field[2] = granted */
+  5,   /* field[5] = keep_old_seconds */
+  1,   /* field[1] = kind */
+  6,   /* field[6] = password_time */
+  3,   /* field[3] = revoked */
+  0,   /* field[0] = subject */
+  4,   /* field[4] = verifiers */
+};
+static const ProtobufCIntRange raft__v1__access_change__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 7 }
+};
+const ProtobufCMessageDescriptor raft__v1__access_change__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raft.v1.AccessChange",
+  "AccessChange",
+  "Raft__V1__AccessChange",
+  "raft.v1",
+  sizeof(Raft__V1__AccessChange),
+  7,
+  raft__v1__access_change__field_descriptors,
+  raft__v1__access_change__field_indices_by_name,
+  1,  raft__v1__access_change__number_ranges,
+  (ProtobufCMessageInit) raft__v1__access_change__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raft__v1__stored_rule__field_descriptors[3] =
+{
+  {
+    "object",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__StoredRule, object),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "action",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__StoredRule, action),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "denies",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__StoredRule, denies),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raft__v1__stored_rule__field_indices_by_name[] = {
+  1,   /* field[1] = action */
+  2,   /* field[2] = denies */
+  0,   /* field[0] = object */
+};
+static const ProtobufCIntRange raft__v1__stored_rule__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor raft__v1__stored_rule__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raft.v1.StoredRule",
+  "StoredRule",
+  "Raft__V1__StoredRule",
+  "raft.v1",
+  sizeof(Raft__V1__StoredRule),
+  3,
+  raft__v1__stored_rule__field_descriptors,
+  raft__v1__stored_rule__field_indices_by_name,
+  1,  raft__v1__stored_rule__number_ranges,
+  (ProtobufCMessageInit) raft__v1__stored_rule__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raft__v1__password_verifier__field_descriptors[6] =
+{
+  {
+    "hash_bits",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__PasswordVerifier, hash_bits),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "salt",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__PasswordVerifier, salt),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "iterations",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__PasswordVerifier, iterations),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "stored_key",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__PasswordVerifier, stored_key),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "server_key",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__PasswordVerifier, server_key),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "not_after",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__PasswordVerifier, not_after),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raft__v1__password_verifier__field_indices_by_name[] = {
+  0,   /* field[0] = hash_bits */
+  2,   /* field[2] = iterations */
+  5,   /* field[5] = not_after */
+  1,   /* field[1] = salt */
+  4,   /* field[4] = server_key */
+  3,   /* field[3] = stored_key */
+};
+static const ProtobufCIntRange raft__v1__password_verifier__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 6 }
+};
+const ProtobufCMessageDescriptor raft__v1__password_verifier__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raft.v1.PasswordVerifier",
+  "PasswordVerifier",
+  "Raft__V1__PasswordVerifier",
+  "raft.v1",
+  sizeof(Raft__V1__PasswordVerifier),
+  6,
+  raft__v1__password_verifier__field_descriptors,
+  raft__v1__password_verifier__field_indices_by_name,
+  1,  raft__v1__password_verifier__number_ranges,
+  (ProtobufCMessageInit) raft__v1__password_verifier__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raft__v1__bucket_state__field_descriptors[8] =

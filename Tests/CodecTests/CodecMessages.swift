@@ -57,6 +57,10 @@ let codecMessages: [any ProtobufMessage.Type] = [
   KafkaGroupChange.self, KafkaMemberState.self, KafkaMemberProtocol.self, KafkaSubscription.self,
   GroupSlotState.self, SuspectRecord.self, LetterChange.self,
   StreamWrite.self, StreamProducer.self, StreamState.self,
+  AccessRule.self, CreateUserRequest.self, RotatePasswordRequest.self, DeleteUserRequest.self,
+  ChangeRulesRequest.self, ChangeAccessResponse.self, ListUsersRequest.self, ListUsersResponse.self,
+  UserInfo.self, ListRulesRequest.self, ListRulesResponse.self,
+  AccessChanges.self, AccessChange.self, StoredRule.self, PasswordVerifier.self,
   Kinds.self,
 ]
 

@@ -15,6 +15,16 @@ package enum Action: String, CaseIterable, Sendable {
   case peer
   case group
   case transaction
+  /// Change users and stored rules.
+  case access
+
+  /// Whether its object is a group or a transactional id, whose name may have any character.
+  package var hasEscapedObject: Bool { self == .group || self == .transaction }
+
+  /// Whether the rules for one log decide about it for the whole cluster.
+  package var isAboutCluster: Bool {
+    [.clusterRead, .clusterAdmin, .metrics, .access].contains(self)
+  }
 
   /// The action with this name, compared by bytes: comparing a crafted text by Unicode's rules can take seconds.
   package init?(exactly name: String) {

@@ -1,4 +1,4 @@
-/// Applies a policy: a subject may perform an action on a log only if a rule allows it and no rule denies it.
+/// Applies a policy file and the stored rules: a subject may perform an action on a log only if a rule allows it and no rule denies it.
 package struct Authorizer: Sendable {
   /// Whether an action is allowed, and the rule that decides it. If no rule applies, `rule` is nil: the action is
   /// denied.
@@ -15,26 +15,20 @@ package struct Authorizer: Sendable {
   /// Hash of the policy file.
   package let hash: UInt64
 
-  private struct Scope: Hashable {
-    let name: NameNumber
-    let action: Action
-  }
-
   private var numbers: [ExactName: NameNumber] = [:]
   /// The groups that each subject or group directly belongs to. The position in the array is the member's `NameNumber`.
   private var parents: [[NameNumber]] = []
-  private var denials: [Scope: RuleTable] = [:]
-  private var permissions: [Scope: RuleTable] = [:]
+  /// The name for each `NameNumber`, with its rules in the file.
+  private var named: [(name: ExactName, rules: RuleSet)] = []
+  /// The rules that the cluster stores, by subject.
+  private var stored: [ExactName: RuleSet] = [:]
 
   package init(_ policy: Policy) {
     file = policy.file
     hash = policy.hash
     for rule in policy.rules {
-      let scope = Scope(name: number(of: rule.subject), action: rule.action)
-      switch rule.effect {
-      case .allow: permissions[scope, default: RuleTable()].insert(rule)
-      case .deny: denials[scope, default: RuleTable()].insert(rule)
-      }
+      let subject = number(of: rule.subject)
+      named[subject].rules.insert(rule)
     }
     for membership in policy.memberships {
       let member = number(of: membership.member)
@@ -42,11 +36,46 @@ package struct Authorizer: Sendable {
     }
   }
 
+  /// Replaces the stored rules of a subject. They were validated before they were stored.
+  package mutating func store(
+    _ rules: [(object: String, action: String, denies: Bool)], of subject: String
+  ) {
+    var set = RuleSet()
+    for rule in rules {
+      guard let grant = Grant(rule.action),
+        let object = try? ObjectPattern(rule.object, isEscaped: grant.objects == .escaped)
+      else { continue }
+      for right in grant.rights + (rule.denies ? [] : grant.implied) {
+        set.insert(
+          PolicyRule(
+            subject: subject, object: object, action: right.action,
+            effect: rule.denies ? .deny : .allow, line: .max, grant: rule.action), part: right.part)
+      }
+    }
+    stored[ExactName(subject)] = rules.isEmpty ? nil : set
+  }
+
+  /// The rules of this file, with the stored rules of `other`, or without any.
+  package func withStoredRules(of other: Authorizer?) -> Authorizer {
+    var rules: Authorizer = self
+    rules.stored = other?.stored ?? [:]
+    return rules
+  }
+
+  package func isInFile(_ subject: String) -> Bool { !subjectAndGroups(of: subject).isEmpty }
+
+  /// Whether a stored rule applies to a subject.
+  package func hasStoredRules(_ subject: String) -> Bool {
+    !storedRules(of: subject, subjectAndGroups(of: subject)).isEmpty
+  }
+
   /// - Parameters:
   ///   - subject: Name of the client, from its verified certificate or access token. An empty name is always denied.
   ///   - object: Name of a log, without the prefix `log:`.
-  package func allows(subject: String, action: Action, object: String) -> Bool {
-    decide(subject: subject, action: action, object: object).allowed
+  package func allows(subject: String, action: Action, part: ActionPart? = nil, object: String)
+    -> Bool
+  {
+    decide(subject: subject, action: action, part: part, object: object).allowed
   }
 
   /// The names in the policy, in no particular order. One that has members is left to them, unless it may use consumer groups itself.
@@ -54,7 +83,7 @@ package struct Authorizer: Sendable {
     let roles: Set<Int> = Set(parents.joined())
     return numbers.filter {
       !roles.contains($0.value) || reach(subject: $0.key.text, action: .group) != .none
-    }.map(\.key.text)
+    }.map(\.key.text) + stored.keys.filter { numbers[$0] == nil }.map(\.text)
   }
 
   /// For how many logs the action is allowed.
@@ -65,12 +94,9 @@ package struct Authorizer: Sendable {
     case all
   }
 
-  package func reach(subject: String, action: Action) -> Reach {
-    guard !subject.isEmpty, let number = numbers[ExactName(subject)] else { return .none }
-    let scopes = subjectAndGroups(of: number).map { Scope(name: $0, action: action) }
-    let (allowed, denied) = (
-      scopes.compactMap { permissions[$0] }, scopes.compactMap { denials[$0] }
-    )
+  package func reach(subject: String, action: Action, part: ActionPart? = nil) -> Reach {
+    let tables: RuleTables = tables(of: subject, action, part)
+    let (allowed, denied) = (tables.allowed, tables.denied)
     if allowed.isEmpty || denied.contains(where: { $0.everything != nil }) { return .none }
     return denied.isEmpty && allowed.contains { $0.everything != nil } ? .all : .some
   }
@@ -81,19 +107,25 @@ package struct Authorizer: Sendable {
   }
 
   /// Decides whether the action is allowed. If several rules lead to this result, the first in the file is named.
-  package func decide(subject: String, action: Action, object: String) -> Decision {
-    guard !subject.isEmpty, let number = numbers[ExactName(subject)] else {
-      return Decision(allowed: false, rule: nil)
+  /// - Parameter part: asks only for this part of the action.
+  package func decide(subject: String, action: Action, part: ActionPart? = nil, object: String)
+    -> Decision
+  {
+    let object: String =
+      action.hasEscapedObject ? object : Self.topic(ofPartition: object) ?? object
+    // The file is the root of trust: nothing stored locks out its administrators.
+    if action == .access, !stored.isEmpty {
+      let byFile: Decision = withStoredRules(of: nil).decide(
+        subject: subject, action: action, object: object)
+      if byFile.allowed { return byFile }
     }
-    let names = subjectAndGroups(of: number)
-    // The objects of these two are no logs, and may have any character.
-    let isLog: Bool = action != .group && action != .transaction
-    let object: String = isLog ? Self.topic(ofPartition: object) ?? object : object
-    if let rule = firstRule(in: denials, names: names, action: action, object: object) {
-      return Decision(allowed: false, rule: rule)
-    }
-    let rule = firstRule(in: permissions, names: names, action: action, object: object)
-    return Decision(allowed: rule != nil, rule: rule)
+    let rule: PolicyRule? = tables(of: subject, action, part).decidingRule(for: object)
+    return Decision(allowed: rule?.effect == .allow, rule: rule)
+  }
+
+  /// A rule with its origin.
+  package func citation(of rule: PolicyRule) -> String {
+    (rule.grant == nil ? "\(file):\(rule.line)" : "stored") + ": \(rule.text)"
   }
 
   /// The text before "@", if there is one. Rules name topics, so that "orders@1" cannot escape a denial of "orders".
@@ -105,30 +137,24 @@ package struct Authorizer: Sendable {
 
   /// The names, and prefixes with their stars, for which a rule denies a subject an action.
   package func deniedObjects(of subject: String, _ action: Action) -> [String] {
-    guard let number = numbers[ExactName(subject)] else { return [] }
-    return subjectAndGroups(of: number).flatMap { name -> [String] in
-      denials[Scope(name: name, action: action)]?.all.map(\.object.text) ?? []
-    }
+    tables(of: subject, action, nil).denied.flatMap(\.all).map(\.object.text)
   }
 
   /// The rules about an action that apply to a subject, in no particular order.
   package func rules(of subject: String, _ action: Action) -> [PolicyRule] {
-    guard !subject.isEmpty, let number = numbers[ExactName(subject)] else { return [] }
-    return subjectAndGroups(of: number).flatMap { name -> [PolicyRule] in
-      let scope = Scope(name: name, action: action)
-      return (permissions[scope]?.all ?? []) + (denials[scope]?.all ?? [])
-    }
+    let tables: RuleTables = tables(of: subject, action, nil)
+    return (tables.allowed + tables.denied).flatMap(\.all)
   }
 
   /// The groups that contain the subject, directly or through other groups.
   package func groups(of subject: String) -> [String] {
-    guard let number = numbers[ExactName(subject)] else { return [] }
-    let groups = Set(subjectAndGroups(of: number).dropFirst())
-    return numbers.filter { groups.contains($0.value) }.map(\.key.text).sorted()
+    subjectAndGroups(of: subject).dropFirst().map { named[$0].name.text }.sorted()
   }
 
-  /// The subject and all groups that contain it, directly or through other groups, without duplicates.
-  private func subjectAndGroups(of subject: NameNumber) -> [NameNumber] {
+  /// The subject and all groups that contain it, directly or through other groups, without duplicates. Empty if the file
+  /// does not name it.
+  private func subjectAndGroups(of name: String) -> [NameNumber] {
+    guard let subject = numbers[ExactName(UserName.inFile(name))] else { return [] }
     guard !parents[subject].isEmpty else { return [subject] }
     var names = [subject]
     var seen: Set = [subject]
@@ -140,44 +166,28 @@ package struct Authorizer: Sendable {
     return names
   }
 
-  private func firstRule(
-    in tables: [Scope: RuleTable], names: [NameNumber], action: Action, object: String
-  ) -> PolicyRule? {
-    names.compactMap { tables[Scope(name: $0, action: action)]?.firstRule(matching: object) }
-      .min { $0.line < $1.line }
+  private func tables(of subject: String, _ action: Action, _ part: ActionPart?) -> RuleTables {
+    let names: [NameNumber] = subjectAndGroups(of: subject)
+    var found = RuleTables()
+    for name in names { named[name].rules.collect(action, part, into: &found) }
+    for rules in storedRules(of: subject, names) { rules.collect(action, part, into: &found) }
+    return found
+  }
+
+  /// A user's stored rules are its own, even if the file has a group of its name.
+  private func storedRules(of subject: String, _ names: [NameNumber]) -> [RuleSet] {
+    guard !stored.isEmpty else { return [] }
+    let groups: [ExactName] = names.dropFirst().map { named[$0].name }.filter {
+      UserName.name(in: $0.text) == nil
+    }
+    return ([ExactName(subject)] + groups).compactMap { stored[$0] }
   }
 
   private mutating func number(of name: String) -> NameNumber {
     if let number = numbers[ExactName(name)] { return number }
     numbers[ExactName(name)] = parents.count
     parents.append([])
+    named.append((ExactName(name), RuleSet()))
     return parents.count - 1
-  }
-}
-
-/// Rules with the same effect, subject and action, indexed by object.
-private struct RuleTable: Sendable {
-  private(set) var everything: PolicyRule?
-  private var exact: [ExactName: PolicyRule] = [:]
-  private var prefixes: [(beginning: String, rule: PolicyRule)] = []
-
-  var all: [PolicyRule] {
-    let rules = Array(exact.values) + prefixes.map(\.rule)
-    return everything.map { rules + [$0] } ?? rules
-  }
-
-  /// Adds a rule. Must be called in the order of the policy file: of two rules for the same object, the first is kept.
-  mutating func insert(_ rule: PolicyRule) {
-    switch rule.object {
-    case .everything: if everything == nil { everything = rule }
-    case .exactly(let name): exact.merge([ExactName(name): rule]) { first, _ in first }
-    case .prefix(let beginning): prefixes.append((beginning, rule))
-    }
-  }
-
-  func firstRule(matching object: String) -> PolicyRule? {
-    let byPrefix = prefixes.first { object.utf8.starts(with: $0.beginning.utf8) }?.rule
-    return [everything, exact[ExactName(object)], byPrefix].compactMap(\.self)
-      .min { $0.line < $1.line }
   }
 }

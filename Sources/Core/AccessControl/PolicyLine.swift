@@ -6,9 +6,6 @@ struct PolicyLine {
     case membership(PolicyMembership)
   }
 
-  /// Maximum length of a log name in bytes. A rule for a longer name could never match.
-  static let maxObjectBytes = 249
-
   private let bytes: ArraySlice<UInt8>
   private let number: Int
   private let file: String
@@ -48,7 +45,7 @@ struct PolicyLine {
     }
     let effect = columns.count == 5 ? columns[4] : "allow"
     return PolicyRule(
-      subject: try name(columns[1], of: "subject"), object: try object(columns[2]),
+      subject: try name(columns[1], of: "subject"), object: try object(columns[2], of: columns[3]),
       action: try choice(columns[3], of: "action", among: Action.allCases),
       effect: try choice(effect, of: "effect", among: PolicyRule.Effect.allCases), line: number)
   }
@@ -77,26 +74,12 @@ struct PolicyLine {
     return text
   }
 
-  private func object(_ text: String) throws(PolicyError) -> ObjectPattern {
-    let prefix = "log:"
-    let isMarked = text.utf8.starts(with: prefix.utf8)
-    let name =
-      isMarked ? String(decoding: text.utf8.dropFirst(prefix.utf8.count), as: UTF8.self) : text
-    if name == "*" { return .everything }
-    let endsInStar = name.utf8.last == UInt8(ascii: "*")
-    let plain = endsInStar ? String(decoding: name.utf8.dropLast(), as: UTF8.self) : name
-    guard !plain.isEmpty else {
-      throw bad("an empty object", "Name a log, a prefix such as orders-*, or * for all logs.")
+  private func object(_ text: String, of action: String) throws(PolicyError) -> ObjectPattern {
+    do {
+      return try ObjectPattern(text, isEscaped: Action(exactly: action)?.hasEscapedObject == true)
+    } catch {
+      throw bad(error.reason, error.remedy)
     }
-    guard plain.utf8.count <= Self.maxObjectBytes, plain.utf8.allSatisfy(isLogNameByte),
-      endsInStar || (plain != "." && plain != "..")
-    else {
-      throw bad(
-        "\(quoted(text)) is not a valid log name",
-        "A log name has 1 to \(Self.maxObjectBytes) characters of A-Z a-z 0-9 . _ -. "
-          + "Only the last character of an object may be a star.")
-    }
-    return endsInStar ? .prefix(plain) : .exactly(plain)
   }
 
   private func choice<Choice: RawRepresentable<String>>(
@@ -175,15 +158,6 @@ struct PolicyLine {
 
   private func isBlank(_ byte: UInt8) -> Bool {
     byte == UInt8(ascii: " ") || byte == UInt8(ascii: "\t")
-  }
-
-  private func isLogNameByte(_ byte: UInt8) -> Bool {
-    switch byte {
-    case UInt8(ascii: "a")...UInt8(ascii: "z"), UInt8(ascii: "A")...UInt8(ascii: "Z"): true
-    case UInt8(ascii: "0")...UInt8(ascii: "9"): true
-    case UInt8(ascii: "."), UInt8(ascii: "_"), UInt8(ascii: "-"): true
-    default: false
-    }
   }
 
   private func quoted(_ text: String) -> String {

@@ -44,7 +44,7 @@ package struct PolicyReview {
     if rule.action == .peer {
       return ("the action peer has no effect: tls.peerNames lists the servers", isDenial)
     }
-    if [.clusterRead, .clusterAdmin, .metrics].contains(rule.action), !coversCluster(rule.object) {
+    if rule.action.isAboutCluster, !coversCluster(rule.object) {
       return ("\(rule.action.rawValue) counts only on * or on the log \(clusterLog)", isDenial)
     }
     guard isDenial, !groups.contains(ExactName(rule.subject)),

@@ -9,28 +9,15 @@ package struct PolicyRule: Sendable {
   package let object: ObjectPattern
   package let action: Action
   package let effect: Effect
-  /// Line number in the policy file, starting at 1.
+  /// Line number in the policy file, starting at 1; `.max` for a stored rule.
   package let line: Int
+  /// The action of the stored rule that this one follows from; nil in the file.
+  package var grant: String?
 
   /// The rule in the format of a policy file.
   package var text: String {
-    let columns = "p, \(subject), \(object.text), \(action.rawValue)"
+    let columns = "p, \(subject), \(object.text), \(grant ?? action.rawValue)"
     return effect == .deny ? columns + ", deny" : columns
-  }
-}
-
-/// The logs that a rule applies to: all, those with a common prefix, or one.
-package enum ObjectPattern: Sendable {
-  case everything
-  case prefix(String)
-  case exactly(String)
-
-  package var text: String {
-    switch self {
-    case .everything: "*"
-    case .prefix(let beginning): beginning + "*"
-    case .exactly(let name): name
-    }
   }
 }
 

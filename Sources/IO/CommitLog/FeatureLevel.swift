@@ -58,4 +58,6 @@ package enum FeatureLevel {
   package static let bucket: UInt32 = 7
   /// The level from which the bucket's state has the voters' addresses and the damaged objects.
   package static let bucketNotes: UInt32 = 8
+  /// The level that brings users and stored access rules.
+  package static let users: UInt32 = 8
 }

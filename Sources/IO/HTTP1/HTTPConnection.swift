@@ -53,6 +53,8 @@ final class HTTPConnection: ChannelInboundHandler {
   var input: FairInput?
   /// The part of the current request's declared length that has not arrived.
   private var missingBytes = 0
+  /// The request, while `Handlers.admit` has not decided about its body.
+  private var undecided: HTTPExchange?
   /// Memory for the head of the current request.
   private var headBytes = 0
   /// Whether the client has got as far as the head of a request.
@@ -85,7 +87,7 @@ final class HTTPConnection: ChannelInboundHandler {
   var inputAllowance: Int {
     switch phase {
     case .waiting: early.isEmpty ? 512 : 0
-    case .receiving: max(512, missingBytes)
+    case .receiving: undecided == nil ? max(512, missingBytes) : 0
     case .handling, .sending, .closing: 0
     }
   }
@@ -118,6 +120,7 @@ final class HTTPConnection: ChannelInboundHandler {
     let last = phase
     phase = .closing
     loop.remove(self)
+    undecided.take()?.cancel()
     unread = nil
     if case .handling(let exchange) = last { exchange.cancel() }
   }
@@ -191,6 +194,8 @@ final class HTTPConnection: ChannelInboundHandler {
         isLastRequest = true
         if let context { read(false, context) }
       }
+      // A short body comes with its head.
+      undecided.take()?.cancel()
       let exchange = exchange(head, request, memory)
       phase = .handling(exchange)
       deadline = .distantFuture
@@ -233,9 +238,15 @@ final class HTTPConnection: ChannelInboundHandler {
     // A caller without the necessary rights must not make the server hold a body.
     let preview = exchange(head, request, memory, closes: true)
     loop.handlers.admit(preview)
-    guard preview.isOpen else { return }
-    preview.cancel()
-    if request.values("expect").first?.lowercased() == "100-continue" {
+    if preview.isOpen { undecided = preview }
+  }
+
+  func admitted(_ head: HTTPRequestHead) {
+    if undecided.take() != nil {
+      deadline = .now() + HTTPLimits.nextPart
+      resumeInput()
+    }
+    if head.headers.first(name: "expect")?.lowercased() == "100-continue" {
       let proceed = HTTPResponseHead(version: head.version, status: .continue)
       context?.writeAndFlush(wrapOutboundOut(.head(proceed)), promise: nil)
     }
@@ -275,6 +286,7 @@ final class HTTPConnection: ChannelInboundHandler {
   }
 
   func send(_ response: HTTPResponse, _ head: HTTPRequestHead, id: String, closes: Bool) {
+    undecided.take()?.cancel()
     guard let context else { return }
     let closes = closes || !head.isKeepAlive || loop.isDraining || isLastRequest
     // The response to HEAD may be made without the body that GET would have.

@@ -44,6 +44,9 @@ package final class HTTPExchange {
     finish()?.send(response, head, id: request.id, closes: closes)
   }
 
+  /// For `Handlers.admit`: lets the body come, unless the request has had its response. It is not read before.
+  package func admit() { finish()?.admitted(head) }
+
   /// Closes the connection without a response, or without the rest of it.
   package func abort() { finish()?.close(nil) }
 

@@ -1,5 +1,6 @@
 package import NIOCore
 import NIOHTTP1
+import RPC
 package import TLS
 
 /// A request with its whole body.
@@ -56,4 +57,6 @@ package struct HTTPClient: Sendable {
   /// The client's `address:port`.
   package let address: String
   package let usesTLS: Bool
+
+  package var host: String { ServerConnectionInfo.host(in: address) }
 }

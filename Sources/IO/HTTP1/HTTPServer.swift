@@ -36,7 +36,7 @@ package final class HTTPServer: Sendable {
 
   /// What responds to requests. Called on the event loop of the connection.
   package struct Handlers: Sendable {
-    /// Called before the body of a request is read, if it has one. Responds only to refuse the request.
+    /// Called before the body of a request is read, if it has one. Calls `admit()`, or responds with a refusal.
     let admit: @Sendable (HTTPExchange) -> Void
     /// Called with each whole request. May respond later.
     let serve: @Sendable (HTTPExchange) -> Void

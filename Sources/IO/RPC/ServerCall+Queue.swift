@@ -5,7 +5,7 @@ extension ServerCall {
   /// Updates `queuedBytes` after input was buffered. Ends the call if the connection then exceeds its memory limit.
   func countQueued() {
     let incomplete = state.takesInput ? deframer.bufferedBytes + (heldMessage?.bytes.count ?? 0) : 0
-    let now = incomplete + (backlog?.bytes ?? 0)
+    let now = incomplete + (backlog?.bytes ?? 0) + (postponed?.bytes ?? 0)
     guard let owner, now != queuedBytes else { return }
     let growth = now - queuedBytes
     owner.queuedBytes += growth

@@ -22,7 +22,7 @@ package final class ServerCall {
   /// Whether the client asked the server to wait for new records. Such a call is not logged as slow.
   @exclusivity(unchecked) package var waitsOnPurpose = false
 
-  /// The caller that the access token of this call identifies; nil if the call has none.
+  /// The caller that the access token or password of this call identifies; nil if the call has none.
   package var tokenAuthorization: (any CallAuthorization)?
   /// Where this call is counted while it is open.
   var counted: OpenCalls.Count?
@@ -258,7 +258,7 @@ package final class ServerCall {
   /// Ends the call if the current access rules do not allow it. Skips a call whose single request is incomplete,
   /// because the rules are checked when the request is complete.
   func recheckRights() {
-    guard isOpen, state.hasRequest || state.shape.streamsRequests else { return }
+    guard isOpen, postponed == nil, state.hasRequest || state.shape.streamsRequests else { return }
     guard let refusal = refusal(), case .fail(let status) = state.broke(refusal) else { return }
     dropQueued()
     handler?.authorizationRevoked(status, on: self)
@@ -267,6 +267,10 @@ package final class ServerCall {
   // MARK: - Called by the connection
 
   func received(_ chunk: UnsafeRawBufferPointer) {
+    if let postponed {
+      postponed.keep(chunk)
+      return countQueued()
+    }
     unreturnedBytes += chunk.count
     receivedBytes += chunk.count
     guard state.takesInput, !dropsRequest else { return updateWindow() }

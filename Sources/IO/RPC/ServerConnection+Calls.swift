@@ -106,15 +106,23 @@ extension ServerConnection: HTTP2SessionDelegate {
       call.deadline = Self.deadline(readAt, timeout)
       armDeadline(call.deadline)
     }
+    admit(call)
+  }
+
+  /// Checks a call's rights, and gives it its handler.
+  @inline(__always)
+  func admit(_ call: ServerCall) {
     let refusal = call.refusal()
     // A refused call stays open until its request has ended, so it counts, too.
     if !isPeer, let excess = loop.openCalls.begin(call, on: self) {
-      call.finish(excess)
+      call.fail(excess)
+    } else if call.postponed != nil {
+      return call.countQueued()
     } else {
-      let handler = refusal.map { RejectedCall($0, call) } ?? route.method.start(call)
+      let handler = refusal.map { RejectedCall($0, call) } ?? call.route.method.start(call)
       if call.isOpen { call.handler = handler }
     }
-    if metadata != nil { call.metadata = Metadata() }
+    if !call.metadata.isEmpty { call.metadata = Metadata() }
   }
 
   private static let maxSpareCalls = 32

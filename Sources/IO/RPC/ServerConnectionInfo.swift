@@ -12,7 +12,7 @@ package final class ServerConnectionInfo {
   package let remoteAddress: String
   /// The client's name for limits: its certificate's subject or, without a certificate, its host.
   var caller: String { identity?.holder ?? host }
-  private let host: String
+  package let host: String
   /// Who makes the calls of this connection that have no access token.
   package var authorization: (any CallAuthorization)?
   /// An object that the service stores for this connection, for example to cache decisions.

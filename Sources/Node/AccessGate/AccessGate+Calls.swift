@@ -31,23 +31,31 @@ extension AccessGate {
       ?? .aclDenied(subject: rights.subject, action: Action.group.rawValue, object: "*")
   }
 
-  /// The caller that the call's access token identifies. If the call has no token: that of the client's certificate.
+  /// The caller that the call's token or password identifies. If the call has none: that of the client's certificate.
   private func rights(of call: ServerCall) -> CallerRights {
     if let own = call.tokenAuthorization as? CallerRights { return own }
     let client = rights(of: call.connection)
     // Once the call has started, its metadata is gone. If it had a token, `tokenAuthorization` has been set by then.
     guard !call.metadata.isEmpty, case let headers = call.metadata.values("authorization"),
       !headers.isEmpty
-    else { return client }
-    let own = client.withToken(headers)
+    else {
+      // The call must end if the connection's subject changes.
+      if client.isNamedLikeUser { call.tokenAuthorization = client }
+      return client
+    }
+    guard let own = client.others.rights(of: call, headers) else {
+      return CallerRights(self) { .failure(.accessNotReady) }
+    }
     call.tokenAuthorization = own
-    if let notAfter = own.caller?.notAfter { call.recheckRights(after: notAfter) }
+    if let notAfter = own.caller?.notAfter, notAfter != .max { call.recheckRights(after: notAfter) }
     return own
   }
 
   private func rights(of connection: ServerConnectionInfo) -> CallerRights {
-    if let known = connection.authorization as? CallerRights { return known }
+    let known = connection.authorization as? CallerRights
+    if let known, !known.isOutdated { return known }
     let new = CallerRights(self) { caller(connection.identity) }
+    if let known { new.others = known.others }
     connection.authorization = new
     return new
   }
@@ -100,6 +108,7 @@ extension AccessGate {
     let object = request.object.isEmpty ? Self.log : request.object
     let name =
       object.utf8.starts(with: "log:".utf8) ? String(Substring(object.utf8.dropFirst(4))) : object
-    return .success(decide(subject, action, name))
+    let escaped = action.hasEscapedObject ? try? ObjectPattern(object, isEscaped: true) : nil
+    return .success(decide(subject, action, escaped?.text ?? name))
   }
 }

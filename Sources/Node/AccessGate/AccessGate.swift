@@ -1,4 +1,4 @@
-import AccessControl
+package import AccessControl
 import AccessTokens
 package import GRPCWire
 import Glibc
@@ -28,6 +28,8 @@ package final class AccessGate: Sendable {
   /// What `tokens` was made from, if its keys came from a URL.
   let fetched = Mutex<[[UInt8]]>([])
   package let keyDemand = KeyDemand()
+  package let users: UserDirectory = .init()
+  package let passwords: PasswordCheck
 
   init(
     _ rules: Authorizer, tokens: TokenVerifier? = nil,
@@ -36,15 +38,21 @@ package final class AccessGate: Sendable {
     self.rules = Mutex(rules)
     self.tokens = Mutex(tokens)
     self.certificateName = certificateName
+    passwords = PasswordCheck(users)
   }
 
-  /// Number of times that the access rules or the keys for tokens were replaced. A decision from before the last
+  /// Number of times that the access rules, the users or the keys for tokens were replaced. A decision from before the last
   /// replacement must be made again.
-  var generation: Int { replaced.load(ordering: .acquiring) }
+  package var generation: Int { replaced.load(ordering: .acquiring) }
 
-  func replace(_ rules: Authorizer) {
-    self.rules.withLock { $0 = rules }
-    replaced.add(1, ordering: .acquiringAndReleasing)
+  /// Replaces the rules of the file.
+  func replace(_ file: Authorizer) { changeRules { $0 = file.withStoredRules(of: $0) } }
+
+  func changeRules(_ change: (inout Authorizer) -> Void) {
+    rules.withLock { rules in
+      change(&rules)
+      replaced.add(1, ordering: .acquiringAndReleasing)
+    }
   }
 
   func replace(_ tokens: TokenVerifier?) {
@@ -54,7 +62,7 @@ package final class AccessGate: Sendable {
 
   package var keyWarnings: [String] { tokens.withLock { $0?.warnings ?? [] } }
 
-  /// Hash of the access rules in force.
+  /// Hash of the file of access rules that is in force.
   package var rulesHash: UInt64 { rules.withLock { $0.hash } }
 
   // MARK: - Authentication
@@ -64,10 +72,18 @@ package final class AccessGate: Sendable {
   ///   - authorization: all `authorization` headers of the request. If there is one, the certificate is ignored, even
   ///     if the token is invalid: a caller whose token is refused must not get the rights of its certificate.
   ///   - anonymous: name for a client that has neither a certificate nor a token; nil to refuse it.
+  /// - Returns: a failure also for a `PasswordLogin` that `passwords` has yet to check.
   package func caller(
     _ identity: PeerIdentity?, authorization: [String] = [], anonymous: String? = nil
   ) -> Result<Caller, Status> {
-    guard authorization.isEmpty else { return caller(authorization) }
+    let result = authorization.isEmpty ? caller(identity, or: anonymous) : caller(authorization)
+    guard !users.isConfirmed, case .success(let caller) = result,
+      let refusal = storedRefusal(of: caller)
+    else { return result }
+    return .failure(refusal)
+  }
+
+  private func caller(_ identity: PeerIdentity?, or anonymous: String?) -> Result<Caller, Status> {
     if let identity {
       var subject = identity.subject(from: certificateName) ?? ""
       // The name in a certificate must not look like that of a token. No rule allows an empty subject anything.
@@ -76,27 +92,35 @@ package final class AccessGate: Sendable {
       }
       return .success(
         Caller(
-          subject: subject, issuer: identity.issuer, notAfter: identity.notAfter, token: nil))
+          subject: self.subject(ofCertificate: subject), issuer: identity.issuer,
+          notAfter: identity.notAfter, credential: .certificate(name: subject)))
     }
     guard let anonymous else {
       return .failure(
         .unauthenticated(
-          "the call has neither a client certificate nor an access token", reason: "NO_CREDENTIALS")
+          "the call has neither a client certificate nor an access token or password",
+          reason: "NO_CREDENTIALS")
       )
     }
-    return .success(Caller(subject: anonymous, issuer: "", notAfter: .max, token: nil))
+    return .success(Caller(subject: anonymous, issuer: "", notAfter: .max, credential: .none))
   }
 
   private func caller(_ authorization: [String]) -> Result<Caller, Status> {
     guard authorization.count == 1 else {
       return .failure(.unauthenticated("the request has several authorization headers"))
     }
+    if let login = PasswordLogin(authorization: authorization) {
+      return passwords.recall(login).map { .success($0) } ?? .failure(.wrongPassword)
+    }
     // Compared by bytes: Unicode's rules could make a crafted header take seconds.
     let header = Array(authorization[0].utf8)
     guard header.count > 7, header[6] == UInt8(ascii: " "),
       zip(header, "bearer".utf8).allSatisfy({ $0 | 0x20 == $1 })
     else {
-      return .failure(.unauthenticated("the authorization header is not \"Bearer\" and a token"))
+      return .failure(
+        .unauthenticated(
+          "the authorization header is not \"Bearer\" and a token, or \"Basic\" and user:password in base64"
+        ))
     }
     return verify(String(decoding: header[7...], as: UTF8.self))
   }
@@ -134,7 +158,7 @@ package final class AccessGate: Sendable {
       return .success(
         Caller(
           subject: tokenPrefix + identity.subject, issuer: identity.issuer,
-          notAfter: identity.notAfter, token: token))
+          notAfter: identity.notAfter, credential: .token(token)))
     } catch {
       if error.isUnknownKey, keyDemand.mayBeNew(token, since: fetched) || mayBeStale {
         return .failure(requestKeys())
@@ -154,10 +178,10 @@ package final class AccessGate: Sendable {
       reason: "NOT_READY", retryAfter: .seconds(1))
   }
 
-  /// Verifies a caller's token again, after it has expired or the keys have changed. Nil if the caller is still valid.
+  /// Verifies a caller again, after its token has expired, or keys or users have changed. Nil if the caller is still valid.
   package func recheck(_ caller: Caller) -> Status? {
     guard let token = caller.token, case .failure(let refusal) = verify(token, wasValid: true)
-    else { return nil }
+    else { return storedRefusal(of: caller) }
     return refusal
   }
 
@@ -167,7 +191,7 @@ package final class AccessGate: Sendable {
   func decide(_ subject: String, _ action: Action, _ object: String) -> CheckAccessResponse {
     let rules = rules.withLock { $0 }
     let decision = rules.decide(subject: subject, action: action, object: object)
-    let rule = decision.rule.map { "\(rules.file):\($0.line): \($0.text)" }
+    let rule = decision.rule.map(rules.citation)
     return CheckAccessResponse(allowed: decision.allowed, rule: rule ?? "")
   }
 
@@ -175,7 +199,7 @@ package final class AccessGate: Sendable {
     rules.withLock { $0 }.allows(subject: subject, action: action, object: log)
   }
 
-  var currentRules: Authorizer { rules.withLock { $0 } }
+  package var currentRules: Authorizer { rules.withLock { $0 } }
 
   func reach(_ subject: String, _ action: Action) -> Authorizer.Reach {
     rules.withLock { $0 }.reach(subject: subject, action: action)
@@ -209,6 +233,14 @@ package final class AccessGate: Sendable {
   @Sendable package func permits(_ subject: String, action: String, on object: String?) -> Bool {
     guard let action = Action(exactly: action) else { return false }
     return object.map { permits(subject, action, on: $0) } ?? (reach(subject, action) != .none)
+  }
+
+  /// Whether a client may perform this part of an action on an object; nil: on any one.
+  package func permits(_ subject: String, part: ActionPart, on object: String?) -> Bool {
+    guard let object else {
+      return currentRules.reach(subject: subject, action: part.action, part: part) != .none
+    }
+    return currentRules.allows(subject: subject, action: part.action, part: part, object: object)
   }
 
   /// The names, and prefixes with their stars, for which a rule denies a client an action.
@@ -246,7 +278,7 @@ package final class AccessGate: Sendable {
   package func laterRefusal(ofReading log: String, to caller: Caller) -> () -> Status? {
     // Keys may have been replaced since the caller was identified.
     let (rights, logs) = (
-      CallerRights(self) { recheck(caller).map { .failure($0) } ?? .success(caller) }, [log]
+      CallerRights(self, rechecking: .success(caller)), [log]
     )
     let action = RequiredAction(of: .consume)
     return { rights.refusal(of: nil) ?? action.flatMap { rights.refusal(of: $0, on: logs) } }

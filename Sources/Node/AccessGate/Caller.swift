@@ -1,18 +1,38 @@
-/// Who makes a call: a client with a certificate or an access token, or an anonymous one.
+import AccessControl
+import ClusterProtocol
+
+/// Who makes a call: a client with a certificate, an access token or a password, or an anonymous one.
 package struct Caller: Sendable {
+  /// What is checked again when keys or users change.
+  enum Credential {
+    case none
+    case certificate(name: String)
+    case token(String)
+    case password(user: String, storedKey: [UInt8])
+  }
+
   /// The caller's name in the access rules. Empty if its certificate has no such name: then no rule allows it anything.
   package let subject: String
-  /// The issuer of the token or certificate; empty for an anonymous client.
+  /// The issuer of the token or certificate; empty for other clients.
   package let issuer: String
-  /// When the token or certificate expires, in seconds since 1970; `.max` for an anonymous client.
+  /// When the token or certificate expires, in seconds since 1970; `.max` for other clients.
   package let notAfter: Int64
-  /// The access token, which is verified again when the keys change; nil if the caller has none.
-  let token: String?
+  let credential: Credential
+
+  var token: String? { if case .token(let token) = credential { token } else { nil } }
 
   /// `notAfter` in nanoseconds. Certificates without an end have a date in the year 9999, which does not fit.
   var notAfterNanoseconds: UInt64 {
     let (nanoseconds, overflows) = UInt64(clamping: notAfter)
       .multipliedReportingOverflow(by: 1_000_000_000)
     return overflows ? .max : nanoseconds
+  }
+}
+
+extension Caller {
+  init(user: String, _ verifier: PasswordVerifier) {
+    self.init(
+      subject: UserName.prefix + user, issuer: "", notAfter: .max,
+      credential: .password(user: user, storedKey: verifier.storedKey))
   }
 }

@@ -12,14 +12,19 @@ final class CallerRights: CallAuthorization {
   /// Nil if the caller is refused, for the reason in `refusal`.
   let caller: Caller?
   private let gate: AccessGate
-  private let hasCertificate: Bool
+  /// Whether the caller stays valid as long as the generation stays the same.
+  private let isLasting: Bool
   private var decisions: Decisions
   /// Why the caller is refused whatever it calls; nil if it is not.
   private var refusal: Status?
   /// When an expired token was last verified, in seconds since 1970.
   private var expiryCheck: Int64 = 0
-  /// The caller of the latest call on the same connection that had an access token.
-  private var latestToken: (headers: [String], time: Int64, rights: CallerRights)?
+  /// The generation in which `isOutdated` last found the caller valid.
+  private var identified: Int
+  /// For the caller of a connection: the callers that its calls have named in headers.
+  lazy var others: HeaderCallers = .init(gate)
+  /// Whether a stored user could change the caller's subject.
+  let isNamedLikeUser: Bool
 
   /// The last log for which an action was allowed, and the version of the rules then.
   private var lastAllowed: (log: String, bits: UInt32, generation: Int)?
@@ -39,31 +44,33 @@ final class CallerRights: CallAuthorization {
     self.gate = gate
     // Read first: if the keys are replaced while a token is verified, it is verified again.
     decisions = Decisions(generation: gate.generation)
+    identified = decisions.generation
     switch caller() {
     case .success(let caller):
       self.caller = caller
-      hasCertificate = caller.token == nil
+      isLasting = caller.token == nil
     case .failure(let status):
       self.caller = nil
-      hasCertificate = false
+      isLasting = false
       refusal = status
     }
+    isNamedLikeUser = UserName.name(in: self.caller?.subject ?? "") != nil
+  }
+
+  /// For a caller that was identified earlier.
+  convenience init(_ gate: AccessGate, rechecking caller: Result<Caller, Status>) {
+    self.init(gate) { caller.flatMap { gate.recheck($0).map { .failure($0) } ?? caller } }
   }
 
   var subject: String { caller?.subject ?? "" }
 
-  /// The caller that these `authorization` headers identify, for a call on the same connection. Verifies a token only
-  /// once for many calls; a refused one is verified again after a second.
-  func withToken(_ headers: [String]) -> CallerRights {
-    let now = Int64(time(nil))
-    if let latestToken, headers.count == 1, latestToken.headers[0].isExactly(headers[0]),
-      latestToken.rights.caller != nil || latestToken.time == now
-    {
-      return latestToken.rights
-    }
-    let rights = CallerRights(gate) { gate.caller(nil, authorization: headers) }
-    if headers.count == 1 { latestToken = (headers, now, rights) }
-    return rights
+  /// Whether a new call has to identify its client anew, because keys or users have changed.
+  var isOutdated: Bool {
+    let newest: Int = gate.generation
+    guard identified != newest else { return false }
+    guard let caller, gate.recheck(caller) == nil else { return true }
+    identified = newest
+    return false
   }
 
   /// The status that refuses an action; nil if the caller may perform it on some log. `action`: nil for a method that
@@ -73,7 +80,7 @@ final class CallerRights: CallAuthorization {
     let newest = gate.generation
     var decisions = self.decisions
     // This is the usual case, and runs for every call.
-    if hasCertificate, let action, decisions.generation == newest,
+    if isLasting, let action, decisions.generation == newest,
       decisions.allowed & action.bits != 0
     {
       return nil
@@ -135,8 +142,8 @@ final class CallerRights: CallAuthorization {
   func rights(of path: String) -> ObjectRights {
     guard let actions = LogMethod(rawValue: path).flatMap({ RequiredAction(of: $0) })?.actions
     else { return .all }
-    let (rules, subject) = (gate.currentRules, subject)
-    return ObjectRights(version: rules.hash) { log in
+    let (version, rules, subject) = (UInt64(gate.generation) + 1, gate.currentRules, subject)
+    return ObjectRights(version: version) { log in
       actions.contains { rules.allows(subject: subject, action: $0, object: log) }
     } fingerprint: { names, prefixes in
       actions.reduce(0) {

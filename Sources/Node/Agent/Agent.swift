@@ -10,7 +10,9 @@ import GroupAccess
 import GroupRunner
 import HTTPFrontend
 import Joining
+import LogGroup
 import LogOperations
+import LogState
 package import Logging
 import NIOCore
 import NIOPosix
@@ -21,6 +23,7 @@ import RPC
 import S3
 package import Settings
 import Synchronization
+import Users
 
 /// A running server. Starts its components in order, and stops them in reverse order.
 package final class Agent: Sendable {
@@ -45,6 +48,7 @@ package final class Agent: Sendable {
   private let eventLoops: [any EventLoop]
   package let ports: Ports
   private let endpoint: RaftEndpoint
+  private let access: AccessKeeper
   private let slot = LogServiceSlot()
   /// Thread that writes the log.
   private let disk = DiskThread()
@@ -133,6 +137,7 @@ package final class Agent: Sendable {
     readiness = Readiness(electionTimeout: configuration.electionTimeout)
     gate = prepared.gate
     ports = Ports(configuration, prepared.certificates, on: group, logger)
+    access = AccessKeeper(gate) { [ports] in await ports.recheckRights() }
     endpoint = RaftEndpoint(
       isPeer: prepared.certificates.peerNames.isPeer,
       peerName: prepared.certificates.peerNames.name, permits: gate.permits(_:action:on:))
@@ -150,17 +155,20 @@ package final class Agent: Sendable {
     ) { [self] in
       try await listen(prepared.certificates, segments: $0)
     }.open()
+    gate.use(replica.latest.access, isConfirmed: false)
     let reporter = ClusterReporter(replica, readiness, metrics, logger)
     var settings = GroupRunner.Settings()
     settings.name = configuration.nodeID
     settings.address = "\(ports.advertised)"
     settings.onAppend = metrics.appended
     settings.tls = peers
-    settings.completeReport = { [metrics, ports, version = configuration.version] report in
+    settings.completeReport = { [metrics, ports, access, version = configuration.version] report in
       report.version = version
+      report.accessRevision = access.revision
       report.certificateNotAfter = UInt64(clamping: ports.rpc?.certificateEnd ?? 0)
       report.writeDurations = .init(metrics.writeDurations)
     }
+    settings.onAccessChange = access.changed
     settings.tracer = ports.tracer
     settings.bucket = bucket
     let runner = GroupRunner(
@@ -194,7 +202,7 @@ package final class Agent: Sendable {
   private func listen(_ certificates: Certificates, segments: Int) async throws -> PeerAddress {
     let methods =
       GRPCService.methods(of: slot, groups: groupService, refusal: gate.refusal) + gate.methods
-      + endpoint.methods
+      + endpoint.methods + UserService(gate).methods(of: slot)
       + readiness.methods
       + (configuration.reflection ? try GRPCService.reflection() : [])
     try await ports.openForClients(certificates, methods, segments: segments, frontend.forClients)
@@ -250,6 +258,8 @@ package final class Agent: Sendable {
       RaftEndpoint.Services(
         run: { [gate, groupService] call in
           if let result = await groupService.run(call, on: core) { return result }
+          if let result = await UserService(gate).run(call, on: core) { return result }
+          if let result = await AccessKeeper.answer(call, runner) { return result }
           return await GRPCService.run(call, on: core, permits: gate.permits)
         },
         join: { await administrator.change($0).map { Status($0) } }))
@@ -257,6 +267,7 @@ package final class Agent: Sendable {
     runner.start(
       onCommit: service.committed, onLogsChange: service.logsChanged,
       onServersChange: service.serversChanged)
+    access.start(runner)
     // The only voter of a cluster becomes leader at once, so the start waits for that. With more voters, it does not: the
     // election may take until other servers are up. Nor does it if the disk is full or has failed, because the server
     // can still serve reads.
@@ -373,6 +384,7 @@ package final class Agent: Sendable {
     }
     endpoint.drain()
     await parts.scrub?.stop()
+    await access.stop()
     let closed: Result<Void, any Error>
     do {
       try await parts.runner?.stop()

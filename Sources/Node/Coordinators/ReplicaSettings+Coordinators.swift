@@ -6,7 +6,7 @@ extension ReplicaSettings {
     coordinators = { (settings: ReplicaSettings) -> [any Coordinator] in
       [
         GroupCoordinator(groups), KafkaCoordinator(groups, settings),
-        TransactionCoordinator(groups, settings),
+        TransactionCoordinator(groups, settings), AccessCoordinator(),
       ]
     }
   }

@@ -8,7 +8,7 @@ package import RPC
 import Raft
 import Synchronization
 
-/// The gRPC services of the package log.v1, except `Access`, on one event loop. Passes each call to a handler.
+/// The gRPC services of the package log.v1, except `Access` and `Users`, on one event loop. Passes each call to a handler.
 package final class GRPCService: Sendable {
   private let core: LogServiceCore
   private let loop: GRPCLoop
@@ -101,7 +101,7 @@ package final class GRPCService: Sendable {
   private func startAsMember(_ call: ServerCall, _ handler: (GRPCLoop) -> any ServerCallHandler)
     -> any ServerCallHandler
   {
-    if let refusal = clusterRefusal(call) ?? core.memberRefusal.map({ Status($0) }) {
+    if let refusal = core.refusal(ofMemberCall: call) {
       return RejectedCall(refusal, call)
     }
     return loop.operations.isDraining
@@ -119,7 +119,9 @@ package final class GRPCService: Sendable {
     if let tracer = core.tracer, method.action != nil {
       call.beginSpan(tracer, server: core.about.advertisedAddress)
     }
-    if let refusal = clusterRefusal(call) { return RejectedCall(method.refusing(refusal), call) }
+    if let refusal = core.clusterRefusal(call) {
+      return RejectedCall(method.refusing(refusal), call)
+    }
     if method.readsLog, let refusal = core.memberRefusal.map({ Status($0) }) {
       return RejectedCall(method.refusing(refusal), call)
     }
@@ -174,8 +176,7 @@ package final class GRPCService: Sendable {
       (asked == method.action ? check : mayDelete)?(log) ?? true
     }
     return AsyncCall(
-      UnknownOutcomeStatuses(
-        atDeadline: .outcomeUnknownAtDeadline, whenStopping: .outcomeUnknownWhenStopping),
+      .ofChange,
       serialized: { [core] request in
         await result { () throws(OperationError) in
           try await core.commands.run(method, request, by: requester)
@@ -247,17 +248,29 @@ package final class GRPCService: Sendable {
       }
     })
   }
+}
 
+extension LogServiceCore {
   /// The status that refuses a call for another cluster, whose server had this address before; nil for all other calls.
-  private func clusterRefusal(_ call: ServerCall) -> Status? {
+  fileprivate func clusterRefusal(_ call: ServerCall) -> Status? {
     guard !call.metadata.isEmpty, let expected = call.metadata["distlog-cluster"],
-      expected != core.about.clusterID
+      expected != about.clusterID
     else { return nil }
     return Status(
-      .unavailable, "\(core.about.nodeID) belongs to another cluster, \(core.about.clusterID)",
+      .unavailable, "\(about.nodeID) belongs to another cluster, \(about.clusterID)",
       reason: "CLUSTER_MISMATCH")
   }
 
+  /// Why this server does not start a call that needs a member of the client's cluster; nil if it does.
+  package func refusal(ofMemberCall call: ServerCall) -> Status? {
+    clusterRefusal(call) ?? memberRefusal.map { Status($0) }
+  }
+}
+
+extension UnknownOutcomeStatuses {
+  package static var ofChange: Self {
+    Self(atDeadline: .outcomeUnknownAtDeadline, whenStopping: .outcomeUnknownWhenStopping)
+  }
 }
 
 extension AsyncCall {

@@ -53,7 +53,7 @@ package struct GroupService: Sendable {
       return AsyncCall(nil, ending: { await Self.heartbeat($0, groups, caller) })
     }
     return AsyncCall(
-      changes ? doubt : nil,
+      changes ? .ofChange : nil,
       serialized: { request in
         await result { () throws(OperationError) in
           try await groups.run(method, request, by: caller)
@@ -74,15 +74,10 @@ package struct GroupService: Sendable {
       call.beginSpan(tracer, server: loop.core.about.advertisedAddress)
     }
     return AsyncCall(
-      method == .abort ? doubt : nil,
+      method == .abort ? .ofChange : nil,
       serialized: { request in
         await result { () throws(OperationError) in try await transactions.run(method, request) }
       })
-  }
-
-  private var doubt: UnknownOutcomeStatuses {
-    UnknownOutcomeStatuses(
-      atDeadline: .outcomeUnknownAtDeadline, whenStopping: .outcomeUnknownWhenStopping)
   }
 
   private static func heartbeat(_ bytes: [UInt8], _ groups: GroupOperations, _ caller: Requester)

@@ -148,6 +148,11 @@ extension GroupRunner {
     try? await eventLoop.submit { [self] in read(replica.applied) }.get()
   }
 
+  /// The newest committed users and stored rules that this server knows; nil if it has stopped. Any thread.
+  package func committedAccess() async -> AccessTable? {
+    try? await eventLoop.submit { [self] in replica.access }.get()
+  }
+
   /// The failure to report to the caller of a command; nil if the command succeeded.
   package func failure(of outcome: CommandOutcome) -> LogFailure? {
     switch outcome {

@@ -26,6 +26,8 @@ package final class GroupRunner: @unchecked Sendable {
     package var onAppend: @Sendable (UInt64) -> Void = { _ in }
     /// Adds what the runner does not know to this server's report.
     package var completeReport: @Sendable (inout ServerReport) -> Void = { _ in }
+    /// Called on the event loop when `committedAccess` has a new revision.
+    package var onAccessChange: @Sendable () -> Void = {}
     /// Nil if tracing is off.
     package var tracer: Tracer?
     /// The store is that of the replica's log.
@@ -88,6 +90,7 @@ package final class GroupRunner: @unchecked Sendable {
   private var drained: EventLoopPromise<Void>?
   private var stallCheck: RepeatedTask?
   private(set) lazy var tickQueue: TickQueue = TickQueue.of(eventLoop)
+  private var accessRevision: UInt64 = 0
   private var turnIsScheduled = false
   private var lastTurnWasLong = false
   private let afterPoll: AfterPoll
@@ -324,6 +327,10 @@ package final class GroupRunner: @unchecked Sendable {
     carryOut(replica.endTurn(at: began))
     lastTurnWasLong = Self.now().since(began) > 5_000_000
     settleDrain()
+    if accessRevision != replica.accessRevision {
+      accessRevision = replica.accessRevision
+      settings.onAccessChange()
+    }
     publishTurn()
     arm()
     bucket?.advance()

@@ -44,23 +44,36 @@ package final class HTTPFrontend: Sendable {
   /// What responds on the port for clients.
   package var forClients: HTTPServer.Handlers {
     HTTPServer.Handlers { [self] exchange in
-      guard let reply = reply(to: exchange), let caller = caller(reply) else { return }
-      if reply.request.streamPath != nil { return admitToStream(reply, caller) }
-      if let route = LogRoute(reply.request.path) { return admit(to: route, reply, caller) }
-      guard reply.request.path == "/" else { return reply.fail(.noBody) }
-      let method: LogMethod = reply.request.method == "GET" ? .consume : .produce
-      if let refusal = gate.denial(of: method, to: caller) { reply.fail(refusal) }
+      guard let reply = reply(to: exchange) else { return }
+      identify(reply) { [self] caller in
+        admit(reply, caller)
+        exchange.admit()
+      }
     } serve: { [self] exchange in
       guard let reply = reply(to: exchange), !health(reply) else { return }
       if let file = StaticFile(exchange.request) { return reply.send(file.response) }
-      guard let caller = caller(reply) else { return }
-      guard exchange.hasEncodedBody else { return serve(reply, caller) }
-      exchange.decodeBody(for: caller.subject) { [self] failure in
-        if let failure { return reply.fail(OperationError(failure)) }
-        // The keys for access tokens may have changed meanwhile.
-        if let caller = self.caller(reply) { serve(reply, caller) }
+      identify(reply) { [self] caller in
+        guard exchange.hasEncodedBody else { return serve(reply, caller) }
+        exchange.decodeBody(for: caller.subject) { [self] failure in
+          if let failure { return reply.fail(OperationError(failure)) }
+          // Keys and users may have changed meanwhile.
+          if let refusal = gate.denial(to: caller) {
+            reply.fail(refusal)
+          } else {
+            serve(reply, caller)
+          }
+        }
       }
     }
+  }
+
+  /// Responds if the caller may not send this request's body.
+  private func admit(_ reply: Reply, _ caller: Caller) {
+    if reply.request.streamPath != nil { return admitToStream(reply, caller) }
+    if let route = LogRoute(reply.request.path) { return admit(to: route, reply, caller) }
+    guard reply.request.path == "/" else { return reply.fail(.noBody) }
+    let method: LogMethod = reply.request.method == "GET" ? .consume : .produce
+    if let refusal = gate.denial(of: method, to: caller) { reply.fail(refusal) }
   }
 
   /// What responds on the port for probes and Prometheus, which has neither TLS nor access control, and no records.
@@ -101,22 +114,6 @@ package final class HTTPFrontend: Sendable {
     case .failure(let refusal):
       reply.fail(refusal)
       return nil
-    }
-  }
-
-  /// Finds out who makes the request. Responds, and returns nil, if the caller is refused.
-  private func caller(_ reply: Reply) -> Caller? {
-    let client = reply.exchange.client
-    let caller = gate.caller(
-      client.identity, authorization: reply.request.values("authorization"),
-      anonymous: client.usesTLS ? nil : "anonymous")
-    switch caller {
-    case .failure(let refusal):
-      reply.fail(OperationError(refusal))
-      return nil
-    case .success(let caller):
-      reply.subject = caller.subject
-      return caller
     }
   }
 

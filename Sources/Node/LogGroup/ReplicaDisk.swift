@@ -165,6 +165,7 @@ package final class ReplicaDisk<D: Disk>: @unchecked Sendable {
       // The follower may have the only copy of what this server lacks, so it must keep its log until it has packs.
       if let liveness, lacksRecords(liveness) { state.isPacked = true }
       if mutant == .snapshotWithoutProducers || mutant == .snapshotWithoutSequences
+        || mutant == .snapshotWithoutUsers
         || mutant == .snapshotWithoutVectors || mutant == .snapshotWithoutTransactions
       {
         state.damage(by: mutant, latest: state)

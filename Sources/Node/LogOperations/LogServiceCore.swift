@@ -95,7 +95,7 @@ package final class LogServiceCore: Sendable {
     needsLevel(FeatureLevel.streams, for: "writes to streams, and logs that expire when idle,")
   }
 
-  func needsLevel(_ need: UInt32, for what: String) -> OperationError {
+  package func needsLevel(_ need: UInt32, for what: String) -> OperationError {
     .featureLevel(need: need, have: runner.status.featureLevel, for: what)
   }
 

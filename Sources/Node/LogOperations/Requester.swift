@@ -1,14 +1,14 @@
-import GroupAccess
+package import GroupAccess
 import LogAPI
 import LogGroup
 
 /// The client that asks for an operation.
 package struct Requester: Sendable {
-  typealias Right = (action: String, object: String)
+  package typealias Right = (action: String, object: String)
 
-  let subject: String
+  package let subject: String
   let mayForward: Bool
-  let permits: @Sendable (_ action: String, _ object: String?) -> Bool
+  package let permits: @Sendable (_ action: String, _ object: String?) -> Bool
   let rules: SubjectRules?
 
   /// `permits` asks the current access rules, on any thread.
@@ -48,7 +48,7 @@ package struct Requester: Sendable {
     return try require(all)
   }
 
-  func require(_ all: [Right]) throws(OperationError) -> CallRights {
+  package func require(_ all: [Right]) throws(OperationError) -> CallRights {
     let rights = CallRights(subject: subject) {
       all.first { !permits($0.action, $0.object) }
         .map { .denied(subject: subject, action: $0.action, object: $0.object) }

@@ -33,6 +33,7 @@ extension ReplicatedState {
     groups = GroupTable(checkpoint.groups)
     kafkaGroups = KafkaGroupTable(checkpoint.kafkaGroups)
     idleTime = checkpoint.idleTime
+    if let saved = checkpoint.access { access = AccessTable(saved: saved) }
     (bucket, lastChange) = (checkpoint.bucket ?? BucketState(), checkpoint.lastChange)
   }
 
@@ -58,6 +59,7 @@ extension ReplicatedState {
     checkpoint.groups = groups.states
     checkpoint.kafkaGroups = kafkaGroups.states
     checkpoint.idleTime = idleTime
+    checkpoint.access = access.saved
     checkpoint.transactions = transactions.states
     checkpoint.openRecords = logs.allOpen.states
     if bucket.index > 0 { (checkpoint.bucket, checkpoint.lastChange) = (bucket, lastChange) }

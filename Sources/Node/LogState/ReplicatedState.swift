@@ -14,6 +14,7 @@ package struct ReplicatedState: Sendable {
   package internal(set) var deletions = DeletionTable()
   package internal(set) var groups = GroupTable()
   package internal(set) var kafkaGroups = KafkaGroupTable()
+  package internal(set) var access: AccessTable = .init()
   /// The last stored time of the leaders' `IdleClock`, in nanoseconds.
   package internal(set) var idleTime: UInt64 = 0
   /// Where the default log starts, as set by retention or a request. No log needs the entries up to its `index`.
@@ -167,6 +168,7 @@ package struct ReplicatedState: Sendable {
   /// Does what a deliberate bug does to a state outside of `apply`.
   package mutating func damage(by mutant: RaftMutant?, latest: ReplicatedState) {
     if mutant == .snapshotWithoutProducers { producers = ProducerTable() }
+    if mutant == .snapshotWithoutUsers { access = AccessTable() }
     if mutant == .snapshotWithoutSequences { sequences = SequenceTable() }
     if mutant == .snapshotWithoutTransactions { _ = logs.abandonTransactions(keepingRecords: true) }
     if mutant == .logStartBeforeCommit { start = latest.start }
@@ -231,6 +233,7 @@ package struct ReplicatedState: Sendable {
     } else if !entry.body.isEmpty {
       lastChange = entry.header.index
     }
+    if let changes = all.access { access.apply(changes, at: entry.header.logTime) }
     for change in all.groups { groups.apply(change) }
     for change in all.sequences { sequences.apply(change) }
     guard !skipsLogs else { return all.sequences }

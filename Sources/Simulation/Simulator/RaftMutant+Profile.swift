@@ -67,7 +67,8 @@ extension MutantName {
       .stateAheadCountsAsApplied, .reserveIgnoresState:
       .space
     case .forwardsAgain: .net
-    case .sequencesJudgedByApplied, .snapshotWithoutSequences, .sequencesForgottenEarly,
+    case .sequencesJudgedByApplied, .snapshotWithoutSequences, .snapshotWithoutUsers,
+      .usersJudgedByApplied, .sequencesForgottenEarly,
       .refusesRememberedRepeat, .sequenceErrorAfterRefusal, .anyBatchSetsSequence:
       .producers
     case .groupIgnoresEpoch, .groupIgnoresStart, .groupRepeatAppends, .groupSkipsOnTakeover: .groups

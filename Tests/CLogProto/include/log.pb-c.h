@@ -88,6 +88,17 @@ typedef struct Log__V1__WhoAmIRequest Log__V1__WhoAmIRequest;
 typedef struct Log__V1__WhoAmIResponse Log__V1__WhoAmIResponse;
 typedef struct Log__V1__CheckAccessRequest Log__V1__CheckAccessRequest;
 typedef struct Log__V1__CheckAccessResponse Log__V1__CheckAccessResponse;
+typedef struct Log__V1__AccessRule Log__V1__AccessRule;
+typedef struct Log__V1__CreateUserRequest Log__V1__CreateUserRequest;
+typedef struct Log__V1__RotatePasswordRequest Log__V1__RotatePasswordRequest;
+typedef struct Log__V1__DeleteUserRequest Log__V1__DeleteUserRequest;
+typedef struct Log__V1__ChangeRulesRequest Log__V1__ChangeRulesRequest;
+typedef struct Log__V1__ChangeAccessResponse Log__V1__ChangeAccessResponse;
+typedef struct Log__V1__ListUsersRequest Log__V1__ListUsersRequest;
+typedef struct Log__V1__ListUsersResponse Log__V1__ListUsersResponse;
+typedef struct Log__V1__UserInfo Log__V1__UserInfo;
+typedef struct Log__V1__ListRulesRequest Log__V1__ListRulesRequest;
+typedef struct Log__V1__ListRulesResponse Log__V1__ListRulesResponse;
 typedef struct Log__V1__GroupConfig Log__V1__GroupConfig;
 typedef struct Log__V1__GroupStart Log__V1__GroupStart;
 typedef struct Log__V1__JoinGroupRequest Log__V1__JoinGroupRequest;
@@ -1807,13 +1818,206 @@ struct  Log__V1__CheckAccessResponse
   ProtobufCMessage base;
   protobuf_c_boolean allowed;
   /*
-   * the rule that decided, as "file:line: text"; "" = none applies, which denies
+   * the rule that decided, as "file:line: text" or "stored: text"; "" = none applies, which denies
    */
   char *rule;
 };
 #define LOG__V1__CHECK_ACCESS_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&log__v1__check_access_response__descriptor) \
     , 0, (char *)protobuf_c_empty_string }
+
+
+struct  Log__V1__AccessRule
+{
+  ProtobufCMessage base;
+  /*
+   * as in the file; a user is user:NAME
+   */
+  char *subject;
+  /*
+   * a name, a prefix with a star, or *
+   */
+  char *object;
+  /*
+   * as in the file; or read, write or admin; or an ACL of Kafka, such as kafka:Topic:Read
+   */
+  char *action;
+  protobuf_c_boolean denies;
+};
+#define LOG__V1__ACCESS_RULE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&log__v1__access_rule__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0 }
+
+
+struct  Log__V1__CreateUserRequest
+{
+  ProtobufCMessage base;
+  /*
+   * 1 to 128 characters of A-Z a-z 0-9 . _ - + @
+   */
+  char *name;
+  /*
+   * 1 to 1,024 bytes
+   */
+  char *password;
+  /*
+   * stored in the same step
+   */
+  size_t n_grant;
+  Log__V1__AccessRule **grant;
+};
+#define LOG__V1__CREATE_USER_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&log__v1__create_user_request__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0,NULL }
+
+
+struct  Log__V1__RotatePasswordRequest
+{
+  ProtobufCMessage base;
+  char *name;
+  char *password;
+  /*
+   * how long the password before it goes on working
+   */
+  uint32_t keep_old_seconds;
+};
+#define LOG__V1__ROTATE_PASSWORD_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&log__v1__rotate_password_request__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0 }
+
+
+struct  Log__V1__DeleteUserRequest
+{
+  ProtobufCMessage base;
+  char *name;
+};
+#define LOG__V1__DELETE_USER_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&log__v1__delete_user_request__descriptor) \
+    , (char *)protobuf_c_empty_string }
+
+
+struct  Log__V1__ChangeRulesRequest
+{
+  ProtobufCMessage base;
+  /*
+   * rules to add
+   */
+  size_t n_grant;
+  Log__V1__AccessRule **grant;
+  /*
+   * rules to remove, exactly as they are stored
+   */
+  size_t n_revoke;
+  Log__V1__AccessRule **revoke;
+};
+#define LOG__V1__CHANGE_RULES_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&log__v1__change_rules_request__descriptor) \
+    , 0,NULL, 0,NULL }
+
+
+/*
+ * The change is stored.
+ */
+struct  Log__V1__ChangeAccessResponse
+{
+  ProtobufCMessage base;
+  /*
+   * servers that have not confirmed that it is in force; it is once they catch up
+   */
+  size_t n_unconfirmed;
+  char **unconfirmed;
+  size_t n_warnings;
+  char **warnings;
+  /*
+   * rules that were added
+   */
+  uint32_t granted;
+  /*
+   * rules that were removed
+   */
+  uint32_t revoked;
+};
+#define LOG__V1__CHANGE_ACCESS_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&log__v1__change_access_response__descriptor) \
+    , 0,NULL, 0,NULL, 0, 0 }
+
+
+struct  Log__V1__ListUsersRequest
+{
+  ProtobufCMessage base;
+  /*
+   * the last name of the previous page
+   */
+  char *after;
+};
+#define LOG__V1__LIST_USERS_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&log__v1__list_users_request__descriptor) \
+    , (char *)protobuf_c_empty_string }
+
+
+struct  Log__V1__ListUsersResponse
+{
+  ProtobufCMessage base;
+  size_t n_users;
+  Log__V1__UserInfo **users;
+  protobuf_c_boolean more;
+};
+#define LOG__V1__LIST_USERS_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&log__v1__list_users_response__descriptor) \
+    , 0,NULL, 0 }
+
+
+struct  Log__V1__UserInfo
+{
+  ProtobufCMessage base;
+  char *name;
+  /*
+   * such as SCRAM-SHA-256
+   */
+  size_t n_mechanisms;
+  char **mechanisms;
+  uint64_t password_set_unix_nano;
+  /*
+   * 0 = no earlier password works
+   */
+  uint64_t old_password_end_unix_nano;
+  /*
+   * number of stored rules
+   */
+  uint32_t rules;
+};
+#define LOG__V1__USER_INFO__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&log__v1__user_info__descriptor) \
+    , (char *)protobuf_c_empty_string, 0,NULL, 0, 0, 0 }
+
+
+struct  Log__V1__ListRulesRequest
+{
+  ProtobufCMessage base;
+  /*
+   * "" = all
+   */
+  char *subject;
+  /*
+   * the last subject of the previous page
+   */
+  char *after;
+};
+#define LOG__V1__LIST_RULES_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&log__v1__list_rules_request__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string }
+
+
+struct  Log__V1__ListRulesResponse
+{
+  ProtobufCMessage base;
+  size_t n_rules;
+  Log__V1__AccessRule **rules;
+  protobuf_c_boolean more;
+};
+#define LOG__V1__LIST_RULES_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&log__v1__list_rules_response__descriptor) \
+    , 0,NULL, 0 }
 
 
 /*
@@ -3884,6 +4088,215 @@ Log__V1__CheckAccessResponse *
 void   log__v1__check_access_response__free_unpacked
                      (Log__V1__CheckAccessResponse *message,
                       ProtobufCAllocator *allocator);
+/* Log__V1__AccessRule methods */
+void   log__v1__access_rule__init
+                     (Log__V1__AccessRule         *message);
+size_t log__v1__access_rule__get_packed_size
+                     (const Log__V1__AccessRule   *message);
+size_t log__v1__access_rule__pack
+                     (const Log__V1__AccessRule   *message,
+                      uint8_t             *out);
+size_t log__v1__access_rule__pack_to_buffer
+                     (const Log__V1__AccessRule   *message,
+                      ProtobufCBuffer     *buffer);
+Log__V1__AccessRule *
+       log__v1__access_rule__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   log__v1__access_rule__free_unpacked
+                     (Log__V1__AccessRule *message,
+                      ProtobufCAllocator *allocator);
+/* Log__V1__CreateUserRequest methods */
+void   log__v1__create_user_request__init
+                     (Log__V1__CreateUserRequest         *message);
+size_t log__v1__create_user_request__get_packed_size
+                     (const Log__V1__CreateUserRequest   *message);
+size_t log__v1__create_user_request__pack
+                     (const Log__V1__CreateUserRequest   *message,
+                      uint8_t             *out);
+size_t log__v1__create_user_request__pack_to_buffer
+                     (const Log__V1__CreateUserRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Log__V1__CreateUserRequest *
+       log__v1__create_user_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   log__v1__create_user_request__free_unpacked
+                     (Log__V1__CreateUserRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Log__V1__RotatePasswordRequest methods */
+void   log__v1__rotate_password_request__init
+                     (Log__V1__RotatePasswordRequest         *message);
+size_t log__v1__rotate_password_request__get_packed_size
+                     (const Log__V1__RotatePasswordRequest   *message);
+size_t log__v1__rotate_password_request__pack
+                     (const Log__V1__RotatePasswordRequest   *message,
+                      uint8_t             *out);
+size_t log__v1__rotate_password_request__pack_to_buffer
+                     (const Log__V1__RotatePasswordRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Log__V1__RotatePasswordRequest *
+       log__v1__rotate_password_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   log__v1__rotate_password_request__free_unpacked
+                     (Log__V1__RotatePasswordRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Log__V1__DeleteUserRequest methods */
+void   log__v1__delete_user_request__init
+                     (Log__V1__DeleteUserRequest         *message);
+size_t log__v1__delete_user_request__get_packed_size
+                     (const Log__V1__DeleteUserRequest   *message);
+size_t log__v1__delete_user_request__pack
+                     (const Log__V1__DeleteUserRequest   *message,
+                      uint8_t             *out);
+size_t log__v1__delete_user_request__pack_to_buffer
+                     (const Log__V1__DeleteUserRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Log__V1__DeleteUserRequest *
+       log__v1__delete_user_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   log__v1__delete_user_request__free_unpacked
+                     (Log__V1__DeleteUserRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Log__V1__ChangeRulesRequest methods */
+void   log__v1__change_rules_request__init
+                     (Log__V1__ChangeRulesRequest         *message);
+size_t log__v1__change_rules_request__get_packed_size
+                     (const Log__V1__ChangeRulesRequest   *message);
+size_t log__v1__change_rules_request__pack
+                     (const Log__V1__ChangeRulesRequest   *message,
+                      uint8_t             *out);
+size_t log__v1__change_rules_request__pack_to_buffer
+                     (const Log__V1__ChangeRulesRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Log__V1__ChangeRulesRequest *
+       log__v1__change_rules_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   log__v1__change_rules_request__free_unpacked
+                     (Log__V1__ChangeRulesRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Log__V1__ChangeAccessResponse methods */
+void   log__v1__change_access_response__init
+                     (Log__V1__ChangeAccessResponse         *message);
+size_t log__v1__change_access_response__get_packed_size
+                     (const Log__V1__ChangeAccessResponse   *message);
+size_t log__v1__change_access_response__pack
+                     (const Log__V1__ChangeAccessResponse   *message,
+                      uint8_t             *out);
+size_t log__v1__change_access_response__pack_to_buffer
+                     (const Log__V1__ChangeAccessResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Log__V1__ChangeAccessResponse *
+       log__v1__change_access_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   log__v1__change_access_response__free_unpacked
+                     (Log__V1__ChangeAccessResponse *message,
+                      ProtobufCAllocator *allocator);
+/* Log__V1__ListUsersRequest methods */
+void   log__v1__list_users_request__init
+                     (Log__V1__ListUsersRequest         *message);
+size_t log__v1__list_users_request__get_packed_size
+                     (const Log__V1__ListUsersRequest   *message);
+size_t log__v1__list_users_request__pack
+                     (const Log__V1__ListUsersRequest   *message,
+                      uint8_t             *out);
+size_t log__v1__list_users_request__pack_to_buffer
+                     (const Log__V1__ListUsersRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Log__V1__ListUsersRequest *
+       log__v1__list_users_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   log__v1__list_users_request__free_unpacked
+                     (Log__V1__ListUsersRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Log__V1__ListUsersResponse methods */
+void   log__v1__list_users_response__init
+                     (Log__V1__ListUsersResponse         *message);
+size_t log__v1__list_users_response__get_packed_size
+                     (const Log__V1__ListUsersResponse   *message);
+size_t log__v1__list_users_response__pack
+                     (const Log__V1__ListUsersResponse   *message,
+                      uint8_t             *out);
+size_t log__v1__list_users_response__pack_to_buffer
+                     (const Log__V1__ListUsersResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Log__V1__ListUsersResponse *
+       log__v1__list_users_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   log__v1__list_users_response__free_unpacked
+                     (Log__V1__ListUsersResponse *message,
+                      ProtobufCAllocator *allocator);
+/* Log__V1__UserInfo methods */
+void   log__v1__user_info__init
+                     (Log__V1__UserInfo         *message);
+size_t log__v1__user_info__get_packed_size
+                     (const Log__V1__UserInfo   *message);
+size_t log__v1__user_info__pack
+                     (const Log__V1__UserInfo   *message,
+                      uint8_t             *out);
+size_t log__v1__user_info__pack_to_buffer
+                     (const Log__V1__UserInfo   *message,
+                      ProtobufCBuffer     *buffer);
+Log__V1__UserInfo *
+       log__v1__user_info__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   log__v1__user_info__free_unpacked
+                     (Log__V1__UserInfo *message,
+                      ProtobufCAllocator *allocator);
+/* Log__V1__ListRulesRequest methods */
+void   log__v1__list_rules_request__init
+                     (Log__V1__ListRulesRequest         *message);
+size_t log__v1__list_rules_request__get_packed_size
+                     (const Log__V1__ListRulesRequest   *message);
+size_t log__v1__list_rules_request__pack
+                     (const Log__V1__ListRulesRequest   *message,
+                      uint8_t             *out);
+size_t log__v1__list_rules_request__pack_to_buffer
+                     (const Log__V1__ListRulesRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Log__V1__ListRulesRequest *
+       log__v1__list_rules_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   log__v1__list_rules_request__free_unpacked
+                     (Log__V1__ListRulesRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Log__V1__ListRulesResponse methods */
+void   log__v1__list_rules_response__init
+                     (Log__V1__ListRulesResponse         *message);
+size_t log__v1__list_rules_response__get_packed_size
+                     (const Log__V1__ListRulesResponse   *message);
+size_t log__v1__list_rules_response__pack
+                     (const Log__V1__ListRulesResponse   *message,
+                      uint8_t             *out);
+size_t log__v1__list_rules_response__pack_to_buffer
+                     (const Log__V1__ListRulesResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Log__V1__ListRulesResponse *
+       log__v1__list_rules_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   log__v1__list_rules_response__free_unpacked
+                     (Log__V1__ListRulesResponse *message,
+                      ProtobufCAllocator *allocator);
 /* Log__V1__GroupConfig methods */
 void   log__v1__group_config__init
                      (Log__V1__GroupConfig         *message);
@@ -4675,6 +5088,39 @@ typedef void (*Log__V1__CheckAccessRequest_Closure)
 typedef void (*Log__V1__CheckAccessResponse_Closure)
                  (const Log__V1__CheckAccessResponse *message,
                   void *closure_data);
+typedef void (*Log__V1__AccessRule_Closure)
+                 (const Log__V1__AccessRule *message,
+                  void *closure_data);
+typedef void (*Log__V1__CreateUserRequest_Closure)
+                 (const Log__V1__CreateUserRequest *message,
+                  void *closure_data);
+typedef void (*Log__V1__RotatePasswordRequest_Closure)
+                 (const Log__V1__RotatePasswordRequest *message,
+                  void *closure_data);
+typedef void (*Log__V1__DeleteUserRequest_Closure)
+                 (const Log__V1__DeleteUserRequest *message,
+                  void *closure_data);
+typedef void (*Log__V1__ChangeRulesRequest_Closure)
+                 (const Log__V1__ChangeRulesRequest *message,
+                  void *closure_data);
+typedef void (*Log__V1__ChangeAccessResponse_Closure)
+                 (const Log__V1__ChangeAccessResponse *message,
+                  void *closure_data);
+typedef void (*Log__V1__ListUsersRequest_Closure)
+                 (const Log__V1__ListUsersRequest *message,
+                  void *closure_data);
+typedef void (*Log__V1__ListUsersResponse_Closure)
+                 (const Log__V1__ListUsersResponse *message,
+                  void *closure_data);
+typedef void (*Log__V1__UserInfo_Closure)
+                 (const Log__V1__UserInfo *message,
+                  void *closure_data);
+typedef void (*Log__V1__ListRulesRequest_Closure)
+                 (const Log__V1__ListRulesRequest *message,
+                  void *closure_data);
+typedef void (*Log__V1__ListRulesResponse_Closure)
+                 (const Log__V1__ListRulesResponse *message,
+                  void *closure_data);
 typedef void (*Log__V1__GroupConfig_Closure)
                  (const Log__V1__GroupConfig *message,
                   void *closure_data);
@@ -5185,6 +5631,72 @@ void log__v1__access__check_access(ProtobufCService *service,
                                    const Log__V1__CheckAccessRequest *input,
                                    Log__V1__CheckAccessResponse_Closure closure,
                                    void *closure_data);
+typedef struct Log__V1__Users_Service Log__V1__Users_Service;
+struct Log__V1__Users_Service
+{
+  ProtobufCService base;
+  void (*create_user)(Log__V1__Users_Service *service,
+                      const Log__V1__CreateUserRequest *input,
+                      Log__V1__ChangeAccessResponse_Closure closure,
+                      void *closure_data);
+  void (*rotate_password)(Log__V1__Users_Service *service,
+                          const Log__V1__RotatePasswordRequest *input,
+                          Log__V1__ChangeAccessResponse_Closure closure,
+                          void *closure_data);
+  void (*delete_user)(Log__V1__Users_Service *service,
+                      const Log__V1__DeleteUserRequest *input,
+                      Log__V1__ChangeAccessResponse_Closure closure,
+                      void *closure_data);
+  void (*list_users)(Log__V1__Users_Service *service,
+                     const Log__V1__ListUsersRequest *input,
+                     Log__V1__ListUsersResponse_Closure closure,
+                     void *closure_data);
+  void (*change_rules)(Log__V1__Users_Service *service,
+                       const Log__V1__ChangeRulesRequest *input,
+                       Log__V1__ChangeAccessResponse_Closure closure,
+                       void *closure_data);
+  void (*list_rules)(Log__V1__Users_Service *service,
+                     const Log__V1__ListRulesRequest *input,
+                     Log__V1__ListRulesResponse_Closure closure,
+                     void *closure_data);
+};
+typedef void (*Log__V1__Users_ServiceDestroy)(Log__V1__Users_Service *);
+void log__v1__users__init (Log__V1__Users_Service *service,
+                           Log__V1__Users_ServiceDestroy destroy);
+#define LOG__V1__USERS__BASE_INIT \
+    { &log__v1__users__descriptor, protobuf_c_service_invoke_internal, NULL }
+#define LOG__V1__USERS__INIT(function_prefix__) \
+    { LOG__V1__USERS__BASE_INIT,\
+      function_prefix__ ## create_user,\
+      function_prefix__ ## rotate_password,\
+      function_prefix__ ## delete_user,\
+      function_prefix__ ## list_users,\
+      function_prefix__ ## change_rules,\
+      function_prefix__ ## list_rules  }
+void log__v1__users__create_user(ProtobufCService *service,
+                                 const Log__V1__CreateUserRequest *input,
+                                 Log__V1__ChangeAccessResponse_Closure closure,
+                                 void *closure_data);
+void log__v1__users__rotate_password(ProtobufCService *service,
+                                     const Log__V1__RotatePasswordRequest *input,
+                                     Log__V1__ChangeAccessResponse_Closure closure,
+                                     void *closure_data);
+void log__v1__users__delete_user(ProtobufCService *service,
+                                 const Log__V1__DeleteUserRequest *input,
+                                 Log__V1__ChangeAccessResponse_Closure closure,
+                                 void *closure_data);
+void log__v1__users__list_users(ProtobufCService *service,
+                                const Log__V1__ListUsersRequest *input,
+                                Log__V1__ListUsersResponse_Closure closure,
+                                void *closure_data);
+void log__v1__users__change_rules(ProtobufCService *service,
+                                  const Log__V1__ChangeRulesRequest *input,
+                                  Log__V1__ChangeAccessResponse_Closure closure,
+                                  void *closure_data);
+void log__v1__users__list_rules(ProtobufCService *service,
+                                const Log__V1__ListRulesRequest *input,
+                                Log__V1__ListRulesResponse_Closure closure,
+                                void *closure_data);
 typedef struct Log__V1__Groups_Service Log__V1__Groups_Service;
 struct Log__V1__Groups_Service
 {
@@ -5407,6 +5919,17 @@ extern const ProtobufCMessageDescriptor log__v1__who_am_irequest__descriptor;
 extern const ProtobufCMessageDescriptor log__v1__who_am_iresponse__descriptor;
 extern const ProtobufCMessageDescriptor log__v1__check_access_request__descriptor;
 extern const ProtobufCMessageDescriptor log__v1__check_access_response__descriptor;
+extern const ProtobufCMessageDescriptor log__v1__access_rule__descriptor;
+extern const ProtobufCMessageDescriptor log__v1__create_user_request__descriptor;
+extern const ProtobufCMessageDescriptor log__v1__rotate_password_request__descriptor;
+extern const ProtobufCMessageDescriptor log__v1__delete_user_request__descriptor;
+extern const ProtobufCMessageDescriptor log__v1__change_rules_request__descriptor;
+extern const ProtobufCMessageDescriptor log__v1__change_access_response__descriptor;
+extern const ProtobufCMessageDescriptor log__v1__list_users_request__descriptor;
+extern const ProtobufCMessageDescriptor log__v1__list_users_response__descriptor;
+extern const ProtobufCMessageDescriptor log__v1__user_info__descriptor;
+extern const ProtobufCMessageDescriptor log__v1__list_rules_request__descriptor;
+extern const ProtobufCMessageDescriptor log__v1__list_rules_response__descriptor;
 extern const ProtobufCMessageDescriptor log__v1__group_config__descriptor;
 extern const ProtobufCMessageDescriptor log__v1__group_start__descriptor;
 extern const ProtobufCMessageDescriptor log__v1__join_group_request__descriptor;
@@ -5444,6 +5967,7 @@ extern const ProtobufCServiceDescriptor log__v1__cursors__descriptor;
 extern const ProtobufCServiceDescriptor log__v1__cluster__descriptor;
 extern const ProtobufCServiceDescriptor log__v1__transactions__descriptor;
 extern const ProtobufCServiceDescriptor log__v1__access__descriptor;
+extern const ProtobufCServiceDescriptor log__v1__users__descriptor;
 extern const ProtobufCServiceDescriptor log__v1__groups__descriptor;
 
 PROTOBUF_C__END_DECLS

@@ -48,6 +48,10 @@ typedef struct Raft__V1__LogStart Raft__V1__LogStart;
 typedef struct Raft__V1__LogSettings Raft__V1__LogSettings;
 typedef struct Raft__V1__LogSettings__LabelsEntry Raft__V1__LogSettings__LabelsEntry;
 typedef struct Raft__V1__LogChanges Raft__V1__LogChanges;
+typedef struct Raft__V1__AccessChanges Raft__V1__AccessChanges;
+typedef struct Raft__V1__AccessChange Raft__V1__AccessChange;
+typedef struct Raft__V1__StoredRule Raft__V1__StoredRule;
+typedef struct Raft__V1__PasswordVerifier Raft__V1__PasswordVerifier;
 typedef struct Raft__V1__BucketState Raft__V1__BucketState;
 typedef struct Raft__V1__LogChange Raft__V1__LogChange;
 typedef struct Raft__V1__RetentionGraces Raft__V1__RetentionGraces;
@@ -315,10 +319,14 @@ struct  Raft__V1__ServerReport
    * a log.v1.BucketInfo with only this server; empty without bucket.url
    */
   ProtobufCBinaryData bucket;
+  /*
+   * of the users and stored rules that are in force on all its ports
+   */
+  uint64_t access_revision;
 };
 #define RAFT__V1__SERVER_REPORT__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__server_report__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0,NULL, 0, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0, 0,NULL, 0, 0, 0, 0, {0,NULL} }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0,NULL, 0, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0, 0,NULL, 0, 0, 0, 0, {0,NULL}, 0 }
 
 
 struct  Raft__V1__ServerAlarm
@@ -913,10 +921,14 @@ struct  Raft__V1__Checkpoint
    * with a manifest: the last entry that calls for a restore point
    */
   uint64_t last_change;
+  /*
+   * from feature level 8 on: each subject, with its rules in `granted`
+   */
+  Raft__V1__AccessChanges *access;
 };
 #define RAFT__V1__CHECKPOINT__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__checkpoint__descriptor) \
-    , 0, 0, 0, 0, 0, 0,NULL, 0,NULL, NULL, NULL, 0, 0,NULL, 0,NULL, 0,NULL, 0, 0, NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, 0,NULL, 0,NULL, NULL, 0 }
+    , 0, 0, 0, 0, 0, 0,NULL, 0,NULL, NULL, NULL, 0, 0,NULL, 0,NULL, 0,NULL, 0, 0, NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, 0,NULL, 0,NULL, NULL, 0, NULL }
 
 
 /*
@@ -1089,10 +1101,103 @@ struct  Raft__V1__LogChanges
    * from feature level 7 on; alone in an entry of the kind logs. Replaces the earlier one
    */
   Raft__V1__BucketState *bucket;
+  /*
+   * from feature level 8 on; alone in an entry of the kind logs
+   */
+  Raft__V1__AccessChanges *access;
 };
 #define RAFT__V1__LOG_CHANGES__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__log_changes__descriptor) \
-    , 0,NULL, 0,NULL, 0,NULL, NULL }
+    , 0,NULL, 0,NULL, 0,NULL, NULL, NULL }
+
+
+/*
+ * Changes of users and stored rules, which take effect together.
+ */
+struct  Raft__V1__AccessChanges
+{
+  ProtobufCMessage base;
+  size_t n_changes;
+  Raft__V1__AccessChange **changes;
+  /*
+   * counts the entries with changes
+   */
+  uint64_t revision;
+  /*
+   * from which the salts of unknown users are derived; the first one stays
+   */
+  ProtobufCBinaryData secret;
+};
+#define RAFT__V1__ACCESS_CHANGES__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raft__v1__access_changes__descriptor) \
+    , 0,NULL, 0, {0,NULL} }
+
+
+struct  Raft__V1__AccessChange
+{
+  ProtobufCMessage base;
+  char *subject;
+  /*
+   * 0 edits; 1 creates a user, 2 replaces its password, 3 deletes it with its rules
+   */
+  uint32_t kind;
+  size_t n_granted;
+  Raft__V1__StoredRule **granted;
+  size_t n_revoked;
+  Raft__V1__StoredRule **revoked;
+  /*
+   * in an edit, each replaces those of its hash; one without keys removes them
+   */
+  size_t n_verifiers;
+  Raft__V1__PasswordVerifier **verifiers;
+  uint32_t keep_old_seconds;
+  /*
+   * log time of the last change of verifiers; only in a checkpoint
+   */
+  uint64_t password_time;
+};
+#define RAFT__V1__ACCESS_CHANGE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raft__v1__access_change__descriptor) \
+    , (char *)protobuf_c_empty_string, 0, 0,NULL, 0,NULL, 0,NULL, 0, 0 }
+
+
+/*
+ * As in log.v1.AccessRule.
+ */
+struct  Raft__V1__StoredRule
+{
+  ProtobufCMessage base;
+  char *object;
+  char *action;
+  protobuf_c_boolean denies;
+};
+#define RAFT__V1__STORED_RULE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raft__v1__stored_rule__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0 }
+
+
+/*
+ * RFC 5802 section 3.
+ */
+struct  Raft__V1__PasswordVerifier
+{
+  ProtobufCMessage base;
+  /*
+   * 256 or 512, of SHA-2
+   */
+  uint32_t hash_bits;
+  ProtobufCBinaryData salt;
+  uint32_t iterations;
+  ProtobufCBinaryData stored_key;
+  ProtobufCBinaryData server_key;
+  /*
+   * for a replaced password: seconds since 1970
+   */
+  uint64_t not_after;
+};
+#define RAFT__V1__PASSWORD_VERIFIER__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raft__v1__password_verifier__descriptor) \
+    , 0, {0,NULL}, 0, {0,NULL}, {0,NULL}, 0 }
 
 
 /*
@@ -2723,6 +2828,82 @@ Raft__V1__LogChanges *
 void   raft__v1__log_changes__free_unpacked
                      (Raft__V1__LogChanges *message,
                       ProtobufCAllocator *allocator);
+/* Raft__V1__AccessChanges methods */
+void   raft__v1__access_changes__init
+                     (Raft__V1__AccessChanges         *message);
+size_t raft__v1__access_changes__get_packed_size
+                     (const Raft__V1__AccessChanges   *message);
+size_t raft__v1__access_changes__pack
+                     (const Raft__V1__AccessChanges   *message,
+                      uint8_t             *out);
+size_t raft__v1__access_changes__pack_to_buffer
+                     (const Raft__V1__AccessChanges   *message,
+                      ProtobufCBuffer     *buffer);
+Raft__V1__AccessChanges *
+       raft__v1__access_changes__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raft__v1__access_changes__free_unpacked
+                     (Raft__V1__AccessChanges *message,
+                      ProtobufCAllocator *allocator);
+/* Raft__V1__AccessChange methods */
+void   raft__v1__access_change__init
+                     (Raft__V1__AccessChange         *message);
+size_t raft__v1__access_change__get_packed_size
+                     (const Raft__V1__AccessChange   *message);
+size_t raft__v1__access_change__pack
+                     (const Raft__V1__AccessChange   *message,
+                      uint8_t             *out);
+size_t raft__v1__access_change__pack_to_buffer
+                     (const Raft__V1__AccessChange   *message,
+                      ProtobufCBuffer     *buffer);
+Raft__V1__AccessChange *
+       raft__v1__access_change__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raft__v1__access_change__free_unpacked
+                     (Raft__V1__AccessChange *message,
+                      ProtobufCAllocator *allocator);
+/* Raft__V1__StoredRule methods */
+void   raft__v1__stored_rule__init
+                     (Raft__V1__StoredRule         *message);
+size_t raft__v1__stored_rule__get_packed_size
+                     (const Raft__V1__StoredRule   *message);
+size_t raft__v1__stored_rule__pack
+                     (const Raft__V1__StoredRule   *message,
+                      uint8_t             *out);
+size_t raft__v1__stored_rule__pack_to_buffer
+                     (const Raft__V1__StoredRule   *message,
+                      ProtobufCBuffer     *buffer);
+Raft__V1__StoredRule *
+       raft__v1__stored_rule__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raft__v1__stored_rule__free_unpacked
+                     (Raft__V1__StoredRule *message,
+                      ProtobufCAllocator *allocator);
+/* Raft__V1__PasswordVerifier methods */
+void   raft__v1__password_verifier__init
+                     (Raft__V1__PasswordVerifier         *message);
+size_t raft__v1__password_verifier__get_packed_size
+                     (const Raft__V1__PasswordVerifier   *message);
+size_t raft__v1__password_verifier__pack
+                     (const Raft__V1__PasswordVerifier   *message,
+                      uint8_t             *out);
+size_t raft__v1__password_verifier__pack_to_buffer
+                     (const Raft__V1__PasswordVerifier   *message,
+                      ProtobufCBuffer     *buffer);
+Raft__V1__PasswordVerifier *
+       raft__v1__password_verifier__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raft__v1__password_verifier__free_unpacked
+                     (Raft__V1__PasswordVerifier *message,
+                      ProtobufCAllocator *allocator);
 /* Raft__V1__BucketState methods */
 void   raft__v1__bucket_state__init
                      (Raft__V1__BucketState         *message);
@@ -3375,6 +3556,18 @@ typedef void (*Raft__V1__LogSettings_Closure)
 typedef void (*Raft__V1__LogChanges_Closure)
                  (const Raft__V1__LogChanges *message,
                   void *closure_data);
+typedef void (*Raft__V1__AccessChanges_Closure)
+                 (const Raft__V1__AccessChanges *message,
+                  void *closure_data);
+typedef void (*Raft__V1__AccessChange_Closure)
+                 (const Raft__V1__AccessChange *message,
+                  void *closure_data);
+typedef void (*Raft__V1__StoredRule_Closure)
+                 (const Raft__V1__StoredRule *message,
+                  void *closure_data);
+typedef void (*Raft__V1__PasswordVerifier_Closure)
+                 (const Raft__V1__PasswordVerifier *message,
+                  void *closure_data);
 typedef void (*Raft__V1__BucketState_Closure)
                  (const Raft__V1__BucketState *message,
                   void *closure_data);
@@ -3587,6 +3780,10 @@ extern const ProtobufCMessageDescriptor raft__v1__log_start__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__log_settings__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__log_settings__labels_entry__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__log_changes__descriptor;
+extern const ProtobufCMessageDescriptor raft__v1__access_changes__descriptor;
+extern const ProtobufCMessageDescriptor raft__v1__access_change__descriptor;
+extern const ProtobufCMessageDescriptor raft__v1__stored_rule__descriptor;
+extern const ProtobufCMessageDescriptor raft__v1__password_verifier__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__bucket_state__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__log_change__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__retention_graces__descriptor;

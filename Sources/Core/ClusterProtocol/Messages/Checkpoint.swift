@@ -29,6 +29,7 @@ package struct Checkpoint: ProtobufMessage {
   package var openRecords: [OpenRecordsState] = []
   package var bucket: BucketState?
   package var lastChange: UInt64 = 0
+  package var access: AccessChanges?
 
   package init() {}
 
@@ -62,6 +63,7 @@ package struct Checkpoint: ProtobufMessage {
     FieldDescription(29, "open_records", .message, of: "raft.v1.OpenRecordsState", repeated: true),
     FieldDescription(30, "bucket", .message, of: "raft.v1.BucketState"),
     FieldDescription(31, "last_change", .uint64),
+    FieldDescription(32, "access", .message, of: "raft.v1.AccessChanges"),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -92,6 +94,7 @@ package struct Checkpoint: ProtobufMessage {
       case .length(29): try reader.message(appendingTo: &openRecords)
       case .length(30): try reader.message(into: &bucket)
       case .varint(31): lastChange = try reader.varint()
+      case .length(32): try reader.message(into: &access)
       default: try reader.skip(tag)
       }
     }
@@ -123,6 +126,7 @@ package struct Checkpoint: ProtobufMessage {
     writer.messages(29, openRecords)
     writer.message(30, bucket)
     writer.varint(31, lastChange)
+    writer.message(32, access)
   }
 
   /// Field number of `logs`.

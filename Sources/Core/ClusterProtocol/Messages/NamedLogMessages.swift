@@ -7,6 +7,8 @@ package struct LogChanges: ProtobufMessage, Equatable {
   package var sequences: [ProducerBatches] = []
   /// Needs feature level 7.
   package var bucket: BucketState?
+  /// Needs feature level 8.
+  package var access: AccessChanges?
 
   package init() {}
 
@@ -20,6 +22,7 @@ package struct LogChanges: ProtobufMessage, Equatable {
     FieldDescription(2, "groups", .message, of: "raft.v1.GroupChange", repeated: true),
     FieldDescription(3, "sequences", .message, of: "raft.v1.ProducerBatches", repeated: true),
     FieldDescription(4, "bucket", .message, of: "raft.v1.BucketState"),
+    FieldDescription(5, "access", .message, of: "raft.v1.AccessChanges"),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -29,6 +32,7 @@ package struct LogChanges: ProtobufMessage, Equatable {
       case .length(2): try reader.message(appendingTo: &groups)
       case .length(3): try reader.message(appendingTo: &sequences)
       case .length(4): try reader.message(into: &bucket)
+      case .length(5): try reader.message(into: &access)
       default: try reader.skip(tag)
       }
     }
@@ -39,6 +43,7 @@ package struct LogChanges: ProtobufMessage, Equatable {
     writer.messages(2, groups)
     writer.messages(3, sequences)
     writer.message(4, bucket)
+    writer.message(5, access)
   }
 }
 

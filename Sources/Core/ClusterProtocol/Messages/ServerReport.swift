@@ -48,6 +48,8 @@ package struct ServerReport: ProtobufMessage {
   package var mayBeIncomplete = false
   /// A `log.v1.BucketInfo` with only this server; empty without a bucket.
   package var bucket: [UInt8] = []
+  /// The revision of users and stored rules that is in force on all ports.
+  package var accessRevision: UInt64 = 0
 
   package init() {}
 
@@ -74,6 +76,7 @@ package struct ServerReport: ProtobufMessage {
     FieldDescription(19, "named_records", .uint64),
     FieldDescription(20, "logs", .uint64), FieldDescription(21, "records", .uint64),
     FieldDescription(22, "may_be_incomplete", .bool), FieldDescription(23, "bucket", .bytes),
+    FieldDescription(24, "access_revision", .uint64),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -102,6 +105,7 @@ package struct ServerReport: ProtobufMessage {
       case .varint(21): records = try reader.varint()
       case .varint(22): mayBeIncomplete = try reader.bool()
       case .length(23): bucket = try reader.byteArray()
+      case .varint(24): accessRevision = try reader.varint()
       default: try reader.skip(tag)
       }
     }
@@ -131,5 +135,6 @@ package struct ServerReport: ProtobufMessage {
     writer.varint(21, records)
     writer.bool(22, mayBeIncomplete)
     writer.bytes(23, bucket)
+    writer.varint(24, accessRevision)
   }
 }

@@ -157,6 +157,10 @@ package enum MutantName: String, CaseIterable, Sendable {
   case sequencesJudgedByApplied
   /// Breaks rule 51: snapshots lack the batches of Kafka producers.
   case snapshotWithoutSequences
+  /// A snapshot lacks the users and stored rules.
+  case snapshotWithoutUsers
+  /// The leader checks a change of users against the applied state, not against the end of its log.
+  case usersJudgedByApplied
   /// Breaks rule 51: a full table forgets a Kafka producer that has just written.
   case sequencesForgottenEarly
   /// Breaks rule 51: a server that takes no records refuses a batch without looking for a repeat.

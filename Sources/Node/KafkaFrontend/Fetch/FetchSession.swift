@@ -143,7 +143,7 @@ final class FetchSession: KafkaConnectionState {
   private func checkConditions(mayServe: Bool) {
     let now: Conditions = Conditions(
       term: loop.core.runner.status.term, mayServe: mayServe,
-      rules: loop.configuration.gate.rulesHash, expiry: loop.core.runner.expiryVersion,
+      rules: UInt64(loop.configuration.gate.generation), expiry: loop.core.runner.expiryVersion,
       isolation: isolation)
     guard exchange(&conditions, with: now) != now else { return }
     for partition in all { makeDue(partition) }

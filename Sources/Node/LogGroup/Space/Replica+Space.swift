@@ -28,6 +28,14 @@ extension Replica {
   /// What this server may still store.
   @inline(__always) package var room: Room { diskQueue.isBlocked ? .nothing : space.budget.room }
 
+  /// The newest committed users and rules that this server knows. So a revocation reaches a follower that has no room for it.
+  package var access: AccessTable { ahead.state?.access ?? states.applied.access }
+
+  /// As in `access`, which is slow to copy.
+  package var accessRevision: UInt64 {
+    ahead.index == nil ? states.applied.access.revision : access.revision
+  }
+
   /// Whether the leader may be holding back entries from this server.
   package var isHeldBack: Bool { room.commands == 0 && core.role != .leader }
 

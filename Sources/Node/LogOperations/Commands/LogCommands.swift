@@ -1,9 +1,9 @@
 package import ClusterProtocol
-import GroupAccess
+package import GroupAccess
 package import LogAPI
 import LogGroup
 import NIOCore
-import Protobuf
+package import Protobuf
 import Raft
 
 /// Authorizes changes of logs, cursors, producers and the cluster, and runs them: here if this server leads, or else on the
@@ -68,7 +68,7 @@ package struct LogCommands: Sendable {
     try requester.rights(method, on: command.object).check()
   }
 
-  func anywhere<Response>(
+  package func anywhere<Response>(
     _ path: String, _ request: @autoclosure () -> [UInt8], mayForward: Bool,
     _ rights: CallRights, here: () async throws(OperationError) -> Response,
     decode: ([UInt8]) throws(OperationError) -> Response
@@ -148,12 +148,15 @@ package struct LogCommands: Sendable {
     return core.servers(includeLearners: true).serialized()
   }
 
-  func decode<Response: ProtobufMessage>(response: [UInt8]) throws(OperationError) -> Response {
+  package func decode<Response: ProtobufMessage>(response: [UInt8]) throws(OperationError)
+    -> Response
+  {
     if let response = try? Response(serialized: response) { return response }
     throw OperationError(.outcomeUnknown(reason: "the leader's response is malformed"))
   }
 
-  func decode<Request: ProtobufMessage>(_ bytes: [UInt8]) throws(OperationError) -> Request {
+  package func decode<Request: ProtobufMessage>(_ bytes: [UInt8]) throws(OperationError) -> Request
+  {
     do { return try Request(serialized: bytes) } catch {
       throw .undecodable(Request.descriptorName, error)
     }

@@ -1,0 +1,169 @@
+import Protobuf
+
+/// The methods of the service log.v1.Users, by gRPC path. All are unary.
+package enum UserMethod: String, CaseIterable, Sendable {
+  case create = "/log.v1.Users/CreateUser"
+  case rotate = "/log.v1.Users/RotatePassword"
+  case delete = "/log.v1.Users/DeleteUser"
+  case list = "/log.v1.Users/ListUsers"
+  case changeRules = "/log.v1.Users/ChangeRules"
+  case listRules = "/log.v1.Users/ListRules"
+
+  package var path: String { rawValue }
+  package var isChange: Bool { self != .list && self != .listRules }
+}
+
+/// A rule that is stored in the cluster.
+package struct AccessRule: TableDrivenMessage {
+  package var subject: String = ""
+  package var object: String = ""
+  package var action: String = ""
+  package var denies: Bool = false
+
+  package init() {}
+
+  package static let descriptorName: String = "log.v1.AccessRule"
+  package static let table: [TableField<Self>] = [
+    .string(1, "subject", \.subject), .string(2, "object", \.object),
+    .string(3, "action", \.action), .bool(4, "denies", \.denies),
+  ]
+}
+
+package struct CreateUserRequest: TableDrivenMessage {
+  package var name: String = ""
+  package var password: String = ""
+  package var grant: [AccessRule] = []
+
+  package init() {}
+
+  package static let descriptorName: String = "log.v1.CreateUserRequest"
+  package static let table: [TableField<Self>] = [
+    .string(1, "name", \.name), .string(2, "password", \.password), .messages(3, "grant", \.grant),
+  ]
+}
+
+package struct RotatePasswordRequest: TableDrivenMessage {
+  package var name: String = ""
+  package var password: String = ""
+  package var keepOldSeconds: UInt32 = 0
+
+  package init() {}
+
+  package static let descriptorName: String = "log.v1.RotatePasswordRequest"
+  package static let table: [TableField<Self>] = [
+    .string(1, "name", \.name), .string(2, "password", \.password),
+    .uint32(3, "keep_old_seconds", \.keepOldSeconds),
+  ]
+}
+
+package struct DeleteUserRequest: TableDrivenMessage {
+  package var name: String = ""
+
+  package init() {}
+
+  package static let descriptorName: String = "log.v1.DeleteUserRequest"
+  package static let table: [TableField<Self>] = [
+    .string(1, "name", \.name)
+  ]
+}
+
+package struct ChangeRulesRequest: TableDrivenMessage {
+  package var grant: [AccessRule] = []
+  package var revoke: [AccessRule] = []
+
+  package init() {}
+
+  package static let descriptorName: String = "log.v1.ChangeRulesRequest"
+  package static let table: [TableField<Self>] = [
+    .messages(1, "grant", \.grant), .messages(2, "revoke", \.revoke),
+  ]
+}
+
+/// The result of a change that is stored.
+package struct ChangeAccessResponse: TableDrivenMessage {
+  /// The servers that have not confirmed that it is in force.
+  package var unconfirmed: [String] = []
+  package var warnings: [String] = []
+  /// The numbers of rules that were added and removed.
+  package var granted: UInt32 = 0
+  package var revoked: UInt32 = 0
+
+  package init() {}
+
+  package static let descriptorName: String = "log.v1.ChangeAccessResponse"
+  package static let table: [TableField<Self>] = [
+    .strings(1, "unconfirmed", \.unconfirmed), .strings(2, "warnings", \.warnings),
+    .uint32(3, "granted", \.granted), .uint32(4, "revoked", \.revoked),
+  ]
+}
+
+package struct ListUsersRequest: TableDrivenMessage {
+  /// The last name of the previous page.
+  package var after: String = ""
+
+  package init() {}
+
+  package static let descriptorName: String = "log.v1.ListUsersRequest"
+  package static let table: [TableField<Self>] = [
+    .string(1, "after", \.after)
+  ]
+}
+
+package struct ListUsersResponse: TableDrivenMessage {
+  package var users: [UserInfo] = []
+  /// Whether there is another page.
+  package var more: Bool = false
+
+  package init() {}
+
+  package static let descriptorName: String = "log.v1.ListUsersResponse"
+  package static let table: [TableField<Self>] = [
+    .messages(1, "users", \.users), .bool(2, "more", \.more),
+  ]
+}
+
+package struct UserInfo: TableDrivenMessage {
+  package var name: String = ""
+  package var mechanisms: [String] = []
+  package var passwordSetUnixNano: UInt64 = 0
+  /// 0 if no earlier password works.
+  package var oldPasswordEndUnixNano: UInt64 = 0
+  package var rules: UInt32 = 0
+
+  package init() {}
+
+  package static let descriptorName: String = "log.v1.UserInfo"
+  package static let table: [TableField<Self>] = [
+    .string(1, "name", \.name), .strings(2, "mechanisms", \.mechanisms),
+    .fixed64(3, "password_set_unix_nano", \.passwordSetUnixNano),
+    .fixed64(4, "old_password_end_unix_nano", \.oldPasswordEndUnixNano),
+    .uint32(5, "rules", \.rules),
+  ]
+}
+
+package struct ListRulesRequest: TableDrivenMessage {
+  /// Empty for all.
+  package var subject: String = ""
+  /// The last subject of the previous page.
+  package var after: String = ""
+
+  package init() {}
+
+  package static let descriptorName: String = "log.v1.ListRulesRequest"
+  package static let table: [TableField<Self>] = [
+    .string(1, "subject", \.subject), .string(2, "after", \.after),
+  ]
+}
+
+package struct ListRulesResponse: TableDrivenMessage {
+  package var rules: [AccessRule] = []
+  /// Whether there is another page.
+  package var more: Bool = false
+
+  package init() {}
+
+  package static let descriptorName: String = "log.v1.ListRulesResponse"
+  package static let table: [TableField<Self>] = [
+    .messages(1, "rules", \.rules), .bool(2, "more", \.more),
+  ]
+}

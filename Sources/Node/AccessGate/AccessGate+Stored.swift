@@ -1,0 +1,56 @@
+import AccessControl
+import ClusterProtocol
+import GRPCWire
+package import LogState
+import Protobuf
+
+/// The users and rules that the cluster stores.
+extension AccessGate {
+  /// Puts a table in force. Open calls must be checked afterwards. Calls must not overlap.
+  /// - Parameter isConfirmed: as in `UserDirectory`.
+  package func use(_ table: AccessTable, isConfirmed: Bool) {
+    let old: AccessTable = users.table
+    var stored: Authorizer = currentRules
+    for access in old.all {
+      let new: SubjectAccess? = table[access.subject]
+      if new == nil { stored.store([], of: access.subject) }
+      guard new?.verifiers != access.verifiers else { continue }
+      for verifier in access.verifiers
+      where new?.verifiers.contains(where: { $0.storedKey == verifier.storedKey }) != true {
+        passwords.cache.forget(verifier)
+      }
+    }
+    for access in table.all where old[access.subject]?.rules != access.rules {
+      stored.store(access.rules.map { ($0.object, $0.action, $0.denies) }, of: access.subject)
+    }
+    changeRules { rules in
+      rules = rules.withStoredRules(of: stored)
+      users.replace(table, isConfirmed: isConfirmed)
+    }
+  }
+
+  func subject(ofCertificate name: String) -> String {
+    UserName.subject(ofCertificate: name, isStored: users.table[name] != nil)
+  }
+
+  /// Why the stored state refuses a caller whatever it asks for; nil if it does not.
+  func storedRefusal(of caller: Caller) -> Status? {
+    switch caller.credential {
+    case .password(let user, let storedKey):
+      guard users.verifiers(of: user).contains(where: { $0.storedKey == storedKey }) else {
+        return .unauthenticated(
+          "the user was deleted, or its password was replaced", reason: "PASSWORD_INVALID")
+      }
+    case .certificate(let name) where !subject(ofCertificate: name).isExactly(caller.subject):
+      return Status(
+        .unavailable, "a user with the name of this certificate was created or deleted: try again",
+        reason: "NOT_READY")
+    case .certificate, .token, .none: break
+    }
+    guard !users.isConfirmed, users.mayBeInUse else { return nil }
+    // A client that only the file names needs no leader, as without stored rules.
+    let rules: Authorizer = currentRules
+    return rules.isInFile(caller.subject) && !rules.hasStoredRules(caller.subject)
+      ? nil : .accessNotReady
+  }
+}

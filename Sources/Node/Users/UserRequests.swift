@@ -1,0 +1,122 @@
+import AccessControl
+package import AccessGate
+package import ClusterProtocol
+package import LogAPI
+package import LogOperations
+import LogState
+import Passwords
+import Protobuf
+
+/// The methods of the service `log.v1.Users`. Any server, any thread.
+package struct UserRequests: Sendable {
+  /// A page ends with the subject that fills it.
+  private static let itemsPerPage: Int = 500
+
+  private let core: LogServiceCore
+  private let operations: UserOperations
+
+  package init(on core: LogServiceCore, _ gate: AccessGate, by caller: Requester) {
+    (self.core, operations) = (core, UserOperations(on: core, gate, by: caller))
+  }
+
+  /// Runs a serialized request.
+  package func run(_ method: UserMethod, _ bytes: [UInt8]) async throws(OperationError) -> [UInt8] {
+    if method.isChange { try operations.requireAccess() }
+    let changes: [AccessChange]
+    switch method {
+    case .list: return try await users(core.commands.decode(bytes)).serialized()
+    case .listRules: return try await rules(core.commands.decode(bytes)).serialized()
+    case .create:
+      let request: CreateUserRequest = try core.commands.decode(bytes)
+      changes =
+        try await [setting(request.password, of: request.name, .create)]
+        + Array(granting: request.grant)
+    case .rotate:
+      let request: RotatePasswordRequest = try core.commands.decode(bytes)
+      var change: AccessChange = try await setting(request.password, of: request.name, .rotate)
+      change.keepOldSeconds = request.keepOldSeconds
+      changes = [change]
+    case .delete:
+      let request: DeleteUserRequest = try core.commands.decode(bytes)
+      changes = [AccessChange(.delete, of: try UserOperations.subject(of: request.name))]
+    case .changeRules:
+      let request: ChangeRulesRequest = try core.commands.decode(bytes)
+      changes = try Array(granting: request.grant, revoking: request.revoke)
+    }
+    return try await operations.change(changes).serialized()
+  }
+
+  /// Runs a change that another server has forwarded for its client. Returns nil for other calls.
+  package func run(_ call: ForwardedCall) async throws(OperationError) -> [UInt8]? {
+    guard call.method == UserOperations.forwardedMethod else { return nil }
+    let request: AccessChanges = try core.commands.decode(call.request)
+    return try await operations.change(request.changes, mayForward: false).serialized()
+  }
+
+  private func setting(_ password: String, of name: String, _ kind: AccessChange.Kind)
+    async throws(OperationError) -> AccessChange
+  {
+    var change = AccessChange(kind, of: try UserOperations.subject(of: name))
+    let bytes = Array(password.utf8)
+    guard (1...PasswordLogin.maxPasswordBytes).contains(bytes.count),
+      bytes.allSatisfy({ $0 >= 0x20 && $0 != 0x7F }), !PasswordLogin.isToken(bytes)
+    else {
+      throw .invalid(
+        "password",
+        "must have 1 to \(PasswordLogin.maxPasswordBytes) bytes and no control character, and not look like an access token"
+      )
+    }
+    let old: [PasswordVerifier] = try await operations.current()[change.subject]?.verifiers ?? []
+    let login = PasswordLogin(name: name, password: bytes)
+    guard let verifiers = await operations.gate.passwords.newVerifiers(for: login, like: old) else {
+      throw .notReady
+    }
+    change.verifiers = verifiers
+    return change
+  }
+
+  private func users(_ request: ListUsersRequest) async throws(OperationError) -> ListUsersResponse
+  {
+    let found: [SubjectAccess] = try await subjects(after: UserName.prefix + request.after).filter(
+      \.isUser)
+    var response = ListUsersResponse()
+    response.users = found.prefix(Self.itemsPerPage).map { (user: SubjectAccess) -> UserInfo in
+      var info = UserInfo()
+      info.name = UserName.name(in: user.subject) ?? user.subject
+      info.mechanisms = user.verifiers.filter(\.isCurrent).map(\.hash.mechanism).sorted()
+      (info.passwordSetUnixNano, info.rules) = (user.passwordTime, UInt32(user.rules.count))
+      let end: UInt64 = (user.verifiers.map(\.notAfter).max() ?? 0) &* 1_000_000_000
+      if end > core.clock() { info.oldPasswordEndUnixNano = end }
+      return info
+    }
+    response.more = found.count > response.users.count
+    return response
+  }
+
+  private func rules(_ request: ListRulesRequest) async throws(OperationError) -> ListRulesResponse
+  {
+    var response = ListRulesResponse()
+    for access in try await subjects(after: request.after)
+    where !access.rules.isEmpty
+      && (request.subject.isEmpty || request.subject.isExactly(access.subject))
+    {
+      response.more = response.rules.count >= Self.itemsPerPage
+      if response.more { break }
+      response.rules += access.rules.map { (stored: StoredRule) -> AccessRule in
+        var rule = AccessRule()
+        (rule.subject, rule.object) = (access.subject, stored.object)
+        (rule.action, rule.denies) = (stored.action, stored.denies)
+        return rule
+      }
+    }
+    return response
+  }
+
+  private func subjects(after last: String) async throws(OperationError) -> ArraySlice<
+    SubjectAccess
+  > {
+    try await operations.current().all.drop {
+      !last.utf8.lexicographicallyPrecedes($0.subject.utf8)
+    }
+  }
+}
