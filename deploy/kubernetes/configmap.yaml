@@ -35,3 +35,6 @@ data:
     p, root, *, cluster.admin
     p, root, *, backup
     p, root, *, metrics
+    # Versions before 1.3 do not start with both of the next rules: in an upgrade, add them last.
+    p, root, *, transaction
+    p, root, *, access
