@@ -123,8 +123,8 @@ let node: [Target] = [
     products: nio + logging),
   layer(
     "Node", "HTTPFrontend",
-    uses: "Protobuf", "GRPCWire", "JSON", "LogAPI", "Serving", "RPC", "HTTP1", "LogState",
-    "LogGroup", "LogOperations", "Settings", "AccessGate", "Observability",
+    uses: "Protobuf", "GRPCWire", "AccessControl", "JSON", "LogAPI", "Serving", "RPC", "HTTP1",
+    "LogState", "LogGroup", "LogOperations", "Settings", "AccessGate", "Observability",
     products: nio + logging,
     embedding: "Page/page.html", "Page/page.css", "Page/page.js", "Page/records.js",
     "Page/record.js", "Page/lists.js", "Page/consumers.js", "Page/server.js", "Page/view.js",

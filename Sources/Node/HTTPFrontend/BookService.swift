@@ -21,11 +21,13 @@ extension HTTPFrontend {
     reply.parse { [validator = service.core.validator] body throws(OperationError) in
       var record = CheckedRecords(validator)
       try record.add(BookText.record(body))
-      return record
+      return (record, BookText.warnings(body))
     } then: { [self] record in
       // The rules may have changed while the body was parsed.
       switch record.unless(gate.denial(of: .produce, to: caller)) {
-      case .success(let record): append(record, to: service, reply, caller)
+      case .success(let (record, warnings)):
+        reply.warnings = warnings
+        append(record, to: service, reply, caller)
       case .failure(let refusal): reply.fail(refusal)
       }
     }
@@ -55,11 +57,18 @@ extension HTTPFrontend {
       guard let offset = UInt64(text) else {
         return reply.fail(.badRequest("offset: \"\(text)\" is not a number from 0 on"))
       }
+      if reply.request.body.readableBytes > 0 {
+        reply.warnings = ["the body has no effect with offset="]
+      }
       return read(offset, from: service, reply, caller)
     }
-    reply.parse(as: BookText.offset) { [self] offset in
+    reply.parse { body throws(OperationError) in
+      (try BookText.offset(body), BookText.warnings(body))
+    } then: { [self] offset in
       switch offset {
-      case .success(let offset): read(offset, from: service, reply, caller)
+      case .success(let (offset, warnings)):
+        reply.warnings = warnings
+        read(offset, from: service, reply, caller)
       case .failure(let refusal): reply.fail(refusal)
       }
     }

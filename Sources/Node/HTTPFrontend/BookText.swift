@@ -28,6 +28,24 @@ enum BookText {
     return offset
   }
 
+  /// Warnings about members without effect, in a body that `record` or `offset` has accepted.
+  static func warnings(_ body: Parsed) -> [String] {
+    guard case .success(.object(let outer)) = body, let last = outer.last else { return [] }
+    var names: [String] = outer.map(\.name)
+    var found: [String] = []
+    if case .object(let inner) = last.value {
+      names += inner.map(\.name)
+      switch inner.last(where: { $0.name == "offset" })?.value {
+      // The book's clients always send 0.
+      case nil, .null?, .number("0")?: break
+      default: found.append("the member offset has no effect: /v1/records has expectedOffset=")
+      }
+    }
+    return found
+      + ["record", "value", "offset"].filter { name in names.count { $0 == name } > 1 }
+      .map { "the member \($0) is repeated: the last counts" }
+  }
+
   /// The response to `GET /`, with its names in the order of the book.
   @Sendable static func answer(_ record: LogAPI.Record) -> String {
     let value = Data(record.value).base64EncodedString()

@@ -16,6 +16,8 @@ final class Reply {
   let exchange: HTTPExchange
   /// Headers that any response gets.
   var headers: Headers = []
+  /// Warnings about parts of the body that have no effect. They contain no text of the client.
+  var warnings: [String] = []
   /// The plain name by which the request means partition 0, if that log has several.
   private var plainName: (name: String, core: LogServiceCore)?
   /// Nil unless the request is traced.
@@ -67,6 +69,10 @@ final class Reply {
     log.ended(exchange, subject, response.status, failure, took: took, trace: trace)
     var response = response
     response.headers += headers
+    // A preflight has the query of another request, and these errors refuse the request as a whole.
+    if request.method != "OPTIONS", !(400...405).contains(response.status) {
+      response.headers += IgnoredInput(request: request).headers(adding: warnings)
+    }
     if response.status < 400, let (name, core) = plainName,
       let count = core.partitionCount(of: name), count > 1
     {

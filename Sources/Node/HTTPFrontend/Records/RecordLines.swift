@@ -6,10 +6,14 @@ import LogOperations
 /// Decodes NDJSON with one record on each line. What `?view=ndjson` returns is valid input, and so is the output of
 /// `distlog-client consume --frame json`.
 enum RecordLines {
+  typealias Parsed = (records: CheckedRecords, warnings: [String])
+
   private static let byteOrderMark: [UInt8] = [0xEF, 0xBB, 0xBF]
+  /// These say where a record was read, not where it goes.
+  private static let placeNames: [String] = ["offset", "log", "partition", "position"]
 
   static func records(in body: UnsafeRawBufferPointer, for core: LogServiceCore)
-    throws(OperationError) -> CheckedRecords
+    throws(OperationError) -> Parsed
   {
     guard !body.starts(with: [0xFF, 0xFE]), !body.starts(with: [0xFE, 0xFF]),
       !body.prefix(2).contains(0)
@@ -17,6 +21,7 @@ enum RecordLines {
       throw .badRequest("the body looks like UTF-16 or UTF-32: send UTF-8")
     }
     var records = CheckedRecords(core.validator)
+    var ignored: Set<String> = []
     let lineEnd: UInt8 = body.contains(0x0A) ? 0x0A : 0x0D
     var (rest, number) = (body[...], 0)
     while !rest.isEmpty {
@@ -27,7 +32,7 @@ enum RecordLines {
       if line.allSatisfy({ $0 == 0x20 || $0 == 0x09 || $0 == 0x0D }) { continue }
       do {
         let text = JSONPart(bytes: UnsafeRawBufferPointer(rebasing: line), name: "the line")
-        try records.add(record(text, maxHeaders: core.limits.headers))
+        try records.add(record(text, maxHeaders: core.limits.headers, ignored: &ignored))
       } catch {
         var report = error.report
         report.message = "line \(number): \(report.message)"
@@ -39,10 +44,13 @@ enum RecordLines {
       throw .badRequest(
         "the body is empty: send a line such as {\"value\": \"text\"} for each record")
     }
-    return records
+    return (records, ignored.sorted().map { "the member \($0) has no effect on this request" })
   }
 
-  private static func record(_ line: JSONPart, maxHeaders: Int) throws(OperationError) -> Record {
+  /// - Parameter ignored: gets the names of members that have no effect.
+  private static func record(_ line: JSONPart, maxHeaders: Int, ignored: inout Set<String>)
+    throws(OperationError) -> Record
+  {
     let members = try members(of: line)
     let isBase64: Bool = members["term"] != nil
     var record = Record()
@@ -62,6 +70,14 @@ enum RecordLines {
           "must be a time after 1970 with its zone, such as \"2026-12-26T06:00:00+01:00\"")
       }
       record.timestampUnixNano = nanoseconds
+      if members["timestampUnixNano"] != nil { ignored.insert("timestampUnixNano") }
+    }
+    for name in members.keys where placeNames.contains(name) { ignored.insert(name) }
+    if record.hasEmptyKey, !record.key.isEmpty { ignored.insert("hasEmptyKey") }
+    if record.hasNullValue && !record.value.isEmpty
+      || record.headers.contains(where: { $0.hasNullValue && !$0.value.isEmpty })
+    {
+      ignored.insert("hasNullValue")
     }
     return record
   }

@@ -99,11 +99,12 @@ extension HTTPFrontend {
         "the header \(header.name) works only on /v1/stream; here ?expectedOffset= makes a request safe to repeat"
       )
     }
-    reply.examineBody { [gate] (parsed: Result<CheckedRecords, OperationError>) in
+    reply.examineBody { [gate] (parsed: Result<RecordLines.Parsed, OperationError>) in
       do throws(OperationError) {
         // The rules may have changed while the body was parsed.
         try gate.check(.produce, on: log, caller)
-        let records = try parsed.get()
+        let (records, warnings) = try parsed.get()
+        reply.warnings = warnings
         let timer = reply.failLater(
           .outcomeUnknown(after: Self.longestWait), after: Self.longestWait)
         func finish(_ result: Result<String, OperationError>) {
