@@ -4,6 +4,11 @@ import LogAPI
 
 /// The state of the cluster as reported by one server, for `cluster status` and `cluster health`.
 package struct ClusterView {
+  /// The alarms that applications cause. They do not make a server's restart unsafe.
+  private static let applicationAlarms: Set<String> = [
+    "GROUP_BLOCKED", "GROUP_FAILING", "DELETION_VECTORS_FULL",
+  ]
+
   package let status: ClusterStatus
   package let servers: ServerList
 
@@ -83,7 +88,7 @@ package struct ClusterView {
   }
 
   /// The problems that `cluster health` reports, such as a server more than `lag` records behind the leader.
-  package func problems(lag: UInt64) -> [String] {
+  package func problems(lag: UInt64, serversOnly: Bool = false) -> [String] {
     var problems: [String] = []
     if let stallReason { problems.append(stallReason) }
     for server in servers.servers {
@@ -115,10 +120,17 @@ package struct ClusterView {
       "BUCKET_NOT_OWNED", "DELETION_VECTORS_LARGE",
     ]
     for alarm in status.alarms where !warnings.contains(alarm.kind) {
+      if serversOnly, Self.applicationAlarms.contains(alarm.kind) { continue }
       problems.append("\(alarm.server): \(alarm.kind): \(alarm.message)")
     }
     if status.state == "none" { problems.append("\(status.serverID) is not a member") }
     return problems
+  }
+
+  /// The problems that `serversOnly` leaves out.
+  package var applicationProblems: [String] {
+    status.alarms.filter { Self.applicationAlarms.contains($0.kind) }
+      .map { "\($0.server): \($0.kind): \($0.message)" }
   }
 
   /// A warning if the cluster seems to have enough servers to lose one, but too few of them vote.

@@ -317,9 +317,12 @@ package final class Agent: Sendable {
   {
     let alarms = OutsideAlarms(runner)
     let reloader = Reloader(settings, prepared, ports, runner, alarms, logger)
-    let surroundings = Task { [gate] in
+    let split = SplitCheck(seeds: configuration.seeds, runner) { alarms.replace(.seeds, with: $0) }
+    let surroundings = Task { [gate, endpoint] in
+      async let seeds: Void = split.run(endpoint)
       var check = SurroundingsCheck(runner, alarms) { gate.rulesHash }
       await check.run()
+      await seeds
     }
     running.withLock {
       $0.reloader = reloader

@@ -80,7 +80,6 @@ package struct MembershipKeeper: Sendable {
       forgetJoin()
       logger.notice("this server is a member of the cluster now")
     }
-    await checkSeeds()
     while !Task.isCancelled {
       let status = runner.status
       if wantsToJoin || status.leader == nil || hasMoved(status) {
@@ -105,20 +104,6 @@ package struct MembershipKeeper: Sendable {
   private func isCommittedMember(_ status: RaftStatus) -> Bool {
     !status.isCutOffFromLeader && status.membershipIndex <= status.commitIndex
       && status.members.contains { $0.id == own.id }
-  }
-
-  /// Reports seeds that belong to another cluster: somebody may have started this server without them before.
-  private func checkSeeds() async {
-    for seed in seeds where "\(seed)" != own.address {
-      guard let other = try? await runner.meet(at: seed), other.isFormed,
-        let cluster = other.initialCluster?.clusterID, cluster != "\(runner.identity.clusterID)"
-      else { continue }
-      return logger.error(
-        "the seeds belong to another cluster: to join it, stop this server and move its data folder aside",
-        metadata: [
-          "seed": "\(seed)", "cluster": "\(cluster)", "own": "\(runner.identity.clusterID)",
-        ])
-    }
   }
 
   private func hasMoved(_ status: RaftStatus) -> Bool {

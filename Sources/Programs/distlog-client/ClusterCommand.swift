@@ -46,6 +46,7 @@ struct ClusterHealthCommand: Verb {
     discussion: """
         distlog-client cluster health
         distlog-client cluster health --wait --timeout 1m
+        distlog-client cluster health --wait --servers-only      between restarts
 
       Prints each problem. Exits 0 if there is none, 10 otherwise. A damaged bucket is a problem. One that fails or is not \
       owned stops no write, and is only a warning without --bucket.
@@ -62,6 +63,9 @@ struct ClusterHealthCommand: Verb {
   @Flag(help: "Also require a bucket that takes uploads, and has a restore point.")
   var bucket: Bool = false
 
+  @Flag(help: "Only warn of alarms that applications cause, such as a blocked group.")
+  var serversOnly: Bool = false
+
   @MainActor
   func run(_ context: VerbContext) async throws {
     let client = try context.client()
@@ -72,13 +76,13 @@ struct ClusterHealthCommand: Verb {
       var failure: DistlogError?
       do {
         var view = try await ClusterView(client)
-        if view.status.bucket != nil, view.problems(lag: lag).isEmpty,
+        if view.status.bucket != nil, view.problems(lag: lag, serversOnly: serversOnly).isEmpty,
           !exchange(&hasCheckedBucket, with: true)
         {
           _ = try await client.checkBucket()
           view = try await ClusterView(client)
         }
-        problems = view.problems(lag: lag)
+        problems = view.problems(lag: lag, serversOnly: serversOnly)
         if let status = view.status.bucket {
           if let problem = status.problem, bucket { problems.append(problem) }
           if let problem = status.problem, problems.isEmpty { context.notes.warn(problem) }
@@ -86,6 +90,9 @@ struct ClusterHealthCommand: Verb {
           problems.append("the cluster has no bucket")
         }
         if problems.isEmpty, let warning = view.tooFewVoters { context.notes.warn(warning) }
+        for warning in view.applicationProblems where problems.isEmpty {
+          context.notes.warn(warning)
+        }
       } catch {
         failure = error
         problems = [error.message]

@@ -135,7 +135,7 @@ def members_at_followers_share_a_log_through_failover_and_recovery(workspace):
 
 @check
 def failing_records_block_or_become_dead_letters(workspace):
-    _, node, client = single(workspace, *CREATING, *HEALTH)
+    cluster, node, client = single(workspace, *CREATING, *HEALTH)
     client.produce_all(request("", b"other"), request("in-b", b"b0"), request("in-a", b"a0", b"a1", b"a2"))
     client.produce("in-b", b"b1")
     for name, source, lag in ("one", "in-a", 2), ("several", "in-*", 3):
@@ -158,6 +158,8 @@ def failing_records_block_or_become_dead_letters(workspace):
     status = rpc.ClusterStub(client.channel).GetStatus
     [alarm] = within(30, lambda: [a for a in status(pb.GetStatusRequest()).alarms if a.kind == "GROUP_BLOCKED"], "the alarm")
     true('offset 1 of the log "in-a"' in alarm.message, alarm.message)
+    true(b"GROUP_BLOCKED" in cluster.client("cluster", "health", code=10), "the group fails health")
+    equal(cluster.client("cluster", "health", "--wait", "--servers-only", says="GROUP_BLOCKED"), b"healthy\n")
     found = samples(node)
     equal([value(found, "distlog_group_" + n, group="stuck") for n in ("members", "lag_records", "blocked_slots")], [1, 2, 1])
     equal(value(found, "distlog_group_dead_letters_total", group="one"), 1)
