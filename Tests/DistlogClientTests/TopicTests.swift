@@ -15,6 +15,23 @@ extension RealServerTests {
     }
   }
 
+  @Test func `an empty dead-letter log warns if the group keeps one`() async throws {
+    let (server, heard) = (try await RealServer(), Heard())
+    var (_, options) = try await Self.prepare(server, records: 1)
+    let client = try heard.client(of: server)
+    options.group.deadLetterLog = "out"
+    try await client.createGroup("kept", logs: ["in"], options.group)
+    options.group.deadLetterLog = ""
+    var change = GroupOptions()
+    change.deadLetterLog = ""
+    for (name, warnings) in [("kept", 3), ("plain", 0)] {
+      try await client.createGroup(name, logs: ["in"], options.group, ifNotExists: true)
+      try await client.group(name, logs: ["in"], options).run { _ in }
+      try await client.updateGroup(name, change)
+      #expect(heard.take().count == warnings)
+    }
+  }
+
   @Test func `outputs of a group to the plain name of a topic warn once`() async throws {
     let (server, heard) = (try await RealServer(), Heard())
     let (_, options) = try await Self.prepare(server, records: 20)

@@ -70,6 +70,24 @@ def letters(client, name):
 
 
 @check
+def settings_that_a_group_does_not_take_are_reported(_server, client):
+    def warned_at_join(name, **options):
+        with warnings() as lines:
+            client.group(name, "settled", stop="end", **options).run(lambda _: None)
+        return [line.split("`")[1] for line in lines]
+    client.create_log("settled")
+    client.create_log("settled-letters")
+    client.create_group("settled", "settled", by="log", dead_letter_log="settled-letters")
+    equal(warned_at_join("settled", dead_letter_log="", by="key"), ["by", "dead_letter_log"])
+    equal(warned_at_join("settled", dead_letter_log=None, retry=1), ["dead_letter_log"])
+    for _ in "new", "existing":
+        equal(warned_at_join("unsettled", dead_letter_log="", by="key"), [])
+    with warnings() as lines:
+        kept = client.create_group("settled", "settled", if_not_exists=True, start="latest", retry=1, session=77).options
+    equal(([line.split("`")[1] for line in lines], kept["dead_letter_log"]), (["start", "session"], "settled-letters"))
+
+
+@check
 def a_record_that_hangs_becomes_a_dead_letter_and_the_worker_goes_on(server, client):
     never = threading.Event()
 

@@ -55,9 +55,11 @@ public struct GroupOptions: Sendable, Equatable {
       self[keyPath: setting] == nil || self[keyPath: setting] == group[keyPath: setting]
         ? nil : name
     }
+    let hasLetterLog: Bool = deadLetterLog != "" || group.deadLetterLog != nil
     return [
       differing(\.session, "session"), differing(\.processingLimit, "processing limit"),
-      differing(\.deadLetterLog, "dead-letter log"), differing(\.maxAttempts, "max attempts"),
+      hasLetterLog ? differing(\.deadLetterLog, "dead-letter log") : nil,
+      differing(\.maxAttempts, "max attempts"),
       differing(\.retryDelay, "retry delay"),
     ].compactMap { $0 }
   }

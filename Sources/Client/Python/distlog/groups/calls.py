@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import logging
 import math
 from collections.abc import Iterable, Mapping, Sequence
@@ -114,9 +115,17 @@ class GroupCalls:
 
     async def create_group(self, name: str, logs: str | Sequence[str], *, start: Start = "earliest",
                            if_not_exists: bool = False, **options: Unpack[GroupOptions]) -> GroupInfo:
-        """Creates a group before its first member does."""
-        return _info(await self._cluster.call("/log.v1.Groups/CreateGroup", group=name, config=config_of(logs, options),
-                                              start=start_of(start), if_not_exists=if_not_exists, repeats=if_not_exists))
+        """Creates a group before its first member does. With `if_not_exists`, an existing one keeps its settings."""
+        config, position = config_of(logs, options), start_of(start)
+        if if_not_exists and start != "earliest":
+            with contextlib.suppress(DistlogError):  # the next call reports a refusal
+                await self._cluster.call("/log.v1.Groups/DescribeGroup", group=name)
+                warn_of_unused_start(name)
+        info = await self._cluster.call("/log.v1.Groups/CreateGroup", group=name, config=config, start=position,
+                                        if_not_exists=if_not_exists, repeats=if_not_exists)
+        if if_not_exists:
+            warn_of_kept_settings(info, config)
+        return _info(info)
 
     async def describe_group(self, name: str) -> GroupInfo:
         """A group with its members, its slots, and the records that block them."""
@@ -208,6 +217,20 @@ def _settings(options: Mapping[str, Any]) -> dict[str, Any]:
         else:
             config[_DURATIONS.get(name, name)] = math.ceil(value * 1000) if name in _DURATIONS else value
     return config
+
+
+def warn_of_unused_start(group: str) -> None:
+    logging.getLogger("distlog").warning(
+        '`start` applies only to a new group: "%s" goes on where it is. `reset_group` moves it', group)
+
+
+def warn_of_kept_settings(info: Any, config: Mapping[str, Any]) -> None:
+    """Names the fields of `config` that the group in the response `info` has otherwise."""
+    for name, kept in _info(info).options.items():
+        key = "by_log" if name == "by" else _DURATIONS.get(name, name)
+        if key in config and (config[key] or None) != (getattr(info.config, key) or None):
+            advice = "`update_group` changes it" if name in GroupChanges.__annotations__ else "It is fixed at creation"
+            logging.getLogger("distlog").warning('`%s` has no effect: the group "%s" keeps %r. %s', name, info.name, kept, advice)
 
 
 def start_of(start: Start) -> dict[str, Any]:

@@ -22,6 +22,7 @@ from ..losses import check_has_run
 from ..topics import warn_of_plain_name
 from ..transactions import TransactionWait
 from ..types import DistlogError, Gap, record_of
+from .calls import warn_of_kept_settings, warn_of_unused_start
 from .ledger import MAX_UNCOMMITTED, Commit, Ledger, Slot
 from .tracebacks import Tracebacks
 from .turn import Taker, Turn, is_interruption
@@ -271,7 +272,7 @@ class Session:
     # Membership
 
     async def _beat(self) -> None:
-        await self._warn_of_unused_start()
+        await self._warn_of_unused_arguments()
         while True:
             sent = time.monotonic()
             joined = await self._call("JoinGroup", group_id=self._group_id, max_uncommitted=MAX_UNCOMMITTED,
@@ -287,11 +288,15 @@ class Session:
                 await self._heartbeat(wait=self._duration / 3 if self._expiry - time.monotonic() > self._duration / 2 else 0)
             await self._until(lambda: self._takers and not self._ledger.running)
 
-    async def _warn_of_unused_start(self) -> None:
-        if self._join_fields["start"] != {"start": "START_EARLIEST"}:
+    async def _warn_of_unused_arguments(self) -> None:
+        has_start = self._join_fields["start"] != {"start": "START_EARLIEST"}
+        # To the servers, an empty value means "unchanged".
+        empty = {name: value for name, value in self._join_fields["config"].items() if name != "logs" and not value}
+        if has_start or empty:
             try:
-                await self._call("DescribeGroup")
-                _log.warning('`start` applies only to a new group: "%s" goes on where it is. `reset_group` moves it', self.group)
+                warn_of_kept_settings(await self._call("DescribeGroup"), empty)
+                if has_start:
+                    warn_of_unused_start(self.group)
             except DistlogError as error:
                 if is_temporary(error):  # the join reports all else
                     raise
