@@ -20,7 +20,9 @@ package final class ProduceRun {
   /// When the first record was added to the batch.
   private var batchBegan = ContinuousClock.now
   private var nextNumber: UInt64 = 1
-  private var hasWarnedOfLine = false
+  /// The members of JSON lines that have had a warning.
+  private var warnedMembers: Set<Substring> = []
+  private var base64Check: Base64InputCheck = .init()
   private var keyCheck: KeyedInputCheck = KeyedInputCheck()
   private var isOutputClosed = false
   private let began = ContinuousClock.now
@@ -190,8 +192,11 @@ package final class ProduceRun {
   ) throws(ProgramFailure) {
     do {
       var record = try RecordJSON.read(text) { warning in
-        if !hasWarnedOfLine { notes.warn("line \(line) of \(name): \(warning)") }
-        hasWarnedOfLine = true
+        guard warnedMembers.insert(warning.prefix { $0 != " " }).inserted else { return }
+        notes.warn("line \(line) of \(name): \(warning)")
+      } onBase64: { json in
+        guard let warning = base64Check.warning(for: json) else { return }
+        notes.warn("line \(line) of \(name): \(warning)")
       }
       if record.key.isEmpty, !record.hasEmptyKey { record.key = settings.key }
       if record.timestamp == 0 { record.timestamp = settings.timestamp }
@@ -202,7 +207,7 @@ package final class ProduceRun {
         error.isUsage ? .usage : .localIO, code: "BAD_INPUT",
         "line \(line) of \(name): \(error.reason)",
         hint: error.hint
-          ?? "each line is an object like {\"key\":\"aw==\",\"value\":\"dg==\"}, bytes in base64, or one of HTTP's ?view=ndjson"
+          ?? "each line is an object like {\"key\":\"aw==\",\"value\":\"dg==\"}, bytes in base64, or one of HTTP's ?view=ndjson, like \(Base64InputCheck.textForm)"
       )
     }
   }

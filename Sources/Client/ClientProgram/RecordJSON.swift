@@ -34,20 +34,34 @@ package enum RecordJSON {
   /// Parses a record from one JSON object. Numbers may be quoted. Throws if a member is unknown or repeated, because
   /// ignoring it would silently lose data.
   ///
-  /// - Parameter warn: called if the line is valid, but probably meant otherwise.
-  package static func read(_ bytes: UnsafeRawBufferPointer, warn: (String) -> Void = { _ in })
-    throws(Unreadable) -> Record
-  {
+  /// - Parameters:
+  ///   - warn: called if the line is valid, but probably meant otherwise. The text begins with the member's name.
+  ///   - onBase64: gets a valid line that names no encoding.
+  package static func read(
+    _ bytes: UnsafeRawBufferPointer, warn: (String) -> Void = { _ in },
+    onBase64: (JSONValue) -> Void = { _ in }
+  ) throws(Unreadable) -> Record {
     do {
-      return try readBase64(bytes, warn: warn)
+      let (record, json) = try readBase64(bytes, warn: warn)
+      warnOfPlace(has: { json[$0] != nil }, warn)
+      onBase64(json)
+      return record
     } catch {
       guard let view = RecordsViewJSON(bytes) else { throw error }
+      warnOfPlace(has: { view.text($0) != nil }, warn)
       return try view.record()
     }
   }
 
+  /// A line with an offset is the output of a read. In any other, these members are meant to choose where it goes.
+  private static func warnOfPlace(has: (String) -> Bool, _ warn: (String) -> Void) {
+    guard !has("offset") else { return }
+    if has("log") { warn("\"log\" has no effect: use --log") }
+    if has("partition") { warn("\"partition\" has no effect: use --log NAME@N, or --partitioner") }
+  }
+
   private static func readBase64(_ bytes: UnsafeRawBufferPointer, warn: (String) -> Void)
-    throws(Unreadable) -> Record
+    throws(Unreadable) -> (Record, JSONValue)
   {
     guard bytes.first != UInt8(ascii: "[") else {
       throw Unreadable(
@@ -90,7 +104,7 @@ package enum RecordJSON {
     record.headers = try headers(json["headers"])
     record.hasEmptyKey = try flag(emptyKeyNames, of: json)
     record.hasNullValue = try flag(nullValueNames, of: json)
-    return record
+    return (record, json)
   }
 
   private static func flag(_ names: [String], of object: JSONValue) throws(Unreadable) -> Bool {

@@ -71,7 +71,7 @@ struct RecordsViewJSON {
     try RecordJSON.check(members.map(\.name), ["value", "encoding"] + names, in: what)
   }
 
-  private func text(_ name: String) -> UnsafeRawBufferPointer? {
+  func text(_ name: String) -> UnsafeRawBufferPointer? {
     members.first { $0.name == name && (name == "value" || !$0.text.elementsEqual("null".utf8)) }?
       .text
   }

@@ -27,6 +27,7 @@ extension VerbContext {
     // A context that cannot be read is reported by the commands that need it.
     warnings += (try? settings)?.warnings ?? []
     warnings += (verb as? any IgnoresArguments)?.ignoredArguments ?? []
+    warnings += RepeatedOptions.warnings(in: try ArgumentRewriting.rewritten(arguments), of: verb)
     if let verb = verb as? any DestructiveVerb {
       guard verb.givenLog != "" else {
         throw ProgramFailure(

@@ -22,8 +22,8 @@ struct ProduceCommand: Verb {
 
       --frame sets the input format. lines: one record per line, including empty lines. nul: records end with a zero \
       byte. length: a 4-byte big-endian length before each record, for binary data. json: one object per line, as \
-      `consume --frame json` prints it (key, value and header values in base64), or as HTTP's ?view=ndjson does. \
-      whole: one record per file.
+      `consume --frame json` prints it (key, value and header values in base64), or as HTTP's ?view=ndjson does: \
+      {"encoding":"text","value":"paid"}. whole: one record per file.
 
       Records are written in order; after a failure, no later record is written. -o json prints the result on standard \
       output, with `offset` and `lastOffset`.

@@ -3,9 +3,11 @@
     client_warnings.py [CHECK ...]
 """
 
+import base64
 import json
 import os
 import pathlib
+import random
 import sys
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
@@ -45,6 +47,45 @@ def arguments_without_effect_are_reported(cluster):
     with running(cluster, "produce", "--rate", "0.0001", "--ack-output", "json", "now", "in hours") as command:
         first = json.loads(command.stdout.readline())
         equal(first["lastOffset"], first["offset"], "--rate applies to values, too")
+
+
+def warnings_of(cluster, *words, text=b""):
+    with running(cluster, *words) as command:
+        errors = command.communicate(text, timeout=checks.HANG)[1].decode()
+        equal(command.returncode, 0, errors)
+    return [line for line in errors.splitlines() if "warning" in line]
+
+
+@check
+def overridden_and_inapplicable_flags_are_reported(cluster):
+    cluster.client("log", "create", "last", "--label", "a=1", "--label", "a=2", says="--label a is repeated")
+    [warning] = warnings_of(cluster, "produce", "--log", "first", "--log=last", "--header", "a=1", "--header", "b=2", "x", "y")
+    true("--log is repeated" in warning, warning)
+    equal(cluster.client("consume", "last", "-n2", "-n", "1", says="-n is repeated"), b"x\n")
+    cluster.client("cursor", "list", "--log", "first", "--log", "last", says="--log is repeated")
+    cluster.client("cert", "show", cluster.root.certificate, says="--ca has no effect")
+    cluster.client("backup", "-", "--force", says="--force has no effect")
+    cluster.client("produce", "--frame", "json", text=b'{"log":"last"}', says='"log" has no effect')
+
+
+@check
+def text_that_happens_to_be_base64_is_reported(cluster):
+    def produce(text):
+        return warnings_of(cluster, "produce", "--log", "words", "--frame", "json", text=text)
+    cluster.client("log", "create", "words")
+    [warning] = produce(b'{"key":"ada","value":"paid"}\n' * 2)
+    true('line 1 of standard input: what looks like text in "key" and "value"' in warning, warning)
+    equal(produce(warning[warning.index("{"):warning.rindex("}") + 1].encode()), [], "the advised input")
+    printed = cluster.client("consume", "words", "--frame", "json")
+    equal([[base64.b64decode(json.loads(line)[name]) for name in ("key", "value")] for line in printed.splitlines()],
+          [[b"i\xd6", b"\xa5\xa8\x9d"]] * 2 + [[b"ada", b"paid"]])
+    equal(produce(printed), [], "the output of consume")
+    for line in (b'{"value":"OPEN"}', b'{"value":"1234"}', b'{"value":"orderShipped"}', b'{"key":"user-123","value":"eA=="}',
+                 b'{"headers":[{"name":"from","value":"shop"}]}'):
+        equal(len(produce(line)), 1, line)
+    chance = random.Random(1)
+    values = [b"ada", b"\0\1\2", *(chance.randbytes(chance.randrange(9)) for _ in range(1000))]
+    equal(produce(b"".join(b'{"value":"%s"}\n' % base64.b64encode(value) for value in values)), [], "binary values")
 
 
 @check

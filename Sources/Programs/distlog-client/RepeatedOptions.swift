@@ -1,0 +1,48 @@
+import ArgumentParser
+
+/// Finds options that take one value and were given several. ArgumentParser keeps the last without a word.
+enum RepeatedOptions {
+  /// The options that are not named after their property.
+  private static let customNames: [String: String] = ["_number": "-n", "_flag": "--log"]
+
+  /// - Parameter arguments: those from which `command` was parsed.
+  static func warnings(in arguments: [String], of command: some ParsableArguments) -> [String] {
+    let words: [String] = Array(arguments.prefix { $0 != "--" })
+    var values: [String: Set<String>] = [:]
+    for (word, next) in zip(words, words.dropFirst() + [""]) where word.hasPrefix("-") {
+      let name = String(word.prefix { $0 != "=" })
+      values[name, default: []].insert(name == word ? next : String(word.dropFirst(name.count + 1)))
+    }
+    return values.filter { $0.value.count > 1 && singleOptions(of: command).contains($0.key) }
+      .map { "\($0.key) is repeated: only its last value counts" }.sorted()
+  }
+
+  fileprivate static func singleOptions(of arguments: some ParsableArguments) -> [String] {
+    // An alias or a script sets these, and its caller overrides them on purpose.
+    guard !(arguments is ConnectionOptions) else { return [] }
+    return Mirror(reflecting: arguments).children.flatMap { label, value -> [String] in
+      guard let label, let property = value as? any OptionProperty else { return [] }
+      let name: [String] = label.dropFirst().map {
+        $0.isUppercase ? "-\($0.lowercased())" : "\($0)"
+      }
+      return property.singleOptions(named: customNames[label] ?? "--" + name.joined())
+    }
+  }
+}
+
+/// A property wrapper that declares options.
+private protocol OptionProperty {
+  func singleOptions(named name: String) -> [String]
+}
+
+extension Option: OptionProperty {
+  fileprivate func singleOptions(named name: String) -> [String] {
+    Mirror(reflecting: wrappedValue).displayStyle == .collection ? [] : [name]
+  }
+}
+
+extension OptionGroup: OptionProperty {
+  fileprivate func singleOptions(named _: String) -> [String] {
+    RepeatedOptions.singleOptions(of: wrappedValue)
+  }
+}
