@@ -41,7 +41,7 @@ class Machine(clusters.Node):
         shutil.copytree(cluster.workspace.certificates, etc)
         shutil.copy(servers.OLD_POLICY, etc / "policy.csv")
         settings = re.search(r"```yaml\n(.*?)```", SECTIONS["Start a cluster"], re.DOTALL)[1]
-        settings = settings.replace("node1", self.id).replace("rpc: 10.77.0.1", f"rpc: {self.host}")
+        settings = re.sub(r"node1(?!,)", self.id, settings).replace("rpc: 10.77.0.1", f"rpc: {self.host}")
         (etc / "distlogd.yaml").write_text(self.local(settings) + "join.promoteAfter: 1s\n")
         cluster.workspace.servers.append(self)
 
