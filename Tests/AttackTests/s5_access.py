@@ -3,6 +3,7 @@
 Prints `ok <name>` or `FAIL <name>: <why>` for each check. Usage: s5_access.py [--strict] [--long] [NAME...]
 """
 
+import base64
 import random
 import re
 import sys
@@ -52,6 +53,7 @@ RULES = {PRODUCE: b"produce", PRODUCE_STREAM: b"produce", CONSUME: b"consume", C
 GROUPS = {f"/log.v1.Groups/{method.name}" for method in log_pb2.DESCRIPTOR.services_by_name["Groups"].methods}
 # ProcessTests/clients/client_transactions.py has the rights of these.
 TRANSACTIONS = {"/log.v1.Transactions/ListTransactions", "/log.v1.Transactions/AbortTransaction"}
+USERS = {f"/log.v1.Users/{method.name}" for method in log_pb2.DESCRIPTOR.services_by_name["Users"].methods}
 ACTIONS = sorted({one for action in RULES.values() if action for one in (action if isinstance(action, tuple) else (action,))})
 ODD_NAMES = ["other", "Default", "DEFAULT", "default ", " default", "default.", ".default", "default\0", "default/", "/default",
              "../default", "..", ".", "*", "def*", "d\u0435fault", "\uff44efault", "default\u200b", "defaul\u0074\u0301", "log:default",
@@ -131,7 +133,7 @@ def random_policy(rng):
 def the_tested_access_rules_cover_every_method(target):
     found = {f"/{service.full_name}/{method.name}" for service in log_pb2.DESCRIPTOR.services_by_name.values()
              for method in service.methods}
-    equal(found, set(RULES) | GROUPS | TRANSACTIONS, "methods")
+    equal(found, set(RULES) | GROUPS | TRANSACTIONS | USERS, "methods")
     health = {method.name for service in health_pb2.DESCRIPTOR.services_by_name.values() for method in service.methods}
     equal(health <= {"Check", "Watch", "List"}, True, f"methods of health, {health},")
 
@@ -213,6 +215,18 @@ def only_the_action_group_opens_a_group(target):
 
 
 @check
+def only_the_action_access_changes_users_and_rules(target):
+    others = b"".join(b"p, nobody, *, %s\n" % action for action in ACTIONS)
+    server = server_with(target, others + b"p, root, *, access\n", "users")
+    lists = {path for path in USERS if "/List" in path}
+    for at, subject, allowed in (server, "root", USERS), (server, "nobody", lists), (target.server, "nobody", set()):
+        with connect(at, target, subject) as connection:
+            found = {path for path in USERS if connection.reply(connection.start(path, b"")).status != PERMISSION_DENIED}
+        equal(found, allowed, f"methods of {subject}")
+    server.kill()
+
+
+@check
 def other_log_names_never_mean_the_default_log(target):
     wrong = []
     with target.connect() as connection:
@@ -230,13 +244,20 @@ def other_log_names_never_mean_the_default_log(target):
 
 @check
 def a_denial_does_not_reveal_whether_a_log_exists(target):
-    """`nobody` has a valid certificate and no rule. Status, message and details must not depend on the log's name."""
+    """`nobody` has a valid certificate and no rule. Status, message and details differ only in the name of the log."""
+    def told(path, name):
+        status, message, details, count = answer(connection, path, name)
+        return status, message.replace(name, "default"), base64.b64decode(details + "==").replace(name.encode(), b"default"), count
+
     with connect(target.server, target, "nobody") as connection:
         for path, action in RULES.items():
             if action is not None:
-                answers = {answer(connection, path, name) for name in ["", "default", *ODD_NAMES]}
-                equal(len(answers), 1, f"different answers of {path}: {answers}")
-                equal(next(iter(answers))[0], PERMISSION_DENIED, f"status of {path}")
+                equal(told(path, "missing"), told(path, "default"), f"answer of {path}")
+                equal(answer(connection, path, ""), answer(connection, path, "default"), f"answer of {path} without a name")
+                equal({answer(connection, path, name)[0] for name in ["", *ODD_NAMES]}, {PERMISSION_DENIED}, f"statuses of {path}")
+                message = answer(connection, path, "missing")[1]
+                is_named = path not in NAMELESS + FOR_ANY_LOG + FOR_THE_CLUSTER
+                equal(("missing" in message, "default" in message), (is_named, False), f"the names in {message!r} of {path}")
     target.fresh_call()
 
 

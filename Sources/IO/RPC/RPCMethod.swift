@@ -10,18 +10,21 @@ package struct RPCMethod: Sendable {
   /// Checks the access rules: returns nil if the caller may make the call, or else the status that rejects it. Called
   /// at the start of a call and, if the rules have changed since, before the call's next message.
   package let refusal: @Sendable (ServerCall) -> Status?
+  /// Lets a denial at the start of a call name what the request is about.
+  let object: ObjectField?
   /// Creates the handler of a call, on the connection's event loop, when the request headers have arrived. May already
   /// end the call.
   package let start: @Sendable (ServerCall) -> any ServerCallHandler
 
   package init(
-    path: String, shape: StreamingShape, maxMessageBytes: Int? = nil,
+    path: String, shape: StreamingShape, maxMessageBytes: Int? = nil, object: ObjectField? = nil,
     refusal: @escaping @Sendable (ServerCall) -> Status? = { _ in nil },
     start: @escaping @Sendable (ServerCall) -> any ServerCallHandler
   ) {
     self.path = path
     self.shape = shape
     self.maxMessageBytes = maxMessageBytes
+    self.object = object
     self.refusal = refusal
     self.start = start
   }

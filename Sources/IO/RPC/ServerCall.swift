@@ -273,7 +273,10 @@ package final class ServerCall {
     }
     unreturnedBytes += chunk.count
     receivedBytes += chunk.count
-    guard state.takesInput, !dropsRequest else { return updateWindow() }
+    guard state.takesInput, !dropsRequest else {
+      (handler as? DeniedCall)?.skim(chunk, on: self)
+      return updateWindow()
+    }
     let missing: Int = min(deframer.missingBytes, chunk.count)
     var rest: UnsafeRawBufferPointer = chunk
     if missing > 0 {

@@ -119,7 +119,8 @@ extension ServerConnection: HTTP2SessionDelegate {
     } else if call.postponed != nil {
       return call.countQueued()
     } else {
-      let handler = refusal.map { RejectedCall($0, call) } ?? call.route.method.start(call)
+      let handler =
+        refusal.map { call.route.method.reject(call, with: $0) } ?? call.route.method.start(call)
       if call.isOpen { call.handler = handler }
     }
     if !call.metadata.isEmpty { call.metadata = Metadata() }

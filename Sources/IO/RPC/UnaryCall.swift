@@ -183,6 +183,11 @@ extension ServerCall {
   /// Ends a unary call: with a serialized response and OK, or with the status of the failure.
   package func finish(with result: Result<[UInt8], Status>) {
     switch result {
+    case .failure(let status)
+    where status.code == .permissionDenied && isOpen && tokenAuthorization != nil:
+      // A queued change is also denied if its token or password has ended. The client can then repeat it with a new one.
+      finish(
+        route.method.refusal(self).flatMap { $0.code == .permissionDenied ? nil : $0 } ?? status)
     case .failure(let status): finish(status)
     case .success(let response):
       response.withUnsafeBytes { send($0) }

@@ -11,7 +11,11 @@ extension AccessGate {
     let isAboutCluster = method.scope == .cluster
     return { [self] call in
       let rights = rights(of: call)
-      if let refusal = rights.refusal(of: action) { return refusal }
+      if let refusal = rights.refusal(of: action) {
+        return rights.refusal(of: nil) ?? action.flatMap {
+          rights.refusal(of: $0, on: call.objects)
+        } ?? refusal
+      }
       guard let action else { return nil }
       call.mayUseAllObjects = rights.mayUseAllLogs(for: action)
       guard !call.mayUseAllObjects else { return nil }
@@ -24,11 +28,10 @@ extension AccessGate {
   /// on logs.
   @Sendable package func groupRefusal(of call: ServerCall) -> Status? {
     let (rights, action) = (rights(of: call), RequiredAction(.group))
-    guard rights.refusal(of: action) != nil else {
+    guard let refusal = rights.refusal(of: action) else {
       return rights.refusal(of: action, on: call.objects)
     }
-    return rights.refusal(of: nil)
-      ?? .aclDenied(subject: rights.subject, action: Action.group.rawValue, object: "*")
+    return rights.refusal(of: nil) ?? rights.refusal(of: action, on: call.objects) ?? refusal
   }
 
   /// The caller that the call's token or password identifies. If the call has none: that of the client's certificate.

@@ -107,7 +107,7 @@ final class CallerRights: CallAuthorization {
     }
     return decisions.allowed & action.bits != 0
       ? nil
-      : .aclDenied(subject: subject, action: action.actions[0].rawValue, object: AccessGate.log)
+      : .aclDenied(subject: subject, action: action.actions[0].rawValue, object: "*")
   }
 
   /// Whether the rules allow an action for all logs, as of the last call of `refusal(of:)` with it.

@@ -55,7 +55,7 @@ package final class GRPCService: Sendable {
       let refusal = refusal(method)
       return RPCMethod(
         path: method.path, shape: method.shape,
-        maxMessageBytes: method.maxRequestBytes,
+        maxMessageBytes: method.maxRequestBytes, object: method.objectField,
         refusal: { refusal($0).map(method.refusing) }
       ) { call in
         guard let service = slot.service(of: call) else {
@@ -81,7 +81,7 @@ package final class GRPCService: Sendable {
       + GroupMethod.allCases.map { method in
         RPCMethod(
           path: method.path, shape: .unary, maxMessageBytes: method == .commit ? nil : 64 << 10,
-          refusal: groups.refusal
+          object: method.objectField, refusal: groups.refusal
         ) { call in
           slot.service(of: call)?.start(method, call, groups)
             ?? RejectedCall(Status(OperationError.notReady), call)

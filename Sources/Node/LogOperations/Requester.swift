@@ -37,7 +37,7 @@ package struct Requester: Sendable {
     return CallRights(subject: subject) {
       mayCall(method, on: log)
         ? nil
-        : .denied(subject: subject, action: method.action ?? "", object: log ?? LogName.default)
+        : .denied(subject: subject, action: method.action ?? "", object: log ?? "*")
     }
   }
 

@@ -61,6 +61,8 @@ def set_field(message, path, value):
     for field in path[:-1]:
         if field.name == "labels":
             return message.labels.update({value: "v"} if path[-1].name == "key" else {"k": value})
+        if field.name in ("grant", "revoke"):
+            return setattr(getattr(message, field.name).add(subject="user:a", object="a", action="read"), path[-1].name, value)
         if field.name == "progress":  # a second element would name the same slot
             return setattr(message.progress[0], path[-1].name, value)
         message = getattr(message, field.name).add() if field.is_repeated else getattr(message, field.name)
@@ -103,6 +105,10 @@ def valid_request(path, end, member):
         found.key = b"limits"
     elif method == "Checksum":
         found.from_offset = end
+    elif method in ("CreateUser", "RotatePassword"):  # the user "a" is among those that CreateUser has made
+        found.name, found.password = "a", "limits"
+    elif method == "ChangeRules":
+        found.grant.add(subject="user:a", object="a", action="read")
     elif method == "CheckAccess":
         found.object, found.action = "default", "produce"
     elif method == "ServerReflectionInfo":
@@ -157,8 +163,8 @@ def call_all(cluster, node, path, cases):
     """Sends all requests. Returns how often each status occurred, and the names of the accepted cases."""
     statuses, accepted = {}, set()
     cases = list(cases)
-    # Most methods can be asked to wait. Of these, only a single request succeeds, so no deadline may end it.
-    deadline = "50S" if path.endswith(("/SkipGroupRecord", "/DeleteGroup")) else "1S"
+    # Most methods can be asked to wait. Of these, only few requests succeed, so no deadline may end them.
+    deadline = "50S" if path.endswith(("/SkipGroupRecord", "/DeleteGroup")) or "Users/" in path else "1S"
     for start in range(0, len(cases), AT_ONCE):
         with rawgrpc.Connection(node.address, cluster.root, window=8 << 20, timeout=60) as connection:
             connection.update_window(0, 1 << 30)
