@@ -64,11 +64,12 @@ let io: [Target] = [
 
 let client: [Target] = [
   layer(
-    "Client", "DistlogClient", uses: "Protobuf", "GRPCWire", "SavedText", "LogAPI", "TLS", "RPC",
+    "Client", "DistlogClient",
+    uses: "Protobuf", "GRPCWire", "SavedText", "AccessControl", "LogAPI", "TLS", "RPC",
     products: nio + [tracing]),
   layer(
     "Client", "ClientProgram",
-    uses: "GRPCWire", "AccessControl", "Metrics", "JSON", "LogAPI", "DistlogClient"),
+    uses: "GRPCWire", "SavedText", "AccessControl", "Metrics", "JSON", "LogAPI", "DistlogClient"),
 ]
 
 let node: [Target] = [
@@ -176,8 +177,8 @@ let programs: [Target] = [
     products: arguments + logging + nio),
   program(
     "distlog-client",
-    uses: "Metrics", "JSON", "LogAPI", "CommitLog", "TLS", "AccessTokens", "DistlogClient",
-    "ClientProgram",
+    uses: "AccessControl", "Metrics", "JSON", "LogAPI", "CommitLog", "TLS", "AccessTokens",
+    "DistlogClient", "ClientProgram",
     products: arguments),
   program(
     "distlog-sim",

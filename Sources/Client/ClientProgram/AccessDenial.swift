@@ -3,26 +3,28 @@ import DistlogClient
 /// A readable error for a missing permission. The server's own text must not change: clients of proglog compare it.
 struct AccessDenial {
   let message: String
-  let hint: String
+  let hint: String?
 
   init?(_ error: DistlogError) {
     guard error.reason == "ACL_DENIED", let subject = error.metadata["subject"],
       let action = error.metadata["action"], let object = error.metadata["object"]
     else { return nil }
-    let (deed, rule) =
+    let log: String = object == "*" ? "any log" : "log \"\(object)\""
+    let deed: String =
       switch action {
-      case "cluster.read": ("read the cluster's status", "*")
-      case "cluster.admin": ("change the cluster", "*")
-      case "produce": ("write to log \"\(object)\"", object)
-      case "consume": ("read log \"\(object)\"", object)
-      case "configure": ("change the settings of log \"\(object)\"", object)
-      case "truncate": ("delete records of log \"\(object)\"", object)
-      case "cursor": ("use cursors of log \"\(object)\"", object)
-      case "group": (object == "*" ? "use consumer groups" : "use the group \"\(object)\"", object)
+      case "cluster.read": "read the cluster's status"
+      case "cluster.admin": "change the cluster"
+      case "access": "change users and access rules"
+      case "produce": "write to \(log)"
+      case "consume": "read \(log)"
+      case "configure": "change the settings of \(log)"
+      case "truncate": "delete records of \(log)"
+      case "cursor": "use cursors of \(log)"
+      case "group": object == "*" ? "use consumer groups" : "use the group \"\(object)\""
       case "transaction":
-        (object == "*" ? "use transactions" : "use the transactional id \"\(object)\"", object)
-      case "backup": ("back up log \"\(object)\"", object)
-      default: ("\(action) log \"\(object)\"", object)
+        object == "*" ? "use transactions" : "use the transactional id \"\(object)\""
+      case "backup": object == "*" ? "back up all logs" : "back up \(log)"
+      default: "\(action) \(log)"
       }
     guard !subject.isEmpty else {
       message = "the server finds no name in this client certificate, so it may not \(deed)"
@@ -32,6 +34,6 @@ struct AccessDenial {
       return
     }
     message = "\"\(subject)\" may not \(deed)"
-    hint = "the server's policy needs the rule `p, \(subject), \(rule), \(action)`"
+    hint = error.ruleAdvice
   }
 }

@@ -7,7 +7,7 @@ extension ClientIdentity {
   package var table: String {
     var table = Table([("FIELD", .left), ("VALUE", .left)])
     table.add(["subject", subject])
-    table.add(["issuer", issuer])
+    table.add(["issuer", issuer.isEmpty ? "-" : issuer])
     table.add(["valid until", expires == 0 ? "-" : CalendarTime.format(expires)])
     table.add(["groups", groups.isEmpty ? "none" : groups.joined(separator: ", ")])
     return table.text

@@ -4,6 +4,7 @@ import LogAPI
 package enum ArgumentRewriting {
   package static func rewritten(_ arguments: [String]) throws(ProgramFailure) -> [String] {
     let arguments = withPlainValues(arguments)
+    try refusePassword(in: arguments)
     guard let verb = verbIndex(arguments[...]) else { return arguments }
     let before = Array(arguments[...verb])
     let after = arguments[(verb + 1)...]
@@ -31,7 +32,7 @@ package enum ArgumentRewriting {
   ]
   private static let paths: Set = [
     "--ca", "--tls-ca", "--cert", "--tls-cert", "--tls-key", "--token-file", "--file",
-    "--signing-key",
+    "--signing-key", "--password-file", "--new-password-file",
   ]
 
   /// Separates values from short options (`-n1`, `-ojson`), and gives values their plain spelling.
@@ -99,6 +100,18 @@ package enum ArgumentRewriting {
     throw ProgramFailure(
       .usage, code: "USAGE", "after produce, --key is the records' key, not the certificate's",
       hint: "use --tls-key FILE for the certificate's key, --record-key TEXT for the records'")
+  }
+
+  private static func refusePassword(in arguments: [String]) throws(ProgramFailure) {
+    let options: ArraySlice<String> = arguments.prefix { $0 != "--" }
+    guard options.contains(where: { isOption($0, "--password") || isOption($0, "--new-password") })
+    else { return }
+    throw ProgramFailure(
+      .usage, code: "USAGE",
+      "a password cannot be an argument, which other users of this machine can see",
+      hint:
+        "log in with --password-file FILE or DISTLOG_PASSWORD; choose a new one with --new-password-file FILE"
+    )
   }
 
   /// Rewrites `tail -5` to `tail -n 5`.

@@ -3,7 +3,7 @@ import LogAPI
 
 /// The settings in the file of a context: lines such as `SERVERS=host:8400`, also as a shell script would have them.
 package struct ContextFile {
-  private static let paths = ["CA", "CERT", "KEY", "TOKEN_FILE"]
+  private static let paths = ["CA", "CERT", "KEY", "TOKEN_FILE", "PASSWORD_FILE"]
 
   package private(set) var settings: [String: String] = [:]
   package private(set) var warnings: [String] = []
@@ -15,6 +15,12 @@ package struct ContextFile {
       // A file in UTF-16 without a byte order mark must not pass as one long comment.
       if line.isEmpty || line.hasPrefix("#") && !line.contains("\0") { continue }
       guard let equals = line.firstIndex(of: "="), let key = Self.key(line[..<equals]) else {
+        guard !line.uppercased().filter({ $0 != "\0" }).contains("PASS") else {
+          throw ProgramFailure(
+            .configuration, code: "BAD_CONTEXT",
+            "\(place) is not a setting; a context holds no password",
+            hint: "name a file with PASSWORD_FILE=, or set DISTLOG_PASSWORD")
+        }
         let names = ClientVariables.ofContext.joined(separator: ", ")
         throw ProgramFailure(
           .configuration, code: "BAD_CONTEXT",

@@ -25,16 +25,20 @@ package struct ProgramFailure: Error, Equatable, Sendable {
     isOutcomeUnknown = error.isOutcomeUnknown
     if let denial = AccessDenial(error) { (message, hint) = (denial.message, denial.hint) }
     if error.code == "UNAUTHENTICATED", !error.isOutcomeUnknown {
-      hint = Self.credentialsHint(error.reason)
+      hint = Self.credentialsHint(error)
     }
   }
 
-  private static func credentialsHint(_ reason: String) -> String {
-    switch reason {
+  private static func credentialsHint(_ error: DistlogError) -> String {
+    switch error.reason {
+    case "PASSWORD_INVALID":
+      "check --user\(error.metadata["user"].map { " " + $0 } ?? "") (DISTLOG_USER) and its --password-file (DISTLOG_PASSWORD_FILE, DISTLOG_PASSWORD); "
+        + "an administrator sets a new password with `distlog-client user rotate`"
     case "TOKEN_EXPIRED": "get a new access token for --token-file (DISTLOG_TOKEN_FILE)"
     case "TOKEN_INVALID":
       "check the access token in --token-file (DISTLOG_TOKEN_FILE), or use only a certificate"
-    default: "identify yourself with --cert and --key, or with --token-file"
+    default:
+      "identify yourself with --cert and --key, with --user and --password-file, or with --token-file"
     }
   }
 

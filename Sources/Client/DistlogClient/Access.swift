@@ -1,7 +1,7 @@
 internal import LogAPI
 internal import Protobuf
 
-/// Who this client is to a server, by its access token or its certificate.
+/// Who this client is to a server, by its password, access token or certificate.
 public struct ClientIdentity: Sendable, Equatable {
   /// The client's name in the access rules.
   public var subject: String

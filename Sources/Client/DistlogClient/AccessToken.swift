@@ -36,7 +36,7 @@ public struct AccessToken: Sendable {
   /// Maximum size of a token in bytes. Servers accept 16 KiB of headers in a call.
   private static let maxBytes = 15 << 10
 
-  private static func content(of path: String, _ name: String) throws(DistlogError) -> [UInt8] {
+  static func content(of path: String, _ name: String) throws(DistlogError) -> [UInt8] {
     // O_NONBLOCK: to open a named pipe would otherwise block until another program writes to it.
     let descriptor = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK)
     guard descriptor >= 0 else {

@@ -1,4 +1,4 @@
-/// Configuration of a `DistlogClient`: servers, TLS files, access token and timeout.
+/// Configuration of a `DistlogClient`: servers, TLS files, credentials and timeout.
 public struct ClientConfiguration: Sendable {
   /// PEM files for TLS. They may be renewed at any time: each new connection uses what they hold then.
   public struct TLSFiles: Sendable {
@@ -10,7 +10,7 @@ public struct ClientConfiguration: Sendable {
     public var key: String?
 
     /// Creates the set of files. The certificate names the client in the access rules. distlogd requires one, unless
-    /// its setting `tls.clientAuth` is `optional`; then a client can have an access token instead.
+    /// its setting `tls.clientAuth` is `optional`; then a client can have an access token or a password instead.
     public init(ca: String, certificate: String? = nil, key: String? = nil) {
       self.ca = ca
       self.certificate = certificate
@@ -24,6 +24,8 @@ public struct ClientConfiguration: Sendable {
     /// A new access token, because the servers say that the present one has expired. `file`: where it will be; nil if
     /// the token is not from a file.
     case accessToken(file: String?)
+    /// A new password, because the servers no longer accept the present one.
+    case password(file: String)
   }
 
   /// Addresses of one or more servers of the cluster. The client learns the others from them.
@@ -33,6 +35,8 @@ public struct ClientConfiguration: Sendable {
   /// The access token to send with every call; nil for none. With a token, servers do not look at the name in the
   /// client's certificate.
   public var accessToken: AccessToken?
+  /// The user and password to send with every call, instead of an access token; nil for none.
+  public var login: UserLogin?
   /// The name that the servers' certificates must contain; nil for the host name of each address.
   public var serverName: String?
   /// Maximum duration of a connection attempt, of a single request, and of the wait for the next acknowledgement.

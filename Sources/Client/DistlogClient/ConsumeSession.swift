@@ -131,7 +131,7 @@ package final class ConsumeSession {
       unreadable = (object, ContinuousClock.now)
     }
     // Without a channel, the servers refused the token also for a new call.
-    let needsToken = error.isTokenExpired && channel == nil
+    let needsToken = error.awaitsCredentials && channel == nil
     if let channel {
       let others = await seeds.moveOn(from: channel, error)
       // If the only known server is not a member, retrying does not help.
@@ -151,7 +151,7 @@ package final class ConsumeSession {
     if needsToken, !outage.isWaitReported {
       outage.isWaitReported = true
       await seeds.reportWait(upTo: timeLeft)
-    } else if !error.isTokenExpired, !skips, !outage.isReported {
+    } else if !error.awaitsCredentials, !skips, !outage.isReported {
       outage.isReported = true
       onReconnect?(error, options.start)
     }

@@ -86,11 +86,14 @@ public final class DistlogClient: Sendable {
   {
     if options.partitioner != nil { try Self.requireTopic(options.log) }
     options.ignored.forEach(warnings.once)
-    return Producer(
-      options, addsTraceHeaders: configuration.addsTraceHeaders, warnings: warnings,
-      on: try await produceStream(
-        maxInFlight: options.usableInFlight, isIdempotent: options.isIdempotent, name: options.name)
-    )
+    do {
+      return Producer(
+        options, addsTraceHeaders: configuration.addsTraceHeaders, warnings: warnings,
+        on: try await produceStream(
+          maxInFlight: options.usableInFlight, isIdempotent: options.isIdempotent,
+          name: options.name)
+      )
+    } catch { throw error.naming(producerLog: options.log) }
   }
 
   /// Reads records in order. Each iteration over the result starts a new read.
@@ -189,7 +192,7 @@ public final class DistlogClient: Sendable {
         where done == 0 && (error.mayRetryRead || error.code == "DATA_LOSS")
       {
         let others = await seeds.moveOn(from: channel, error)
-        asked += 1
+        if !error.awaitsPassword { asked += 1 }
         guard asked <= others, .now < limit else { throw error }
       }
     }
@@ -396,7 +399,7 @@ public final class DistlogClient: Sendable {
       var others = await seeds.moveOn(from: channel, failure)
       // With a single configured server, return its response even if `isGood` rejects it: the user asked that server.
       if first != nil { others = min(others, configuration.servers.count - 1) }
-      asked += 1
+      if failure?.awaitsPassword != true { asked += 1 }
       if asked <= others, .now < limit { continue }
       if let first { return first }
       if let failure { throw failure }
@@ -411,7 +414,9 @@ public final class DistlogClient: Sendable {
   private func call<Response: ProtobufMessage>(
     _ path: String, _ request: [UInt8], on channel: RPCChannel, timeout: Duration
   ) async throws(CallFailure) -> Response {
-    var appends: Bool { LogMethod(rawValue: path)?.appends ?? false }
+    var writes: Bool {
+      LogMethod(rawValue: path)?.appends ?? UserMethod(rawValue: path)?.isChange ?? false
+    }
     let answer: [UInt8]
     do {
       answer = try await channel.unary(
@@ -419,14 +424,14 @@ public final class DistlogClient: Sendable {
     } catch {
       let outcome = Outcome(of: error, requestBytes: request.count)
       var failure = DistlogError(error)
-      failure.setOutcome(isUnknown: appends && outcome == .inDoubt)
+      failure.setOutcome(isUnknown: writes && outcome == .inDoubt)
       throw CallFailure(failure: failure, outcome: outcome)
     }
     do {
       return try Response(serialized: answer)
     } catch {
       var failure = DistlogError.malformedResponse(Response.descriptorName, error)
-      failure.setOutcome(isUnknown: appends)
+      failure.setOutcome(isUnknown: writes)
       throw CallFailure(failure: failure, outcome: .inDoubt)
     }
   }

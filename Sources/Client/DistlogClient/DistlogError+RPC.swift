@@ -39,14 +39,19 @@ extension DistlogError {
   /// Whether the same request may succeed later or on another server.
   var isTransient: Bool {
     isConnectionFailure || code == "DEADLINE_EXCEEDED" || reason == "OUTCOME_UNKNOWN"
-      || reason == "RATE_LIMITED"
+      || reason == "RATE_LIMITED" || awaitsPassword
   }
+
+  /// Whether the password was refused, and the search for a server may yet find a new one in its file.
+  var awaitsPassword: Bool { reason == "PASSWORD_INVALID" && !isFinal }
+
+  var awaitsCredentials: Bool { isTokenExpired || awaitsPassword }
 
   /// Whether the server ended the call because the access token has expired. A new call sends the renewed token.
   var isTokenExpired: Bool { reason == "TOKEN_EXPIRED" }
 
   /// Whether a read may succeed on another server. Includes timeouts, because a hung server returns no error.
-  var mayRetryRead: Bool { isConnectionFailure || code == "DEADLINE_EXCEEDED" }
+  var mayRetryRead: Bool { isConnectionFailure || code == "DEADLINE_EXCEEDED" || awaitsPassword }
 
   /// Whether the connection failed or the server reported itself as unavailable.
   var isConnectionFailure: Bool {

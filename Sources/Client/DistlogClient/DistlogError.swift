@@ -37,6 +37,8 @@ public struct DistlogError: Error, Sendable, Equatable {
   public var retryAfter: Duration?
   /// Whether the records of a failed write may be in the log. If false, none of them is.
   public var isOutcomeUnknown: Bool
+  /// For a refused password: whether the client has stopped waiting for a new one.
+  var isFinal: Bool = false
 
   /// Creates an error, for tests of code that handles errors.
   public init(
@@ -94,7 +96,9 @@ extension DistlogError {
     case "OFFSET_OUT_OF_RANGE": "read from an earlier offset, or wait for new records"
     case "OFFSET_TRUNCATED":
       "skip the deleted records (--on-lost skip), or read from the earliest record; move a cursor there with `cursor set`"
-    case "ACL_DENIED": "the server's access policy has no rule that allows this client to do that"
+    case "ACL_DENIED":
+      error.ruleAdvice
+        ?? "the server's access policy has no rule that allows this client to do that"
     case "DRAINING": "the server is shutting down: try again, or use another server"
     case "CHANGE_OUTCOME_UNKNOWN": "`distlog-client servers` shows whether the change took effect"
     case "DISK_FULL": "nothing was written; try again when the server has free disk space"
@@ -127,11 +131,15 @@ extension DistlogError {
     case "TRANSACTION_OPEN":
       "try again when it has ended; `distlog-client transaction list` shows its age and timeout"
     case "TRANSACTION_NOT_OPEN": "`distlog-client transaction list` shows the open ones"
+    case "PASSWORD_INVALID": "check the user's name and password"
+    case "USER_EXISTS": "`distlog-client user rotate` gives it a new password"
+    case "USER_NOT_FOUND": "`distlog-client user list` shows the users"
     case "TOKEN_EXPIRED": "get a new access token"
     default:
       switch error.code {
       case "UNIMPLEMENTED": "the server does not support this call; it may run an older version"
-      case "UNAUTHENTICATED": "use a certificate or an access token that the server accepts"
+      case "UNAUTHENTICATED":
+        "use a certificate, an access token or a password that the server accepts"
       default: nil
       }
     }

@@ -17,7 +17,7 @@ actor Seeds {
   private let configuration: ClientConfiguration
   private let tls: CurrentTLS
   nonisolated let warnings: Warnings
-  private var token: CurrentToken?
+  private var credentials: ClientCredentials
   nonisolated let eventLoop: any EventLoop
   private var addresses: [ServerAddress]
   private var channels: [ServerAddress: RPCChannel] = [:]
@@ -60,7 +60,7 @@ actor Seeds {
       throw DistlogError(
         .configuration, code: "INVALID_ARGUMENT", reason: "BAD_CERTIFICATE_FILE", "\(error)")
     }
-    if let source = configuration.accessToken { token = try CurrentToken(source) }
+    credentials = try ClientCredentials(configuration)
     self.configuration = configuration
     self.eventLoop = eventLoop
     addresses = configuration.servers
@@ -72,7 +72,7 @@ actor Seeds {
       host: address.host, port: address.port, serverName: configuration.serverName)
     settings.tls = tls.context()
     settings.currentTLS = { [tls] in tls.context() }
-    settings.token = token?.shared
+    settings.token = credentials.token?.shared
     // This client finds the leader itself, which is faster.
     settings.metadata = [("distlog-forward", "never")]
     settings.connectTimeout = min(settings.connectTimeout, configuration.timeout)
@@ -178,7 +178,7 @@ actor Seeds {
     while true {
       guard !isClosed else { throw .closed }
       // Renew the token here and not on the event loop, because this may read a file.
-      token?.renew()
+      credentials.token?.renew()
       let failure: DistlogError
       var wait = pause
       do throws(DistlogError) {
@@ -188,7 +188,7 @@ actor Seeds {
         guard let backoff = backoffs[address], backoff.until > .now else {
           backoffs[address] = nil
           hasAnswered = true
-          if refusal?.failure.isTokenExpired == true { refusal = nil }
+          if refusal?.failure.awaitsCredentials == true { refusal = nil }
           return channel
         }
         leader = nil
@@ -198,7 +198,8 @@ actor Seeds {
         guard !isClosed else { throw .closed }
         if error.origin == .configuration, error.reason == "CLUSTER_MISMATCH" { throw error }
         let isRetryable = error.isTransient && error.reason != "UNKNOWN_HOST"
-        guard retries, hasAnswered || isRetryable else { throw error }
+        let mayRecover: Bool = try credentials.mayRecover(from: error)
+        guard mayRecover || retries && (hasAnswered || isRetryable) else { throw error }
         failure = error
         // There can be no new token before its source is read again.
         if error.isTokenExpired { wait = CurrentToken.maxAge }
@@ -312,11 +313,9 @@ actor Seeds {
   /// Number of known servers besides the one that `any` prefers.
   var others: Int { addresses.count - 1 }
 
-  /// Reports that a request waits for the leader, or for a new access token if the servers refuse the present one.
+  /// Reports that a request waits for the leader, or for new credentials if the servers refuse the present ones.
   func reportWait(upTo longest: Duration) {
-    let isTokenExpired = recentRefusal?.isTokenExpired == true
-    configuration.onWaiting?(
-      isTokenExpired ? .accessToken(file: configuration.accessToken?.file) : .leader, longest)
+    configuration.onWaiting?(credentials.awaited(after: recentRefusal), longest)
   }
 
   // MARK: - Results of requests
@@ -426,6 +425,7 @@ extension Seeds {
     }
     verified[address] = channel.connection
     lists[address] = list
+    credentials.noteAccepted()
     if list.term > leaderTerm, list.servers.contains(where: \.isLeader) {
       // The election is over. Its winner may be a server that has just asked this client to wait for it.
       leaderTerm = list.term

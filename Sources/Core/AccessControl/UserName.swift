@@ -28,7 +28,7 @@ package enum UserName {
   }
 
   /// The name by which the file knows a subject.
-  static func inFile(_ subject: String) -> String {
+  package static func inFile(_ subject: String) -> String {
     guard isMarked(subject) else { return subject }
     return String(decoding: subject.utf8.dropLast(certificateMark.utf8.count), as: UTF8.self)
   }

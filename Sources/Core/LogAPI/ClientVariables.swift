@@ -2,7 +2,8 @@
 package enum ClientVariables {
   /// Those that a context can have.
   package static let ofContext = [
-    "SERVERS", "CA", "CERT", "KEY", "TOKEN_FILE", "SERVER_NAME", "TIMEOUT", "LOG",
+    "SERVERS", "CA", "CERT", "KEY", "TOKEN_FILE", "SERVER_NAME", "TIMEOUT", "LOG", "USER",
+    "PASSWORD_FILE",
   ]
-  package static let all = ofContext + ["CONTEXT", "OUTPUT", "COLOR", "RECORD_JSON"]
+  package static let all = ofContext + ["CONTEXT", "OUTPUT", "COLOR", "RECORD_JSON", "PASSWORD"]
 }

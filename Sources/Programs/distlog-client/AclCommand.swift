@@ -5,9 +5,13 @@ import JSON
 
 struct AclCommand: ParsableCommand {
   static let configuration = CommandConfiguration(
-    commandName: "acl", abstract: "Show who you are, and check what the access rules allow.",
-    discussion: "  distlog-client acl whoami\n  distlog-client acl check produce orders",
-    subcommands: [AclWhoAmICommand.self, AclCheckCommand.self])
+    commandName: "acl", abstract: "Grant, revoke and check access, and show who you are.",
+    discussion:
+      "  distlog-client acl grant user:billing --read orders\n  distlog-client acl whoami\n  distlog-client acl check produce orders",
+    subcommands: [
+      AclGrantCommand.self, AclRevokeCommand.self, AclListCommand.self, AclWhoAmICommand.self,
+      AclCheckCommand.self,
+    ])
 }
 
 struct AclWhoAmICommand: Verb {
@@ -16,7 +20,7 @@ struct AclWhoAmICommand: Verb {
     discussion: """
         distlog-client acl whoami
 
-      The name comes from your access token, or from your certificate if you use no token.
+      The name comes from your user or access token, or else from your certificate.
       """)
 
   @OptionGroup(visibility: ConnectionOptions.visibility) var connection: ConnectionOptions

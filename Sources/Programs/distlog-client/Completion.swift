@@ -1,3 +1,4 @@
+import AccessControl
 import ArgumentParser
 import Dispatch
 import DistlogClient
@@ -8,6 +9,10 @@ enum Completion {
   static let cursors = live { try await $0.cursors().map(\.name) }
   static let groups = live { try await $0.groups().map(\.name) }
   static let transactions: CompletionKind = live { try await $0.transactions().map(\.id) }
+  static let users: CompletionKind = live { try await $0.users().map(\.name) }
+  static let subjects: CompletionKind = live {
+    Set(try await $0.users().map { UserName.prefix + $0.name } + $0.rules().map(\.subject)).sorted()
+  }
   static let servers = live { try await $0.servers().servers.map(\.id) }
   static let contexts = CompletionKind.custom { _, _, _ in (try? Contexts().names()) ?? [] }
 
@@ -37,6 +42,8 @@ enum Completion {
     // Nobody waits longer for a completion.
     configuration.timeout = .seconds(1)
     // A shell may run what is between odd characters, and anybody may have chosen the names.
-    return ((try? await names(DistlogClient(configuration))) ?? []).filter(Contexts.isName)
+    return ((try? await names(DistlogClient(configuration))) ?? []).filter {
+      UserName.isValid(UserName.name(in: $0) ?? $0)
+    }
   }
 }

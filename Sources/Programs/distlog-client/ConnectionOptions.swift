@@ -57,6 +57,17 @@ struct ConnectionOptions: ParsableArguments {
 
   @Option(
     help: ArgumentHelp(
+      "Log in as this user, whatever the certificate says. (DISTLOG_USER)", valueName: "name"))
+  var user: String?
+
+  @Option(
+    help: ArgumentHelp(
+      "A file with the user's password. (DISTLOG_PASSWORD_FILE, or DISTLOG_PASSWORD for the password itself)",
+      valueName: "file"), completion: .file())
+  var passwordFile: String?
+
+  @Option(
+    help: ArgumentHelp(
       "The name to expect in the servers' certificates, if not the host name. (DISTLOG_SERVER_NAME)",
       valueName: "host"))
   var serverName: String?
@@ -109,8 +120,16 @@ struct ConnectionOptions: ParsableArguments {
     let tls = ClientConfiguration.TLSFiles(
       ca: ca, certificate: path(cert ?? environment["CERT"]), key: path(try keyFile(environment)))
     var configuration = ClientConfiguration(servers: try addresses(environment), tls: tls)
-    configuration.accessToken = path(tokenFile ?? environment.tokenFile(forCA: ca)).map(
-      AccessToken.file)
+    let flags: [String: String?] = [
+      "USER": user, "PASSWORD_FILE": passwordFile, "TOKEN_FILE": tokenFile, "CERT": cert,
+    ]
+    let sources: [[String: String]] =
+      [flags.compactMapValues { $0 }] + environment.credentials(forCA: ca)
+    configuration.login = try LoginChoice.login(in: sources)
+    if configuration.login == nil {
+      configuration.accessToken = path(sources.compactMap { $0["TOKEN_FILE"] }.first).map(
+        AccessToken.file)
+    }
     configuration.serverName = serverName ?? environment["SERVER_NAME"]
     if let text = timeout ?? environment["TIMEOUT"] {
       guard let duration = DurationText.parse(text), duration > .zero else {
@@ -126,13 +145,17 @@ struct ConnectionOptions: ParsableArguments {
 
   /// What a context saves: the flags that are given, and the environment's settings for the others. Paths are absolute, so
   /// that the context works in every folder.
-  func settings(_ environment: ProgramEnvironment) -> [String: String] {
+  func settings(_ environment: ProgramEnvironment) throws -> [String: String] {
     var settings: [String: String] = [:]
     for key in Contexts.keys { settings[key] = environment[key] }
     if !servers.isEmpty { settings["SERVERS"] = servers.joined(separator: ",") }
     settings["SERVERS"] = settings["SERVERS"].map { TypedText.words($0).joined(separator: ",") }
     settings["SERVER_NAME"] = serverName ?? settings["SERVER_NAME"]
     settings["TIMEOUT"] = timeout ?? settings["TIMEOUT"]
+    let login: UserLogin? = try configuration(environment).login
+    settings["USER"] = login?.user
+    settings["PASSWORD_FILE"] = login?.file.map { URL(fileURLWithPath: $0).path }
+    if login != nil { settings["TOKEN_FILE"] = nil }
     for (key, flag) in [("CA", ca), ("CERT", cert), ("KEY", key), ("TOKEN_FILE", tokenFile)] {
       settings[key] = (flag ?? settings[key]).map {
         URL(fileURLWithPath: HomePath.expanded($0)).path

@@ -37,7 +37,11 @@ struct ContextSaveCommand: Verb {
   func run(_ context: VerbContext) async throws {
     // Reports missing files and wrong values now, not at the first use.
     _ = try DistlogClient(connection.configuration(context.environment))
-    let settings = connection.settings(context.environment)
+    let settings = try connection.settings(context.environment)
+    if settings["USER"] != nil, settings["PASSWORD_FILE"] == nil {
+      context.notes.warn(
+        "the password is not saved: keep DISTLOG_PASSWORD set, or save a --password-file")
+    }
     let contexts = try Contexts()
     try contexts.save(name, settings)
     try contexts.use(name)

@@ -19,7 +19,7 @@ struct DistlogClientCommand: ParsableCommand {
       ServersCommand.self, ClusterCommand.self, LogCommand.self, CursorCommand.self,
       GroupCommand.self, TransactionCommand.self, BackupCommand.self, BucketCommand.self,
       BenchCommand.self, ContextCommand.self,
-      AclCommand.self, VersionCommand.self,
+      UserCommand.self, AclCommand.self, VersionCommand.self,
       DoctorCommand.self, CertCommand.self, TokenCommand.self, ConnectionCommand.self,
       ExitCodesCommand.self, CompletionCommand.self,
     ])

@@ -13,7 +13,7 @@ struct DoctorCommand: Verb {
         distlog-client doctor
         distlog-client doctor localhost:8400
 
-      Checks the local certificate and token files, DNS, the port, TLS, the access rules, whether the cluster accepts \
+      Checks the local certificate, token and password files, DNS, the port, TLS, the access rules, whether the cluster accepts \
       writes, and the addresses that servers advertise. Writes nothing to the log. Exits with the code of the first step \
       that fails: 69, 76, 77 or 78; or 10 if writes have stopped, or if a server is down while others are up.
       """)
@@ -48,7 +48,9 @@ struct DoctorCommand: Verb {
       return report.fail("settings", ProgramFailure(reporting: error))
     }
     report.ok("settings", "CA \(configuration.tls.ca)")
-    guard checkFiles(configuration, &report), checkToken(configuration, &report) else { return }
+    guard checkFiles(configuration, &report), checkToken(configuration, &report),
+      checkLogin(configuration, &report)
+    else { return }
     let reached = configuration.servers.filter { reach($0, configuration, &report) }
     guard !reached.isEmpty else { return }
     await talk(configuration, reached, log: log, &report)
@@ -63,7 +65,7 @@ struct DoctorCommand: Verb {
         ca: configuration.tls.ca, certificate: configuration.tls.certificate,
         key: configuration.tls.key)
       guard let path = configuration.tls.certificate else {
-        if configuration.accessToken == nil {
+        if configuration.accessToken == nil, configuration.login == nil {
           report.warn(
             "client certificate", "none is set: servers usually require one (--cert, --key)")
         }
@@ -105,6 +107,20 @@ struct DoctorCommand: Verb {
       return true
     } catch {
       report.fail("access token", ProgramFailure(error))
+      return false
+    }
+  }
+
+  private func checkLogin(_ configuration: ClientConfiguration, _ report: inout DoctorReport)
+    -> Bool
+  {
+    guard let login = configuration.login else { return true }
+    do throws(DistlogError) {
+      _ = try login.credentials()
+      report.ok("user", "\(login.user), with the password in \(login.file ?? "DISTLOG_PASSWORD")")
+      return true
+    } catch {
+      report.fail("user", ProgramFailure(error))
       return false
     }
   }
@@ -164,7 +180,8 @@ struct DoctorCommand: Verb {
         if error.code == "DEADLINE_EXCEEDED" {
           failure.message = "\(server) accepts connections but does not answer"
         }
-        report.fail("TLS, HTTP/2 and gRPC", failure)
+        report.fail(
+          error.reason == "PASSWORD_INVALID" ? "password" : "TLS, HTTP/2 and gRPC", failure)
       }
     }
     guard let (client, list) = found else { return }
@@ -230,7 +247,11 @@ struct DoctorCommand: Verb {
     guard allowed.isEmpty, let refused else {
       return report.ok("access rules", "allowed: \(allowed.joined(separator: ", "))")
     }
-    report.fail("access rules", ProgramFailure(refused))
+    var failure = ProgramFailure(refused)
+    if log.isEmpty {
+      failure.hint = "--log NAME checks another log. For this one, " + (failure.hint ?? "")
+    }
+    report.fail("access rules", failure)
   }
 
   private func checkAdvertised(

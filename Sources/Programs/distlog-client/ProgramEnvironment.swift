@@ -12,14 +12,17 @@ struct ProgramEnvironment: Sendable {
 
   subscript(name: String) -> String? { named[name] ?? variable(name) ?? current[name] }
 
-  /// The file with the access token for servers of this CA. A context's token is only for the CA of the same context.
-  func tokenFile(forCA ca: String) -> String? {
-    func token(of context: [String: String]) -> String? {
+  /// The sources of credentials for servers of this CA, by precedence. A context's token or password is only for the CA of
+  /// the same context.
+  func credentials(forCA ca: String) -> [[String: String]] {
+    func own(_ context: [String: String]) -> [String: String] {
       let path = URL(fileURLWithPath: ca).path
-      return context["CA"].map({ HomePath.expanded($0) }) ?? path == path
-        ? context["TOKEN_FILE"] : nil
+      let isForCA: Bool = context["CA"].map({ HomePath.expanded($0) }) ?? path == path
+      return context.filter { isForCA || $0.key == "CERT" || $0.key == "USER" }
     }
-    return token(of: named) ?? variable("TOKEN_FILE") ?? token(of: current)
+    var variables: [String: String] = [:]
+    for name in Contexts.keys + ["PASSWORD"] { variables[name] = variable(name) }
+    return [own(named), variables, own(current)]
   }
 
   private func variable(_ name: String) -> String? {
@@ -47,7 +50,7 @@ struct ProgramEnvironment: Sendable {
 
   /// The variables that take precedence over the context in use.
   var overriding: [String] {
-    Contexts.keys.filter { variable($0) != nil }.map { "DISTLOG_" + $0 }
+    (Contexts.keys + ["PASSWORD"]).filter { variable($0) != nil }.map { "DISTLOG_" + $0 }
   }
 
   /// Whether NO_COLOR is set (https://no-color.org).

@@ -11,8 +11,9 @@ from .reading import Batch
 from .status import AccessDecision, BucketStatus, BucketVerification, Checksum, ClusterStatus, Identity
 from .transactions import OpenTransaction
 from .types import NULL, Acknowledgement, Append, Cursor, DistlogError, Gap, PartitionOffset, Record, Server, Tail
+from .users import AccessUpdate, Rule, UserInfo, random_password
 
-__all__ = ["NULL", "AccessDecision", "Acknowledgement", "Append", "Batch", "BucketStatus", "BucketVerification", "Checksum",
-           "Client", "ClusterStatus", "Cursor", "DistlogError", "Gap", "GroupInfo", "HandlerTimeout", "Identity", "LogInfo",
-           "Member", "NeverRetry", "OpenTransaction", "PartitionOffset", "Producer", "Record", "RetryAfter", "Server", "Tail",
-           "Work", "aio"]
+__all__ = ["NULL", "AccessDecision", "AccessUpdate", "Acknowledgement", "Append", "Batch", "BucketStatus", "BucketVerification",
+           "Checksum", "Client", "ClusterStatus", "Cursor", "DistlogError", "Gap", "GroupInfo", "HandlerTimeout", "Identity",
+           "LogInfo", "Member", "NeverRetry", "OpenTransaction", "PartitionOffset", "Producer", "Record", "RetryAfter", "Rule",
+           "Server", "Tail", "UserInfo", "Work", "aio", "random_password"]

@@ -130,7 +130,7 @@ class AdministrationCalls:
         return status_of(await self._cluster.call("/log.v1.Cluster/DiscardRestorePoint", wait=_STORE_WAIT, name=name))
 
     async def who_am_i(self) -> Identity:
-        """Who this client is, by its token or certificate."""
+        """Who this client is, by its password, token or certificate."""
         answer = await self._cluster.call("/log.v1.Access/WhoAmI")
         return copy_of(Identity, answer, roles=list(answer.roles))
 

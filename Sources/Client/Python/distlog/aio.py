@@ -33,6 +33,7 @@ from .reading import Batch, Read, ReadOptions, follow, locate, locate_in_topic
 from .settings import Settings
 from .transactions import TransactionCalls
 from .types import Acknowledgement, Append, Cursor, DistlogError, Gap, OnLost, Record, Server as Server, Start, Stop, message_of
+from .users import UserCalls
 
 if TYPE_CHECKING:
     from typing_extensions import Unpack
@@ -41,7 +42,7 @@ _MAX_PRODUCE_CALLS = 64  # at the same time; each needs a producer id
 _log = logging.getLogger("distlog")
 
 
-class Client(LogCalls, GroupCalls, TransactionCalls, AdministrationCalls):
+class Client(LogCalls, GroupCalls, TransactionCalls, UserCalls, AdministrationCalls):
     """A client of one cluster. Goes on at another server when one fails. Can be shared by any number of tasks.
 
     `servers` is a list of host:port, separated by commas, or its parts; others are learned from them. What is not given
@@ -50,14 +51,16 @@ class Client(LogCalls, GroupCalls, TransactionCalls, AdministrationCalls):
     `timeout`: how long a request may fail, in seconds, before the application gets the error; 30 by default.
     Until a server has answered for the first time, the limit is 5 seconds at most.
     `log`: the log of calls that name none. `tracing`: whether written records get the current OpenTelemetry context.
+    `user` logs in with `password`, or with `password_file`, which may be replaced while the client runs.
     """
 
     def __init__(self, servers: str | Sequence[str] = "", *, ca: str = "", cert: str = "", key: str = "",
                  token_file: str = "", server_name: str = "", log: str | None = None, timeout: float | None = None,
-                 token: str = "", tracing: bool = False) -> None:
+                 token: str = "", tracing: bool = False, user: str = "", password: str = "", password_file: str = "") -> None:
         forks.check_grpc()
         settings = Settings(SERVERS=servers if isinstance(servers, str) else ",".join(servers), CA=ca, CERT=cert, KEY=key,
-                            TOKEN=token, TOKEN_FILE=token_file, SERVER_NAME=server_name, LOG=log or "")
+                            TOKEN=token, TOKEN_FILE=token_file, SERVER_NAME=server_name, LOG=log or "",
+                            USER=user, PASSWORD=password, PASSWORD_FILE=password_file)
         if log == "":
             _log.warning('`log` is empty, so the log "%s" is used', settings.log or "default")
         if timeout is not None:

@@ -21,6 +21,9 @@ class ClientOptions(TypedDict, total=False):
     key: str
     token: str
     token_file: str
+    user: str
+    password: str
+    password_file: str
     server_name: str
     log: str | None
     timeout: float | None

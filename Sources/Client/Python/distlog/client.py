@@ -180,6 +180,13 @@ class Client:
     logs = blocking.call(aio.Client.logs)
     transactions = blocking.call(aio.Client.transactions)
     abort_transaction = blocking.call(aio.Client.abort_transaction)
+    create_user = blocking.call(aio.Client.create_user)
+    rotate_password = blocking.call(aio.Client.rotate_password)
+    delete_user = blocking.call(aio.Client.delete_user)
+    users = blocking.call(aio.Client.users)
+    grant = blocking.call(aio.Client.grant)
+    revoke = blocking.call(aio.Client.revoke)
+    rules = blocking.call(aio.Client.rules)
 
     create_group = blocking.call(aio.Client.create_group)
     describe_group = blocking.call(aio.Client.describe_group)

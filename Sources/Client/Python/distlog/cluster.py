@@ -25,18 +25,20 @@ trace_metadata: contextvars.ContextVar[Sequence[tuple[str, str]]] = contextvars.
 # After these, the same request may succeed later, or at another server.
 _TEMPORARY = (grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.DEADLINE_EXCEEDED, grpc.StatusCode.ABORTED,
               grpc.StatusCode.CANCELLED, grpc.StatusCode.UNKNOWN, grpc.StatusCode.INTERNAL)
-_TEMPORARY_REASONS = ("RATE_LIMITED", "DISK_FULL", "TOO_MANY_FILES", "TOKEN_EXPIRED", "CONSUMER_STALLED", "TRANSACTION_OPEN")
+_TEMPORARY_REASONS = ("RATE_LIMITED", "DISK_FULL", "TOO_MANY_FILES", "TOKEN_EXPIRED", "CONSUMER_STALLED", "TRANSACTION_OPEN",
+                      "PASSWORD_INVALID")
 _NOTHING_CHANGED = ("NOT_LEADER", "NO_LEADER", "NOT_READY", "NOT_MEMBER", "DRAINING", "UNREACHABLE", "CLUSTER_MISMATCH",
                     *_TEMPORARY_REASONS)
 # Timeout in seconds of the first attempt of a request that may be repeated: its server may hang. Doubled each time.
 _FIRST_ATTEMPT = 0.7
 _FIRST_QUESTION = 0.5  # the same for the question who leads
 _FIRST_CONTACT = 5  # seconds until the first answer of any server
+_REFUSAL_DELAY = 2  # seconds within which a server refuses a wrong password
 _CONNECTING = (grpc.ChannelConnectivity.IDLE, grpc.ChannelConnectivity.CONNECTING)
 
 
 def is_temporary(error: DistlogError) -> bool:
-    return error.code in _TEMPORARY or error.reason in _TEMPORARY_REASONS
+    return error.code in _TEMPORARY or error.reason in _TEMPORARY_REASONS and not error._is_final
 
 
 def leaves_doubt(error: DistlogError) -> bool:
@@ -68,6 +70,7 @@ class Cluster:
         self._channels = Channels(settings)
         self._token = ""  # the last one in the token file
         self._id = ""
+        self._refusal: DistlogError | None = None  # of the password, during the latest survey
         self._instance = ""  # tells apart copies that were restored with the same cluster id
         self._leader = ""  # empty: asked for before the next call
         self._last_leader = ""
@@ -93,13 +96,26 @@ class Cluster:
                 raise DistlogError(grpc.StatusCode.UNAVAILABLE, "UNREACHABLE", f"no connection to {server} within {connect:.1f} s")
             await asyncio.sleep(0.005)
         began = time.monotonic()
+        login = self.settings.login
+        if login and login.refused_since is not None:
+            timeout += _REFUSAL_DELAY
         try:
             response = await self.start(server, path, request, timeout)
         except grpc.aio.AioRpcError as error:
-            raise DistlogError.of(error, server) from None
+            raise self.noting(DistlogError.of(error, server)) from None
+        if login:
+            login.refused_since = None
         if pace:
             pace.took(min(time.monotonic() - began, connect))
         return response
+
+    def noting(self, error: DistlogError) -> DistlogError:
+        """Makes the refusal of a password final if that has never worked, is not from a file, or was not replaced in time."""
+        if error.reason == "PASSWORD_INVALID" and (login := self.settings.login):
+            error._is_final = not (login.awaits_replacement(self.settings.timeout) and self._id)
+            error.args = (f'{error}; check the user "{login.user}" and its password',)
+            self._refusal = error
+        return error
 
     def start(self, server: str, path: str, request: Any, timeout: float | None = None) -> Any:
         """Starts one call: with a timeout a unary one, otherwise a stream of responses."""
@@ -122,7 +138,9 @@ class Cluster:
     def _metadata(self) -> tuple[tuple[str, str], ...]:
         metadata = [("distlog-cluster", self._id)] if self._id else []
         metadata += trace_metadata.get()
-        if self.settings.token:
+        if self.settings.login:
+            metadata.append(("authorization", self.settings.login.header()))
+        elif self.settings.token:
             metadata.append(("authorization", f"Bearer {self.settings.token}"))
         elif self.settings.token_file:  # read for each call: the token may have been renewed
             # `issue-token > file` leaves the file empty until the new token is there.
@@ -164,13 +182,13 @@ class Cluster:
                 if brief == rest:
                     raise failure
                 attempt, pace = rest, None  # one long wait: many short ones could each find a newer transaction
-            elif is_temporary(failure):
+            elif is_temporary(failure) and failure.reason != "PASSWORD_INVALID":
                 self._leader = ""
             is_certain = failure.reason in _NOTHING_CHANGED
             # What this attempt says is not true of an earlier one without a response.
             is_in_doubt = is_in_doubt or is_temporary(failure) and not is_certain
             failure.is_outcome_unknown = failure.is_outcome_unknown or is_in_doubt
-            is_harmless = repeats and is_temporary(failure) or is_certain
+            is_harmless = repeats and is_temporary(failure) or is_certain and not failure._is_final
             if not is_harmless or time.monotonic() + 0.1 > limit:
                 raise failure
             await asyncio.sleep(0.05)
@@ -210,6 +228,8 @@ class Cluster:
         answering = []
         first = {} if self._id else await self._survey()
         if not self._id and not first:
+            if self._refusal:
+                raise self._refusal
             return self._after(failed)[0]
         began, limit = time.monotonic(), self._question_pace.limit
         queue = sorted(self._after(failed), key=lambda server: server not in first)
@@ -246,6 +266,7 @@ class Cluster:
     async def _survey(self) -> dict[str, Any]:
         """Asks all given servers at once, which must be of one cluster. Returns their answers."""
         began, timeout = time.monotonic(), min(self.settings.timeout, _FIRST_CONTACT)
+        self._refusal = None
         questions = {server: asyncio.create_task(self._ask(server, timeout)) for server in dict.fromkeys(self.settings.servers)}
 
         def answered() -> dict[str, Any]:

@@ -13,7 +13,7 @@ from typing import TYPE_CHECKING, Any
 
 import grpc
 
-from . import forks, topics
+from . import denials, forks, topics
 from .cluster import Cluster, in_doubt
 from .futures import AsyncOffsetFuture
 from .messages import message
@@ -70,7 +70,7 @@ class Writer:
                 if self._name:  # a new epoch could displace a later producer of this name
                     raise DistlogError(grpc.StatusCode.FAILED_PRECONDITION, "PRODUCER_UNKNOWN",
                                        f'the producer "{self._name}" has lost its id, and another may have replaced it')
-                await self.identify()
+                await self.identify(appends[0].log)
             # The id is used again only if the outcome is known. Otherwise new records could be taken for a repetition.
             identity, self._identity = self._identity, None
             first = appends[0]
@@ -92,11 +92,15 @@ class Writer:
             self._identity, self._sequence = identity, self._sequence + sum(len(each.records) for each in appends)
             return response
 
-    async def identify(self) -> None:
+    async def identify(self, log: str) -> None:
         try:
             self._identity, self._sequence = await self._cluster.call("/log.v1.Producers/InitProducer", name=self._name), 0
         except DistlogError as error:
             error.is_outcome_unknown = False  # no record was sent
+            if error.reason == "ACL_DENIED" and "subject" in error.metadata:  # the request has named no log
+                details: dict[str, str] = dict(error.metadata, object=log.partition("@")[0])
+                text: str = f"{details['subject'] or 'a certificate without a name'} not permitted to produce to {details['object']}"
+                raise DistlogError(error.code, error.reason, text + denials.advice(details), details) from None
             raise
 
 
@@ -190,7 +194,7 @@ class Producer:
         writer = Writer(self._client._cluster, self._name)
         try:
             if self._name:
-                await writer.identify()
+                await writer.identify(self._to["log"])
                 self._awaits_name = False
                 self._ended.set()
             may_stream, pipeline = False, None

@@ -215,6 +215,7 @@ async def follow(cluster: Cluster, request: Any) -> AsyncGenerator[Any, None]:
                 return
             continue
         except DistlogError as error:
+            cluster.noting(error)
             if error.reason == "NOT_READY" and "object" in error.metadata:
                 heard = unreadable.setdefault(error.metadata["object"], heard)
             rest = heard + cluster.settings.timeout - time.monotonic()

@@ -8,6 +8,7 @@ import re
 
 from . import typed_text
 from .credentials import Certificates
+from .login import Login, chosen_login
 
 
 class Settings:
@@ -26,9 +27,14 @@ class Settings:
         ca = setting("CA")
         if not ca:
             raise ValueError("no CA certificate to verify the servers with: give `ca`, or set DISTLOG_CA")
-        # A context's token is only for the CA of the same context.
+        # A context's token or password is only for the CA of the same context.
         if os.path.abspath(context.get("CA", ca)) != os.path.abspath(ca):
             context.pop("TOKEN_FILE", None)
+            context.pop("PASSWORD_FILE", None)
+        if "PASSWORD" in context:
+            raise ValueError("a context holds no password: name a file with PASSWORD_FILE=, or set DISTLOG_PASSWORD")
+        variables.pop("TOKEN", None)  # only an argument
+        self.login: Login | None = chosen_login(sources)
         self.certificates = Certificates(ca, setting("CERT"), setting("KEY"))
         self.servers = [_address(text) for text in typed_text.addresses(setting("SERVERS") or "localhost:8400")]
         self.token_file, self.server_name, self.log = setting("TOKEN_FILE"), setting("SERVER_NAME"), setting("LOG")

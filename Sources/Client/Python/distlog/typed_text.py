@@ -7,7 +7,7 @@ import os
 import pathlib
 import re
 
-PATHS = ("CA", "CERT", "KEY", "TOKEN_FILE")
+PATHS = ("CA", "CERT", "KEY", "TOKEN_FILE", "PASSWORD_FILE")
 
 _UNITS = {"ns nsec nanosecond nanoseconds": 1e-9, "us \u00b5s \u03bcs usec microsecond microseconds": 1e-6,
           "ms msec millisecond milliseconds": 1e-3, "s sec secs second seconds": 1, "m min mins minute minutes": 60,

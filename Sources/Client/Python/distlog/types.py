@@ -10,6 +10,7 @@ from typing import Any, Literal, Union
 
 import grpc
 
+from . import denials
 from .messages import message
 
 
@@ -166,6 +167,8 @@ class DistlogError(Exception):
     After a failed write, `is_outcome_unknown` says whether the records may be in the log nevertheless.
     """
 
+    _is_final: bool = False  # for a refused password: the client waits for no new one
+
     def __init__(self, code: grpc.StatusCode, reason: str, text: str, metadata: Mapping[str, str] = {}) -> None:
         super().__init__(f"{reason or code.name}: {text}")
         self.code = code
@@ -188,6 +191,8 @@ class DistlogError(Exception):
                         info = _ErrorInfo.FromString(detail.value)
                         reason, metadata = info.reason, info.metadata
         details = error.details() or ""
+        if reason == "ACL_DENIED":
+            details += denials.advice(metadata)
         if not reason and "failed to connect" in details.lower():
             reason = "UNREACHABLE"  # the request was not sent
             if "TSI_DATA_CORRUPTED" in details:

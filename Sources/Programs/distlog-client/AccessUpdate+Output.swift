@@ -1,0 +1,39 @@
+import ClientProgram
+import DistlogClient
+import JSON
+
+extension AccessUpdate {
+  var json: JSONObject {
+    var object = JSONObject()
+    object.set("granted", granted)
+    object.set("revoked", revoked)
+    object.set("unconfirmed", unconfirmed)
+    return object
+  }
+
+  func requireConfirmation() throws(ProgramFailure) {
+    guard !unconfirmed.isEmpty else { return }
+    var failure = ProgramFailure(
+      .unhealthy, code: "UNCONFIRMED",
+      "the change is stored, but may not be in force on \(unconfirmed.joined(separator: ", "))",
+      hint: "a server applies it when it catches up; stop one that is cut off and still has clients"
+    )
+    failure.metadata["servers"] = unconfirmed.joined(separator: ",")
+    throw failure
+  }
+}
+
+extension ACLRule {
+  var text: String { "\(denies ? "deny " : "")\(action) on \(object)" }
+
+  var json: JSONObject {
+    var json = JSONObject()
+    json.set("subject", subject)
+    json.set("action", action)
+    json.set("object", object)
+    json.set("denies", denies)
+    return json
+  }
+
+  static func counted(_ count: Int) -> String { "\(count) \(count == 1 ? "rule" : "rules")" }
+}
