@@ -1,0 +1,30 @@
+import ClusterProtocol
+import LogState
+import Testing
+
+struct AccessTableTests {
+  private func edit(_ bits: UInt32, key: [UInt8]) -> AccessChange {
+    var (change, verifier) = (AccessChange(.edit, of: "user:a"), PasswordVerifier())
+    (verifier.hashBits, verifier.storedKey) = (bits, key)
+    (change.verifiers, change.granted) = ([verifier], [StoredRule(object: "x", action: "read")])
+    return change
+  }
+
+  @Test func `a user that loses its last verifier loses its rules`() {
+    var table = AccessTable()
+    for change in [edit(256, key: [1]), edit(512, key: [2]), edit(256, key: [3])] { table.apply(change, at: 1) }
+    #expect(table["user:a"]?.verifiers.map(\.storedKey) == [[3], [2]])
+    table.apply(edit(256, key: []), at: 2)
+    #expect([table.userCount, table.ruleCount] == [1, 1])
+    table.apply(edit(512, key: []), at: 3)
+    #expect([table.userCount, table.ruleCount, table.all.count] == [0, 0, 0])
+  }
+
+  @Test func `subjects that look alike are different`() {
+    var (table, change) = (AccessTable(), edit(256, key: []))
+    change.subject = "\u{E9}"
+    table.apply(change, at: 1)
+    #expect(table["\u{E9}"] != nil)
+    #expect(table["e\u{301}"] == nil)
+  }
+}
