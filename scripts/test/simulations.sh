@@ -19,11 +19,13 @@ if [ "${2:-}" != long ]; then
   simulate --seconds 8 --nodes 3 --seed 13 --seeds 1 --profile bucket # a snapshot skips evicted entries
   simulate --seconds 10 --seeds 10 --profile prefix
   simulate --seconds 10 --seed 1000000000 --seeds 4 # from this seed on, followers waive commit notices
+  for profile in trims space bucket; do simulate --seconds 10 --seed 1800000000 --seeds 2 --profile $profile; done # and users change
   exit
 fi
 
 simulate --seconds 20 --seeds 500
 simulate --seconds 20 --seed 1000000000 --seeds 100
+simulate --seconds 20 --seed 1800000000 --seeds 100
 simulate --seconds 20 --seeds 20 --profile history
 simulate --seconds 20 --seeds 60 --profile groups
 simulate --seconds 20 --seeds 20 --profile producers

@@ -17,6 +17,7 @@ struct EventQueue {
     case consumer(Int)
     /// A client commits a position to the cursor. `isSecond`: right after another one.
     case cursor(isSecond: Bool)
+    case users(isSecond: Bool)
     case namedLogs
     case sequences
     case group

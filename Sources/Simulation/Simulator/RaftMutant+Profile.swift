@@ -67,8 +67,9 @@ extension MutantName {
       .stateAheadCountsAsApplied, .reserveIgnoresState:
       .space
     case .forwardsAgain: .net
-    case .sequencesJudgedByApplied, .snapshotWithoutSequences, .snapshotWithoutUsers,
-      .usersJudgedByApplied, .sequencesForgottenEarly,
+    case .snapshotWithoutUsers: .trims
+    case .usersJudgedByApplied: .calm
+    case .sequencesJudgedByApplied, .snapshotWithoutSequences, .sequencesForgottenEarly,
       .refusesRememberedRepeat, .sequenceErrorAfterRefusal, .anyBatchSetsSequence:
       .producers
     case .groupIgnoresEpoch, .groupIgnoresStart, .groupRepeatAppends, .groupSkipsOnTakeover: .groups

@@ -30,6 +30,7 @@ struct Replay {
   private var sequences = ReplayedSequences()
   private var group = ReplayedGroup()
   private var kafkaGroup = ReplayedKafkaGroup()
+  private(set) var users: ReplayedUsers = .init()
   /// Whether the members come from an entry. If not, they are the initial members.
   private(set) var hasMembers = false
 
@@ -42,6 +43,7 @@ struct Replay {
     let changes: LogChanges = decoded.logs
     logs.applyTransactions(in: decoded)
     manifest = changes.bucket?.manifest ?? manifest
+    if let access = changes.access { users.apply(access) }
     for change in changes.groups where change.name == GroupJob.name { group.apply(change) }
     for change in changes.sequences { sequences.apply(change) }
     for change in changes.changes where change.deletes { sequences.removeAll(of: change.log) }
@@ -118,6 +120,7 @@ struct Replay {
     guard group.matches(state.groups[GroupJob.name]) else { return "the consumer group differs" }
     guard kafkaGroup.matches(state) else { return "the group of Kafka clients differs" }
     guard sequences.matches(state.sequences) else { return "the batches of Kafka producers differ" }
+    guard users.matches(state.access) else { return "the users or stored rules differ" }
     let table = state.producers.producers
     guard table.count == producers.count else {
       return "it has \(table.count) producers, not \(producers.count)"

@@ -121,6 +121,7 @@ package struct Simulation {
       queue.add(.consumer(consumer), at: 1_000_000_000 * UInt64(consumer + 1))
     }
     queue.add(.cursor(isSecond: false), at: 1_000_000_000)
+    if hasUsers { queue.add(.users(isSecond: false), at: 500_000_000) }
     if hasNamedLogs { queue.add(.namedLogs, at: 1_000_000_000) }
     if group != nil { queue.add(.group, at: 500_000_000) }
     startKafkaConsumers()
@@ -209,6 +210,7 @@ package struct Simulation {
     case .group: useGroup()
     case .topics: useTopics()
     case .keyedLogs: useKeyedLogs()
+    case .users(let isSecond): changeUsers(isSecond: isSecond)
     case .transactions: useTransactions()
     case .bucketTick: tickBucket()
     case .bucket(let node, let incarnation, let event): handle(event, node, incarnation)

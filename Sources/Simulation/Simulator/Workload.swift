@@ -1,3 +1,4 @@
+import ClusterProtocol
 import LogState
 import Raft
 import CommitLog
@@ -48,6 +49,7 @@ struct Workload {
     /// A command for `SequenceClients`.
     case sequences
     case cursor(CursorChange)
+    case users([AccessChange])
     indirect case group(WorkerPool.Message)
     indirect case kafkaGroup(KafkaConsumers.Call)
     /// A command of `TopicClients`, with its number.
@@ -241,6 +243,7 @@ extension Simulation {
       named.stamp = ProducerStamp(id: id, epoch: epoch, sequence: 0)
     case .sequences?: if case .producer(let id, _) = outcome { sequences?.addClient(id: id) }
     case .cursor(let change)?: committedCursor(change, outcome)
+    case .users(let changes)?: changedUsers(changes, outcome)
     case .group(let message)?: group?.answered(message, outcome, at: now)
     case .kafkaGroup(let call)?: answered(call, outcome)
     case .transaction(let call)?: answered(call, outcome)
@@ -351,7 +354,7 @@ extension Simulation {
     case .initProducer(let producer), .again(let producer, _):
       changeTarget(producer)
       answered(producer)
-    case .read, .change, .moveStart, .cursor, .initNamedProducer, .sequences, .group, .kafkaGroup,
+    case .read, .change, .moveStart, .cursor, .users, .initNamedProducer, .sequences, .group, .kafkaGroup,
       .topics, .transaction:
       break
     }
