@@ -198,7 +198,7 @@ package final class RaftEndpoint: Sendable {
     guard !isPeer(call.connection) else { return nil }
     return Status(
       .permissionDenied,
-      "the certificate name \"\(peerName(call.connection) ?? "")\" is not in tls.peerNames",
+      "the certificate name \"\(peerName(call.connection) ?? "")\" is not in tls.peerNames, or the certificate is for clients only",
       reason: "ACL_DENIED", metadata: [("action", "peer")])
   }
 

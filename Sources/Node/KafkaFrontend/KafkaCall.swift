@@ -7,6 +7,7 @@ import LogOperations
 import NIOCore
 import RPC
 import Serving
+import TLS
 
 /// A request from its start to its answer. Confined to the event loop of its connection.
 ///
@@ -94,6 +95,7 @@ class AnyKafkaCall {
   var callerName: String { connection.callerName }
   /// The port on which the request arrived.
   var localPort: Int { connection.localPort }
+  var externalHosts: ExternalHosts? { connection.tls?.externalHosts }
 
   var roundTrip: TimeAmount { connection.roundTrip }
   var connectionStamp: ConnectionStamp { connection.stamp }

@@ -86,7 +86,6 @@ def clients_outside_follow_external_names(workspace):
     for node in cluster.nodes:
         node.flags += [f"--listen=0.0.0.0:{node.port}", f"--advertise-rpc={node.address}",
                        f"--listen-kafka=0.0.0.0:{node.kafka_port}", f"--listen-http=0.0.0.0:{node.http_port}"]
-        node.flags += [f"--advertise-kafka={names[node]}:{node.kafka_port}"]
     cluster.start_without_timeouts().await_brokers()
     leader = cluster.leader()
     follower = next(node for node in cluster.nodes if node is not leader)
@@ -106,6 +105,8 @@ def clients_outside_follow_external_names(workspace):
     equal(outside.run(*kcat, "-C", "-e").split(), ["swift", "python", "kafka", "http"])
     outside.run(client, "cluster", "verify", env=variables)  # connects to each server
 
+    with cluster.raw(follower) as inside:
+        equal({broker.host for broker in inside.ask("Metadata", topics=[]).brokers}, {"127.0.0.1"})
     trusting = workspace.certificate("root")
     trusting.ca = ca
     public = {f"{name}:{node.port}" for node, name in names.items()}

@@ -3,6 +3,7 @@ import GroupAccess
 import KafkaWire
 import NIOCore
 import Raft
+import TLS
 
 /// The cluster as Kafka's clients see it. Every member is a replica of every partition.
 struct BrokerList: Sendable {
@@ -21,7 +22,11 @@ struct BrokerList: Sendable {
   private var offline: [Int32] = []
 
   /// - Parameter advertised: this server's address, which may be newer than the replicated one.
-  init(_ status: RaftStatus, own: NodeID, advertised: (host: String, port: Int)) {
+  /// - Parameter external: the names by which the client knows the servers, if it is outside their network.
+  init(
+    _ status: RaftStatus, own: NodeID, advertised: (host: String, port: Int),
+    external: ExternalHosts?
+  ) {
     let now = Instant(nanoseconds: NIODeadline.now().uptimeNanoseconds)
     // A server that is cut off must not make its clients forget the others.
     let listsAll: Bool =
@@ -36,8 +41,9 @@ struct BrokerList: Sendable {
       guard isUp || listsAll,
         let (host, port) = member.id == own ? advertised : Self.split(member.kafkaAddress)
       else { continue }
+      let name: String = external?.host(of: member.name) ?? host
       brokers.append(
-        .init { ($0.nodeId, $0.host, $0.port) = (number, host, Int32(clamping: port)) })
+        .init { ($0.nodeId, $0.host, $0.port) = (number, name, Int32(clamping: port)) })
       if member.id == status.leader { (leader, term) = (brokers.last, status.term) }
     }
   }

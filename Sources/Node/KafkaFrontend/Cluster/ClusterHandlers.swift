@@ -189,6 +189,6 @@ final class ClusterHandlers {
     let (runner, (host, port)) = (loop.core.runner, loop.configuration.advertised)
     return BrokerList(
       runner.status, own: loop.ownID,
-      advertised: (host, port == 0 ? call.localPort : port))
+      advertised: (host, port == 0 ? call.localPort : port), external: call.externalHosts)
   }
 }

@@ -39,7 +39,7 @@ final class KafkaConnection: ChannelDuplexHandler {
   /// As the kernel has measured it in the TCP handshake.
   private(set) var roundTrip: TimeAmount = .zero
   private let connected = NIODeadline.now()
-  private let tls: TLSSession?
+  let tls: TLSSession?
   private var context: ChannelHandlerContext?
   private var phase = Phase.serving
   /// The transactional id of the last AddOffsetsToTxn.
