@@ -10383,7 +10383,7 @@ const ProtobufCMessageDescriptor raft__v1__suspect_record__descriptor =
   (ProtobufCMessageInit) raft__v1__suspect_record__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCEnumValue raft__v1__message_kind__enum_values_by_number[14] =
+static const ProtobufCEnumValue raft__v1__message_kind__enum_values_by_number[15] =
 {
   { "MESSAGE_KIND_UNSPECIFIED", "RAFT__V1__MESSAGE_KIND__MESSAGE_KIND_UNSPECIFIED", 0 },
   { "MESSAGE_KIND_PRE_VOTE", "RAFT__V1__MESSAGE_KIND__MESSAGE_KIND_PRE_VOTE", 1 },
@@ -10399,14 +10399,16 @@ static const ProtobufCEnumValue raft__v1__message_kind__enum_values_by_number[14
   { "MESSAGE_KIND_READ_INDEX_ANSWER", "RAFT__V1__MESSAGE_KIND__MESSAGE_KIND_READ_INDEX_ANSWER", 11 },
   { "MESSAGE_KIND_IMAGE", "RAFT__V1__MESSAGE_KIND__MESSAGE_KIND_IMAGE", 12 },
   { "MESSAGE_KIND_IMAGE_ANSWER", "RAFT__V1__MESSAGE_KIND__MESSAGE_KIND_IMAGE_ANSWER", 13 },
+  { "MESSAGE_KIND_ECHO", "RAFT__V1__MESSAGE_KIND__MESSAGE_KIND_ECHO", 14 },
 };
 static const ProtobufCIntRange raft__v1__message_kind__value_ranges[] = {
-{0, 0},{0, 14}
+{0, 0},{0, 15}
 };
-static const ProtobufCEnumValueIndex raft__v1__message_kind__enum_values_by_name[14] =
+static const ProtobufCEnumValueIndex raft__v1__message_kind__enum_values_by_name[15] =
 {
   { "MESSAGE_KIND_APPEND", 5 },
   { "MESSAGE_KIND_APPEND_ANSWER", 6 },
+  { "MESSAGE_KIND_ECHO", 14 },
   { "MESSAGE_KIND_HEARTBEAT", 7 },
   { "MESSAGE_KIND_HEARTBEAT_ANSWER", 8 },
   { "MESSAGE_KIND_IMAGE", 12 },
@@ -10427,9 +10429,9 @@ const ProtobufCEnumDescriptor raft__v1__message_kind__descriptor =
   "MessageKind",
   "Raft__V1__MessageKind",
   "raft.v1",
-  14,
+  15,
   raft__v1__message_kind__enum_values_by_number,
-  14,
+  15,
   raft__v1__message_kind__enum_values_by_name,
   1,
   raft__v1__message_kind__value_ranges,

@@ -23,6 +23,8 @@ import Testing
     .heartbeat(Heartbeat(term: 4, commit: 16, round: 12)),
     .heartbeatResponse(HeartbeatResponse(term: 4, round: 12)), .timeoutNow(term: 4),
     .readIndex(ReadIndexRequest(term: 4, id: 5)),
+    .echo(Echo(sent: Instant(nanoseconds: 7))),
+    .echo(Echo(sent: Instant(nanoseconds: 7), reach: 0)),
     .readIndexResponse(ReadIndexResponse(term: 4, id: 5, index: 0)),
     .readIndexResponse(ReadIndexResponse(term: 4, id: 5, index: nil)),
     .snapshot(SnapshotChunk(term: 4, session: 8, position: position, start: 1 << 20, isLast: true)),
@@ -61,7 +63,7 @@ import Testing
   @Test func `messages with an unknown kind, term 0 or a number of 2^62 are rejected`() {
     var message = PeerMessage()
     #expect(throws: PeerMessage.Fault.self) { try message.message() }
-    message.kind = 14
+    message.kind = 15
     #expect(throws: PeerMessage.Fault.self) { try message.message() }
     message.kind = PeerMessage.Kind.vote.rawValue
     #expect(throws: PeerMessage.Fault(text: "received a vote request for term 0")) {

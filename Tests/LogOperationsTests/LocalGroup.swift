@@ -57,6 +57,7 @@ final class LocalGroup: GroupAccess {
   var histories: Histories { runner.histories }
   var committedStart: UInt64 { runner.committedStart }
   var committedEnd: UInt64 { runner.committedEnd }
+  var answeredAhead: UInt64 { runner.answeredAhead }
   var lacksAcknowledged: Bool { runner.lacksAcknowledged }
   var log: CommitLog { runner.log }
   var available: Range<UInt64> { runner.available }

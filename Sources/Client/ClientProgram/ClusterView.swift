@@ -117,7 +117,7 @@ package struct ClusterView {
     // These are only warnings: writes continue.
     let warnings: [String] = [
       "DISK_LOW", "LOG_PINS_SPACE", "RETENTION_DIFFERS", "COMPACTION_LIMITED", "BUCKET_BEHIND",
-      "BUCKET_NOT_OWNED", "DELETION_VECTORS_LARGE",
+      "BUCKET_NOT_OWNED", "DELETION_VECTORS_LARGE", "SLOW_SERVER",
     ]
     for alarm in status.alarms where !warnings.contains(alarm.kind) {
       if serversOnly, Self.applicationAlarms.contains(alarm.kind) { continue }

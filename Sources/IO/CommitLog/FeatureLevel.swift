@@ -60,4 +60,6 @@ package enum FeatureLevel {
   package static let bucketNotes: UInt32 = 8
   /// The level that brings users and stored access rules.
   package static let users: UInt32 = 8
+  /// The level from which servers measure the round trips between them.
+  package static let echoes: UInt32 = 8
 }

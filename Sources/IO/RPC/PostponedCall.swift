@@ -1,6 +1,6 @@
 import GRPCWire
 
-/// Stands in for the handler of a call whose client is still being identified. It keeps the input undecoded. No
+/// Stands in for the handler of a call that cannot start yet, as while its password is checked. It keeps the input undecoded. No
 /// flow-control window is returned, so that is little.
 final class PostponedCall: ServerCallHandler {
   fileprivate var input: [UInt8] = []
@@ -27,14 +27,17 @@ final class PostponedCall: ServerCallHandler {
 extension ServerCall {
   var postponed: PostponedCall? { dropsRequest ? handler as? PostponedCall : nil }
 
-  /// Lets a starting call wait until `resume`. For `RPCMethod.refusal`, whose status is then ignored.
+  /// Lets a starting call wait until `resume`. For `RPCMethod.refusal`, whose status is then ignored, or for
+  /// `RPCMethod.start`, which returns the result.
   /// - Parameter onEnd: called if the call ends before.
-  package func postpone(onEnd: @escaping () -> Void) {
+  @discardableResult
+  package func postpone(onEnd: @escaping () -> Void = {}) -> any ServerCallHandler {
     let bytes: Int = metadata.entries.reduce(0) {
       $0 + 64 + $1.name.utf8.count + $1.value.utf8.count
     }
-    handler = PostponedCall(metadataBytes: bytes, onEnd: onEnd)
-    dropsRequest = true
+    let postponed = PostponedCall(metadataBytes: bytes, onEnd: onEnd)
+    (handler, dropsRequest) = (postponed, true)
+    return postponed
   }
 
   /// Starts a postponed call, as if all its input arrived now.

@@ -116,13 +116,12 @@ extension ServerConnection: HTTP2SessionDelegate {
     // A refused call stays open until its request has ended, so it counts, too.
     if !isPeer, let excess = loop.openCalls.begin(call, on: self) {
       call.fail(excess)
-    } else if call.postponed != nil {
-      return call.countQueued()
-    } else {
+    } else if call.postponed == nil {
       let handler =
         refusal.map { call.route.method.reject(call, with: $0) } ?? call.route.method.start(call)
       if call.isOpen { call.handler = handler }
     }
+    guard call.postponed == nil else { return call.countQueued() }
     if !call.metadata.isEmpty { call.metadata = Metadata() }
   }
 

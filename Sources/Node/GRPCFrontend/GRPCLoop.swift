@@ -1,5 +1,6 @@
 import LogAPI
 import LogOperations
+import RPC
 
 /// What the gRPC calls of one event loop share. Confined to that event loop.
 final class GRPCLoop: @unchecked Sendable {
@@ -10,6 +11,8 @@ final class GRPCLoop: @unchecked Sendable {
   let requests: ProduceRequestReader
   var failureAnswers = FailureAnswers()
   var spareProduceCalls: [ProduceCall] = []
+  /// The call that has just passed the `AnswerBarrier`.
+  private var released: ServerCall?
 
   init(_ operations: ServiceLoop) {
     self.operations = operations
@@ -18,5 +21,16 @@ final class GRPCLoop: @unchecked Sendable {
     timers = CallTimers(operations.eventLoop)
     requests = ProduceRequestReader(
       .init(records: core.limits.batchRecords, headers: core.limits.headers))
+  }
+
+  /// Postpones a call that has to wait at the `AnswerBarrier`, and returns its handler until then.
+  func hold(_ call: ServerCall) -> (any ServerCallHandler)? {
+    guard !operations.answers.isOpen, released !== call else { return nil }
+    operations.answers.wait { [self] in
+      released = call
+      call.resume()
+      released = nil
+    }
+    return call.postpone()
   }
 }

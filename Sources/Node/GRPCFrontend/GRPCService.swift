@@ -92,6 +92,7 @@ package final class GRPCService: Sendable {
   private func start(_ method: GroupMethod, _ call: ServerCall, _ groups: GroupService)
     -> any ServerCallHandler
   {
+    if method != .heartbeat, let held = loop.hold(call) { return held }
     if let tracer = core.tracer, method != .heartbeat {
       call.beginSpan(tracer, server: core.about.advertisedAddress)
     }
@@ -115,6 +116,7 @@ package final class GRPCService: Sendable {
   }
 
   func start(_ method: LogMethod, _ call: ServerCall) -> any ServerCallHandler {
+    if method.dependsOnRecords, let held = loop.hold(call) { return held }
     // A client without any right must not use up the limit of traces.
     if let tracer = core.tracer, method.action != nil {
       call.beginSpan(tracer, server: core.about.advertisedAddress)
@@ -224,7 +226,9 @@ package final class GRPCService: Sendable {
     _ call: ForwardedCall, on core: LogServiceCore,
     permits: @escaping @Sendable (_ subject: String, LogMethod, _ log: String?) -> Bool
   ) async -> Result<[UInt8], Status> {
-    await result { () throws(OperationError) in try await core.commands.run(call, permits: permits)
+    if LogMethod(rawValue: call.method)?.dependsOnRecords == true { await core.awaitAnswered() }
+    return await result { () throws(OperationError) in
+      try await core.commands.run(call, permits: permits)
     }
   }
 
@@ -288,6 +292,16 @@ extension ServerCall {
 }
 
 extension LogMethod {
+  /// Whether its result may depend on which records this server has.
+  fileprivate var dependsOnRecords: Bool {
+    switch self {
+    case .produce, .produceStream, .produceAll, .initProducer, .getServers, .watchServers,
+      .getStatus, .transferLeadership:
+      false
+    default: true
+    }
+  }
+
   /// Nil for the limit of the port.
   fileprivate var maxRequestBytes: Int? {
     switch self {

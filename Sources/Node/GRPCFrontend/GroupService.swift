@@ -26,6 +26,7 @@ package struct GroupService: Sendable {
       }
     }
     guard let method = GroupMethod(rawValue: call.method) else { return nil }
+    if method != .heartbeat { await core.awaitAnswered() }
     return await result { () throws(OperationError) in
       try await core.groups.run(
         method, call.request, by: requester(call.subject, mayForward: false))

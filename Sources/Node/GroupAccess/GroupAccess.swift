@@ -32,6 +32,7 @@ package protocol GroupAccess: AnyObject, Sendable {
   var committedStart: UInt64 { get }
   var committedEnd: UInt64 { get }
   var lacksAcknowledged: Bool { get }
+  var answeredAhead: UInt64 { get }
   var noticeWaiver: NoticeWaiver { get }
   func log(id: UInt64) -> NamedLog?
   func linearizableEnd() async -> UInt64?

@@ -24,6 +24,7 @@ extension GroupRunner {
     if replica.isDiskStalled {
       found.append(ServerAlarm("SLOW_DISK", "the disk hangs: check it; this server cannot lead"))
     }
+    add(slowServerAlarm)
     if replica.isCommitStalled {
       found.append(
         ServerAlarm(

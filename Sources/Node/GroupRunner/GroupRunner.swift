@@ -75,6 +75,7 @@ package final class GroupRunner: @unchecked Sendable {
   let requests = PendingRequests()
   let view: CommittedView
   let forwarded = ForwardedProgress()
+  let lastAnsweredAhead: Atomic<UInt64> = .init(0)
   let expiringLogs = ExpiringLogs()
   var damagedFiles = DamagedFiles() { didSet { steadyState = nil } }
   var raisedAlarms = RaisedAlarms() { didSet { steadyState = nil } }
@@ -144,6 +145,9 @@ package final class GroupRunner: @unchecked Sendable {
 
   /// The offset after the last committed record. Records below it may be served. Any thread.
   package var committedEnd: UInt64 { view.end }
+
+  /// As in `Replica`; 0 if there is none. Any thread.
+  package var answeredAhead: UInt64 { lastAnsweredAhead.load(ordering: .acquiring) }
 
   package static func now() -> Instant { Instant(nanoseconds: NIODeadline.now().uptimeNanoseconds) }
 
@@ -296,6 +300,7 @@ package final class GroupRunner: @unchecked Sendable {
     carryOut(replica.failAppends(at: Self.now()))
     settleDrain()
     publish()
+    lastAnsweredAhead.store(0, ordering: .releasing)
     if !replica.isDiskBusy { stopped?.succeed() }
   }
 
@@ -332,6 +337,7 @@ package final class GroupRunner: @unchecked Sendable {
       settings.onAccessChange()
     }
     publishTurn()
+    lastAnsweredAhead.store(replica.answeredAhead ?? 0, ordering: .releasing)
     arm()
     bucket?.advance()
   }

@@ -117,7 +117,18 @@ package final class HTTPFrontend: Sendable {
     }
   }
 
+  /// Lets requests other than appends pass the `AnswerBarrier`.
   private func serve(_ reply: Reply, _ caller: Caller) {
+    guard reply.request.method != "POST", case .success(let service) = slot.current,
+      case let answers = service.loop(on: reply.eventLoop).answers, !answers.isOpen
+    else { return route(reply, caller) }
+    answers.wait { [self] in
+      guard reply.exchange.isOpen else { return }
+      if let refusal = gate.denial(to: caller) { reply.fail(refusal) } else { route(reply, caller) }
+    }
+  }
+
+  private func route(_ reply: Reply, _ caller: Caller) {
     let request = reply.request
     if request.streamPath != nil { return serveStream(reply, caller) }
     if let route = LogRoute(request.path) { return serve(route, reply, caller) }

@@ -92,6 +92,8 @@ package struct ReplicaOpener: Sendable {
     let timeout = configuration.electionTimeout.nanoseconds
     settings.raft.electionTimeout = timeout...(timeout + timeout / 2)
     settings.slowDisk = configuration.slowDisk.nanoseconds
+    settings.ownWriteGrace = 3_000_000
+    settings.pacePeriod = max(settings.slowDisk / 2, 10 * settings.raft.heartbeatInterval)
     settings.maxVoters = configuration.maxVoters
     settings.packs = configuration.packs
     settings.packAfter = configuration.packAfter?.nanoseconds

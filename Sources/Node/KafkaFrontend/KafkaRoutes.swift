@@ -1,4 +1,5 @@
 import KafkaWire
+import LogOperations
 
 /// The handler of each kind of request, for one event loop.
 struct KafkaRoutes {
@@ -8,6 +9,9 @@ struct KafkaRoutes {
 
   /// Estimated memory for a decoded array element and its part of the response.
   private static let elementBytes = 128
+
+  /// The requests whose answers do not depend on the records that this server has. They need no `AnswerBarrier`.
+  private static let ignoreRecords: [APIKey] = [.produce, .metadata, .heartbeat, .findCoordinator]
 
   let loop: KafkaLoop
   private var routes: [APIKey: Route] = [:]
@@ -44,7 +48,10 @@ struct KafkaRoutes {
       guard call.reserve(size + reader.elementCount * Self.elementBytes) else {
         return connection.close(.outOfMemory)
       }
-      handler(request, call)
+      guard !Self.ignoreRecords.contains(Request.api), !loop.service.answers.isOpen else {
+        return handler(request, call)
+      }
+      loop.service.answers.wait { if !call.isOver { handler(request, call) } }
     }
     routes[Request.api] = route
   }

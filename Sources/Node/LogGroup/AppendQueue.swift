@@ -142,6 +142,13 @@ struct AppendQueue {
     }
   }
 
+  func hasWritten(through index: UInt64) -> Bool { !written.isEmpty && written[0].last <= index }
+
+  /// The last entry of the oldest write that is not answered.
+  var oldestWritten: LogPosition? {
+    written.first.map { LogPosition(term: $0.term, index: $0.last) }
+  }
+
   /// Removes and returns the oldest write, if all its entries are committed. `index` is the commit index.
   @inline(__always)
   mutating func takeCommitted(through index: UInt64) -> Write? {

@@ -5,7 +5,7 @@ import CommitLog
 final class DiskQueue {
   private var jobs: [DiskJob] = []
   /// When the disk thread started its current jobs; nil while it is idle.
-  private var began: Instant?
+  private(set) var began: Instant?
   /// Whether the current jobs have taken longer than `slowDisk`.
   private(set) var isStalled = false
   /// Time of the next attempt after a write found the disk full. Until then, only term and vote are written.

@@ -63,8 +63,8 @@ extension Replica {
   private func due(on path: AppendPath) -> Instant {
     guard forwarder.isEmpty || !appends.isNextOrdered else { return .never }
     return switch path {
-    // Requests that arrive during a write share the one after it.
-    case .log: diskQueue.isBusy || nextWriteWaits ? .never : appends.nextWrite(at: now)
+    case .log:
+      nextSend == .never || nextWriteWaits ? .never : max(nextSend, appends.nextWrite(at: now))
     case .leader: forwarder.pauseEnd
     case .wait(let end): end
     case .refusal: now
@@ -186,6 +186,7 @@ extension Replica {
   /// After a loss of leadership, answers all requests in the log. Uncommitted ones have an unknown outcome (rule 23).
   func failWrittenAppends() {
     answerCommitted()
+    if settings.ownWriteGrace != nil { answerAhead() }
     for write in appends.takeWritten() {
       let failure = lossFailure(of: write)
       for batch in write.batches { batch.refuse(failure) }

@@ -45,6 +45,7 @@ extension Replica {
     let found = states.apply(through: index, &effects, core.mutant, onEntry: onEntry)
     if found.movesStart || found.changesLogs && room.records == 0 { retention.runNow(now) }
     ahead.applied(through: index)
+    unwritten.applied(through: index)
     if found.changesLogs, bucket?.isNew(applied.bucket.manifest) == true { startBucketJobs() }
     appends.committed(after: before, through: index, at: now)
     if !waiters.isEmpty { effects += waiters.committed(through: index) }

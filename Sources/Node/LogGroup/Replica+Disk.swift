@@ -54,6 +54,7 @@ extension Replica {
       packing.runNow(now)
     case .written(let ticket, _):
       perform(core.handle(.written(ticket: ticket), at: now))
+      pace?.stored(through: core.durable, on: id, at: now)
       // The written entries can now be read from disk, for followers that need them.
       for node in core.waitingFollowers { sender.schedule(node) }
     case .failed: perform(core.handle(.diskFailed, at: now))

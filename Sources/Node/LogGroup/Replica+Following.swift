@@ -12,6 +12,7 @@ extension Replica {
       if case .append(let request) = packet.message {
         return receiveEntries(packet.frames, request, from: node, at: now)
       }
+      if case .echo(let echo) = packet.message { return receive(echo, from: node) }
       noteReports(in: packet, from: node)
       var actions: [Action] = core.handle(.received(packet.message, from: node), at: now)
       for action in actions {
@@ -22,6 +23,9 @@ extension Replica {
         }
       }
       core.reuse(&actions)
+      if let pace, pace.awaitsEntries {
+        pace.stored(through: core.match(of: node), on: node, at: self.now)
+      }
       if case .heartbeat = packet.message, core.leader == node {
         clock.follow(packet.clock, at: now)
       }

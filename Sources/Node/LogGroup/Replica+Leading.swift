@@ -39,6 +39,7 @@ extension Replica {
         .proposed(count: UInt64(batch.frames), memberships: memberships), at: now))
     pump()
     sender.offer(nil)
+    if let pace, pace.wantsEntry { pace.sent(core.log.lastIndex, at: now) }
     // Rule 31: losing the only voter's change must count as damage. After a torn write, it would lead alone again.
     let mark = core.changeByOnlyVoter ?? committedIndex
     diskQueue.add(.write(batch, ticket: core.lastTicket, mark: mark))

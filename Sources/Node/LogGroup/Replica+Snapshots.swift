@@ -64,6 +64,7 @@ extension Replica {
     snapshotReceiver.forget()
     packSoon()
     states.replace(with: state)
+    unwritten.applied(through: committedIndex)
     space.budget.stateReplaced(logs: state.logs.count)
     let position = state.position
     let membership = MembersEntry(state.members).membership

@@ -31,6 +31,7 @@ package final class Replica<D: Disk> {
 
   // Clients' requests that are not answered yet.
   var appends = AppendQueue()
+  var unwritten: UnwrittenAnswers = .init()
   var forwarder: Forwarder
   let coordinators: [any Coordinator]
   var work: CoordinatorWork = CoordinatorWork()
@@ -56,6 +57,7 @@ package final class Replica<D: Disk> {
 
   // The other members.
   var followers = FollowerHealth()
+  let pace: PaceWatch?
   var promotion: Promotion
   var upgrade: Upgrade
   var processes = ProcessWatch()
@@ -139,6 +141,7 @@ package final class Replica<D: Disk> {
     fetcher = PackFetcher(of: id)
     bucket = options.store == nil ? nil : BucketSchedule(settings)
     promotion = Promotion(settings)
+    pace = settings.pacePeriod.map { PaceWatch(of: id, period: $0, mutant: mutant) }
     upgrade = Upgrade(of: id, settings)
     leaderSearch = LeaderSearch(of: id, electionTimeout: settings.raft.electionTimeout.upperBound)
     checkMissingRecords()
@@ -155,7 +158,7 @@ package final class Replica<D: Disk> {
   /// `tick`, and then `endTurn`, must be called by this time.
   package var deadline: Instant {
     // With more than two arguments, `min` takes an array.
-    let requests: Instant = min(appendsDue, min(reads.deadline, coordinatorsDue))
+    let requests: Instant = min(min(appendsDue, answersDue), min(reads.deadline, coordinatorsDue))
     let storage: Instant = min(
       min(diskQueue.deadline, retention.due), min(packing.due, compactionDue))
     return min(min(core.deadline, leaderSearch.due), min(requests, storage))
@@ -201,7 +204,9 @@ package final class Replica<D: Disk> {
   package func tick(at now: Instant) -> [ReplicaEffect] {
     within(now) {
       if core.deadline <= self.now {
+        let lateness: UInt64 = self.now.since(core.deadline)
         perform(core.handle(.tick, at: self.now))
+        checkPace(lateness: lateness)
         updateClusterSpace()
         promoteLearners()
         finishUpgrade()
@@ -216,12 +221,16 @@ package final class Replica<D: Disk> {
   package func endTurn(at now: Instant) -> [ReplicaEffect] {
     within(now) {
       checkSpace()
+      // Before the next write, whose timing follows the answers.
+      let isLagging: Bool = answersDue <= self.now
+      if isLagging { appends.committed(after: committedIndex, through: core.commit, at: self.now) }
       handleQueued()
       runCoordinators()
       if core.hasTurnWork { perform(core.handle(.turnEnded, at: self.now)) }
       pump()
       startDisk()
       answerCommitted()
+      if isLagging { answerAhead() }
       commitWatch.note(
         commit: core.commit, lastIndex: core.log.lastIndex, isLeader: core.role == .leader,
         at: self.now)
@@ -283,6 +292,7 @@ package final class Replica<D: Disk> {
       upgrade.roleChanged()
       followers.roleChanged()
       space.roleChanged()
+      pace?.roleChanged()
       promotion.roleChanged()
       compaction.stop()
       stopCoordinators()

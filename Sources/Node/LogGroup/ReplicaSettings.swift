@@ -10,6 +10,11 @@ package struct ReplicaSettings: Sendable {
   package var appendBytes = 1 << 20
   /// How long disk jobs may take, in nanoseconds. After that, the disk counts as stalled, and a leader steps down.
   package var slowDisk: UInt64 = 2_000_000_000
+  /// How long a leader's disk write may last before records go on without it, in nanoseconds; nil: they always wait. Reads
+  /// have to wait then, which the usual differences between healthy disks are not worth.
+  package var ownWriteGrace: UInt64?
+  /// The period in which a leader compares the voters' speeds, in nanoseconds; nil: it does not.
+  package var pacePeriod: UInt64?
   /// Append requests with this many bytes of records are passed on to the leader in one message.
   package var forwardBytes = 4 << 20
   /// Interval between write attempts on a full disk, in nanoseconds.

@@ -15,6 +15,7 @@ package final class ServiceLoop: @unchecked Sendable {
   let bucketLoads: BucketLoads = BucketLoads()
   package let appender: Appender
   let barrier: ReadBarrier
+  package let answers: AnswerBarrier
   /// Whether the server is stopping. New streams then end at once.
   package private(set) var isDraining = false
   package let core: LogServiceCore
@@ -36,6 +37,7 @@ package final class ServiceLoop: @unchecked Sendable {
     self.core = core
     logWaiters = LogWaiters(eventLoop, core.runner)
     barrier = ReadBarrier(eventLoop, core.runner)
+    answers = AnswerBarrier(eventLoop, core.runner)
     appender = Appender(eventLoop, core, barrier)
     logReader = LogReader(log: core.runner.log)
     reader = RunBatcher(logReader)

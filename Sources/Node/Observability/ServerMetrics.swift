@@ -59,6 +59,7 @@ package final class ServerMetrics: Sendable {
       writeLog(runner, to: &text)
       await writeCursors(runner, to: &text)
       await writeCompaction(runner, to: &text)
+      await writeSlowServers(runner, to: &text)
       writeTransactions(runner, to: &text)
       await runner.bucket?.writeMetrics(to: &text)
       await writeRaft(runner, to: &text)
@@ -114,6 +115,16 @@ package final class ServerMetrics: Sendable {
     text.begin("distlog_alarm", .gauge, "1 for each alarm of this server.")
     for kind in alarms.sorted() {
       text.add("distlog_alarm", [("kind", kind)], 1)
+    }
+  }
+
+  private func writeSlowServers(_ runner: GroupRunner, to text: inout MetricsText) async {
+    let name: String = "distlog_slow_server_seconds"
+    text.begin(
+      name, .gauge,
+      "On the leader: the time that a server needs which is much slower than a majority.")
+    for (server, slow) in await runner.slowServers() {
+      text.add(name, [("server", server), ("cause", slow.cause.rawValue)], Double(slow.time) / 1e9)
     }
   }
 

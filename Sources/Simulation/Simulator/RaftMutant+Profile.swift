@@ -69,6 +69,9 @@ extension MutantName {
     case .forwardsAgain: .net
     case .snapshotWithoutUsers: .trims
     case .usersJudgedByApplied: .calm
+    case .answersAheadOfCommit, .readsPassAnswered, .unwrittenOutsideWindow, .fullLeaderStays,
+      .slowLeaderStays, .handsOverAmongEquals:
+      .disk
     case .sequencesJudgedByApplied, .snapshotWithoutSequences, .sequencesForgottenEarly,
       .refusesRememberedRepeat, .sequenceErrorAfterRefusal, .anyBatchSetsSequence:
       .producers

@@ -74,6 +74,9 @@ extension PeerMessage {
       number = response.id
       isPositive = response.index != nil
       index = response.index ?? 0
+    case .echo(let echo):
+      kind = Kind.echo.rawValue
+      (number, isPositive, index) = (echo.sent.nanoseconds, echo.reach != nil, echo.reach ?? 0)
     }
   }
 
@@ -163,6 +166,8 @@ extension PeerMessage {
           isUrgent: isBlocked))
     case .snapshotResponse:
       return .snapshotResponse(SnapshotResponse(term: term, session: session, received: number))
+    case .echo:
+      return .echo(Echo(sent: Instant(nanoseconds: number), reach: isPositive ? index : nil))
     case .timeoutNow: return .timeoutNow(term: term)
     case .readIndex: return .readIndex(ReadIndexRequest(term: term, id: number))
     case .readIndexResponse:

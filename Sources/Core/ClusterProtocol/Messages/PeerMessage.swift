@@ -6,6 +6,7 @@ package struct PeerMessage: ProtobufMessage {
     case unspecified, preVote, preVoteResponse, vote, voteResponse, append, appendResponse,
       heartbeat
     case heartbeatResponse, timeoutNow, readIndex, readIndexResponse, snapshot, snapshotResponse
+    case echo
   }
 
   /// Raw value of `Kind`. Later versions may send values that are not listed there.

@@ -17,6 +17,8 @@ package enum Message: Equatable, Sendable {
   /// Asks the leader for the read index of a linearizable read (thesis section 6.4).
   case readIndex(ReadIndexRequest)
   case readIndexResponse(ReadIndexResponse)
+  /// Measures a round trip. It has no term, and no effect on the algorithm.
+  case echo(Echo)
 
   /// The sender's current term. A pre-vote request carries the next term; the sender's own is one less.
   package var term: UInt64 {
@@ -33,8 +35,18 @@ package enum Message: Equatable, Sendable {
     case .timeoutNow(let term): term
     case .readIndex(let request): request.term
     case .readIndexResponse(let response): response.term
+    case .echo: 0
     }
   }
+}
+
+package struct Echo: Equatable, Sendable {
+  /// When the request was sent, by its sender's clock.
+  package var sent: Instant
+  /// Nil in a request. In a reply: the round trip from its sender to a majority, in nanoseconds; 0 if unknown.
+  package var reach: UInt64?
+
+  package init(sent: Instant, reach: UInt64? = nil) { (self.sent, self.reach) = (sent, reach) }
 }
 
 package struct VoteRequest: Equatable, Sendable {

@@ -258,7 +258,7 @@ extension RaftCore {
   // MARK: Commit
 
   /// Index of the last entry that `member` is known to have on its disk.
-  private func match(of member: NodeID) -> UInt64 {
+  package func match(of member: NodeID) -> UInt64 {
     guard member == id else { return place(of: member).map { progress[$0].match } ?? 0 }
     return mutant == .leaderCountsItselfEarly ? log.lastIndex : durable
   }

@@ -25,7 +25,7 @@ extension RaftCore {
       return isNonMember(node) && !acceptsAsLeader(node, in: term) ? .nonMember : nil
     case .preVoteResponse, .voteResponse, .appendResponse, .snapshotResponse, .heartbeatResponse,
       .timeoutNow,
-      .readIndex, .readIndexResponse:
+      .readIndex, .readIndexResponse, .echo:
       return isNonMember(node) ? .nonMember : nil
     }
   }

@@ -16,7 +16,7 @@ extension RaftCore {
       return receivedOutdated(message, from: node)
     }
     switch message {
-    case .preVote, .vote: break
+    case .preVote, .vote, .echo: break
     case .preVoteResponse(let response): receivedPreVoteResponse(response, from: node)
     case .voteResponse(let response): receivedVoteResponse(response, from: node)
     case .append(let request): receivedAppend(request, from: node)

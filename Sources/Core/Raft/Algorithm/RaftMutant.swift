@@ -157,9 +157,21 @@ package enum MutantName: String, CaseIterable, Sendable {
   case sequencesJudgedByApplied
   /// Breaks rule 51: snapshots lack the batches of Kafka producers.
   case snapshotWithoutSequences
-  /// A snapshot lacks the users and stored rules.
+  /// Breaks rule 58: a leader whose disk lags answers entries that it has only sent.
+  case answersAheadOfCommit
+  /// Breaks rule 58: reads do not wait for the entries that this server has answered before its own write.
+  case readsPassAnswered
+  /// Breaks rule 58: answered entries that the leader has not written do not count against the window.
+  case unwrittenOutsideWindow
+  /// Breaks rule 58: a leader stays although its disk has no room for entries that it has answered.
+  case fullLeaderStays
+  /// Breaks rule 59: a slow leader never hands over.
+  case slowLeaderStays
+  /// Breaks rule 59: a leader hands over because it is slow, even if the others are as slow.
+  case handsOverAmongEquals
+  /// Breaks rule 57: a snapshot lacks the users and stored rules.
   case snapshotWithoutUsers
-  /// The leader checks a change of users against the applied state, not against the end of its log.
+  /// Breaks rule 57: the leader checks a change of users against the applied state, not against the end of its log.
   case usersJudgedByApplied
   /// Breaks rule 51: a full table forgets a Kafka producer that has just written.
   case sequencesForgottenEarly

@@ -90,7 +90,7 @@ extension Replica {
   var admitsNextWrite: Bool { admits(records: appends.nextBytes) }
 
   var nextWriteWaits: Bool {
-    space.delays(records: appends.nextBytes, uncommitted: appends.bytes(after: committedIndex)) {
+    space.delays(records: appends.nextBytes, uncommitted: unstoredBytes) {
       core.hasCommitted($0)
     }
   }
@@ -156,9 +156,15 @@ extension Replica {
 
   private func handOver() {
     guard core.canPropose else { return }
-    let step = space.handOver(
-      nextBytes: waitingBytes, isBlocked: diskQueue.isBlocked, at: now,
-      hasCaughtUp: hasCaughtUp)
+    guard core.mutant != .fullLeaderStays || !diskQueue.isBlocked else { return }
+    // It could not serve what it has acknowledged.
+    let isStuck: Bool = diskQueue.isBlocked && unwritten.lastIndex != nil
+    let step: SpaceControl.HandOver? =
+      isStuck
+      ? .stepDown
+      : space.handOver(
+        nextBytes: waitingBytes, isBlocked: diskQueue.isBlocked, at: now,
+        hasCaughtUp: hasCaughtUp)
     switch step {
     case nil: break
     case .stepDown:

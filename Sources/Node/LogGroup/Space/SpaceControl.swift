@@ -197,13 +197,19 @@ final class SpaceControl {
   ) -> HandOver? {
     guard now >= nextHandOver else { return nil }
     if isBlocked, cluster.othersCanDelete { return .stepDown }
-    // With less, the successor would be full at once, too.
-    let least = max(nextBytes, budget.last?.plan.allowance ?? 0)
-    let able = cluster.successors(withRoomFor: least, appended: budget.appended)
-    guard let successor = able.first(where: hasCaughtUp) else { return nil }
+    guard let successor = successors(nextBytes: nextBytes).first(where: hasCaughtUp) else {
+      return nil
+    }
     // A transfer that fails must leave time for deletions.
     nextHandOver = now + 3 * timeout
     return .transfer(to: successor)
+  }
+
+  /// The voters with enough room to lead; none unless they are a majority.
+  func successors(nextBytes: UInt64) -> [NodeID] {
+    // With less, the successor would be full at once, too.
+    let least = max(nextBytes, budget.last?.plan.allowance ?? 0)
+    return cluster.successors(withRoomFor: least, appended: budget.appended)
   }
 
   /// How many bytes retention should free although cursors hold them; 0 while they are kept.
