@@ -1,14 +1,16 @@
 """Cuts the power of all servers in a cluster at once, again and again, while producers write.
 
-    cluster_power_cuts.py [--cuts N] [--seed S] [--variant none|all|sectors|torn] [--control]
+    cluster_power_cuts.py [--cuts N] [--seed S] [--variant none|all|sectors|torn] [--control] [--lagging]
 
 A library in each server writes a journal, from which the content of its disk after the cut is computed: without any
 unsynced data, with all of it, with some sectors of it, or torn at a byte. Each server gets its own variant. No
 acknowledged record may be missing or moved, and all servers must have the same records. With --control syncs do
 nothing, and the script must find a loss within five cuts. This shows that it would find one.
+With --lagging the leader's syncs hang before each cut, so it has acknowledged records that it never wrote.
 """
 
 # ci: --cuts 3 => cut 3, all_cuts
+# ci: --cuts 2 --lagging => cut 2, all_cuts
 
 import argparse
 import pathlib
@@ -27,6 +29,7 @@ from cluster_kills import Load
 from history import judge
 
 MOST_CONTROL_CUTS = 5
+SYNC = 1_000_000  # nanoseconds; a cut must hit writes that are not synced yet
 
 
 class Machine:
@@ -35,8 +38,7 @@ class Machine:
     def __init__(self, workspace, node):
         self.node = node
         self.faults = faults.Faults(workspace, node, journal=True)
-        # Duration of a sync in nanoseconds. A cut must hit writes that are not synced yet.
-        self.faults["delay"] = 1_000_000
+        self.faults["delay"] = SYNC
         self.disk = powercut.Disk(node.data, self.faults.journal)
 
 
@@ -44,6 +46,7 @@ def cut(cluster, machines, chance, variant):
     """Cuts the power of all servers. Returns what each disk has kept."""
     for machine in machines:
         machine.node.kill()
+        machine.faults["delay"] = SYNC
     found = []
     for machine in machines:
         kept = variant or chance.choice(powercut.VARIANTS)
@@ -55,7 +58,7 @@ def cut(cluster, machines, chance, variant):
 def run(options):
     chance = random.Random(options.seed)
     with servers.Workspace() as workspace:
-        cluster = clusters.Cluster(workspace, flags=["--storage-segment-bytes", "1MiB"])
+        cluster = clusters.Cluster(workspace, flags=["--storage-segment-bytes", "1MiB", *(clusters.CALM if options.lagging else [])])
         machines = [Machine(workspace, node) for node in cluster.nodes]
         cluster.start()
         if options.control:
@@ -63,6 +66,12 @@ def run(options):
                 machine.faults["forget_syncs"] = 1
         load = Load(cluster, 4, options.seed)
         for number in range(1, (MOST_CONTROL_CUTS if options.control else options.cuts) + 1):
+            if options.lagging:
+                # New producers would wait for the leader's disk.
+                known = len(load.history.acknowledged)
+                checks.within(60, lambda: len(load.history.acknowledged) > known + 50, "the producers have begun")
+                cluster.client("cluster", "health", "--wait", "--timeout", "50s")
+                machines[cluster.nodes.index(cluster.leader())].faults["delay"] = 1 << 60
             before = len(load.history.acknowledged)
             checks.within(60, lambda: len(load.history.acknowledged) > before + 50, "records are acknowledged")
             # A random moment for the cut, not a wait for an event.
@@ -86,6 +95,7 @@ def main():
     options.add_argument("--cuts", type=int, default=4)
     options.add_argument("--seed", type=int, default=1)
     options.add_argument("--control", action="store_true")
+    options.add_argument("--lagging", action="store_true")
     options.add_argument("--variant", choices=powercut.VARIANTS, help="use this variant for every disk")
     options = options.parse_args()
     checks.give_up_after(150 + 20 * options.cuts)
