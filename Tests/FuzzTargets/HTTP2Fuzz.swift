@@ -16,7 +16,8 @@ enum HTTP2Fuzz {
     }
     let session: HTTP2Session
     do throws(HTTP2Error) {
-      session = try HTTP2Session(role: role, settings: settings)
+      session = try HTTP2Session(
+        role: role, settings: settings, windows: WindowBudget(bytes: 1 << 20) { 0 })
     } catch {
       throw FuzzFinding("no session: \(error)")
     }

@@ -86,7 +86,8 @@ final class HTTP2FuzzOwner: HTTP2SessionDelegate {
   func received(_ chunk: UnsafeRawBufferPointer, on stream: HTTP2Stream) {
     _ = chunk.reduce(0 as UInt8) { $0 ^ $1 }
     if choice() % 2 == 0 { session?.giveBack(chunk.count, on: stream) }
-    if choice() % 7 == 0 { session?.growWindow(to: 1 << 20, on: stream) }
+    // So much lets the window grow.
+    if choice() % 7 == 0 { session?.giveBack(1 << 20, on: stream) }
   }
 
   func receivedEnd(on stream: HTTP2Stream) { answer(stream) }

@@ -24,8 +24,11 @@ final class Peer: HTTP2SessionDelegate {
   /// processing received bytes.
   var onHeaders: ((HTTP2Stream) -> Void)?
 
-  init(_ role: HTTP2Session.Role, _ settings: HTTP2Settings = HTTP2Settings()) throws {
-    session = try HTTP2Session(role: role, settings: settings)
+  init(
+    _ role: HTTP2Session.Role, _ settings: HTTP2Settings = HTTP2Settings(),
+    windows: WindowBudget? = nil
+  ) throws {
+    session = try HTTP2Session(role: role, settings: settings, windows: windows)
     session.delegate = self
   }
 

@@ -5,7 +5,7 @@ extension HTTP2Session {
   /// flood budgets. After an error, call `pump` once, as a GOAWAY may be queued, and close the connection.
   package func receive(_ bytes: UnsafeRawBufferPointer, now: UInt64) throws(HTTP2Error) {
     flood.pointee.refill(now: now)
-    pausedAt = nil
+    (pausedAt, receivedAt) = (nil, now)
     let taken = nghttp2_session_mem_recv(
       raw, bytes.baseAddress?.assumingMemoryBound(to: UInt8.self), bytes.count)
     if arrivedBytes > 0 {
@@ -24,18 +24,6 @@ extension HTTP2Session {
 
   /// Lets `receive` return before it completes another header block; see `pausedAt`.
   package func pauseAtNextHeader() { wantsPause = true }
-
-  /// Reopens a stream's receive window by `count` bytes, after the owner has processed that much DATA.
-  package func giveBack(_ count: Int, on stream: HTTP2Stream) {
-    guard count > 0, !stream.state.pointee.isLastFrame else { return }
-    nghttp2_session_consume_stream(raw, stream.id, count)
-  }
-
-  /// Sets a stream's receive window: how many bytes the peer may send before the owner calls `giveBack`.
-  package func growWindow(to bytes: Int, on stream: HTTP2Stream) {
-    guard !stream.state.pointee.isLastFrame else { return }
-    nghttp2_session_set_local_window_size(raw, 0, stream.id, Int32(clamping: bytes))
-  }
 
   /// The stream whose header block is being received; 0 outside a header block.
   package var openHeaderBlock: Int32 { flood.pointee.openBlock }
@@ -99,6 +87,7 @@ extension HTTP2Session {
       state.pointee.isLastFrame = true
       state.pointee.isLastChunk = frameBytesLeft == 0
     }
+    state.pointee.heldBytes += chunk.count
     delegate.received(chunk, on: HTTP2Stream(state: state))
   }
 
@@ -107,6 +96,10 @@ extension HTTP2Session {
     let endStream = header.flags & UInt8(NGHTTP2_FLAG_END_STREAM.rawValue) != 0
     switch UInt32(header.type) {
     case NGHTTP2_DATA.rawValue:
+      // Padding uses up the window, too, and the owner never sees it.
+      if frameBytesLeft > 0, !endStream, let state = state(of: header.stream_id) {
+        reopenResizedWindow(state)
+      }
       guard endStream, let state = state(of: header.stream_id) else { break }
       guard (state.pointee.bodyBytesLeft ?? 0) == 0 else {
         resetMalformed(header.stream_id)
@@ -124,6 +117,7 @@ extension HTTP2Session {
       delegate?.receivedPingAcknowledgement(payload)
     case NGHTTP2_SETTINGS.rawValue where header.flags & UInt8(NGHTTP2_FLAG_ACK.rawValue) == 0:
       delegate?.receivedSettings()
+    case NGHTTP2_SETTINGS.rawValue: settingsAcknowledged()
     case NGHTTP2_GOAWAY.rawValue:
       let goAway = frame.load(as: nghttp2_goaway.self)
       delegate?.receivedGoAway(

@@ -5,6 +5,7 @@ extension HTTP2Session {
   /// that.
   package func pump(into output: HTTP2Output, upTo limit: Int) throws(HTTP2Error) {
     guard nghttp2_session_want_write(raw) != 0 else { return }
+    if settingsSentAt == nil { settingsSentAt = windows?.now() }
     self.output = output
     outputLimit = limit
     defer { self.output = nil }

@@ -14,6 +14,8 @@ package final class HTTP2Session {
   package unowned(unsafe) var delegate: (any HTTP2SessionDelegate)?
 
   let pool: HTTP2Pool
+  /// Without it, receive windows keep their initial size.
+  let windows: WindowBudget?
   /// The nghttp2 session; nil only before `init` has finished.
   var raw: OpaquePointer?
   let block: HTTP2HeaderBlock
@@ -32,6 +34,10 @@ package final class HTTP2Session {
   @exclusivity(unchecked) var arrivedBytes = 0
   /// Bytes of the current DATA frame that are still to be received, padding included.
   @exclusivity(unchecked) var frameBytesLeft = 0
+  /// The time of the latest `receive`. Like the next two, in nanoseconds.
+  @exclusivity(unchecked) var receivedAt: UInt64 = 0
+  @exclusivity(unchecked) var settingsSentAt: UInt64?
+  var roundTrip: UInt64?
   /// Checks the current header block, on a server.
   @exclusivity(unchecked) var rules: RequestRules = RequestRules(isTrailers: false)
   /// The revision of the latest header block that was a complete request.
@@ -46,11 +52,13 @@ package final class HTTP2Session {
   @exclusivity(unchecked) package internal(set) var pausedAt: Int?
 
   package init(
-    role: Role, settings: HTTP2Settings = HTTP2Settings(), pool: HTTP2Pool = HTTP2Pool()
+    role: Role, settings: HTTP2Settings = HTTP2Settings(), pool: HTTP2Pool = HTTP2Pool(),
+    windows: WindowBudget? = nil
   ) throws(HTTP2Error) {
     self.role = role
     self.settings = settings
     self.pool = pool
+    self.windows = windows
     block = HTTP2HeaderBlock(limit: settings.maxHeaderListSize)
     flood = .allocate(capacity: 1)
     flood.initialize(to: FloodGuard(settings.flood))
@@ -167,6 +175,7 @@ package final class HTTP2Session {
     }
     state.pointee.next?.pointee.previous = state.pointee.previous
     streamCount -= 1
+    if let second: UInt64 = state.pointee.resizedIn { windows?.remove(askedIn: second) }
     outputCapacity -= state.pointee.output.capacity
     state.pointee.trailers?.release()
     state.pointee.trailers = nil
@@ -182,7 +191,7 @@ package struct HTTP2Settings: Sendable, Equatable {
   /// Initial receive window of a stream, in bytes.
   package var streamWindow = 256 << 10
   /// Receive window of the connection, in bytes. Reopened as soon as data arrives: it limits only data in flight.
-  package var connectionWindow = 4 << 20
+  package var connectionWindow: Int = 2 * ReceiveWindow.maxBytes
   package var maxFrameSize = 64 << 10
   package var maxHeaderListSize = 16 << 10
   package var flood = FloodGuard.Limits()

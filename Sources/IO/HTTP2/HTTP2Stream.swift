@@ -15,6 +15,12 @@ struct StreamState {
   var nextDrained: UnsafeMutablePointer<StreamState>?
   /// Bytes that a request with `content-length` has yet to send. Negative if it has sent too many.
   var bodyBytesLeft: Int?
+  /// Received bytes that the owner has not given back.
+  var heldBytes: Int = 0
+  /// Nil until the owner gives bytes back.
+  var window: ReceiveWindow?
+  /// The second in which `window` was last resized. Before the first time, nghttp2 reopens the window.
+  var resizedIn: UInt64?
   var isOnDrainedList = false
   /// Whether nghttp2 has taken all of `output`, and no longer asks for more. The next write must then submit DATA.
   var isIdle: Bool = false

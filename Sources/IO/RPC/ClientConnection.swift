@@ -47,8 +47,8 @@ final class ClientConnection: ChannelInboundHandler {
     tickQueue = TickQueue.of(owner.eventLoop)
     var settings = HTTP2Settings()
     settings.streamWindow = configuration.streamWindow
-    settings.connectionWindow = configuration.connectionWindow
-    session = try HTTP2Session(role: .client, settings: settings, pool: memory.pool)
+    session = try HTTP2Session(
+      role: .client, settings: settings, pool: memory.pool, windows: memory.windows)
     if let context = configuration.currentTLS?() ?? configuration.tls {
       tls = try TLSSession(
         context, role: .client(serverName: configuration.serverName ?? configuration.host),

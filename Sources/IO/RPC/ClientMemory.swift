@@ -13,6 +13,7 @@ final class ClientMemory {
   /// Buffer for data to write to the socket. Used again after the socket has accepted all of it.
   var wire = ByteBuffer()
   let pool = HTTP2Pool()
+  let windows = WindowBudget(bytes: 32 << 20) { NIODeadline.now().uptimeNanoseconds }
 
   deinit { scratch.deallocate() }
 

@@ -28,10 +28,8 @@ package struct RPCChannelConfiguration: Sendable {
   package var keepaliveInterval: Duration? = .seconds(20)
   /// Maximum time without data after the PING. Then the connection is closed as lost.
   package var keepaliveTimeout: Duration = .seconds(10)
-  /// HTTP/2 flow-control window of each stream, in bytes.
+  /// Initial HTTP/2 flow-control window of each stream, in bytes.
   package var streamWindow = 1 << 20
-  /// HTTP/2 flow-control window of the connection, in bytes.
-  package var connectionWindow = 16 << 20
   /// Maximum size of a response message, in bytes.
   package var maxMessageBytes = 16 << 20
   /// Maximum number of calls that wait for a connection or for a free stream.

@@ -186,13 +186,6 @@ package final class ServerCall {
     updateWindow()
   }
 
-  /// Raises the stream's flow-control window to `bytes`, so that the client can send more at a time.
-  package func growWindow(to bytes: Int) {
-    guard isOpen, let stream, let owner, let session = owner.session else { return }
-    session.growWindow(to: bytes, on: stream)
-    owner.needsFlush()
-  }
-
   /// Ends the call with `status`. Messages sent before still reach the client.
   package func finish(_ status: Status = .ok) {
     guard state.isOpen, let stream, let owner else { return }
@@ -456,7 +449,9 @@ package final class ServerCall {
   func updateWindow() {
     guard unreturnedBytes > 0, backlog == nil, bufferedBytes <= Self.maxUnsentBytes else { return }
     if let stream, !stream.isLastChunk, let owner, let session = owner.session {
-      session.giveBack(unreturnedBytes, on: stream)
+      // Other handlers would turn a larger window into more unread responses.
+      let resizes: Bool = managesFlowControl || !state.shape.streamsResponses
+      session.giveBack(unreturnedBytes, on: stream, resizes: resizes)
       if !owner.isReading { owner.needsFlush() }
     }
     unreturnedBytes = 0

@@ -303,8 +303,11 @@ final class ServerConnection: ChannelDuplexHandler {
     guard loop.admit(self) else { return close(nil) }
     openAccount()
     do throws(HTTP2Error) {
+      var settings: HTTP2Settings = loop.configuration.http2
+      // Servers limit what they send each other, and must not wait for a window to grow after an election.
+      if isPeer { settings.streamWindow = ReceiveWindow.maxBytes }
       let session = try HTTP2Session(
-        role: .server, settings: loop.configuration.http2, pool: loop.pool)
+        role: .server, settings: settings, pool: loop.pool, windows: isPeer ? nil : loop.windows)
       session.delegate = self
       self.session = session
     } catch {

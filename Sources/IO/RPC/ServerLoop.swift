@@ -20,6 +20,7 @@ final class ServerLoop {
   let budget: MemoryBudget
   /// Maximum memory in bytes for one connection.
   let maxHeldBytes: Int
+  let windows: WindowBudget
   let pool = HTTP2Pool()
   let output = HTTP2Output(capacity: 2 * ServerLoop.turnBytes)
   /// Buffer for data decrypted by TLS.
@@ -64,6 +65,8 @@ final class ServerLoop {
     tls = configuration.tls
     self.router = router
     statistics = CallStatistics(methods: router.paths.count)
+    // Half of what one connection may hold, because a full window can wait in a call's backlog.
+    windows = WindowBudget(bytes: budget.limit / 32) { NIODeadline.now().uptimeNanoseconds }
     maxHeldBytes = max(
       configuration.maxHeldBytes, router.largestMessageBytes + MessagePrefix.size)
     scratch = .allocate(byteCount: Self.scratchBytes, alignment: 16)

@@ -45,10 +45,6 @@ final class ProduceStreamCall: AppendCaller, ServerCallHandler, OpenCall {
   /// Size in bytes of answered requests for which the client's flow-control window was not yet raised again.
   private var unreturnedWindow = 0
 
-  private var isWide = false
-  /// Number of answered requests after which a stream gets the larger flow-control window.
-  private static let requestsForWideWindow: UInt64 = 512
-
   /// Maximum number of refused requests that wait for earlier responses. With more, the stream ends, to save memory.
   private static let maxRefusals = 256
 
@@ -120,10 +116,6 @@ final class ProduceStreamCall: AppendCaller, ServerCallHandler, OpenCall {
     var bytes = 0
     for request in requests { bytes += request.bytes }
     returnWindow(bytes, to: call)
-    if !isWide, answered >= Self.requestsForWideWindow {
-      isWide = true
-      call.growWindow(to: loop.core.limits.produceWindowBytes)
-    }
     if isClosing { finishIfDone() }
   }
 

@@ -7,13 +7,9 @@ import LogGroup
 
 /// Receives a stream of Raft messages from another server.
 final class DeliverCall: ServerCallHandler {
-  /// Flow-control window of a stream with log entries, in bytes. The leader also limits its unacknowledged entries.
-  private static let windowBytes = 4 << 20
-
   private let runner: GroupRunner
   private let hello: PeerHello
   private let endpoint: RaftEndpoint
-  private var isWide = false
 
   init(_ runner: GroupRunner, _ hello: PeerHello, _ call: ServerCall, _ endpoint: RaftEndpoint) {
     self.runner = runner
@@ -46,10 +42,6 @@ final class DeliverCall: ServerCallHandler {
       return call.fail(Status(.invalidArgument, "\(error.text), from \(hello.from)"))
     } catch {
       return call.fail(Status(.invalidArgument, "cannot decode the PeerMessage: \(error)"))
-    }
-    if !isWide, !packet.frames.isEmpty {
-      isWide = true
-      call.growWindow(to: Self.windowBytes)
     }
     runner.receive(packet, from: hello.from, traces: traces)
   }

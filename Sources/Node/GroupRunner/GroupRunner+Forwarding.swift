@@ -116,9 +116,6 @@ final class ForwardStream: ClientCallHandler {
 
 /// Appends records for the clients of another server.
 final class ForwardedAppendsCall: ServerCallHandler {
-  /// Flow-control window of the stream, in bytes.
-  private static let windowBytes = 4 << 20
-
   private let runner: GroupRunner
   private let endpoint: RaftEndpoint
   private let permits: @Sendable (_ subject: String, _ action: String, _ log: String) -> Bool
@@ -131,7 +128,6 @@ final class ForwardedAppendsCall: ServerCallHandler {
     self.endpoint = endpoint
     self.permits = permits
     endpoint.opened(call)
-    call.growWindow(to: Self.windowBytes)
   }
 
   func receive(_ message: UnsafeRawBufferPointer, on call: ServerCall) {

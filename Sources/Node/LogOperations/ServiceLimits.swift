@@ -14,9 +14,6 @@ package struct ServiceLimits: Sendable {
   package var batchRecords = 10_000
   /// How far a record's own timestamp may be ahead of the server's clock, in nanoseconds.
   package var timestampAhead: UInt64 = 5 * 60 * 1_000_000_000
-  /// Flow-control window of a ProduceStream with many requests, in bytes. A larger window lets a slow disk write more
-  /// with each sync.
-  package var produceWindowBytes = 1 << 20
   /// Default and maximum size of a Consume response, in bytes; also the maximum of a ConsumeStream message.
   package var responseBytes = 1 << 20
   /// Default size of a ConsumeStream message, in bytes. A consumer that does not read occupies this much memory.
