@@ -17,7 +17,7 @@ OPTIMIZED := DISTLOG_BIN_DIR="$(CURDIR)/.build/release"
 # AREA and ONLY select tests.
 RUN_TESTS = $(PYTHON) Tests/Python/run.py $(if $(AREA),--area '$(AREA)') $(if $(ONLY),'$(ONLY)')
 
-.PHONY: help deps deps-run deps-test deps-bucket test-bucket build release run up down test test-release test-long test-go test-kafka test-kafka-java check fix ci simulator simulations test-sim release-check certs protos docs bench bench-cold bench-bucket bench-kafka bench-stalls bench-counts bench-logs old dist install \
+.PHONY: help deps deps-run deps-test deps-bucket test-bucket build release run up down test test-release test-long test-go test-kafka test-kafka-java check fix ci simulator simulations test-sim release-check certs protos docs bench bench-cold bench-bucket bench-kafka bench-zones bench-passwords bench-stalls bench-counts bench-logs old dist install \
 	uninstall test-dist test-deploy soak chaos test-upgrade fuzz sim test-tsan test-asan clean
 
 # Where the simulator is built.
@@ -175,6 +175,13 @@ bench-kafka: deps-test release ## measure with a librdkafka client; beside KAFKA
 	@scripts/deps.sh bench-kafka
 	@$(if $(KAFKA),scripts/deps.sh java)
 	@$(OPTIMIZED) $(PYTHON) -B scripts/bench/kafka_rows.py $(if $(KAFKA),--kafka '$(KAFKA)') $(if $(OLD),--old '$(OLD)') $(OPTIONS)
+
+bench-zones: deps-test release ## measure with slow disks and long round trips; beside OLD=<folder with distlogd>; OPTIONS=--help
+	@scripts/deps.sh bench-kafka
+	@$(OPTIMIZED) $(PYTHON) -B scripts/bench/zone_rows.py $(if $(OLD),--old '$(OLD)') $(OPTIONS)
+
+bench-passwords: deps-test release ## measure clients with a password, also under a flood of wrong ones; OPTIONS=--help
+	@$(OPTIMIZED) $(PYTHON) -B scripts/bench/password_rows.py $(OPTIONS)
 
 bench-stalls: deps-test release certs ## hold stalls, latencies and CPU costs to their targets; ONLY=<pattern> of scripts; needs an idle machine
 	$(OPTIMIZED) $(RUN_TESTS) --tier bench

@@ -1,9 +1,12 @@
 // The least that a replicated write costs on this machine. Prints the median time of one caller, in microseconds.
 //
-//   bare FOLDER SECONDS
+//   bare FOLDER SECONDS [RATE BYTES]
 //
 // Four processes on loopback, without TLS. The leader sends each record to two followers, and all three overwrite a file and
 // sync. The leader answers after its own sync and one follower's. A server ends when its input does.
+//
+// With RATE, so many records of BYTES are due each second. All that are due share a write, and the files grow. Prints a JSON list
+// of the milliseconds from when each was due.
 #define _GNU_SOURCE
 #include <arpa/inet.h>
 #include <err.h>
@@ -16,8 +19,9 @@
 #include <time.h>
 #include <unistd.h>
 
-enum { record_bytes = 128, most_records = 20000 };
-static char record[record_bytes];
+enum { most_records = 20000, most_write_bytes = 4 << 20 };
+static long record_bytes = 128, rate;
+static long record[most_write_bytes / sizeof(long)];  // begins with the size of the write
 static const char *folder;
 
 static long checked(long result, const char *what) {
@@ -35,8 +39,15 @@ static void send_bytes(int peer, size_t count) { checked(write(peer, record, cou
 
 static int receive(int peer, long count) { return recv(peer, record, count, MSG_WAITALL) == count; }
 
-static void store(int file, long number) {
-  checked(pwrite(file, record, record_bytes, number * record_bytes), "write");
+static int receive_write(int peer) {
+  if (!receive(peer, record_bytes)) return 0;
+  long rest = *record - record_bytes;
+  return rest == 0 || recv(peer, (char *)record + record_bytes, rest, MSG_WAITALL) == rest;
+}
+
+static void store(int file) {
+  static long position;
+  position += checked(pwrite(file, record, *record, position), "write");
   checked(fdatasync(file), "fdatasync");
 }
 
@@ -46,7 +57,7 @@ static int new_file(void) {
   checked(asprintf(&path, "%s/bare.XXXXXX", folder), "asprintf");
   int file = checked(mkstemp(path), folder);
   unlink(path);
-  for (long size = 0; size < most_records * record_bytes;) size += checked(write(file, page, sizeof page), "write");
+  for (long size = 0; !rate && size < most_records * record_bytes;) size += checked(write(file, page, sizeof page), "write");
   checked(fsync(file), "fsync");
   return file;
 }
@@ -71,8 +82,8 @@ static int start(void (*serve)(int peer, int file)) {
 }
 
 static void follow(int leader, int file) {
-  for (long number = 0; receive(leader, record_bytes); number++) {
-    store(file, number);
+  while (receive_write(leader)) {
+    store(file);
     send_bytes(leader, 1);
   }
 }
@@ -80,9 +91,9 @@ static void follow(int leader, int file) {
 static void lead(int caller, int file) {
   struct pollfd followers[2] = {{.fd = start(follow), .events = POLLIN}, {.fd = start(follow), .events = POLLIN}};
   long stored[2] = {0, 0};
-  for (long number = 0; receive(caller, record_bytes); number++) {
-    for (int i = 0; i < 2; i++) send_bytes(followers[i].fd, record_bytes);
-    store(file, number);
+  for (long number = 0; receive_write(caller); number++) {
+    for (int i = 0; i < 2; i++) send_bytes(followers[i].fd, *record);
+    store(file);
     while (stored[0] <= number && stored[1] <= number) {
       checked(poll(followers, 2, -1), "poll");
       for (int i = 0; i < 2; i++) {
@@ -102,21 +113,51 @@ static int compare(const void *left, const void *right) {
   return (*(const double *)left > *(const double *)right) - (*(const double *)left < *(const double *)right);
 }
 
-int main(int argc, char **argv) {
+static void call(int leader, long records) {
+  *record = records * record_bytes;
+  send_bytes(leader, *record);
+  if (!receive(leader, 1)) errx(1, "the leader has ended");
+}
+
+static void call_at_rate(int leader, double seconds) {
+  for (size_t i = 0; i < sizeof record / sizeof *record; i++) record[i] = random() << 32 | random();
+  call(leader, 1);
+  double began = now();
+  for (long done = 0; done < seconds * rate;) {
+    double late = now() - began - (double)done / rate;
+    if (late < 0) usleep(-late * 1e6);
+    long count = late < 0 ? 1 : 1 + late * rate;
+    if (count > most_write_bytes / record_bytes) count = most_write_bytes / record_bytes;
+    call(leader, count);
+    for (double at = now() - began; count-- > 0; done++) printf("%c%.3f", done ? ',' : '[', (at - (double)done / rate) * 1e3);
+  }
+  puts("]");
+}
+
+static void call_singly(int leader, double seconds) {
   static double times[most_records];
-  if (argc != 3 || !(atof(argv[2]) > 0)) errx(64, "usage: bare FOLDER SECONDS");
-  folder = argv[1];
-  int leader = start(lead), count = 0;
+  int count = 0;
   // The first write also waits for the servers' start.
-  for (double spent = 0; count < most_records && spent < atof(argv[2]); count++) {
+  for (double spent = 0; count < most_records && spent < seconds; count++) {
     double began = now();
-    send_bytes(leader, record_bytes);
-    if (!receive(leader, 1)) errx(1, "the leader has ended");
+    call(leader, 1);
     times[count] = now() - began;
     if (count > 0) spent += times[count];
   }
-  close(leader);
-  wait(NULL);
   qsort(times, count, sizeof *times, compare);
   printf("%.0f\n", times[count / 2] * 1e6);
+}
+
+int main(int argc, char **argv) {
+  if ((argc != 3 && argc != 5) || !(atof(argv[2]) > 0)) errx(64, "usage: bare FOLDER SECONDS [RATE BYTES]");
+  folder = argv[1];
+  if (argc == 5) {
+    rate = atol(argv[3]);
+    record_bytes = atol(argv[4]);
+    if (rate < 1 || record_bytes < 8 || record_bytes > most_write_bytes) errx(64, "needs a rate, and 8 to %d bytes", most_write_bytes);
+  }
+  int leader = start(lead);
+  (rate ? call_at_rate : call_singly)(leader, atof(argv[2]));
+  close(leader);
+  wait(NULL);
 }
