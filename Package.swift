@@ -45,7 +45,9 @@ let io: [Target] = [
   cSources("IO", "COpenSSLStart", uses: "COpenSSL"),
   layer("IO", "TLS", uses: "COpenSSL", "COpenSSLStart"),
   layer("IO", "AccessTokens", uses: "Protobuf", "GRPCWire", "SavedText", "JSON", "COpenSSL"),
-  layer("IO", "Passwords", uses: "ClusterProtocol", "COpenSSL"),
+  layer(
+    "IO", "Passwords",
+    uses: "GRPCWire", "ClusterProtocol", "COpenSSL"),
   layer("IO", "HTTP2", uses: "CNghttp2"),
   layer("IO", "Gzip", uses: "CZlib"),
   layer("IO", "Compression", uses: "CZlib", "CSnappy", "CLz4", "CZstd", "Gzip"),
@@ -132,9 +134,10 @@ let node: [Target] = [
     "Page/sources.js"),
   layer(
     "Node", "KafkaFrontend",
-    uses: "Protobuf", "GRPCWire", "Metrics", "KafkaWire", "Raft", "ClusterProtocol", "LogAPI",
-    "CommitLog", "TLS", "Compression", "KafkaRecords", "Serving", "RPC", "LogState", "LogGroup",
-    "Coordinators", "GroupAccess", "LogOperations", "AccessGate",
+    uses: "Protobuf", "GRPCWire", "AccessControl", "Metrics", "KafkaWire", "Raft",
+    "ClusterProtocol", "LogAPI", "CommitLog", "TLS", "Passwords", "Compression", "KafkaRecords",
+    "Serving", "RPC", "LogState", "LogGroup", "Coordinators", "GroupAccess", "LogOperations",
+    "AccessGate", "Users",
     products: nio + logging),
   layer(
     "Node", "Ports",
@@ -194,12 +197,13 @@ let tests: [Target] = [
   testSupport(
     "FuzzTargets",
     uses: "Protobuf", "GRPCWire", "AccessControl", "KafkaWire", "LogAPI", "CommitLog",
-    "AccessTokens", "HTTP2", "KafkaRecords"),
+    "AccessTokens", "Passwords", "HTTP2", "KafkaRecords"),
   test("FuzzTests", uses: "FuzzTargets"),
   test("ProtobufTests", uses: "Protobuf"),
   test(
     "KafkaWireTests",
-    uses: "KafkaWire", "CommitLog", "Compression", "FuzzTargets"),
+    uses: "GRPCWire", "KafkaWire", "ClusterProtocol", "CommitLog", "Passwords", "Compression",
+    "FuzzTargets"),
   test("GRPCWireTests", uses: "GRPCWire", "Protobuf"),
   cOracle("CLogProto"),
   test(

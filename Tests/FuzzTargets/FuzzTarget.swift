@@ -22,6 +22,8 @@ package enum FuzzTarget: String, CaseIterable, Sendable {
   case kafkaRequest = "kafka-request"
   /// A Kafka record batch, compressed or not.
   case kafkaBatch = "kafka-batch"
+  /// A client's two messages of a SCRAM login.
+  case scram
 
   /// Runs one input. Throws if it violates a property. Crashes and invalid memory
   /// accesses end the process.
@@ -38,6 +40,7 @@ package enum FuzzTarget: String, CaseIterable, Sendable {
     case .token: try TokenFuzz.run(FuzzInput(input))
     case .kafkaRequest: try KafkaRequestFuzz.run(FuzzInput(input))
     case .kafkaBatch: try KafkaBatchFuzz.run(FuzzInput(input))
+    case .scram: try ScramFuzz.run(FuzzInput(input))
     }
   }
 
@@ -55,6 +58,7 @@ package enum FuzzTarget: String, CaseIterable, Sendable {
     case .token: TokenFuzz.seeds
     case .kafkaRequest: KafkaRequestFuzz.seeds
     case .kafkaBatch: KafkaBatchFuzz.seeds
+    case .scram: ScramFuzz.seeds
     }
   }
 
@@ -62,7 +66,7 @@ package enum FuzzTarget: String, CaseIterable, Sendable {
   package var maxInputBytes: Int {
     switch self {
     case .wire, .framing, .policy, .token, .kafkaRequest, .kafkaBatch: 4096
-    case .http2Server, .http2Client, .frame, .image: 8192
+    case .http2Server, .http2Client, .frame, .image, .scram: 8192
     case .index: 12_288
     }
   }

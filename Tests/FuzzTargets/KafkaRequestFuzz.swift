@@ -17,7 +17,8 @@ package enum KafkaRequestFuzz {
     KafkaAddPartitionsToTxnRequest.self, KafkaAddOffsetsToTxnRequest.self, KafkaEndTxnRequest.self,
     KafkaTxnOffsetCommitRequest.self, KafkaWriteTxnMarkersRequest.self,
     KafkaListTransactionsRequest.self, KafkaDescribeTransactionsRequest.self,
-    KafkaDescribeProducersRequest.self,
+    KafkaDescribeProducersRequest.self, KafkaCreateAclsRequest.self, KafkaDeleteAclsRequest.self,
+    KafkaDescribeUserScramCredentialsRequest.self, KafkaAlterUserScramCredentialsRequest.self,
   ]
 
   /// Zeros are a valid body: all strings and arrays are empty.

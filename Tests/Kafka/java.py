@@ -14,6 +14,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "Python"))
 import checks
 import clusters
 import kafkas
+import kafkausers
 import rawkafka
 import servers
 import web
@@ -33,19 +34,21 @@ def java(jars):
     return ["setpriv", "--pdeathsig", "KILL", "java", "-Xmx512m", "-XX:TieredStopAtLevel=1", "-cp", ":".join(path)]
 
 
-def connection(cluster, token=None):
+def connection(cluster, token=None, user="root", mechanism="PLAIN"):
+    """`token` may also be the password of `user`."""
     settings = {"bootstrap.servers": cluster.bootstrap(), "ssl.truststore.type": "PEM",
                 "ssl.truststore.location": cluster.root.ca}
     if token:
-        login = f'org.apache.kafka.common.security.plain.PlainLoginModule required username="root" password="{token}";'
-        return {**settings, "security.protocol": "SASL_SSL", "sasl.mechanism": "PLAIN", "sasl.jaas.config": login}
+        module = "plain.Plain" if mechanism == "PLAIN" else "scram.Scram"
+        login = f'org.apache.kafka.common.security.{module}LoginModule required username="{user}" password="{token}";'
+        return {**settings, "security.protocol": "SASL_SSL", "sasl.mechanism": mechanism, "sasl.jaas.config": login}
     both = cluster.workspace.path / "keystore.pem"
     both.write_text("".join(pathlib.Path(path).read_text() for path in (cluster.root.key, cluster.root.certificate)))
     return {**settings, "security.protocol": "SSL", "ssl.keystore.type": "PEM", "ssl.keystore.location": both}
 
 
-def properties(cluster, settings):
-    path = cluster.workspace.path / "java.properties"
+def properties(cluster, settings, name="java"):
+    path = cluster.workspace.path / f"{name}.properties"
     path.write_text("".join(f"{name}={value}\n" for name, value in settings.items()))
     return path
 
@@ -57,6 +60,16 @@ def the_client_produces_resumes_and_manages(cluster, jars):
         run(*java(jars), HERE / "JavaClient.java", properties(cluster, connection(cluster, token)), topic)
         equal(sorted(values(cluster, topic, 3)), expected)
         cluster.await_topic(f"{topic}-gone", 0)
+
+
+@check
+def the_client_logs_in_by_each_mechanism(cluster: kafkas.Cluster, jars: pathlib.Path) -> None:
+    with cluster.raw() as root:
+        kafkausers.create_user(root, "duke", *((kafkausers.ALL, kind, "*") for kind in (kafkausers.TOPIC, kafkausers.GROUP)))
+    for mechanism in kafkausers.MECHANISMS:
+        settings = connection(cluster, kafkausers.PASSWORD, "duke", mechanism)
+        run(*java(jars), HERE / "JavaClient.java", properties(cluster, settings), mechanism)
+        equal(len(values(cluster, mechanism, 3)), 250)
 
 
 @check
@@ -169,6 +182,6 @@ def connect_copies_a_file_through_a_failover_and_a_restart(cluster, jars):
 if __name__ == "__main__":
     if len(sys.argv) < 2 or not list(pathlib.Path(sys.argv[1]).glob("kafka-clients-*.jar")):
         sys.exit("KAFKA must name the folder of a Kafka release, or JARS a folder with kafka-clients-*.jar")
-    checks.give_up_after(300)
+    checks.give_up_after(400)
     with servers.Workspace() as workspace:
         sys.exit(check.run(kafkas.cluster(workspace, elections=True), pathlib.Path(sys.argv[1]), only=sys.argv[2:]))

@@ -28,16 +28,16 @@ CONFIG_OPTIONS = {"console-producer": "--producer.config", "console-consumer": "
 
 
 class Tools:
-    """Runs `kafka-NAME.sh` as root of a cluster."""
+    """Runs `kafka-NAME.sh` as root of a cluster, or with the settings in `file`."""
 
     def __init__(self, cluster, home):
         self._programs, self._bootstrap = release.Release(home, cluster.workspace.path), cluster.bootstrap()
         self._file = properties(cluster, connection(cluster))
 
-    def __call__(self, line, *patterns, text="", code=0):
+    def __call__(self, line, *patterns, text="", code=0, file=None):
         """`line` is the name and its arguments. Each pattern must be in the output, whose runs of blanks count as one."""
         name, *words = line.split()
-        target = ["--bootstrap-server", self._bootstrap, CONFIG_OPTIONS.get(name, "--command-config"), self._file]
+        target = ["--bootstrap-server", self._bootstrap, CONFIG_OPTIONS.get(name, "--command-config"), file or self._file]
         if name == "consumer-groups":
             target += ["--timeout", int(checks.HANG * 1000)]
         # Only this tool wants its subcommand first.
@@ -139,11 +139,32 @@ def the_cluster_and_its_folders_are_described(cluster, tool):
 
 
 @check
-def access_rules_are_listed_and_cannot_be_changed(_, tool):
+def the_files_rules_are_listed_and_cannot_be_changed(_, tool):
     tool("acls --list --principal User:alice", "name=orders-, patternType=PREFIXED",
          r"principal=User:alice, host=\*, operation=WRITE, permissionType=DENY")
     tool("acls --list", "principal=User:root")
-    tool("acls --add --allow-principal User:bob --operation Read --topic orders", "in the file acl.policy", code=1)
+    tool("acls --remove --force --deny-principal User:alice --operation Write --topic orders-audit",
+         "in the file acl.policy", code=1)
+
+
+@check
+def a_user_is_created_granted_its_rights_and_deleted(cluster: kafkas.Cluster, tool: Tools) -> None:
+    user, rights = "configs --entity-type users --entity-name bob", "--allow-principal User:bob --topic bobs"
+    bob = properties(cluster, connection(cluster, "secret", "bob", "SCRAM-SHA-512"), "bob")
+    tool(f"{user} --alter --add-config SCRAM-SHA-256=[iterations=8192,password=secret],SCRAM-SHA-512=[password=secret]")
+    tool("configs --entity-type users --describe", "'bob' are SCRAM-SHA-256=iterations=8192, SCRAM-SHA-512=iterations=4096")
+    tool(f"acls --add {rights} --producer --idempotent --transactional-id app:1 --consumer --group app:1")
+    tool(f"acls --add {rights} --operation Delete --allow-host 127.0.0.1", r"the host must be \*", code=1)
+    equal(tool("acls --list --principal User:bob", "resourceType=GROUP, name=app:1,").count("principal=User:bob"), 8)
+    tool("topics --create --topic bobs", file=bob)
+    tool("console-producer --topic bobs", text="paid\n", file=bob)
+    tool("console-consumer --topic bobs --group app:1 --from-beginning --max-messages 1", "^paid$", file=bob)
+    tool("consumer-groups --describe --group app:1", "^app:1 bobs 0 1 1 0", file=bob)
+    tool("topics --delete --topic bobs", "TopicAuthorizationException", code=1, file=bob)
+    tool(f"acls --remove --force {rights} --producer")
+    equal(re.findall(r"operation=(\w+)", tool("acls --list --topic bobs")), ["READ"])
+    tool(f"{user} --alter --delete-config SCRAM-SHA-256,SCRAM-SHA-512")
+    tool("topics --list", "the user name or the password is wrong", code=1, file=bob)
 
 
 @check
@@ -177,7 +198,7 @@ def features_that_distlog_lacks_are_empty_or_refused_with_a_reason(cluster, tool
 
 
 if __name__ == "__main__":
-    checks.give_up_after(400)
+    checks.give_up_after(500)
     home = release.named(sys.argv)
     with servers.Workspace() as workspace:
         started = kafkas.cluster(workspace, rules=RULES)

@@ -18,8 +18,8 @@ from kafka.protocol import admin, consumer, metadata, producer, sasl
 import rawkafka
 from rawkafka import Record
 
-# The server's names for fields of AddPartitionsToTxn.
-SHORTER = {"partition_error_code": "error_code",
+# The server's names for fields of AddPartitionsToTxn and CreateAcls.
+SHORTER = {"partition_error_code": "error_code", "resource_pattern_type": "pattern_type",
            **{f"v3_and_below_{name}": name for name in ("transactional_id", "producer_id", "producer_epoch")}}
 
 

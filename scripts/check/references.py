@@ -25,6 +25,7 @@ CLIENT_ERROR = re.compile(r"\b(?:reason|code)(?::| =)\s[^,\n]*|\bDistlogError\([
 NO_REASONS = {
     "DELETE", "HEAD", "OPTIONS", "POST",  # HTTP methods
     "OAUTHBEARER", "PLAIN",  # SASL mechanisms
+    "ANONYMOUS",  # a principal of Kafka
     "AWS_", "AWS_DEFAULT_REGION", "AWS_REGION", "CONFIG", "DISTLOG_", "HOME",  # variables
     "DLCP", "DLHS",  # magic numbers of files
     "ACCESS_CHANGED", "LOG_DELETED",  # gaps in a read

@@ -5,18 +5,21 @@ package enum ActionPart: CaseIterable, Sendable {
   case offsets
   case describeTopic, describeSettings
   case addPartitions, changeSettings
+  /// Adding partitions also creates logs.
+  case createPartitions
   case readGroup, describeGroup, deleteGroup
   case describeTransaction
-  case describeBrokerSettings
+  case describeCluster, describeBrokerSettings
 
   package var action: Action {
     switch self {
     case .offsets: .cursor
     case .describeTopic, .describeSettings: .describe
     case .addPartitions, .changeSettings: .configure
+    case .createPartitions: .create
     case .readGroup, .describeGroup, .deleteGroup: .group
     case .describeTransaction: .transaction
-    case .describeBrokerSettings: .clusterRead
+    case .describeCluster, .describeBrokerSettings: .clusterRead
     }
   }
 }

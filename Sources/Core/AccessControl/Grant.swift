@@ -43,7 +43,7 @@ package struct Grant: Sendable {
 
   private init(
     _ objects: Objects, _ actions: [Action] = [], parts: [ActionPart] = [],
-    implies implied: [Action] = [], impliesPart: ActionPart? = nil
+    implies implied: [Action] = [], impliesParts: [ActionPart] = []
   ) {
     func rights(_ actions: [Action], _ parts: [ActionPart]) -> [Right] {
       actions.map { Right(action: $0, part: nil) }
@@ -51,7 +51,7 @@ package struct Grant: Sendable {
     }
     self.objects = objects
     self.rights = rights(actions, parts)
-    self.implied = rights(implied, impliesPart.map { [$0] } ?? [])
+    self.implied = rights(implied, impliesParts)
   }
 
   /// Kafka's operations imply Describe and DescribeConfigs as they do there. Those without rights guard nothing that a
@@ -61,21 +61,22 @@ package struct Grant: Sendable {
     "write": Grant(.logs, [.produce], implies: [.describe, .create]),
     "admin": Grant(.cluster, actions),
 
-    "kafka:Topic:Read": Grant(.logs, [.consume], parts: [.offsets], impliesPart: .describeTopic),
-    "kafka:Topic:Write": Grant(.logs, [.produce], impliesPart: .describeTopic),
+    "kafka:Topic:Read": Grant(.logs, [.consume], parts: [.offsets], impliesParts: [.describeTopic]),
+    "kafka:Topic:Write": Grant(.logs, [.produce], impliesParts: [.describeTopic]),
     "kafka:Topic:Create": Grant(.logs, [.create]),
-    "kafka:Topic:Delete": Grant(.logs, [.delete, .truncate], impliesPart: .describeTopic),
-    "kafka:Topic:Alter": Grant(.logs, parts: [.addPartitions], impliesPart: .describeTopic),
+    "kafka:Topic:Delete": Grant(.logs, [.delete, .truncate], impliesParts: [.describeTopic]),
+    "kafka:Topic:Alter": Grant(
+      .logs, parts: [.addPartitions], impliesParts: [.describeTopic, .createPartitions]),
     "kafka:Topic:Describe": Grant(.logs, parts: [.describeTopic]),
     "kafka:Topic:DescribeConfigs": Grant(.logs, parts: [.describeSettings]),
     "kafka:Topic:AlterConfigs": Grant(
-      .logs, parts: [.changeSettings], impliesPart: .describeSettings),
+      .logs, parts: [.changeSettings], impliesParts: [.describeSettings]),
     "kafka:Topic:All": Grant(
       .logs, [.consume, .produce, .create, .delete, .truncate, .describe, .configure],
       parts: [.offsets]),
 
-    "kafka:Group:Read": Grant(.escaped, parts: [.readGroup], impliesPart: .describeGroup),
-    "kafka:Group:Delete": Grant(.escaped, parts: [.deleteGroup], impliesPart: .describeGroup),
+    "kafka:Group:Read": Grant(.escaped, parts: [.readGroup], impliesParts: [.describeGroup]),
+    "kafka:Group:Delete": Grant(.escaped, parts: [.deleteGroup], impliesParts: [.describeGroup]),
     "kafka:Group:Describe": Grant(.escaped, parts: [.describeGroup]),
     "kafka:Group:DescribeConfigs": Grant(.escaped),
     "kafka:Group:AlterConfigs": Grant(.escaped),
@@ -86,10 +87,11 @@ package struct Grant: Sendable {
     "kafka:TransactionalId:All": Grant(.escaped, [.transaction]),
 
     "kafka:Cluster:Create": Grant(.cluster, [.create]),
-    "kafka:Cluster:Alter": Grant(.cluster, [.access, .clusterAdmin], implies: [.clusterRead]),
-    "kafka:Cluster:Describe": Grant(.cluster, [.clusterRead]),
+    "kafka:Cluster:Alter": Grant(
+      .cluster, [.access, .clusterAdmin], impliesParts: [.describeCluster]),
+    "kafka:Cluster:Describe": Grant(.cluster, parts: [.describeCluster]),
     "kafka:Cluster:DescribeConfigs": Grant(.cluster, parts: [.describeBrokerSettings]),
-    "kafka:Cluster:AlterConfigs": Grant(.cluster, impliesPart: .describeBrokerSettings),
+    "kafka:Cluster:AlterConfigs": Grant(.cluster, impliesParts: [.describeBrokerSettings]),
     "kafka:Cluster:ClusterAction": Grant(.cluster),
     "kafka:Cluster:IdempotentWrite": Grant(.cluster),
     "kafka:Cluster:All": Grant(.cluster, [.access, .clusterAdmin, .clusterRead, .create]),

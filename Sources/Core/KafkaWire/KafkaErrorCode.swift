@@ -50,7 +50,6 @@ package enum KafkaErrorCode: Int16, Error, Sendable {
   case invalidProducerIdMapping = 49
   case invalidTransactionTimeout = 50
   case transactionalIdAuthorizationFailed = 53
-  case securityDisabled = 54
   case operationNotAttempted = 55
   case kafkaStorageError = 56
   case logDirNotFound = 57
@@ -75,6 +74,8 @@ package enum KafkaErrorCode: Int16, Error, Sendable {
   case throttlingQuotaExceeded = 89
   case producerFenced = 90
   case resourceNotFound = 91
+  case duplicateResource = 92
+  case unacceptableCredential = 93
   case unknownTopicId = 100
   case transactionalIdNotFound = 105
   case fetchSessionTopicIdError = 106

@@ -235,12 +235,15 @@ package final class AccessGate: Sendable {
     return object.map { permits(subject, action, on: $0) } ?? (reach(subject, action) != .none)
   }
 
-  /// Whether a client may perform this part of an action on an object; nil: on any one.
-  package func permits(_ subject: String, part: ActionPart, on object: String?) -> Bool {
-    guard let object else {
-      return currentRules.reach(subject: subject, action: part.action, part: part) != .none
+  /// The leader's check of a forwarded call. Kafka's ACLs allow only some updates of a log, and the client's server has
+  /// checked which kind this one is.
+  @Sendable package func permitsForwarded(_ subject: String, _ method: LogMethod, on log: String?)
+    -> Bool
+  {
+    guard method == .updateLog, let log else { return permits(subject, method, on: log) }
+    return [ActionPart.addPartitions, .changeSettings].contains {
+      currentRules.allows(subject: subject, action: .configure, part: $0, object: log)
     }
-    return currentRules.allows(subject: subject, action: part.action, part: part, object: object)
   }
 
   /// The names, and prefixes with their stars, for which a rule denies a client an action.
@@ -249,18 +252,6 @@ package final class AccessGate: Sendable {
   }
 
   @Sendable package func subjects() -> [String] { currentRules.subjects }
-
-  /// Returns a function that lists the rules about an action which apply to a client, as they are now. An object is a name, or a
-  /// prefix with its star.
-  package var ruleListing:
-    (_ subject: String, _ action: String) -> [(object: String, isDenial: Bool)]
-  {
-    { [rules = currentRules] subject, action in
-      (Action(exactly: action).map { rules.rules(of: subject, $0) } ?? []).map {
-        ($0.object.text, $0.effect == .deny)
-      }
-    }
-  }
 
   /// Whether a client may create a log by appending to it.
   @Sendable package func mayCreate(_ subject: String, _ log: String) -> Bool {

@@ -260,7 +260,7 @@ package final class Agent: Sendable {
           if let result = await groupService.run(call, on: core) { return result }
           if let result = await UserService(gate).run(call, on: core) { return result }
           if let result = await AccessKeeper.answer(call, runner) { return result }
-          return await GRPCService.run(call, on: core, permits: gate.permits)
+          return await GRPCService.run(call, on: core, permits: gate.permitsForwarded)
         },
         join: { await administrator.change($0).map { Status($0) } }))
     endpoint.attach(runner)

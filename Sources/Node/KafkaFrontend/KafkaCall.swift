@@ -3,6 +3,7 @@ import Coordinators
 import GRPCWire
 import KafkaWire
 import LogAPI
+import LogGroup
 import LogOperations
 import NIOCore
 import RPC
@@ -120,10 +121,13 @@ class AnyKafkaCall {
 
   // MARK: Rights
 
+  var rights: RequestRights {
+    RequestRights(api: api, subject: subject, gate: loop.configuration.gate)
+  }
+
   /// Whether the current rules allow an action on a topic or group; nil: on any one. For filtering lists.
   func permits(_ action: String, on object: String?) -> Bool {
-    connection.session.refusal() == nil
-      && loop.configuration.gate.permits(subject, action: action, on: object)
+    connection.session.refusal() == nil && rights.permits(action, on: object)
   }
 
   func permits(_ method: LogMethod, on topic: String?) -> Bool {
@@ -146,16 +150,21 @@ class AnyKafkaCall {
 
   /// The message for a client that `authorize` has refused.
   func denial(of action: String, on object: String) -> String {
-    "\"\(subject)\" lacks the action \"\(action)\" on \"\(PortLog.shortened(object))\""
+    "\"\(subject)\" lacks the action \"\(action)\" on \"\(PortLog.shortened(object: object))\""
   }
 
   /// `permits` for any thread.
   var callerPermits: @Sendable (_ action: String, _ object: String?) -> Bool {
-    { [gate = loop.configuration.gate, caller = connection.session.caller] action, object in
-      guard let caller, gate.permits(caller.subject, action: action, on: object) else {
-        return false
-      }
-      return gate.recheck(caller) == nil
+    { [rights, caller = connection.session.shared] action, object in
+      rights.permits(action, on: object) && caller?.recheck() == true
+    }
+  }
+
+  /// Logs and counts an error if it is a denial. For rights that only the operation knows to need. Any thread.
+  var noteDenial: @Sendable (OperationError) -> Void {
+    { [log = connection.port.log, api, subject, clientId, peer = connection.address] error in
+      guard case .write(.caller(.denied(_, let action, let object)), _) = error else { return }
+      log.denied(api, action, on: object, to: subject, clientId: clientId, at: peer)
     }
   }
 

@@ -110,6 +110,7 @@ extension KafkaErrorCode {
       switch action {
       case "group": .groupAuthorizationFailed
       case "transaction": .transactionalIdAuthorizationFailed
+      case "access", "cluster.read": .clusterAuthorizationFailed
       default: .topicAuthorizationFailed
       }
   }

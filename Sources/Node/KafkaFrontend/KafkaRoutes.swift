@@ -24,6 +24,8 @@ struct KafkaRoutes {
     TopicHandlers(loop).add(to: &self)
     GroupHandlers(loop).add(to: &self)
     TransactionHandlers.add(to: &self)
+    ACLHandlers.add(to: &self)
+    CredentialHandlers.add(to: &self)
   }
 
   /// Nil for an unknown request or version.

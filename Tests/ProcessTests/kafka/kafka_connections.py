@@ -79,7 +79,7 @@ def closed_for(cluster, reason, connection):
 @check
 def a_client_without_credentials_learns_only_the_versions(cluster):
     with closed_for(cluster, "authentication", cluster.raw(who=None)) as connection:
-        count = len(rawkafka.VERSIONS) + 17  # with the declined requests that are advertised
+        count = len(rawkafka.VERSIONS) + 13  # with the declined requests that are advertised
         equal(len(connection.ask("ApiVersions").api_keys), count)
         connection.socket.sendall(framed(header(18, 99)))
         equal(struct.unpack_from(">ihi", connection.frame()), (7, 35, count), "answer to a future version")
@@ -112,7 +112,8 @@ def a_token_replaces_the_certificate(cluster):
             equal((topic_error(connection), topic_error(connection, "other")), (None, "TOPIC_AUTHORIZATION_FAILED"))
             equal([topic.name for topic in connection.ask("Metadata", topics=None).topics], listed)
     with cluster.raw(who=None) as connection:
-        equal(connection.ask("SaslHandshake", 0, mechanism="PLAIN").mechanisms, ["OAUTHBEARER", "PLAIN"])
+        equal(connection.ask("SaslHandshake", 0, mechanism="PLAIN").mechanisms,
+              ["OAUTHBEARER", "PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"])
         connection.socket.sendall(framed(message(cluster.token())))
         equal((connection.frame(), topic_error(connection)), (b"", None))
 
@@ -121,12 +122,12 @@ def a_token_replaces_the_certificate(cluster):
 def failed_sasl_does_not_fall_back_to_the_certificate(cluster):
     def refused():
         return closed_for(cluster, "authentication", cluster.raw())
-    for token, why in (cluster.token(seconds=-3600), "expired"), ("secret", "refused"), ("", "no access token"):
+    for token, why in (cluster.token(seconds=-3600), "expired"), ("secret", "password is wrong"), ("", "no access token"):
         with refused() as connection:
             answer = sign_in(connection, token)
             equal((error(answer), why in answer.error_message), ("SASL_AUTHENTICATION_FAILED", True), answer.error_message)
     with refused() as connection:
-        equal(error(connection.ask("SaslHandshake", mechanism="SCRAM-SHA-256")), "UNSUPPORTED_SASL_MECHANISM")
+        equal(error(connection.ask("SaslHandshake", mechanism="GSSAPI")), "UNSUPPORTED_SASL_MECHANISM")
     with refused() as connection:
         equal(error(connection.ask("SaslAuthenticate", auth_bytes=message(cluster.token()))), "ILLEGAL_SASL_STATE")
     with refused() as connection:

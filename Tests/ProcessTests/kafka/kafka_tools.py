@@ -34,10 +34,9 @@ ANY, MATCH, LITERAL, PREFIXED = range(1, 5)
 DENY, ALLOW = 2, 3
 # The newest version in Kafka 3.9, and the error of the request or its first item.
 DECLINED = {
-    "CreateAcls": (3, 54), "DeleteAcls": (3, 54), "AlterReplicaLogDirs": (2, 57),
+    "AlterReplicaLogDirs": (2, 57),
     "ElectLeaders": (2, 84), "AlterPartitionReassignments": (0, 42), "ListPartitionReassignments": (0, 0),
-    "DescribeClientQuotas": (1, 0), "AlterClientQuotas": (1, 42), "DescribeUserScramCredentials": (0, 91),
-    "AlterUserScramCredentials": (0, 33), "DescribeQuorum": (2, 35), "UpdateFeatures": (1, 42),
+    "DescribeClientQuotas": (1, 0), "AlterClientQuotas": (1, 42), "DescribeQuorum": (2, 35), "UpdateFeatures": (1, 42),
     "ListConfigResources": (0, 0), "DescribeTopicPartitions": (0, 35)}
 
 

@@ -7,8 +7,6 @@ package struct DeclinedResponse: KafkaResponse {
   private static let throttle: Int32 = 0
   /// An empty list of any kind, or no bytes.
   private static let empty: [Int32] = []
-  private static let aboutRules: String = "distlog's access rules are in the file acl.policy"
-  private static let aboutSCRAM: String = "distlog has no SCRAM: use certificates or access tokens"
   private static let aboutReplicas: String = "every distlog server stores every partition"
   private static let aboutCluster: String = "use `distlog-client cluster` for distlog's servers"
   private static let aboutGroups: String = "distlog supports only group.protocol=classic"
@@ -42,14 +40,16 @@ package struct DeclinedResponse: KafkaResponse {
       .createPartitions, .deleteGroups, .incrementalAlterConfigs,
       .offsetDelete, .describeCluster, .addPartitionsToTxn, .addOffsetsToTxn, .endTxn,
       .writeTxnMarkers, .txnOffsetCommit, .describeProducers, .describeTransactions,
-      .listTransactions:
+      .listTransactions, .createAcls, .deleteAcls, .describeUserScramCredentials,
+      .alterUserScramCredentials:
       return nil
     case .createDelegationToken, .renewDelegationToken, .expireDelegationToken,
       .describeDelegationToken:
       return aboutTokens(api, version)
-    case .createAcls, .deleteAcls, .alterClientQuotas, .describeUserScramCredentials,
-      .alterUserScramCredentials:
-      return try aboutSecurity(api, &reader)
+    case .alterClientQuotas:
+      let entries: [QuotaEntry] = try reader.read()
+      let reason: String = "distlog has no quotas: its limits are in each server's configuration"
+      return Row(throttle, entries.map { Row(invalid, reason, $0.entity) })
     case .alterReplicaLogDirs, .electLeaders, .describeTopicPartitions, .consumerGroupDescribe:
       return try aboutPartitions(api, version, &reader)
     case .listPartitionReassignments, .describeClientQuotas:
@@ -81,39 +81,6 @@ package struct DeclinedResponse: KafkaResponse {
       return Row(code, "", "", requester, requester, time, time, time, "", empty, throttle)
     case .renewDelegationToken, .expireDelegationToken: return Row(code, time, throttle)
     case .describeDelegationToken: return Row(code, empty, throttle)
-    default: return nil
-    }
-  }
-
-  private static func aboutSecurity(_ api: APIKey, _ reader: inout KafkaReader)
-    throws(KafkaWireError) -> Row?
-  {
-    switch api {
-    case .createAcls, .deleteAcls:
-      let matches: [Int32]? = api == .deleteAcls ? empty : nil
-      let result: Row = Row(KafkaErrorCode.securityDisabled, aboutRules, matches)
-      return Row(throttle, [Row](repeating: result, count: try reader.arrayLength() ?? 0))
-    case .alterClientQuotas:
-      let entries: [QuotaEntry] = try reader.read()
-      let reason: String = "distlog has no quotas: its limits are in each server's configuration"
-      return Row(throttle, entries.map { Row(invalid, reason, $0.entity) })
-    case .describeUserScramCredentials:
-      var users: [Name] = []
-      for _ in 0..<(try reader.arrayLength() ?? 0) { users.append(try reader.read()) }
-      let results: [Row] = users.map {
-        Row($0.name, KafkaErrorCode.resourceNotFound, aboutSCRAM, empty)
-      }
-      return Row(throttle, noError, "", results)
-    case .alterUserScramCredentials:
-      let deletions: [ScramDeletion] = try reader.read()
-      let additions: [ScramAddition] = try reader.read()
-
-      var seen: Set<[UInt8]> = []
-      let users: [String] = (deletions.map(\.name) + additions.map(\.user.name)).filter {
-        seen.insert(Array($0.utf8)).inserted
-      }
-      return Row(
-        throttle, users.map { Row($0, KafkaErrorCode.unsupportedSaslMechanism, aboutSCRAM) })
     default: return nil
     }
   }
@@ -181,28 +148,5 @@ private struct QuotaEntry: KafkaStruct {
   mutating func fields(_ field: inout KafkaCoder) {
     field(&entity)
     field(&changes)
-  }
-}
-
-private struct ScramDeletion: KafkaStruct {
-  var name: String = ""
-  var mechanism: Int8 = 0
-
-  mutating func fields(_ field: inout KafkaCoder) {
-    field(&name)
-    field(&mechanism)
-  }
-}
-
-private struct ScramAddition: KafkaStruct {
-  var user: ScramDeletion = ScramDeletion()
-
-  mutating func fields(_ field: inout KafkaCoder) {
-    var (iterations, secret): (Int32, ArraySlice<UInt8>?) = (0, nil)
-    user.fields(&field)
-    field(&iterations)
-    // The salt, then the password.
-    field(&secret)
-    field(&secret)
   }
 }

@@ -30,7 +30,6 @@ final class ClusterHandlers {
     routes.add(findCoordinator)
     routes.add(describeCluster)
     routes.add(FolderListing.describe)
-    routes.add(AccessListing.describe)
   }
 
   private func metadata(_ request: KafkaMetadataRequest, _ call: KafkaCall<KafkaMetadataResponse>) {
@@ -41,7 +40,7 @@ final class ClusterHandlers {
     for place in call.version < 12 ? request.topics?.indices ?? 0..<0 : 0..<0 {
       request.topics?[place].topicId = .zero
     }
-    let query = MetadataQuery(request, loop.core, permits: call.callerPermits)
+    let query = MetadataQuery(request, loop.core, call.rights, permits: call.callerPermits)
     let isSmall = request.topics?.count ?? .max <= Self.maxInlineTopics
     func respond(_ brokers: BrokerList, _ isCurrent: Bool, _ refusals: [String: KafkaErrorCode]) {
       let answer: @Sendable () -> KafkaMetadataResponse = {
@@ -112,7 +111,7 @@ final class ClusterHandlers {
         .init { ($0.brokerId, $0.host, $0.port) = (broker.nodeId, broker.host, broker.port) }
       }
       if request.includeClusterAuthorizedOperations {
-        response.clusterAuthorizedOperations = KafkaOperation.bitsOnCluster(call.callerPermits)
+        response.clusterAuthorizedOperations = KafkaOperation.bitsOnCluster(call.rights)
       }
       call.respond(response)
     }
@@ -150,8 +149,9 @@ final class ClusterHandlers {
     }
     switch type {
     case 0:
-      if call.authorize("group", on: KafkaGroupName.escaping(key) ?? key) { break }
-      return refusal(.groupAuthorizationFailed, call.denial(of: "group", on: key))
+      let name: String = KafkaGroupName.escaping(key) ?? key
+      if call.authorize("group", on: name) { break }
+      return refusal(.groupAuthorizationFailed, call.denial(of: "group", on: name))
     case 1:
       if let (code, message) = call.refusal(ofTransaction: key, isCurrent: isCurrent) {
         return refusal(code, message)

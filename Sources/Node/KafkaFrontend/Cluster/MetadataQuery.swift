@@ -22,14 +22,16 @@ struct MetadataQuery: Sendable {
 
   private let request: KafkaMetadataRequest
   private let core: LogServiceCore
+  private let rights: RequestRights
   private let permits: @Sendable (String, String?) -> Bool
 
   init(
-    _ request: KafkaMetadataRequest, _ core: LogServiceCore,
+    _ request: KafkaMetadataRequest, _ core: LogServiceCore, _ rights: RequestRights,
     permits: @escaping @Sendable (String, String?) -> Bool
   ) {
     self.request = request
     self.core = core
+    self.rights = rights
     self.permits = permits
   }
 
@@ -56,7 +58,7 @@ struct MetadataQuery: Sendable {
       $0.controllerId = brokers.leader?.nodeId ?? -1
     }
     if request.includeClusterAuthorizedOperations {
-      response.clusterAuthorizedOperations = KafkaOperation.bitsOnCluster(permits)
+      response.clusterAuthorizedOperations = KafkaOperation.bitsOnCluster(rights)
     }
     guard request.topics != nil else {
       response.topics = core.topics(where: isListed).compactMap { name, _ in
@@ -95,7 +97,7 @@ struct MetadataQuery: Sendable {
     var topic: Topic = Topic { ($0.name, $0.topicId) = (first.name, first.topicID) }
     topic.partitions = brokers.partitions(leaderEpochs: epochs)
     if request.includeTopicAuthorizedOperations {
-      topic.topicAuthorizedOperations = KafkaOperation.bits(onTopic: first.name, permits)
+      topic.topicAuthorizedOperations = KafkaOperation.bits(onTopic: first.name, rights)
     }
     return topic
   }

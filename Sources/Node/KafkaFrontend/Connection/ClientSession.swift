@@ -5,44 +5,54 @@ import KafkaWire
 import TLS
 
 /// Who the client of a connection is: the holder of its certificate, "anonymous" without TLS or, once it begins SASL, the
-/// subject of its access token.
+/// subject of its access token or its user.
 final class ClientSession {
-  /// A failed step of SASL. The client gets the code, if there is one, and the connection is closed.
-  struct Failure: Error {
-    let code: KafkaErrorCode?
-    let message: String
-  }
+  private typealias Identity = (shared: SharedCaller, refusal: () -> Status?)
 
   private let gate: AccessGate
   private let tls: TLSSession?
+  private let host: String
   /// The TLS configuration by which the client's certificate was last checked.
   private var checkedBy: TLSContext?
   private var hasBegunSASL = false
-  /// The mechanism whose message comes next. After version 0 of the handshake it is bare: it has no request header.
-  private var awaited: (mechanism: SASLMechanism, isBare: Bool)?
-  private var token: (caller: Caller, refusal: () -> Status?)?
-  private var certified: Caller?
+  private var awaited: SASLStep?
+  /// After version 0 of the handshake, the messages of SASL are bare: they have no request header.
+  private var isBare: Bool = false
+  private var loggedIn: Identity?
+  private var certified: Identity?
+  /// Why the gate has last refused to set `certified`.
+  private var postponement: Status?
   /// Whether a request has run as `caller`, whose subject must then stay the same.
   private(set) var isInUse = false
 
-  init(_ gate: AccessGate, _ tls: TLSSession?) {
+  init(_ gate: AccessGate, _ tls: TLSSession?, host: String) {
+    self.host = host
     self.gate = gate
     self.tls = tls
     checkedBy = tls?.context
   }
 
   /// Nil if the client has not authenticated.
-  var caller: Caller? {
-    if hasBegunSASL { return token?.caller }
+  var caller: Caller? { shared?.caller }
+
+  var shared: SharedCaller? {
+    if hasBegunSASL { return loggedIn?.shared }
     if certified == nil, tls == nil || tls?.peerIdentity != nil {
-      certified = try? gate.caller(tls?.peerIdentity, anonymous: "anonymous").get()
+      switch gate.caller(tls?.peerIdentity, anonymous: "anonymous") {
+      case .success(let caller): certified = identity(of: caller)
+      case .failure(let refusal): postponement = refusal
+      }
     }
-    return certified
+    return certified?.shared
+  }
+
+  private func identity(of caller: Caller) -> Identity {
+    (SharedCaller(caller, gate), gate.laterRefusal(of: caller))
   }
 
   /// The client's name for limits; nil if it has shown no credentials.
-  var name: String? { token?.caller.subject ?? tls?.peerIdentity?.holder }
-  var awaitsBareMessage: Bool { awaited?.isBare ?? false }
+  var name: String? { loggedIn?.shared.caller.subject ?? tls?.peerIdentity?.holder }
+  var awaitsBareMessage: Bool { isBare && awaited != nil }
 
   /// Whether the client has authenticated, or the rules let anonymous clients use logs.
   var isTrusted: Bool {
@@ -53,10 +63,13 @@ final class ClientSession {
       }
   }
 
-  /// Why the client's access token is no longer valid.
-  func refusal() -> Status? { token?.refusal() }
+  /// Why the client is no longer the caller that it was.
+  func refusal() -> Status? {
+    guard let identity = hasBegunSASL ? loggedIn : certified else { return nil }
+    return identity.refusal() ?? identity.shared.refusal
+  }
 
-  /// Checks that certificate and token have neither expired nor been revoked.
+  /// Checks that certificate, token and password have neither expired nor been revoked.
   func check(by current: TLSContext?) throws(CloseReason) {
     if let refusal = refusal() { throw CloseReason(.authentication, refusal.message) }
     guard let tls, let identity = tls.peerIdentity else { return }
@@ -76,50 +89,57 @@ final class ClientSession {
         .authentication,
         hasBegunSASL
           ? "a request came before the end of SASL"
-          : "the client has neither sent a certificate nor begun SASL with an access token")
+          : postponement?.message ?? "the client has neither sent a certificate nor begun SASL")
     }
     isInUse = true
   }
 
   // MARK: SASL
 
-  func begin(_ name: String, isBare: Bool) throws(Failure) {
-    guard awaited == nil, !isInUse || token != nil else {
-      throw Failure(code: .illegalSaslState, message: "SaslHandshake must precede other requests")
+  func begin(_ name: String, isBare: Bool) throws(SASLFailure) {
+    guard awaited == nil, !isInUse || loggedIn != nil else {
+      throw SASLFailure(
+        code: .illegalSaslState, message: "SaslHandshake must precede other requests")
     }
     hasBegunSASL = true
     let name = PortLog.shortened(name)
     guard let mechanism = SASLMechanism(rawValue: name) else {
-      throw Failure(
+      throw SASLFailure(
         code: .unsupportedSaslMechanism,
-        message: "the SASL mechanism \"\(name)\" is not supported: use OAUTHBEARER or PLAIN")
+        message: "the SASL mechanism \"\(name)\" is not supported: use one of "
+          + SASLMechanism.allCases.map(\.rawValue).joined(separator: ", "))
     }
-    awaited = (mechanism, isBare)
+    (awaited, self.isBare) = (.first(mechanism), isBare)
   }
 
-  /// Returns the time in which the client must authenticate again, in milliseconds.
-  func authenticate(_ message: [UInt8]) throws(Failure) -> Int64 {
-    guard let mechanism = awaited.take()?.mechanism else {
-      throw Failure(code: .illegalSaslState, message: "SaslAuthenticate must follow SaslHandshake")
+  /// Begins to check a message. `accept` must get the verdict before the next request starts.
+  func authenticate(_ message: [UInt8]) throws(SASLFailure) -> SASLStep.Check {
+    guard let step = awaited.take() else {
+      throw SASLFailure(
+        code: .illegalSaslState, message: "SaslAuthenticate must follow SaslHandshake")
     }
-    guard let authorization = mechanism.authorization(in: message) else {
-      throw Failure(
-        code: .saslAuthenticationFailed,
-        message: "the \(mechanism.rawValue) message is malformed, or has no access token")
+    return try step.check(message, from: host, gate)
+  }
+
+  /// Returns the server's message, and the time in which the client must authenticate again: 0 if it need not.
+  func accept(_ verdict: SASLStep.Verdict) throws(SASLFailure) -> (
+    reply: [UInt8], lifetimeMs: Int64
+  ) {
+    switch verdict {
+    case .failure(let refusal): throw SASLFailure(refusal)
+    case .success(.continued(let next, let reply)):
+      awaited = next
+      return (reply, 0)
+    case .success(.identified(let new, let reply)):
+      if let old = caller, !old.subject.utf8.elementsEqual(new.subject.utf8) {
+        throw SASLFailure(
+          code: .saslAuthenticationFailed,
+          message: "the new credentials have another subject than the connection")
+      }
+      loggedIn = identity(of: new)
+      guard new.notAfter != .max else { return (reply, 0) }
+      // Clients compute in nanoseconds, which a distant expiry would overflow.
+      return (reply, min(max(1, new.notAfter - Int64(time(nil))), Int64(Int32.max)) * 1000)
     }
-    let new: Caller
-    do { new = try gate.caller(nil, authorization: [authorization]).get() } catch {
-      // Clients give up after an error code, but reconnect without one. By then, missing keys have been fetched.
-      throw Failure(
-        code: error.code == .unavailable ? nil : .saslAuthenticationFailed, message: error.message)
-    }
-    if let old = token?.caller, !old.subject.utf8.elementsEqual(new.subject.utf8) {
-      throw Failure(
-        code: .saslAuthenticationFailed,
-        message: "the new access token has another subject than the connection")
-    }
-    token = (new, gate.laterRefusal(of: new))
-    // Clients compute in nanoseconds, which a distant expiry would overflow.
-    return min(max(1, new.notAfter - Int64(time(nil))), Int64(Int32.max)) * 1000
   }
 }

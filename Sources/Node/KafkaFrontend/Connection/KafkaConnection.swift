@@ -48,6 +48,8 @@ final class KafkaConnection: ChannelDuplexHandler {
   private var clientID: String?
   /// Whether the client has only asked about the cluster, as librdkafka does when it connects.
   private var isSpare: Bool = true
+  /// Checks a password. No request starts meanwhile.
+  private var login: Task<Void, Never>?
 
   /// Data moves through these four queues in order.
   private var received = CircularBuffer<ByteBuffer>(initialCapacity: 4)
@@ -70,7 +72,7 @@ final class KafkaConnection: ChannelDuplexHandler {
     localPort = channel.localAddress?.port ?? 0
     callerName = ServerConnectionInfo.host(in: address)
     tls = try port.tls.map { try TLSSession($0, role: .server, peer: address) }
-    session = ClientSession(port.configuration.gate, tls)
+    session = ClientSession(port.configuration.gate, tls, host: callerName)
     memory = ConnectionMemory(port.configuration.memory)
     frames = FrameQueue(memory)
     output = OutputQueue(memory)
@@ -184,7 +186,7 @@ final class KafkaConnection: ChannelDuplexHandler {
   private func step() throws(CloseReason) -> Bool {
     if calls.first?.isOver == true {
       // Credentials that end during a call look like missing rights in its response, and clients give up on those.
-      try session.check(by: port.tls)
+      try checkCredentials()
       output.append(calls.removeFirst().takeOutput())
     } else if phase == .serving, let frame = frames.first, mayStartNext {
       frames.removeFirst()
@@ -197,6 +199,11 @@ final class KafkaConnection: ChannelDuplexHandler {
       return try write()
     }
     return true
+  }
+
+  /// A user that replaces its own password still gets the answer.
+  private func checkCredentials() throws(CloseReason) {
+    if calls.first?.api != .alterUserScramCredentials { try session.check(by: port.tls) }
   }
 
   private func decrypt(_ bytes: UnsafeRawBufferPointer) -> CloseReason? {
@@ -221,7 +228,7 @@ final class KafkaConnection: ChannelDuplexHandler {
   private var isProduceNext: Bool { frames.first?.starts(with: [0, 0]) ?? false }
 
   private var mayStartNext: Bool {
-    guard output.byteCount < PortLimits.writeBytes else { return false }
+    guard login == nil, output.byteCount < PortLimits.writeBytes else { return false }
     guard let last = calls.last else { return true }
     return isProduceNext && last.api == .produce && calls.count < PortLimits.pipelinedRequests
       && memory.usedBytes < PortLimits.pipelinedBytes && !memory.isScarce
@@ -230,16 +237,15 @@ final class KafkaConnection: ChannelDuplexHandler {
 
   private func start(_ frame: [UInt8]) throws(CloseReason) {
     try session.check(by: port.tls)
-    if session.awaitsBareMessage { return send(Negotiation(bare: frame, session)) }
+    if session.awaitsBareMessage { return send(Negotiation(bare: frame, session), since: .now()) }
     var reader = KafkaReader(frame)
     let header: RequestHeader
     do {
       let started = NIODeadline.now()
       header = try RequestHeader(from: &reader)
       if header.api == .apiVersions { clientID = header.clientId }
-      if let api = header.api, let answer = try Negotiation(header, &reader, session) {
-        port.log.ended(api, session.caller?.subject ?? "", at: address, took: .now() - started)
-        return send(answer)
+      if let answer = try Negotiation(header, &reader, session) {
+        return send(answer, since: started)
       }
     } catch {
       throw CloseReason(.malformed, "a request is malformed: \(error)")
@@ -260,7 +266,22 @@ final class KafkaConnection: ChannelDuplexHandler {
     }
   }
 
-  private func send(_ answer: Negotiation) {
+  private func send(_ answer: Negotiation, since started: NIODeadline) {
+    if let check = answer.pending {
+      let verdict = port.eventLoop.makePromise(of: SASLStep.Verdict.self)
+      login = Task { verdict.succeed(await check()) }
+      return verdict.futureResult.assumeIsolated().whenSuccess { [self] in
+        login = nil
+        guard phase == .serving else { return }
+        var answer: Negotiation = answer
+        answer.complete($0, session)
+        send(answer, since: started)
+        advance()
+      }
+    }
+    if let api = answer.header?.api {
+      port.log.ended(api, session.caller?.subject ?? "", at: address, took: .now() - started)
+    }
     memory.count(answer.response.reduce(0) { $0 + $1.count })
     output.append(answer.response)
     guard let failure = answer.failure else { return updateCallerName() }
@@ -309,7 +330,7 @@ final class KafkaConnection: ChannelDuplexHandler {
 
   /// Closes the connection if its credentials are no longer valid, or its client is too slow.
   func check(at now: NIODeadline) {
-    do { try session.check(by: port.tls) } catch { return close(error) }
+    do { try checkCredentials() } catch { return close(error) }
     if now > connected + PortLimits.authentication, !session.isInUse, session.caller == nil {
       close(CloseReason(.slow, "the client has not authenticated in time"))
     } else if let writingSince, now > writingSince + port.configuration.responseStall {
@@ -381,6 +402,7 @@ final class KafkaConnection: ChannelDuplexHandler {
 
   private func end() {
     guard exchange(&phase, with: .closed) != .closed else { return }
+    login?.cancel()
     memory.charge(to: nil)
     if let addedOffsets { port.awaitedOffsets.lose(addedOffsets, on: stamp.number, at: .now()) }
     received.removeAll()

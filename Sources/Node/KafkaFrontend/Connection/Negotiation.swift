@@ -10,22 +10,23 @@ struct Negotiation {
 
   private(set) var response: [[UInt8]] = []
   /// Set if the connection ends after the response.
-  private(set) var failure: ClientSession.Failure?
+  private(set) var failure: SASLFailure?
+  /// Set while there is no response yet. `complete` takes its verdict.
+  private(set) var pending: (@Sendable () async -> SASLStep.Verdict)?
+  /// Nil for a bare message.
+  let header: RequestHeader?
 
   /// Answers a SASL message without a request header. A failure has no response.
   init(bare message: [UInt8], _ session: ClientSession) {
-    do {
-      _ = try session.authenticate(message)
-      response = [[0, 0, 0, 0]]
-    } catch {
-      failure = error
-    }
+    header = nil
+    authenticate(message, session)
   }
 
   /// Returns nil for all other requests.
   init?(_ header: RequestHeader, _ reader: inout KafkaReader, _ session: ClientSession)
     throws(KafkaWireError)
   {
+    self.header = header
     let (id, version) = (header.correlationId, header.apiVersion)
     switch (header.api, header.isSupported) {
     case (.apiVersions?, let isSupported):
@@ -42,14 +43,42 @@ struct Negotiation {
       }.frame(.saslHandshake, correlationId: id, version: version)
     case (.saslAuthenticate?, true):
       let request = try reader.read(KafkaSaslAuthenticateRequest.self, version: version)
-      var answer = KafkaSaslAuthenticateResponse()
-      do { answer.sessionLifetimeMs = try session.authenticate(request.authBytes) } catch {
-        failure = error
-        guard let code = error.code else { return }
-        (answer.errorCode, answer.errorMessage) = (code, error.message)
-      }
-      response = answer.frame(.saslAuthenticate, correlationId: id, version: version)
+      authenticate(request.authBytes, session)
     default: return nil
     }
+  }
+
+  mutating func complete(_ verdict: SASLStep.Verdict, _ session: ClientSession) {
+    pending = nil
+    var answer = KafkaSaslAuthenticateResponse()
+    do { (answer.authBytes, answer.sessionLifetimeMs) = try session.accept(verdict) } catch {
+      return fail(error)
+    }
+    guard header == nil else { return respond(answer) }
+    let size: [UInt8] = withUnsafeBytes(of: Int32(answer.authBytes.count).bigEndian) { Array($0) }
+    response = [size + answer.authBytes]
+  }
+
+  private mutating func authenticate(_ message: [UInt8], _ session: ClientSession) {
+    do {
+      switch try session.authenticate(message) {
+      case .done(let verdict): complete(verdict, session)
+      case .pending(let check): pending = check
+      }
+    } catch {
+      fail(error)
+    }
+  }
+
+  private mutating func fail(_ error: SASLFailure) {
+    failure = error
+    guard let code = error.code else { return }
+    respond(.init { ($0.errorCode, $0.errorMessage) = (code, error.message) })
+  }
+
+  private mutating func respond(_ answer: KafkaSaslAuthenticateResponse) {
+    guard let header else { return }
+    response = answer.frame(
+      .saslAuthenticate, correlationId: header.correlationId, version: header.apiVersion)
   }
 }

@@ -1,5 +1,6 @@
 import KafkaWire
 import LogAPI
+import LogState
 import Logging
 import Metrics
 import NIOCore
@@ -40,7 +41,7 @@ final class PortLog: Sendable {
   ) {
     counts.withLock { $0.denials[api, default: 0] += 1 }
     let denial = ErrorReport.aclDenied(
-      subject: subject, action: action, object: Self.shortened(object ?? "*"))
+      subject: subject, action: action, object: Self.shortened(object: object ?? "*"))
     logger.info(
       "a call ended",
       metadata: [
@@ -60,6 +61,11 @@ final class PortLog: Sendable {
   /// The start of a client's text.
   static func shortened(_ text: String) -> String {
     String(decoding: text.utf8.prefix(128), as: UTF8.self)
+  }
+
+  /// Keeps every valid name whole, also an escaped one.
+  static func shortened(object: String) -> String {
+    String(decoding: object.utf8.prefix(3 * KafkaGroupName.maxBytes), as: UTF8.self)
   }
 
   var metrics: String {

@@ -23,7 +23,7 @@ enum GroupAdministration {
       }
     }
     guard asked.contains(where: { $0.refusal == nil }) else { return call.respond(failure(.none)) }
-    call.readGroups(or: failure) { view in
+    call.readGroups(or: failure) { [rights = call.rights] view in
       var bytes = 0
       let groups = asked.map { id, refusal -> Description in
         if let refusal { return .init { ($0.groupId, $0.errorCode) = (id, refusal) } }
@@ -32,8 +32,8 @@ enum GroupAdministration {
         var found =
           group.map { description(of: $0, id) }
           ?? .init { ($0.groupId, $0.groupState) = (id, "Dead") }
-        if request.includeAuthorizedOperations {
-          found.authorizedOperations = KafkaOperation.bitsOnGroup
+        if request.includeAuthorizedOperations, let name = KafkaGroupName.escaping(id) {
+          found.authorizedOperations = KafkaOperation.bits(on: .group, name, rights)
         }
         return found
       }
@@ -81,7 +81,8 @@ enum GroupAdministration {
     }
     guard asked.contains(where: { $0.refusal == nil }) else { return call.respond(failure(.none)) }
     call.readGroups(or: failure) {
-      [groups = call.loop.core.kafkaGroups, caller = call.requester] view in
+      [groups = call.loop.core.kafkaGroups, caller = call.requester, noteDenial = call.noteDenial]
+      view in
       var response = KafkaDeleteGroupsResponse()
       for (id, refusal) in asked {
         var code = refusal ?? .invalidGroupId
@@ -89,6 +90,7 @@ enum GroupAdministration {
           do throws(OperationError) {
             code = KafkaErrorCode(ofGroup: try await groups.delete(name, seenIn: view, by: caller))
           } catch {
+            noteDenial(error)
             code = KafkaErrorCode(ofGroup: error, unknown: .requestTimedOut)
           }
         }

@@ -16,7 +16,10 @@ enum MemberRequests {
       KafkaJoinGroupResponse { ($0.errorCode, $0.memberId) = (code, request.memberId) }
     }
     guard let name = call.admit(group: request.groupId, or: failure) else { return }
-    guard mayChangeMembers(call) else { return call.respond(failure(.groupAuthorizationFailed)) }
+    guard
+      mayChangeMembers(
+        call, topic: request.protocols.first.flatMap { topics(of: $0.metadata)?.min() })
+    else { return call.respond(failure(.groupAuthorizationFailed)) }
     guard sessionMs.contains(request.sessionTimeoutMs) else {
       return call.respond(failure(.invalidSessionTimeout))
     }
@@ -135,8 +138,12 @@ enum MemberRequests {
   }
 
   /// The action `group` alone is for looking at groups.
-  private static func mayChangeMembers<Response>(_ call: KafkaCall<Response>) -> Bool {
-    call.permits("cursor", on: nil) || call.authorize("consume", on: nil)
+  /// - Parameter topic: the one that a denial names.
+  private static func mayChangeMembers(
+    _ call: AnyKafkaCall, topic: @autoclosure () -> String? = nil
+  ) -> Bool {
+    call.permits("cursor", on: nil) || call.permits("consume", on: nil)
+      || call.authorize("consume", on: topic())
   }
 
   private static func member(

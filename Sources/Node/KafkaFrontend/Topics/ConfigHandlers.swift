@@ -1,3 +1,4 @@
+import AccessControl
 import KafkaWire
 import LogAPI
 import LogOperations
@@ -37,7 +38,9 @@ enum ConfigHandlers {
         }
       case resourceType.broker:
         // They are the defaults of topics, which the description of any log shows.
-        guard call.permits(.describeLog, on: nil) || call.authorize(.getStatus, on: LogName.default)
+        guard
+          call.rights.permits(.describe, nil, on: nil)
+            || call.authorize(.getStatus, on: LogName.default)
         else {
           batch.refuse(
             TopicError(

@@ -1,0 +1,156 @@
+"""Logins with passwords on the Kafka port. Usage: kafka_passwords.py [CHECK ...]"""
+
+# test:
+
+import asyncio
+import concurrent.futures
+import contextlib
+import pathlib
+import sys
+from collections.abc import Callable
+from typing import Any
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
+
+import aiokafka
+import kafka
+
+import checks
+import clusters
+import kafkas
+import servers
+import stubs
+from checks import HANG, equal, true
+from kafkaclients import values, write
+from kafkausers import ALTER, CLUSTER, MECHANISMS, PASSWORD, TOPIC, WRITE, create_user, credential, log_in
+from rawkafka import Connection, error
+from stubs import log_pb2 as pb
+
+check = checks.Checks()
+WRONG = "the user name or the password is wrong"
+
+
+def change(cluster: kafkas.Cluster, method: str, **fields: Any) -> None:
+    request = getattr(pb, f"{method}Request")(**fields)
+    cluster.leader().call(lambda channel: getattr(stubs.log_pb2_grpc.UsersStub(channel), method)(request, timeout=HANG))
+
+
+def logins(cluster: kafkas.Cluster, name: str, password: str) -> list[str | None]:
+    """The result of each mechanism, each on another server. They run at once, because a refusal is delayed."""
+    def attempt(node: clusters.Node, mechanism: str) -> str | None:
+        with cluster.raw(node, None) as connection:
+            return log_in(connection, name, password, mechanism)
+    with concurrent.futures.ThreadPoolExecutor(3) as pool:
+        return list(pool.map(attempt, cluster.nodes, MECHANISMS))
+
+
+def closes(call: Callable[..., Any], *arguments: Any, **options: Any) -> None:
+    with contextlib.suppress(ConnectionError):
+        raise AssertionError(f"the server has answered: {call(*arguments, **options)}")
+
+
+def alter(connection: Connection, **fields: Any) -> list[str | None]:
+    return [error(one) for one in connection.ask("AlterUserScramCredentials", **fields).results]
+
+
+@check
+def stock_clients_log_in_by_each_mechanism(cluster: kafkas.Cluster) -> None:
+    async def send(settings: dict[str, Any]) -> None:
+        async with aiokafka.AIOKafkaProducer(**settings) as producer:
+            await producer.send_and_wait("stock", b"aiokafka")
+    cluster.create("stock")
+    change(cluster, "CreateUser", name="a+b@c", password="pä ss,=",
+           grant=[pb.AccessRule(subject="user:a+b@c", object="stock", action="write")])
+    for mechanism in MECHANISMS:
+        login = {"who": "a+b@c", "token": "pä ss,=", "sasl_mechanism": mechanism}
+        write(cluster, "stock", [{"value": b"confluent"}], **login)
+        cluster.kcat("-P", "-t", "stock", text=b"kcat\n", **login)
+        with contextlib.closing(kafka.KafkaProducer(**cluster.python(**login))) as producer:
+            producer.send("stock", b"python").get(HANG)
+        asyncio.run(send(cluster.python(**login)))
+    equal(values(cluster, "stock"), [b"confluent", b"kcat", b"python", b"aiokafka"] * 3)
+
+
+@check
+def a_password_works_until_it_is_replaced_or_its_user_deleted(cluster: kafkas.Cluster) -> None:
+    change(cluster, "CreateUser", name="ada", password="first")
+    with cluster.raw(who=None) as old, cluster.raw(who=None) as renewed:
+        equal([log_in(each, "ada", "first", "SCRAM-SHA-512") for each in (old, renewed)], [None] * 2)
+        change(cluster, "RotatePassword", name="ada", password="second", keep_old_seconds=3600)
+        equal(logins(cluster, "ada", "first") + logins(cluster, "ada", "second"), [None] * 6)
+        equal([len(each.ask("Metadata", topics=[]).brokers) for each in (old, renewed)], [3, 3])
+        equal(log_in(renewed, "ada", "second", "SCRAM-SHA-512"), None)
+        change(cluster, "RotatePassword", name="ada", password="third", keep_old_seconds=3600)
+        closes(old.frame)
+        equal(logins(cluster, "ada", "first"), [WRONG] * 3)
+        equal(len(renewed.ask("Metadata", topics=[]).brokers), 3)
+        change(cluster, "DeleteUser", name="ada")
+        closes(renewed.frame)
+    equal(logins(cluster, "ada", "third"), [WRONG] * 3)
+
+
+@check
+def requests_wait_for_the_login_and_keep_its_subject(cluster: kafkas.Cluster) -> None:
+    with cluster.raw() as root:
+        create_user(root, "bob", (WRITE, TOPIC, "default"))
+        create_user(root, "eve")
+    with cluster.raw() as connection:
+        connection.ask("SaslHandshake", mechanism="PLAIN")
+        connection.send("SaslAuthenticate", auth_bytes=f"bob\0bob\0{PASSWORD}".encode())
+        connection.send("Metadata", topics=None)
+        equal((connection.receive().session_lifetime_ms, [one.name for one in connection.receive().topics]), (0, ["default"]))
+        true("another subject" in log_in(connection, "eve", mechanism="SCRAM-SHA-256"), "the subject has changed")
+        closes(connection.frame)
+    for mechanism in MECHANISMS:
+        with cluster.raw(who=None) as connection:
+            equal((log_in(connection, "bob", mechanism=mechanism, bare=True), error(connection.list_offset("default"))),
+                  (None, None))
+    for mechanism, message, cause in [("SCRAM-SHA-256", "n,,n=bob,r=unfinished", None), ("SCRAM-SHA-256", "n,,n=bob", "nonce"),
+                                      ("PLAIN", f"eve\0bob\0{PASSWORD}", "authorization id"),
+                                      ("OAUTHBEARER", "n,,\1auth=Basic Ym9iOnBlbmNpbA==\1\1", "no access token")]:
+        with cluster.raw() as connection:
+            connection.ask("SaslHandshake", mechanism=mechanism)
+            said = connection.ask("SaslAuthenticate", auth_bytes=message.encode()).error_message
+            true(cause in said if cause else said is None, f"{message!r} gets {said}")
+            if not cause:
+                connection.send("Metadata", topics=[])
+            closes(connection.frame)
+
+
+@check
+def kafkas_requests_manage_one_password_for_each_mechanism(cluster: kafkas.Cluster) -> None:
+    def described(*names: str) -> dict[str, Any]:
+        results = root.ask("DescribeUserScramCredentials", users=[{"name": name} for name in names] or None).results
+        return {one.user: error(one) or [(info.mechanism, info.iterations) for info in one.credential_infos] for one in results}
+    with cluster.raw() as root, cluster.raw(who=None) as own, cluster.raw(who="nobody") as nobody:
+        create_user(root, "ops", (ALTER, CLUSTER, "kafka-cluster"))
+        equal([*alter(nobody, upsertions=[credential("x")]), error(nobody.ask("DescribeUserScramCredentials"))],
+              ["CLUSTER_AUTHORIZATION_FAILED"] * 2)
+        for bad in {"name": "a b"}, {"iterations": 4095}, {"iterations": 16385}, {"salt": b""}, {"salted_password": b"x"}:
+            equal(alter(root, upsertions=[credential("x") | bad]), ["UNACCEPTABLE_CREDENTIAL"], f"{bad}")
+        equal(alter(root, upsertions=[credential("x")] * 2,
+                    deletions=[{"name": "y", "mechanism": 1}, {"name": "z", "mechanism": 3}]),
+              ["DUPLICATE_RESOURCE", "RESOURCE_NOT_FOUND", "UNSUPPORTED_SASL_MECHANISM"])
+        equal(described("ops", "x", "y", "y"),
+              {"ops": [(1, 4096), (2, 4096)], "x": "RESOURCE_NOT_FOUND", "y": "DUPLICATE_RESOURCE"})
+        equal(log_in(own, "ops"), None)
+        equal(alter(own, upsertions=[credential("ops", 1, "new")], deletions=[{"name": "ops", "mechanism": 2}]), [None])
+        closes(own.ask, "Metadata", topics=[])
+        equal((logins(cluster, "ops", "new"), described()["ops"]), ([None, None, WRONG], [(1, 4096)]))
+        equal((alter(root, deletions=[{"name": "ops", "mechanism": 1}]), "ops" in described()), ([None], False))
+
+
+@check
+def a_certificate_does_not_become_the_user_of_its_name(cluster: kafkas.Cluster) -> None:
+    with cluster.raw() as root, cluster.raw(who="user:twin") as before:
+        equal(error(before.list_offset("default")), "TOPIC_AUTHORIZATION_FAILED")
+        create_user(root, "twin", (WRITE, TOPIC, "default"))
+        closes(before.frame)
+    with cluster.raw(who="user:twin") as after:
+        equal(error(after.list_offset("default")), "TOPIC_AUTHORIZATION_FAILED")
+
+
+if __name__ == "__main__":
+    checks.give_up_after(120)
+    with servers.Workspace() as workspace:
+        sys.exit(check.run(kafkas.cluster(workspace), only=sys.argv[1:]))
