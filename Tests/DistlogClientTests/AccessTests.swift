@@ -71,12 +71,32 @@ import Testing
     #expect(token.text == "third")
   }
 
-  @Test func `descriptions of a configuration do not contain the token`() throws {
+  @Test func `descriptions of a configuration contain no token or password`() throws {
     var configuration = ClientConfiguration(servers: [], tls: .init(ca: "ca.pem"))
     configuration.accessToken = .text("secret")
+    configuration.login = UserLogin("ada", password: "secret")
     var dumped = ""
     dump(configuration, to: &dumped)
     #expect(!"\(configuration) \(dumped)".contains("secret"))
+  }
+
+  @Test func `a login is encoded like the examples of RFC 7617`() throws {
+    #expect(
+      try UserLogin("Aladdin", password: "open sesame").credentials()
+        == "QWxhZGRpbjpvcGVuIHNlc2FtZQ==")
+    #expect(try UserLogin("test", password: "123\u{A3}").credentials() == "dGVzdDoxMjPCow==")
+  }
+
+  @Test(arguments: [
+    ("user:a", "orders@2", "--on orders`"), ("user:a", "-x", "--on=-x`"),
+    ("user:a", "'$(x)", #"--on ''\''$(x)'`"#), ("CN=a,O=b", "x", #"`p, "CN=a,O=b", x, delete`"#),
+    ("user:a (certificate)", "x", "`p, user:a, x, delete`"),
+  ])
+  func `the advice for a denial can be pasted`(subject: String, object: String, end: String) {
+    let error = DistlogError(
+      .server, code: "PERMISSION_DENIED", reason: "ACL_DENIED", "",
+      metadata: ["subject": subject, "action": "delete", "object": object])
+    #expect(error.ruleAdvice?.hasSuffix(end) == true)
   }
 
   @Test func `a client cannot be created without its token file`() throws {

@@ -23,21 +23,14 @@ struct ClientCredentials {
   mutating func mayRecover(from error: DistlogError) throws(DistlogError) -> Bool {
     guard let login = configuration.login else { return false }
     guard error.awaitsPassword else { return error.reason == "NOT_READY" }
-    let end: ContinuousClock.Instant = patience ?? .now + configuration.timeout
-    patience = end
-    if wasAccepted, login.file != nil, .now < end { return true }
+    if patience == nil, wasAccepted, let file = login.file {
+      patience = .now + configuration.timeout
+      configuration.onWaiting?(.password(file: file), configuration.timeout)
+    }
+    if let patience, .now < patience { return true }
     var error: DistlogError = error
     error.isFinal = true
     error.metadata["user"] = login.user
     throw error
-  }
-
-  /// What a request waits for after this refusal.
-  func awaited(after refusal: DistlogError?) -> ClientConfiguration.Awaited {
-    if refusal?.awaitsPassword == true, let file = configuration.login?.file {
-      return .password(file: file)
-    }
-    return refusal?.isTokenExpired == true
-      ? .accessToken(file: configuration.accessToken?.file) : .leader
   }
 }

@@ -29,6 +29,9 @@ struct CurrentToken {
     shared = BearerToken(text, scheme: scheme)
   }
 
+  /// Makes the next `renew` read the source.
+  mutating func expire() { lastRead -= Self.maxAge }
+
   /// Reads the source again, unless that was done less than a second ago. If it has no valid token, the old one stays.
   mutating func renew(at now: ContinuousClock.Instant = .now) {
     guard now - lastRead >= Self.maxAge else { return }

@@ -308,6 +308,8 @@ public final class DistlogClient: Sendable {
         // If the time is over, throw the error of the last attempt, which says more than "timed out".
         throw doubt ?? (error.code == "DEADLINE_EXCEEDED" ? refusal ?? error : error)
       }
+      // The leader holds such a call while it waits for the other servers.
+      if let notice, UserMethod(rawValue: path)?.isChange == true { notice.cancel() }
       let timeLeft = limit - .now
       do {
         let timeout = longPoll ?? (isRepeatable ? timeLeft / 2 : timeLeft)

@@ -313,9 +313,12 @@ actor Seeds {
   /// Number of known servers besides the one that `any` prefers.
   var others: Int { addresses.count - 1 }
 
-  /// Reports that a request waits for the leader, or for new credentials if the servers refuse the present ones.
+  /// Reports that a request waits for the leader, or for a new access token if the servers refuse the present one.
   func reportWait(upTo longest: Duration) {
-    configuration.onWaiting?(credentials.awaited(after: recentRefusal), longest)
+    guard recentRefusal?.awaitsPassword != true else { return }  // `credentials` reports that
+    let isTokenExpired = recentRefusal?.isTokenExpired == true
+    configuration.onWaiting?(
+      isTokenExpired ? .accessToken(file: configuration.accessToken?.file) : .leader, longest)
   }
 
   // MARK: - Results of requests
@@ -336,6 +339,7 @@ actor Seeds {
   func recordFailure(_ failure: DistlogError, from channel: RPCChannel) {
     let own = Self.address(of: channel)
     noting(failure)
+    if failure.awaitsPassword { credentials.token?.expire() }
     // Verify every server again before its next use: others may hang as well.
     verified.removeAll()
     backoffs[own] = Backoff(

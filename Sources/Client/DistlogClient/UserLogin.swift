@@ -52,7 +52,9 @@ public struct UserLogin: Sendable {
     guard UserName.isValid(user) else {
       throw .badLogin("a user's name has \(UserName.rule), without \"user:\" or a password")
     }
-    return Base64.encode(Array("\(user):\(try password())".utf8))
+    let text: String = Base64.encode(Array("\(user):\(try password())".utf8))
+    // gRPC's base64 has no padding.
+    return text + String(repeating: "=", count: -text.utf8.count & 3)
   }
 
   /// - Parameter name: what errors call the file. They never contain the password.

@@ -247,11 +247,12 @@ struct DoctorCommand: Verb {
     guard allowed.isEmpty, let refused else {
       return report.ok("access rules", "allowed: \(allowed.joined(separator: ", "))")
     }
-    var failure = ProgramFailure(refused)
-    if log.isEmpty {
-      failure.hint = "--log NAME checks another log. For this one, " + (failure.hint ?? "")
+    // Few users have rights on the default log.
+    if log.isEmpty, client.configuration.login != nil {
+      return report.warn(
+        "access rules", "nothing is allowed on \"default\"; --log checks another log")
     }
-    report.fail("access rules", failure)
+    report.fail("access rules", ProgramFailure(refused))
   }
 
   private func checkAdvertised(

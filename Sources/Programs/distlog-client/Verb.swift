@@ -39,7 +39,7 @@ final class VerbContext {
     configuration.topicOptions = ("--all-partitions", "--partitioner")
     configuration.onWarning = { [notes] in notes.warnNow($0) }
     configuration.onWaiting = { [notes] what, longest in
-      Task { @MainActor in notes.warn(WaitText.format(what, upTo: longest)) }
+      notes.warnNow(WaitText.format(what, upTo: longest))
     }
     return try DistlogClient(configuration)
   }

@@ -66,7 +66,8 @@ def chosen_login(sources: Sequence[Mapping[str, str]]) -> Login | None:
     def has(source: Mapping[str, str], *names: str) -> bool:
         return any(source.get(name) for name in names)
 
-    first: Mapping[str, str] = next((each for each in sources if has(each, "USER", *_PASSWORDS, "TOKEN", "TOKEN_FILE", "CERT")), {})
+    first: Mapping[str, str] = next(
+        (each for each in sources if has(each, "USER", *_PASSWORDS, "TOKEN", "TOKEN_FILE", "CERT")), {})
     if not has(first, "USER", *_PASSWORDS):
         return None
     if has(first, "TOKEN", "TOKEN_FILE"):

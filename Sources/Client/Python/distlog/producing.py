@@ -99,7 +99,7 @@ class Writer:
             error.is_outcome_unknown = False  # no record was sent
             if error.reason == "ACL_DENIED" and "subject" in error.metadata:  # the request has named no log
                 details: dict[str, str] = dict(error.metadata, object=log.partition("@")[0])
-                text: str = f"{details['subject'] or 'a certificate without a name'} not permitted to produce to {details['object']}"
+                text: str = f"{details['subject'] or 'a nameless certificate'} not permitted to produce to {details['object']}"
                 raise DistlogError(error.code, error.reason, text + denials.advice(details), details) from None
             raise
 

@@ -100,7 +100,8 @@ class UserCalls:
             raise ValueError("the subject is empty")
         found: list[Rule] = []
         while True:
-            page: Any = await self._cluster.call(_SERVICE + "ListRules", subject=subject, after=found[-1].subject if found else "")
+            after: str = found[-1].subject if found else ""
+            page: Any = await self._cluster.call(_SERVICE + "ListRules", subject=subject, after=after)
             found += (copy_of(Rule, each) for each in page.rules)
             if not page.more:
                 return found
