@@ -79,6 +79,12 @@ import Testing
     #expect(runs.reduce(0) { $0 + $1.repairs } > 0, "\(runs)")
   }
 
+  @Test(.inSimulatorBuild)
+  func `runs with the slow profile complete trials, and answer before the leader's write`() {
+    let verdict = run(options(2, seconds: 15, .slow))
+    #expect(verdict.breach == nil && verdict.trials > 0 && verdict.earlyAnswers > 50, "\(verdict)")
+  }
+
   @Test func `each run checks consumers, backups and the bytes on the disks`() {
     let verdict = run(options(7, seconds: 20))
     #expect(verdict.breach == nil, "\(verdict)")

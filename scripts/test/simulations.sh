@@ -19,7 +19,9 @@ if [ "${2:-}" != long ]; then
   simulate --seconds 8 --nodes 3 --seed 13 --seeds 1 --profile bucket # a snapshot skips evicted entries
   simulate --seconds 10 --seeds 10 --profile prefix
   simulate --seconds 10 --seed 1000000000 --seeds 4 # from this seed on, followers waive commit notices
-  for profile in trims space bucket; do simulate --seconds 10 --seed 1800000000 --seeds 2 --profile $profile; done # and users change
+  # From this seed on, users change, and leaders answer before their own write.
+  for profile in trims space bucket members; do simulate --seconds 10 --seed 1800000000 --seeds 2 --profile $profile; done
+  simulate --seconds 15 --seeds 8 --profile slow
   exit
 fi
 
@@ -34,6 +36,7 @@ simulate --seconds 20 --seeds 100 --profile compaction
 simulate --seconds 20 --seeds 100 --profile transactions
 simulate --seconds 20 --seeds 100 --profile bucket
 simulate --seconds 20 --seeds 200 --profile prefix
+simulate --seconds 20 --seeds 100 --profile slow
 
 # Seeds that once found a bug. Those of shorter runs are in SimulationTests.
 each_seed <<<'411165 415994 500063 600058 606374 700983 701356 800046 800092 816318 1100197 1100653 1300660 2000949 2201295

@@ -11,7 +11,7 @@ package struct ReplicaStates {
   package private(set) var applied: ReplicatedState
   package private(set) var latest: ReplicatedState
   /// The entries after the last applied one: headers, and for entries without client records also bodies.
-  private(set) var pending: [PendingEntry]
+  package private(set) var pending: [PendingEntry]
   /// Grows whenever members, settings, the feature level or the start may have changed in either state.
   private(set) var revision: Int = 0
   /// While this stays the same, `applied` gets only records of the default log, in the same term.

@@ -28,6 +28,10 @@ struct Network {
   /// One in `lateAnswerOneIn` responses and one in `lateVoteOneIn` RequestVote responses are up to 3 s late; 0 = none.
   var lateAnswerOneIn = 0
   var lateVoteOneIn = 0
+  /// What the links of a node add to each message, in nanoseconds.
+  var distances: [Int: UInt64] = [:]
+  /// Whether all messages on a link take the same time.
+  var keepsOrder: Bool = false
   private var cut: [Bool]
   private let nodes: Int
   private var random: SeededRandom
@@ -47,6 +51,7 @@ struct Network {
     lateOneIn = 0
     lateAnswerOneIn = 0
     lateVoteOneIn = 0
+    distances = [:]
     var pairs: [(Int, Int)] = []
     for from in 0..<nodes {
       for to in 0..<from where isCut(from: from, to: to) || isCut(from: to, to: from) {
@@ -69,7 +74,8 @@ struct Network {
   mutating func delays(from: Int, to: Int, answer: Response?) -> (first: UInt64?, second: UInt64?) {
     if isCut(from: from, to: to) { return (nil, nil) }
     if lossOneIn > 0, random.oneIn(lossOneIn) { return (nil, nil) }
-    var first = delay()
+    var first = keepsOrder ? 200_000 : delay()
+    if !distances.isEmpty { first += max(distances[from] ?? 0, distances[to] ?? 0) }
     if let answer, isLate(answer) {
       first += random.below(random.oneIn(3) ? 3_000_000_000 : 600_000_000 as UInt64)
     }

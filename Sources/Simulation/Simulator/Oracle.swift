@@ -32,7 +32,7 @@ struct Oracle {
 
   /// The first violated property; nil if there is none.
   private(set) var breach: String?
-  /// All entries that any node has applied; the first has index 1.
+  /// All entries that any node has applied or answered; the first has index 1.
   private(set) var committed: [Fingerprint] = []
   /// Bodies of the committed entries without records, by index.
   private(set) var bodies: [UInt64: [UInt8]] = [:]

@@ -71,6 +71,8 @@ package enum Trigger: String, Codable, Sendable {
   case committed
   /// A leader acknowledged a request to a client. It may have sent the new commit index to its followers before.
   case acknowledged
+  /// A leader answered a request that its own disk does not have yet.
+  case answeredAhead
   /// A node became a pre-candidate and has not sent its pre-vote requests.
   case asked
   /// A node granted its vote to another node.
@@ -146,6 +148,11 @@ package enum Fault: Codable, Equatable, Sendable {
   case lateVotes(oneIn: Int)
   case slowDisk(Target, by: UInt64)
   case slowDisks(by: UInt64)
+  case stallDisk(Target, for: UInt64)
+  /// Delays all messages from and to a node, until `heal`.
+  case slowLink(Target, by: UInt64)
+  /// Begins at the next progress check. Any other fault but a backup ends it without a result.
+  case trial(Trial, delay: UInt64)
   /// Makes one disk call fail: the call number `after`, counted from now.
   case diskError(Target, after: Int)
   case fullDisk(Target, for: UInt64)

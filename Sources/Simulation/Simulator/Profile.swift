@@ -43,6 +43,8 @@ package enum Profile: String, CaseIterable, Codable, Sendable {
   case bucket
   /// Empty, copied and restored clusters on one prefix of a bucket, which loses objects: `PrefixSimulation`.
   case prefix
+  /// Leaders with a slow, stalling or full disk or a slow link, which fail between an answer and their own write.
+  case slow
 
   var hasKeyedLogs: Bool { self == .compaction || self == .transactions || self == .bucket }
 
@@ -54,7 +56,7 @@ package enum Profile: String, CaseIterable, Codable, Sendable {
   /// Picks the faults of the servers for a profile that adds clients.
   static func underGroups(_ random: inout SeededRandom) -> Profile {
     let choices: [Profile] =
-      allCases.filter { ![.calm, .history, .prefix].contains($0) && !$0.addsClients } + [
+      allCases.filter { ![.calm, .history, .prefix, .slow].contains($0) && !$0.addsClients } + [
         .all, .all, .trims, .space,
       ]
     return choices[random.below(choices.count)]
@@ -69,6 +71,7 @@ package enum Profile: String, CaseIterable, Codable, Sendable {
     if seed % 13 == 9, !(100_000..<10_000_000).contains(seed) { return .compaction }
     if seed % 11 == 7, seed > 1_000, !(100_000..<10_000_000).contains(seed) { return .transactions }
     if seed % 9 == 4, seed >= 100_000_000 { return .bucket }
+    if seed % 23 < 3, seed >= 1_800_000_000 { return .slow }
     let choices: [Profile] = [
       .net, .crash, .disk, .leader, .all, .all, .elections, .elections, .figure8, .reads, .torn,
       .gone, .late, .rot, .clocks,
@@ -82,9 +85,14 @@ extension Plan {
   static let second: UInt64 = 1_000_000_000
 
   /// Plans faults for `nodes` voters over `duration` nanoseconds. The last 4 s have no faults.
-  init(_ profile: Profile, nodes: Int, duration: UInt64, random: inout SeededRandom) {
+  init(
+    _ profile: Profile, nodes: Int, duration: UInt64, leadersMayLag: Bool,
+    random: inout SeededRandom
+  ) {
     let hasBucket: Bool = profile == .bucket
+    let hasTrials: Bool = profile == .slow
     var profile: Profile = profile
+    if leadersMayLag, profile.addsClients, random.oneIn(4) { profile = .slow }
     if profile.hasKeyedLogs, random.oneIn(2) {
       profile = [.trims, .trims, .space, .space, .rot][random.below(5)]
     }
@@ -108,8 +116,9 @@ extension Plan {
     case .trims: writer.trims()
     case .links: writer.links()
     case .space: writer.space()
+    case .slow: writer.slow(withTrials: hasTrials)
     }
-    if profile != .space { writer.joins() }
+    if profile != .space, profile != .slow { writer.joins() }
     if hasBucket { writer.bucket() }
     self = writer.plan
     for second in 0..<duration / (12 * Plan.second) {

@@ -71,7 +71,7 @@ extension MutantName {
     case .usersJudgedByApplied: .calm
     case .answersAheadOfCommit, .readsPassAnswered, .unwrittenOutsideWindow, .fullLeaderStays,
       .slowLeaderStays, .handsOverAmongEquals:
-      .disk
+      .slow
     case .sequencesJudgedByApplied, .snapshotWithoutSequences, .sequencesForgottenEarly,
       .refusesRememberedRepeat, .sequenceErrorAfterRefusal, .anyBatchSetsSequence:
       .producers

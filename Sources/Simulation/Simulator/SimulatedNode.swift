@@ -43,6 +43,11 @@ struct SimulatedNode {
   var hasFailedDisk = false
   /// Additional nanoseconds for each item of disk work.
   var slowness: UInt64 = 0
+  /// The disk finishes no work until this simulated time.
+  var stalledUntil: UInt64 = 0
+  /// The last entry with a record of the default log that this process has written and acknowledged.
+  var lastAnswered: UInt64 = 0
+  var heldCommands: [HeldCommand] = []
   /// The process is stopped (SIGSTOP) until this simulated time in nanoseconds.
   var pausedUntil: UInt64 = 0
   /// Simulated time of the next timer in nanoseconds.
@@ -118,6 +123,7 @@ struct SimulatedNode {
     ledTerms = []
     matches = [:]
     lastCommit = 0
+    (lastAnswered, heldCommands) = (0, [])
     lastTerm = 0
     timer = .max
     start = LogStart()

@@ -41,10 +41,11 @@ extension Simulation {
       oracle.fail("n\(node + 1) is the leader although a write to its disk has failed")
     }
     if isLeader { checkVoter(node, replica) }
+    checkAnswered(node, replica)
   }
 
-  /// Checks a commit of entries that the leader has not synced: a majority of followers must have them. The leader answers
-  /// only after its own sync, so acknowledgements would not show a fault.
+  /// Checks a commit of entries that the leader has not synced: a majority of followers must have them. The leader may answer
+  /// only after its own sync, and then acknowledgements would not show a fault.
   private mutating func checkCommit(_ node: Int, _ replica: Replica<SimulatedDisk>) {
     let (before, index) = (nodes[node].commitIndex, replica.core.commit)
     guard index > max(before, replica.core.durable), replica.core.membershipIndex <= before else {
@@ -92,13 +93,14 @@ extension Simulation {
 
   /// Checks that a majority of the voters has a record on disk that this node acknowledges.
   mutating func checkHolders(_ node: Int, _ offset: UInt64) {
-    guard let membership = nodes[node].replica?.core.membership,
-      let entry = oracle.committed(holding: offset)
-    else { return }
-    let holders = membership.voters.count { holds(number($0), entry.index, term: entry.term) }
-    if holders < membership.quorum {
-      oracle.fail(
-        "n\(node + 1) acknowledges offset \(offset), but no majority has entry \(entry.index) on disk (voters with it: \(holders))"
+    guard let replica = nodes[node].replica else { return }
+    guard let entry = oracle.committed(holding: offset) else {
+      return oracle.fail("n\(node + 1) acknowledges offset \(offset), which is not committed")
+    }
+    nodes[node].lastAnswered = max(nodes[node].lastAnswered, entry.index)
+    guard let membership = membership(holding: entry, answeredBy: replica) else {
+      return oracle.fail(
+        "n\(node + 1) acknowledges offset \(offset), but no majority has entry \(entry.index) on disk"
       )
     }
     checkDisksNowAndThen(entry, membership)

@@ -38,7 +38,7 @@ extension Simulation {
     let id = workload.newOperation(.cursor(change))
     queue.add(.timeout(operation: id), at: now + Simulation.requestTimeout)
     clock.set(now)
-    carryOut(node, replica.request(.changeCursor(change), id: id, at: instant))
+    submit(.changeCursor(change), id: id, to: replica)
     endTurn(node)
   }
 

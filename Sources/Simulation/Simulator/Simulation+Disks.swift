@@ -37,13 +37,17 @@ extension Simulation {
 
   private mutating func beginDiskWork(_ node: Int) {
     guard !nodes[node].diskWork.isEmpty else { return }
-    let time = 80_000 + diskRandom.below(600_000 as UInt64) + nodes[node].slowness
+    let time = 80_000 + diskRandom.below(600_000 as UInt64) + nodes[node].slowness + leaderLag(node)
     queue.add(.diskDone(node: node, incarnation: nodes[node].incarnation), at: now + time)
   }
 
   mutating func finishDiskWork(_ node: Int, _ incarnation: Int) {
     guard nodes[node].incarnation == incarnation, let replica = nodes[node].replica else { return }
     if postpone(.diskDone(node: node, incarnation: incarnation), node) { return }
+    if nodes[node].stalledUntil > now {
+      return queue.add(
+        .diskDone(node: node, incarnation: incarnation), at: nodes[node].stalledUntil)
+    }
     clock.set(now)
     let work = nodes[node].diskWork.removeFirst()
     beginDiskWork(node)

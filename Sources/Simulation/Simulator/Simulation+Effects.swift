@@ -23,10 +23,7 @@ extension Simulation {
         ambush(.installing, node)
       case .readSnapshot(let other, let session):
         addDiskWork(.snapshot(for: other, session: session), node)
-      case .answer(let batch, let term) where batch.isFromOtherServer:
-        batch.giveBack(term: term)
-        sendForwardAnswers()
-      case .answer(let batch, let term): answered(node, batch, term: term)
+      case .answer(let batch, let term): deliver(batch, term: term, from: node)
       case .forward(let message, let number, let leader):
         forward(node, message, number, to: leader)
       case .proposed, .logsChanged, .logDeleted, .cursorLoss: break
@@ -65,6 +62,18 @@ extension Simulation {
         }
       }
     }
+  }
+
+  private mutating func deliver(_ batch: AppendBatch, term: UInt64, from node: Int) {
+    let isFromOwnLog: Bool = term > 0 && !batch.wasForwarded
+    if isFromOwnLog { commitAnswered(node) }
+    if batch.isFromOtherServer {
+      batch.giveBack(term: term)
+      sendForwardAnswers()
+    } else {
+      answered(node, batch, term: term)
+    }
+    if isFromOwnLog { hasAnswered(node) }
   }
 
   func isLeader(_ node: Int) -> Bool { nodes[node].replica?.core.role == .leader }

@@ -115,7 +115,7 @@ extension Simulation {
     default: action = .delete
     }
     let id = workload.newOperation(.moveStart)
-    carryOut(node, replica.request(.changeLog(LogRequest(name, action)), id: id, at: instant))
+    submit(.changeLog(LogRequest(name, action)), id: id, to: replica)
   }
 
   // MARK: Appending

@@ -35,7 +35,9 @@ extension Simulation {
     verdict.faults += 1
     mix(7)
     note("\(fault)")
+    if case .backUp = fault {} else { endTrial() }
     switch fault {
+    case .trial(let kind, let delay): beginTrial(kind, delay: delay)
     case .crash(let target, let power, let time):
       if let node = resolve(target) { crash(node, power, time) }
     case .crashAll(let power, let time): for node in nodes.indices { crash(node, power, time) }
@@ -62,9 +64,9 @@ extension Simulation {
     case .backUp(let target): if let node = resolve(target) { backUp(node) }
     case .wipe(let target, let time): if let node = resolve(target) { wipe(node, time) }
     case .cut, .isolate, .regroup, .heal, .disconnect, .loss, .doubling, .lateness, .lateAnswers,
-      .lateVotes:
+      .lateVotes, .slowLink:
       injectNetworkFault(fault)
-    case .slowDisk, .slowDisks, .diskError, .fullDisk: injectDiskFault(fault)
+    case .slowDisk, .slowDisks, .stallDisk, .diskError, .fullDisk: injectDiskFault(fault)
     }
     freeSpace()
   }
@@ -82,6 +84,8 @@ extension Simulation {
         for _ in 0..<2 { reconnect(one, other) }
         resetStreams(one, other)
       }
+    case .slowLink(let target, let time):
+      if let node = resolve(target) { network.distances[node] = time }
     case .loss(let count): network.lossOneIn = count
     case .doubling(let count): network.doubleOneIn = count
     case .lateness(let count): network.lateOneIn = count
@@ -96,6 +100,8 @@ extension Simulation {
     case .slowDisk(let target, let time):
       if let node = resolve(target) { nodes[node].slowness = time }
     case .slowDisks(let time): for node in nodes.indices { nodes[node].slowness = time }
+    case .stallDisk(let target, let time):
+      if let node = resolve(target) { nodes[node].stalledUntil = now + time }
     case .diskError(let target, let calls):
       guard let node = resolve(target) else { return }
       nodes[node].disk.faults.failingCall = nodes[node].disk.calls + calls

@@ -57,6 +57,10 @@ extension Simulation {
     /// Number of snapshots that have not waited for the bucket.
     package var skips: Int = 0
     package var takeOvers: Int = 0
+    /// Number of batches that a leader has answered before its own write.
+    package var earlyAnswers: Int = 0
+    /// Number of completed `Trial`s.
+    package var trials: Int = 0
     package var backups = 0
     /// Number of times that damaged entries were replaced by copies from other nodes.
     package var repairs = 0
@@ -88,7 +92,8 @@ extension Simulation {
         (sequencedBatches, "Kafka batches"), (partitionTrims, "partition trims"),
         (removedRecords, "removed records"), (transactions, "transactions"),
         (restores, "restores"), (evictions, "evictions"), (referrals, "referrals"),
-        (skips, "skips"), (takeOvers, "take-over"),
+        (skips, "skips"), (takeOvers, "take-over"), (earlyAnswers, "early answers"),
+        (trials, "trials"),
       ]
       let clients: String = counts.filter { $0.0 > 0 }.map { "\($0) \($1), " }.joined()
       return "seed \(seed), \(nodes) nodes, \(profile.rawValue): \(outcome); \(events) events, "

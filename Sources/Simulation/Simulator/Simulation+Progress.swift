@@ -22,6 +22,7 @@ extension Simulation {
   mutating func checkProgress() {
     queue.add(.progressCheck, at: now + Simulation.progressInterval)
     checkAdmission()
+    continueTrial()
     let healthy = healthyMajority ?? []
     if healthy.isEmpty || healthy != progress.healthy || oracle.lastCommitted > progress.committed {
       progress = ProgressWatch(healthy: healthy, committed: oracle.lastCommitted, since: now)
@@ -67,6 +68,7 @@ extension Simulation {
       return false
     }
     return nodes[node].pausedUntil <= now && nodes[node].slowness == 0
+      && nodes[node].stalledUntil <= now
       && nodes[node].disk.faults.capacity == nil && hasRoom(node)
       && nodes[node].disk.faults.failingCall == nil
   }

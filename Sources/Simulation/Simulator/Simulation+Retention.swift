@@ -92,7 +92,7 @@ extension Simulation {
     oracle.noteRequestedStart(start)
     clock.set(now)
     let operation = workload.newOperation(.moveStart)
-    carryOut(leader, replica.request(.moveStart(start), id: operation, at: instant))
+    submit(.moveStart(start), id: operation, to: replica)
     endTurn(leader)
   }
 }

@@ -89,7 +89,7 @@ extension Simulation {
         continue
       }
       let id = workload.newOperation(.moveStart)
-      carryOut(leader, replica.request(.changeLog(LogRequest(name, .delete)), id: id, at: instant))
+      submit(.changeLog(LogRequest(name, .delete)), id: id, to: replica)
       endTurn(leader)
     }
   }

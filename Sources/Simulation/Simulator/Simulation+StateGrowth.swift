@@ -38,7 +38,7 @@ extension Simulation {
     for command in [.changeLog(creation)]
       + (0..<4).compactMap({ command(kind, $0, replica.latest) })
     where nodes[leader].replica === replica {
-      carryOut(leader, replica.request(command, id: workload.newOperation(.moveStart), at: instant))
+      submit(command, id: workload.newOperation(.moveStart), to: replica)
     }
     // The checks of simulated Kafka producers know all ids. Their runs grow that table by themselves.
     if kind == .sequences, sequences == nil, nodes[leader].replica === replica,

@@ -29,8 +29,7 @@ extension Simulation {
       old.name != writer.log
     {
       let id = workload.newOperation(.moveStart)
-      carryOut(
-        node, replica.request(.changeLog(LogRequest(old.name, .delete)), id: id, at: instant))
+      submit(.changeLog(LogRequest(old.name, .delete)), id: id, to: replica)
     }
     let request =
       if !writer.acknowledged.isEmpty, named.random.oneIn(4) {

@@ -44,7 +44,8 @@ extension Simulation {
 
   /// Whether all nodes know named logs from the start, as in most runs that have some.
   var startsUpgraded: Bool {
-    hasFiniteDisks || verdict.profile.addsClients || hasNamedLogs && options.seed / 8 % 8 != 0
+    hasFiniteDisks || verdict.profile.addsClients || verdict.profile == .slow
+      || hasNamedLogs && options.seed / 8 % 8 != 0
   }
 
   /// Whether the previous version is 0.4, as in half of the runs. Version 0.4 does not know feature levels and refuses

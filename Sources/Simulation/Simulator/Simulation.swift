@@ -49,6 +49,7 @@ package struct Simulation {
   var damaged: [Bool]
   /// The only node whose files may be damaged while it runs; nil before the first damage.
   var rottenNode: Int?
+  var trial: RunningTrial?
   var ambushes: [Ambush] = []
   let forwardInbox = ForwardInbox()
   /// Requests of other nodes that a leader has not answered.
@@ -77,14 +78,16 @@ package struct Simulation {
     random = root.fork()
     named = NamedClients(random: root.fork())
     let profile = options.profile ?? Profile.chosen(for: options.seed, &planRandom)
-    if profile.hasKeyedLogs { options.profile = profile }
+    if profile.hasKeyedLogs || profile == .slow { options.profile = profile }
     self.options = options
     sequences =
       profile == .producers ? SequenceClients(seed: options.seed, mutant: options.mutant) : nil
     group = profile == .groups ? GroupClients(seed: options.seed) : nil
     var plan =
       options.plan
-      ?? Plan(profile, nodes: options.nodes, duration: options.duration, random: &planRandom)
+      ?? Plan(
+        profile, nodes: options.nodes, duration: options.duration,
+        leadersMayLag: options.leadersMayLag, random: &planRandom)
     if options.packs, options.plan == nil { plan.conditions.prepareForPacking(options) }
     self.plan = plan
     verdict = Verdict(seed: options.seed, nodes: options.nodes, profile: profile)
@@ -165,6 +168,7 @@ package struct Simulation {
     waitForCompaction()
     waitForSpace()
     waitForSlowReplication()
+    waitForOwnWrite()
   }
 
   mutating func run(until end: UInt64) {
@@ -262,6 +266,7 @@ package struct Simulation {
     settings.raft.windowMessages = 8
     // Lower seeds keep the runs in which they have found bugs and mutants.
     if options.seed >= 1_000_000_000 { settings.raft.writesBeforeWaiver = options.seed % 3 }
+    (settings.ownWriteGrace, settings.pacePeriod) = (options.ownWriteGrace, options.pacePeriod)
     settings.raft.repeatedEntries = plan.conditions.repeatedEntries
     settings.log.clock = { [clock = nodes[node].clock] in clock.now }
     settings.log.retention.age = plan.conditions.retentionAge
@@ -470,8 +475,11 @@ package struct Simulation {
   }
 
   mutating func endTurn(_ node: Int) {
+    releaseCommands(node)
     guard let replica = nodes[node].replica else { return }
+    let lastIndex: UInt64 = replica.core.log.lastIndex
     carryOut(node, replica.endTurn(at: instant))
+    checkWindow(node, replica, after: lastIndex)
     if replica.hasOverdueRead, nodes[node].isUp {
       oracle.fail("n\(node + 1) has not answered a read that is ready")
     }

@@ -26,7 +26,7 @@ extension Simulation {
         note("n\(node + 1) gets \(command)")
         oracle.noteRequested(command)
         let id = workload.newOperation(message.map { .group($0) } ?? .moveStart)
-        carryOut(node, leader.request(command, id: id, at: instant))
+        submit(command, id: id, to: leader)
       }
     }
     endTurn(node)

@@ -21,6 +21,9 @@ final class HistoryCluster {
   /// For the servers that start from now on, if they have a store. Nil lets each one choose.
   var evicts: Bool?
   var checkedBytesPerDay: UInt64 = 0
+  /// As in `ReplicaSettings`.
+  var ownWriteGrace: UInt64?
+  var pacePeriod: UInt64?
   private(set) var events = 0
   private let mutant: RaftMutant?
   private let store: StoreClient?
@@ -92,6 +95,7 @@ final class HistoryCluster {
     var settings = Node.Settings()
     settings.useCoordinators()
     settings.log = options()
+    (settings.ownWriteGrace, settings.pacePeriod) = (ownWriteGrace, pacePeriod)
     (settings.retentionInterval, settings.packAfter) = (0, nil)
     settings.heldBackGrace = Plan.second / 2
     if store != nil {

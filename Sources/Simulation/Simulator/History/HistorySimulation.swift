@@ -34,6 +34,7 @@ final class HistorySimulation {
     self.options = options
     var random = SeededRandom(seed: options.seed)
     cluster = HistoryCluster(mutant: options.mutant, random: random.fork())
+    (cluster.ownWriteGrace, cluster.pacePeriod) = (options.ownWriteGrace, options.pacePeriod)
     clients = HistoryClients(cluster, random: random.fork())
     group = GroupClients(seed: options.seed)
     transactions = options.profile == .transactions ? HistoryTransactions(seed: options.seed) : nil

@@ -41,7 +41,7 @@ extension Simulation {
     for call in calls ?? [] where nodes[node].replica === leader {
       note("n\(node + 1) gets \(call)")
       let id = workload.newOperation(.kafkaGroup(call))
-      carryOut(node, leader.request(.kafkaGroup(call.request), id: id, at: instant))
+      submit(.kafkaGroup(call.request), id: id, to: leader)
     }
     if calls?.isEmpty == false { endTurn(node) }
   }

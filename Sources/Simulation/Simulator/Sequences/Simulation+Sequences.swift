@@ -51,7 +51,7 @@ extension Simulation {
       return
     }
     let id = workload.newOperation(.sequences)
-    carryOut(node, replica.request(command, id: id, at: instant))
+    submit(command, id: id, to: replica)
     endTurn(node)
   }
 

@@ -62,7 +62,7 @@ extension Simulation {
         note("n\(node + 1) gets \(command)")
         oracle.noteRequested(command)
         let id: UInt64 = workload.newOperation(.topics(number))
-        carryOut(node, leader.request(command, id: id, at: instant))
+        submit(command, id: id, to: leader)
       }
     }
     endTurn(node)

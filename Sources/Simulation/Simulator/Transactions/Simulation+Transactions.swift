@@ -38,7 +38,7 @@ extension Simulation {
       case .append(let batch): carryOut(node, server.append(batch, at: instant))
       case .command(let command, _):
         let id: UInt64 = workload.newOperation(.transaction(call))
-        carryOut(node, server.request(command, id: id, at: instant))
+        submit(command, id: id, to: server)
       }
       if named.random.oneIn(2) { endTurn(node) }
     }

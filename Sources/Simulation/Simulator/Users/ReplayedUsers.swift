@@ -15,20 +15,27 @@ struct ReplayedUsers {
   mutating func apply(_ entry: AccessChanges) {
     revision += 1
     history.append(entry.changes)
-    if entry.revision != revision { fault = fault ?? "revision \(revision) has the number \(entry.revision)" }
+    if entry.revision != revision {
+      fault = fault ?? "revision \(revision) has the number \(entry.revision)"
+    }
     for change in entry.changes { apply(change) }
   }
 
   private mutating func apply(_ change: AccessChange) {
     let subject: String = change.subject
-    let (old, new): ([[UInt8]], [[UInt8]]) = (keys[subject] ?? [], change.verifiers.map(\.storedKey))
+    let (old, new): ([[UInt8]], [[UInt8]]) = (
+      keys[subject] ?? [], change.verifiers.map(\.storedKey)
+    )
     switch change.kind {
     case .create, .rotate:
-      if old.isEmpty != (change.kind == .create) { fault = fault ?? "\(change.kind) of \(subject) was accepted" }
+      if old.isEmpty != (change.kind == .create) {
+        fault = fault ?? "\(change.kind) of \(subject) was accepted"
+      }
       keys[subject] = new + old.prefix(change.keepOldSeconds > 0 ? 1 : 0)
     case .delete: (keys[subject], rules[subject]) = (nil, nil)
     case .edit:
-      let left: Set<StoredRule> = rules[subject, default: []].subtracting(change.revoked).union(change.granted)
+      let left: Set<StoredRule> = rules[subject, default: []].subtracting(change.revoked).union(
+        change.granted)
       rules[subject] = left.isEmpty ? nil : left
     }
   }
@@ -37,7 +44,8 @@ struct ReplayedUsers {
     table.revision == revision && table.userCount == keys.count
       && table.ruleCount == rules.values.joined().count
       && table.all.allSatisfy {
-        $0.verifiers.map(\.storedKey) == keys[$0.subject] ?? [] && Set($0.rules) == rules[$0.subject] ?? []
+        $0.verifiers.map(\.storedKey) == keys[$0.subject] ?? []
+          && Set($0.rules) == rules[$0.subject] ?? []
       }
   }
 }

@@ -16,16 +16,20 @@ extension Simulation {
   mutating func changeUsers(isSecond: Bool) {
     if !isSecond {
       queue.add(.users(isSecond: false), at: now + 200_000_000 + workload.random.below(600_000_000))
-      if workload.random.oneIn(2) { queue.add(.users(isSecond: true), at: now + workload.random.below(2_000_000)) }
+      if workload.random.oneIn(2) {
+        queue.add(.users(isSecond: true), at: now + workload.random.below(2_000_000))
+      }
       checkUsersInForce()
     }
     let node: Int? = workload.random.oneIn(8) ? workload.random.below(nodes.count) : leader
-    guard let node, let replica = nodes[node].replica, nodes[node].pausedUntil <= now else { return }
+    guard let node, let replica = nodes[node].replica, nodes[node].pausedUntil <= now else {
+      return
+    }
     var request = AccessChanges()
     request.changes = [nextAccessChange()]
     let id: UInt64 = workload.newOperation(.users(request.changes))
     clock.set(now)
-    carryOut(node, replica.request(.coordinated(request), id: id, at: instant))
+    submit(.coordinated(request), id: id, to: replica)
     endTurn(node)
   }
 
@@ -40,7 +44,8 @@ extension Simulation {
       (change.verifiers, change.keepOldSeconds) = ([verifier], workload.random.oneIn(2) ? 60 : 0)
     case .edit:
       let rule = StoredRule(
-        object: workload.random.oneIn(2) ? "x" : "y*", action: "read", denies: workload.random.oneIn(4))
+        object: workload.random.oneIn(2) ? "x" : "y*", action: "read",
+        denies: workload.random.oneIn(4))
       if workload.random.oneIn(3) { change.revoked = [rule] } else { change.granted = [rule] }
     case .delete: break
     }
@@ -49,7 +54,9 @@ extension Simulation {
 
   /// An acknowledged change is committed, as the revision that its answer names.
   mutating func changedUsers(_ changes: [AccessChange], _ outcome: CommandOutcome) {
-    guard case .changed(let revision, _, _)? = outcome.answer(as: AccessOutcome.self) else { return }
+    guard case .changed(let revision, _, _)? = outcome.answer(as: AccessOutcome.self) else {
+      return
+    }
     let users: ReplayedUsers = oracle.state(at: oracle.lastCommitted).users
     if let fault = users.fault { return oracle.fail("users: \(fault)") }
     if revision > users.revision || users.history[Int(revision) - 1] != changes {
@@ -65,7 +72,8 @@ extension Simulation {
       if table.revision < replica.applied.access.revision
         || table.revision >= users.revision && !users.matches(table)
       {
-        oracle.fail("users: n\(number(replica.id) + 1) has a wrong revision \(table.revision) in force")
+        oracle.fail(
+          "users: n\(number(replica.id) + 1) has a wrong revision \(table.revision) in force")
       }
     }
   }

@@ -1,0 +1,117 @@
+import ClusterProtocol
+import CommitLog
+import LogGroup
+import LogState
+import Raft
+import SimulatedDisk
+
+extension Simulation.Options {
+  /// Whether rules 58 and 59 are on. Lower seeds keep the runs in which they have found bugs and mutants.
+  var leadersMayLag: Bool { seed >= 1_800_000_000 || profile == .slow }
+
+  var ownWriteGrace: UInt64? {
+    let choices: [UInt64] = [0, 0, 200_000, 3_000_000]
+    return leadersMayLag ? choices[Int(seed / 3 % 4)] : nil
+  }
+
+  var pacePeriod: UInt64? {
+    guard leadersMayLag else { return nil }
+    return profile == .slow || seed % 5 != 0 ? Plan.second / 5 : Plan.second
+  }
+}
+
+/// Checks the answers that a leader gives before its own write (rule 58).
+extension Simulation {
+  /// In half of the runs, a leader's disk is often the last of all, though too fast for a hand-over.
+  mutating func leaderLag(_ node: Int) -> UInt64 {
+    guard options.leadersMayLag, options.seed / 5 % 2 == 0, !isHealed, isLeader(node) else {
+      return 0
+    }
+    return diskRandom.below(4_000_000 as UInt64)
+  }
+
+  /// Precedes an answer, whose entries perhaps no node has applied. They must be on the disks of a majority. The oracle then
+  /// takes them for committed, so it fails if a later leader lacks one.
+  mutating func commitAnswered(_ node: Int) {
+    guard options.leadersMayLag, let replica = nodes[node].replica,
+      replica.core.commit > oracle.lastCommitted
+    else { return }
+    let indexes: ClosedRange<UInt64> = oracle.lastCommitted + 1...replica.core.commit
+    let entries: [PendingEntry] = replica.states.pending.filter {
+      indexes.contains($0.header.index)
+    }
+    for entry in entries { oracle.noteApplied(node, entry, in: replica.core.hard.term) }
+    guard let last = entries.last?.header else { return }
+    if membership(holding: (last.index, last.term), answeredBy: replica) == nil {
+      oracle.fail(
+        "n\(node + 1) answers ahead of its disk, but no majority has entry \(last.index) on disk")
+    }
+  }
+
+  /// The members of which a majority has the entry on disk; nil if there is no such majority. A change of members may be
+  /// proposed between a commit and its early answer. Until that change is committed, the members before it count, too.
+  func membership(
+    holding entry: (index: UInt64, term: UInt64), answeredBy replica: Replica<SimulatedDisk>
+  ) -> Membership? {
+    func hasMajority(_ membership: Membership) -> Bool {
+      membership.voters.count { holds(number($0), entry.index, term: entry.term) }
+        >= membership.quorum
+    }
+    if hasMajority(replica.core.membership) { return replica.core.membership }
+    guard options.leadersMayLag, entry.index > replica.core.durable,
+      replica.core.membershipIndex > replica.core.commit
+    else { return nil }
+    let index: UInt64 = min(replica.core.commit, oracle.lastCommitted)
+    let committed: Membership = MembersEntry(oracle.state(at: index).members).membership
+    return hasMajority(committed) ? committed : nil
+  }
+
+  mutating func hasAnswered(_ node: Int) {
+    guard nodes[node].replica?.answeredAhead != nil else { return }
+    verdict.earlyAnswers += 1
+    ambush(.answeredAhead, node)
+  }
+
+  /// Checks that a read which began now would wait for all that this process has acknowledged, and not for a full disk.
+  mutating func checkAnswered(_ node: Int, _ replica: Replica<SimulatedDisk>) {
+    let index: UInt64 = nodes[node].lastAnswered
+    guard options.leadersMayLag, index > nodes[node].lastCommit else { return }
+    let isFull: Bool = replica.diskFullError != nil
+    if isFull, replica.core.canPropose {
+      oracle.fail(
+        "n\(node + 1) still leads, but has no room for entry \(index), which it has answered")
+    }
+    let hasGivenUp: Bool =
+      !isLeader(node) && (isFull || replica.isDiskStalled || replica.diskFailure != nil)
+    if !hasGivenUp, replica.answeredAhead ?? 0 < index {
+      oracle.fail("a read from n\(node + 1) would miss entry \(index), which it has answered")
+    }
+  }
+
+  /// Checks a leader that has appended entries after `index`. Only a single write may be larger than the window.
+  mutating func checkWindow(_ node: Int, _ replica: Replica<SimulatedDisk>, after index: UInt64) {
+    guard options.leadersMayLag, hasFiniteDisks, replica.core.log.lastIndex > index else { return }
+    let unstored: [FrameHeader] = replica.states.pending.filter {
+      $0.header.kind.hasRecords && $0.body.isEmpty && $0.header.term == replica.core.hard.term
+    }.map(\.header)
+    guard let first = unstored.first, let last = unstored.last, first.index <= index,
+      last.index > index
+    else { return }
+    let bytes: Int = unstored.reduce(0) { $0 + $1.frameBytes }
+    if bytes > replica.window {
+      oracle.fail(
+        "n\(node + 1) has \(bytes) uncommitted or unwritten bytes, with a window of \(replica.window)"
+      )
+    }
+  }
+
+  /// Extends a run until the leader has applied what it has answered: the final checks read from it.
+  mutating func waitForOwnWrite() {
+    let end: UInt64 = now + Plan.second
+    while oracle.breach == nil, let leader, nodes[leader].replica?.answeredAhead != nil,
+      let next = queue.nextTime, next < end
+    {
+      run(until: next)
+    }
+  }
+}
