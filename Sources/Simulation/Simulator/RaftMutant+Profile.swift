@@ -20,16 +20,15 @@ extension MutantName {
     case .transactionsJudgedByApplied, .uploadsWithoutReadBack: 2
     case .historyKeepsTransactions: 4
     case .cursorsJudgedByApplied, .removesWhatOtherLogsNeed, .atomicAppendInPieces,
-      .fetchedCountsAsCurrent, .snapshotBeforeFetch:
+      .fetchedCountsAsCurrent, .snapshotBeforeFetch, .snapshotWithoutUsers, .usersJudgedByApplied:
       12
     case .offsetsExpireByTimeOfDay, .packsBeyondApplied: 13
-    case .compactionStopsWhenFull: 16
+    case .compactionStopsWhenFull, .endNeedsSpace: 16
     case .preVotesCountedAsVotes, .staleVotesCounted: 21
     case .resendsWholeLog: 26
     case .confirmedByFirstAppend: 30
     case .packsByUncommitted: 31
     case .incompleteCountsAsUp: 36
-    case .endNeedsSpace: 45
     case .lateSurveyCounted: 58
     case .startsAtUncommitted: 68
     case .duplicateAnsweredEarly: 78
