@@ -58,6 +58,8 @@ final class LocalGroup: GroupAccess {
   var committedStart: UInt64 { runner.committedStart }
   var committedEnd: UInt64 { runner.committedEnd }
   var answeredAhead: UInt64 { runner.answeredAhead }
+  var cannotApplyAnswered: Bool { runner.cannotApplyAnswered }
+  var hasAnsweredForOtherLogs: Bool { runner.hasAnsweredForOtherLogs }
   var lacksAcknowledged: Bool { runner.lacksAcknowledged }
   var log: CommitLog { runner.log }
   var available: Range<UInt64> { runner.available }

@@ -353,6 +353,14 @@ package final class Agent: Sendable {
     logger.info("stopped")
   }
 
+  /// So that the folder of a cleanly stopped leader has all acknowledged records.
+  private func storeAnswered(_ runner: GroupRunner?, within limit: TimeAmount) async {
+    guard let runner else { return }
+    await runner.awaitAnswered(within: limit)
+    guard runner.cannotApplyAnswered || runner.answeredAhead > runner.status.appliedIndex else { return }
+    logger.warning("this disk lacks acknowledged records, which a majority of the other servers has")
+  }
+
   @discardableResult
   private func tearDown(drain: TimeAmount) async -> Result<Void, any Error> {
     let parts = running.withLock { $0 }
@@ -376,6 +384,7 @@ package final class Agent: Sendable {
       endpoint.drain()
     }
     await ports.closeForClients(timeout: end - .now())
+    await storeAnswered(parts.runner, within: end - .now())
     if var fields = await parts.runner?.unsavedChanges(after: unsaved == nil ? applied : 0) {
       fields["why"] = unsaved ?? "they have come after this server asked for one"
       // In a rolling restart, the others go on, and upload them.

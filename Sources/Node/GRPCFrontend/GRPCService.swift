@@ -1,5 +1,6 @@
 package import ClusterProtocol
 package import GRPCWire
+import GroupAccess
 package import LogAPI
 package import LogOperations
 import NIOCore
@@ -226,7 +227,7 @@ package final class GRPCService: Sendable {
     _ call: ForwardedCall, on core: LogServiceCore,
     permits: @escaping @Sendable (_ subject: String, LogMethod, _ log: String?) -> Bool
   ) async -> Result<[UInt8], Status> {
-    if LogMethod(rawValue: call.method)?.dependsOnRecords == true { await core.awaitAnswered() }
+    if LogMethod(rawValue: call.method)?.dependsOnRecords == true { await core.runner.awaitAnswered() }
     return await result { () throws(OperationError) in
       try await core.commands.run(call, permits: permits)
     }

@@ -1,5 +1,6 @@
 package import ClusterProtocol
 package import GRPCWire
+import GroupAccess
 import LogAPI
 package import LogOperations
 import Protobuf
@@ -26,7 +27,7 @@ package struct GroupService: Sendable {
       }
     }
     guard let method = GroupMethod(rawValue: call.method) else { return nil }
-    if method != .heartbeat { await core.awaitAnswered() }
+    if method != .heartbeat { await core.runner.awaitAnswered() }
     return await result { () throws(OperationError) in
       try await core.groups.run(
         method, call.request, by: requester(call.subject, mayForward: false))

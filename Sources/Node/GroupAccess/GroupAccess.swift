@@ -33,6 +33,8 @@ package protocol GroupAccess: AnyObject, Sendable {
   var committedEnd: UInt64 { get }
   var lacksAcknowledged: Bool { get }
   var answeredAhead: UInt64 { get }
+  var cannotApplyAnswered: Bool { get }
+  var hasAnsweredForOtherLogs: Bool { get }
   var noticeWaiver: NoticeWaiver { get }
   func log(id: UInt64) -> NamedLog?
   func linearizableEnd() async -> UInt64?

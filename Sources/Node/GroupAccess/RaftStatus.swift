@@ -52,9 +52,10 @@ package struct RaftStatus: Sendable, Equatable {
 
   /// Whether this server gets no new records, although others may.
   package var isStalled: Bool {
-    leader == nil || diskFullError != nil || diskFailure != nil || isDiskStalled || awaitsPacks
-      || isHeldBack
+    leader == nil || hasDiskFault || awaitsPacks || isHeldBack
   }
+
+  package var hasDiskFault: Bool { diskFullError != nil || diskFailure != nil || isDiskStalled }
 
   /// Whether GetServers returns the same for both, except for `applied_index`.
   package func hasSameServers(as other: RaftStatus) -> Bool {

@@ -7,7 +7,6 @@ import GRPCWire
 import NIOCore
 import RPC
 import Serving
-import Synchronization
 
 extension GroupRunner {
   func carryOut(_ effects: consuming [ReplicaEffect]) {
@@ -45,7 +44,7 @@ extension GroupRunner {
         batch, through: index, to: replica.latest.members.filter { $0.id != id })
     case .answer(let batch, let term):
       writeTracer?.answered(batch)
-      if let index = replica.answeredAhead { lastAnsweredAhead.store(index, ordering: .releasing) }
+      if replica.hasUnwrittenAnswers { answered.publish(replica, isStopping: isStopping) }
       if let last = batch.lastForwardedOffset { forwarded.acknowledged(through: last) }
       if batch.lastLog != nil, batch.hasForwarded { forwarded.acknowledgedNamed() }
       batch.giveBack(term: term)

@@ -75,7 +75,7 @@ package final class GroupRunner: @unchecked Sendable {
   let requests = PendingRequests()
   let view: CommittedView
   let forwarded = ForwardedProgress()
-  let lastAnsweredAhead: Atomic<UInt64> = .init(0)
+  let answered: AnsweredProgress = .init()
   let expiringLogs = ExpiringLogs()
   var damagedFiles = DamagedFiles() { didSet { steadyState = nil } }
   var raisedAlarms = RaisedAlarms() { didSet { steadyState = nil } }
@@ -146,8 +146,10 @@ package final class GroupRunner: @unchecked Sendable {
   /// The offset after the last committed record. Records below it may be served. Any thread.
   package var committedEnd: UInt64 { view.end }
 
-  /// As in `Replica`; 0 if there is none. Any thread.
-  package var answeredAhead: UInt64 { lastAnsweredAhead.load(ordering: .acquiring) }
+  /// These three as in `AnsweredProgress`. Any thread.
+  package var answeredAhead: UInt64 { answered.index }
+  package var cannotApplyAnswered: Bool { answered.isStuck }
+  package var hasAnsweredForOtherLogs: Bool { answered.hasOtherLogs }
 
   package static func now() -> Instant { Instant(nanoseconds: NIODeadline.now().uptimeNanoseconds) }
 
@@ -300,7 +302,7 @@ package final class GroupRunner: @unchecked Sendable {
     carryOut(replica.failAppends(at: Self.now()))
     settleDrain()
     publish()
-    lastAnsweredAhead.store(0, ordering: .releasing)
+    answered.publish(replica, isStopping: true)
     if !replica.isDiskBusy { stopped?.succeed() }
   }
 
@@ -337,7 +339,7 @@ package final class GroupRunner: @unchecked Sendable {
       settings.onAccessChange()
     }
     publishTurn()
-    lastAnsweredAhead.store(replica.answeredAhead ?? 0, ordering: .releasing)
+    answered.publish(replica, isStopping: false)
     arm()
     bucket?.advance()
   }

@@ -8,6 +8,8 @@ package import Settings
 
 /// The pages that a server offers over HTTP, and who may use them.
 package final class HTTPFrontend: Sendable {
+  private static let ignoreRecords: [String] = ["/metrics", "/v1/cluster", "/v1/whoami"]
+
   let gate: AccessGate
   let slot: LogServiceSlot
   let plaintext: PlaintextSettings?
@@ -117,9 +119,9 @@ package final class HTTPFrontend: Sendable {
     }
   }
 
-  /// Lets requests other than appends pass the `AnswerBarrier`.
+  /// Lets requests other than appends, and those about the servers, pass the `AnswerBarrier`.
   private func serve(_ reply: Reply, _ caller: Caller) {
-    guard reply.request.method != "POST", case .success(let service) = slot.current,
+    guard reply.request.method != "POST", !Self.ignoreRecords.contains(reply.request.path), case .success(let service) = slot.current,
       case let answers = service.loop(on: reply.eventLoop).answers, !answers.isOpen
     else { return route(reply, caller) }
     answers.wait { [self] in

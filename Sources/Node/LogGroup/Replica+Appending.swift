@@ -186,7 +186,7 @@ extension Replica {
   /// After a loss of leadership, answers all requests in the log. Uncommitted ones have an unknown outcome (rule 23).
   func failWrittenAppends() {
     answerCommitted()
-    if settings.ownWriteGrace != nil { answerAhead() }
+    if settings.ownWriteGrace != nil, diskQueue.isHealthy { answerAhead() }
     for write in appends.takeWritten() {
       let failure = lossFailure(of: write)
       for batch in write.batches { batch.refuse(failure) }

@@ -224,8 +224,9 @@ package final class Replica<D: Disk> {
       // Before the next write, whose timing follows the answers.
       let isLagging: Bool = answersDue <= self.now
       if isLagging { appends.committed(after: committedIndex, through: core.commit, at: self.now) }
+      let maySend: Bool = nextSend <= self.now
       handleQueued()
-      runCoordinators()
+      runCoordinators(maySend: maySend)
       if core.hasTurnWork { perform(core.handle(.turnEnded, at: self.now)) }
       pump()
       startDisk()

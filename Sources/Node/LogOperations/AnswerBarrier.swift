@@ -36,11 +36,3 @@ package final class AnswerBarrier {
     if !waiting.isEmpty { pollSoon() }
   }
 }
-
-extension LogServiceCore {
-  /// Like `AnswerBarrier`, for a call that another server has forwarded.
-  package func awaitAnswered() async {
-    guard case let index = runner.answeredAhead, index > 0 else { return }
-    await runner.wait(within: nil) { $0.appliedIndex >= index || $0.isStalled }
-  }
-}

@@ -73,10 +73,14 @@ package final class LogServiceCore: Sendable {
   package var commands: LogCommands { LogCommands(core: self) }
   package var cursors: Cursors { Cursors(core: self) }
 
-  /// The error with which a server that is not a member refuses reads and writes; nil if it serves them.
+  /// The error with which a server refuses to serve from its own log, because it is not a member, or lacks records that
+  /// it has acknowledged; nil if it serves.
   package var memberRefusal: OperationError? {
-    guard !runner.isMember else { return nil }
-    return .notMember(others: runner.members(nil).map(\.address))
+    guard runner.isMember else { return .notMember(others: runner.members(nil).map(\.address)) }
+    guard runner.cannotApplyAnswered else { return nil }
+    return OperationError(
+      .unavailable, "this server's disk has not stored records that it has acknowledged: ask another server",
+      reason: "NOT_READY", retryAfter: .milliseconds(200))
   }
 
   /// Returns the error for a failed read. If the log is damaged, this also starts its repair.

@@ -15,6 +15,8 @@ import faults
 import kafkas
 import rawkafka
 import servers
+import stubs
+import testclock
 import web
 from checks import HANG, equal, true, within
 from history import History, judge
@@ -58,10 +60,52 @@ def every_port_writes_while_the_leaders_disk_hangs_and_later_requests_see_the_re
             lambda: kafka.fetch("orders").high_watermark, lambda: commit(client, "here"), lambda: commit(other, "forwarded"))]
         for _ in range(100):
             client.produce("default", b"goes on")
+        equal(web.ask(leader.http_port, path="/metrics", tls=web.context(cluster.root)).status, 200)
         equal([call.done() for call in later], [False] * len(later))
         disks[leader]["delay"] = 0
         equal([call.result(HANG) for call in later], [5] * len(later))
     true(cluster.verify()["same"], "all servers have the same records")
+
+
+@check
+def a_leader_whose_disk_hangs_for_good_serves_no_read_without_what_it_has_acknowledged(workspace):
+    cluster, disks = start(workspace, ["--raft-election-timeout", "1500ms", "--raft-slow-disk-timeout", "4s"])
+    leader = cluster.leader()
+    client = Client(leader)
+    with testclock.idle_time():
+        disks[leader]["delay"] = 1 << 60
+        client.produce("default", b"x")
+    for read in (lambda: client.read("default", consistency=0), lambda: client.offsets("default")):
+        equal(stubs.failure(read).info.reason, "NOT_READY")
+    disks[leader]["delay"] = 0
+    within(HANG, lambda: clusters.first_offset(leader) == 0, "it serves again")
+
+
+@check
+def offsets_of_a_new_log_and_a_clean_stop_wait_for_the_leaders_disk(workspace):
+    cluster, disks = start(workspace, clusters.CALM)
+    leader = cluster.leader()
+
+    def http(method, body=None):
+        headers = {"content-type": "application/octet-stream"}
+        answer = web.ask(leader.http_port, method, "/v1/stream/again", body, headers, web.context(cluster.root), timeout=HANG)
+        return answer.headers["stream-next-offset"]
+    http("PUT", b"old")
+    http("DELETE")
+    disks[leader]["delay"] = 300_000_000
+    equal(http("PUT", b"new"), http("HEAD"), "the offset, with the mark of its log")
+    disks[leader]["delay"] = 1 << 60
+    for value in (b"being written", b"queued behind it"):
+        Client(leader).produce("default", value)
+    for node in cluster.nodes:
+        if node is not leader:
+            node.kill()
+    leader.signal()
+    within(HANG, lambda: "draining" in leader.log(), "the stop begins")
+    testclock.rest(2)
+    disks[leader]["delay"] = 0
+    equal(leader.wait(), 0)
+    true(any(b"queued behind it" in path.read_bytes() for path in leader.data.glob("logs/*/*.store")), "its folder has the record")
 
 
 @check

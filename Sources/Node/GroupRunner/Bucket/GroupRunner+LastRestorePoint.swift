@@ -53,6 +53,7 @@ extension GroupRunner {
       }
       guard let leader = status.leader else { return "the cluster has no leader" }
       if leader == id {
+        await awaitAnswered()
         let answer: UploadAnswer = await bucket.request(.save(isForced: false))
         if answer != .notLeader { return answer.failure }
       } else {
@@ -70,6 +71,7 @@ extension GroupRunner {
 
   /// The leader's part. The response says why there is no restore point, and is empty if there is one.
   func saveForOtherServer() async -> Result<ForwardedResponse, Status> {
+    await awaitAnswered()
     let answer: UploadAnswer =
       await bucket?.request(.save(isForced: false)) ?? .refused("the leader has no bucket.url")
     guard answer != .notLeader else { return .failure(.notReady) }

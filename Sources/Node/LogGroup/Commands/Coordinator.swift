@@ -23,7 +23,7 @@ package protocol Coordinator: AnyObject {
   func takeAll() -> [UInt64]
   /// Starts or stops timers. Called before `write`, in the turn of an election, and then regularly.
   func updateTimers(on host: any CoordinatorHost)
-  /// Appends the entries for expired timers and the next requests. The log is writable, and the disk is free.
+  /// Appends the entries for expired timers and the next requests. The log is writable, and the disk is free, or lags behind a majority.
   func write(on host: any CoordinatorHost)
   /// Drops all that rests on the log's end: the role has changed, or entries were withdrawn.
   func stop(on host: any CoordinatorHost)

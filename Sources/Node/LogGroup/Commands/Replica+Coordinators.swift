@@ -33,31 +33,32 @@ extension Replica {
 
   /// Time at which `runCoordinators` has something to write.
   var coordinatorsDue: Instant {
-    guard !diskQueue.isBusy else { return .never }
-    if work.hasRequests, coordinators.contains(where: { isReady($0) }) { return now }
-    return work.due == .never || !core.canPropose || diskQueue.isBlocked ? .never : work.due
+    guard case let next = nextSend, next < .never else { return .never }
+    if work.hasRequests, coordinators.contains(where: { isReady($0) }) { return max(now, next) }
+    return work.due == .never || !core.canPropose || diskQueue.isBlocked ? .never : max(work.due, next)
   }
 
   private func isReady(_ coordinator: any Coordinator) -> Bool {
     coordinator.hasRequests && !delays(records: coordinator.nextBytes)
   }
 
-  func runCoordinators() {
+  /// - Parameter maySend: as of the start of the turn, so that commands share a write with its records.
+  func runCoordinators(maySend: Bool) {
     let updatesAll: Bool = work.nextUpdate <= now
     guard updatesAll || work.hasRequests || work.due <= now else { return }
     if updatesAll { work.nextUpdate = now + CoordinatorWork.updateInterval }
     (work.hasRequests, work.due) = (false, .never)
     for coordinator in coordinators {
-      if updatesAll || coordinator.hasRequests || coordinator.due <= now { run(coordinator) }
+      if updatesAll || coordinator.hasRequests || coordinator.due <= now { run(coordinator, maySend: maySend) }
       work.add(coordinator)
     }
   }
 
-  private func run(_ coordinator: any Coordinator) {
+  private func run(_ coordinator: any Coordinator, maySend: Bool) {
     coordinator.updateTimers(on: self)
     do throws(CommandRefusal) {
       try requireWritable()
-      guard !diskQueue.isBusy, coordinator.due <= now || isReady(coordinator) else { return }
+      guard maySend, coordinator.due <= now || isReady(coordinator) else { return }
       coordinator.write(on: self)
     } catch {
       for id in coordinator.takeAll() { effects.append(.resolved(id: id, .refused(error))) }

@@ -118,7 +118,7 @@ final class PaceWatch {
       voters[own].streak >= Self.patience << min(handOvers.count, Self.maxDoublings),
       let successor = successor(for: reason, at: now, canLead), mutant != .slowLeaderStays
     else { return nil }
-    handOvers = (handOvers.count + 1, now)
+    (handOvers, voters[own].streak) = ((handOvers.count + 1, now), 0)
     return (successor, reason)
   }
 

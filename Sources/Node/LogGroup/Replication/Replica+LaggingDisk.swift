@@ -12,6 +12,8 @@ extension Replica {
     return index
   }
 
+  package var hasUnwrittenAnswers: Bool { unwritten.lastIndex != nil }
+
   /// The bytes of records that the reserve must be able to store: they are not committed, or not on this disk.
   var unstoredBytes: UInt64 {
     appends.bytes(after: committedIndex)
@@ -27,7 +29,7 @@ extension Replica {
     return began + grace
   }
 
-  /// From when on the next records may be sent. Those that arrive during a write share the one after it.
+  /// From when on the next entries may be sent. Requests that arrive during a write share the one after it.
   var nextSend: Instant {
     guard diskQueue.isBusy else { return .zero }
     return core.commit < core.log.lastIndex || unwritten.isFull ? .never : lagBegins

@@ -158,7 +158,7 @@ extension Replica {
     guard core.canPropose else { return }
     guard core.mutant != .fullLeaderStays || !diskQueue.isBlocked else { return }
     // It could not serve what it has acknowledged.
-    let isStuck: Bool = diskQueue.isBlocked && unwritten.lastIndex != nil
+    let isStuck: Bool = diskQueue.isBlocked && hasUnwrittenAnswers
     let step: SpaceControl.HandOver? =
       isStuck
       ? .stepDown

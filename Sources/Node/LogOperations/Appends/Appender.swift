@@ -173,7 +173,7 @@ package final class Appender: @unchecked Sendable {
     guard LogName.isLog(LogName.meant(by: name)) else { throw .noSuchLog(name) }
     let log = try LogName.stored(name).map(usable)
     guard records.count > 0 else { throw .invalid("records", "the request has no record") }
-    if let refusal = core.memberRefusal { throw refusal }
+    if !core.runner.isMember, let refusal = core.memberRefusal { throw refusal }
     let batch = currentBatch(isStream: false)
     records.withViews { views in
       batch.begin()
@@ -198,7 +198,7 @@ package final class Appender: @unchecked Sendable {
     }
     let log = LogName.stored(request.log)
     func append() {
-      if let refusal = core.memberRefusal { return done(.failure(refusal)) }
+      if !core.runner.isMember, let refusal = core.memberRefusal { return done(.failure(refusal)) }
       let caller = SingleAppend(subject, isIdempotent: request.isIdempotent) {
         done($0.map { $0 + UInt64(values.count) })
       }

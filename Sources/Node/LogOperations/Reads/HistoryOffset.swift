@@ -52,13 +52,13 @@ extension LogServiceCore {
 }
 
 extension LogService {
-  /// Passes on an offset that the leader has returned for a write, as clients get it. A follower catches up first: the log
-  /// that it knows by this name may be an earlier one, of any length.
+  /// Passes on an offset that the leader has returned for a write, as clients get it. A server that is behind catches up first:
+  /// the log that it knows by this name may be an earlier one, of any length.
   package func withHistory(
     _ offset: UInt64, of name: String, on eventLoop: any EventLoop,
     _ done: @escaping (HistoryOffset) -> Void
   ) {
-    if offset == 0 || LogName.isPermanent(name) || core.runner.status.role == .leader {
+    if offset == 0 || LogName.isPermanent(name) || core.runner.status.role == .leader && !core.runner.hasAnsweredForOtherLogs {
       return done(withHistory(offset, of: name))
     }
     loop(on: eventLoop).catchUp { refusal in
