@@ -103,7 +103,7 @@ let node: [Target] = [
   layer(
     "Node", "GRPCFrontend",
     uses: "Protobuf", "GRPCWire", "Raft", "ClusterProtocol", "LogAPI", "CommitLog", "TLS",
-    "Serving", "RPC", "LogGroup", "LogOperations",
+    "Serving", "RPC", "LogGroup", "GroupAccess", "LogOperations",
     products: nio),
   layer(
     "Node", "Settings",

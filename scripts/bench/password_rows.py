@@ -23,6 +23,7 @@ import zones
 from rawgrpc import ACK, DATA, END_HEADERS, END_STREAM, HEADERS, SETTINGS, frame
 
 USER, ROUNDS = "bench", 3
+RAMP = 8  # seconds; the longest delay of a refusal, so that the flood is steady when the measurement begins
 LOADS = {"callers": ("256 callers", "--clients 256 --batch 1 --in-flight 1"),
          "pipelined": ("8 pipelined connections", "--clients 8")}
 
@@ -36,7 +37,8 @@ class Flood:
         leader, plain, http2 = cluster.leader(), cluster.tls(None), cluster.tls(None)
         http2.set_alpn_protocols(["h2"])
         kinds = [("http", leader.http_port, plain), ("grpc", leader.port, http2), ("kafka", leader.kafka_port, plain)]
-        self.tasks = [asyncio.create_task(self._guess(*kinds[number % 3], number / connections)) for number in range(connections)]
+        self.tasks = [asyncio.create_task(self._guess(*kinds[number % 3], RAMP * number / connections))
+                      for number in range(connections)]
 
     async def _guess(self, kind: str, port: int, tls: ssl.SSLContext, delay: float) -> None:
         await asyncio.sleep(delay)
@@ -90,7 +92,7 @@ class Flood:
 
 async def flooded(cluster: kafkas.Cluster, connections: int, words: str, identity: list[str]) -> dict:
     flood = Flood(cluster, connections)
-    await asyncio.sleep(1)  # until all have begun
+    await asyncio.sleep(RAMP)  # until all have begun
     result = await asyncio.to_thread(zones.bench, cluster, words, identity)
     for task in flood.tasks:
         if not task.cancel():
@@ -105,7 +107,7 @@ def main() -> None:
     parser.add_argument("--connections", type=int, default=300, help="of the flood, a third on each port")
     options = parser.parse_args()
     options.folder.mkdir(parents=True, exist_ok=True)
-    words = f"produce --no-verify --size 128 --warmup 500ms --duration {2000 * options.scale:.0f}ms"
+    words = f"produce --no-verify --size 128 --warmup 500ms --duration {3000 * options.scale:.0f}ms"
     with servers.Workspace(options.folder) as workspace:
         cluster = kafkas.Cluster(workspace, rules="p, root, *, access").start().await_followers()
         file = workspace.path / "password"

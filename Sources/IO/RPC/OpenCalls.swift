@@ -20,7 +20,12 @@ struct OpenCalls {
   /// Counts a call whose rights have been checked. Returns the status that refuses it if its caller has too many.
   mutating func begin(_ call: ServerCall, on connection: ServerConnection) -> Status? {
     let hasToken = call.tokenAuthorization != nil
-    var count = hasToken ? nil : connection.callsOfCaller
+    var count = connection.callsOfCaller
+    if hasToken {
+      count =
+        connection.callsOfToken?.caller === call.tokenAuthorization
+        ? connection.callsOfToken?.count : nil
+    }
     if count?.isListed != true {
       // Clients with tokens may share their address with anybody.
       let isKnown = hasToken || connection.info.identity != nil
@@ -28,7 +33,11 @@ struct OpenCalls {
         Array((hasToken ? call.subject : connection.info.caller).utf8) + [isKnown ? 1 : 0]
       count = counts[caller] ?? Count(caller, limit: isKnown ? 32_768 : 4_096)
       counts[caller] = count
-      if !hasToken { connection.callsOfCaller = count }
+      if let own = call.tokenAuthorization {
+        connection.callsOfToken = (own, count)
+      } else {
+        connection.callsOfCaller = count
+      }
     }
     guard let count else { return nil }
     guard count.calls < count.limit else {

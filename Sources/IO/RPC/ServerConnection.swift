@@ -28,6 +28,8 @@ final class ServerConnection: ChannelDuplexHandler {
   var slot: ConnectionLimit.Slot?
   /// Saves looking up the count for each call without a token.
   var callsOfCaller: OpenCalls.Count?
+  /// The same for the last call with a token or password.
+  var callsOfToken: (caller: any CallAuthorization, count: OpenCalls.Count?)?
   /// Whether the connection is in the loop's `HandshakeList`, a linked list. The next two properties are its links.
   var isHandshaking = false
   unowned(unsafe) var olderHandshake: ServerConnection?

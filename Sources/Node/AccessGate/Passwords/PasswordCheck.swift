@@ -3,6 +3,7 @@ package import ClusterProtocol
 package import GRPCWire
 import LogState
 package import Passwords
+import Synchronization
 
 /// Identifies users by their passwords. An unknown user gets the answer to a wrong password, after the same time. Any thread.
 package final class PasswordCheck: Sendable {
@@ -17,9 +18,14 @@ package final class PasswordCheck: Sendable {
 
   /// The least time until a wrong password is answered. Its connection makes no other attempt meanwhile.
   private static let penalty: Duration = .seconds(1)
+  /// It grows by that for so many refusals that wait, because each one can lead to a TLS handshake on an event loop.
+  private static let refusalsPerStep: Int = 16
+  /// Below the time that the ports give a client to authenticate.
+  private static let longestPenalty: Duration = .seconds(8)
 
   private let users: UserDirectory
   private let queue: HashQueue = .init()
+  private let refusals: Atomic<Int> = .init(0)
   let cache: PasswordCache = .init()
 
   init(_ users: UserDirectory) { self.users = users }
@@ -46,7 +52,7 @@ package final class PasswordCheck: Sendable {
     where verifiers(for: login).contains { $0.storedKey == verifier.storedKey }:
       return .success(Caller(user: login.name, verifier))
     case nil:
-      try? await Task.sleep(until: began + Self.penalty)
+      await delayRefusal(began: began)
       return .failure(.tooManyLogins)
     default: return .failure(await refusal(began: began) { verifiers(for: login) == seen })
     }
@@ -135,8 +141,15 @@ package final class PasswordCheck: Sendable {
     -> Status
   {
     let isCertain: Bool = await users.source?.catchUp() == true && isUnchanged()
-    try? await Task.sleep(until: began + Self.penalty)
+    await delayRefusal(began: began)
     return isCertain ? .wrongPassword : .accessNotReady
+  }
+
+  private func delayRefusal(began: ContinuousClock.Instant) async {
+    let waiting: Int = refusals.add(1, ordering: .relaxed).oldValue
+    let delay: Duration = Self.penalty + Self.penalty * waiting / Self.refusalsPerStep
+    try? await Task.sleep(until: began + min(delay, Self.longestPenalty))
+    refusals.subtract(1, ordering: .relaxed)
   }
 }
 
