@@ -34,7 +34,7 @@ launch() { # <1, 2 or 3>
   # There before the server is, as it is looked into at once.
   : >"$folder/node$1.out"
   setsid "$programs/distlogd" serve --id "node$1" --data "$folder/node$1" --listen "$(address "$1")" --expect 3 \
-    --join "$(address 1),$(address 2),$(address 3)" --tls-peer-names 'node*' --tls-cert "certs/node$1.pem" \
+    --join "$(address 1),$(address 2),$(address 3)" --tls-peer-names node1,node2,node3 --tls-cert "certs/node$1.pem" \
     --tls-key "certs/node$1-key.pem" --tls-ca certs/ca.pem --acl-policy certs/policy.csv \
     </dev/null >"$folder/node$1.out" 2>>"$folder/node$1.log" &
   echo $! >"$folder/node$1.pid"

@@ -93,7 +93,7 @@ address() { echo "$host:$((port + $1 - 1))"; } # <1, 2 or 3>
 launch() { # <1, 2 or 3>
   : >"$work/node$1.log" # here, as the process below may start later than the search for its line `ready`
   "$distlogd" serve --id "node$1" --data "$work/node$1" --listen "$(address "$1")" --join "$servers" --expect 3 \
-    --tls-cert "certs/node$1.pem" --tls-key "certs/node$1-key.pem" --tls-ca certs/ca.pem --tls-peer-names 'node*' \
+    --tls-cert "certs/node$1.pem" --tls-key "certs/node$1-key.pem" --tls-ca certs/ca.pem --tls-peer-names node1,node2,node3 \
     --acl-policy certs/policy.csv </dev/null >>"$work/node$1.log" 2>&1 &
   server[$1]=$!
 }

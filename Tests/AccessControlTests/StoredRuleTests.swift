@@ -2,7 +2,9 @@ import AccessControl
 import Testing
 
 struct StoredRuleTests {
-  private func rules(_ file: String = "", of subject: String = "user:a", _ stored: (String, String, Bool)...) throws
+  private func rules(
+    _ file: String = "", of subject: String = "user:a", _ stored: (String, String, Bool)...
+  ) throws
     -> Authorizer
   {
     var rules = Authorizer(try Policy(parsing: file, file: "policy.csv"))
@@ -15,14 +17,20 @@ struct StoredRuleTests {
   }
 
   @Test func `a denial wins, whether it is in the file or stored`() throws {
-    let both = try rules("p, user:a, x, produce, deny\np, user:a, *, consume", ("x", "write", false), ("x", "read", true))
+    let both = try rules(
+      "p, user:a, x, produce, deny\np, user:a, *, consume", ("x", "write", false),
+      ("x", "read", true))
     #expect(actions(both) == [.describe, .create])
   }
 
-  @Test func `a stored denial leaves the action access to those who have it from the file`() throws {
-    let denied = try rules("p, ops, *, access\np, ops, *, backup\ng, root, ops", of: "ops", ("*", "admin", true))
+  @Test func `a stored denial leaves the action access to those who have it from the file`() throws
+  {
+    let denied = try rules(
+      "p, ops, *, access\np, ops, *, backup\ng, root, ops", of: "ops", ("*", "admin", true))
     #expect(actions(denied, of: "root") == [.access])
-    #expect(actions(try rules("", ("*", "admin", false), ("*", "access", true))).contains(.access) == false)
+    #expect(
+      actions(try rules("", ("*", "admin", false), ("*", "access", true))).contains(.access)
+        == false)
   }
 
   @Test func `a part of an action allows neither the whole nor another part`() throws {
@@ -55,6 +63,8 @@ struct StoredRuleTests {
     for bad in ["a b", "a%", "a%zz", "a*b", "a\u{A0}", String(repeating: "a", count: 256)] {
       #expect(throws: ObjectPattern.Invalid.self) { try ObjectPattern(bad, isEscaped: true) }
     }
-    #expect(try rules("p, b, app:1, transaction").allows(subject: "b", action: .transaction, object: "app%3A1"))
+    #expect(
+      try rules("p, b, app:1, transaction").allows(
+        subject: "b", action: .transaction, object: "app%3A1"))
   }
 }

@@ -18,6 +18,14 @@ import Testing
     }
   }
 
+  @Test func `a denial names no log exactly if its action is about the cluster`() {
+    for action in Action.allCases {
+      let report = ErrorReport.aclDenied(subject: "a", action: action.rawValue, object: "x")
+      #expect(
+        report.metadata.contains { $0 == ("object", "*") } == action.isAboutCluster, "\(action)")
+    }
+  }
+
   @Test func `a caller may call exactly the methods that the access rules permit`() throws {
     let policy = try Policy(
       parsing: "p, writer, *, produce\np, reader, default, consume\n", file: "policy.csv")
@@ -27,7 +35,7 @@ import Testing
       "": Self.free,
     ]
     for (subject, allowed) in expected {
-      let caller = Caller(subject: subject, issuer: "", notAfter: .max, token: nil)
+      let caller = Caller(subject: subject, issuer: "", notAfter: .max, credential: .none)
       let rights = CallerRights(AccessGate(Authorizer(policy))) { .success(caller) }
       for method in LogMethod.allCases {
         for _ in 0..<2 {

@@ -45,7 +45,8 @@ enum PolicyFuzz {
     // A rule must affect the subject that it names.
     for rule in policy.rules.prefix(20) {
       guard case .exactly(let name) = rule.object else { continue }
-      let decision = authorizer.decide(subject: rule.subject, action: rule.action, object: name)
+      let subject = UserName.subject(ofCertificate: rule.subject, isStored: false)
+      let decision = authorizer.decide(subject: subject, action: rule.action, object: name)
       try require(decision.rule != nil, "\(rule.text) has no effect")
       if rule.effect == .deny { try require(!decision.allowed, "\(rule.text) does not deny") }
     }

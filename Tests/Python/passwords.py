@@ -78,7 +78,8 @@ class Administrator:
         return self.users.CreateUser(request, timeout=HANG)
 
     def rotate(self, name, password, keep=0):
-        return self.users.RotatePassword(pb.RotatePasswordRequest(name=name, password=password, keep_old_seconds=keep), timeout=HANG)
+        request = pb.RotatePasswordRequest(name=name, password=password, keep_old_seconds=keep)
+        return self.users.RotatePassword(request, timeout=HANG)
 
     def delete(self, name):
         return self.users.DeleteUser(pb.DeleteUserRequest(name=name), timeout=HANG)

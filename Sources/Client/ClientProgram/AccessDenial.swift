@@ -14,6 +14,7 @@ struct AccessDenial {
       switch action {
       case "cluster.read": "read the cluster's status"
       case "cluster.admin": "change the cluster"
+      case "metrics": "read metrics"
       case "access": "change users and access rules"
       case "produce": "write to \(log)"
       case "consume": "read \(log)"

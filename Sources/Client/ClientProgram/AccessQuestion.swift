@@ -40,7 +40,9 @@ package struct AccessQuestion: Equatable, Sendable {
   private static func noAction(_ words: [String]) -> ProgramFailure {
     // Of three words, only the second one can be the action.
     let candidates = words.count == 3 ? [words[1]] : words
-    let similar = candidates.lazy.compactMap { Nearest.name(to: $0, among: actions) }.first
+    let similar = candidates.lazy.compactMap {
+      ["read": "consume", "write": "produce"][$0] ?? Nearest.name(to: $0, among: actions)
+    }.first
     return usage(
       candidates.count == 1
         ? "there is no action \"\(candidates[0])\""

@@ -53,7 +53,8 @@ enum ClusterSurvey {
     throw DistlogError(
       .configuration, code: "FAILED_PRECONDITION", reason: "CLUSTER_MISMATCH",
       "the servers belong to different clusters: " + places.joined(separator: ", "),
-      hint: "list servers of one cluster only. Each `distlogd restore` makes a cluster of its own: "
+      hint:
+        "list servers of one cluster only. Each `distlogd restore`, and a first start without join.seeds, makes a cluster of its own: "
         + "keep one server, move the others' data folders aside, and start them with --join. "
         + "If they have records of their own, copy those first: docs/operations.md#the-cluster-is-split"
     )

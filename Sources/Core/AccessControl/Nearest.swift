@@ -17,8 +17,10 @@ package enum Nearest {
     func letters(_ text: String) -> String { text.lowercased().filter { $0 != "_" } }
     guard word.utf8.count <= 64 else { return nil }
     let typed = letters(word)
-    return names.map { (name: $0, edits: edits(from: typed, to: letters($0))) }
-      .filter { $0.edits <= ($0.name.count < 6 ? 1 : 2) }.min { $0.edits < $1.edits }?.name
+    return names.filter { typed.utf8.count <= $0.utf8.count + 2 }.map {
+      (name: $0, edits: edits(from: typed, to: letters($0)))
+    }
+    .filter { $0.edits <= ($0.name.count < 6 ? 1 : 2) }.min { $0.edits < $1.edits }?.name
   }
 
   /// Levenshtein distance in bytes.

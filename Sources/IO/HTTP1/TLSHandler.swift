@@ -124,7 +124,7 @@ final class TLSHandler: ChannelDuplexHandler {
     isClosed = true
     onRefusal("it speaks plain HTTP, not TLS")
     let body =
-      "This port speaks HTTPS. Use https:// with the cluster's CA, and a client certificate or access token.\n"
+      "This port speaks HTTPS. Use https:// with the cluster's CA, and a client certificate, password or access token.\n"
     let response =
       "HTTP/1.1 400 Bad Request\r\ncontent-type: text/plain; charset=utf-8\r\n"
       + "content-length: \(body.utf8.count)\r\nconnection: close\r\n\r\n\(body)"

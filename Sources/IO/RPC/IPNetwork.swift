@@ -11,7 +11,9 @@ package struct IPNetwork: Sendable, CustomStringConvertible {
     let parts = text.split(separator: "/", maxSplits: 1, omittingEmptySubsequences: false)
     guard let bytes = Self.bytes(of: String(parts[0])),
       let bits = parts.count == 1 ? 8 * bytes.count : Int(parts[1]),
-      (0...8 * bytes.count).contains(bits), Self.masked(bytes, to: bits) == bytes
+      (0...8 * bytes.count).contains(bits), Self.masked(bytes, to: bits) == bytes,
+      // Clients with IPv4 are compared in that form, also on a port for IPv6.
+      !bytes.starts(with: [UInt8](repeating: 0, count: 10) + [0xFF, 0xFF])
     else { return nil }
     (description, first, prefixBits) = (text, bytes, bits)
   }

@@ -8,7 +8,9 @@ enum TLSFiles {
     case tls, external
 
     var source: String {
-      self == .tls ? "run `make certs` to create development certificates" : "get it from your CA"
+      self == .tls
+        ? "run `make certs` to create development certificates, or copy this server's folder from `distlogd init`"
+        : "get it from your CA"
     }
 
     func option(_ name: String) -> String { "--\(rawValue)-\(name) (\(rawValue).\(name))" }

@@ -12,9 +12,7 @@ extension AccessGate {
     return { [self] call in
       let rights = rights(of: call)
       if let refusal = rights.refusal(of: action) {
-        return rights.refusal(of: nil) ?? action.flatMap {
-          rights.refusal(of: $0, on: call.objects)
-        } ?? refusal
+        return action.map { rights.narrowing(refusal, of: $0, to: call.objects) } ?? refusal
       }
       guard let action else { return nil }
       call.mayUseAllObjects = rights.mayUseAllLogs(for: action)
@@ -31,7 +29,7 @@ extension AccessGate {
     guard let refusal = rights.refusal(of: action) else {
       return rights.refusal(of: action, on: call.objects)
     }
-    return rights.refusal(of: nil) ?? rights.refusal(of: action, on: call.objects) ?? refusal
+    return rights.narrowing(refusal, of: action, to: call.objects)
   }
 
   /// The caller that the call's token or password identifies. If the call has none: that of the client's certificate.

@@ -47,10 +47,24 @@ extension AccessGate {
         reason: "NOT_READY")
     case .certificate, .token, .none: break
     }
-    guard !users.isConfirmed, users.mayBeInUse else { return nil }
-    // A client that only the file names needs no leader, as without stored rules.
-    let rules: Authorizer = currentRules
-    return rules.isInFile(caller.subject) && !rules.hasStoredRules(caller.subject)
+    return users.isConfirmed || !users.mayBeInUse || needsNoStoredRules(caller)
       ? nil : .accessNotReady
+  }
+
+  /// Whether a server that may lack revocations can serve a caller all the same.
+  private func needsNoStoredRules(_ caller: Caller) -> Bool {
+    let (rules, subject): (Authorizer, String) = (currentRules, caller.subject)
+    if case .password = caller.credential { return false }
+    // The log is not open yet, so there is nothing to read.
+    if users.table.revision == 0 { return rules.isInFile(subject) }
+    // The file's administrator could undo any denial, and has to see what is wrong.
+    if rules.withStoredRules(of: nil).allows(subject: subject, action: .access, object: Self.log) {
+      return true
+    }
+    // Monitoring goes on. So do writes, which the leader checks again.
+    return rules.isInFile(subject) && !rules.hasStoredRules(subject)
+      && [Action.consume, .describe, .cursor, .group, .backup].allSatisfy {
+        rules.reach(subject: subject, action: $0) == .none
+      }
   }
 }

@@ -134,6 +134,11 @@ final class CallerRights: CallAuthorization {
     return nil
   }
 
+  /// Makes the refusal of an action on all objects name one of these. That of invalid credentials stays.
+  func narrowing(_ status: Status, of action: RequiredAction, to objects: [String]) -> Status {
+    refusal ?? refusal(of: action, on: objects) ?? status
+  }
+
   func permittedObjects(of path: String) -> @Sendable (String) -> Bool {
     let action = LogMethod(rawValue: path).flatMap { RequiredAction(of: $0) }
     return { [gate, subject] log in action.map { gate.permits(subject, $0, on: log) } ?? true }

@@ -103,6 +103,7 @@ final class HeaderCallers: @unchecked Sendable {
     let rights: CallerRights = remember(result, attempt.header)
     for call in attempt.calls {
       call.tokenAuthorization = rights
+      if rights.caller == nil { call.waitsOnPurpose = true }
       call.resume()
     }
     checkNext()

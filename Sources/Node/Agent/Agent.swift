@@ -136,6 +136,9 @@ package final class Agent: Sendable {
     eventLoops = Array(group.makeIterator())
     readiness = Readiness(electionTimeout: configuration.electionTimeout)
     gate = prepared.gate
+    gate.passwords.onWrongPassword.withLock {
+      $0 = { logger.info("a user's password was wrong", metadata: ["user": "\($0)"]) }
+    }
     ports = Ports(configuration, prepared.certificates, on: group, logger)
     access = AccessKeeper(gate) { [ports] in await ports.recheckRights() }
     endpoint = RaftEndpoint(
@@ -357,8 +360,11 @@ package final class Agent: Sendable {
   private func storeAnswered(_ runner: GroupRunner?, within limit: TimeAmount) async {
     guard let runner else { return }
     await runner.awaitAnswered(within: limit)
-    guard runner.cannotApplyAnswered || runner.answeredAhead > runner.status.appliedIndex else { return }
-    logger.warning("this disk lacks acknowledged records, which a majority of the other servers has")
+    guard runner.cannotApplyAnswered || runner.answeredAhead > runner.status.appliedIndex else {
+      return
+    }
+    logger.warning(
+      "this disk lacks acknowledged records, which a majority of the other servers has")
   }
 
   @discardableResult

@@ -26,11 +26,11 @@ final class GRPCLoop: @unchecked Sendable {
   /// Postpones a call that has to wait at the `AnswerBarrier`, and returns its handler until then.
   func hold(_ call: ServerCall) -> (any ServerCallHandler)? {
     guard !operations.answers.isOpen, released !== call else { return nil }
-    operations.answers.wait { [self] in
+    let cancel: () -> Void = operations.answers.wait { [self] in
       released = call
       call.resume()
       released = nil
     }
-    return call.postpone()
+    return call.postpone(onEnd: cancel)
   }
 }

@@ -227,7 +227,9 @@ package final class GRPCService: Sendable {
     _ call: ForwardedCall, on core: LogServiceCore,
     permits: @escaping @Sendable (_ subject: String, LogMethod, _ log: String?) -> Bool
   ) async -> Result<[UInt8], Status> {
-    if LogMethod(rawValue: call.method)?.dependsOnRecords == true { await core.runner.awaitAnswered() }
+    if LogMethod(rawValue: call.method)?.dependsOnRecords == true {
+      await core.runner.awaitAnswered()
+    }
     return await result { () throws(OperationError) in
       try await core.commands.run(call, permits: permits)
     }

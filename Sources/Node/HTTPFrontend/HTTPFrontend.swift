@@ -8,7 +8,7 @@ package import Settings
 
 /// The pages that a server offers over HTTP, and who may use them.
 package final class HTTPFrontend: Sendable {
-  private static let ignoreRecords: [String] = ["/metrics", "/v1/cluster", "/v1/whoami"]
+  private static let skipAnswerBarrier: [String] = ["/metrics", "/v1/cluster", "/v1/whoami"]
 
   let gate: AccessGate
   let slot: LogServiceSlot
@@ -121,10 +121,11 @@ package final class HTTPFrontend: Sendable {
 
   /// Lets requests other than appends, and those about the servers, pass the `AnswerBarrier`.
   private func serve(_ reply: Reply, _ caller: Caller) {
-    guard reply.request.method != "POST", !Self.ignoreRecords.contains(reply.request.path), case .success(let service) = slot.current,
+    guard reply.request.method != "POST", !Self.skipAnswerBarrier.contains(reply.request.path),
+      case .success(let service) = slot.current,
       case let answers = service.loop(on: reply.eventLoop).answers, !answers.isOpen
     else { return route(reply, caller) }
-    answers.wait { [self] in
+    reply.exchange.onCancel = answers.wait { [self] in
       guard reply.exchange.isOpen else { return }
       if let refusal = gate.denial(to: caller) { reply.fail(refusal) } else { route(reply, caller) }
     }

@@ -11,7 +11,9 @@ struct KafkaRoutes {
   private static let elementBytes = 128
 
   /// The requests whose answers do not depend on the records that this server has. They need no `AnswerBarrier`.
-  private static let ignoreRecords: [APIKey] = [.produce, .metadata, .heartbeat, .findCoordinator]
+  private static let skipAnswerBarrier: [APIKey] = [
+    .produce, .metadata, .heartbeat, .findCoordinator,
+  ]
 
   let loop: KafkaLoop
   private var routes: [APIKey: Route] = [:]
@@ -50,10 +52,10 @@ struct KafkaRoutes {
       guard call.reserve(size + reader.elementCount * Self.elementBytes) else {
         return connection.close(.outOfMemory)
       }
-      guard !Self.ignoreRecords.contains(Request.api), !loop.service.answers.isOpen else {
+      guard !Self.skipAnswerBarrier.contains(Request.api), !loop.service.answers.isOpen else {
         return handler(request, call)
       }
-      loop.service.answers.wait { if !call.isOver { handler(request, call) } }
+      call.onCancel = loop.service.answers.wait { if !call.isOver { handler(request, call) } }
     }
     routes[Request.api] = route
   }

@@ -5,9 +5,18 @@ import NIOCore
 /// (rule 58). Each port passes its requests through it, except appends, heartbeats and those about the servers. So no
 /// operation has to know that the leader can lag. Confined to one event loop.
 package final class AnswerBarrier {
+  private final class Waiter {
+    let index: UInt64
+    var done: (() -> Void)?
+
+    init(index: UInt64, _ done: @escaping () -> Void) { (self.index, self.done) = (index, done) }
+  }
+
+  private static let pause: ClosedRange<TimeAmount> = .microseconds(500) ... .milliseconds(4)
+
   private let eventLoop: any EventLoop
   private let runner: any GroupAccess
-  private var waiting: CircularBuffer<(index: UInt64, done: () -> Void)> = .init()
+  private var waiting: CircularBuffer<Waiter> = .init()
 
   init(_ eventLoop: any EventLoop, _ runner: any GroupAccess) {
     (self.eventLoop, self.runner) = (eventLoop, runner)
@@ -17,22 +26,25 @@ package final class AnswerBarrier {
   package var isOpen: Bool { runner.answeredAhead == 0 }
 
   /// Calls `done` when all that is acknowledged now is applied, and never before this returns.
-  package func wait(_ done: @escaping () -> Void) {
-    if waiting.isEmpty { pollSoon() }
-    waiting.append((runner.answeredAhead, done))
+  /// - Returns: a function that ends the wait, and frees what `done` holds.
+  package func wait(_ done: @escaping () -> Void) -> () -> Void {
+    if waiting.isEmpty { poll(in: Self.pause.lowerBound) }
+    let waiter = Waiter(index: runner.answeredAhead, done)
+    waiting.append(waiter)
+    return { waiter.done = nil }
   }
 
   /// One timer serves all, and runs only while the disk lags.
-  private func pollSoon() {
-    eventLoop.assumeIsolated().scheduleTask(in: .microseconds(500)) { self.poll() }
-  }
-
-  private func poll() {
-    let reached: UInt64 = runner.answeredAhead == 0 ? .max : runner.status.appliedIndex
-    let end: NIODeadline = .now() + .milliseconds(2)
-    while let first = waiting.first, first.index <= reached, .now() < end {
-      waiting.removeFirst().done()
+  private func poll(in pause: TimeAmount) {
+    eventLoop.assumeIsolated().scheduleTask(in: pause) { [self] in
+      let reached: UInt64 = runner.answeredAhead == 0 ? .max : runner.status.appliedIndex
+      let end: NIODeadline = .now() + .milliseconds(2)
+      var next: TimeAmount = min(pause * 2, Self.pause.upperBound)
+      while let first = waiting.first, first.index <= reached || first.done == nil, .now() < end {
+        waiting.removeFirst().done.take()?()
+        next = Self.pause.lowerBound
+      }
+      if !waiting.isEmpty { poll(in: next) }
     }
-    if !waiting.isEmpty { pollSoon() }
   }
 }

@@ -79,7 +79,8 @@ package final class LogServiceCore: Sendable {
     guard runner.isMember else { return .notMember(others: runner.members(nil).map(\.address)) }
     guard runner.cannotApplyAnswered else { return nil }
     return OperationError(
-      .unavailable, "this server's disk has not stored records that it has acknowledged: ask another server",
+      .unavailable,
+      "this server's disk has not stored records that it has acknowledged: ask another server",
       reason: "NOT_READY", retryAfter: .milliseconds(200))
   }
 

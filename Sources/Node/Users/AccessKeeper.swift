@@ -19,6 +19,8 @@ package final class AccessKeeper: AccessSource {
   private static let longestCatchUp: Duration = .seconds(3)
   /// Anybody can cause a question to the leader, with a wrong password.
   private static let questionInterval: Duration = .milliseconds(100)
+  /// How often a follower looks whether it is behind: one that applies nothing still forwards its users' writes.
+  private static let checkInterval: Duration = .seconds(1)
   private static let longestConfirmation: Duration = .seconds(5)
   private static let pollInterval: Duration = .milliseconds(10)
   /// The wall clock may jump while a replaced password waits for its end.
@@ -27,7 +29,7 @@ package final class AccessKeeper: AccessSource {
   private struct State {
     var runner: GroupRunner?
     var tasks: [Task<Void, Never>] = []
-    /// A revision that a leader has named since the start.
+    /// The first revision that a leader has named since the start, or a later one that has not arrived in time.
     var required: UInt64?
     /// Nil until that one is in force, for open calls too.
     var inForce: UInt64?
@@ -57,7 +59,10 @@ package final class AccessKeeper: AccessSource {
     gate.users.source = self
     let following = Task { await follow(runner) }
     let confirming = Task {
-      while !Task.isCancelled, !gate.users.isConfirmed { _ = await catchUp() }
+      while !Task.isCancelled {
+        if !gate.users.isConfirmed || revision > 0 && !runner.isLeader { _ = await catchUp() }
+        if gate.users.isConfirmed { try? await Task.sleep(for: Self.checkInterval) }
+      }
     }
     state.withLock { $0.tasks = [following, confirming] }
   }
@@ -127,6 +132,10 @@ package final class AccessKeeper: AccessSource {
       }
       if let wanted, let own = state.withLock({ $0.inForce }), own >= wanted { return true }
       try? await Task.sleep(for: Self.pollInterval)
+    }
+    if let wanted {
+      state.withLock { $0.required = wanted }
+      changed()
     }
     return false
   }

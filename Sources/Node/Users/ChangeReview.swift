@@ -25,7 +25,12 @@ struct ChangeReview {
       }
       return found.compactMap(\.self)
     }
-    return Array(all.prefix(Self.maxItems))
+    let sizes: [Int] =
+      [all.count, changes.count] + changes.flatMap { [$0.granted.count, $0.revoked.count] }
+    guard sizes.contains(where: { $0 > Self.maxItems }) else { return all }
+    return all.prefix(Self.maxItems) + [
+      "only the first \(Self.maxItems) rules were compared with the others; `acl check` shows what holds"
+    ]
   }
 
   private func doubt(about change: AccessChange) -> String? {
@@ -34,9 +39,8 @@ struct ChangeReview {
       return
         "\(rules.file) names \(subject), so the user has those rights too, as has a certificate of that name"
     }
-    guard !change.granted.isEmpty else { return nil }
     if let name = UserName.name(in: subject) {
-      return table[subject]?.isUser == true
+      return table[subject]?.isUser == true || change.granted.isEmpty
         ? nil : "there is no user \(name): the rules apply once it is created"
     }
     let name: Substring =

@@ -16,6 +16,10 @@ extension StoredRule {
         Nearest.name(to: rule.action, among: Grant.names).map { "did you mean \($0)? It " } ?? ""
       throw .invalid("action", "\(nearest)must be one of \(Grant.names.joined(separator: ", "))")
     }
+    // The file drops this prefix, so the rule would be about other groups.
+    guard grant.objects != .escaped || !rule.object.utf8.starts(with: "log:".utf8) else {
+      throw .invalid("object", "write a name that begins with log: as log%3A")
+    }
     let object: String
     do { object = try ObjectPattern(rule.object, isEscaped: grant.objects == .escaped).text } catch
     {
@@ -61,5 +65,12 @@ extension [AccessChange] {
       }
     }
     self = changes.pairs.map(\.value)
+    for place in indices {
+      var revoked: Set<StoredRule> = []
+      self[place].revoked.removeAll { !revoked.insert($0).inserted }
+      guard revoked.isDisjoint(with: self[place].granted) else {
+        throw .invalid("revoke", "has a rule that the same request grants")
+      }
+    }
   }
 }

@@ -34,7 +34,7 @@ package struct UserRequests: Sendable {
     case .rotate:
       let request: RotatePasswordRequest = try core.commands.decode(bytes)
       var change: AccessChange = try await setting(request.password, of: request.name, .rotate)
-      change.keepOldSeconds = request.keepOldSeconds
+      (change.keepOldSeconds, change.passwordTime) = (request.keepOldSeconds, core.clock())
       changes = [change]
     case .delete:
       let request: DeleteUserRequest = try core.commands.decode(bytes)

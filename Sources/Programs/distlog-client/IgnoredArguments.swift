@@ -65,7 +65,8 @@ extension OfflineVerb {
       ("--context", connection.context), ("--servers", connection.servers.first),
       ("--ca", connection.ca), ("--cert", connection.cert), ("--key", connection.key),
       ("--token-file", connection.tokenFile), ("--server-name", connection.serverName),
-      ("--timeout", connection.timeout),
+      ("--timeout", connection.timeout), ("--user", connection.user),
+      ("--password-file", connection.passwordFile),
     ]
     let advice: String =
       usedFlags.isEmpty ? "" : "; it takes \(usedFlags.joined(separator: " and "))"

@@ -354,7 +354,8 @@ extension Simulation {
     case .initProducer(let producer), .again(let producer, _):
       changeTarget(producer)
       answered(producer)
-    case .read, .change, .moveStart, .cursor, .users, .initNamedProducer, .sequences, .group, .kafkaGroup,
+    case .read, .change, .moveStart, .cursor, .users, .initNamedProducer, .sequences, .group,
+      .kafkaGroup,
       .topics, .transaction:
       break
     }

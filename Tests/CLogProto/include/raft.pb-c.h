@@ -1157,7 +1157,7 @@ struct  Raft__V1__AccessChange
   Raft__V1__PasswordVerifier **verifiers;
   uint32_t keep_old_seconds;
   /*
-   * log time of the last change of verifiers; only in a checkpoint
+   * checkpoint: log time of the last change of verifiers; kind 2: time of the request
    */
   uint64_t password_time;
 };

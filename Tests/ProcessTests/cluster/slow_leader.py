@@ -105,7 +105,7 @@ def offsets_of_a_new_log_and_a_clean_stop_wait_for_the_leaders_disk(workspace):
     testclock.rest(2)
     disks[leader]["delay"] = 0
     equal(leader.wait(), 0)
-    true(any(b"queued behind it" in path.read_bytes() for path in leader.data.glob("logs/*/*.store")), "its folder has the record")
+    true(any(b"queued behind it" in path.read_bytes() for path in leader.data.glob("logs/*/*.store")), "its folder has it")
 
 
 @check

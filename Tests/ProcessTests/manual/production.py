@@ -98,6 +98,7 @@ def running_servers_take_new_certificates_and_refuse_a_revoked_one(reader: Reade
     old, thief = certificates(), "log list --cert stolen/root.pem --tls-key stolen/root-key.pem"
     reader.admin.run("cp -r prod/admin stolen")
     equal(reader.exit_code(thief), 0)
+    reader.follow("renewal")  # the stolen one is no longer the newest
     reader.follow("stolen certificate")
     reader.follow("renewal")
     equal(set(old) & set(certificates()), set(), "certificates that were not renewed")

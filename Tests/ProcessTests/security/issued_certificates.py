@@ -94,7 +94,7 @@ def check_finds_certificates_with_which_peers_cannot_connect(workspace):
     for certificate, words in (
             (revoked, "was revoked"), (leaf(ca, "node1", begins=-2 * DAY, lasts=-DAY), "has expired"),
             (leaf(ca, "node1", begins=DAY / 2), "not valid before"), (leaf(intermediate(ca), "node1"), "unknown CA"),
-            (leaf(ca, "node1", [x509.DNSName("localhost")]), "advertise.rpc"), (leaf(ca, "server1"), "tls.peerNames"),
+            (leaf(ca, "node1", [x509.DNSName("localhost")]), "advertise.rpc"), (leaf(ca, "server1"), "that is in tls.peerNames"),
             (leaf(ca, "node1", usages=BOTH[:1]), "not meant for a client")):
         put(workspace, ca, node1=certificate)
         said = site.check(code=78)

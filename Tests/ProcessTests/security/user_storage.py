@@ -11,7 +11,9 @@ import sys
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
 
 import checks
+import clusters
 import ext4
+import faults
 import passwords
 import servers
 from checks import HANG, equal, true, within
@@ -47,10 +49,14 @@ def revocations_work_on_full_disks():
         admin = Administrator(disks.nodes[1])
         for name in ("a", "b", "c"):
             admin.create(name, read="*")
-        disks.fill("default")
-        for ballast in disks.ballast:
-            ballast.fill()
-        within(HANG, lambda: reason(lambda: admin.grant(rule("user:a", "write"))) == "DISK_FULL", "a grant is refused")
+        disks.client.create("large")
+        disks.fill("large")
+
+        def refusal(*rules):
+            for ballast in disks.ballast:
+                ballast.fill()  # also what packing has freed
+            return reason(lambda: admin.grant(*rules))
+        within(HANG, lambda: refusal(rule("user:a", "write")) == "DISK_FULL", "a grant is refused")
         admin.delete("a")
         admin.rotate("b", "new")
         admin.grant(rule("user:c", "read", "default", denies=True))
@@ -58,8 +64,29 @@ def revocations_work_on_full_disks():
             def refusals(node=node):
                 return [reason(lambda name=name: User(node, name).read("default")) for name in ("a", "b", "c")]
             within(HANG, lambda: refusals() == ["PASSWORD_INVALID", "PASSWORD_INVALID", "ACL_DENIED"], f"{node.id} refuses")
+        denials = ([rule("user:c", "read", f"l{number}-{more}", denies=True) for more in range(8)] for number in range(300))
+        equal(next(filter(None, (refusal(*rules) for rules in denials))), "DISK_FULL")
+        admin.delete("c")
+        disks.client.delete("large")
         for ballast in disks.ballast:
             ballast.free()
+
+
+@check
+def a_server_whose_disk_hangs_forwards_no_write_with_a_replaced_password():
+    with servers.Workspace() as workspace:
+        cluster = passwords.cluster_of(workspace, 3, clusters.CALM)
+        disks = {node: faults.Faults(workspace, node) for node in cluster.nodes}
+        leader = cluster.start().await_followers().leader()
+        hung, admin = next(node for node in cluster.nodes if node is not leader), Administrator(leader)
+        admin.create("a", write="default")
+        user = User(hung, "a")
+        user.whoami()
+        disks[hung]["delay"] = 1 << 60
+        equal(list(admin.rotate("a", "new").unconfirmed), [hung.id])
+        within(HANG, lambda: reason(lambda: user.produce("default", b"x")) == "NOT_READY", "the old password ends")
+        disks[hung]["delay"] = 0
+        within(HANG, lambda: reason(User(hung, "a", "new").whoami) is None, "the new one works")
 
 
 @check

@@ -5,6 +5,7 @@ users.py [CHECK ...]
 # test:
 
 import pathlib
+import re
 import sys
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
@@ -21,7 +22,8 @@ from passwords import Administrator, User, reason, rule
 from stubs import log_pb2 as pb
 
 check = checks.Checks()
-RULES = "p, user:twin, from-file, describe\np, operator, *, cluster.admin\np, operator, *, cluster.read\n"
+RULES = "p, user:twin, from-file, describe\np, operator, *, cluster.admin\n"
+RULES += "p, operator, *, cluster.read\np, reader, *, consume\n"
 
 
 def follower(cluster):
@@ -67,7 +69,7 @@ def a_first_request_over_http_is_stored_once_whatever_its_size(cluster):
     equal(User(node, "web0", "wrong").http("POST", "/v1/stream/posted", bytes(2_000)).status, 401)
     equal(Client(node).read("posted"), values)
     asked = web.ask(web.port(node), path="/v1/whoami", tls=web.context(ca=cluster.root.ca))
-    true(any(text.startswith("Basic realm=") for text in asked.headers.get_all("www-authenticate")), "a client is asked for its password")
+    true(any(text.startswith("Basic realm=") for text in asked.headers.get_all("www-authenticate")), "the challenge")
 
 
 @check
@@ -94,6 +96,7 @@ def an_unknown_user_looks_like_a_wrong_password_and_nobody_is_locked_out(cluster
     equal({(answer.status, answer.reason()) for answer in answers}, {(401, "PASSWORD_INVALID")})
     equal(answers[0].json()["detail"], answers[1].json()["detail"])
     equal(User(node, "known").whoami(), "user:known")
+    checks.within(HANG, lambda: re.search("password was wrong.*known", node.log()), "the log")
 
 
 @check
@@ -151,7 +154,7 @@ def a_certificate_with_the_name_of_a_user_gets_no_stored_rule(cluster):
 def bad_rules_are_refused_whole(cluster):
     admin, good = Administrator(cluster.leader()), rule("bulk", "read", "a")
     for bad in (rule("*", "read"), rule("user:a b", "read"), rule("a", "raed"), rule("a", "peer"), rule("a", "read", "a*b"),
-                rule("a", "admin", "orders"), rule("a", "read", ""), rule("a\n", "read")):
+                rule("a", "admin", "orders"), rule("a", "read", ""), rule("a\n", "read"), rule("a", "group", "log:*")):
         equal(reason(lambda bad=bad: admin.grant(good, bad)), "INVALID_ARGUMENT", str(bad))
     equal(reason(lambda: admin.grant(*(rule("bulk", "read", f"l{number}") for number in range(2_001)))), "ACCESS_LIMIT")
     equal(len(admin.rules(subject="bulk").rules), 0)
@@ -166,15 +169,19 @@ def a_server_that_has_missed_a_change_is_named_and_asks_to_try_again(cluster):
     leader, away = cluster.leader(), follower(cluster)
     admin = Administrator(leader)
     admin.create("gone")
+    admin.grant(rule("root", "read", "some"))
+    clusters.issue(cluster.workspace, "reader")
     away.kill()
     equal(list(admin.delete("gone").unconfirmed), [away.id])
     admin.create("late")
+    admin.grant(rule("reader", "read", denies=True))
     others = cluster.up()
     for node in others:
         node.kill()
     away.start()
     equal([reason(User(away, "gone").whoami), User(away, "late").http().reason()], ["NOT_READY"] * 2)
-    equal(len(clusters.servers_of(away).servers), 3, "servers that a client of the file sees")
+    equal(len(clusters.servers_of(away).servers), 3, "servers that the administrator sees")
+    equal(reason(lambda: Client(away, "reader").read("default", consistency=0)), "NOT_READY", "a denial may be missing")
     cluster.start(others).await_followers()
     with testclock.idle_time():
         equal([reason(User(away, name).whoami) for name in ("gone", "late")], ["PASSWORD_INVALID", None])

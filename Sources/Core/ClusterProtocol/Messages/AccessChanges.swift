@@ -53,7 +53,7 @@ package struct AccessChange: ProtobufMessage, Equatable {
   package var verifiers: [PasswordVerifier] = []
   /// For `rotate`: how long the replaced password goes on working.
   package var keepOldSeconds: UInt32 = 0
-  /// Only in a checkpoint: the log time of the last change of verifiers.
+  /// In a checkpoint: the log time of the last change of verifiers. For `rotate`: the time of the request.
   package var passwordTime: UInt64 = 0
 
   package init() {}

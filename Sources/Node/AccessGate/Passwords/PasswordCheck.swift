@@ -3,7 +3,7 @@ package import ClusterProtocol
 package import GRPCWire
 import LogState
 package import Passwords
-import Synchronization
+package import Synchronization
 
 /// Identifies users by their passwords. An unknown user gets the answer to a wrong password, after the same time. Any thread.
 package final class PasswordCheck: Sendable {
@@ -26,6 +26,8 @@ package final class PasswordCheck: Sendable {
   private let users: UserDirectory
   private let queue: HashQueue = .init()
   private let refusals: Atomic<Int> = .init(0)
+  /// Gets the name of an existing user whose password was wrong. An unknown name may be a password in the wrong field.
+  package let onWrongPassword: Mutex<(@Sendable (_ user: String) -> Void)?> = .init(nil)
   let cache: PasswordCache = .init()
 
   init(_ users: UserDirectory) { self.users = users }
@@ -54,7 +56,8 @@ package final class PasswordCheck: Sendable {
     case nil:
       await delayRefusal(began: began)
       return .failure(.tooManyLogins)
-    default: return .failure(await refusal(began: began) { verifiers(for: login) == seen })
+    default:
+      return .failure(await refusal(of: login.name, began: began) { verifiers(for: login) == seen })
     }
   }
 
@@ -107,7 +110,7 @@ package final class PasswordCheck: Sendable {
       return .success((Caller(user: challenge.name, verifier), signature))
     }
     return .failure(
-      await refusal(began: .now) {
+      await refusal(of: challenge.name, began: .now) {
         verifiers(of: challenge.name, challenge.hash) == challenge.verifiers
       })
   }
@@ -137,10 +140,12 @@ package final class PasswordCheck: Sendable {
   }
 
   /// Clients give up after a wrong password. So only a server that has the leader's users says that.
-  private func refusal(began: ContinuousClock.Instant, isUnchanged: () -> Bool) async
+  private func refusal(of name: String, began: ContinuousClock.Instant, isUnchanged: () -> Bool)
+    async
     -> Status
   {
     let isCertain: Bool = await users.source?.catchUp() == true && isUnchanged()
+    if isCertain, !users.verifiers(of: name).isEmpty { onWrongPassword.withLock { $0 }?(name) }
     await delayRefusal(began: began)
     return isCertain ? .wrongPassword : .accessNotReady
   }

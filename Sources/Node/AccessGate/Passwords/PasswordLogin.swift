@@ -23,7 +23,7 @@ package struct PasswordLogin: Sendable {
 
   /// Whether a password begins like a JSON Web Token, and has its three parts. SASL PLAIN carries either.
   package static func isToken(_ password: some Collection<UInt8>) -> Bool {
-    password.starts(with: "e".utf8) && password.count > 64
+    ["ey", "ew"].contains { password.starts(with: $0.utf8) } && password.count > 64
       && password.count { $0 == UInt8(ascii: ".") } == 2
   }
 }

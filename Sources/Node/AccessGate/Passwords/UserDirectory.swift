@@ -31,7 +31,7 @@ package final class UserDirectory: Sendable {
     set { state.withLock { $0.source = newValue } }
   }
 
-  /// Whether the table has caught up with a leader since the server's start. Before, it may lack revocations of any age.
+  /// Whether the table has caught up with a leader since the server's start, and is not known to have fallen behind.
   package var isConfirmed: Bool { confirmed.load(ordering: .acquiring) }
 
   /// Whether the cluster has ever stored something, or may have.

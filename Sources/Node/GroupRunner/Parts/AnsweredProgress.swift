@@ -20,9 +20,12 @@ struct AnsweredProgress: ~Copyable, Sendable {
   func publish(_ replica: Replica<some Disk>, isStopping: Bool) {
     guard replica.hasUnwrittenAnswers || index != 0 || isStuck else { return }
     let next: UInt64 = isStopping ? 0 : replica.answeredAhead ?? 0
-    let (applied, latest): (LogTable, LogTable) = (replica.states.applied.logs, replica.states.latest.logs)
+    let (applied, latest): (LogTable, LogTable) = (
+      replica.states.applied.logs, replica.states.latest.logs
+    )
     otherLogs.store(
-      replica.hasUnwrittenAnswers && (applied.nextID, applied.count) != (latest.nextID, latest.count),
+      replica.hasUnwrittenAnswers
+        && (applied.nextID, applied.count) != (latest.nextID, latest.count),
       ordering: .releasing)
     stuck.store(replica.hasUnwrittenAnswers && next == 0, ordering: .releasing)
     awaited.store(next, ordering: .releasing)

@@ -35,7 +35,8 @@ extension Replica {
   var coordinatorsDue: Instant {
     guard case let next = nextSend, next < .never else { return .never }
     if work.hasRequests, coordinators.contains(where: { isReady($0) }) { return max(now, next) }
-    return work.due == .never || !core.canPropose || diskQueue.isBlocked ? .never : max(work.due, next)
+    return work.due == .never || !core.canPropose || diskQueue.isBlocked
+      ? .never : max(work.due, next)
   }
 
   private func isReady(_ coordinator: any Coordinator) -> Bool {
@@ -49,7 +50,9 @@ extension Replica {
     if updatesAll { work.nextUpdate = now + CoordinatorWork.updateInterval }
     (work.hasRequests, work.due) = (false, .never)
     for coordinator in coordinators {
-      if updatesAll || coordinator.hasRequests || coordinator.due <= now { run(coordinator, maySend: maySend) }
+      if updatesAll || coordinator.hasRequests || coordinator.due <= now {
+        run(coordinator, maySend: maySend)
+      }
       work.add(coordinator)
     }
   }

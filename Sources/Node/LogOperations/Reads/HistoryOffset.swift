@@ -58,7 +58,9 @@ extension LogService {
     _ offset: UInt64, of name: String, on eventLoop: any EventLoop,
     _ done: @escaping (HistoryOffset) -> Void
   ) {
-    if offset == 0 || LogName.isPermanent(name) || core.runner.status.role == .leader && !core.runner.hasAnsweredForOtherLogs {
+    if offset == 0 || LogName.isPermanent(name)
+      || core.runner.status.role == .leader && !core.runner.hasAnsweredForOtherLogs
+    {
       return done(withHistory(offset, of: name))
     }
     loop(on: eventLoop).catchUp { refusal in

@@ -57,11 +57,14 @@ package struct SubjectAccess: Equatable, Sendable {
 
   private mutating func rotate(_ change: AccessChange, at time: UInt64) {
     guard change.keepOldSeconds > 0 else { return verifiers = change.verifiers }
+    // The log time stays ahead after a clock was wrong.
+    let now: UInt64 = change.passwordTime == 0 ? time : min(time, change.passwordTime)
+    let end: UInt64 = now / 1_000_000_000 + UInt64(change.keepOldSeconds)
     // A repeated request must not displace the password that the first one has kept.
-    guard !hasPassword(change.verifiers) else { return }
-    var kept: [PasswordVerifier] = verifiers.filter(\.isCurrent)
+    let isRepeat: Bool = hasPassword(change.verifiers)
+    var kept: [PasswordVerifier] = verifiers.filter { $0.isCurrent != isRepeat }
     for place in kept.indices {
-      kept[place].notAfter = time / 1_000_000_000 + UInt64(change.keepOldSeconds)
+      kept[place].notAfter = isRepeat ? min(end, kept[place].notAfter) : end
     }
     verifiers = change.verifiers + kept
   }

@@ -55,7 +55,8 @@ final class DevServer {
         "serve", "--stop-with-stdin", "--id", name, "--data", folder.file(name),
         "--listen-health", health, "--tls-cert", folder.certificate(name),
         "--tls-key", folder.key(name), "--tls-ca", folder.certificate("ca"), "--tls-peer-names",
-        "node*", "--tls-client-auth", "optional", "--auth-jwt-jwks", folder.tokenKeySet,
+        ServerFolder.names.joined(separator: ","), "--tls-client-auth", "optional",
+        "--auth-jwt-jwks", folder.tokenKeySet,
         "--auth-jwt-issuer", DevFolder.tokenIssuer, "--auth-jwt-audience", DevFolder.tokenAudience,
         "--acl-policy", folder.file("policy.csv"), "--log-format", "text",
       ] + network.flags(rpc: port, http: port + 100, kafka: kafkaPort) + joining

@@ -173,7 +173,7 @@ struct ClusterSetup {
   private func list(_ servers: [ServerFolder], areComplete: Bool) -> String {
     servers.map { server in
       let missing =
-        "; add server.pem and server-key.pem: common name \(server.name), serverAuth and clientAuth"
+        "; add server.pem and server-key.pem: common name \(server.name), alternative name \(server.address.host), serverAuth and clientAuth"
       return "\(server.files.path)  for \(server.address.host)\(areComplete ? "" : missing)\n"
     }.joined()
   }
