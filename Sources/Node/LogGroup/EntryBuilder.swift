@@ -56,11 +56,12 @@ package struct EntryBuilder {
   package let mutant: RaftMutant?
 
   /// Takes parts of the `ReplicatedState`, because passing the whole would copy it.
+  /// `answered` is the last entry that is acknowledged ahead of this server's disk, if there is one.
   @inline(__always)
   init(
     _ batch: FrameBatch, after tail: LogTail, _ producers: ProducerTable, _ logs: LogTable,
     _ settings: LogSettings, term: UInt64, committed: UInt64, clock: UInt64,
-    limits: SubjectLimits = SubjectLimits(), mutant: RaftMutant? = nil,
+    answered: UInt64? = nil, limits: SubjectLimits = SubjectLimits(), mutant: RaftMutant? = nil,
     mayCreate: @escaping (String, String) -> Bool = { _, _ in false },
     earlierEntry: @escaping (UInt64) -> PendingEntry? = { _ in nil }
   ) {
@@ -68,7 +69,7 @@ package struct EntryBuilder {
     require(batch.isEmpty, "EntryBuilder needs an empty frame batch, but got one with entries")
     self.batch = batch
     self.tail = tail
-    self.producers = ChangedProducers(producers, committed: committed)
+    self.producers = ChangedProducers(producers, committed: answered ?? committed)
     self.logs = logs
     (self.term, self.committed, self.clock) = (term, committed, clock)
     (self.limits, self.mutant) = (limits, mutant)

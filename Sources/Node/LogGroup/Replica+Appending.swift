@@ -98,9 +98,10 @@ extension Replica {
     // Calls among the arguments would make the compiler copy those before them.
     let limits: SubjectLimits = settings.subjectLimits.at(featureLevel: level)
     let (committed, clock): (UInt64, UInt64) = (committedIndex, time(at: now) ?? 0)
+    let answered: UInt64? = unwritten.lastIndex
     return EntryBuilder(
       frames, after: latest.tail, latest.producers, latest.logs, latest.settings,
-      term: core.hard.term, committed: committed, clock: clock, limits: limits,
+      term: core.hard.term, committed: committed, clock: clock, answered: answered, limits: limits,
       mutant: core.mutant, mayCreate: mayCreate, earlierEntry: entry)
   }
 

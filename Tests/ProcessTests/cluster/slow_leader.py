@@ -68,6 +68,22 @@ def every_port_writes_while_the_leaders_disk_hangs_and_later_requests_see_the_re
 
 
 @check
+def an_idempotent_producer_is_not_limited_by_what_the_leaders_disk_lacks(workspace):
+    cluster, disks = start(workspace, clusters.CALM)
+    leader, history = cluster.leader(), History()
+    producer = clusters.Producer(cluster, "p", history)
+    producer.produce()
+    cluster.await_same_end()
+    disks[leader]["delay"] = 1 << 60
+    for _ in range(150):
+        producer.produce()
+    equal(producer.refusals.get("RATE_LIMITED", 0), 0)
+    disks[leader]["delay"] = 0
+    cluster.await_same_end()
+    equal(judge(history, clusters.read_all(leader)), [])
+
+
+@check
 def a_leader_whose_disk_hangs_for_good_serves_no_read_without_what_it_has_acknowledged(workspace):
     cluster, disks = start(workspace, ["--raft-election-timeout", "1500ms", "--raft-slow-disk-timeout", "4s"])
     leader = cluster.leader()
