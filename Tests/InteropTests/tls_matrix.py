@@ -196,7 +196,7 @@ def openssl_client(site, *options, lines="Q\n"):
     return subprocess.run(
         ["openssl", "s_client", "-connect", site.server.address, "-CAfile", str(site.folder / "ca.pem"), "-cert",
          site.good.certificate, "-key", site.good.key, "-alpn", "h2", *options],
-        capture_output=True, text=True, timeout=30, input=lines)
+        capture_output=True, text=True, errors="replace", timeout=30, input=lines)
 
 
 @check
