@@ -28,7 +28,8 @@ import Testing
     #expect(
       message(ca: "/nowhere/ca.pem")
         == "CA file /nowhere/ca.pem does not exist; run `make certs` to create development "
-        + "certificates, or name another file with --tls-ca (tls.ca)")
+        + "certificates, or copy this server's folder from `distlogd init`, "
+        + "or name another file with --tls-ca (tls.ca)")
     #expect(message(certificate: "/nowhere/x.pem").hasPrefix("certificate file /nowhere/x.pem"))
     #expect(message(key: "/nowhere/x-key.pem").hasPrefix("key file /nowhere/x-key.pem does not"))
   }
