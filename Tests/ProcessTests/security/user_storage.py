@@ -64,7 +64,7 @@ def revocations_work_on_full_disks():
             def refusals(node=node):
                 return [reason(lambda name=name: User(node, name).read("default")) for name in ("a", "b", "c")]
             within(HANG, lambda: refusals() == ["PASSWORD_INVALID", "PASSWORD_INVALID", "ACL_DENIED"], f"{node.id} refuses")
-        denials = ([rule("user:c", "read", f"l{number}-{more}", denies=True) for more in range(8)] for number in range(300))
+        denials = ([rule("user:c", "read", f"l{number}-{more}", denies=True) for more in range(40)] for number in range(49))
         equal(next(filter(None, (refusal(*rules) for rules in denials))), "DISK_FULL")
         admin.delete("c")
         disks.client.delete("large")
