@@ -57,7 +57,7 @@ import Testing
 
   @Test func `the tested messages include every kind`() {
     let kinds = Set(Self.messages.map { PeerMessage($0, frames: []).kind })
-    #expect(kinds == Set(1...13))
+    #expect(kinds == Set(1...14))
   }
 
   @Test func `messages with an unknown kind, term 0 or a number of 2^62 are rejected`() {
