@@ -85,7 +85,7 @@ def the_rules_decide_for_each_id_also_at_a_follower(cluster, raw):
     own, other = (Producer(raw, name, "secret").write(b"open") for name in ("own", "other"))
     cluster.create("known")
     equal(own.add_all({"known": [0]}), [None], "errors")
-    has(run(cluster, "transaction", "list", who="nobody", code=77), r"p, nobody, \*, transaction")
+    has(run(cluster, "transaction", "list", who="nobody", code=77), r"p, nobody, NAME, transaction")
     listed = json.loads(run(cluster, "transaction", "list", "-o", "json", who="alice"))["transactions"]
     equal([(one["id"], one["topics"]) for one in listed], [("own", ["known"])])
     has(run(cluster, "transaction", "abort", "other", "--dry-run", who="alice", code=77), "may not use the transactional id")

@@ -112,7 +112,8 @@ def rules_are_listed_and_revoked_as_they_were_granted(_):
 def python_manages_users_and_rules(cluster):
     rules = [distlog.Rule(f"user:{name}", "read", f"log-{number}") for name in ("py", "pz") for number in range(501)]  # two pages
     with connect(cluster) as client, warnings() as lines:
-        equal(client.create_user("py", "s3cret", *rules[:501]), distlog.AccessUpdate([], [], 501, 0))
+        equal(client.create_user("py", "s3cret", *rules[:501]), distlog.AccessUpdate([], lines, 501, 0))
+        has(lines.pop(), "only the first 20 rules were compared")
         has(raised(lambda: client.create_user("py", distlog.random_password())), "USER_EXISTS")
         equal(client.grant(*rules[501:]).warnings, lines)
         true(set(rules) <= set(client.rules()), "all rules are listed")
