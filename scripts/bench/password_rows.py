@@ -3,12 +3,15 @@
 import asyncio
 import collections
 import itertools
+import os
 import pathlib
 import secrets
 import ssl
 import statistics
 import struct
 import sys
+import time
+from concurrent.futures import Future, ThreadPoolExecutor
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Tests/Python"))
 
@@ -90,16 +93,27 @@ class Flood:
         self.answers[f"kafka {int.from_bytes(answer[4:6], 'big')}"] += 1
 
 
-async def flooded(cluster: kafkas.Cluster, connections: int, words: str, identity: list[str]) -> dict:
+async def guess_until(result: Future, cluster: kafkas.Cluster, connections: int) -> None:
+    # Who guesses does it on another machine, so this thread gets only the time that the servers leave.
+    os.sched_setscheduler(0, os.SCHED_IDLE, os.sched_param(0))
     flood = Flood(cluster, connections)
-    await asyncio.sleep(RAMP)  # until all have begun
-    result = await asyncio.to_thread(zones.bench, cluster, words, identity)
+    await asyncio.wrap_future(result)
     for task in flood.tasks:
         if not task.cancel():
             task.result()
     zones.note(f"answers to wrong passwords: {dict(flood.answers)}")
     checks.true(not flood.answers.keys() & {"http 200", "grpc 0", "kafka 0"}, "a wrong password was accepted")
-    return result
+
+
+def flooded(cluster: kafkas.Cluster, connections: int, words: str, identity: list[str]) -> dict:
+    def measure() -> dict:
+        time.sleep(RAMP)  # until all have begun
+        return zones.bench(cluster, words, identity)
+
+    with ThreadPoolExecutor(2) as threads:
+        result = threads.submit(measure)
+        threads.submit(asyncio.run, guess_until(result, cluster, connections)).result()
+    return result.result()
 
 
 def main() -> None:
@@ -124,7 +138,7 @@ def main() -> None:
                     found[is_with].append(result["recordsPerSecond"])
                 else:
                     load = f"{words} --rate 2000", user
-                    result = asyncio.run(flooded(cluster, options.connections, *load)) if is_with else zones.bench(cluster, *load)
+                    result = flooded(cluster, options.connections, *load) if is_with else zones.bench(cluster, *load)
                     found[is_with].append(result["latencyMilliseconds"]["p99"])
             usual, other = map(statistics.median, found.values())
             title, target = ((f"a password instead of a certificate, {LOADS[row][0]}: records a second", "limit: 1")
