@@ -2,8 +2,8 @@ import LogState
 
 /// The idempotent producers as of the requests in a batch of entries.
 struct ChangedProducers {
-  /// Maximum uncommitted entries per producer. Less than `ProducerTable.remembered`, so that repeats are recognized.
-  private static let maxUncommitted: Int = 48
+  /// Maximum uncommitted entries per producer. The repeat of each must be recognized.
+  private static let maxUncommitted: Int = ProducerTable.remembered
 
   private let known: [UInt64: ProducerTable.Producer]
   private let committed: UInt64
