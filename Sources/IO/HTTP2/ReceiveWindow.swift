@@ -30,7 +30,7 @@ package struct ReceiveWindow: Sendable {
     let trip: UInt64 = min(roundTrip, Self.maxRoundTrip)
     // Data comes in bursts, so a shorter time would overstate the rate.
     let elapsed: UInt64 = max(now - min(now, sampleStart), trip, 1)
-    let rate: Double = Double(sampleBytes) / Double(elapsed)
+    let rate = Double(sampleBytes) / Double(elapsed)
     let wanted: Double =
       min(rate * 1e9, Self.maxProcessingBytes) + rate * Double(trip) * Self.roundTrips
     size = max(initial, min(max(Int(wanted), size / 2), initial + share, Self.maxBytes))

@@ -36,7 +36,7 @@ extension PlanWriter {
     // Between two progress checks, and after the first election.
     time = 1_600_000_000
     for trial in chosen {
-      let length: UInt64 = UInt64(trial.steps(nodes: nodes) + 2) * Simulation.progressInterval
+      let length = UInt64(trial.steps(nodes: nodes) + 2) * Simulation.progressInterval
       guard time + length < end else { return }
       add(.trial(trial, delay: ms(25...60)))
       time += length
