@@ -11833,7 +11833,7 @@ const ProtobufCMessageDescriptor log__v1__group_start__descriptor =
   (ProtobufCMessageInit) log__v1__group_start__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor log__v1__join_group_request__field_descriptors[7] =
+static const ProtobufCFieldDescriptor log__v1__join_group_request__field_descriptors[8] =
 {
   {
     "group",
@@ -11919,6 +11919,18 @@ static const ProtobufCFieldDescriptor log__v1__join_group_request__field_descrip
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "session_ms",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__JoinGroupRequest, session_ms),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned log__v1__join_group_request__field_indices_by_name[] = {
   1,   /* field[1] = config */
@@ -11926,13 +11938,14 @@ static const unsigned log__v1__join_group_request__field_indices_by_name[] = {
   4,   /* field[4] = group_id */
   5,   /* field[5] = max_uncommitted */
   3,   /* field[3] = member_name */
+  7,   /* field[7] = session_ms */
   2,   /* field[2] = start */
   6,   /* field[6] = takes_redrives */
 };
 static const ProtobufCIntRange log__v1__join_group_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 7 }
+  { 0, 8 }
 };
 const ProtobufCMessageDescriptor log__v1__join_group_request__descriptor =
 {
@@ -11942,7 +11955,7 @@ const ProtobufCMessageDescriptor log__v1__join_group_request__descriptor =
   "Log__V1__JoinGroupRequest",
   "log.v1",
   sizeof(Log__V1__JoinGroupRequest),
-  7,
+  8,
   log__v1__join_group_request__field_descriptors,
   log__v1__join_group_request__field_indices_by_name,
   1,  log__v1__join_group_request__number_ranges,
@@ -12233,7 +12246,7 @@ const ProtobufCMessageDescriptor log__v1__group_slot__descriptor =
   (ProtobufCMessageInit) log__v1__group_slot__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor log__v1__heartbeat_group_request__field_descriptors[7] =
+static const ProtobufCFieldDescriptor log__v1__heartbeat_group_request__field_descriptors[8] =
 {
   {
     "group",
@@ -12319,6 +12332,18 @@ static const ProtobufCFieldDescriptor log__v1__heartbeat_group_request__field_de
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "session_ms",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__HeartbeatGroupRequest, session_ms),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned log__v1__heartbeat_group_request__field_indices_by_name[] = {
   4,   /* field[4] = busy_ms */
@@ -12326,13 +12351,14 @@ static const unsigned log__v1__heartbeat_group_request__field_indices_by_name[] 
   0,   /* field[0] = group */
   6,   /* field[6] = leaving */
   1,   /* field[1] = member_id */
+  7,   /* field[7] = session_ms */
   5,   /* field[5] = takes_redrives */
   3,   /* field[3] = wait_ms */
 };
 static const ProtobufCIntRange log__v1__heartbeat_group_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 7 }
+  { 0, 8 }
 };
 const ProtobufCMessageDescriptor log__v1__heartbeat_group_request__descriptor =
 {
@@ -12342,7 +12368,7 @@ const ProtobufCMessageDescriptor log__v1__heartbeat_group_request__descriptor =
   "Log__V1__HeartbeatGroupRequest",
   "log.v1",
   sizeof(Log__V1__HeartbeatGroupRequest),
-  7,
+  8,
   log__v1__heartbeat_group_request__field_descriptors,
   log__v1__heartbeat_group_request__field_indices_by_name,
   1,  log__v1__heartbeat_group_request__number_ranges,

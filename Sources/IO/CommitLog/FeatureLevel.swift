@@ -62,4 +62,8 @@ package enum FeatureLevel {
   package static let users: UInt32 = 8
   /// The level from which servers measure the round trips between them.
   package static let echoes: UInt32 = 8
+  /// A member of a group may have a session of its own length.
+  package static let memberSessions: UInt32 = 8
+  /// A `StreamWrite` may leave the content type open, and route its records by key.
+  package static let recordProducers: UInt32 = 8
 }

@@ -2113,10 +2113,14 @@ struct  Log__V1__JoinGroupRequest
    * the member knows GroupSlot.redrive_end
    */
   protobuf_c_boolean takes_redrives;
+  /*
+   * for this member alone; 0 = the group's. From feature level 8
+   */
+  uint32_t session_ms;
 };
 #define LOG__V1__JOIN_GROUP_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&log__v1__join_group_request__descriptor) \
-    , (char *)protobuf_c_empty_string, NULL, NULL, (char *)protobuf_c_empty_string, 0, 0, 0 }
+    , (char *)protobuf_c_empty_string, NULL, NULL, (char *)protobuf_c_empty_string, 0, 0, 0, 0 }
 
 
 struct  Log__V1__GroupAssignment
@@ -2228,10 +2232,14 @@ struct  Log__V1__HeartbeatGroupRequest
    * all its slots get `release`, and it gets no others; from feature level 7
    */
   protobuf_c_boolean leaving;
+  /*
+   * changes this member's session; 0 = as it is. From feature level 8
+   */
+  uint32_t session_ms;
 };
 #define LOG__V1__HEARTBEAT_GROUP_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&log__v1__heartbeat_group_request__descriptor) \
-    , (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, 0 }
+    , (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, 0, 0 }
 
 
 struct  Log__V1__ReadGroupRequest

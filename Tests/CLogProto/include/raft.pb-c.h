@@ -574,7 +574,7 @@ struct  Raft__V1__StreamWrite
 {
   ProtobufCMessage base;
   /*
-   * the media type that the log must have if the request has records
+   * the media type that the log must have if the request has records; empty = any
    */
   char *content_type;
   /*

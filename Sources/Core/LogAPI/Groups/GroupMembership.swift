@@ -9,6 +9,7 @@ package struct JoinGroupRequest: TableDrivenMessage {
   package var groupID: UInt64 = 0
   package var maxUncommitted: UInt32 = 0
   package var takesRedrives: Bool = false
+  package var sessionMs: UInt32 = 0
 
   package init() {}
 
@@ -21,6 +22,7 @@ package struct JoinGroupRequest: TableDrivenMessage {
     .uint64(5, "group_id", \.groupID),
     .uint32(6, "max_uncommitted", \.maxUncommitted),
     .bool(7, "takes_redrives", \.takesRedrives),
+    .uint32(8, "session_ms", \.sessionMs),
   ]
 }
 
@@ -116,6 +118,7 @@ package struct HeartbeatGroupRequest: TableDrivenMessage {
   package var busyMs: UInt32 = 0
   package var takesRedrives: Bool = false
   package var leaving: Bool = false
+  package var sessionMs: UInt32 = 0
 
   package init() {}
 
@@ -128,6 +131,7 @@ package struct HeartbeatGroupRequest: TableDrivenMessage {
     .uint32(5, "busy_ms", \.busyMs),
     .bool(6, "takes_redrives", \.takesRedrives),
     .bool(7, "leaving", \.leaving),
+    .uint32(8, "session_ms", \.sessionMs),
   ]
 }
 

@@ -103,6 +103,7 @@ struct GroupEdit {
     var member = GroupMemberState()
     (member.id, member.name, member.subject) = (number, join.memberName, subject)
     (member.sessionMs, member.maxUncommitted) = (group.settings.sessionMs, join.maxUncommitted)
+    if join.sessionMs > 0 { member.sessionMs = join.sessionMs }
     member.takesRedrives = join.takesRedrives && supportsRedrive
     group.members.append(member)
     needsBalance = true
@@ -113,6 +114,11 @@ struct GroupEdit {
     guard let place = group.members.firstIndex(where: { $0.id == member }) else { return }
     if takesRedrives { group.members[place].takesRedrives = true }
     if isLeaving { (group.members[place].isLeaving, needsBalance) = (true, true) }
+  }
+
+  mutating func setSession(of member: UInt64, milliseconds: UInt32) {
+    guard let place = group.members.firstIndex(where: { $0.id == member }) else { return }
+    group.members[place].sessionMs = milliseconds
   }
 
   mutating func remove(_ member: UInt64) {

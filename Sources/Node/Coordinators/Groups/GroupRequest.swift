@@ -11,6 +11,7 @@ package struct GroupRequest: Sendable {
     case heartbeat(member: UInt64, busyMs: UInt32)
     /// Sets those of a member's flags that are true.
     case announce(member: UInt64, takesRedrives: Bool, isLeaving: Bool)
+    case setSession(member: UInt64, milliseconds: UInt32)
     case commit(GroupCommit)
     case leave(member: UInt64)
     /// - Parameter asOf: as in `GroupDefinition`.
@@ -38,7 +39,9 @@ package struct GroupRequest: Sendable {
   /// The member that makes the request.
   var member: UInt64? {
     switch action {
-    case .heartbeat(let member, _), .announce(let member, _, _), .leave(let member): member
+    case .heartbeat(let member, _), .announce(let member, _, _), .leave(let member),
+      .setSession(let member, _):
+      member
     case .commit(let commit): commit.member
     case .create, .join, .reset, .skip, .update, .redrive, .delete: nil
     }
@@ -50,7 +53,7 @@ package struct GroupRequest: Sendable {
     case .create(let definition, _): definition
     case .join(let join): join.definition
     case .update(let update): update.definition
-    case .heartbeat, .announce, .commit, .leave, .reset, .skip, .redrive, .delete: nil
+    case .heartbeat, .announce, .setSession, .commit, .leave, .reset, .skip, .redrive, .delete: nil
     }
   }
 
@@ -118,6 +121,8 @@ package struct GroupJoin: Sendable {
   package var memberName: String
   package var maxUncommitted: UInt32 = 1_000
   package var takesRedrives: Bool = false
+  /// 0 stands for the group's.
+  package var sessionMs: UInt32 = 0
 
   package init(_ definition: GroupDefinition, memberName: String = "") {
     self.definition = definition

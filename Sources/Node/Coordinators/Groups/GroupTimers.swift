@@ -82,17 +82,19 @@ struct SlotTimers {
       Self.minProbeMs, UInt64(settings.retryMs), UInt64(next?.failingMs ?? 0) / Self.probesPerOutage
     )
     probe.keep(next.map { [($0.slot, probeMs)] } ?? [], at: now)
-    let limit = Self.releaseMs(group)
-    releases.keep(group.slots.filter(\.mustRelease).map { ($0.slot, limit) }, at: now)
+    releases.keep(
+      group.slots.filter(\.mustRelease).map { ($0.slot, Self.releaseMs(of: $0, in: group)) },
+      at: now)
   }
 
   mutating func restartReleases(of member: UInt64, in group: ConsumerGroup, at now: Instant) {
     for slot in group.slots where slot.mustRelease && slot.owner == member {
-      releases.restart(slot.slot, milliseconds: Self.releaseMs(group), at: now)
+      releases.restart(slot.slot, milliseconds: Self.releaseMs(of: slot, in: group), at: now)
     }
   }
 
-  private static func releaseMs(_ group: ConsumerGroup) -> UInt64 {
-    UInt64(group.settings.processingLimitMs) + UInt64(group.settings.sessionMs)
+  private static func releaseMs(of slot: GroupSlotState, in group: ConsumerGroup) -> UInt64 {
+    UInt64(group.settings.processingLimitMs)
+      + UInt64(max(group.settings.sessionMs, group.member(slot.owner)?.sessionMs ?? 0))
   }
 }

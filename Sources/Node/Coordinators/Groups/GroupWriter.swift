@@ -69,6 +69,9 @@ struct GroupWriter {
     case .announce(let member, let takesRedrives, let isLeaving):
       guard isMember else { throw .fenced(nil) }
       edit.announce(member, takesRedrives: takesRedrives, isLeaving: isLeaving)
+    case .setSession(let member, let milliseconds):
+      guard isMember else { throw .fenced(nil) }
+      edit.setSession(of: member, milliseconds: milliseconds)
     case .commit(let commit):
       guard isMember || builder.mutant == .groupIgnoresEpoch else { throw .fenced(nil) }
       if try edit.commit(commit) { outputs = commit.outputs } else { outcome.isDuplicate = true }

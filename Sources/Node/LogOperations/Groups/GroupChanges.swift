@@ -63,9 +63,23 @@ package struct GroupChanges {
           member: request.memberID, takesRedrives: request.takesRedrives, isLeaving: request.leaving
         ), by: nil)
     }
+    if request.sessionMs > 0, request.sessionMs != member?.sessionMs {
+      try await checkSession(request.sessionMs)
+      _ = try await submit(
+        .setSession(member: request.memberID, milliseconds: request.sessionMs), by: nil)
+    }
     // Without rights to check, it does not wait behind queued commands while its session runs out.
     return try await assignment(
       submit(.heartbeat(member: request.memberID, busyMs: request.busyMs), by: nil))
+  }
+
+  private func checkSession(_ milliseconds: UInt32) async throws(OperationError) {
+    let valid: ClosedRange<UInt32> = GroupDefinition.sessionsMs
+    guard valid.contains(milliseconds) else {
+      throw .invalid(
+        "session_ms", "must be \(valid.lowerBound) to \(valid.upperBound), not \(milliseconds)")
+    }
+    try await core.requireLevel(FeatureLevel.memberSessions, for: "sessions of single members")
   }
 
   func leave(_ request: LeaveGroupRequest) async throws(OperationError) -> LeaveGroupResponse {
@@ -88,12 +102,13 @@ package struct GroupChanges {
     guard request.memberName.isEmpty || ShortName.isValid(request.memberName) else {
       throw .invalid("member_name", "a member name has \(ShortName.rule)")
     }
+    if request.sessionMs > 0 { try await checkSession(request.sessionMs) }
     let group = try await find()
     guard request.groupID == 0 || request.groupID == group?.id else { throw .noSuchGroup(name) }
     let outcome = try await define(request.config, request.start, existing: group) {
       var join = GroupJoin($0, memberName: request.memberName)
       if request.maxUncommitted > 0 { join.maxUncommitted = request.maxUncommitted }
-      join.takesRedrives = request.takesRedrives
+      (join.takesRedrives, join.sessionMs) = (request.takesRedrives, request.sessionMs)
       return .join(join)
     }
     return try assignment(outcome)
@@ -396,13 +411,13 @@ extension GroupRequest.Action {
       bytes(
         ofSlots: (slots ?? Int(join.definition.origin.slots)) / max(1, group?.members.count ?? 0))
     case .reset, .update, .redrive: bytes(ofSlots: slots ?? 0)
-    case .skip: bytes(ofSlots: 1)
+    case .skip, .setSession: bytes(ofSlots: 1)
     }
   }
 
   fileprivate var mayBeRepeated: Bool {
     switch self {
-    case .join, .heartbeat, .announce, .commit, .leave, .skip, .update: true
+    case .join, .heartbeat, .announce, .setSession, .commit, .leave, .skip, .update: true
     case .create(_, let ifNotExists): ifNotExists
     case .reset, .redrive, .delete: false
     }

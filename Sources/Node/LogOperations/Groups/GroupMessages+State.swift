@@ -7,6 +7,7 @@ import LogState
 extension GroupDefinition {
   /// Bounds the replicated state. Enough for 100 names of 128 characters.
   private static let maxSourceBytes: Int = 16 << 10
+  static let sessionsMs: ClosedRange<UInt32> = 100...3_600_000
 
   /// Validates a client's description of a group.
   /// - Parameter existing: gives the source, if the client leaves it out.
@@ -24,7 +25,7 @@ extension GroupDefinition {
     }
     let ranges: [(field: String, value: UInt32, valid: ClosedRange<UInt32>)] = [
       ("slots", config.slots, 1...ConsumerGroup.maxSlots),
-      ("session_ms", config.sessionMs, 100...3_600_000),
+      ("session_ms", config.sessionMs, Self.sessionsMs),
       ("processing_limit_ms", config.processingLimitMs, 100...UInt32.max),
     ]
     for (field, value, valid) in ranges where value != 0 && !valid.contains(value) {
