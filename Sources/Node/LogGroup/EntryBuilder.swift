@@ -94,7 +94,7 @@ package struct EntryBuilder {
     _ subject: String, _ records: BatchRecords
   ) -> AppendBatch.Placement {
     if let stream = request.stream {
-      return place(stream: stream, request, of: requests, subject, records)
+      return place(stream: stream, request, of: requests, condition, subject, records)
     }
     // The usual case: a plain request continues the open entry.
     if condition == nil, let lastTarget, lastTarget.place == request.log, let open,
@@ -146,10 +146,17 @@ package struct EntryBuilder {
   /// which has both the change and the records.
   @inline(never)
   private mutating func place(
-    stream: Int32, _ request: AppendBatch.Request, of requests: AppendBatch, _ subject: String,
+    stream: Int32, _ request: AppendBatch.Request, of requests: AppendBatch,
+    _ condition: AppendBatch.Condition?, _ subject: String,
     _ records: BatchRecords
   ) -> AppendBatch.Placement {
     let (write, name) = (requests.streams[Int(stream)], requests.log(of: request) ?? "")
+    // A write that takes any content type creates its log as a plain append does.
+    if write.contentType.isEmpty, write.producer?.sequence == 0,
+      case let found = target(name, for: subject), found.isMissing, found.refusal == nil
+    {
+      createLog(name, by: subject)
+    }
     let offset = unexpired(name).map { nextOffset(of: $0.id) } ?? 0
     let change: LogChange
     do throws(LogRefusal) {
@@ -176,9 +183,9 @@ package struct EntryBuilder {
       batch.append(control: control)
       logs.apply(change, in: tail.nextIndex, at: logTime)
     }
-    let placed = append(records, to: change.log)
-    if !isPlain { end() }
-    return .placed(firstOffset: placed.firstOffset, timestamp: placed.timestamp)
+    defer { if !isPlain { end() } }
+    return append(
+      AppendBatch.AtomicRequest(log: name, condition: condition, records: records), to: change.log)
   }
 
   /// Appends requests for different logs as one entry, or rejects all. The stamp of the first counts all their records.
@@ -462,7 +469,7 @@ package struct EntryBuilder {
 
   private mutating func beginPart(of id: UInt64) {
     endPart()
-    let before = control.isEmpty ? 0 : UInt64(FrameHeader.size + control.count)
+    let before = control.isEmpty || !parts.isEmpty ? 0 : UInt64(FrameHeader.size + control.count)
     changed.beginPart(of: id, in: logs, batch, afterBytes: before)
     partLog = id
   }

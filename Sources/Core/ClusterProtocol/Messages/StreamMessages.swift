@@ -2,7 +2,7 @@ package import Protobuf
 
 /// The conditions and effects of a request of the Durable Streams protocol. The leader checks them when it appends.
 package struct StreamWrite: ProtobufMessage, Equatable {
-  /// The media type that the log must have, if the request has records.
+  /// The media type that the log must have, if the request has records. Empty: any.
   package var contentType = ""
   /// Creates the log with these settings.
   package var creates: LogSettings?

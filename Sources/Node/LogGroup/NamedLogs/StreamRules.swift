@@ -90,7 +90,7 @@ extension StreamWrite {
       }
       return (.repeated, producer.sequence)
     }
-    if hasRecords, contentType != type { return (.otherContentType, 0) }
+    if hasRecords, !contentType.isEmpty, contentType != type { return (.otherContentType, 0) }
     // Before the order: a repeated request has an old one.
     if let refusal = producer.flatMap(state.refusal) { return refusal }
     return order.isEmpty || state.order.utf8.lexicographicallyPrecedes(order.utf8)

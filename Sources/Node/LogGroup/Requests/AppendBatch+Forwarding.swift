@@ -158,10 +158,6 @@ extension AppendBatch {
       guard let record = BatchRecords.read(from: &records) else { return false }
       add(record)
     }
-    if let stream = request.stream {
-      keep(stream, bytes: size - records.count, log: request.log, for: callers[Int(request.caller)])
-      return !stream.isRead || request.recordCount == 0 && stream.creates == nil
-    }
     var condition = Condition(expectedOffset: request.expectedOffset)
     let route =
       request.keyHashes.isEmpty
@@ -170,6 +166,12 @@ extension AppendBatch {
     if let route {
       guard route.hashes.count == request.recordCount else { return false }
       condition.route = .passUnretained(route)
+    }
+    if let stream = request.stream {
+      keep(
+        stream, bytes: size - records.count, log: request.log, condition: condition,
+        for: callers[Int(request.caller)])
+      return !stream.isRead || request.recordCount == 0 && stream.creates == nil
     }
     if request.producerID != 0 {
       condition.producer = ProducerStamp(

@@ -261,8 +261,12 @@ package final class AppendBatch: @unchecked Sendable {
 
   /// Completes the current request as one of the Durable Streams protocol, which may have no records. The cluster must
   /// have the feature level `FeatureLevel.streams`.
-  package func keep(_ stream: StreamWrite, bytes: Int, log: String, for caller: any AppendCaller) {
-    complete(bytes, log, false, false, Condition(), caller)
+  /// - Parameter condition: only its route counts.
+  package func keep(
+    _ stream: StreamWrite, bytes: Int, log: String, condition: Condition = Condition(),
+    for caller: any AppendCaller
+  ) {
+    complete(bytes, log, false, false, condition, caller)
     requests[requests.count - 1].stream = Int32(streams.count)
     streams.append(stream)
   }

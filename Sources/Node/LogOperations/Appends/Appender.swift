@@ -1,4 +1,4 @@
-import ClusterProtocol
+package import ClusterProtocol
 import CommitLog
 package import GRPCWire
 import GroupAccess
@@ -133,11 +133,13 @@ package final class Appender: @unchecked Sendable {
   /// Appends records to a log, all or none. The caller has checked the access rules.
   /// - Parameter done: gets the offset of the first record when they are committed. Called once, on the event loop.
   package func append(
-    _ records: CheckedRecords, to name: String, expectedOffset: UInt64? = nil, by subject: String,
+    _ records: CheckedRecords, to name: String, expectedOffset: UInt64? = nil,
+    as producer: StreamProducer? = nil, by subject: String,
     span: Span? = nil, _ done: @escaping (Result<UInt64, OperationError>) -> Void
   ) {
     do throws(OperationError) {
-      try add(records, to: name, for: SingleAppend(subject, done), span) { _ in
+      let caller = SingleAppend(subject, isIdempotent: producer != nil, done)
+      try add(records, to: name, as: producer, for: caller, span) { _ in
         AppendBatch.Condition(expectedOffset: expectedOffset)
       }
     } catch {
@@ -148,14 +150,17 @@ package final class Appender: @unchecked Sendable {
   /// The same for a topic: each record goes to the partition of its key.
   package func append(
     _ records: CheckedRecords, to topic: String, with partitioner: KeyPartitioner,
+    as producer: StreamProducer? = nil,
     by subject: String, span: Span? = nil,
     _ done: @escaping (Result<KeyRoute, OperationError>) -> Void
   ) {
     var route = KeyRoute(hashes: [], among: 1)
-    let caller = SingleAppend(subject) { done($0.map { _ in route }) }
+    let caller = SingleAppend(subject, isIdempotent: producer != nil) {
+      done($0.map { _ in route })
+    }
     do throws(OperationError) {
       try requireTopics(for: "writes by key")
-      try add(records, to: LogName.wholeTopic(topic), for: caller, span) { views in
+      try add(records, to: LogName.wholeTopic(topic), as: producer, for: caller, span) { views in
         route = validator.route(of: views, by: partitioner, among: core.partitionCount(of: topic))
         var condition = AppendBatch.Condition()
         condition.route = .passUnretained(route)
@@ -167,18 +172,35 @@ package final class Appender: @unchecked Sendable {
   }
 
   private func add(
-    _ records: CheckedRecords, to name: String, for caller: SingleAppend, _ span: Span?,
+    _ records: CheckedRecords, to name: String, as producer: StreamProducer?,
+    for caller: SingleAppend, _ span: Span?,
     condition: ([RecordView]) -> AppendBatch.Condition
   ) throws(OperationError) {
     guard LogName.isLog(LogName.meant(by: name)) else { throw .noSuchLog(name) }
     let log = try LogName.stored(name).map(usable)
+    if producer != nil, case let level = FeatureLevel.recordProducers {
+      guard log != nil else {
+        throw .invalid(
+          "Producer-Id",
+          "the log \"default\" knows no producers: use a named log, or ?expectedOffset=")
+      }
+      guard runner.logs.featureLevel >= level else {
+        throw refusal(below: level, core.needsLevel(level, for: "producers on /v1/records"))
+      }
+    }
     guard records.count > 0 else { throw .invalid("records", "the request has no record") }
     if !core.runner.isMember, let refusal = core.memberRefusal { throw refusal }
     let batch = currentBatch(isStream: false)
     records.withViews { views in
       batch.begin()
       for record in views { batch.add(view: record) }
-      batch.keep(bytes: 0, log: log, condition: condition(views), for: caller)
+      if let producer, let log {
+        var write = StreamWrite()
+        write.producer = producer
+        batch.keep(write, bytes: 0, log: log, condition: condition(views), for: caller)
+      } else {
+        batch.keep(bytes: 0, log: log, condition: condition(views), for: caller)
+      }
       tracer?.added(views, to: batch, by: caller.subject, call: span)
     }
     endTurnSoon()
