@@ -19,17 +19,25 @@ let logging: [Target.Dependency] = [.product(name: "Logging", package: "swift-lo
 
 let core: [Target] = [
   layer("Core", "Protobuf"),
-  layer("Core", "GRPCWire", uses: "Protobuf"),
+  layer("Core", "TextFormats"),
+  layer(
+    "Core", "GRPCWire",
+    uses: "Protobuf", "TextFormats"),
   layer("Core", "SavedText"),
   layer("Core", "AccessControl", uses: "SavedText"),
   layer("Core", "Metrics"),
   layer("Core", "JSON"),
+  layer(
+    "Core", "ProtobufJSON",
+    uses: "Protobuf", "TextFormats", "JSON"),
   layer("Core", "KafkaWire"),
   layer("Core", "Raft"),
   layer(
     "Core", "ClusterProtocol",
     uses: "Protobuf", "GRPCWire", "Raft"),
-  layer("Core", "LogAPI", uses: "Protobuf", "GRPCWire", "SavedText"),
+  layer(
+    "Core", "LogAPI",
+    uses: "Protobuf", "TextFormats", "GRPCWire", "SavedText"),
 ]
 
 let io: [Target] = [
@@ -98,7 +106,7 @@ let node: [Target] = [
     products: nio),
   layer(
     "Node", "LogOperations",
-    uses: "Protobuf", "GRPCWire", "KafkaWire", "Raft", "ClusterProtocol", "LogAPI", "CommitLog",
+    uses: "Protobuf", "TextFormats", "KafkaWire", "Raft", "ClusterProtocol", "LogAPI", "CommitLog",
     "Serving", "LogState", "LogGroup", "Coordinators", "GroupAccess", products: [nioCore]),
   layer(
     "Node", "GRPCFrontend",
@@ -125,9 +133,14 @@ let node: [Target] = [
     "LogState", "LogGroup", "GroupAccess", "GroupRunner",
     products: nio + logging),
   layer(
+    "Node", "APIDescription",
+    uses: "TextFormats", "ProtobufJSON", "LogAPI", products: [yams], embedding: "routes.yaml",
+    "components.yaml"),
+  layer(
     "Node", "HTTPFrontend",
-    uses: "Protobuf", "GRPCWire", "AccessControl", "JSON", "LogAPI", "Serving", "RPC", "HTTP1",
-    "LogState", "LogGroup", "LogOperations", "Settings", "AccessGate", "Observability",
+    uses: "Protobuf", "GRPCWire", "AccessControl", "JSON", "ProtobufJSON", "LogAPI", "TLS",
+    "Serving", "RPC", "HTTP1", "LogState", "LogGroup", "LogOperations", "GRPCFrontend", "Settings",
+    "AccessGate", "Observability", "APIDescription",
     products: nio + logging,
     embedding: "Page/page.html", "Page/page.css", "Page/page.js", "Page/records.js",
     "Page/record.js", "Page/lists.js", "Page/consumers.js", "Page/server.js", "Page/view.js",
@@ -196,8 +209,8 @@ let tests: [Target] = [
   testSupport("TestSupport", uses: "CommitLog", "LogGroup"),
   testSupport(
     "FuzzTargets",
-    uses: "Protobuf", "GRPCWire", "AccessControl", "KafkaWire", "LogAPI", "CommitLog",
-    "AccessTokens", "Passwords", "HTTP2", "KafkaRecords"),
+    uses: "Protobuf", "TextFormats", "GRPCWire", "AccessControl", "JSON", "ProtobufJSON",
+    "KafkaWire", "LogAPI", "CommitLog", "AccessTokens", "Passwords", "HTTP2", "KafkaRecords"),
   test("FuzzTests", uses: "FuzzTargets"),
   test("ProtobufTests", uses: "Protobuf"),
   test(
@@ -212,6 +225,9 @@ let tests: [Target] = [
   test("CommitLogTests", uses: "CommitLog", "SimulatedDisk"),
   test("AccessControlTests", uses: "AccessControl"),
   test("JSONTests", uses: "JSON"),
+  test(
+    "ProtobufJSONTests",
+    uses: "TextFormats", "ProtobufJSON", "APIDescription", "TestSupport"),
   test(
     "BucketTests",
     uses: "Raft", "ClusterProtocol", "CommitLog", "LogState", "LogGroup", "Bucket", "SimulatedDisk"),

@@ -24,6 +24,8 @@ package enum FuzzTarget: String, CaseIterable, Sendable {
   case kafkaBatch = "kafka-batch"
   /// A client's two messages of a SCRAM login.
   case scram
+  /// A message of log.proto as JSON.
+  case messageJSON = "message-json"
 
   /// Runs one input. Throws if it violates a property. Crashes and invalid memory
   /// accesses end the process.
@@ -41,6 +43,7 @@ package enum FuzzTarget: String, CaseIterable, Sendable {
     case .kafkaRequest: try KafkaRequestFuzz.run(FuzzInput(input))
     case .kafkaBatch: try KafkaBatchFuzz.run(FuzzInput(input))
     case .scram: try ScramFuzz.run(FuzzInput(input))
+    case .messageJSON: try MessageJSONFuzz.run(FuzzInput(input))
     }
   }
 
@@ -59,13 +62,14 @@ package enum FuzzTarget: String, CaseIterable, Sendable {
     case .kafkaRequest: KafkaRequestFuzz.seeds
     case .kafkaBatch: KafkaBatchFuzz.seeds
     case .scram: ScramFuzz.seeds
+    case .messageJSON: MessageJSONFuzz.seeds
     }
   }
 
   /// Maximum size of an input in bytes.
   package var maxInputBytes: Int {
     switch self {
-    case .wire, .framing, .policy, .token, .kafkaRequest, .kafkaBatch: 4096
+    case .wire, .framing, .policy, .token, .kafkaRequest, .kafkaBatch, .messageJSON: 4096
     case .http2Server, .http2Client, .frame, .image, .scram: 8192
     case .index: 12_288
     }

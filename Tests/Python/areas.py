@@ -6,7 +6,7 @@ AREAS = {
     "cluster": ["BootstrapTests", "GroupRunnerTests", "LogGroupTests", "RaftCoreTests"],
     "groups": ["LogGroupTests", "LogStateTests"],
     "grpc": ["CodecTests", "GRPCFrontendTests", "GRPCWireTests", "HTTP2Tests", "InteropTests", "ProtobufTests", "RPCTests"],
-    "http": ["JSONTests"],
+    "http": ["JSONTests", "ProtobufJSONTests"],
     "kafka": ["KafkaWireTests", "LogGroupTests"],
     "logs": ["LogGroupTests", "LogOperationsTests", "LogStateTests"],
     "manual": [],

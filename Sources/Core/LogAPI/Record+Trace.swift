@@ -1,4 +1,4 @@
-package import GRPCWire
+package import TextFormats
 import Protobuf
 
 // A producer's trace context travels in the record headers `traceparent` and `tracestate`.

@@ -266,7 +266,9 @@ final class HTTPConnection: ChannelInboundHandler {
   private func exchange(
     _ head: HTTPRequestHead, _ request: HTTPRequest, _ memory: HTTPMemory, closes: Bool = false
   ) -> HTTPExchange {
-    let client = HTTPClient(identity: tls?.peerIdentity, address: address, usesTLS: tls != nil)
+    let client = HTTPClient(
+      identity: tls?.peerIdentity, address: address, usesTLS: tls != nil,
+      externalHosts: tls?.externalHosts)
     return HTTPExchange(head, request, client, on: self, memory, closes: closes)
   }
 

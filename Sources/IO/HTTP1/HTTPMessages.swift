@@ -57,6 +57,8 @@ package struct HTTPClient: Sendable {
   /// The client's `address:port`.
   package let address: String
   package let usesTLS: Bool
+  /// The names by which the client knows the servers; nil if it uses the advertised ones.
+  package let externalHosts: ExternalHosts?
 
   package var host: String { ServerConnectionInfo.host(in: address) }
 }

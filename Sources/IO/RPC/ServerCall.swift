@@ -41,7 +41,7 @@ package final class ServerCall {
   @exclusivity(unchecked) var state: ServerCallState
   var deframer = MessageDeframer()
   var handler: (any ServerCallHandler)?
-  /// The call's HTTP/2 stream and its connection. Both are nil once the stream is closed.
+  /// The call's HTTP/2 stream and its connection. Both are nil once the stream is closed. A `BridgedCall` has no stream.
   @exclusivity(unchecked) var stream: HTTP2Stream?
   unowned(unsafe) var owner: ServerConnection?
   /// Received bytes, except those that the handler holds, that this call still has to return to the flow-control
@@ -71,7 +71,7 @@ package final class ServerCall {
   @exclusivity(unchecked) var bufferedAtLastTick = 0
   var lastProgressAt = NIODeadline.uptimeNanoseconds(0)
 
-  init(_ route: ServiceRouter.Route, on stream: HTTP2Stream, of owner: ServerConnection) {
+  init(_ route: ServiceRouter.Route, on stream: HTTP2Stream?, of owner: ServerConnection) {
     self.route = route
     self.stream = stream
     self.owner = owner
@@ -139,7 +139,10 @@ package final class ServerCall {
     guard maySend(size) else { return fail(.noMemory(limit: loop.maxHeldBytes)) }
     let outbound = state.sendMessage()
     if case .ignore = outbound { return }
-    guard let stream, let owner, let session = owner.session else { return }
+    guard let stream, let owner, let session = owner.session else {
+      self.owner?.bridge?.respond(capacity: capacity, fill)
+      return
+    }
     precondition(
       count == 1 || state.shape.streamsResponses, "a call with a single response has \(count)")
     if case .headersAndMessage = outbound {
@@ -177,7 +180,7 @@ package final class ServerCall {
   }
 
   /// Whether `runFairly` would run a body at once. Asking first saves allocating the closure.
-  package var mayRunNow: Bool { stream == nil || loop.turns.mayRunNow }
+  package var mayRunNow: Bool { stream == nil && owner == nil || loop.turns.mayRunNow }
 
   /// Lets the client send `bytes` more. Handlers that set `managesFlowControl` call this for each message.
   package func giveBack(_ bytes: Int) {
@@ -188,7 +191,10 @@ package final class ServerCall {
 
   /// Ends the call with `status`. Messages sent before still reach the client.
   package func finish(_ status: Status = .ok) {
-    guard state.isOpen, let stream, let owner else { return }
+    guard state.isOpen, let stream, let owner else {
+      self.owner?.bridge?.finish(status)
+      return
+    }
     loop.countEnd(of: self, status)
     if state.finishIfPlain(status) {
       owner.session?.end(stream, trailers: loop.headers.ok)

@@ -20,6 +20,8 @@ final class ServerConnection: ChannelDuplexHandler {
   var session: HTTP2Session?
   var context: ChannelHandlerContext?
   private(set) var socket: SocketWriter?
+  /// The open call of a connection that has neither socket nor session.
+  var bridge: BridgedCall?
   /// Index of this connection in `ServerLoop.connections`.
   var listIndex: Int?
   /// Whether the client is another server of the cluster. Set when the client is admitted.
@@ -108,18 +110,21 @@ final class ServerConnection: ChannelDuplexHandler {
     case refusing
   }
 
-  init(_ loop: ServerLoop, remoteAddress: String) throws(TLSError) {
+  convenience init(_ loop: ServerLoop, remoteAddress: String) throws(TLSError) {
+    let tls: TLSSession? = try loop.tls.map { context throws(TLSError) in
+      try TLSSession(context, role: .server, peer: remoteAddress)
+    }
+    self.init(loop, remoteAddress: remoteAddress, tls: tls)
+  }
+
+  init(_ loop: ServerLoop, remoteAddress: String, tls: TLSSession?) {
     self.loop = loop
     openedAt = .now()
     idleSince = openedAt
     openHeaderBlockAt = openedAt
     info = ServerConnectionInfo(
       eventLoop: loop.eventLoop, remoteAddress: remoteAddress)
-    if let context = loop.tls {
-      tls = try TLSSession(context, role: .server, peer: remoteAddress)
-    } else {
-      tls = nil
-    }
+    self.tls = tls
   }
 
   // MARK: - Channel events
@@ -200,6 +205,7 @@ final class ServerConnection: ChannelDuplexHandler {
   /// Processes the oldest input that waits. Called when the connection's turn comes.
   func receiveWaiting() {
     isWaitingToReceive = false
+    if bridge != nil { waitingCalls.popLast()?.takeTurn() }
     guard let context else { return }
     isReading = true
     loop.statistics.endTime = nil

@@ -41,6 +41,7 @@ extension ServerLoop {
       "subject": "\(call.subject)", "peer": "\(call.connection.remoteAddress)",
       "code": "\(status.code)", "duration_ms": .stringConvertible(took.nanoseconds / 1_000_000),
     ]
+    if let bridge = call.owner?.bridge { metadata["request_id"] = "\(bridge.requestID)" }
     if status.code != .ok { metadata["error"] = "\(status.message)" }
     if let reason = status.errorInfo()?.reason { metadata["reason"] = "\(reason)" }
     if let context = call.span?.context {

@@ -33,6 +33,8 @@ final class ServerLoop {
   private(set) var tls: TLSContext?
   private let limit: ConnectionLimit
   private(set) var connections: [ServerConnection] = []
+  /// The open calls from other ports.
+  var bridged: [ObjectIdentifier: BridgedCall] = [:]
   private var handshakes = HandshakeList()
   private var dirty: [ServerConnection] = []
   /// Whether a connection is reading or writing. Others must not use the shared buffers meanwhile.
@@ -191,10 +193,12 @@ final class ServerLoop {
     }
     isTicking = false
     reportRefusals()
-    logsCalls = configuration.logger.map { $0.logLevel <= .debug } ?? false
+    readLogLevel()
     // Goes on until the memory of the last connection is returned.
     if !trimmer.trimIfDue(now: now.uptimeNanoseconds) || !connections.isEmpty { tickSoon() }
   }
+
+  func readLogLevel() { logsCalls = configuration.logger.map { $0.logLevel <= .debug } ?? false }
 
   // MARK: - Refused connections
 
@@ -226,6 +230,7 @@ final class ServerLoop {
     for connection in connections {
       connection.forEachCall { call, _ in call.recheckRights() }
     }
+    for bridge in bridged.values { bridge.call.recheckRights() }
   }
 
   /// Uses `context` for new connections. Closes open connections if `context` rejects their client's certificate.

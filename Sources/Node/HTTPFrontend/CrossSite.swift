@@ -6,9 +6,10 @@ import RPC
 /// Refuses requests that a page of another site makes in a user's browser. The browser would add the user's client
 /// certificate to them, or reach a server on the user's own machine.
 extension HTTPExchange {
-  /// The request's origin, if it is one of these.
+  /// The request's origin, if it is one of these. Methods can administer the cluster, so they are only for this port's own
+  /// pages, whose origin may be a proxy's.
   func origin(among allowed: [String]) -> String? {
-    allowed.isEmpty
+    allowed.isEmpty || request.isForMethod && request.values("sec-fetch-site") != ["same-origin"]
       ? nil
       : request.values("origin").first.flatMap { allowed.contains($0.lowercased()) ? $0 : nil }
   }
@@ -28,18 +29,19 @@ extension HTTPExchange {
       }
     }
     if isAllowed { return nil }
+    let rule: String = request.isForMethod ? "may not call methods" : "is not in http.origins"
     if let site = request.values("sec-fetch-site").first, site != "same-origin", site != "none" {
-      return .foreign("it comes from a page of another site, which is not in http.origins")
+      return .foreign("it comes from a page of another site, which \(rule)")
     }
     let own = (client.usesTLS ? "https://" : "http://") + hosts[0]
     if let origin = request.values("origin").first, origin.lowercased() != own.lowercased() {
-      return .foreign("it comes from a page of \(origin), which is not in http.origins")
+      return .foreign("it comes from a page of \(origin), which \(rule)")
     }
     // Beyond loopback, browsers send Sec-Fetch-Site only with TLS, and a GET for an image or script has no Origin.
     if names != nil, let page = request.values("referer").first,
       !page.lowercased().hasPrefix(own.lowercased() + "/")
     {
-      return .foreign("it comes from a page of another site, which is not in http.origins")
+      return .foreign("it comes from a page of another site, which \(rule)")
     }
     return nil
   }

@@ -1,3 +1,4 @@
+import APIDescription
 package import AccessGate
 package import HTTP1
 import LogAPI
@@ -16,6 +17,7 @@ package final class HTTPFrontend: Sendable {
   private let readiness: Readiness
   private let statistics: HTTPStatistics
   private let log: RequestLog
+  private let methods: MethodService
   private let origins: [String]
   private let metricsText: @Sendable () async -> String
   /// However many clients ask, without any right, the metrics are collected once at a time.
@@ -28,7 +30,7 @@ package final class HTTPFrontend: Sendable {
   package init(
     _ gate: AccessGate, _ slot: LogServiceSlot, _ readiness: Readiness,
     _ statistics: HTTPStatistics, _ log: RequestLog, origins: [String],
-    plaintext: PlaintextSettings?,
+    plaintext: PlaintextSettings?, methods: MethodService,
     metricsText: @escaping @Sendable () async -> String
   ) {
     self.gate = gate
@@ -37,6 +39,7 @@ package final class HTTPFrontend: Sendable {
     self.statistics = statistics
     self.log = log
     self.origins = origins
+    self.methods = methods
     self.plaintext = plaintext
     self.metricsText = metricsText
   }
@@ -73,6 +76,7 @@ package final class HTTPFrontend: Sendable {
   private func admit(_ reply: Reply, _ caller: Caller) {
     if reply.request.streamPath != nil { return admitToStream(reply, caller) }
     if let route = LogRoute(reply.request.path) { return admit(to: route, reply, caller) }
+    if reply.request.isForMethod { return methods.admit(reply, caller, gate) }
     guard reply.request.path == "/" else { return reply.fail(.noBody) }
     let method: LogMethod = reply.request.method == "GET" ? .consume : .produce
     if let refusal = gate.denial(of: method, to: caller) { reply.fail(refusal) }
@@ -135,6 +139,7 @@ package final class HTTPFrontend: Sendable {
     let request = reply.request
     if request.streamPath != nil { return serveStream(reply, caller) }
     if let route = LogRoute(request.path) { return serve(route, reply, caller) }
+    if request.isForMethod { return methods.serve(reply, caller, gate) }
     switch (request.method, request.path) {
     case (_, "/") where request.query.contains { $0.name == "log" && $0.value != "default" }:
       reply.fail(
@@ -149,11 +154,13 @@ package final class HTTPFrontend: Sendable {
     case ("GET", "/v1/logs"): logs(reply, caller)
     case ("GET", "/v1/consumers"): consumers(reply, caller)
     case ("GET", "/v1/group"): group(reply, caller)
+    case ("GET", "/v1/openapi.json"):
+      reply.later({ .success(OpenAPIDocument.text) }, then: reply.json)
     default:
       refuse(
         reply, pages: "/", "/ui", "/v1/stream/<log>", "/v1/records/<log>", "/v1/cursors/<log>",
         "/v1/keys/<log>", "/v1/logs", "/v1/consumers", "/v1/group", "/v1/cluster", "/v1/whoami",
-        "/livez", "/readyz", "/leader", "/version", "/metrics")
+        "/v1/openapi.json", "/livez", "/readyz", "/leader", "/version", "/metrics")
     }
   }
 
@@ -163,8 +170,10 @@ package final class HTTPFrontend: Sendable {
     guard pages.contains(path) else {
       return reply.fail(.noPage(path, pages.joined(separator: ", ")))
     }
+    let hasHead: Bool = !path.hasPrefix("/v1/") && path != "/metrics"
     reply.fail(
-      OperationError(.unimplemented, "\(path) does not support \(method)", reason: "WRONG_METHOD"))
+      OperationError(.unimplemented, "\(path) does not support \(method)", reason: "WRONG_METHOD"),
+      headers: [("allow", path == "/" ? "GET, POST" : hasHead ? "GET, HEAD" : "GET")])
   }
 
   // MARK: - Health and metrics

@@ -18,6 +18,8 @@ final class Reply {
   var headers: Headers = []
   /// Warnings about parts of the body that have no effect. They contain no text of the client.
   var warnings: [String] = []
+  /// Whether a gRPC handler has taken the request, and so logs its end.
+  var isLogged: Bool = false
   /// The plain name by which the request means partition 0, if that log has several.
   private var plainName: (name: String, core: LogServiceCore)?
   /// Nil unless the request is traced.
@@ -66,7 +68,9 @@ final class Reply {
     // Waiting for records is not slow.
     let took = exchange.isLive ? .zero : NIODeadline.now() - began
     statistics.count(request.method, route, response.status, took: took)
-    log.ended(exchange, subject, response.status, failure, took: took, trace: trace)
+    if !isLogged {
+      log.ended(exchange, subject, response.status, failure, took: took, trace: trace)
+    }
     var response = response
     response.headers += headers
     // A preflight has the query of another request, and these errors refuse the request as a whole.
@@ -181,11 +185,13 @@ final class Reply {
     exchange.runInBackground(for: subject, parse, then: done)
   }
 
-  /// Responds with an error in the format of RFC 9457.
+  /// Responds with an error in the format of RFC 9457 or, for a method, of the Connect protocol.
   func fail(_ status: OperationError, headers: Headers = []) {
-    let code =
+    let connect: ConnectError? = request.isForMethod ? ConnectError(status) : nil
+    let usual: Int =
       request.streamPath == nil && LogRoute(request.path) == nil
       ? status.httpStatus : status.httpStatusOfStream
+    let code: Int = connect?.httpStatus ?? usual
     // An EventSource gives up for good after any error status, but connects again if the connection is closed.
     if code == 503, request.streamPath != nil, request.parameter("live") == "sse" {
       _ = noted(HTTPResponse(code), status)
@@ -199,8 +205,9 @@ final class Reply {
     }
     send(
       HTTPResponse(
-        code, type: "application/problem+json", headers: headers,
-        Array((problem(status, code) + "\n").utf8)), status)
+        code, type: connect == nil ? "application/problem+json" : "application/json",
+        headers: headers,
+        Array(((connect?.text ?? problem(status, code)) + "\n").utf8)), status)
   }
 
   /// An error as JSON, on one line.

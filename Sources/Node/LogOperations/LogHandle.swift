@@ -1,6 +1,6 @@
 package import ClusterProtocol
 package import CommitLog
-import GRPCWire
+import TextFormats
 package import GroupAccess
 import LogAPI
 import LogGroup

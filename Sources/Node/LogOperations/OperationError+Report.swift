@@ -1,6 +1,6 @@
 import ClusterProtocol
 import CommitLog
-import GRPCWire
+import TextFormats
 package import LogAPI
 import LogGroup
 import LogState

@@ -104,6 +104,7 @@ package struct AgentConfiguration: Sendable {
   package var subjectLimits = SubjectLimits()
   /// The origins of other sites whose pages may use the HTTP port, in lower case.
   package var httpOrigins: [String]
+  package var httpMethods: HTTPMethodAccess
   package var streamsPerConnection = 256
   package var consumerStall: Duration
   package var groupLimits = GroupLimits()
@@ -137,6 +138,7 @@ package struct AgentConfiguration: Sendable {
     listen = try read.address("listen.rpc", ports: 0...65535)
     listenHTTP = try read.optionalAddress("listen.http")
     usesHTTPS = try read.choice("http.tls", Switch.self) == .on
+    httpMethods = try read.choice("http.methods", HTTPMethodAccess.self)
     httpOrigins = TypedText.words(values["http.origins"].text).map { $0.lowercased() }
     try read.check(
       "http.origins",

@@ -64,6 +64,8 @@ struct ServerOptions: ParsableCommand {
   var externalHosts: String?
   @Option(name: .long, help: help("plaintext.networks"))
   var plaintextNetworks: String?
+  @Option(name: .long, help: help("http.methods"))
+  var httpMethods: String?
   @Option(name: .long, help: help("http.hosts"))
   var httpHosts: String?
   @Option(name: .long, help: help("http.tls"))
@@ -252,7 +254,7 @@ struct ServerOptions: ParsableCommand {
       "rpc.clientAuth": rpcClientAuth, "http.clientAuth": httpClientAuth,
       "kafka.clientAuth": kafkaClientAuth, "external.cert": externalCert,
       "external.key": externalKey, "external.hosts": externalHosts,
-      "plaintext.networks": plaintextNetworks, "http.hosts": httpHosts,
+      "plaintext.networks": plaintextNetworks, "http.hosts": httpHosts, "http.methods": httpMethods,
     ]
   }
 

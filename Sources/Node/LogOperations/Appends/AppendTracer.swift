@@ -1,4 +1,4 @@
-import GRPCWire
+import TextFormats
 import LogAPI
 import LogGroup
 import Serving

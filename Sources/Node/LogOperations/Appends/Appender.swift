@@ -1,6 +1,6 @@
 package import ClusterProtocol
 import CommitLog
-package import GRPCWire
+package import TextFormats
 import GroupAccess
 package import LogAPI
 package import LogGroup

@@ -1,5 +1,5 @@
 import ClusterProtocol
-import GRPCWire
+import TextFormats
 package import LogAPI
 import LogGroup
 import Raft

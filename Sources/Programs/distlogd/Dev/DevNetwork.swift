@@ -56,6 +56,7 @@ struct DevNetwork: ParsableArguments {
     ]
     if let plaintext {
       flags += ["--http-tls", "off", "--kafka-tls", "off", "--plaintext-networks", plaintext]
+      flags += ["--http-methods", "on"]
     }
     return flags
   }

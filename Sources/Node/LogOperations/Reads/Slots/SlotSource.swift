@@ -1,5 +1,5 @@
 import CommitLog
-import GRPCWire
+import TextFormats
 import GroupAccess
 package import LogAPI
 import LogState

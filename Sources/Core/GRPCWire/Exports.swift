@@ -1,0 +1,2 @@
+// The values of gRPC's metadata have these formats.
+@_exported import TextFormats

@@ -1,0 +1,233 @@
+# What routes.yaml and the methods refer to. Later versions can add members to responses, so only requests forbid others.
+securitySchemes:
+  certificate: {type: mutualTLS}
+  token: {type: http, scheme: bearer, bearerFormat: JWT}
+  password: {type: http, scheme: basic}
+
+parameters:
+  log: {name: log, in: path, required: true, description: A log or a partition., schema: &text {type: string}, example: orders}
+  producerId:
+    name: Producer-Id
+    in: header
+    description: Makes the request safe to repeat. Needs Producer-Epoch and Producer-Seq.
+    schema: {type: string, minLength: 1, maxLength: 128}
+  producerEpoch:
+    name: Producer-Epoch
+    in: header
+    description: Raise it after a restart.
+    schema: &sequence {type: integer, minimum: 0, maximum: 9007199254740991}
+  producerSeq: {name: Producer-Seq, in: header, description: Counts the requests of an epoch from 0., schema: *sequence}
+  connectVersion: {name: Connect-Protocol-Version, in: header, schema: {type: integer, enum: [1]}}
+  connectTimeout: {name: Connect-Timeout-Ms, in: header, schema: {type: integer, minimum: 1, maximum: 9999999999}}
+
+responses:
+  Problem:
+    description: An error (RFC 9457). A request that is too large or not ASCII gets plain text.
+    headers: &retry {Retry-After: {schema: &count {type: integer, minimum: 0}}}
+    content: {application/problem+json: {schema: {$ref: "#/components/schemas/Problem"}}, text/plain: {schema: *text}}
+  MethodError:
+    description: An error of the Connect protocol. A request that is too large or not ASCII gets plain text.
+    headers: *retry
+    content: {application/json: {schema: {$ref: "#/components/schemas/MethodError"}}, text/plain: {schema: *text}}
+
+schemas:
+  Problem:
+    type: object
+    required: [title, status, detail, requestId]
+    properties:
+      {title: *text, status: *count, detail: *text, reason: *text, requestId: *text,
+       metadata: &metadata {type: object, additionalProperties: *text}}
+  MethodError:
+    type: object
+    required: [code, message, details]
+    properties:
+      code:
+        type: string
+        enum:
+          [canceled, unknown, invalid_argument, deadline_exceeded, not_found, already_exists, permission_denied, resource_exhausted,
+           failed_precondition, aborted, out_of_range, unimplemented, internal, unavailable, data_loss, unauthenticated]
+      message: *text
+      details:
+        type: array
+        items:
+          type: object
+          required: [type, value]
+          properties:
+            type: *text
+            value: &base64 {type: string, contentEncoding: base64}
+            debug: {type: object, properties: {reason: *text, domain: *text, metadata: *metadata}}
+
+  Encoding: {type: string, enum: [json, text, base64]}
+  Record:
+    type: object
+    required: [offset, time, encoding, value]
+    properties: &record
+      offset: *count
+      time: &time {type: string, format: date-time}
+      encoding: &encoding {$ref: "#/components/schemas/Encoding"}
+      value: {}
+      key: {type: object, required: [encoding, value], properties: {encoding: *encoding, value: *text}}
+      hasEmptyKey: &flag {type: boolean}
+      hasNullValue: *flag
+      headers:
+        type: array
+        items:
+          type: object
+          required: [name, encoding, value]
+          properties: {name: *text, encoding: *encoding, value: *text, hasNullValue: *flag}
+      partition: *count
+      position: *text
+  NewRecord:
+    type: object
+    additionalProperties: false
+    properties: &newRecord
+      value: {description: "A string is stored as its text, other JSON as it is written. Required without hasNullValue."}
+      encoding: {enum: [json, text, base64, null]}
+      key: {description: "A string, a number, or an object with encoding and value."}
+      headers: {type: [object, array, "null"], description: "Values like the key by name, or a list as in Record."}
+      time: {type: [string, "null"], description: RFC 3339; by default the time of the append.}
+      hasEmptyKey: &optionalFlag {type: [boolean, "null"]}
+      hasNullValue: *optionalFlag
+      offset: &ignored {description: "Has no effect, so that a Record is valid input."}
+      log: *ignored
+      partition: *ignored
+      position: *ignored
+    examples: [{key: customer-4, value: {item: tea}}]
+  Appended:
+    type: object
+    description: Has records with a partitioner, and else the two offsets.
+    properties:
+      offset: *count
+      nextOffset: *count
+      records: {type: array, items: {type: object, required: [partition, offset], properties: {partition: *count, offset: *count}}}
+  SingleRecord:
+    type: object
+    required: [record]
+    additionalProperties: false
+    properties:
+      record:
+        type: object
+        required: [value]
+        additionalProperties: false
+        properties: {value: *base64, offset: {description: A number. Has no effect in a request.}}
+
+  WorkRequest:
+    type: object
+    required: [worker]
+    additionalProperties: false
+    properties:
+      worker: {type: string, minLength: 1}
+      logs: {type: [array, "null"], items: *text, description: Logs or topics. Creates the group if it is missing.}
+      max: {type: [integer, string, "null"], minimum: 1, maximum: 1000, default: 100}
+      wait: {type: [number, "null"], minimum: 0, maximum: 60, default: 20, description: Seconds to wait for a record.}
+      lease: {type: [number, "null"], default: 30, description: Seconds until the records go to another worker.}
+      receipt: {type: [string, "null"], description: That of the last response.}
+      results: {type: [array, "null"], items: {$ref: "#/components/schemas/WorkResult"}}
+      extend: {<<: *optionalFlag, description: Only prolong the lease.}
+      leave: {<<: *optionalFlag, description: Commit the results and leave the group.}
+    examples: [{worker: w1, logs: [orders], wait: 0}]
+  WorkResult:
+    type: object
+    description: The record is done, unless the result has error, retryAfter or reject. Those exclude outputs.
+    required: [id]
+    additionalProperties: false
+    properties:
+      id: *text
+      outputs:
+        type: [array, "null"]
+        items: {type: object, required: [log], additionalProperties: false, properties: {<<: *newRecord, log: *text, value: {}}}
+      error: &optionalText {type: [string, "null"]}
+      retryAfter: {type: [number, "null"], minimum: 0, description: Seconds until the next attempt.}
+      reject: {<<: *optionalText, description: Why the record becomes a dead letter at once.}
+  Work:
+    type: object
+    required: [receipt, records, notAccepted, notes]
+    properties:
+      receipt: *text
+      records:
+        type: array
+        items:
+          type: object
+          required: [id, log, attempt, offset, time, encoding, value]
+          properties: {<<: *record, id: *text, log: *text, attempt: *count}
+      notAccepted: {type: array, items: {type: object, required: [id, reason], properties: {id: *text, reason: *text}}}
+      notes: &texts {type: array, items: *text}
+
+  Cursor:
+    type: object
+    required: [log, name, nextOffset, revision, lag, lost, updated, metadata]
+    properties:
+      {log: *text, name: *text, nextOffset: *count, revision: *count, lag: *count, lost: *count, metadata: *text,
+       updated: &optionalTime {type: [string, "null"], format: date-time},
+       partitions: &cursors {type: array, items: {$ref: "#/components/schemas/Cursor"}}}
+  CursorPage: {type: object, required: [cursors, more], properties: {cursors: *cursors, more: *flag}}
+  CursorCommit:
+    type: object
+    required: [nextOffset]
+    additionalProperties: false
+    properties:
+      nextOffset: {type: [string, integer], minimum: 0, description: A Stream-Next-Offset or an offset.}
+      expectedRevision: {type: [integer, string, "null"], minimum: 0}
+      allowRewind: *optionalFlag
+      metadata: *optionalText
+    examples: [{nextOffset: 0}]
+
+  LogPage:
+    type: object
+    required: [logs, more]
+    properties: {logs: {type: array, items: {$ref: "#/components/schemas/Log"}}, more: *flag, total: *count}
+  Log:
+    type: object
+    required: [name, contentType, startOffset, endOffset, records, bytes, closed, lastTimestamp, cursors]
+    properties:
+      {name: *text, partitionCount: *count, contentType: *text, startOffset: *count, endOffset: *count, stableOffset: *count,
+       records: *count, bytes: *count, closed: *flag, lastTimestamp: *optionalTime, compact: *flag, compactAfterMs: *count,
+       tombstoneRetentionMs: *count,
+       openTransaction: {type: object, properties: {id: *text, started: *optionalTime, openMs: *count, timeoutMs: *count}},
+       cursors: {type: array, items: {type: object, properties: {name: *text, nextOffset: *count, lag: *count, lost: *count}}}}
+  ConsumerPage:
+    type: object
+    required: [consumers, more, total, groupsHidden]
+    properties:
+      {consumers: {type: array, items: {$ref: "#/components/schemas/Consumer"}}, more: *flag, total: *count, groupsHidden: *flag}
+  Consumer:
+    type: object
+    description: Only /v1/group has members, notes, blocked and partitions.
+    required: [kind, name, logs, lag, lost, updated]
+    properties:
+      {kind: {type: string, enum: [cursor, group]}, name: *text, logs: *texts, lag: *count, lost: *count, updated: *optionalTime,
+       nextOffset: *count, partitionCount: *count, committedPartitions: *count, oldestWaiting: *optionalTime, memberCount: *count,
+       kafkaState: *text, blockedSlots: *count, isolatedSlots: *count, deadLetters: *count, deadLettersWaiting: *count,
+       deadLetterLog: *text, redriving: *count, paused: *flag, failing: *flag, notes: *texts,
+       members: {type: array, items: {type: object, properties: {id: *text, name: *text, subject: *text, slots: *count}}},
+       blocked: {type: array, items: {$ref: "#/components/schemas/BlockedSlot"}},
+       partitions: {type: array, items: {$ref: "#/components/schemas/PartitionProgress"}}}
+  BlockedSlot:
+    type: object
+    properties:
+      {slot: *count, attempts: *count, member: *text, log: *text, offset: *count, error: *text, suspect: *flag, rejected: *flag,
+       retryAt: *optionalTime}
+  PartitionProgress: {type: object, properties: {log: *text, nextOffset: *count, endOffset: *count, lag: *count, member: *text}}
+  Cluster:
+    type: object
+    required: [serverId, clusterId, version, featureLevel, state, leaderId, term, servers, alarms]
+    properties:
+      {serverId: *text, clusterId: *text, version: *text, featureLevel: *count, state: *text, leaderId: *text, term: *count,
+       lastIndex: *count, commitIndex: *count, appliedIndex: *count, started: *optionalTime, plaintext: *text,
+       bucket: {$ref: "#/components/schemas/Bucket"},
+       servers: {type: array, items: {$ref: "#/components/schemas/Server"}},
+       alarms: {type: array, items: {type: object, properties: {serverId: *text, kind: *text, message: *text, since: *optionalTime}}}}
+  Bucket:
+    type: object
+    properties:
+      {url: *text, state: *text, detail: *text, advice: *text, disputed: *flag, kept: *texts, bytes: *count, backlogBytes: *count,
+       restorePointTime: *optionalTime}
+  Server:
+    type: object
+    required: [id, rpcAddr, role, answers]
+    properties:
+      {id: *text, rpcAddr: *text, role: {type: string, enum: [leader, voter, learner]}, answers: *flag, matchIndex: *count,
+       lastContactMs: *count, replication: *text, version: *text, term: *count, appliedIndex: *count, startOffset: *count,
+       endOffset: *count, lagRecords: *count, lagMs: *count, diskFreeBytes: *count, diskUsedBytes: *count, featureLevel: *count,
+       certificateNotAfter: *optionalTime, writeDurations: {type: object, additionalProperties: *count}}
+  Caller: {type: object, required: [subject, groups], properties: {subject: *text, issuer: *text, notAfter: *time, groups: *texts}}

@@ -1,0 +1,127 @@
+import APIDescription
+import GRPCWire
+import HTTP1
+import LogAPI
+import LogOperations
+import NIOCore
+import ProtobufJSON
+import RPC
+
+/// A unary request of the Connect protocol. Converts its message for the gRPC handler, and the response for the client.
+struct ConnectCall {
+  /// A larger response is converted on another thread.
+  private static let maxBytesOnLoop: Int = 4 << 10
+  private static let json: String = "application/json"
+  private static let binary: String = "application/proto"
+
+  let isJSON: Bool
+  private let timeout: Duration?
+  private let method: ProtobufSchema.Method
+  private let call: BridgedCall
+  private let reply: Reply
+
+  /// Validates the request's head.
+  init(_ method: ProtobufSchema.Method, _ call: BridgedCall, _ reply: Reply) throws(OperationError)
+  {
+    let request: HTTPRequest = reply.request
+    guard request.method == "POST" else {
+      reply.headers.append(("allow", "POST"))
+      throw OperationError(
+        .unimplemented, "\(method.path) supports only POST", reason: "WRONG_METHOD")
+    }
+    // No form can send these types, and a script of another site needs a preflight for them.
+    let type: String = MediaType.essence(of: try request.header("Content-Type") ?? "")
+    guard type == Self.json || type == Self.binary else {
+      throw OperationError(
+        .invalidArgument, "Content-Type must be \(Self.json) or \(Self.binary)",
+        reason: "UNSUPPORTED_ENCODING")
+    }
+    guard try request.header("Connect-Protocol-Version") ?? "1" == "1" else {
+      throw .badRequest("Connect-Protocol-Version must be 1")
+    }
+    timeout = try Self.timeout(of: request)
+    (self.method, self.call, self.reply, isJSON) = (method, call, reply, type == Self.json)
+  }
+
+  func run() {
+    guard isJSON else { return start(Array(reply.request.body.readableBytesView)) }
+    reply.examineBody { (message: Result<[UInt8], OperationError>) in
+      switch message {
+      case .success(let bytes): start(bytes)
+      case .failure(let error): reply.fail(error)
+      }
+    } _: { [type = method.request] text, _ throws(OperationError) in
+      try Self.message(type, in: text)
+    }
+  }
+
+  private static func timeout(of request: HTTPRequest) throws(OperationError) -> Duration? {
+    guard let text = try request.header("Connect-Timeout-Ms") else { return nil }
+    guard text.utf8.count <= 10, let milliseconds = StreamOffset.parse(text), milliseconds > 0
+    else {
+      throw .badRequest("Connect-Timeout-Ms must be a number from 1 on, with at most 10 digits")
+    }
+    return .milliseconds(milliseconds)
+  }
+
+  private static func message(_ type: Int, in text: UnsafeRawBufferPointer) throws(OperationError)
+    -> [UInt8]
+  {
+    guard !text.isEmpty else {
+      throw .badRequest("the body is empty: send {} for a request without fields")
+    }
+    guard !text.prefix(4).contains(0) else {
+      throw .badRequest("the body looks like UTF-16 or UTF-32: send UTF-8")
+    }
+    let schema: ProtobufSchema = .published
+    do { return try schema.serialized(type, fromJSON: text) } catch {
+      throw OperationError(
+        .invalidArgument, "the request is not a valid \(schema.messages[type].name): \(error)",
+        reason: "MALFORMED_MESSAGE")
+    }
+  }
+
+  private func start(_ message: [UInt8]) {
+    guard reply.exchange.isOpen else { return }
+    let trace: Headers = reply.request.headers.filter {
+      $0.name == "traceparent" || $0.name == "tracestate"
+    }
+    reply.isLogged = true
+    reply.exchange.onCancel = call.cancel
+    call.start(message, metadata: Metadata(trace), timeout: timeout) {
+      [weak exchange = reply.exchange] in
+      exchange?.abort()
+    } report: { (event: BridgedCall.Event) in
+      switch event {
+      // From now on, the call ends if its client leaves.
+      case .waiting: reply.exchange.isLive = true
+      case .ended(.success(let response)): respond(response)
+      case .ended(.failure(let status)): reply.fail(OperationError(status))
+      }
+    }
+  }
+
+  private func respond(_ message: [UInt8]) {
+    guard isJSON else { return reply.send(HTTPResponse(200, type: Self.binary, message)) }
+    let convert = { @Sendable [type = method.response] () -> Result<[UInt8], MappingError> in
+      Result { () throws(MappingError) in
+        try ProtobufSchema.published.json(type, fromSerialized: message) + [0x0A]
+      }
+    }
+    guard message.count > Self.maxBytesOnLoop else {
+      return reply.exchange.runFairly(for: reply.subject) { send(convert()) }
+    }
+    reply.exchange.runInBackground(for: reply.subject, convert, then: send)
+  }
+
+  private func send(_ text: Result<[UInt8], MappingError>) {
+    // The memory budget has counted the response until here.
+    defer { withExtendedLifetime(call) {} }
+    switch text {
+    case .success(let body): reply.send(HTTPResponse(200, type: Self.json, body))
+    case .failure(let error):
+      reply.isLogged = false
+      reply.fail(.reported(ErrorReport(.internal, "the response has no JSON form: \(error)")))
+    }
+  }
+}

@@ -1,0 +1,62 @@
+import GRPCFrontend
+import GRPCWire
+import JSON
+import LogOperations
+import Protobuf
+
+/// An error in the form of the Connect protocol, with the details that gRPC has.
+struct ConnectError {
+  let httpStatus: Int
+  private let status: Status
+
+  init(_ error: OperationError) {
+    var status = Status(error)
+    switch error.reason {
+    case "NO_PAGE": httpStatus = 404
+    case "WRONG_METHOD": httpStatus = 405
+    case "UNSUPPORTED_ENCODING": (httpStatus, status.code) = (415, .unimplemented)
+    default: httpStatus = Self.httpStatus(of: status.code)
+    }
+    self.status = status
+  }
+
+  var text: String {
+    var object = JSONObject()
+    object.set("code", status.code == .cancelled ? "canceled" : status.code.name.lowercased())
+    object.set("message", status.message)
+    object.set(
+      "details", ((try? StatusDetails(serialized: status.details))?.details ?? []).map(detail))
+    return object.text
+  }
+
+  private func detail(_ message: AnyMessage) -> JSONObject {
+    var object = JSONObject()
+    object.set("type", String(message.typeURL.drop { $0 != "/" }.dropFirst()))
+    object.set("value", Base64.encode(message.value))
+    guard message.isA(ErrorInfo.self), let info = status.errorInfo() else { return object }
+    var (readable, metadata) = (JSONObject(), JSONObject())
+    for (key, value) in info.metadata.pairs { metadata.set(key, value) }
+    readable.set("reason", info.reason)
+    readable.set("domain", info.domain)
+    readable.set("metadata", metadata)
+    object.set("debug", readable)
+    return object
+  }
+
+  /// The protocol's table "Error Codes".
+  private static func httpStatus(of code: StatusCode) -> Int {
+    switch code {
+    case .invalidArgument, .failedPrecondition, .outOfRange: 400
+    case .unauthenticated: 401
+    case .permissionDenied: 403
+    case .notFound: 404
+    case .alreadyExists, .aborted: 409
+    case .resourceExhausted: 429
+    case .cancelled: 499
+    case .unimplemented: 501
+    case .unavailable: 503
+    case .deadlineExceeded: 504
+    default: 500
+    }
+  }
+}
