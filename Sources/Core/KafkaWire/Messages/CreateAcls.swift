@@ -37,11 +37,25 @@ package struct KafkaCreateAclsResponse: KafkaResponse {
   }
 }
 
-/// Allows or denies one principal one operation on the resources that match a pattern.
+/// An entry for the resources that match a pattern.
 package struct KafkaAcl: KafkaStruct {
   package var resourceType: Int8 = 0
   package var resourceName: String = ""
   package var patternType: Int8 = 3
+  package var entry: KafkaAclEntry = .init()
+
+  package init() {}
+
+  package mutating func fields(_ field: inout KafkaCoder) {
+    field(&resourceType)
+    field(&resourceName)
+    field(&patternType, 1...)
+    entry.fields(&field)
+  }
+}
+
+/// Allows or denies one principal one operation.
+package struct KafkaAclEntry: KafkaStruct {
   package var principal: String = ""
   package var host: String = ""
   package var operation: Int8 = 0
@@ -50,9 +64,6 @@ package struct KafkaAcl: KafkaStruct {
   package init() {}
 
   package mutating func fields(_ field: inout KafkaCoder) {
-    field(&resourceType)
-    field(&resourceName)
-    field(&patternType, 1...)
     field(&principal)
     field(&host)
     field(&operation)

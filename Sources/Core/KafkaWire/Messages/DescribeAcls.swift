@@ -30,7 +30,7 @@ package struct KafkaDescribeAclsResponse: KafkaResponse {
     package var resourceType: Int8 = 0
     package var resourceName: String = ""
     package var patternType: Int8 = 3
-    package var acls: [Acl] = []
+    package var acls: [KafkaAclEntry] = []
 
     package init() {}
 
@@ -39,22 +39,6 @@ package struct KafkaDescribeAclsResponse: KafkaResponse {
       field(&resourceName)
       field(&patternType, 1...)
       field(&acls)
-    }
-  }
-
-  package struct Acl: KafkaStruct {
-    package var principal: String = ""
-    package var host: String = ""
-    package var operation: Int8 = 0
-    package var permissionType: Int8 = 0
-
-    package init() {}
-
-    package mutating func fields(_ field: inout KafkaCoder) {
-      field(&principal)
-      field(&host)
-      field(&operation)
-      field(&permissionType)
     }
   }
 

@@ -45,17 +45,14 @@ struct AccessListing: Sendable {
     var seen: Set<[[UInt8]]> = []
     for (acl, _) in matches.joined() {
       let key = Array("\(acl.resourceType) \(acl.resourceName) \(acl.patternType)".utf8)
-      let entry = Array("\(acl.operation) \(acl.permissionType) \(acl.principal)".utf8)
+      let entry = Array(
+        "\(acl.entry.operation) \(acl.entry.permissionType) \(acl.entry.principal)".utf8)
       guard seen.insert([key, entry]).inserted else { continue }
       let resource = KafkaDescribeAclsResponse.Resource {
         ($0.resourceType, $0.resourceName) = (acl.resourceType, acl.resourceName)
         $0.patternType = acl.patternType
       }
-      found[key, default: resource].acls.append(
-        .init {
-          ($0.principal, $0.host) = (acl.principal, acl.host)
-          ($0.operation, $0.permissionType) = (acl.operation, acl.permissionType)
-        })
+      found[key, default: resource].acls.append(acl.entry)
     }
     return found.sorted { $0.key.lexicographicallyPrecedes($1.key) }.map(\.value)
   }

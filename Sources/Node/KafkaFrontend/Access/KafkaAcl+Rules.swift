@@ -20,8 +20,8 @@ extension KafkaAcl {
     _ object: String, denies: Bool
   ) {
     self.init()
-    (self.principal, host, self.operation) = (principal, "*", operation.rawValue)
-    permissionType = denies ? Self.permission.deny : Self.permission.allow
+    (entry.principal, entry.host, entry.operation) = (principal, "*", operation.rawValue)
+    entry.permissionType = denies ? Self.permission.deny : Self.permission.allow
     (resourceType, resourceName) = (resource.rawValue, object)
     if object.hasSuffix("*"), object != "*" {
       (resourceName, patternType) = (String(object.dropLast()), Self.pattern.prefixed)
@@ -59,7 +59,7 @@ extension KafkaAcl {
       throw TopicError(
         .invalidRequest, "an ACL is for topics, groups, transactional ids or the cluster")
     }
-    guard let action = KafkaOperation(rawValue: operation)?.action(on: resource),
+    guard let action = KafkaOperation(rawValue: entry.operation)?.action(on: resource),
       Grant(action) != nil
     else {
       let known: [String] = KafkaOperation.allCases.filter { Grant($0.action(on: resource)) != nil }
@@ -68,16 +68,18 @@ extension KafkaAcl {
         .invalidRequest, "the operations on a \(resource.name) are \(known.joined(separator: ", "))"
       )
     }
-    guard [Self.permission.allow, Self.permission.deny].contains(permissionType) else {
+    guard [Self.permission.allow, Self.permission.deny].contains(entry.permissionType) else {
       throw TopicError(.invalidRequest, "the permission must be Allow or Deny")
     }
-    guard host.isExactly("*") else {
+    guard entry.host.isExactly("*") else {
       throw TopicError(
         .invalidRequest, "rules do not depend on a client's address: the host must be *")
     }
     var rule = AccessRule()
-    (rule.subject, rule.object) = (try principals.subject(of: principal), try object(resource))
-    (rule.action, rule.denies) = (action, permissionType == Self.permission.deny)
+    (rule.subject, rule.object) = (
+      try principals.subject(of: entry.principal), try object(resource)
+    )
+    (rule.action, rule.denies) = (action, entry.permissionType == Self.permission.deny)
     do { _ = try StoredRule(validating: rule) } catch { throw TopicError(error) }
     return rule
   }
@@ -137,9 +139,9 @@ extension KafkaAclFilter {
 
   func matches(_ acl: KafkaAcl) -> Bool {
     func fits(_ asked: Int8, _ found: Int8) -> Bool { asked == Self.any || asked == found }
-    guard fits(resourceTypeFilter, acl.resourceType), fits(operation, acl.operation),
-      fits(permissionType, acl.permissionType), matches(principal: acl.principal),
-      hostFilter?.isExactly(acl.host) ?? true
+    guard fits(resourceTypeFilter, acl.resourceType), fits(operation, acl.entry.operation),
+      fits(permissionType, acl.entry.permissionType), matches(principal: acl.entry.principal),
+      hostFilter?.isExactly(acl.entry.host) ?? true
     else { return false }
     if patternTypeFilter == KafkaAcl.pattern.match {
       return resourceNameFilter.map(acl.covers) ?? true
