@@ -277,7 +277,7 @@ def a_batch_with_a_wrong_count_or_size_is_refused(ports):
         for what, data in cases.items():
             equal(error(ports.kafka.produce("refusing", data)), "INVALID_RECORD", f"the error for {what} ({codec})")
         equal(error(ports.kafka.produce("refusing", make(crc=1))), "CORRUPT_MESSAGE")
-        equal(error(ports.kafka.produce("refusing", make(base_timestamp=-5))), "INVALID_TIMESTAMP")
+        equal(error(ports.kafka.produce("refusing", make(base_timestamp=-1 << 60))), "INVALID_TIMESTAMP")
         equal(ports.kafka.produce("refusing", good).base_offset, 3 * CODECS.index(codec), "the offset of a valid batch")
     equal(ports.kafka.produce("refusing", batch(*[bytes(MIB)] * 9, codec="zstd")).error_code, 10, "MESSAGE_TOO_LARGE")
     same(from_fetch(ports.kafka.fetch("refusing")), enumerate(THREE * len(CODECS)), "Fetch")

@@ -200,7 +200,8 @@ def an_invalid_batch_stores_nothing_and_leaves_the_others_alone(cluster):
         (changed(good, 22, b"\x07"), "UNSUPPORTED_COMPRESSION_TYPE"), (batch(b"v", producer_id=1), "INVALID_RECORD"),
         (batch(b"v", producer_id=1, epoch=0, sequence=0, transactional=True), "TRANSACTIONAL_ID_AUTHORIZATION_FAILED"),
         (batch(b"v", Record(b"v", timestamp=2**63 // 10**6 + 1)), "INVALID_TIMESTAMP"),
-        (batch(Record(b"v", timestamp=-2)), "INVALID_TIMESTAMP"), (batch(Record(b"v", timestamp=1 << 62)), "INVALID_TIMESTAMP"),
+        (batch(Record(b"v", timestamp=-2**63 // 10**6)), "INVALID_TIMESTAMP"),
+        (batch(Record(b"v", timestamp=1 << 62)), "INVALID_TIMESTAMP"),
         (batch(b"v", Record(b"v", headers=[("h", b"")] * 1025)), "INVALID_RECORD"),
         (batch(b"v", Record(bytes(MIB), b"k"), codec="lz4"), "MESSAGE_SIZE_TOO_LARGE")]
     cluster.create("invalid", len(cases) + 1)

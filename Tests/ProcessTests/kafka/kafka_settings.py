@@ -15,10 +15,10 @@ import kafkas
 import servers
 from checks import equal, true, within
 from kafka_topics import DELETE, SET, TOPIC, describe, edit, grow, replace, truncate
-from kafkaclients import values
+from kafkaclients import stored, values
 from logclient import Client
 from partitions import connect
-from rawkafka import Record, batch, error, records
+from rawkafka import Connection, Record, batch, error, records
 from stubs import expect, log_pb2, log_pb2_grpc
 
 check = checks.Checks()
@@ -178,7 +178,19 @@ def the_bounds_of_a_topic_refuse_timestamps(_, __, kafka):
                                   ("before", 6, [1, 1, 1, 0, 0])):
         equal(edit(kafka, "bound", f"message.timestamp.{name}.max.ms", SET, str(hours * HOUR_MS)), None)
         equal(outcomes(), [bool(one) for one in expected], name)
-    equal(error(kafka.produce("bound", stamped(YEAR_2100_MS))), "INVALID_TIMESTAMP")
+    equal([error(kafka.produce("bound", stamped(one))) for one in (YEAR_2100_MS, -2)], ["INVALID_TIMESTAMP"] * 2)
+
+
+@check
+def timestamps_before_1970_come_back_as_they_were_sent(cluster: kafkas.Cluster, _: object, kafka: Connection) -> None:
+    sent = [Record(b"v" * 500, None, [], -2), Record(None, b"", [("h", b"1")], -(2**63 // 10**6)),
+            Record(b"zero", b"k", [], 0), Record(b"later", None, [], 7)]
+    for codec in "none", "zstd":
+        topic = f"early-{codec}"
+        equal([error(kafka.create(topic)), error(kafka.produce(topic, batch(*sent, codec=codec)))], [None] * 2)
+        equal([Record(one.value, one.key, one.headers, one.timestamp) for one in records(kafka.fetch(topic))], sent)
+        equal([kafka.list_offset(topic, wanted).offset for wanted in (1, -3)], [3, 3])
+        equal([one.timestamp_unix_nano for one in stored(cluster.leader(), topic)], [1, 1, 1, 7_000_000])
 
 
 @check

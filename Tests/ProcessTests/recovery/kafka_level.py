@@ -36,6 +36,8 @@ def new_names_settings_timestamps_offsets_and_transactions_wait_for_level_7(work
         equal(error(kafka.create("small", 1, {"max.message.bytes": "100", "local.retention.ms": "-2"})), None)
         equal(dict(client.describe("small").config.labels), {"kafka.max.message.bytes": "100"})
         equal(outcomes(), ["INVALID_TOPIC", "INVALID_TOPIC", "INVALID_TIMESTAMP", "INVALID_CONFIG", "OFFSET_OUT_OF_RANGE"])
+        early = batch(Record(b"v", timestamp=-2))
+        equal(error(kafka.produce("default", early)), "INVALID_TIMESTAMP")
         one = Producer(kafka, "small")
         equal({one.init(), one.add(), one.send(b"v"), one.commit()}, {"TRANSACTIONAL_ID_AUTHORIZATION_FAILED"})
         reason = kafka.ask("FindCoordinator", key_type=1, key="small").error_message
@@ -45,7 +47,7 @@ def new_names_settings_timestamps_offsets_and_transactions_wait_for_level_7(work
         log_pb2_grpc.ClusterStub(client.channel).FinishUpgrade(log_pb2.FinishUpgradeRequest(), timeout=checks.HANG)
         # This folder has been restored.
         equal(outcomes(), [None, None, None, None, "OFFSET_OUT_OF_RANGE"])
-        equal(one.write(b"v").commit(), None)
+        equal([one.write(b"v").commit(), error(kafka.produce("default", early))], [None] * 2)
         equal((describe(kafka, "small")["max.message.bytes"], error(kafka.produce("small", batch(bytes(500))))), ("100", None))
 
 

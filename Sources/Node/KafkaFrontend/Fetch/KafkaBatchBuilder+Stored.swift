@@ -28,7 +28,7 @@ extension KafkaBatchBuilder {
         }
       }
       append(
-        offset: Int64(stored.offset), timestamp: Int64(record.timestamp / 1_000_000),
+        offset: Int64(stored.offset), timestamp: record.milliseconds(in: stored.content),
         key: record.key.isEmpty && !record.hasEmptyKey ? nil : record.key,
         value: record.hasNullValue ? nil : record.value, headers: headers)
     }
@@ -38,9 +38,9 @@ extension KafkaBatchBuilder {
 extension RecordRun {
   /// The number of records with another millisecond than the one before, the first included.
   var timeChanges: Int {
-    var last: UInt64?
+    var last: Int64?
     return StoredRecords(self).count { stored in
-      let time: UInt64 = (RecordView(stored: stored.content)?.timestamp ?? 0) / 1_000_000
+      let time: Int64 = RecordView(stored: stored.content)?.milliseconds(in: stored.content) ?? 0
       return exchange(&last, with: time) != time
     }
   }

@@ -16,6 +16,13 @@ struct BatchConverter: ~Copyable {
     var maxTimestamp: Int64 = -1
     /// Whether a consumer would read the same records from the batch itself.
     var isFaithful: Bool = true
+
+    @inline(__always)
+    mutating func add(_ record: RecordFields, to target: AppendBatch?, within limit: Int) {
+      bytes +=
+        record.value.count + record.key.count + record.headers.count + ProduceLimits.bytesOfRecord
+      if bytes <= limit { target?.add(record) }
+    }
   }
 
   /// In how many traces a batch appears at most.
@@ -146,12 +153,15 @@ struct BatchConverter: ~Copyable {
       let timestamp = try rules.nanoseconds(record.timestamp)
       try rules.check(record)
       if isTracing, !record.headers.isEmpty { noteTrace(in: record.headers) }
-      if timestamp == 0, !rules.hasAppendTimes { summary.isFaithful = false }
+      // -1 stands for no timestamp.
+      let isEarly: Bool = record.timestamp < -1 && !rules.hasAppendTimes
+      if record.timestamp < 0, !rules.hasAppendTimes { summary.isFaithful = false }
       summary.maxTimestamp = max(summary.maxTimestamp, record.timestamp)
-      record.withFields(timestamp: timestamp, &headers) {
-        summary.bytes +=
-          $0.value.count + $0.key.count + $0.headers.count + ProduceLimits.bytesOfRecord
-        if summary.bytes <= limit { target?.add($0) }
+      record.withFields(timestamp: timestamp, &headers) { fields in
+        guard isEarly else { return summary.add(fields, to: target, within: limit) }
+        EarlyTimestamp.add(record.timestamp, to: fields) {
+          summary.add($0, to: target, within: limit)
+        }
       }
       guard summary.bytes <= limit else {
         throw .init(.messageTooLarge, "the batch takes more than \(limit) bytes in the log")
