@@ -136,6 +136,14 @@ def retention_acts_only_with_the_policy_delete(_, client, kafka):
     client.update_log("c", retention_seconds=9)
     equal(state(), ("compact,delete", "9000", 9))
     equal((replace(kafka, "c", {}), state()), (None, ("delete", f"{DAY}000", DAY)))
+    equal((edit(kafka, "c", "cleanup.policy", SUBTRACT, "delete"), state()), (None, ("", f"{DAY}000", None)))
+    equal((edit(kafka, "c", "retention.ms", SET, "5000"), state()), (None, ("", "5000", None)))
+    equal((edit(kafka, "c", "cleanup.policy", APPEND, "delete"), state()), (None, ("delete", "5000", 5)))
+    for policy in "compact", "":
+        equal((edit(kafka, "c", "cleanup.policy", SET, policy), state()), (None, (policy, "5000", None)))
+        equal(client.describe_log("c").compacts, bool(policy))
+    client.update_log("c", retention_seconds=9)
+    equal(state(), ("delete", "9000", 9))
 
 
 @check

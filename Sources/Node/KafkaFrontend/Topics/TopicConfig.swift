@@ -9,7 +9,7 @@ import Protobuf
 
 /// A log's settings as those of a Kafka topic. Retention and compaction are the log's own; `TopicLabels` keeps all others.
 ///
-/// With the policy "compact" alone, the log has no limits, and the topic's are labels, too.
+/// Without the policy "delete", the log has no limits, and the topic's are labels, too.
 struct TopicConfig: Sendable {
   /// One change of IncrementalAlterConfigs. The other requests only set values.
   struct Edit: Sendable {
@@ -72,7 +72,7 @@ struct TopicConfig: Sendable {
       let age = stored.retentionMs == 0 ? retention.milliseconds : stored.retentionMs
       guard max(bytes, age, stored.retentionRecords) > 0 else { return }
       // A limit was set through another port.
-      own[TopicSetting.policy.name] = "compact,delete"
+      own[TopicSetting.policy.name] = policy.isEmpty ? "delete" : "compact,delete"
       formerPolicies.append(policy)
     }
     read(.retentionBytes, as: stored.retentionBytes)
@@ -80,9 +80,9 @@ struct TopicConfig: Sendable {
   }
 
   private var policy: Set<String> { Set(TopicSetting.words(self[.policy])) }
-  private var ignoresRetention: Bool { policy == ["compact"] }
+  private var ignoresRetention: Bool { !policy.contains("delete") }
   /// Whether the topic has neither retention nor the compaction that it asks for.
-  var keepsAll: Bool { ignoresRetention && !stored.compacts && compact != .on }
+  var keepsAll: Bool { policy == ["compact"] && !stored.compacts && compact != .on }
 
   subscript(setting: TopicSetting) -> String { own[setting.name] ?? defaultValue(of: setting) }
 

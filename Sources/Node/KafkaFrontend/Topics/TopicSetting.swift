@@ -160,7 +160,7 @@ struct TopicSetting: Sendable {
     case .boolean: Bool(word.lowercased()) != nil
     case .text: !word.isEmpty
     case .oneOf(let choices): choices.contains(word)
-    case .someOf(let choices): !words.isEmpty && words.allSatisfy(choices.contains)
+    case .someOf(let choices): words.allSatisfy(choices.contains)
     case .replicas:
       word == "*"
         || words.allSatisfy { $0.split(separator: ":").map { UInt32($0) != nil } == [true, true] }
@@ -175,7 +175,7 @@ struct TopicSetting: Sendable {
     case .boolean: "true or false"
     case .text: "one word"
     case .oneOf(let choices): choices.joined(separator: " or ")
-    case .someOf(let choices): "one or more of " + choices.joined(separator: ", ")
+    case .someOf(let choices): "empty, or a list of " + choices.joined(separator: ", ")
     case .replicas: "* or pairs such as 0:1, in at most \(LogSettings.maxLabelBytes) bytes"
     }
   }
