@@ -370,11 +370,16 @@ final class KafkaConnection: ChannelDuplexHandler {
     advance()
   }
 
-  private func closeIfDone() {
-    // A producer with `acks=0` closes its connection without waiting, so its requests still run.
-    if hasInputEnded, calls.first?.api != .produce, phase != .serving || !isProduceNext {
-      return close(nil)
+  /// Whether the current or the next request is one after which a client may close its connection without waiting.
+  private var hasUnawaitedRequest: Bool {
+    [APIKey.produce, .offsetCommit, .leaveGroup].contains { api in
+      calls.first?.api == api
+        || phase == .serving && frames.first?.starts(with: [0, UInt8(api.rawValue)]) == true
     }
+  }
+
+  private func closeIfDone() {
+    if hasInputEnded, !hasUnawaitedRequest { return close(nil) }
     guard phase == .finishing, calls.isEmpty, writingSince == nil else { return }
     endTLS()
     guard phase == .finishing else { return }
