@@ -19,6 +19,7 @@ package enum KafkaRequestFuzz {
     KafkaListTransactionsRequest.self, KafkaDescribeTransactionsRequest.self,
     KafkaDescribeProducersRequest.self, KafkaCreateAclsRequest.self, KafkaDeleteAclsRequest.self,
     KafkaDescribeUserScramCredentialsRequest.self, KafkaAlterUserScramCredentialsRequest.self,
+    KafkaDescribeQuorumRequest.self, KafkaListConfigResourcesRequest.self,
   ]
 
   /// Zeros are a valid body: all strings and arrays are empty.

@@ -10,7 +10,7 @@ import org.apache.kafka.common.requests.RequestHeader;
 import org.apache.kafka.common.requests.RequestUtils;
 import org.apache.kafka.common.requests.ResponseHeader;
 
-/** Prints each request that a broker answers, in each version and with default fields. Parses the response that it then reads. */
+/** Prints each request that a broker answers, in each version and with default fields. Parses the response that it then reads, if any. */
 public class JavaRequests {
     public static void main(String[] arguments) throws Exception {
         var input = new BufferedReader(new InputStreamReader(System.in));
@@ -20,8 +20,9 @@ public class JavaRequests {
                 var body = api.messageType.newRequest();
                 if (body instanceof ProduceRequestData produce) produce.setAcks((short) -1);
                 ByteBuffer request = RequestUtils.serialize(header.data(), header.headerVersion(), body, version);
-                System.out.println("request " + api.name + " " + version + " " + HexFormat.of().formatHex(request.array()));
+                System.out.println("request " + api.id + " " + version + " " + HexFormat.of().formatHex(request.array()));
                 ByteBuffer response = ByteBuffer.wrap(HexFormat.of().parseHex(input.readLine()));
+                if (!response.hasRemaining()) continue;
                 ResponseHeader.parse(response, api.responseHeaderVersion(version));
                 api.messageType.newResponse().read(new ByteBufferAccessor(response), version);
                 if (response.hasRemaining()) throw new AssertionError(api.name + " " + version + " has bytes left");

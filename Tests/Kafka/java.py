@@ -16,6 +16,7 @@ import clusters
 import kafkas
 import kafkausers
 import rawkafka
+import release
 import servers
 import web
 from checks import equal, within
@@ -91,17 +92,30 @@ def the_clients_see_the_time_of_the_append(cluster, jars):
 
 @check
 def each_request_of_a_broker_gets_a_response_that_kafka_parses(cluster, jars):
-    if not list(jars.glob("kafka-clients-3.9*.jar")):
-        return print("NOT TRIED: all requests, because they need the jars of Kafka 3.9")
+    with cluster.raw() as raw:
+        newest = {one.api_key: one.max_version for one in raw.ask("ApiVersions").api_keys}
+    # All requests of 3.9 are answered; of later releases, the advertised ones.
+    is_old = release.version(jars) == (3, 9)
     answered = set()
     with subprocess.Popen([*java(jars), HERE / "JavaRequests.java"], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
                           text=True) as process:
-        for _, api, _, data in (line.split() for line in process.stdout if line.startswith("request ")):
+        for _, api, version, data in (line.split() for line in process.stdout if line.startswith("request ")):
+            if not is_old and int(version) > newest.get(int(api), -1):
+                print(file=process.stdin, flush=True)
+                continue
             with cluster.raw() as raw:
                 raw.socket.sendall((len(data) // 2).to_bytes(4, "big") + bytes.fromhex(data))
                 print(raw.frame().hex(), file=process.stdin, flush=True)
             answered.add(api)
-    equal((process.returncode, len(answered)), (0, 63), "the exit code, and the kinds of requests")
+    equal((process.returncode, len(answered)), (0, 63 if is_old else len(newest)), "the exit code, and the kinds of requests")
+
+
+@check
+def a_share_consumer_fails_and_resources_are_listed(cluster: kafkas.Cluster, jars: pathlib.Path) -> None:
+    if release.version(jars) < (4, 2):
+        print("NOT TRIED: share groups and resources, because they need the jars of Kafka 4.2")
+        return
+    run(*java(jars), HERE / "JavaShare.java", properties(cluster, connection(cluster)), "default")
 
 
 @check

@@ -21,6 +21,12 @@ def named(arguments):
     return pathlib.Path(arguments[1]).resolve()
 
 
+def version(jars: pathlib.Path) -> tuple[int, int]:
+    """The first two numbers of the release whose client is in that folder."""
+    major, minor, *_ = next(jars.glob("kafka-clients-*.jar")).stem.removeprefix("kafka-clients-").split(".")
+    return int(major), int(minor)
+
+
 class Release:
     """Runs the programs in `home` with small JVMs, in the working directory `folder`."""
 

@@ -23,7 +23,8 @@ from kafkaclients import member, take, values, write
 
 check = checks.Checks()
 RULES = "p, alice, orders-*, produce\np, alice, orders-audit, produce, deny"
-CONFIG_OPTIONS = {"console-producer": "--producer.config", "console-consumer": "--consumer.config", "cluster": "--config",
+# Kafka 4.2 prints a notice for each of these options.
+FORMER_OPTIONS = {"console-producer": "--producer.config", "console-consumer": "--consumer.config", "cluster": "--config",
                   "leader-election": "--admin.config"}
 
 
@@ -33,11 +34,13 @@ class Tools:
     def __init__(self, cluster, home):
         self._programs, self._bootstrap = release.Release(home, cluster.workspace.path), cluster.bootstrap()
         self._file = properties(cluster, connection(cluster))
+        self.is_4_2 = release.version(home / "libs") >= (4, 2)
 
     def __call__(self, line, *patterns, text="", code=0, file=None):
         """`line` is the name and its arguments. Each pattern must be in the output, whose runs of blanks count as one."""
         name, *words = line.split()
-        target = ["--bootstrap-server", self._bootstrap, CONFIG_OPTIONS.get(name, "--command-config"), file or self._file]
+        option = "--command-config" if self.is_4_2 else FORMER_OPTIONS.get(name, "--command-config")
+        target = ["--bootstrap-server", self._bootstrap, option, file or self._file]
         if name == "consumer-groups":
             target += ["--timeout", int(checks.HANG * 1000)]
         # Only this tool wants its subcommand first.
@@ -85,9 +88,10 @@ def settings_of_topics_and_brokers_are_shown(cluster, tool):
 def the_console_produces_and_consumes(cluster, tool):
     cluster.create("console")
     lines = "".join(f"origin:test\tkey{number}\tcafé {number}\n" for number in range(100))
-    tool("console-producer --topic console --property parse.key=true --property parse.headers=true", text=lines)
+    reader, formatter = ("--reader-property", "--formatter-property") if tool.is_4_2 else ("--property", "--property")
+    tool(f"console-producer --topic console {reader} parse.key=true {reader} parse.headers=true", text=lines)
     equal(tool("console-consumer --topic console --from-beginning --max-messages 100"
-               " --property print.key=true --property print.headers=true"), lines)
+               f" {formatter} print.key=true {formatter} print.headers=true"), lines)
 
 
 @check
@@ -136,6 +140,23 @@ def the_cluster_and_its_folders_are_described(cluster, tool):
     versions = tool("broker-api-versions", r"Metadata\(3\): \d+ to 12 \[usable: 12\]")
     equal(versions.count("Fetch(1)"), 3, "the number of brokers")
     tool("features describe")
+    tool("metadata-quorum describe --status", r"^LeaderId: \d$", r"^CurrentVoters: (.*KAFKA://127.0.0.1:\d+){3}")
+    equal(tool("metadata-quorum describe --replication --human-readable", "ms ago Leader$").count("Follower"), 2)
+
+
+@check
+def the_options_of_kafka_4_are_served(cluster: kafkas.Cluster, tool: Tools) -> None:
+    if not tool.is_4_2:
+        print("NOT TRIED: options that need the tools of Kafka 4.2")
+        return
+    cluster.create("kept")
+    equal(tool("cluster list-endpoints --include-fenced-brokers").count("unfenced"), 3)
+    equal(tool("get-offsets --topic kept --time earliest-pending-upload"), "")
+    tool("configs --topic kept --alter --add-config cleanup.policy=[]", "^Completed")
+    tool("configs --topic kept --describe", "^cleanup.policy= sensitive")
+    with cluster.raw() as raw:
+        equal(raw.commit("keeper", "kept", 0).error_code, 0)
+    tool("configs --entity-type groups --describe --all", "^All configs for group keeper")
 
 
 @check

@@ -20,7 +20,7 @@ import Testing
     // `KafkaTopic` has one name for what the specification calls differently. kafka-python shortens some.
     let found = fields(of: message).flatMap {
       [
-        $0, $0.replacing(/^name=/, with: "topic="),
+        $0, $0.replacing(/^name=/, with: "topic="), $0.replacing(/^name=/, with: "topicname="),
         $0.replacing(/^partitions=/, with: "partitionindexes="),
         $0.replacing(/^(topic|cluster)authorized/, with: "authorized"),
       ]

@@ -16,15 +16,16 @@ CODECS = ["none", "gzip", "snappy", "lz4", "zstd"]
 # The newest version of each request that the server serves.
 NEWEST = {
     "AlterConfigs": 2, "ApiVersions": 4, "CreatePartitions": 3, "CreateTopics": 7, "DeleteGroups": 2, "DeleteRecords": 2,
-    "DeleteTopics": 6, "DescribeAcls": 3, "DescribeCluster": 1, "DescribeConfigs": 4, "DescribeGroups": 5,
+    "DeleteTopics": 6, "DescribeAcls": 3, "DescribeCluster": 2, "DescribeConfigs": 4, "DescribeGroups": 5,
     "DescribeLogDirs": 4, "Fetch": 17, "FindCoordinator": 6, "Heartbeat": 4, "IncrementalAlterConfigs": 1,
-    "InitProducerId": 5, "JoinGroup": 9, "LeaveGroup": 5, "ListGroups": 5, "ListOffsets": 9, "Metadata": 12,
+    "InitProducerId": 5, "JoinGroup": 9, "LeaveGroup": 5, "ListGroups": 5, "ListOffsets": 11, "Metadata": 12,
     "OffsetCommit": 9, "OffsetDelete": 0, "OffsetFetch": 9, "OffsetForLeaderEpoch": 4, "Produce": 11, "SaslAuthenticate": 2,
     "SaslHandshake": 1, "SyncGroup": 5, "AddOffsetsToTxn": 4, "AddPartitionsToTxn": 3, "DescribeProducers": 0,
     "DescribeTransactions": 0, "EndTxn": 4, "ListTransactions": 1, "TxnOffsetCommit": 4, "WriteTxnMarkers": 1,
-    "CreateAcls": 3, "DeleteAcls": 3, "DescribeUserScramCredentials": 0, "AlterUserScramCredentials": 0}
-# The default: the last one that names topics by name, and asks about one group.
-VERSIONS = {**NEWEST, "Fetch": 12, "DeleteTopics": 5, "OffsetFetch": 7, "FindCoordinator": 3}
+    "CreateAcls": 3, "DeleteAcls": 3, "DescribeUserScramCredentials": 0, "AlterUserScramCredentials": 0,
+    "DescribeQuorum": 2, "ListConfigResources": 1}
+# The default: the last one that names topics by name, and asks about one group. Upgrade tests also ask 1.2 for offsets.
+VERSIONS = {**NEWEST, "Fetch": 12, "DeleteTopics": 5, "OffsetFetch": 7, "FindCoordinator": 3, "ListOffsets": 9}
 TIMEOUT_MS = int(checks.HANG * 1000)
 
 Record = collections.namedtuple("Record", "value key headers timestamp", defaults=[None, (), None])
@@ -151,6 +152,9 @@ class Connection:
             data += more
         return bytes(data)
 
+    def quorum(self, version: int | None = None, topic: str = "__cluster_metadata") -> admin.DescribeQuorumResponse:
+        return self.ask("DescribeQuorum", version, topics=[{"topic_name": topic, "partitions": [{"partition_index": 0}]}])
+
     # Requests for one topic or partition. Each returns that part of the response.
 
     def create(self, topic, partitions=1, configs=None):
@@ -166,8 +170,8 @@ class Connection:
         return self.ask("Fetch", version, max_wait_ms=wait_ms, min_bytes=1, **more, topics=[{"topic": topic, "partitions": [
             {"partition": partition, "fetch_offset": offset, "partition_max_bytes": max_bytes}]}]).responses[0].partitions[0]
 
-    def list_offset(self, topic, timestamp=-1, partition=0, **more):
-        return self.ask("ListOffsets", replica_id=-1, **more, topics=[
+    def list_offset(self, topic, timestamp=-1, partition=0, version=None, **more):
+        return self.ask("ListOffsets", version, replica_id=-1, **more, topics=[
             {"name": topic, "partitions": [{"partition_index": partition, "timestamp": timestamp}]}]).topics[0].partitions[0]
 
     def commit(self, group, topic, offset, partition=0, generation=-1, member="", metadata=""):

@@ -1,4 +1,5 @@
-/// The requests that a broker of Kafka 3.9 answers. Those without a file in Messages get a `DeclinedResponse`.
+/// The requests that a broker of Kafka 3.9 answers, and the heartbeats of later kinds of groups.
+/// Those without a file in Messages get a `DeclinedResponse`.
 package enum APIKey: Int16, CaseIterable, Sendable {
   case produce = 0
   case fetch = 1
@@ -59,10 +60,12 @@ package enum APIKey: Int16, CaseIterable, Sendable {
   case consumerGroupDescribe = 69
   case getTelemetrySubscriptions = 71
   case pushTelemetry = 72
-  case listClientMetricsResources = 74
+  case listConfigResources = 74
   case describeTopicPartitions = 75
+  case shareGroupHeartbeat = 76
   case addRaftVoter = 80
   case removeRaftVoter = 81
+  case streamsGroupHeartbeat = 88
 
   /// The name in Kafka's specification.
   package var name: String { facts.name }
@@ -73,7 +76,7 @@ package enum APIKey: Int16, CaseIterable, Sendable {
   /// Whether ApiVersions lists it. Clients that do not find one of the others use an older request, or do without.
   package var isAdvertised: Bool {
     switch self {
-    case .describeQuorum, .consumerGroupHeartbeat, .consumerGroupDescribe,
+    case .consumerGroupHeartbeat, .consumerGroupDescribe,
       .getTelemetrySubscriptions,
       .pushTelemetry, .describeTopicPartitions, .addRaftVoter, .removeRaftVoter:
       false
@@ -88,7 +91,7 @@ package enum APIKey: Int16, CaseIterable, Sendable {
     switch self {
     case .produce: ("Produce", 11, 9)
     case .fetch: ("Fetch", 17, 12)
-    case .listOffsets: ("ListOffsets", 9, 6)
+    case .listOffsets: ("ListOffsets", 11, 6)
     case .metadata: ("Metadata", 12, 9)
     case .offsetCommit: ("OffsetCommit", 9, 8)
     case .offsetFetch: ("OffsetFetch", 9, 6)
@@ -127,7 +130,7 @@ package enum APIKey: Int16, CaseIterable, Sendable {
     case .deleteGroups: ("DeleteGroups", 2, 2)
     case .electLeaders: ("ElectLeaders", 2, 2)
     case .incrementalAlterConfigs: ("IncrementalAlterConfigs", 1, 1)
-    case .alterPartitionReassignments: ("AlterPartitionReassignments", 0, 0)
+    case .alterPartitionReassignments: ("AlterPartitionReassignments", 1, 0)
     case .listPartitionReassignments: ("ListPartitionReassignments", 0, 0)
     case .offsetDelete: ("OffsetDelete", 0, .max)
     case .describeClientQuotas: ("DescribeClientQuotas", 1, 1)
@@ -136,7 +139,7 @@ package enum APIKey: Int16, CaseIterable, Sendable {
     case .alterUserScramCredentials: ("AlterUserScramCredentials", 0, 0)
     case .describeQuorum: ("DescribeQuorum", 2, 0)
     case .updateFeatures: ("UpdateFeatures", 1, 0)
-    case .describeCluster: ("DescribeCluster", 1, 0)
+    case .describeCluster: ("DescribeCluster", 2, 0)
     case .describeProducers: ("DescribeProducers", 0, 0)
     case .unregisterBroker: ("UnregisterBroker", 0, 0)
     case .describeTransactions: ("DescribeTransactions", 0, 0)
@@ -145,10 +148,12 @@ package enum APIKey: Int16, CaseIterable, Sendable {
     case .consumerGroupDescribe: ("ConsumerGroupDescribe", 0, 0)
     case .getTelemetrySubscriptions: ("GetTelemetrySubscriptions", 0, 0)
     case .pushTelemetry: ("PushTelemetry", 0, 0)
-    case .listClientMetricsResources: ("ListClientMetricsResources", 0, 0)
+    case .listConfigResources: ("ListConfigResources", 1, 0)
     case .describeTopicPartitions: ("DescribeTopicPartitions", 0, 0)
+    case .shareGroupHeartbeat: ("ShareGroupHeartbeat", 1, 0)
     case .addRaftVoter: ("AddRaftVoter", 0, 0)
     case .removeRaftVoter: ("RemoveRaftVoter", 0, 0)
+    case .streamsGroupHeartbeat: ("StreamsGroupHeartbeat", 0, 0)
     }
   }
 }

@@ -50,6 +50,10 @@ extension Int16: KafkaValue {
   package mutating func code(with coder: inout KafkaCoder) { coder.integer(&self) }
 }
 
+extension UInt16: KafkaValue {
+  package mutating func code(with coder: inout KafkaCoder) { coder.integer(&self) }
+}
+
 extension Int32: KafkaValue {
   package mutating func code(with coder: inout KafkaCoder) { coder.integer(&self) }
 }

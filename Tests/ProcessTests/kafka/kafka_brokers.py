@@ -65,6 +65,14 @@ def the_first_answer_after_a_kill_names_the_next_leader(cluster):
                 return answer.topics[0].partitions[0].offline_replicas and answer
             equal(len(within(15, once_offline, "the old leader is offline").brokers), 3, "brokers right after an election")
         await_brokers(cluster, [first, second])
+        with cluster.raw(first) as one:
+            def fenced(included: bool) -> dict[int, bool]:
+                answer = one.ask("DescribeCluster", include_fenced_brokers=included)
+                return {broker.broker_id: broker.is_fenced for broker in answer.brokers}
+            running = {first.number: False, second.number: False}
+            within(15, lambda: [fenced(False), fenced(True)] == [running, {**running, old.number: True}], "one broker is fenced")
+            voters = within(15, lambda: one.quorum().topics, "the leader reports")[0].partitions[0].current_voters
+            equal([voter.log_end_offset for voter in voters if voter.replica_id == old.number], [-1])
     finally:
         old.start()
         cluster.client("cluster", "health", "--wait", "--lag", "0", "--timeout", "50s")

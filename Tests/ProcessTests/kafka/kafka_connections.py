@@ -79,7 +79,7 @@ def closed_for(cluster, reason, connection):
 @check
 def a_client_without_credentials_learns_only_the_versions(cluster):
     with closed_for(cluster, "authentication", cluster.raw(who=None)) as connection:
-        count = len(rawkafka.VERSIONS) + 13  # with the declined requests that are advertised
+        count = len(rawkafka.VERSIONS) + 14  # with the declined requests that are advertised
         equal(len(connection.ask("ApiVersions").api_keys), count)
         connection.socket.sendall(framed(header(18, 99)))
         equal(struct.unpack_from(">ihi", connection.frame()), (7, 35, count), "answer to a future version")
@@ -101,6 +101,19 @@ def a_denial_is_logged_and_new_rules_apply_to_open_connections(cluster):
         authority.replace(cluster.policy, cluster.policy.read_bytes() + b"p, late, default, describe\n")
         cluster.nodes[0].signal(signal.SIGHUP)
         within(5, lambda: topic_error(connection) is None, "the new rule applies")
+
+
+@check
+def a_commit_is_stored_although_its_connection_closes_behind_it(cluster: kafkas.Cluster) -> None:
+    topics = [{"name": "default", "partitions": [{"partition_index": 0, "committed_offset": 0}]}]
+    groups = [f"hasty-{number}" for number in range(10)]
+    for group in groups:
+        with cluster.raw() as connection:
+            connection.ask("ApiVersions")
+            connection.send("OffsetCommit", group_id=group, topics=topics)
+    with cluster.raw() as connection:
+        within(15, lambda: all(connection.committed(group, "default").committed_offset == 0 for group in groups),
+               "all commits are stored")
 
 
 @check

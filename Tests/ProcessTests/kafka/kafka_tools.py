@@ -4,6 +4,7 @@
 """
 
 import pathlib
+import struct
 import sys
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
@@ -13,8 +14,8 @@ import checks
 import kafkas
 import rawkafka
 import servers
-from checks import equal, true
-from kafka_topics import BROKER, describe
+from checks import equal, true, within
+from kafka_topics import BROKER, SET, describe, edit
 from kafkamembers import Member
 from rawkafka import batch, error
 from vectors import kind_of, sample
@@ -32,12 +33,12 @@ READ, WRITE, DELETE, DESCRIBE, IDEMPOTENT_WRITE = 3, 4, 6, 8, 12
 TOPIC, GROUP, CLUSTER, TRANSACTIONAL_ID = 2, 3, 4, 5
 ANY, MATCH, LITERAL, PREFIXED = range(1, 5)
 DENY, ALLOW = 2, 3
-# The newest version in Kafka 3.9, and the error of the request or its first item.
+# The newest version that is answered, and the error of the request or its first item.
 DECLINED = {
     "AlterReplicaLogDirs": (2, 57),
-    "ElectLeaders": (2, 84), "AlterPartitionReassignments": (0, 42), "ListPartitionReassignments": (0, 0),
-    "DescribeClientQuotas": (1, 0), "AlterClientQuotas": (1, 42), "DescribeQuorum": (2, 35), "UpdateFeatures": (1, 42),
-    "ListConfigResources": (0, 0), "DescribeTopicPartitions": (0, 35)}
+    "ElectLeaders": (2, 84), "AlterPartitionReassignments": (1, 42), "ListPartitionReassignments": (0, 0),
+    "DescribeClientQuotas": (1, 0), "AlterClientQuotas": (1, 42), "UpdateFeatures": (1, 42),
+    "DescribeTopicPartitions": (0, 35)}
 
 
 def rules(kafka, **fields):
@@ -70,6 +71,33 @@ def a_request_without_a_meaning_gets_an_answer_in_each_version(cluster):
         listed = {one.api_key: one.max_version for one in kafka.ask("ApiVersions").api_keys}
         equal({api: listed[kind_of(f"{api}Request").API_KEY] for api in rawkafka.NEWEST}, rawkafka.NEWEST)
         true(68 not in listed, "the new group protocol is offered")
+
+
+@check
+def members_of_share_and_streams_groups_get_an_error(cluster: kafkas.Cluster) -> None:
+    with cluster.raw() as kafka:
+        listed = {one.api_key: one.max_version for one in kafka.ask("ApiVersions").api_keys}
+        for key, reason in (76, b"no share groups"), (88, b"no streams groups"):
+            kafka.socket.sendall(struct.pack(">ihhihb", 11, key, listed[key], 7, -1, 0))
+            frame = kafka.frame()
+            equal((struct.unpack_from(">ibih", frame), reason in frame), ((7, 0, 0, 35), True))
+
+
+@check
+def each_server_describes_the_quorum(cluster: kafkas.Cluster) -> None:
+    for version, node in enumerate(cluster.nodes):
+        with cluster.raw(node, "watcher") as watcher:
+            def once_level(version: int = version) -> object:
+                found = watcher.quorum(version).topics[0].partitions[0]
+                return [one.log_end_offset for one in found.current_voters] == [found.high_watermark] * 3 and found
+            before = within(15, once_level, "no voter lags")
+            equal((before.leader_id, before.observers), (watcher.ask("Metadata", topics=[]).controller_id, []))
+            cluster.create(f"entry-{version}")
+            true(within(15, once_level, "no voter lags").high_watermark > before.high_watermark, "the high watermark stays")
+    with cluster.raw() as root, cluster.raw(who="alice") as alice:
+        equal({one.listeners[0].port for one in root.quorum().nodes}, {node.kafka_port for node in cluster.nodes})
+        equal(error(root.quorum(topic="default")), "UNKNOWN_TOPIC_OR_PARTITION")
+        equal(error(alice.quorum()), "CLUSTER_AUTHORIZATION_FAILED")
 
 
 @check
@@ -113,6 +141,35 @@ def a_server_names_its_folder_and_settings(cluster):
                     "min.insync.replicas": "2", "offsets.retention.minutes": "120", "transaction.max.timeout.ms": "3600000",
                     "advertised.listeners": f"KAFKA://{node.host}:{node.kafka_port}"}
         equal(describe(root, number, BROKER, keys=list(expected)), expected)
+
+
+@check
+def resources_with_settings_are_listed_by_rights(cluster: kafkas.Cluster) -> None:
+    def listed(kafka: rawkafka.Connection, *kinds: int) -> object:
+        answer = kafka.ask("ListConfigResources", resource_types=list(kinds))
+        return error(answer) or sorted((one.resource_type, one.resource_name) for one in answer.config_resources)
+    with cluster.raw() as root, cluster.raw(who="watcher") as watcher, cluster.raw(who="alice") as alice:
+        root.create("orders-eu")
+        equal(listed(watcher), [(TOPIC, "orders-eu"), *((kind, number) for kind in (BROKER, 8) for number in "123")])
+        equal(listed(watcher, TOPIC, TOPIC), [(TOPIC, "orders-eu")])
+        true((TOPIC, "default") in listed(root, TOPIC), "a topic is missing")
+        equal([listed(root, TOPIC, 3), listed(alice)], ["UNSUPPORTED_VERSION", "CLUSTER_AUTHORIZATION_FAILED"])
+        equal(error(alice.ask("ListConfigResources", 0)), None)
+
+
+@check
+def the_settings_of_a_group_can_only_be_read(cluster: kafkas.Cluster) -> None:
+    with cluster.raw(who="alice") as alice:
+        equal([describe(alice, name, 32) for name in ("busy", "")], ["GROUP_AUTHORIZATION_FAILED", "INVALID_REQUEST"])
+        equal(describe(alice, "billing", 32), {})
+        equal(edit(alice, "billing", "consumer.session.timeout.ms", SET, "50000", 32), "INVALID_REQUEST")
+
+
+@check
+def no_offset_awaits_an_upload(cluster: kafkas.Cluster) -> None:
+    with cluster.raw() as root:
+        equal([(error(one), one.offset) for one in (root.list_offset("default", time, version=11) for time in (-6, -7))],
+              [(None, -1), ("UNSUPPORTED_VERSION", -1)])
 
 
 @check

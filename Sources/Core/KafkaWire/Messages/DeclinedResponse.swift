@@ -41,7 +41,7 @@ package struct DeclinedResponse: KafkaResponse {
       .offsetDelete, .describeCluster, .addPartitionsToTxn, .addOffsetsToTxn, .endTxn,
       .writeTxnMarkers, .txnOffsetCommit, .describeProducers, .describeTransactions,
       .listTransactions, .createAcls, .deleteAcls, .describeUserScramCredentials,
-      .alterUserScramCredentials:
+      .alterUserScramCredentials, .describeQuorum, .listConfigResources:
       return nil
     case .createDelegationToken, .renewDelegationToken, .expireDelegationToken,
       .describeDelegationToken:
@@ -54,13 +54,13 @@ package struct DeclinedResponse: KafkaResponse {
       return try aboutPartitions(api, version, &reader)
     case .listPartitionReassignments, .describeClientQuotas:
       return Row(throttle, noError, "", empty)
-    case .listClientMetricsResources: return Row(throttle, noError, empty)
-    case .alterPartitionReassignments: return Row(throttle, invalid, aboutReplicas, empty)
+    case .alterPartitionReassignments:
+      let mayChangeFactor: Bool? = version >= 1 ? false : nil
+      return Row(throttle, mayChangeFactor, invalid, aboutReplicas, empty)
     case .updateFeatures: return Row(throttle, invalid, aboutCluster, empty)
     case .unregisterBroker, .addRaftVoter, .removeRaftVoter:
       return Row(throttle, invalid, aboutCluster)
-    case .describeQuorum:
-      return version < 2 ? Row(unsupported, empty) : Row(unsupported, aboutCluster, empty, empty)
+    case .shareGroupHeartbeat, .streamsGroupHeartbeat: return aboutOtherGroups(api)
     case .consumerGroupHeartbeat:
       // Member, its epoch, the interval, and a null assignment.
       return Row(throttle, unsupported, aboutGroups, "", Int32(0), Int32(0), Int8(-1))
@@ -70,6 +70,19 @@ package struct DeclinedResponse: KafkaResponse {
         throttle, unsupported, KafkaUUID.zero, Int32(0), empty, Int32(0), Int32(0), false, empty)
     case .pushTelemetry: return Row(throttle, unsupported)
     }
+  }
+
+  /// These heartbeats are advertised, because this error makes their clients fail at once.
+  private static func aboutOtherGroups(_ api: APIKey) -> Row {
+    let zero: Int32 = 0
+    if api == .shareGroupHeartbeat {
+      // Member, its epoch, the interval, and a null assignment.
+      return Row(throttle, unsupported, "distlog has no share groups", "", zero, zero, Int8(-1))
+    }
+    // Member, its epoch, three settings, status, three kinds of tasks, and the endpoints after their epoch.
+    return Row(
+      throttle, unsupported, "distlog has no streams groups: set group.protocol=classic", "", zero,
+      zero, zero, zero, empty, empty, empty, empty, zero, empty)
   }
 
   private static func aboutTokens(_ api: APIKey, _ version: Int16) -> Row? {

@@ -6,12 +6,14 @@ package struct KafkaDescribeClusterRequest: KafkaRequest {
 
   package var includeClusterAuthorizedOperations: Bool = false
   package var endpointType: Int8 = 1
+  package var includeFencedBrokers: Bool = false
 
   package init() {}
 
   package mutating func fields(_ field: inout KafkaCoder) {
     field(&includeClusterAuthorizedOperations)
     field(&endpointType, 1...)
+    field(&includeFencedBrokers, 2...)
   }
 }
 
@@ -21,6 +23,7 @@ package struct KafkaDescribeClusterResponse: KafkaResponse {
     package var host: String = ""
     package var port: Int32 = 0
     package var rack: String?
+    package var isFenced: Bool = false
 
     package init() {}
 
@@ -29,6 +32,7 @@ package struct KafkaDescribeClusterResponse: KafkaResponse {
       field(&host)
       field(&port)
       field(&rack)
+      field(&isFenced, 2...)
     }
   }
 

@@ -1,4 +1,4 @@
-/// Reads the settings of topics (resource type 2) or brokers (4).
+/// Reads the settings of topics (resource type 2), brokers (4) or groups (32).
 package struct KafkaDescribeConfigsRequest: KafkaRequest {
   package typealias Response = KafkaDescribeConfigsResponse
 

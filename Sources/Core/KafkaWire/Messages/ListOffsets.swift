@@ -23,6 +23,7 @@ package struct KafkaListOffsetsRequest: KafkaRequest {
   package var replicaId: Int32 = 0
   package var isolationLevel: Int8 = 0
   package var topics: [KafkaTopic<Partition>] = []
+  package var timeoutMs: Int32 = 0
 
   package init() {}
 
@@ -30,6 +31,7 @@ package struct KafkaListOffsetsRequest: KafkaRequest {
     field(&replicaId)
     field(&isolationLevel, 2...)
     field(&topics)
+    field(&timeoutMs, 10...)
   }
 }
 

@@ -36,6 +36,7 @@ struct RequestRights: Sendable {
     // Each request for offsets also needs a right to their group.
     case (.cursor, _): .offsets
     case (.describe, .describeConfigs), (.describe, .createTopics): .describeSettings
+    case (.group, .describeConfigs): .describeGroup
     case (.describe, _): .describeTopic
     case (.configure, .createPartitions): .addPartitions
     case (.create, .createPartitions): .createPartitions
@@ -50,7 +51,8 @@ struct RequestRights: Sendable {
     case (.transaction, .findCoordinator), (.transaction, .describeTransactions),
       (.transaction, .listTransactions):
       .describeTransaction
-    case (.clusterRead, .describeConfigs): .describeBrokerSettings
+    case (.clusterRead, .describeConfigs), (.clusterRead, .listConfigResources):
+      .describeBrokerSettings
     case (.clusterRead, _): .describeCluster
     default: nil
     }

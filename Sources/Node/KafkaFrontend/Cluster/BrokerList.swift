@@ -13,6 +13,8 @@ struct BrokerList: Sendable {
 
   /// The members that clients can use. As in Kafka, those that are down are left out.
   private(set) var brokers: [KafkaMetadataResponse.Broker] = []
+  /// The members that are left out because they are down.
+  private(set) var fenced: [KafkaMetadataResponse.Broker] = []
   /// Nil if no leader is known, or it has no Kafka address.
   private(set) var leader: KafkaMetadataResponse.Broker?
   /// That of `leader`; 0 without one. A client that gets a later term's epoch with this leader may ignore the next one.
@@ -38,13 +40,14 @@ struct BrokerList: Sendable {
         member.id == own || member.id == status.leader || status.reachable.contains(member.id)
       replicas.append(number)
       if isUp { online.append(number) } else { offline.append(number) }
-      guard isUp || listsAll,
-        let (host, port) = member.id == own ? advertised : Self.split(member.kafkaAddress)
+      guard let (host, port) = member.id == own ? advertised : Self.split(member.kafkaAddress)
       else { continue }
       let name: String = external?.host(of: member.name) ?? host
-      brokers.append(
-        .init { ($0.nodeId, $0.host, $0.port) = (number, name, Int32(clamping: port)) })
-      if member.id == status.leader { (leader, term) = (brokers.last, status.term) }
+      let broker = KafkaMetadataResponse.Broker {
+        ($0.nodeId, $0.host, $0.port) = (number, name, Int32(clamping: port))
+      }
+      if isUp || listsAll { brokers.append(broker) } else { fenced.append(broker) }
+      if member.id == status.leader { (leader, term) = (broker, status.term) }
     }
   }
 

@@ -1,11 +1,18 @@
+import AccessControl
 import ClusterProtocol
 import GroupAccess
 import KafkaWire
+import LogAPI
 import LogOperations
 import NIOCore
 
 /// This server's configuration and limits, by the names that Kafka's brokers have for them.
 enum BrokerSettings {
+  /// They are the defaults of topics, which the description of any log shows.
+  static func authorize(_ call: AnyKafkaCall) -> Bool {
+    call.rights.permits(.describe, nil, on: nil) || call.authorize(.getStatus, on: LogName.default)
+  }
+
   static func all(for call: AnyKafkaCall) -> [KafkaDescribeConfigsResponse.Config] {
     let defaults: TopicConfig = TopicConfig(of: nil, call.loop.core)
     let settings: [TopicSetting] = own(call) + TopicSetting.all.filter { !$0.brokerName.isEmpty }

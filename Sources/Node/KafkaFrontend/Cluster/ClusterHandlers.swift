@@ -29,6 +29,8 @@ final class ClusterHandlers {
     routes.add(metadata)
     routes.add(findCoordinator)
     routes.add(describeCluster)
+    routes.add(describeQuorum)
+    routes.add(listConfigResources)
     routes.add(FolderListing.describe)
   }
 
@@ -107,14 +109,30 @@ final class ClusterHandlers {
       var response: KafkaDescribeClusterResponse = .init {
         ($0.clusterId, $0.controllerId) = (loop.core.about.clusterID, list.leader?.nodeId ?? -1)
       }
-      response.brokers = list.brokers.map { broker in
-        .init { ($0.brokerId, $0.host, $0.port) = (broker.nodeId, broker.host, broker.port) }
+      let listed = list.brokers + (request.includeFencedBrokers ? list.fenced : [])
+      response.brokers = listed.enumerated().map { place, broker in
+        .init {
+          ($0.brokerId, $0.host, $0.port) = (broker.nodeId, broker.host, broker.port)
+          $0.isFenced = place >= list.brokers.count
+        }
       }
       if request.includeClusterAuthorizedOperations {
         response.clusterAuthorizedOperations = KafkaOperation.bitsOnCluster(call.rights)
       }
       call.respond(response)
     }
+  }
+
+  private func describeQuorum(
+    _ request: KafkaDescribeQuorumRequest, _ call: KafkaCall<KafkaDescribeQuorumResponse>
+  ) {
+    confirmLeader(for: call) { brokers, _ in QuorumListing.describe(request, brokers, call) }
+  }
+
+  private func listConfigResources(
+    _ request: KafkaListConfigResourcesRequest, _ call: KafkaCall<KafkaListConfigResourcesResponse>
+  ) {
+    confirmLeader(for: call) { brokers, _ in ConfigResourceListing.list(request, brokers, call) }
   }
 
   private func findCoordinator(

@@ -14,6 +14,7 @@ final class ListOffsetsCall {
   /// Of tiered storage. Clients see one tier, also with a bucket.
   private static let earliestLocal: Int64 = -4
   private static let latestRemote: Int64 = -5
+  private static let earliestPendingUpload: Int64 = -6
 
   private let request: KafkaListOffsetsRequest
   private let isolation: IsolationLevel
@@ -59,7 +60,7 @@ final class ListOffsetsCall {
         switch partition.timestamp {
         case Self.latest: answer.set(isolation.end(of: log))
         case Self.earliest, Self.earliestLocal: answer.set(log.offsets.lowerBound)
-        case Self.latestRemote: break
+        case Self.latestRemote, Self.earliestPendingUpload: break
         case Self.highestTimestamp, 0...:
           searches.append(
             (place, answers.count, log.name, partition.timestamp, isolation.end(of: log)))

@@ -1,13 +1,12 @@
-import AccessControl
 import KafkaWire
 import LogAPI
 import LogOperations
+import LogState
 
-/// The requests that read and change settings. Those of brokers can only be read.
+/// The requests that read and change settings. Those of brokers and groups can only be read.
 enum ConfigHandlers {
   private typealias Entry = KafkaDescribeConfigsResponse.Config
 
-  private static let resourceType: (topic: Int8, broker: Int8, others: [Int8]) = (2, 4, [8, 16])
   static let source: (topic: Int8, default: Int8) = (1, 5)
 
   static func add(to routes: inout KafkaRoutes) {
@@ -28,20 +27,16 @@ enum ConfigHandlers {
     else { return }
     for resource in request.resources {
       let name = resource.resourceName
-      switch resource.resourceType {
-      case resourceType.topic:
+      switch ConfigResource(rawValue: resource.resourceType) {
+      case .topic?:
         batch.add(name, needs: .describeLog) { topics throws(TopicError) in
           let config = TopicConfig(of: try topics.log(name), topics.core)
           return TopicSetting.all.map {
             entry($0, of: config, withSynonyms: request.includeSynonyms)
           }
         }
-      case resourceType.broker:
-        // They are the defaults of topics, which the description of any log shows.
-        guard
-          call.rights.permits(.describe, nil, on: nil)
-            || call.authorize(.getStatus, on: LogName.default)
-        else {
+      case .broker?:
+        guard BrokerSettings.authorize(call) else {
           batch.refuse(
             TopicError(
               .clusterAuthorizationFailed, "this needs the action describe or cluster.read"))
@@ -49,9 +44,10 @@ enum ConfigHandlers {
         }
         // An empty name asks for the defaults that were set through Kafka's protocol.
         batch.add(known: name.isEmpty ? [] : broker)
-      // Loggers, and metrics of clients.
-      case _ where resourceType.others.contains(resource.resourceType): batch.add(known: [])
-      default: batch.refuse(TopicError(.invalidRequest, "only topics and brokers have settings"))
+      case .logger?, .clientMetrics?: batch.add(known: [])
+      case .group?: batch.add(deciding: { settings(ofGroup: name, call) })
+      case nil:
+        batch.refuse(TopicError(.invalidRequest, "only topics, brokers and groups have settings"))
       }
     }
     batch.run(isDryRun: true) { outcomes in
@@ -68,6 +64,20 @@ enum ConfigHandlers {
       }
       return KafkaDescribeConfigsResponse { $0.results = results }
     }
+  }
+
+  private static func settings(ofGroup id: String, _ call: AnyKafkaCall)
+    -> Result<[Entry], TopicError>
+  {
+    guard let name = KafkaGroupName.escaping(id) else {
+      return .failure(
+        TopicError(.invalidRequest, "a group's id has 1 to \(KafkaGroupName.maxBytes) bytes"))
+    }
+    guard call.authorize("group", on: name) else {
+      return .failure(TopicError(.groupAuthorizationFailed, call.denial(of: "group", on: name)))
+    }
+    // Members of the classic protocol choose their own timeouts.
+    return .success([])
   }
 
   private static func entry(_ setting: TopicSetting, of config: TopicConfig, withSynonyms: Bool)
@@ -127,7 +137,7 @@ enum ConfigHandlers {
   ) {
     guard var batch = TopicBatch<_, Void>(call, count: changes.count) else { return }
     for change in changes {
-      guard change.type == resourceType.topic else {
+      guard change.type == ConfigResource.topic.rawValue else {
         batch.refuse(
           TopicError(
             .invalidRequest, "only topics can be configured here: servers have a configuration file"

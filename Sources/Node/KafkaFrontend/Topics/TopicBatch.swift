@@ -13,6 +13,7 @@ struct TopicBatch<Response: KafkaResponse, Value: Sendable> {
 
   private enum Item {
     case known(Result<Work, TopicError>)
+    case undecided(() -> Outcome)
     case unchecked(topic: String, partition: Int32?, needs: [LogMethod], Work)
   }
 
@@ -40,6 +41,9 @@ struct TopicBatch<Response: KafkaResponse, Value: Sendable> {
 
   mutating func add(known value: Value) { items.append(.known(.success({ _ in value }))) }
 
+  /// - Parameter outcome: runs on the event loop, in the item's turn.
+  mutating func add(deciding outcome: @escaping () -> Outcome) { items.append(.undecided(outcome)) }
+
   mutating func refuse(_ error: TopicError) { items.append(.known(.failure(error))) }
 
   /// Runs the items, and responds.
@@ -51,6 +55,7 @@ struct TopicBatch<Response: KafkaResponse, Value: Sendable> {
   private func check(_ item: Item) -> Checked {
     switch item {
     case .known(let work): return (work, nil)
+    case .undecided(let outcome): return (outcome().map { value -> Work in { _ in value } }, nil)
     case .unchecked(let topic, let partition, let methods, let work):
       guard LogName.isValid(topic) else {
         return (
