@@ -5,6 +5,12 @@ import LogState
 
 /// Logs as topics, according to this server's committed state. A plain log is a topic with one partition.
 extension LogServiceCore {
+  /// Catches up with the leader if one of these logs may be newer than this server's state.
+  package func catchUp(unlessItKnows logs: Set<String>) async throws(OperationError) {
+    guard logs.contains(where: mayBeNew) else { return }
+    guard await runner.linearizableEnd() != nil else { throw .noLeaderToAsk }
+  }
+
   /// Nil if there is no such topic.
   package func partitionCount(of topic: String) -> Int32? {
     guard LogName.isValid(topic) else { return nil }

@@ -177,6 +177,9 @@ final class GroupCoordinator: Coordinator {
       }
       let group = writer.groups[request.name]
       if isStarted, group?.generation != generation {
+        if case .setSession(let id, _) = request.action, let group, let member = group.member(id) {
+          timers[group.name]?.sessions.renew(member, at: now)
+        }
         follow(request.name, group, at: now, time: writer.logTime)
       }
     }

@@ -82,7 +82,7 @@ package struct GroupOperations: Sendable {
       }, decode: forwarded)
   }
 
-  private func readRedriven(
+  func readRedriven(
     _ request: ReadGroupRequest, by caller: Requester
   ) async throws(OperationError) -> ReadGroupResponse {
     try Self.check(request.group, mayBeKafka: false)
@@ -280,7 +280,7 @@ package struct GroupOperations: Sendable {
   }
 
   /// A leader of an earlier version does not know the methods.
-  private func requireLevel(_ level: UInt32, for what: String) async throws(OperationError) {
+  func requireLevel(_ level: UInt32, for what: String) async throws(OperationError) {
     var isSupported: Bool { core.runner.logs.featureLevel >= level }
     if isSupported { return }
     guard await core.runner.linearizableEnd() != nil else { throw .noLeaderToAsk }
@@ -290,7 +290,7 @@ package struct GroupOperations: Sendable {
     throw core.needsLevel(level, for: what)
   }
 
-  private static func check(_ name: String, mayBeKafka: Bool) throws(OperationError) {
+  static func check(_ name: String, mayBeKafka: Bool) throws(OperationError) {
     if mayBeKafka, KafkaGroupName.isValid(name) { return }
     if ShortName.isValid(name) { return }
     let escaped = mayBeKafka ? KafkaGroupName.escaping(name) : nil

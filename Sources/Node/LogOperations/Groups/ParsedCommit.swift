@@ -65,14 +65,18 @@ struct ParsedCommit {
         throw .invalid("progress[\(place)].retry_after_ms", "must be at most 7 days")
       }
     }
-    guard !progress.error.isEmpty else { return step }
+    if !progress.error.isEmpty { step.error = shortened(progress.error) }
+    return step
+  }
+
+  /// What is kept of the error of a record.
+  static func shortened(_ error: String) -> String {
     var bytes = 0
-    let kept = progress.error.unicodeScalars.prefix {
+    let kept = error.unicodeScalars.prefix {
       bytes += $0.utf8.count
       return bytes <= maxErrorBytes
     }
-    step.error = String(kept)
-    return step
+    return String(kept)
   }
 
   private mutating func add(

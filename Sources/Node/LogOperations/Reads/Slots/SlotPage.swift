@@ -1,9 +1,9 @@
 package import LogAPI
 
 /// The result of a read of slots.
-package struct SlotPage {
+package struct SlotPage: Sendable {
   /// Consecutive records of the page that are of one log.
-  package struct Run {
+  package struct Run: Sendable {
     package let log: String
     /// Where they are in `slots` and `recordPositions`.
     package var records: Range<Int>

@@ -1,0 +1,65 @@
+package import LogAPI
+
+/// What a worker sends in one turn of its loop: the results of its last batch, and how it wants the next one.
+package struct WorkRequest: Sendable {
+  package enum Purpose: Sendable {
+    case next
+    /// Only renews the lease.
+    case extend
+    /// Commits the results, and gives up the slots.
+    case leave
+  }
+
+  package static let maxRecords: Int = 1_000
+  package static let maxWaitMs: UInt32 = 60_000
+  package static let leasesMs: ClosedRange<UInt32> = 100...3_000_000
+
+  package let group: String
+  package let worker: String
+  package var purpose: Purpose = .next
+  package var logs: [String] = []
+  package var records: Int = 100
+  package var waitMs: UInt32 = 20_000
+  /// Nil keeps the lease that the worker has.
+  package var leaseMs: UInt32?
+  /// Nil in the first request.
+  package var receipt: WorkReceipt?
+  package var results: [WorkResult] = []
+
+  package init(group: String, worker: String) { (self.group, self.worker) = (group, worker) }
+}
+
+/// What a worker says about one record.
+package struct WorkResult: Sendable {
+  package enum Failure: Equatable, Sendable {
+    case error(String)
+    case retryAfter(milliseconds: UInt32, String)
+    case rejected(String)
+  }
+
+  package struct Output: Sendable {
+    package let log: String
+    package let partitioner: KeyPartitioner
+    package var record: Record
+
+    package init(log: String, partitioner: KeyPartitioner = .unspecified, _ record: Record) {
+      (self.log, self.partitioner, self.record) = (log, partitioner, record)
+    }
+  }
+
+  package let id: String
+  package var outputs: [Output] = []
+  package var failure: Failure?
+
+  package init(id: String) { self.id = id }
+}
+
+/// The answer to a `WorkRequest`.
+package struct WorkResponse: Sendable {
+  /// Nil if the worker is no member.
+  package internal(set) var receipt: WorkReceipt?
+  package internal(set) var batch: WorkBatch?
+  package internal(set) var notAccepted: [(id: String, reason: String)] = []
+  /// Sentences for whoever runs the worker.
+  package var notes: [String] = []
+}
