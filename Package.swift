@@ -138,9 +138,9 @@ let node: [Target] = [
     "components.yaml"),
   layer(
     "Node", "HTTPFrontend",
-    uses: "Protobuf", "GRPCWire", "AccessControl", "JSON", "ProtobufJSON", "LogAPI", "TLS",
-    "Serving", "RPC", "HTTP1", "LogState", "LogGroup", "LogOperations", "GRPCFrontend", "Settings",
-    "AccessGate", "Observability", "APIDescription",
+    uses: "Protobuf", "GRPCWire", "AccessControl", "JSON", "ProtobufJSON", "ClusterProtocol",
+    "LogAPI", "TLS", "Serving", "RPC", "HTTP1", "LogState", "LogGroup", "LogOperations",
+    "GRPCFrontend", "Settings", "AccessGate", "Observability", "APIDescription",
     products: nio + logging,
     embedding: "Page/page.html", "Page/page.css", "Page/page.js", "Page/records.js",
     "Page/record.js", "Page/lists.js", "Page/consumers.js", "Page/server.js", "Page/view.js",

@@ -4,6 +4,7 @@ import HTTP1
 /// Finds the parts of a request that have no effect. Released versions accept them, so the response names them in a header.
 /// It never repeats a value, which may be a secret.
 struct IgnoredInput {
+  static let producerHeaders: [String] = ["producer-id", "producer-epoch", "producer-seq"]
   private static let maxWarnings: Int = 8
   private static let maxNameBytes: Int = 40
   private static let protocolPrefixes: [String] = ["stream-", "producer-", "distlog-"]
@@ -106,12 +107,13 @@ struct IgnoredInput {
   }
 
   private var knownHeaders: [String] {
+    if case .records? = LogRoute(request.path) { return Self.producerHeaders }
     guard request.streamPath != nil else { return [] }
     switch request.method {
     case "GET" where isSSE: return hasView ? ["last-event-id"] : []
     case "GET": return has("partitions") ? [] : ["if-none-match"]
     case "POST":
-      return ["stream-closed", "stream-seq", "producer-id", "producer-epoch", "producer-seq"]
+      return ["stream-closed", "stream-seq"] + Self.producerHeaders
     case "PUT":
       return [
         "stream-closed", "stream-ttl", "stream-expires-at", "distlog-partitions", "distlog-compact",

@@ -110,9 +110,10 @@ extension AccessGate {
   }
 
   func requester(_ caller: Caller) -> Requester {
-    Requester(caller.subject) { [self] in
-      recheck(caller) == nil && permits(caller.subject, action: $0, on: $1)
-    }
+    Requester(
+      caller.subject,
+      permits: { [self] in recheck(caller) == nil && permits(caller.subject, action: $0, on: $1) },
+      rules: SubjectRules(permits: permits(_:action:on:), denials: denials, subjects: subjects))
   }
 
   /// For requests that change nothing. Does not verify the token again for each item of a list.

@@ -60,6 +60,38 @@ def each_line_is_a_record_in_any_log(node):
 
 
 @check
+def a_producer_writes_records_with_keys_once(node):
+    lines = "\n".join(json.dumps({"key": f"k{number}", "value": number}) for number in range(20))
+
+    def write(server, path, epoch, seq, status):
+        return ask(server, "POST", f"records/{path}", lines, status,
+                   headers={"producer-id": "p", "producer-epoch": str(epoch), "producer-seq": str(seq)})
+
+    for partitions, query in (None, ""), (4, "?partitioner=murmur2"):
+        stream = Stream(node, JSON)
+        stream.put(distlog_partitions=partitions)
+        path = stream.name + query
+        for seq, server in enumerate(node.cluster.nodes):
+            answer = write(server, path, 1, seq, 200)
+            equal(len({each["partition"] for each in answer["records"]}) if partitions else answer["offset"], partitions or 20 * seq)
+            write(node, path, 1, seq, 204)
+        write(node, path, 1, 4, 409)
+        write(node, path, 0, 3, 403)
+        equal(sorted(each["value"] for each in stream.get("partitions=all&view=records").json()), sorted(list(range(20)) * 3))
+    for path in "default", f"{stream.name}?expectedOffset=0":
+        write(node, path, 0, 0, 400)
+
+
+@check
+def a_value_that_is_no_json_gets_a_warning_in_a_json_log(node):
+    for kind, line, warns in (JSON, '{"value": "paid"}', True), (JSON, '{"value": "7"}', False), (streams.TEXT, '{"value": "paid"}', False):
+        stream = Stream(node, kind).having()
+        answer = web.ask(stream.port, "POST", f"/v1/records/{stream.name}", '{"value": 1}\n' + line, None, stream.tls)
+        equal((answer.status, "line 2: the log is for JSON" in str(answer.headers["distlog-warning"])), (200, warns))
+        equal(stored(node, stream.name)[1][0].decode(), json.loads(line)["value"])
+
+
+@check
 def a_zone_needs_no_colon(node):
     stream = Stream(node).having()
     for time in "04:00:00+01:00", "04:00:00+0100", "04:00:00.0+01", "00:30:00-0230":

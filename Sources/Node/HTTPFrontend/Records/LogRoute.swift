@@ -2,16 +2,24 @@ import HTTP1
 import LogAPI
 import LogOperations
 
-/// A path below /v1/records, /v1/keys or /v1/cursors.
+/// A path below /v1/records, /v1/keys, /v1/cursors or /v1/groups.
 enum LogRoute {
   case records(log: String)
   case keys(log: String)
   case cursors(log: String)
   case cursor(log: String, name: String)
+  case work(group: String)
 
   init?(_ path: String) {
     if path.utf8.starts(with: "/v1/keys/".utf8) {
       self = .keys(log: String(path.dropFirst("/v1/keys/".count)))
+      return
+    }
+    if path.utf8.starts(with: "/v1/groups/".utf8) {
+      guard case let rest = path.dropFirst("/v1/groups/".count), rest.hasSuffix("/work") else {
+        return nil
+      }
+      self = .work(group: String(rest.dropLast("/work".count)))
       return
     }
     let isRecords = path.utf8.starts(with: "/v1/records/".utf8)
@@ -35,13 +43,14 @@ enum LogRoute {
     case .keys: "/v1/keys/{log}"
     case .cursors: "/v1/cursors/{log}"
     case .cursor: "/v1/cursors/{log}/{name}"
+    case .work: "/v1/groups/{name}/work"
     }
   }
 
   /// The operations by HTTP method.
   var methods: [String: LogMethod] {
     switch self {
-    case .records: ["POST": .produce]
+    case .records, .work: ["POST": .produce]
     case .keys: ["GET": .getLatest]
     case .cursors: ["GET": .listCursors]
     case .cursor: ["GET": .getCursor, "PUT": .commitCursor, "DELETE": .deleteCursor]
@@ -53,6 +62,7 @@ enum LogRoute {
     switch self {
     case .records(let log), .keys(let log), .cursor(let log, _): log
     case .cursors(let log): log.utf8.last == UInt8(ascii: "*") ? nil : log
+    case .work: nil
     }
   }
 
@@ -63,6 +73,7 @@ enum LogRoute {
     case .keys: ["key", "encoding", "timeout"]
     case .cursors: ["prefix", "after", "afterLog"]
     case .cursor: ["partitions"]
+    case .work: []
     }
   }
 }

@@ -6,20 +6,20 @@ import LogOperations
 /// Decodes NDJSON with one record on each line. What `?view=ndjson` returns is valid input, and so is the output of
 /// `distlog-client consume --frame json`.
 enum RecordLines {
-  typealias Parsed = (records: CheckedRecords, warnings: [String])
+  /// `notJSON` is the number of the first line whose value is no JSON text.
+  typealias Parsed = (records: CheckedRecords, warnings: [String], notJSON: Int?)
 
   private static let byteOrderMark: [UInt8] = [0xEF, 0xBB, 0xBF]
   /// These say where a record was read, not where it goes.
-  private static let placeNames: [String] = ["offset", "log", "partition", "position"]
+  private static let placeNames: [String] = [
+    "offset", "log", "partition", "position", "id", "attempt",
+  ]
 
   static func records(in body: UnsafeRawBufferPointer, for core: LogServiceCore)
     throws(OperationError) -> Parsed
   {
-    guard !body.starts(with: [0xFF, 0xFE]), !body.starts(with: [0xFE, 0xFF]),
-      !body.prefix(2).contains(0)
-    else {
-      throw .badRequest("the body looks like UTF-16 or UTF-32: send UTF-8")
-    }
+    try refuseWideText(body)
+    var notJSON: Int?
     var records = CheckedRecords(core.validator)
     var ignored: Set<String> = []
     let lineEnd: UInt8 = body.contains(0x0A) ? 0x0A : 0x0D
@@ -32,7 +32,12 @@ enum RecordLines {
       if line.allSatisfy({ $0 == 0x20 || $0 == 0x09 || $0 == 0x0D }) { continue }
       do {
         let text = JSONPart(bytes: UnsafeRawBufferPointer(rebasing: line), name: "the line")
-        try records.add(record(text, maxHeaders: core.limits.headers, ignored: &ignored))
+        let record: Record = try record(
+          members(of: text), of: text, maxHeaders: core.limits.headers, ignored: &ignored)
+        try records.add(record)
+        if notJSON == nil, !record.hasNullValue, !record.value.withUnsafeBytes(JSONSyntax.isValid) {
+          notJSON = number
+        }
       } catch {
         var report = error.report
         report.message = "line \(number): \(report.message)"
@@ -44,14 +49,27 @@ enum RecordLines {
       throw .badRequest(
         "the body is empty: send a line such as {\"value\": \"text\"} for each record")
     }
-    return (records, ignored.sorted().map { "the member \($0) has no effect on this request" })
+    return (records, warnings(about: ignored), notJSON)
+  }
+
+  static func warnings(about ignored: Set<String>) -> [String] {
+    ignored.sorted().map { "the member \($0) has no effect on this request" }
+  }
+
+  static func refuseWideText(_ body: UnsafeRawBufferPointer) throws(OperationError) {
+    guard !body.starts(with: [0xFF, 0xFE]), !body.starts(with: [0xFE, 0xFF]),
+      !body.prefix(2).contains(0)
+    else {
+      throw .badRequest("the body looks like UTF-16 or UTF-32: send UTF-8")
+    }
   }
 
   /// - Parameter ignored: gets the names of members that have no effect.
-  private static func record(_ line: JSONPart, maxHeaders: Int, ignored: inout Set<String>)
+  static func record(
+    _ members: [String: JSONPart], of line: JSONPart, maxHeaders: Int, ignored: inout Set<String>
+  )
     throws(OperationError) -> Record
   {
-    let members = try members(of: line)
     let isBase64: Bool = members["term"] != nil
     var record = Record()
     record.value = try value(in: members, of: line, isBase64)

@@ -1,4 +1,5 @@
 import AccessGate
+import ClusterProtocol
 import GRPCWire
 import HTTP1
 import JSON
@@ -35,6 +36,7 @@ extension HTTPFrontend {
       }
       switch (route, method) {
       case (.records(let log), _): try append(to: log, service, reply, caller)
+      case (.work(let group), _): work(in: group, service, reply, caller)
       case (.keys(let log), _): try latest(in: log, service, reply, caller)
       case (.cursors(let log), _): listCursors(of: log, core, reply, caller)
       case (.cursor(let log, let name), .commitCursor):
@@ -73,7 +75,16 @@ extension HTTPFrontend {
         .unimplemented, "\(route.pattern) supports only \(allowed)", reason: "WRONG_METHOD")
     }
     if let log = route.log, TopicPartition(log) == nil { throw .noSuchLog(log) }
-    try gate.check(method, on: route.log, caller)
+    if case .work(let group) = route {
+      guard ShortName.isValid(group) else {
+        throw .badRequest("a group name has \(ShortName.rule)")
+      }
+      if let denial = gate.denial(to: caller) ?? gate.denial(of: ["group"], on: group, to: caller) {
+        throw denial
+      }
+    } else {
+      try gate.check(method, on: route.log, caller)
+    }
     if let unknown = request.query.first(where: { !route.parameters.contains($0.name) }) {
       let known = route.parameters.isEmpty ? "none" : route.parameters.joined(separator: ", ")
       throw .badRequest("unknown parameter \"\(unknown.name)\"; \(route.pattern) has \(known)")
@@ -91,37 +102,59 @@ extension HTTPFrontend {
     guard partitioner == nil || expected == nil else {
       throw .badRequest("use partitioner or expectedOffset: each partition has its own offsets")
     }
+    let named = try reply.request.producer()
+    let producer: StreamProducer? = named.map {
+      StreamProducer($0.id, epoch: $0.epoch, sequence: $0.sequence)
+    }
+    guard producer == nil || expected == nil else {
+      throw .badRequest("use Producer-Id or expectedOffset: each makes a request safe to repeat")
+    }
     // A client that relies on these would repeat records.
     if let header = reply.request.headers.first(where: {
-      $0.name.hasPrefix("producer-") || $0.name.hasPrefix("stream-")
+      $0.name.hasPrefix("producer-") && !IgnoredInput.producerHeaders.contains($0.name)
+        || $0.name.hasPrefix("stream-")
     }) {
       throw .badRequest(
-        "the header \(header.name) works only on /v1/stream; here ?expectedOffset= makes a request safe to repeat"
+        "the header \(header.name) has no meaning on /v1/records; Producer-Id or ?expectedOffset= makes a request safe to repeat"
       )
     }
     reply.examineBody { [gate] (parsed: Result<RecordLines.Parsed, OperationError>) in
       do throws(OperationError) {
         // The rules may have changed while the body was parsed.
         try gate.check(.produce, on: log, caller)
-        let (records, warnings) = try parsed.get()
+        let (records, warnings, notJSON) = try parsed.get()
         reply.warnings = warnings
         let timer = reply.failLater(
           .outcomeUnknown(after: Self.longestWait), after: Self.longestWait)
         func finish(_ result: Result<String, OperationError>) {
           timer.cancel()
           switch result {
-          case .success(let text): reply.json(text)
-          case .failure(let error): reply.fail(error)
+          case .success(let text):
+            if let named {
+              reply.headers += [
+                ("producer-epoch", "\(named.epoch)"), ("producer-seq", "\(named.sequence)"),
+              ]
+            }
+            if let notJSON, service.core.holdsJSON(log) {
+              reply.warnings.append(
+                "line \(notJSON): the log is for JSON, but the stored value is none; with encoding json, a string keeps its quotes"
+              )
+            }
+            reply.json(text)
+          case .failure(let error):
+            guard case .write(.log(.stream(let why)), _) = error else { return reply.fail(error) }
+            Self.respond(to: named, refusal: error, why, [], reply)
           }
         }
         let (appender, span) = (service.loop(on: reply.eventLoop).appender, reply.span?.span)
         if let partitioner {
           return appender.append(
-            records, to: log, with: partitioner, by: caller.subject, span: span
+            records, to: log, with: partitioner, as: producer, by: caller.subject, span: span
           ) { finish($0.map(\.text)) }
         }
-        appender.append(records, to: log, expectedOffset: expected, by: caller.subject, span: span)
-        { [count = UInt64(records.count)] result in
+        appender.append(
+          records, to: log, expectedOffset: expected, as: producer, by: caller.subject, span: span
+        ) { [count = UInt64(records.count)] result in
           finish(result.map { "{\"offset\":\($0),\"nextOffset\":\($0 + count)}" })
         }
       } catch {

@@ -94,6 +94,15 @@ struct StreamFormat {
   }
 }
 
+extension LogServiceCore {
+  /// Whether a log has a content type of JSON, as far as this server knows.
+  func holdsJSON(_ name: String) -> Bool {
+    guard let log = try? log(named: name) else { return false }
+    return RecordText(preferring: nil, in: MediaType.essence(of: log.contentType)).preferred
+      == .json
+  }
+}
+
 /// Writes a record as one line of JSON.
 struct RecordText {
   /// A value that cannot be written in one encoding gets the next.
@@ -114,7 +123,16 @@ struct RecordText {
   func write(
     _ record: RecordView, at offset: UInt64, members: String = "", to line: inout OutputBuffer
   ) {
-    line.append("{\(members)\"offset\":\(offset),\"time\":\"")
+    line.append("{")
+    line.append(members)
+    writeMembers(record, at: offset, to: &line)
+    line.append("}")
+  }
+
+  func writeMembers(_ record: RecordView, at offset: UInt64, to line: inout OutputBuffer) {
+    line.append("\"offset\":")
+    line.append(String(offset))
+    line.append(",\"time\":\"")
     line.append(CalendarTime.format(record.timestamp))
     line.append("\",")
     let others = preferred == .base64 ? Encoding.base64 : .text
@@ -134,7 +152,6 @@ struct RecordText {
       line.append(place == record.headerCount - 1 ? "}]," : "},")
     }
     Self.write(record.value, as: preferred, to: &line)
-    line.append("}")
   }
 
   /// Writes the members "encoding" and "value".

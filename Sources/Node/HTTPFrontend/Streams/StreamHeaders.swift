@@ -103,7 +103,7 @@ extension HTTPRequest {
     return LogConfig.milliseconds(time)
   }
 
-  private func producer() throws(OperationError) -> (id: String, epoch: UInt64, sequence: UInt64)? {
+  func producer() throws(OperationError) -> (id: String, epoch: UInt64, sequence: UInt64)? {
     let most: UInt64 = 1 << 53 - 1
     switch (
       try name(in: "Producer-Id"), try number(in: "Producer-Epoch", upTo: most),

@@ -246,12 +246,23 @@ extension HTTPFrontend {
     to request: StreamRequest, _ hasRecords: Bool, refusal: OperationError, _ why: StreamRefusal,
     next: HistoryOffset, _ reply: Reply
   ) {
-    var headers = StreamOffset.headers(next, isClosed: why.isClosed)
-    switch (why.kind, request.producer) {
-    case (.exists, _):
+    let headers = StreamOffset.headers(next, isClosed: why.isClosed)
+    switch why.kind {
+    case .exists:
       let type = why.contentType.isEmpty ? MediaType.bytes : why.contentType
       return reply.send(HTTPResponse(200, type: type, headers: headers))
-    case (.closed, _) where !hasRecords: return reply.send(HTTPResponse(204, headers: headers))
+    case .closed where !hasRecords: return reply.send(HTTPResponse(204, headers: headers))
+    default: respond(to: request.producer, refusal: refusal, why, headers, reply)
+    }
+  }
+
+  /// Tells a producer where it stands. A repeated request is a success.
+  static func respond(
+    to producer: (id: String, epoch: UInt64, sequence: UInt64)?, refusal: OperationError,
+    _ why: StreamRefusal, _ headers: Headers, _ reply: Reply
+  ) {
+    var headers: Headers = headers
+    switch (why.kind, producer) {
     case (.repeated, let producer?):
       headers += [("producer-epoch", "\(producer.epoch)"), ("producer-seq", "\(why.number)")]
       return reply.send(HTTPResponse(204, headers: headers))

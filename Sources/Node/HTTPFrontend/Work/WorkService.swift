@@ -1,0 +1,89 @@
+import AccessGate
+import GRPCWire
+import HTTP1
+import JSON
+import LogAPI
+import LogOperations
+import NIOCore
+
+/// POST /v1/groups/<name>/work (docs/http-workers.md).
+extension HTTPFrontend {
+  func work(in group: String, _ service: LogService, _ reply: Reply, _ caller: Caller) {
+    reply.examineBody { [self] (parsed: Result<WorkBody, OperationError>) in
+      switch parsed {
+      case .success(let body): run(body, service.loop(on: reply.eventLoop), reply, caller)
+      case .failure(let error): reply.fail(error)
+      }
+    } _: { bytes, _ throws(OperationError) in
+      try WorkBody(bytes, group: group, service.core.limits)
+    }
+  }
+
+  private func run(_ body: WorkBody, _ loop: ServiceLoop, _ reply: Reply, _ caller: Caller) {
+    reply.warnings = RecordLines.warnings(about: body.ignored)
+    reply.exchange.isLive = true
+    guard reply.exchange.isOpen else { return }
+    let address: String = reply.exchange.client.address
+    let limit: TimeAmount = .milliseconds(Int64(body.waitMs)) + Self.longestWait
+    let timer = reply.eventLoop.assumeIsolated().scheduleTask(in: limit) {
+      reply.exchange.onCancel?()
+      reply.fail(
+        OperationError(
+          .deadlineExceeded, "the cluster has not answered in time: repeat the request",
+          reason: "OUTCOME_UNKNOWN"))
+    }
+    reply.run { [gate] () throws(OperationError) -> [UInt8] in
+      defer { timer.cancel() }
+      do throws(OperationError) {
+        var response: WorkResponse = try await WorkTurn.run(
+          body.completed(on: loop.core), by: gate.requester(caller), on: loop, address: address)
+        for log in body.plainLogs.sorted()
+        where LogName.isValid(log) && loop.core.partitionCount(of: log) ?? 0 > 1
+          && gate.permits(caller.subject, action: "produce", on: log)
+        {
+          response.notes.append(
+            "outputs for \(log) go to its first partition: name a \"partitioner\", or write \(log)@0"
+          )
+        }
+        return response.json(loop.core)
+      } catch {
+        // To the operation, a token that has expired looks like a missing right.
+        throw gate.denial(to: caller) ?? error
+      }
+    } then: {
+      reply.send(HTTPResponse(200, type: "application/json", $0))
+    }
+  }
+}
+
+extension WorkResponse {
+  fileprivate func json(_ core: LogServiceCore) -> [UInt8] {
+    var body = OutputBuffer(capacity: batch == nil ? 256 : 32 << 10)
+    body.append("{\"receipt\":\"")
+    receipt?.bytes.withUnsafeBytes { body.appendBase64($0) }
+    body.append("\",\"records\":[")
+    var (log, text): (String?, RecordText) = (nil, RecordText(preferring: nil, in: ""))
+    batch?.forEachItem { item in
+      body.append(log == nil ? "{\"id\":\"" : ",{\"id\":\"")
+      if item.log != log {
+        (log, text) = (
+          item.log, RecordText(preferring: core.holdsJSON(item.log) ? .json : .text, in: "")
+        )
+      }
+      body.append(item.id)
+      // A log's name needs no escapes.
+      body.append("\",\"log\":\"")
+      body.append(item.log)
+      body.append("\",\"attempt\":")
+      body.append(item.attempt == 1 ? "1," : "\(item.attempt),")
+      text.writeMembers(item.record, at: item.offset, to: &body)
+      body.append("}")
+    }
+    let refusals: [String] = notAccepted.map {
+      "{\"id\":\(JSONText.quoted($0.id)),\"reason\":\(JSONText.quoted($0.reason))}"
+    }
+    body.append("],\"notAccepted\":[\(refusals.joined(separator: ","))],")
+    body.append("\"notes\":[\(notes.map { JSONText.quoted($0) }.joined(separator: ","))]}\n")
+    return body.withUnsafeBytes { Array($0) }
+  }
+}
