@@ -236,6 +236,17 @@ import Testing
     #expect(slots[1].owner == other)
   }
 
+  @Test func `a member's own session counts at once, also for a release that is awaited`() throws {
+    let owner = try join(slots: 2, limitMs: 100)
+    let other = try join(slots: 2)
+    for member in [owner, other] { try ask(.setSession(member: member, milliseconds: 60_000)) }
+    cluster.run(milliseconds: 5_000)
+    #expect(slots.map(\.owner) == [owner, owner])
+    try ask(.setSession(member: owner, milliseconds: 100))
+    cluster.run(milliseconds: 500)
+    #expect(slots.map(\.owner) == [other, other])
+  }
+
   @Test func `a group can be deleted when there is no room for commands`() throws {
     _ = try join()
     limitDisks(room: -Group.fullBytes / 2)

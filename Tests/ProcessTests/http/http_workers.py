@@ -239,6 +239,17 @@ def outputs_fit_their_logs_or_fail_their_record(cluster):
 
 
 @check
+def the_data_of_one_record_does_not_refuse_the_batch(cluster):
+    job = Job(cluster, "abcd", "--max-attempts", "1")
+    first = job.work()
+    last = job.work(first, [{"id": "0", "error": "cut \ud83d"}, {"id": "1", "outputs": [{"log": job.out.name, "value": "\ud83d"}]},
+                            {"id": "2", "retryAfter": -0.1}, *job.done(first["records"][3:])])
+    equal((refused(last), values(last), job.outputs()), (["1"], [2], [3]))
+    for words in "cut ", "not valid Unicode":
+        says(job.dead.get("view=records").json(), words)
+
+
+@check
 def bad_requests_are_named_and_store_nothing(cluster):
     job = Job(cluster, "a")
     says(job.work(logs=[], status=400), "name the logs")

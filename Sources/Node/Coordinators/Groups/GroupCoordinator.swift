@@ -169,16 +169,19 @@ final class GroupCoordinator: Coordinator {
         continue
       }
       sum += bytes
-      let generation = writer.groups[request.name]?.generation
+      let before: ConsumerGroup? = writer.groups[request.name]
       do throws(GroupRefusal) {
         outcomes.append((id, .coordinated(CoordinatorAnswer(try writer.write(request)))))
       } catch {
         outcomes.append((id, .refused(.coordinated(CoordinatorAnswer(error)))))
       }
       let group = writer.groups[request.name]
-      if isStarted, group?.generation != generation {
+      if isStarted, group?.generation != before?.generation {
         if case .setSession(let id, _) = request.action, let group, let member = group.member(id) {
           timers[group.name]?.sessions.renew(member, at: now)
+          if member.sessionMs > before?.member(id)?.sessionMs ?? 0 {
+            timers[group.name]?.slots.restartReleases(of: id, in: group, at: now)
+          }
         }
         follow(request.name, group, at: now, time: writer.logTime)
       }

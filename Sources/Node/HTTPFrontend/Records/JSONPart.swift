@@ -10,6 +10,9 @@ struct JSONPart {
     case element(Int, of: String)
   }
 
+  /// Ends the error for a string with half of a surrogate pair.
+  static let notUnicode: String = "is not valid Unicode"
+
   let bytes: UnsafeRawBufferPointer
   private let place: Place
 
@@ -43,7 +46,7 @@ struct JSONPart {
         decoding: UnsafeRawBufferPointer(rebasing: bytes.dropFirst().dropLast()), as: UTF8.self)
     }
     guard case .string(let text)? = try? JSONValue(parsing: bytes) else {
-      throw wrong("is not valid Unicode")
+      throw wrong(Self.notUnicode)
     }
     return text
   }

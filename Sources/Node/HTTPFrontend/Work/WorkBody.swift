@@ -106,12 +106,13 @@ struct WorkBody: Sendable {
       guard retryAfter == nil, error == nil else {
         throw part.wrong("can have neither \"error\" nor \"retryAfter\" beside \"reject\"")
       }
-      result.failure = .rejected(try reject.string())
+      result.failure = .rejected(try reject.cause())
     } else if let retryAfter {
       result.failure = try .retryAfter(
-        milliseconds: retryAfter.milliseconds(0...Self.maxRetryAfterMs), error?.string() ?? "")
+        milliseconds: retryAfter.decimal ?? 0 < 0
+          ? 0 : retryAfter.milliseconds(0...Self.maxRetryAfterMs), error?.cause() ?? "")
     } else if let error {
-      result.failure = .error(try error.string())
+      result.failure = .error(try error.cause())
     }
     // One more than the limit makes the record fail.
     for output in try outputs?.elements(limit: limits.batchRecords) ?? [] {
@@ -119,7 +120,12 @@ struct WorkBody: Sendable {
         throw part.wrong("is a failure, which can have no outputs")
       }
       do { try add(output, to: &result, limits) } catch {
-        throw .badRequest("\(part.name): \(error.message)")
+        // Cutting a string can do that to any record's data. The other errors are those of the worker's program.
+        guard error.message.hasSuffix(JSONPart.notUnicode) else {
+          throw .badRequest("\(part.name): \(error.message)")
+        }
+        result.failure = .invalidOutput(error.message)
+        break
       }
     }
     return result
@@ -140,6 +146,9 @@ struct WorkBody: Sendable {
       guard let known = KeyPartitioner(name: try name.string()) else {
         throw name.wrong("must be murmur2 or crc32")
       }
+      guard LogName.isValid(log) else {
+        throw name.wrong("needs a whole topic as \"log\", not a partition")
+      }
       partitioner = known
     } else {
       plainLogs.insert(log)
@@ -158,6 +167,12 @@ struct WorkBody: Sendable {
 extension JSONPart {
   fileprivate var decimal: Double? {
     bytes.count > 32 ? nil : Double(String(decoding: bytes, as: UTF8.self))
+  }
+
+  /// The text of a failure. If it is no valid Unicode, it keeps its escapes.
+  fileprivate func cause() throws(OperationError) -> String {
+    guard isString else { throw wrong("must be a string") }
+    return (try? string()) ?? String(decoding: bytes.dropFirst().dropLast(), as: UTF8.self)
   }
 
   /// Reads a number of seconds.

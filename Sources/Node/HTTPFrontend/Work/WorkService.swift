@@ -47,6 +47,10 @@ extension HTTPFrontend {
         }
         return response.json(loop.core)
       } catch {
+        guard error.report.kind != .aborted else {
+          throw OperationError(
+            .unavailable, "the leader has changed: repeat the request", reason: "OUTCOME_UNKNOWN")
+        }
         // To the operation, a token that has expired looks like a missing right.
         throw gate.denial(to: caller) ?? error
       }

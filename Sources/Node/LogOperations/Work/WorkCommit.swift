@@ -85,10 +85,14 @@ struct WorkCommit {
       unanswered += 1
       return stop("that has no result")
     }
-    if let failure = result.failure {
+    func fail(_ failure: WorkResult.Failure) {
       failure.write(to: &walk.step)
-      return stop("that was not handled")
+      if case .invalidOutput = failure {
+        notAccepted.append((result.id, "the record has failed, by an \(walk.step.error)"))
+      }
+      stop("that was not handled")
     }
+    if let failure = result.failure { return fail(failure) }
     switch outputs.add(result.outputs) {
     case .added: break
     case .noRoom:
@@ -98,10 +102,7 @@ struct WorkCommit {
           "its outputs do not fit in one commit with the others: the record will come again"
         ))
       stop("whose outputs did not fit")
-    case .invalid(let why):
-      walk.step.error = "invalid output: \(why)"
-      notAccepted.append((result.id, "the record has failed, by an \(walk.step.error)"))
-      stop("that was not handled")
+    case .invalid(let why): fail(.invalidOutput(why))
     }
   }
 }
@@ -110,6 +111,7 @@ extension WorkResult.Failure {
   fileprivate func write(to step: inout GroupProgress) {
     switch self {
     case .error(let text): step.error = text
+    case .invalidOutput(let why): step.error = "invalid output: \(why)"
     case .retryAfter(let milliseconds, let text):
       (step.error, step.retryAfterMs) = (text, max(1, milliseconds))
     case .rejected(let text): (step.error, step.neverRetry) = (text, true)

@@ -35,6 +35,8 @@ package struct WorkResult: Sendable {
     case error(String)
     case retryAfter(milliseconds: UInt32, String)
     case rejected(String)
+    /// The worker has handled the record, but an output cannot be stored.
+    case invalidOutput(String)
   }
 
   package struct Output: Sendable {

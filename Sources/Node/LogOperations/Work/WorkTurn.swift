@@ -137,7 +137,9 @@ package struct WorkTurn {
       response.batch = try await search.run()
     } catch {
       // A repeated first request would count as the death of this member.
-      guard request.receipt == nil, error.report.kind == .unavailable else { throw error }
+      guard request.receipt == nil, [.unavailable, .aborted].contains(error.report.kind) else {
+        throw error
+      }
       response.notes.append(error.message)
     }
     response.receipt = response.batch?.receipt ?? search.emptyReceipt
