@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
 # Installs the system packages that are missing: `deps.sh run` for what building and running needs,
 # `deps.sh test` for what tests, checks and benchmarks need besides, `deps.sh go` for the Go example and its test, `deps.sh deploy` for the
-# tests of the folder deploy, `deps.sh kafka` and `deps.sh java` for those of Tests/Kafka, `bench-kafka` and `bench-counts` for those targets.
+# tests of the folder deploy, `deps.sh kafka` and `deps.sh java` for those of Tests/Kafka, `test-long`, `bench-kafka` and `bench-counts` for those targets.
 # Says nothing and changes nothing when all is there.
 set -euo pipefail
 
 scope=${1:-test}
-case $scope in run | test | go | deploy | kafka | java | bench-kafka | bench-counts) ;; *) echo "usage: $0 run|test|go|deploy|kafka|java|bench-kafka|bench-counts" >&2; exit 64 ;; esac
+case $scope in run | test | test-long | go | deploy | kafka | java | bench-kafka | bench-counts) ;; *) echo "usage: $0 run|test|test-long|go|deploy|kafka|java|bench-kafka|bench-counts" >&2; exit 64 ;; esac
 
 missing=()
 # need <package> <command...>: the package is missing when the command fails.
@@ -45,6 +45,8 @@ find_missing() {
     need protobuf-compiler has protoc
     need libprotobuf-dev well_known_protos
     need curl has curl
+    need jq has jq
+    need nodejs node -e fetch
     need kcat has kcat
     need shellcheck has shellcheck
     need chromium has chromium
@@ -55,6 +57,10 @@ find_missing() {
     need nghttp2-client has nghttp
     need python3 has python3
     need python3-venv python_makes_environments
+  fi
+  if [ "$scope" = test-long ]; then
+    need golang-go has go
+    need default-jdk-headless has javac
   fi
   if [ "$scope" = deploy ]; then
     need prometheus has promtool

@@ -1,0 +1,61 @@
+// Turns orders into invoices, each once: java Worker.java NAME URL...
+import java.net.URI;
+import java.net.http.*;
+import java.time.Duration;
+import java.util.*;
+import java.util.concurrent.*;
+import java.util.regex.*;
+
+class Worker {
+  static String bill(String text) {
+    Map<String, String> record = members(text), order = members(record.getOrDefault("value", ""));
+    if (!order.getOrDefault("quantity", "").matches("-?\\d.*"))
+      return "{\"id\": %s, \"reject\": \"the order has no quantity\"}".formatted(record.get("id"));
+    return "{\"id\": %s, \"outputs\": [{\"log\": \"invoices\", \"key\": %s, \"value\": {\"order\": %s, \"cents\": %s}}]}"
+        .formatted(record.get("id"), record.get("key"), order.get("id"), Math.round(250 * Double.parseDouble(order.get("quantity"))));
+  }
+
+  public static void main(String[] arguments) throws Exception {
+    var client = HttpClient.newBuilder().version(HttpClient.Version.HTTP_1_1).build();
+    var request = HttpRequest.newBuilder().timeout(Duration.ofSeconds(6)).header("content-type", "application/json");
+    String user = System.getenv("DISTLOG_USER"), login = user + ":" + System.getenv("DISTLOG_PASSWORD"), receipt = "null", results = "[]";
+    if (user != null) request.header("authorization", "Basic " + Base64.getEncoder().encodeToString(login.getBytes("UTF-8")));
+    for (int server = 1; ; ) {
+      String body = "{\"worker\": \"%s\", \"logs\": [\"orders\"], \"wait\": 3, \"receipt\": %s, \"results\": %s}"
+          .formatted(arguments[0], receipt, results);
+      request.uri(URI.create(arguments[server] + "/v1/groups/billing/work")).POST(HttpRequest.BodyPublishers.ofString(body));
+      try {
+        var response = client.sendAsync(request.build(), HttpResponse.BodyHandlers.ofString()).get(6, TimeUnit.SECONDS);
+        if (response.statusCode() >= 500 || response.statusCode() == 429) throw new ExecutionException(response.body(), null);
+        if (response.statusCode() != 200) throw new IllegalStateException(response.body());
+        Map<String, String> batch = members(response.body());
+        parts(batch.get("notes")).forEach(System.err::println);
+        receipt = batch.get("receipt");
+        results = parts(batch.get("records")).stream().map(Worker::bill).toList().toString();
+      } catch (ExecutionException | TimeoutException error) { // A repeat commits nothing twice, so it goes to the next server.
+        System.err.println(arguments[server] + ": " + error);
+        server = server % (arguments.length - 1) + 1;
+        Thread.sleep(200);
+      }
+    }
+  }
+
+  // The rest stands in for a JSON library, which the JDK lacks. Values remain JSON text.
+  static Map<String, String> members(String json) {
+    var found = new HashMap<String, String>();
+    for (var part = parts(json).iterator(); json.startsWith("{") && part.hasNext(); ) found.put(part.next().replace("\"", ""), part.next());
+    return found;
+  }
+
+  // The elements of an array, or the names and values of an object.
+  static List<String> parts(String json) {
+    var found = new ArrayList<String>();
+    Matcher token = Pattern.compile("([\\[{])|([]}])|\"(?:[^\"\\\\]|\\\\.)*+\"|[\\w.+-]+").matcher(json);
+    for (int depth = 0, start = 0; token.find(); ) {
+      if (depth == 1) start = token.start();
+      depth += token.group(1) != null ? 1 : token.group(2) != null ? -1 : 0;
+      if (depth == 1 && start > 0) found.add(json.substring(start, token.end()));
+    }
+    return found;
+  }
+}
