@@ -17,7 +17,7 @@ OPTIMIZED := DISTLOG_BIN_DIR="$(CURDIR)/.build/release"
 # AREA and ONLY select tests.
 RUN_TESTS = $(PYTHON) Tests/Python/run.py $(if $(AREA),--area '$(AREA)') $(if $(ONLY),'$(ONLY)')
 
-.PHONY: help deps deps-run deps-test deps-bucket test-bucket build release run up down test test-release test-long test-go test-kafka test-kafka-java check fix ci simulator simulations test-sim release-check certs protos docs bench bench-cold bench-bucket bench-kafka bench-zones bench-passwords bench-stalls bench-counts bench-logs old dist install \
+.PHONY: help deps deps-run deps-test deps-bucket test-bucket build release run up down test test-release test-long test-go test-kafka test-kafka-java check fix ci simulator simulations test-sim release-check certs protos docs bench bench-cold bench-bucket bench-kafka bench-zones bench-passwords bench-workers bench-stalls bench-counts bench-logs old dist install \
 	uninstall test-dist test-deploy soak chaos test-upgrade fuzz sim test-tsan test-asan clean
 
 # Where the simulator is built.
@@ -86,6 +86,7 @@ test-release: deps-test release certs ## each script once, with the optimized pr
 	@$(OPTIMIZED) $(RUN_TESTS) $(if $(ONLY),,'\.py')
 
 test-long: deps-test release certs ## endurance runs, further variants of scripts, and long lists of seeds; also with AREA or ONLY
+	@$(if $(filter-out groups,$(AREA)),,scripts/deps.sh test-long)
 	@$(OPTIMIZED) $(RUN_TESTS) --tier long
 	@$(if $(AREA)$(ONLY),,$(MAKE) simulator && scripts/test/simulations.sh $(SIM_BUILD)/release long)
 
@@ -182,6 +183,10 @@ bench-zones: deps-test release ## measure with slow disks and long round trips; 
 
 bench-passwords: deps-test release ## measure clients with a password, also under a flood of wrong ones; OPTIONS=--help
 	@$(OPTIMIZED) $(PYTHON) -B scripts/bench/password_rows.py $(OPTIONS)
+
+bench-workers: deps-test release ## measure workers over HTTP beside JetStream, whose installation needs root
+	scripts/build/release.sh distlog-bench
+	@scripts/bench/http-workers.sh
 
 bench-stalls: deps-test release certs ## hold stalls, latencies and CPU costs to their targets; ONLY=<pattern> of scripts; needs an idle machine
 	$(OPTIMIZED) $(RUN_TESTS) --tier bench

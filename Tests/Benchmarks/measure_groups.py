@@ -35,7 +35,7 @@ def note(title, figure, target, is_reached, ahead=None):
     lines.append([title, figure, target, is_reached, ahead or {}])
     verdict = {True: "reached", False: "missed", None: "not compared"}[is_reached]
     factors = "".join(f", {factor:.1f} x {system}" for system, factor in (ahead or {}).items())
-    print(f"  {title}: {figure}{factors} (target {target}: {verdict})", file=sys.stderr, flush=True)
+    print(f"  {title}: {figure}{factors}" + (f" (target {target}: {verdict})" if target else ""), file=sys.stderr, flush=True)
 
 
 def note_ratio(title, ratios, most):
@@ -73,13 +73,13 @@ def handle(cluster, group, log, members, records, *words, meanwhile=lambda: None
     return records / float(seconds)
 
 
-def fill(client, log, batches, pause=0):
+def fill(client, log, batches, pause=0, records=BATCH):
     def requests():
         begun = time.monotonic()
         for number in range(batches):
             time.sleep(max(0, begun + number * pause - time.monotonic()))
             yield request
-    request = pb.ProduceRequest(log=log, records=BATCH)
+    request = pb.ProduceRequest(log=log, records=records)
     return list(client.log.ProduceStream(requests(), timeout=120))[-1].last_offset + 1
 
 
@@ -98,8 +98,8 @@ def await_members(groups, name, count):
     checks.within(20, is_balanced, f"{count} members have their slots")
 
 
-def jetstream_rate():
-    paths = options.peers.glob("peer-*.csv") if options.peers else ()
+def jetstream_rate(peers):
+    paths = peers.glob("peer-*.csv") if peers else ()
     rows = (line.split(",") for path in paths for line in path.read_text().splitlines())
     return next((float(row[4]) for row in rows if row[:4] == ["nats", "R3 sync-always consume pull ack b1000", "128", "8"]), None)
 
@@ -117,7 +117,7 @@ def backlog(workspace):
         checks.true(describe(groups, name).lag < len(BATCH), "the progress is committed")
         return rate, used
 
-    rate, theirs = statistics.median(run(f"read-{number}", 8)[0] for number in ROUNDS), jetstream_rate()
+    rate, theirs = statistics.median(run(f"read-{number}", 8)[0] for number in ROUNDS), jetstream_rate(options.peers)
     note("a group of 8 reads and commits", f"{rate:,.0f}/s", "5 x JetStream", rate >= 5 * theirs if theirs else None,
          theirs and {"JetStream": rate / theirs})
     note_ratio("servers' CPU for 16 members, to one: a backlog",

@@ -6,7 +6,7 @@
 #
 #   DISTLOG_BENCH_SECONDS   how long to measure each row (default 4; with PEERS 1.5)
 #   DISTLOG_BENCH_PARTS     runs only these parts, and keeps the results of the others: pair-1, pair-2 and so on, peer-NAME,
-#                           groups, followers, kafka, memory, failover, readers, large-log, references, curves; or only: report
+#                           groups, http-workers, followers, kafka, memory, failover, readers, large-log, references, curves; or only: report
 #   DISTLOG_BENCH_OLD       a folder with distlogd of 1.1.0, to which the targets refer (default: scripts/build/old.sh builds it)
 #   DISTLOG_BENCH_FOLDER    where the data goes, on the disk to measure (default: bench/data)
 #   DISTLOG_BIN_DIR         where the programs are (default: the release build)
@@ -123,6 +123,7 @@ run_part() { # <part>; in a subshell, with servers and a folder of its own
     ;;
   peer-*) peer "${1#peer-}" ;;
   groups) lines groups groups --peers "$out" ;;
+  http-workers) lines "$1" http_workers --peers "$out" ;;
   followers | kafka) lines "$1" "$1" ;;
   memory) lines "$1" targets --old "$old" memory_and_disk ;;
   failover) lines "$1" targets --old "$old" failover ;;
@@ -138,7 +139,7 @@ read -ra parts <<<"${DISTLOG_BENCH_PARTS:-}"
 if [ ${#parts[@]} = 0 ]; then
   rm -f "$out"/*.{json,csv,md,svg,log}
   # The pairs and the other systems take turns, so that a machine that gets slower or faster affects all.
-  parts=(pair-1 "${peers[@]:0:2}" groups pair-2 "${peers[@]:2}" pair-3 followers kafka memory failover readers curves references large-log)
+  parts=(pair-1 "${peers[@]:0:2}" groups http-workers pair-2 "${peers[@]:2}" pair-3 followers kafka memory failover readers curves references large-log)
 fi
 failed=()
 for part in "${parts[@]}"; do

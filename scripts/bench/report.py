@@ -52,7 +52,7 @@ FIGURES = {RATE: ("{:,.0f}/s", "rate"), "p50": ("{:,.0f} µs", "p50"), CPU: ("{:
 # As in `distlog-bench compare`.
 ACCEPTED_LOSS = 0.03
 # The parts of bench.sh that write lines of the table.
-PARTS = "followers", "memory", "failover", "readers", "large-log", "groups", "kafka"
+PARTS = "followers", "memory", "failover", "readers", "large-log", "groups", "http-workers", "kafka"
 
 Line = collections.namedtuple("Line", "title figure target is_reached ahead to_old", defaults=({}, ""))
 
