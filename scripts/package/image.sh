@@ -10,8 +10,9 @@ programs=$1 root=$2
 mkdir "$root" "$root/etc"
 install -D -m 755 -t "$root/usr/bin" "$programs/distlogd" "$programs/distlog-client"
 install -D -m 644 "$(dirname "$0")/../../LICENSE" "$root/usr/share/doc/distlog/copyright"
-for library in $(ldd "$root"/usr/bin/* | grep -oP '/\S+(?= \(0x)' | sort -u); do
-  install -D -m 755 "$library" "$root$library"
+# The server contains the static library of RE2.
+for library in $(ldd "$root"/usr/bin/* | grep -oP '/\S+(?= \(0x)' | sort -u) /libre2.a; do
+  [[ $library == *.a ]] || install -D -m 755 "$library" "$root$library"
   # Its licence, and its version where vulnerability scanners look for it.
   package=$(dpkg-query --search "*$library" 2>/dev/null | grep -v '^diversion' | cut -d: -f1 | sed -n 1p) || continue
   [ ! -e "/usr/share/doc/$package/copyright" ] ||

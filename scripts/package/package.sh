@@ -36,5 +36,7 @@ documents=share/doc/distlog
 for file in LICENSE README.md CHANGELOG.md SECURITY.md; do put 644 "$file" "$documents/$file"; done
 for file in docs/*.md docs/internals/*.md docs/*.svg; do put 644 "$file" "$documents/$file"; done
 for file in log health status reflection; do put 644 "Protos/$file.proto" "$documents/Protos/$file.proto"; done
+# The server contains RE2 (see Package.swift), whose licence asks for this notice.
+[ ! -e /usr/share/doc/libre2-dev/copyright ] || put 644 /usr/share/doc/libre2-dev/copyright "$documents/copyright.re2"
 put 644 certs/policy.csv "$documents/policy.csv"
 find deploy -type f ! -path 'deploy/debian/p*' | while read -r file; do put 644 "$file" "$documents/$file"; done
