@@ -57,6 +57,8 @@ let io: [Target] = [
     "IO", "Passwords",
     uses: "GRPCWire", "ClusterProtocol", "COpenSSL"),
   layer("IO", "HTTP2", uses: "CNghttp2"),
+  .target(name: "CRE2", path: "Sources/IO/CRE2", linkerSettings: [.linkedLibrary(re2Library())]),
+  layer("IO", "Expressions", uses: "CRE2"),
   layer("IO", "Gzip", uses: "CZlib"),
   layer("IO", "Compression", uses: "CZlib", "CSnappy", "CLz4", "CZstd", "Gzip"),
   layer("IO", "KafkaRecords", uses: "KafkaWire", "CZstd", "CommitLog", "Compression"),
@@ -91,7 +93,7 @@ let node: [Target] = [
     uses: "Protobuf", "GRPCWire", "Raft", "ClusterProtocol", "CommitLog", "LogState"),
   layer(
     "Node", "Coordinators",
-    uses: "Protobuf", "Raft", "ClusterProtocol", "CommitLog", "LogState", "LogGroup"),
+    uses: "Protobuf", "KafkaWire", "Raft", "ClusterProtocol", "CommitLog", "LogState", "LogGroup"),
   layer(
     "Node", "Bucket",
     uses: "Raft", "ClusterProtocol", "CommitLog", "LogState", "LogGroup"),
@@ -148,9 +150,9 @@ let node: [Target] = [
   layer(
     "Node", "KafkaFrontend",
     uses: "Protobuf", "GRPCWire", "AccessControl", "Metrics", "KafkaWire", "Raft",
-    "ClusterProtocol", "LogAPI", "CommitLog", "TLS", "Passwords", "Compression", "KafkaRecords",
-    "Serving", "RPC", "LogState", "LogGroup", "Coordinators", "GroupAccess", "LogOperations",
-    "AccessGate", "Users",
+    "ClusterProtocol", "LogAPI", "CommitLog", "TLS", "Passwords", "Expressions", "Compression",
+    "KafkaRecords", "Serving", "RPC", "LogState", "LogGroup", "Coordinators", "GroupAccess",
+    "LogOperations", "AccessGate", "Users",
     products: nio + logging),
   layer(
     "Node", "Ports",
@@ -180,8 +182,8 @@ let simulation: [Target] = [
   layer("Simulation", "SimulatedDisk", uses: "CommitLog"),
   layer(
     "Simulation", "Simulator",
-    uses: "Protobuf", "GRPCWire", "Raft", "ClusterProtocol", "CommitLog", "LogState", "LogGroup",
-    "Coordinators", "Bucket", "SimulatedDisk"),
+    uses: "Protobuf", "GRPCWire", "KafkaWire", "Raft", "ClusterProtocol", "CommitLog", "LogState",
+    "LogGroup", "Coordinators", "Bucket", "SimulatedDisk"),
 ]
 
 let programs: [Target] = [
@@ -224,6 +226,7 @@ let tests: [Target] = [
     uses: "Protobuf", "GRPCWire", "Raft", "ClusterProtocol", "LogAPI", "CLogProto"),
   test("CommitLogTests", uses: "CommitLog", "SimulatedDisk"),
   test("AccessControlTests", uses: "AccessControl"),
+  test("ExpressionsTests", uses: "Expressions"),
   test("JSONTests", uses: "JSON"),
   test(
     "ProtobufJSONTests",
@@ -237,8 +240,9 @@ let tests: [Target] = [
     uses: "Protobuf", "Raft", "ClusterProtocol", "CommitLog", "LogState"),
   test(
     "LogGroupTests",
-    uses: "Protobuf", "GRPCWire", "Raft", "ClusterProtocol", "CommitLog", "KafkaRecords",
-    "LogState", "LogGroup", "Coordinators", "SimulatedDisk", "TestSupport"),
+    uses: "Protobuf", "GRPCWire", "KafkaWire", "Raft", "ClusterProtocol", "CommitLog",
+    "KafkaRecords", "LogState", "LogGroup", "Coordinators", "SimulatedDisk", "Simulator",
+    "TestSupport"),
   test(
     "GroupRunnerTests",
     uses: "Protobuf", "GRPCWire", "Raft", "ClusterProtocol", "LogAPI", "CommitLog", "TLS",
@@ -318,7 +322,7 @@ let package = Package(
 requireTopDown(package.targets)
 require("Raft", reachesNoneOf: ["Protobuf", "GRPCWire"], in: package.targets)
 for name in ["CommitLog", "DistlogClient"] {
-  require(name, reachesNoneOf: ["CSnappy", "CLz4", "CZstd", "CCurl"], in: package.targets)
+  require(name, reachesNoneOf: ["CSnappy", "CLz4", "CZstd", "CCurl", "CRE2"], in: package.targets)
 }
 for name in ["LogGroup", "LogOperations"] {
   require(
@@ -368,6 +372,14 @@ func system(_ folder: String, _ name: String, pkgConfig: String, apt: String) ->
 func cSources(_ folder: String, _ name: String, uses: String...) -> Target {
   .target(
     name: name, dependencies: uses.map { .byName(name: $0) }, path: "Sources/\(folder)/\(name)")
+}
+
+/// RE2's shared library has another name in each release of a distribution, so the server gets a copy of the static one.
+/// That works for the versions without Abseil, as in Debian 12.
+func re2Library() -> String {
+  let header: String? = try? String(contentsOfFile: "/usr/include/re2/re2.h", encoding: .utf8)
+  let isDebian: Bool = FileManager.default.fileExists(atPath: "/etc/debian_version")
+  return isDebian && header?.contains("absl/") == false ? ":libre2.a" : "re2"
 }
 
 /// What `make protos` generates for libprotobuf-c, which tests compare the codec with.

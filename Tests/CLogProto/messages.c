@@ -183,6 +183,7 @@ static const ProtobufCMessageDescriptor *const messages[] = {
     &raft__v1__kafka_group_change__descriptor,
     &raft__v1__kafka_subscription__descriptor,
     &raft__v1__kafka_member_state__descriptor,
+    &raft__v1__kafka_consumer_state__descriptor,
     &raft__v1__kafka_member_protocol__descriptor,
     &raft__v1__cursor_state__descriptor,
     &raft__v1__producer_state__descriptor,

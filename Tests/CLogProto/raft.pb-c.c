@@ -2314,6 +2314,51 @@ void   raft__v1__kafka_member_state__free_unpacked
   assert(message->base.descriptor == &raft__v1__kafka_member_state__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raft__v1__kafka_consumer_state__init
+                     (Raft__V1__KafkaConsumerState         *message)
+{
+  static const Raft__V1__KafkaConsumerState init_value = RAFT__V1__KAFKA_CONSUMER_STATE__INIT;
+  *message = init_value;
+}
+size_t raft__v1__kafka_consumer_state__get_packed_size
+                     (const Raft__V1__KafkaConsumerState *message)
+{
+  assert(message->base.descriptor == &raft__v1__kafka_consumer_state__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raft__v1__kafka_consumer_state__pack
+                     (const Raft__V1__KafkaConsumerState *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raft__v1__kafka_consumer_state__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raft__v1__kafka_consumer_state__pack_to_buffer
+                     (const Raft__V1__KafkaConsumerState *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raft__v1__kafka_consumer_state__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raft__V1__KafkaConsumerState *
+       raft__v1__kafka_consumer_state__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raft__V1__KafkaConsumerState *)
+     protobuf_c_message_unpack (&raft__v1__kafka_consumer_state__descriptor,
+                                allocator, len, data);
+}
+void   raft__v1__kafka_consumer_state__free_unpacked
+                     (Raft__V1__KafkaConsumerState *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raft__v1__kafka_consumer_state__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raft__v1__kafka_member_protocol__init
                      (Raft__V1__KafkaMemberProtocol         *message)
 {
@@ -8371,7 +8416,7 @@ const ProtobufCMessageDescriptor raft__v1__open_records_state__descriptor =
   (ProtobufCMessageInit) raft__v1__open_records_state__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raft__v1__kafka_group_change__field_descriptors[13] =
+static const ProtobufCFieldDescriptor raft__v1__kafka_group_change__field_descriptors[14] =
 {
   {
     "name",
@@ -8529,6 +8574,18 @@ static const ProtobufCFieldDescriptor raft__v1__kafka_group_change__field_descri
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "server_assigns",
+    14,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__KafkaGroupChange, server_assigns),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raft__v1__kafka_group_change__field_indices_by_name[] = {
   2,   /* field[2] = creator */
@@ -8542,13 +8599,14 @@ static const unsigned raft__v1__kafka_group_change__field_indices_by_name[] = {
   3,   /* field[3] = phase */
   6,   /* field[6] = protocol_name */
   5,   /* field[5] = protocol_type */
+  13,   /* field[13] = server_assigns */
   11,   /* field[11] = subscriptions */
   12,   /* field[12] = unsubscribed */
 };
 static const ProtobufCIntRange raft__v1__kafka_group_change__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 13 }
+  { 0, 14 }
 };
 const ProtobufCMessageDescriptor raft__v1__kafka_group_change__descriptor =
 {
@@ -8558,7 +8616,7 @@ const ProtobufCMessageDescriptor raft__v1__kafka_group_change__descriptor =
   "Raft__V1__KafkaGroupChange",
   "raft.v1",
   sizeof(Raft__V1__KafkaGroupChange),
-  13,
+  14,
   raft__v1__kafka_group_change__field_descriptors,
   raft__v1__kafka_group_change__field_indices_by_name,
   1,  raft__v1__kafka_group_change__number_ranges,
@@ -8642,7 +8700,7 @@ const ProtobufCMessageDescriptor raft__v1__kafka_subscription__descriptor =
   (ProtobufCMessageInit) raft__v1__kafka_subscription__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raft__v1__kafka_member_state__field_descriptors[9] =
+static const ProtobufCFieldDescriptor raft__v1__kafka_member_state__field_descriptors[10] =
 {
   {
     "id",
@@ -8752,10 +8810,23 @@ static const ProtobufCFieldDescriptor raft__v1__kafka_member_state__field_descri
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "consumer",
+    10,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__KafkaMemberState, consumer),
+    &raft__v1__kafka_consumer_state__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raft__v1__kafka_member_state__field_indices_by_name[] = {
   8,   /* field[8] = assignment */
   3,   /* field[3] = client */
+  9,   /* field[9] = consumer */
   4,   /* field[4] = host */
   0,   /* field[0] = id */
   1,   /* field[1] = instance */
@@ -8767,7 +8838,7 @@ static const unsigned raft__v1__kafka_member_state__field_indices_by_name[] = {
 static const ProtobufCIntRange raft__v1__kafka_member_state__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 9 }
+  { 0, 10 }
 };
 const ProtobufCMessageDescriptor raft__v1__kafka_member_state__descriptor =
 {
@@ -8777,11 +8848,218 @@ const ProtobufCMessageDescriptor raft__v1__kafka_member_state__descriptor =
   "Raft__V1__KafkaMemberState",
   "raft.v1",
   sizeof(Raft__V1__KafkaMemberState),
-  9,
+  10,
   raft__v1__kafka_member_state__field_descriptors,
   raft__v1__kafka_member_state__field_indices_by_name,
   1,  raft__v1__kafka_member_state__number_ranges,
   (ProtobufCMessageInit) raft__v1__kafka_member_state__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raft__v1__kafka_consumer_state__field_descriptors[14] =
+{
+  {
+    "epoch",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__KafkaConsumerState, epoch),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "previous_epoch",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__KafkaConsumerState, previous_epoch),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "commit_epoch",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__KafkaConsumerState, commit_epoch),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "topics",
+    4,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_STRING,
+    offsetof(Raft__V1__KafkaConsumerState, n_topics),
+    offsetof(Raft__V1__KafkaConsumerState, topics),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "pattern",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__KafkaConsumerState, pattern),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "matched",
+    6,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_STRING,
+    offsetof(Raft__V1__KafkaConsumerState, n_matched),
+    offsetof(Raft__V1__KafkaConsumerState, matched),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "assignor",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__KafkaConsumerState, assignor),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "rack",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__KafkaConsumerState, rack),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "target",
+    9,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_UINT64,
+    offsetof(Raft__V1__KafkaConsumerState, n_target),
+    offsetof(Raft__V1__KafkaConsumerState, target),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "assigned",
+    10,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_UINT64,
+    offsetof(Raft__V1__KafkaConsumerState, n_assigned),
+    offsetof(Raft__V1__KafkaConsumerState, assigned),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "unconfirmed",
+    11,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_UINT64,
+    offsetof(Raft__V1__KafkaConsumerState, n_unconfirmed),
+    offsetof(Raft__V1__KafkaConsumerState, unconfirmed),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "revoking",
+    12,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_UINT64,
+    offsetof(Raft__V1__KafkaConsumerState, n_revoking),
+    offsetof(Raft__V1__KafkaConsumerState, revoking),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "is_away",
+    13,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__KafkaConsumerState, is_away),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "must_rejoin",
+    14,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__KafkaConsumerState, must_rejoin),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raft__v1__kafka_consumer_state__field_indices_by_name[] = {
+  9,   /* field[9] = assigned */
+  6,   /* field[6] = assignor */
+  2,   /* field[2] = commit_epoch */
+  0,   /* field[0] = epoch */
+  12,   /* field[12] = is_away */
+  5,   /* field[5] = matched */
+  13,   /* field[13] = must_rejoin */
+  4,   /* field[4] = pattern */
+  1,   /* field[1] = previous_epoch */
+  7,   /* field[7] = rack */
+  11,   /* field[11] = revoking */
+  8,   /* field[8] = target */
+  3,   /* field[3] = topics */
+  10,   /* field[10] = unconfirmed */
+};
+static const ProtobufCIntRange raft__v1__kafka_consumer_state__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 14 }
+};
+const ProtobufCMessageDescriptor raft__v1__kafka_consumer_state__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raft.v1.KafkaConsumerState",
+  "KafkaConsumerState",
+  "Raft__V1__KafkaConsumerState",
+  "raft.v1",
+  sizeof(Raft__V1__KafkaConsumerState),
+  14,
+  raft__v1__kafka_consumer_state__field_descriptors,
+  raft__v1__kafka_consumer_state__field_indices_by_name,
+  1,  raft__v1__kafka_consumer_state__number_ranges,
+  (ProtobufCMessageInit) raft__v1__kafka_consumer_state__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raft__v1__kafka_member_protocol__field_descriptors[2] =

@@ -9,6 +9,7 @@ package enum KafkaRequestFuzz {
     KafkaOffsetFetchRequest.self, KafkaOffsetDeleteRequest.self, KafkaFindCoordinatorRequest.self,
     KafkaJoinGroupRequest.self, KafkaHeartbeatRequest.self, KafkaLeaveGroupRequest.self,
     KafkaSyncGroupRequest.self, KafkaDescribeGroupsRequest.self, KafkaListGroupsRequest.self,
+    KafkaConsumerGroupHeartbeatRequest.self, KafkaConsumerGroupDescribeRequest.self,
     KafkaDeleteGroupsRequest.self, KafkaCreateTopicsRequest.self, KafkaDeleteTopicsRequest.self,
     KafkaDeleteRecordsRequest.self, KafkaDescribeConfigsRequest.self, KafkaAlterConfigsRequest.self,
     KafkaCreatePartitionsRequest.self, KafkaIncrementalAlterConfigsRequest.self,
@@ -55,7 +56,11 @@ package enum KafkaRequestFuzz {
   static func run(_ input: FuzzInput) throws(FuzzFinding) {
     let bytes = Array(input.rest)
     _ = try? ConsumerSubscription(bytes)
-    _ = try? ConsumerAssignment(bytes)
+    _ = try? ConsumerSubscription.owned(in: bytes)
+    if let again = try? ConsumerAssignment(bytes).bytes {
+      try require(
+        (try? ConsumerAssignment(again).bytes) == again, "an assignment changes when it is encoded")
+    }
     var reader = KafkaReader(bytes)
     guard let first = encoded(try? decode(&reader)) else { return }
     let used = bytes.dropLast(reader.remaining)

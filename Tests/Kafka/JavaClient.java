@@ -36,7 +36,9 @@ public class JavaClient {
       for (var value : sent) answers.add(producer.send(new ProducerRecord<>(topic, value, value)));
       for (var answer : answers) answer.get();
     }
-    var member = settings(Map.of("group.id", topic, "auto.offset.reset", "earliest"));
+    // The group changes its protocol back and forth, and keeps its offsets.
+    String protocol = Set.of("gzip", "lz4").contains(codec) ? "consumer" : "classic";
+    var member = settings(Map.of("group.id", topic, "group.protocol", protocol, "auto.offset.reset", "earliest"));
     try (var consumer = new KafkaConsumer<>(member, new StringDeserializer(), new StringDeserializer())) {
       consumer.subscribe(List.of(topic));
       while (read.size() < sent.size()) consumer.poll(Duration.ofMillis(100)).forEach(record -> read.add(record.value()));

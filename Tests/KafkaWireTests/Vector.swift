@@ -1,7 +1,7 @@
 import Foundation
 import Testing
 
-/// A line of vectors.txt: bytes that kafka-python has encoded.
+/// A line of vectors.txt or java-vectors.txt: bytes that another implementation has encoded.
 struct Vector {
   let name: String
   let version: Int16
@@ -11,10 +11,10 @@ struct Vector {
   var label: Comment { "\(name) \(version)" }
 
   static func all(_ kind: String) throws -> [Vector] {
-    let file = URL(filePath: #filePath).deletingLastPathComponent().appending(path: "vectors.txt")
-    let lines = try String(contentsOf: file, encoding: .utf8).split(separator: "\n").filter {
-      $0.hasPrefix(kind)
-    }
+    let folder = URL(filePath: #filePath).deletingLastPathComponent()
+    let lines = try ["vectors.txt", "java-vectors.txt"].flatMap {
+      try String(contentsOf: folder.appending(path: $0), encoding: .utf8).split(separator: "\n")
+    }.filter { $0.hasPrefix(kind) }
     try #require(!lines.isEmpty)
     return try lines.map { line in
       let words = line.split(separator: " ").map(String.init)

@@ -21,7 +21,7 @@ NEWEST = {
     "InitProducerId": 5, "JoinGroup": 9, "LeaveGroup": 5, "ListGroups": 5, "ListOffsets": 11, "Metadata": 12,
     "OffsetCommit": 9, "OffsetDelete": 0, "OffsetFetch": 9, "OffsetForLeaderEpoch": 4, "Produce": 11, "SaslAuthenticate": 2,
     "SaslHandshake": 1, "SyncGroup": 5, "AddOffsetsToTxn": 4, "AddPartitionsToTxn": 3, "DescribeProducers": 0,
-    "DescribeTransactions": 0, "EndTxn": 4, "ListTransactions": 1, "TxnOffsetCommit": 4, "WriteTxnMarkers": 1,
+    "DescribeTransactions": 0, "EndTxn": 4, "ListTransactions": 2, "TxnOffsetCommit": 4, "WriteTxnMarkers": 1,
     "CreateAcls": 3, "DeleteAcls": 3, "DescribeUserScramCredentials": 0, "AlterUserScramCredentials": 0,
     "DescribeQuorum": 2, "ListConfigResources": 1}
 # The default: the last one that names topics by name, and asks about one group. Upgrade tests also ask 1.2 for offsets.

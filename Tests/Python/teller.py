@@ -1,6 +1,6 @@
 """A worker of kafka_bank.py: books each transfer as a debit and a credit, in one transaction.
 
-    teller.py SETTINGS NAME FOLDER
+    teller.py SETTINGS NAME FOLDER PROTOCOL
 
 It appends the fate of each attempt to FOLDER/journal. If FOLDER has a file named after one of STEPS, the first teller at that
 step removes the file and freezes. While FOLDER has the file HASTE, it sends its offsets without waiting for its records.
@@ -38,13 +38,15 @@ def retry(call, *arguments):
 
 
 class Teller:
-    def __init__(self, settings, name, folder):
+    def __init__(self, settings, name, folder, protocol):
         self.folder, self.chance = folder, random.Random(name)
         self.journal = (folder / "journal").open("ab", buffering=0)
         self.producer = Producer(settings | {"transactional.id": name, "transaction.timeout.ms": TIMEOUT * 1000})
-        self.consumer = Consumer(settings | {
-            "group.id": "tellers", "group.instance.id": name, "enable.auto.commit": False, "auto.offset.reset": "earliest",
-            "session.timeout.ms": TIMEOUT * 1000, "heartbeat.interval.ms": 300, "fetch.wait.max.ms": 100,
+        # With the other protocol, the server sets the times, and a static member cannot replace a frozen one.
+        classic = {"group.instance.id": name, "session.timeout.ms": TIMEOUT * 1000, "heartbeat.interval.ms": 300}
+        self.consumer = Consumer(settings | (classic if protocol == "classic" else {}) | {
+            "group.id": "tellers", "group.protocol": protocol, "enable.auto.commit": False, "auto.offset.reset": "earliest",
+            "fetch.wait.max.ms": 100,
             "max.poll.interval.ms": 86_400_000})  # or the others would take over from a teller that hangs
 
     def run(self):
@@ -107,7 +109,7 @@ class Teller:
 if __name__ == "__main__":
     faulthandler.register(signal.SIGUSR1)
     try:
-        Teller(json.loads(sys.argv[1]), sys.argv[2], pathlib.Path(sys.argv[3])).run()
+        Teller(json.loads(sys.argv[1]), sys.argv[2], pathlib.Path(sys.argv[3]), sys.argv[4]).run()
     except KafkaException as failure:
         error = failure.args[0]
         print(f"  {sys.argv[2]}: {error}", file=sys.stderr, flush=True)

@@ -107,6 +107,7 @@ import Testing
     (["listen.kafka": "0.0.0.0:9092", "advertise.kafka": "b.example:19092"], "b.example:19092"),
     (["listen.kafka": "0.0.0.0:9092"], "advertise.kafka ("),
     (["listen.kafka": "10.0.0.1:9092", "kafka.tls": "off"], "kafka.tls ("),
+    (["kafka.sessionTimeout": "2h"], "kafka.sessionTimeout ("),
     (["kafka.maxTransactionTimeout": "0s"], "kafka.maxTransactionTimeout ("),
   ])
   func `the Kafka port advertises a usable address, or is refused`(

@@ -76,9 +76,8 @@ package enum APIKey: Int16, CaseIterable, Sendable {
   /// Whether ApiVersions lists it. Clients that do not find one of the others use an older request, or do without.
   package var isAdvertised: Bool {
     switch self {
-    case .consumerGroupHeartbeat, .consumerGroupDescribe,
-      .getTelemetrySubscriptions,
-      .pushTelemetry, .describeTopicPartitions, .addRaftVoter, .removeRaftVoter:
+    case .getTelemetrySubscriptions, .pushTelemetry, .describeTopicPartitions, .addRaftVoter,
+      .removeRaftVoter:
       false
     default: true
     }
@@ -143,9 +142,9 @@ package enum APIKey: Int16, CaseIterable, Sendable {
     case .describeProducers: ("DescribeProducers", 0, 0)
     case .unregisterBroker: ("UnregisterBroker", 0, 0)
     case .describeTransactions: ("DescribeTransactions", 0, 0)
-    case .listTransactions: ("ListTransactions", 1, 0)
-    case .consumerGroupHeartbeat: ("ConsumerGroupHeartbeat", 0, 0)
-    case .consumerGroupDescribe: ("ConsumerGroupDescribe", 0, 0)
+    case .listTransactions: ("ListTransactions", 2, 0)
+    case .consumerGroupHeartbeat: ("ConsumerGroupHeartbeat", 1, 0)
+    case .consumerGroupDescribe: ("ConsumerGroupDescribe", 1, 0)
     case .getTelemetrySubscriptions: ("GetTelemetrySubscriptions", 0, 0)
     case .pushTelemetry: ("PushTelemetry", 0, 0)
     case .listConfigResources: ("ListConfigResources", 1, 0)

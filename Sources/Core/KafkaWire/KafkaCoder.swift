@@ -93,6 +93,14 @@ package struct KafkaCoder {
     do { bytes = try reader.nullableSlice() } catch { failure = error }
   }
 
+  /// A structure after a byte that says whether it is null.
+  package mutating func nullable<Value: KafkaStruct>(_ value: inout Value?) {
+    var mark: Int8 = value == nil ? -1 : 1
+    integer(&mark)
+    value = mark < 0 ? nil : value ?? Value()
+    value?.code(with: &self)
+  }
+
   // MARK: For values
 
   mutating func integer(_ value: inout some FixedWidthInteger & BitwiseCopyable) {

@@ -79,5 +79,10 @@ package enum KafkaErrorCode: Int16, Error, Sendable {
   case unknownTopicId = 100
   case transactionalIdNotFound = 105
   case fetchSessionTopicIdError = 106
+  case fencedMemberEpoch = 110
+  case unreleasedInstanceId = 111
+  case unsupportedAssignor = 112
+  case staleMemberEpoch = 113
   case mismatchedEndpointType = 114
+  case invalidRegularExpression = 128
 }

@@ -2,7 +2,7 @@
 package struct KafkaWriter: Sendable {
   /// From this size a field of bytes becomes a chunk of its own, and is not copied.
   private static let minSharedBytes = 4096
-  private static let prefixBytes = 4
+  static let prefixBytes = 4
   /// For a `KafkaCoder` that reads. It allocates nothing.
   static let unused: KafkaWriter = KafkaWriter(chunks: [])
 

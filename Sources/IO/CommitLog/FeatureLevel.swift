@@ -30,6 +30,8 @@ package enum FeatureLevel {
   package static let topics: UInt32 = 7
   /// The level from which groups of Kafka clients store their topics.
   package static let subscriptions: UInt32 = 7
+  /// The level from which the server can assign the partitions of a Kafka group, and such a group may have the empty id.
+  package static let serverAssignments: UInt32 = 8
   /// The level from which groups can pause, wait out an outage, and take their dead letters back.
   package static let redrive: UInt32 = 7
   /// The level from which the name of a log may have more than 128 characters, or begin with `__`.

@@ -40,6 +40,10 @@ final class KafkaLoop {
   var levelRefusal: String? { refusal(of: "the Kafka port", below: Member.brokerLevel) }
   /// The same for transactions.
   var transactionRefusal: String? { refusal(of: "a transaction", below: FeatureLevel.transactions) }
+  /// The same for groups whose partitions the server assigns.
+  var assignmentRefusal: String? {
+    refusal(of: "group.protocol=consumer", below: FeatureLevel.serverAssignments)
+  }
 
   private func refusal(of feature: String, below needed: UInt32) -> String? {
     let level: UInt32 = core.runner.logs.featureLevel

@@ -12,7 +12,7 @@ struct KafkaRoutes {
 
   /// The requests whose answers do not depend on the records that this server has. They need no `AnswerBarrier`.
   private static let skipAnswerBarrier: [APIKey] = [
-    .produce, .metadata, .heartbeat, .findCoordinator,
+    .produce, .metadata, .heartbeat, .consumerGroupHeartbeat, .findCoordinator,
   ]
 
   let loop: KafkaLoop

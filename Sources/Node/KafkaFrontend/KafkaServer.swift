@@ -28,6 +28,8 @@ package final class KafkaServer: Sendable {
     package var readsFromFollowers: Bool = false
     /// The longest timeout that a transactional producer may ask for.
     package var maxTransactionTimeout: TimeAmount = .hours(1)
+    /// The session of a member with `group.protocol=consumer`.
+    package var sessionMs: UInt32 = 45_000
     /// For how long a client may leave a response unread.
     package var responseStall = TimeAmount.minutes(10)
     /// These two are only reported to clients.

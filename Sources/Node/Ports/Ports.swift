@@ -103,6 +103,7 @@ package final class Ports: Sendable {
     port.defaultPartitions = Int32(settings.partitions)
     port.readsFromFollowers = settings.readFrom == .anyServer
     port.responseStall = TimeAmount(configuration.consumerStall)
+    port.sessionMs = UInt32(settings.sessionTimeout / .milliseconds(1))
     port.maxTransactionTimeout = TimeAmount(settings.maxTransactionTimeout)
     port.dataFolder = configuration.dataFolder
     port.offsetRetention = .nanoseconds(Int64(clamping: configuration.groupLimits.offsetRetention))

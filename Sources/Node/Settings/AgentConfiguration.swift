@@ -255,6 +255,8 @@ package struct AgentConfiguration: Sendable {
       "kafka.readFrom", KafkaSettings.ReadFrom.self)
     let partitions = try read.integer("kafka.partitions", 1...Int(LogName.maxPartitions))
     let timeout: Duration = try read.duration("kafka.maxTransactionTimeout", .seconds(1))
+    let session: Duration = try read.duration("kafka.sessionTimeout", .seconds(3))
+    try read.check("kafka.sessionTimeout", session <= .seconds(3_600), "must be at most 1h")
     let given =
       read.values["advertise.kafka"].text.isEmpty ? nil : try read.address("advertise.kafka")
     guard let address = try read.optionalAddress("listen.kafka") else { return nil }
@@ -267,7 +269,7 @@ package struct AgentConfiguration: Sendable {
     return KafkaSettings(
       listen: address, advertised: announced, usesTLS: usesTLS, clientAuth: clientAuth,
       connections: connections, partitions: partitions, readFrom: readFrom,
-      maxTransactionTimeout: timeout)
+      maxTransactionTimeout: timeout, sessionTimeout: session)
   }
 
   private mutating func setDeprecated(_ key: String, _ read: SettingReader)

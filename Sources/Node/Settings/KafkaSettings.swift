@@ -19,4 +19,6 @@ package struct KafkaSettings: Sendable {
   package var partitions: Int
   package var readFrom: ReadFrom
   package var maxTransactionTimeout: Duration
+  /// Of members with `group.protocol=consumer`.
+  package var sessionTimeout: Duration
 }

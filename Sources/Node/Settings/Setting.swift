@@ -65,6 +65,7 @@ extension Setting {
     kafka.partitions            | 1              | Partitions of a topic that a Kafka client creates without a count.
     kafka.readFrom              | leader         | The servers that serve Kafka's consumers: leader, or any that is up to date; set it on all servers.
     kafka.offsetRetention       | 7d             | How long the offsets of a Kafka group without members are kept; 0s = for ever.
+    kafka.sessionTimeout        | 45s            | How long a Kafka consumer with group.protocol=consumer keeps its partitions without a heartbeat.
     kafka.maxTransactionTimeout | 1h             | The longest transaction.timeout.ms that a Kafka producer may ask for; an open transaction delays readers for up to so long.
     auth.subject                | cn             | Certificate field that identifies a client: cn, san-dns, san-uri or dn.
     auth.jwt.jwks               |                | JSON file or https URL: the keys (JWK set) that verify access tokens (default: no tokens).

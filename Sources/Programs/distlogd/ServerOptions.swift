@@ -88,6 +88,8 @@ struct ServerOptions: ParsableCommand {
   var kafkaOffsetRetention: String?
   @Option(name: .long, help: help("kafka.maxTransactionTimeout"))
   var kafkaMaxTransactionTimeout: String?
+  @Option(name: .long, help: help("kafka.sessionTimeout"))
+  var kafkaSessionTimeout: String?
   @Option(name: .long, help: help("limits.kafkaConnections"))
   var limitsKafkaConnections: String?
   @Option(name: .long, help: help("limits.logsPerSubject"))
@@ -250,6 +252,7 @@ struct ServerOptions: ParsableCommand {
       "listen.kafka": listenKafka, "advertise.kafka": advertiseKafka, "kafka.tls": kafkaTls,
       "kafka.partitions": kafkaPartitions, "kafka.offsetRetention": kafkaOffsetRetention,
       "kafka.maxTransactionTimeout": kafkaMaxTransactionTimeout,
+      "kafka.sessionTimeout": kafkaSessionTimeout,
       "kafka.readFrom": kafkaReadFrom, "limits.kafkaConnections": limitsKafkaConnections,
       "rpc.clientAuth": rpcClientAuth, "http.clientAuth": httpClientAuth,
       "kafka.clientAuth": kafkaClientAuth, "external.cert": externalCert,

@@ -2673,7 +2673,7 @@ struct  Log__V1__KafkaGroupInfo
 {
   ProtobufCMessage base;
   /*
-   * Empty, PreparingRebalance, CompletingRebalance or Stable
+   * Empty, PreparingRebalance, CompletingRebalance, Assigning, Reconciling or Stable
    */
   char *state;
   /*

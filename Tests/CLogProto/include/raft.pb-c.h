@@ -68,6 +68,7 @@ typedef struct Raft__V1__OpenRecordsState Raft__V1__OpenRecordsState;
 typedef struct Raft__V1__KafkaGroupChange Raft__V1__KafkaGroupChange;
 typedef struct Raft__V1__KafkaSubscription Raft__V1__KafkaSubscription;
 typedef struct Raft__V1__KafkaMemberState Raft__V1__KafkaMemberState;
+typedef struct Raft__V1__KafkaConsumerState Raft__V1__KafkaConsumerState;
 typedef struct Raft__V1__KafkaMemberProtocol Raft__V1__KafkaMemberProtocol;
 typedef struct Raft__V1__CursorState Raft__V1__CursorState;
 typedef struct Raft__V1__ProducerState Raft__V1__ProducerState;
@@ -1716,7 +1717,7 @@ struct  Raft__V1__KafkaGroupChange
    */
   char *creator;
   /*
-   * 0 empty, 1 joining, 2 syncing, 3 stable
+   * 0 empty, 1 joining, 2 syncing, 3 stable; with server_assigns: 4 assigning, 5 reconciling
    */
   uint32_t phase;
   uint32_t generation;
@@ -1750,10 +1751,14 @@ struct  Raft__V1__KafkaGroupChange
    */
   size_t n_unsubscribed;
   char **unsubscribed;
+  /*
+   * replaces the group's; needs feature level 8
+   */
+  protobuf_c_boolean server_assigns;
 };
 #define RAFT__V1__KAFKA_GROUP_CHANGE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__kafka_group_change__descriptor) \
-    , (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0,NULL, 0,NULL, 0,NULL, 0,NULL }
+    , (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0 }
 
 
 /*
@@ -1804,10 +1809,86 @@ struct  Raft__V1__KafkaMemberState
   size_t n_protocols;
   Raft__V1__KafkaMemberProtocol **protocols;
   ProtobufCBinaryData assignment;
+  /*
+   * needs feature level 8
+   */
+  Raft__V1__KafkaConsumerState *consumer;
 };
 #define RAFT__V1__KAFKA_MEMBER_STATE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__kafka_member_state__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0,NULL, {0,NULL} }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0,NULL, {0,NULL}, NULL }
+
+
+/*
+ * A member's subscription and partitions in a group whose partitions the server assigns (KIP-848).
+ * Partitions are the ids of their logs, in ascending order.
+ */
+struct  Raft__V1__KafkaConsumerState
+{
+  ProtobufCMessage base;
+  /*
+   * changes whenever `assigned` does, and when the member releases partitions
+   */
+  uint32_t epoch;
+  /*
+   * heartbeats have this one if an answer was lost
+   */
+  uint32_t previous_epoch;
+  /*
+   * the oldest epoch in which it may commit: it has released nothing since
+   */
+  uint32_t commit_epoch;
+  /*
+   * those that it has named, sorted
+   */
+  size_t n_topics;
+  char **topics;
+  /*
+   * its regular expression; empty if it has none
+   */
+  char *pattern;
+  /*
+   * the topics that match `pattern`, and that it may consume, sorted
+   */
+  size_t n_matched;
+  char **matched;
+  /*
+   * the one that it prefers; empty for any
+   */
+  char *assignor;
+  char *rack;
+  /*
+   * what the assignor has chosen for it
+   */
+  size_t n_target;
+  uint64_t *target;
+  /*
+   * what it was told to use
+   */
+  size_t n_assigned;
+  uint64_t *assigned;
+  /*
+   * the part of `assigned` that it has not reported as its own yet
+   */
+  size_t n_unconfirmed;
+  uint64_t *unconfirmed;
+  /*
+   * what it was told to release, and may still use
+   */
+  size_t n_revoking;
+  uint64_t *revoking;
+  /*
+   * whether it is static, and has left to be restarted
+   */
+  protobuf_c_boolean is_away;
+  /*
+   * it was in a classic rebalance; until it joins, no member gets a partition
+   */
+  protobuf_c_boolean must_rejoin;
+};
+#define RAFT__V1__KAFKA_CONSUMER_STATE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raft__v1__kafka_consumer_state__descriptor) \
+    , 0, 0, 0, 0,NULL, (char *)protobuf_c_empty_string, 0,NULL, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0 }
 
 
 /*
@@ -3213,6 +3294,25 @@ Raft__V1__KafkaMemberState *
 void   raft__v1__kafka_member_state__free_unpacked
                      (Raft__V1__KafkaMemberState *message,
                       ProtobufCAllocator *allocator);
+/* Raft__V1__KafkaConsumerState methods */
+void   raft__v1__kafka_consumer_state__init
+                     (Raft__V1__KafkaConsumerState         *message);
+size_t raft__v1__kafka_consumer_state__get_packed_size
+                     (const Raft__V1__KafkaConsumerState   *message);
+size_t raft__v1__kafka_consumer_state__pack
+                     (const Raft__V1__KafkaConsumerState   *message,
+                      uint8_t             *out);
+size_t raft__v1__kafka_consumer_state__pack_to_buffer
+                     (const Raft__V1__KafkaConsumerState   *message,
+                      ProtobufCBuffer     *buffer);
+Raft__V1__KafkaConsumerState *
+       raft__v1__kafka_consumer_state__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raft__v1__kafka_consumer_state__free_unpacked
+                     (Raft__V1__KafkaConsumerState *message,
+                      ProtobufCAllocator *allocator);
 /* Raft__V1__KafkaMemberProtocol methods */
 void   raft__v1__kafka_member_protocol__init
                      (Raft__V1__KafkaMemberProtocol         *message);
@@ -3621,6 +3721,9 @@ typedef void (*Raft__V1__KafkaSubscription_Closure)
 typedef void (*Raft__V1__KafkaMemberState_Closure)
                  (const Raft__V1__KafkaMemberState *message,
                   void *closure_data);
+typedef void (*Raft__V1__KafkaConsumerState_Closure)
+                 (const Raft__V1__KafkaConsumerState *message,
+                  void *closure_data);
 typedef void (*Raft__V1__KafkaMemberProtocol_Closure)
                  (const Raft__V1__KafkaMemberProtocol *message,
                   void *closure_data);
@@ -3805,6 +3908,7 @@ extern const ProtobufCMessageDescriptor raft__v1__open_records_state__descriptor
 extern const ProtobufCMessageDescriptor raft__v1__kafka_group_change__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__kafka_subscription__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__kafka_member_state__descriptor;
+extern const ProtobufCMessageDescriptor raft__v1__kafka_consumer_state__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__kafka_member_protocol__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__cursor_state__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__producer_state__descriptor;

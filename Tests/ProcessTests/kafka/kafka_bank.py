@@ -1,13 +1,15 @@
 """Three tellers move money between accounts on 12 partitions, while they and the leaders are killed and frozen.
 
-    kafka_bank.py [--rounds N]
+    kafka_bank.py [--rounds N] [--protocol consumer]
 
 In each round, a teller freezes inside a transaction, and the leader fails. At the end, all servers restart between two
 transactions. A reader on each port follows the ledger throughout.
 """
 
 # test:
+# ci: --rounds 1 --protocol consumer
 # long: --rounds 18
+# long: --rounds 3 --protocol consumer
 
 import argparse
 import collections
@@ -102,8 +104,8 @@ def follow(reader, seen, stop):
 class Tellers:
     """The processes of teller.py."""
 
-    def __init__(self, cluster, stack):
-        self._cluster, self._stack, self.current = cluster, stack, {}
+    def __init__(self, cluster, stack, protocol):
+        self._cluster, self._stack, self._protocol, self.current = cluster, stack, protocol, {}
         self.exit_codes = {teller.FENCED, teller.REPLACED}
         for name in "ann", "bob", "cy":
             self.start(name)
@@ -111,7 +113,7 @@ class Tellers:
     def start(self, name):
         self.current[name] = self._stack.enter_context(subprocess.Popen([
             "setpriv", "--pdeathsig", "KILL", sys.executable, "-B", teller.__file__,
-            json.dumps(settings(self._cluster)), name, self._cluster.workspace.path]))
+            json.dumps(settings(self._cluster)), name, self._cluster.workspace.path, self._protocol]))
         self._stack.callback(self.current[name].kill)
 
     def restart_ended(self):
@@ -132,8 +134,8 @@ class Tellers:
 class Bank:
     """Orders transfers, and compares them with what the readers get."""
 
-    def __init__(self, cluster, stack):
-        self.cluster, self.tellers = cluster, Tellers(cluster, stack)
+    def __init__(self, cluster, stack, protocol="classic"):
+        self.cluster, self.tellers = cluster, Tellers(cluster, stack, protocol)
         self.expected = collections.Counter()  # of (transfer, account, amount)
         self._chance, self._numbers = random.Random(1), itertools.count()
         self._producer = confluent.Producer(settings(cluster, enable_idempotence=True, message_timeout_ms=0))
@@ -232,11 +234,11 @@ def restart_between_transactions(bank):
 
 
 @check
-def each_transfer_is_booked_once_and_no_port_shows_an_aborted_record(cluster, rounds):
+def each_transfer_is_booked_once_and_no_port_shows_an_aborted_record(cluster, rounds, protocol):
     for topic in "transfers", "ledger":
         cluster.create(topic, PARTITIONS)
     with contextlib.ExitStack() as stack:
-        bank = Bank(cluster, stack)
+        bank = Bank(cluster, stack, protocol)
         with cluster.raw() as raw:
             def all_have_joined():
                 (group,) = raw.ask("DescribeGroups", groups=["tellers"]).groups
@@ -262,7 +264,9 @@ def each_transfer_is_booked_once_and_no_port_shows_an_aborted_record(cluster, ro
 if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--rounds", type=int, default=2)
+    parser.add_argument("--protocol", choices=["classic", "consumer"], default="classic")
     options = parser.parse_args()
     checks.give_up_after(140 + 20 * options.rounds)
     with servers.Workspace() as workspace:
-        sys.exit(check.run(kafkas.cluster(workspace, elections=True), options.rounds))
+        started = kafkas.cluster(workspace, "--kafka-session-timeout", "6s", elections=True)
+        sys.exit(check.run(started, options.rounds, options.protocol))

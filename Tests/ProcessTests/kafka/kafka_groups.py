@@ -178,6 +178,17 @@ def offsets_are_checked_one_by_one_and_go_with_their_topic(cluster):
     equal(describe(raw, name).group_state, "Dead")
 
 
+@check
+def the_empty_group_id_has_offsets_but_no_members(cluster):
+    raw = cluster.raw()
+    Member(cluster, "").join("INVALID_GROUP_ID")
+    equal(error(cluster.raw(who="alice").commit("", "open", 0)), "GROUP_AUTHORIZATION_FAILED")
+    equal([error(cluster.raw(who="viewer").ask("FindCoordinator", key="")), error(raw.commit("", "orders", 3))], [None] * 2)
+    equal((offsets(raw, ""), describe(raw, "").group_state, "" in listed(raw)), ({("orders", 0): 3}, "Empty", True))
+    equal(json.loads(cluster.client("group", "show", "%", "-o", "json"))["partitions"][0]["nextOffset"], 3)
+    equal((delete(raw, ""), offsets(raw, "")), (None, {}))
+
+
 def all_requests(member, expected):
     raw, group = member.connection, member.names["group_id"]
     member.join(expected)
@@ -187,8 +198,7 @@ def all_requests(member, expected):
 
 @check
 def bad_requests_and_those_at_followers_are_refused(cluster):
-    for name in "", "g" * 256:
-        all_requests(Member(cluster, name), "INVALID_GROUP_ID")
+    all_requests(Member(cluster, "g" * 256), "INVALID_GROUP_ID")
     leader = cluster.leader()
     stray = Member(cluster, "g", node=next(node for node in cluster.nodes if node is not leader))
     all_requests(stray, "NOT_COORDINATOR")

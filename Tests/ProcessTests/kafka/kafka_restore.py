@@ -177,9 +177,14 @@ def a_consumer_reads_a_topic_that_was_created_again_from_its_start(workspace):
 @check
 def a_member_of_librdkafka_skips_nothing(workspace):
     cluster = backed_up(workspace)
-    with member(cluster, "orders", "g", reconnect_backoff_max_ms=200, heartbeat_interval_ms=200) as consumer:
+    with (member(cluster, "orders", "g", reconnect_backoff_max_ms=200, heartbeat_interval_ms=200) as consumer,
+          member(cluster, "orders", "new", reconnect_backoff_max_ms=200, group_protocol="consumer") as newer):
         expect(consumer, KEPT + LOST)
+        expect(newer, KEPT + LOST)
         restore(cluster)
+        again = set()
+        within(15, lambda: again.update(message.value() for message in newer.consume(9, 0.1)) or again >= {*KEPT, *NEW},
+               "the member with the protocol of KIP-848 joins again, and reads all")
         found = set()
         within(15, lambda: found.update(message.value() for message in consumer.consume(9, 0.1)) or found >= set(NEW),
                "it reads all")

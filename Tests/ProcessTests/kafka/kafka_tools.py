@@ -70,7 +70,7 @@ def a_request_without_a_meaning_gets_an_answer_in_each_version(cluster):
                 equal(len(answer.encode(header=True)), len(frame), f"the size of {api} {version}")
         listed = {one.api_key: one.max_version for one in kafka.ask("ApiVersions").api_keys}
         equal({api: listed[kind_of(f"{api}Request").API_KEY] for api in rawkafka.NEWEST}, rawkafka.NEWEST)
-        true(68 not in listed, "the new group protocol is offered")
+        equal((listed[68], listed[69]), (1, 1), "the versions of ConsumerGroupHeartbeat and ConsumerGroupDescribe")
 
 
 @check
@@ -161,7 +161,7 @@ def resources_with_settings_are_listed_by_rights(cluster: kafkas.Cluster) -> Non
 def the_settings_of_a_group_can_only_be_read(cluster: kafkas.Cluster) -> None:
     with cluster.raw(who="alice") as alice:
         equal([describe(alice, name, 32) for name in ("busy", "")], ["GROUP_AUTHORIZATION_FAILED", "INVALID_REQUEST"])
-        equal(describe(alice, "billing", 32), {})
+        equal(describe(alice, "billing", 32), {"consumer.heartbeat.interval.ms": "3000", "consumer.session.timeout.ms": "45000"})
         equal(edit(alice, "billing", "consumer.session.timeout.ms", SET, "50000", 32), "INVALID_REQUEST")
 
 

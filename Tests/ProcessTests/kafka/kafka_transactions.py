@@ -296,6 +296,8 @@ def tools_describe_a_transaction_and_abort_all_of_it(cluster, kafka):
     within(15, lambda: "tools" in listed(kafka, duration_filter=0), "the transaction has an age")
     equal([listed(kafka, duration_filter=600_000), listed(kafka, state_filters=["ongoing"])], [{}, {}])
     equal(kafka.ask("ListTransactions", state_filters=["Dead", "ongoing"]).unknown_state_filters, ["ongoing"])
+    equal([listed(kafka, transactional_id_pattern=pattern) for pattern in ("to+ls", "ool")], [{"tools": "Ongoing"}, {}])
+    equal(kafka.ask("ListTransactions", transactional_id_pattern="(").error_code, 128, "INVALID_REGULAR_EXPRESSION")
     with cluster.raw(follower(cluster)) as other:
         equal([listed(other), writers(other, "tools", 2), writers(other, "tools", 3)], [{}, {one.id: (0, 0, 0)}, UNKNOWN])
     equal([mark(one, commits=True), mark(one, partition=1), mark(one.but(epoch=1)), mark(one.but(id=0))],

@@ -15,6 +15,7 @@ import servers
 from checks import equal, true, within
 from kafka_compaction import AT_ONCE, read, settings, write
 from kafka_topics import SET, describe, edit, replace
+from kafkateam import heartbeat
 from logclient import Client
 from rawkafka import Record, batch, error
 from rawtransactions import Producer
@@ -38,6 +39,7 @@ def new_names_settings_timestamps_offsets_and_transactions_wait_for_level_7(work
         equal(outcomes(), ["INVALID_TOPIC", "INVALID_TOPIC", "INVALID_TIMESTAMP", "INVALID_CONFIG", "OFFSET_OUT_OF_RANGE"])
         early = batch(Record(b"v", timestamp=-2))
         equal(error(kafka.produce("default", early)), "INVALID_TIMESTAMP")
+        equal((heartbeat(kafka, "new", "m", 0), error(kafka.commit("", "small", 0))), (35, "INVALID_GROUP_ID"))
         one = Producer(kafka, "small")
         equal({one.init(), one.add(), one.send(b"v"), one.commit()}, {"TRANSACTIONAL_ID_AUTHORIZATION_FAILED"})
         reason = kafka.ask("FindCoordinator", key_type=1, key="small").error_message
@@ -45,6 +47,7 @@ def new_names_settings_timestamps_offsets_and_transactions_wait_for_level_7(work
         expect(lambda: client.create("__own"), Code.FAILED_PRECONDITION, "FEATURE_LEVEL")
         expect(lambda: client.update("small", labels={"kafka:segment.ms": "5"}), Code.FAILED_PRECONDITION, "FEATURE_LEVEL")
         log_pb2_grpc.ClusterStub(client.channel).FinishUpgrade(log_pb2.FinishUpgradeRequest(), timeout=checks.HANG)
+        equal((heartbeat(kafka, "new", "m", 0), error(kafka.commit("", "small", 0))), (0, None))
         # This folder has been restored.
         equal(outcomes(), [None, None, None, None, "OFFSET_OUT_OF_RANGE"])
         equal([one.write(b"v").commit(), error(kafka.produce("default", early))], [None] * 2)

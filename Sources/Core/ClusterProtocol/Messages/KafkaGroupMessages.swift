@@ -8,7 +8,7 @@ package struct KafkaGroupChange: ProtobufMessage, Equatable {
   package var deletes = false
   /// This and the next six fields replace the group's.
   package var creator = ""
-  /// 0 empty, 1 joining, 2 syncing, 3 stable.
+  /// 0 empty, 1 joining, 2 syncing, 3 stable, 4 assigning, 5 reconciling.
   package var phase: UInt32 = 0
   package var generation: UInt32 = 0
   package var protocolType = ""
@@ -24,6 +24,8 @@ package struct KafkaGroupChange: ProtobufMessage, Equatable {
   /// Each replaces that of its topic.
   package var subscriptions: [KafkaSubscription] = []
   package var unsubscribed: [String] = []
+  /// Replaces the group's.
+  package var serverAssigns: Bool = false
 
   package init() {}
 
@@ -43,6 +45,7 @@ package struct KafkaGroupChange: ProtobufMessage, Equatable {
     FieldDescription(
       12, "subscriptions", .message, of: "raft.v1.KafkaSubscription", repeated: true),
     FieldDescription(13, "unsubscribed", .string, repeated: true),
+    FieldDescription(14, "server_assigns", .bool),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -61,6 +64,7 @@ package struct KafkaGroupChange: ProtobufMessage, Equatable {
       case .length(11): left.append(try reader.string(field: 11))
       case .length(12): try reader.message(appendingTo: &subscriptions)
       case .length(13): unsubscribed.append(try reader.string(field: 13))
+      case .varint(14): serverAssigns = try reader.bool()
       default: try reader.skip(tag)
       }
     }
@@ -80,6 +84,7 @@ package struct KafkaGroupChange: ProtobufMessage, Equatable {
     for id in left { writer.string(11, id, always: true) }
     writer.messages(12, subscriptions)
     for topic in unsubscribed { writer.string(13, topic, always: true) }
+    writer.bool(14, serverAssigns)
   }
 }
 
@@ -93,9 +98,11 @@ package struct KafkaMemberState: ProtobufMessage, Equatable {
   package var host = ""
   package var sessionMs: UInt32 = 0
   package var rebalanceMs: UInt32 = 0
-  /// In the order of preference.
+  /// In the order of preference. Empty unless the member speaks the classic protocol.
   package var protocols: [KafkaMemberProtocol] = []
   package var assignment: [UInt8] = []
+  /// Set while the server assigns, and after that until the next generation.
+  package var consumer: KafkaConsumerState?
 
   package init() {}
 
@@ -110,6 +117,7 @@ package struct KafkaMemberState: ProtobufMessage, Equatable {
     FieldDescription(7, "rebalance_ms", .uint32),
     FieldDescription(8, "protocols", .message, of: "raft.v1.KafkaMemberProtocol", repeated: true),
     FieldDescription(9, "assignment", .bytes),
+    FieldDescription(10, "consumer", .message, of: "raft.v1.KafkaConsumerState"),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -124,6 +132,7 @@ package struct KafkaMemberState: ProtobufMessage, Equatable {
       case .varint(7): rebalanceMs = try reader.uint32()
       case .length(8): try reader.message(appendingTo: &protocols)
       case .length(9): assignment = try reader.byteArray()
+      case .length(10): try reader.message(into: &consumer)
       default: try reader.skip(tag)
       }
     }
@@ -139,6 +148,7 @@ package struct KafkaMemberState: ProtobufMessage, Equatable {
     writer.varint(7, UInt64(rebalanceMs))
     writer.messages(8, protocols)
     writer.bytes(9, assignment)
+    writer.message(10, consumer)
   }
 }
 

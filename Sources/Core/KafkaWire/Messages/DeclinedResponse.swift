@@ -9,7 +9,6 @@ package struct DeclinedResponse: KafkaResponse {
   private static let empty: [Int32] = []
   private static let aboutReplicas: String = "every distlog server stores every partition"
   private static let aboutCluster: String = "use `distlog-client cluster` for distlog's servers"
-  private static let aboutGroups: String = "distlog supports only group.protocol=classic"
   private static let noError: KafkaErrorCode = .none
   private static let invalid: KafkaErrorCode = .invalidRequest
   private static let unsupported: KafkaErrorCode = .unsupportedVersion
@@ -41,7 +40,8 @@ package struct DeclinedResponse: KafkaResponse {
       .offsetDelete, .describeCluster, .addPartitionsToTxn, .addOffsetsToTxn, .endTxn,
       .writeTxnMarkers, .txnOffsetCommit, .describeProducers, .describeTransactions,
       .listTransactions, .createAcls, .deleteAcls, .describeUserScramCredentials,
-      .alterUserScramCredentials, .describeQuorum, .listConfigResources:
+      .alterUserScramCredentials, .describeQuorum, .listConfigResources, .consumerGroupHeartbeat,
+      .consumerGroupDescribe:
       return nil
     case .createDelegationToken, .renewDelegationToken, .expireDelegationToken,
       .describeDelegationToken:
@@ -50,7 +50,7 @@ package struct DeclinedResponse: KafkaResponse {
       let entries: [QuotaEntry] = try reader.read()
       let reason: String = "distlog has no quotas: its limits are in each server's configuration"
       return Row(throttle, entries.map { Row(invalid, reason, $0.entity) })
-    case .alterReplicaLogDirs, .electLeaders, .describeTopicPartitions, .consumerGroupDescribe:
+    case .alterReplicaLogDirs, .electLeaders, .describeTopicPartitions:
       return try aboutPartitions(api, version, &reader)
     case .listPartitionReassignments, .describeClientQuotas:
       return Row(throttle, noError, "", empty)
@@ -61,9 +61,6 @@ package struct DeclinedResponse: KafkaResponse {
     case .unregisterBroker, .addRaftVoter, .removeRaftVoter:
       return Row(throttle, invalid, aboutCluster)
     case .shareGroupHeartbeat, .streamsGroupHeartbeat: return aboutOtherGroups(api)
-    case .consumerGroupHeartbeat:
-      // Member, its epoch, the interval, and a null assignment.
-      return Row(throttle, unsupported, aboutGroups, "", Int32(0), Int32(0), Int8(-1))
     case .getTelemetrySubscriptions:
       // Client, subscription, codecs, interval, size, temporality, metrics.
       return Row(
@@ -122,12 +119,6 @@ package struct DeclinedResponse: KafkaResponse {
         Row(unsupported, $0.name, KafkaUUID.zero, false, empty, Int32.min)
       }
       return Row(throttle, results, Int8(-1))
-    case .consumerGroupDescribe:
-      let (groups, epoch): ([String], Int32) = (try reader.read(), -1)
-      // State, two epochs, assignor, members, operations.
-      return Row(
-        throttle,
-        groups.map { Row(unsupported, aboutGroups, $0, "", epoch, epoch, "", empty, Int32.min) })
     default: return nil
     }
   }

@@ -7,6 +7,7 @@ package struct KafkaListTransactionsRequest: KafkaRequest {
   package var stateFilters: [String] = []
   package var producerIdFilters: [Int64] = []
   package var durationFilter: Int64 = -1
+  package var transactionalIdPattern: String?
 
   package init() {}
 
@@ -14,6 +15,7 @@ package struct KafkaListTransactionsRequest: KafkaRequest {
     field(&stateFilters)
     field(&producerIdFilters)
     field(&durationFilter, 1...)
+    field(&transactionalIdPattern, 2...)
   }
 }
 

@@ -27,6 +27,8 @@ final class KafkaCoordinator: Coordinator {
   private var queue: [(id: UInt64, request: KafkaGroupRequest)] = []
   private var timersDue = Instant.never
   private var sweepDue = Instant.never
+  /// The logs as of the last search for outdated targets. Each creation or deletion changes one of the numbers.
+  private var lastSearch: (count: Int, lastID: UInt64, time: Instant)?
   private let sweepInterval: UInt64
   private let limits: GroupLimits
   private let settings: ReplicaSettings
@@ -70,20 +72,39 @@ final class KafkaCoordinator: Coordinator {
     let ids = rounds.values.flatMap(\.waiting.values) + queue.filter(\.request.needsRoom).map(\.id)
     queue.removeAll(where: \.request.needsRoom)
     (rounds, promised, timersDue, sweepDue) = ([:], [:], .never, .never)
+    lastSearch = nil
     for id in ids.sorted() { host.emit(.resolved(id: id, .kafkaGroup(.failed(.interrupted)))) }
   }
 
-  /// Renews the session of the member that makes a request. Returns the answer if it is a valid heartbeat.
-  private func hear(
-    _ request: KafkaGroupRequest, _ groups: KafkaGroupTable, at now: Instant
-  ) -> KafkaGroupOutcome? {
-    guard let group = groups[request.name] else { return nil }
-    var claim = request.claim
-    if case .join = request.action { claim.generation = group.generation }
-    guard let member = try? group.currentMember(claim, of: request.subject) else { return nil }
-    rounds[group.name]?.renew(member, at: now)
-    guard case .heartbeat = request.action else { return nil }
-    return group.phase == .joining ? .failed(.rebalancing) : .done
+  /// Renews the session of the member that makes a request. Returns the answer if it is a valid heartbeat that needs no entry.
+  private func hear(_ request: KafkaGroupRequest, on host: any CoordinatorHost)
+    -> KafkaGroupOutcome?
+  {
+    guard let group = host.latest.kafkaGroups[request.name],
+      let member = try? group.member(request.claim, of: request.subject)
+    else { return nil }
+    let isCurrent: Bool =
+      request.claim.generation == member.consumer?.epoch ?? UInt32(group.generation)
+    let joins: Bool = if case .join = request.action { true } else { false }
+    guard isCurrent || joins else { return nil }
+    rounds[group.name]?.renew(member, at: host.now)
+    guard request.isHeartbeat else { return nil }
+    guard group.serverAssigns else {
+      guard case .heartbeat = request.action else { return nil }
+      return group.phase == .joining ? .failed(.rebalancing) : .done
+    }
+    var step = KafkaReconciliation(
+      group, rounds[group.name] ?? KafkaRound(), host.latest.logs, at: host.now, mayAssign: false)
+    // Such an answer repeats what the member has learned with its epoch, and so is committed.
+    guard (try? step.heartbeat(request, id: 0)) != nil, step.group.editedMembers.isEmpty else {
+      return nil
+    }
+    // A client says each thing once, so it must not only be in an entry that can get lost.
+    if request.reports, host.applied.kafkaGroups[group.name]?.members[member.id] != member {
+      return nil
+    }
+    rounds[group.name]?.awaitRelease(by: member, anew: false, at: host.now)
+    return step.answers.first?.outcome
   }
 
   func begin(_ request: KafkaGroupRequest, id: UInt64, on host: any CoordinatorHost)
@@ -91,10 +112,15 @@ final class KafkaCoordinator: Coordinator {
   {
     guard
       host.admit(state: UInt64(request.stateBytes), expires: request.addsMember)
-        || request.onlyMovesOffsets(in: host.latest)
+        || request.addsNothing(to: host.latest)
     else { throw .diskFull }
-    if let outcome = hear(request, host.latest.kafkaGroups, at: host.now), host.hasCommittedInTerm {
+    if let outcome = hear(request, on: host), host.hasCommittedInTerm {
       return host.emit(.resolved(id: id, .kafkaGroup(outcome)))
+    }
+    if case .consumerHeartbeat = request.action,
+      host.latest.featureLevel < FeatureLevel.serverAssignments
+    {
+      throw .featureLevel
     }
     try host.requireWritable()
     guard host.supports(.groups) else { throw .featureLevel }
@@ -111,7 +137,7 @@ final class KafkaCoordinator: Coordinator {
     let clock: UInt64 = mutant == .offsetsExpireByTimeOfDay ? settings.log.clock() : host.idleTime
     var writer: KafkaGroupWriter = KafkaGroupWriter(
       after: host.latest, settings, limits: limits, clock: clock, mutant: mutant)
-    let (answers, parked): ([KafkaRebalance.Answer], [UInt64]) = write(&writer, at: host.now)
+    let (answers, parked): ([KafkaStep.Answer], [UInt64]) = write(&writer, at: host.now)
     for id in parked { host.emit(.parked(id: id)) }
     // Even refusals get an entry. Its commit proves that they rest on the current state, and not on a deposed leader's.
     if !answers.isEmpty || writer.entry != CursorsEntry() { host.propose(.cursors, writer.entry) }
@@ -126,7 +152,7 @@ final class KafkaCoordinator: Coordinator {
   /// - Returns: the answers, which hold once the writer's entry is committed, and the requests that now wait for others.
   private func write(
     _ writer: inout KafkaGroupWriter, at now: Instant
-  ) -> (answers: [KafkaRebalance.Answer], parked: [UInt64]) {
+  ) -> (answers: [KafkaStep.Answer], parked: [UInt64]) {
     var answers = timersDue <= now ? checkTimers(&writer, at: now) : []
     if sweepDue <= now {
       sweepDue = now + sweepInterval
@@ -151,51 +177,90 @@ final class KafkaCoordinator: Coordinator {
 
   private func handle(
     _ request: KafkaGroupRequest, id: UInt64, _ writer: inout KafkaGroupWriter, at now: Instant
-  ) throws(KafkaGroupRefusal) -> [KafkaRebalance.Answer] {
+  ) throws(KafkaGroupRefusal) -> [KafkaStep.Answer] {
     var group: KafkaGroup = try writer.group(of: request)
-    let claim: KafkaMemberClaim = request.claim
-    var arrival: (id: String, connection: UInt64)?
-    if case .join(let join) = request.action {
-      if claim.id.isEmpty, !claim.instance.isEmpty, let connection = join.connection {
-        try check(connection, replacing: group.members[instance: claim.instance])
-        arrival = (join.member.id, connection.number)
-      }
-      if join.takesIDFirst, claim.id.isEmpty, claim.instance.isEmpty,
-        promised.count < Self.maxPromised
-      {
-        promised[join.member.id] = now + Self.sweepInterval
-        return [(id, .idRequired(join.member.id))]
-      }
-      try writer.subscribe(&group, to: join.topics)
-    }
-    var step = KafkaRebalance(
-      group, rounds[group.name] ?? KafkaRound(), at: now, mutant: writer.mutant)
     switch request.action {
     case .heartbeat:
-      guard !isReplaced(claim, in: group) else { throw .fencedInstance }
-      _ = try group.currentMember(claim, of: request.subject)
-      return [(id, group.phase == .joining ? .failed(.rebalancing) : .done)]
+      guard !isReplaced(request.claim, in: group) else { throw .fencedInstance }
+      _ = try group.currentMember(request.claim, of: request.subject)
+      guard group.serverAssigns else {
+        return [(id, group.phase == .joining ? .failed(.rebalancing) : .done)]
+      }
+    case .consumerHeartbeat(let beat):
+      if request.addsMember, group.members[request.claim.id] != nil,
+        beat.connection?.term ?? term != term
+      {
+        throw .staleConnection
+      }
+      try writer.subscribe(&group, to: beat.heldTopics)
     case .commit(let offsets): return [(id, .each(try writer.commit(offsets, request)))]
     case .deleteOffsets(let logs): return [(id, .each(try writer.deleteOffsets(of: logs, request)))]
     case .delete(let logs):
       try writer.delete(group.name, withOffsetsIn: logs)
       return [(id, .done)]
-    case .join(let join):
-      try step.join(
-        join, request, id: id, isPromised: promised.removeValue(forKey: claim.id) != nil)
-    case .sync(let assignments): try step.sync(assignments, request, id: id)
-    case .leave(let claims): step.leave(claims, id: id)
+    case .join(let join): return try handle(join, request, id: id, in: group, &writer, at: now)
+    case .sync(let assignments):
+      var step: any KafkaStep = step(of: group, writer, at: now)
+      try step.sync(assignments, request, id: id)
+      return try admit(step, &writer, at: now)
+    case .leave(let claims):
+      var step: any KafkaStep = step(of: group, writer, at: now)
+      step.leave(claims, id: id)
+      return try admit(step, &writer, at: now)
     }
+    var step = KafkaReconciliation(
+      group, rounds[group.name] ?? KafkaRound(), writer.logs, at: now, mayAssign: true)
+    try step.heartbeat(request, id: id)
+    return try admit(step, &writer, at: now)
+  }
+
+  private func handle(
+    _ join: KafkaJoin, _ request: KafkaGroupRequest, id: UInt64, in old: KafkaGroup,
+    _ writer: inout KafkaGroupWriter, at now: Instant
+  ) throws(KafkaGroupRefusal) -> [KafkaStep.Answer] {
+    let claim: KafkaMemberClaim = request.claim
+    let arrival: ConnectionStamp? =
+      claim.id.isEmpty && !claim.instance.isEmpty ? join.connection : nil
+    if let arrival { try check(arrival, replacing: old.members[instance: claim.instance]) }
+    if join.takesIDFirst, claim.id.isEmpty, claim.instance.isEmpty,
+      promised.count < Self.maxPromised
+    {
+      promised[join.member.id] = now + Self.sweepInterval
+      return [(id, .idRequired(join.member.id))]
+    }
+    var group: KafkaGroup = old
+    try writer.subscribe(&group, to: join.topics)
+    var step: any KafkaStep = step(of: group, writer, at: now)
+    try step.join(join, request, id: id, isPromised: promised.removeValue(forKey: claim.id) != nil)
+    let answers: [KafkaStep.Answer] = try admit(step, &writer, at: now)
+    if let arrival {
+      if let replaced = old.members[instance: claim.instance] { arrivals[replaced.id] = nil }
+      arrivals[join.member.id] = (group.name, arrival.number)
+    }
+    return answers
+  }
+
+  private func step(
+    of group: KafkaGroup, _ writer: KafkaGroupWriter, at now: Instant, mayAssign: Bool = true
+  ) -> any KafkaStep {
+    let round: KafkaRound = rounds[group.name] ?? KafkaRound()
+    guard group.serverAssigns, group.phase != .empty else {
+      return KafkaRebalance(group, round, at: now, mutant: writer.mutant)
+    }
+    return KafkaReconciliation(group, round, writer.logs, at: now, mayAssign: mayAssign)
+  }
+
+  /// Ends a step, and stores its group unless that exceeds a limit.
+  private func admit(_ begun: any KafkaStep, _ writer: inout KafkaGroupWriter, at now: Instant)
+    throws(KafkaGroupRefusal) -> [KafkaStep.Answer]
+  {
+    var step: any KafkaStep = begun
     step.finish()
     // A request to leave must not create the group.
-    if writer.groups[group.name] != nil || !step.group.members.isEmpty {
+    if writer.groups[step.group.name] != nil || !step.group.members.isEmpty {
       try writer.admit(writer.group(after: step))
     }
     keep(step.round, of: step.group, at: now)
-    if let arrival {
-      if let old = group.members[instance: claim.instance] { arrivals[old.id] = nil }
-      arrivals[arrival.id] = (group.name, arrival.connection)
-    }
     return step.answers
   }
 
@@ -218,11 +283,18 @@ final class KafkaCoordinator: Coordinator {
 
   private func checkTimers(
     _ writer: inout KafkaGroupWriter, at now: Instant
-  ) -> [KafkaRebalance.Answer] {
-    var answers: [KafkaRebalance.Answer] = []
-    for (name, round) in rounds.filter({ $0.value.due <= now }).sorted(by: { $0.key < $1.key }) {
+  ) -> [KafkaStep.Answer] {
+    var answers: [KafkaStep.Answer] = []
+    findOutdatedTargets(writer.logs, at: now)
+    for name in rounds.filter({ $0.value.due <= now }).keys.sorted() {
       guard !writer.isFull, let group = writer.groups[name] else { continue }
-      var step = KafkaRebalance(group, round, at: now, mutant: writer.mutant)
+      if group.serverAssigns {
+        var step: any KafkaStep = step(of: group, writer, at: now)
+        step.checkTimers()
+        // If the new targets exceed a limit, the members keep their old ones.
+        if (try? admit(step, &writer, at: now)) != nil { continue }
+      }
+      var step: any KafkaStep = step(of: group, writer, at: now, mayAssign: false)
       step.checkTimers()
       step.finish()
       writer.store(writer.group(after: step))
@@ -233,6 +305,19 @@ final class KafkaCoordinator: Coordinator {
     timersDue =
       next.map { min(max($0, now + Self.checkInterval), now + Self.maxInterval) } ?? .never
     return answers
+  }
+
+  private func findOutdatedTargets(_ logs: LogTable, at now: Instant) {
+    if let last = lastSearch,
+      (last.count, last.lastID) == (logs.count, logs.lastID)
+        || now.since(last.time) < Self.maxInterval
+    {
+      return
+    }
+    lastSearch = (logs.count, logs.lastID, now)
+    for name in rounds.filter({ $0.value.targets.areOutdated(by: logs) }).keys {
+      rounds[name]?.targets.schedule(at: now)
+    }
   }
 
   private func keep(_ round: KafkaRound, of group: KafkaGroup, at now: Instant) {

@@ -2,13 +2,14 @@ package import ClusterProtocol
 package import LogGroup
 import LogState
 
-/// A request of Kafka's classic group protocol, or about a group's offsets.
+/// A request of one of Kafka's group protocols, or about a group's offsets.
 package struct KafkaGroupRequest: Sendable {
   package enum Action: Sendable {
     case join(KafkaJoin)
     /// Only the group's leader has assignments, by the ids of the members.
     case sync([String: [UInt8]])
     case heartbeat
+    case consumerHeartbeat(KafkaHeartbeat)
     case leave([KafkaMemberClaim])
     case commit([KafkaOffset])
     /// Removes the offsets of these logs, if the group still has the claim's generation. A subscription goes with the last
@@ -44,16 +45,44 @@ package struct KafkaGroupRequest: Sendable {
       let each: Int = 40 + name.utf8.count + subject.utf8.count
       return offsets.reduce(0) { $0 + each + $1.metadata.utf8.count }
     case .join(let join): return join.member.bytes
+    case .consumerHeartbeat(let beat): return beat.bytes
     case .sync(let assignments): return assignments.values.reduce(0) { $0 + $1.count }
     default: return 0
     }
   }
 
   /// Whether it adds state that no operator can delete.
-  var addsMember: Bool { if case .join = action { claim.id.isEmpty } else { false } }
+  var addsMember: Bool {
+    switch action {
+    case .join: claim.id.isEmpty
+    case .consumerHeartbeat: claim.generation == KafkaHeartbeat.joinEpoch
+    default: false
+    }
+  }
 
-  /// Whether it is a commit that adds nothing after all. Such a commit may let retention free space.
-  func onlyMovesOffsets(in state: ReplicatedState) -> Bool {
+  package var isHeartbeat: Bool {
+    switch action {
+    case .heartbeat, .consumerHeartbeat: true
+    default: false
+    }
+  }
+
+  /// Whether it is a heartbeat with settings or partitions.
+  var reports: Bool {
+    if case .consumerHeartbeat(let beat) = action {
+      beat.hasSettings || beat.owned != nil
+    } else {
+      false
+    }
+  }
+
+  /// Whether it only repeats a member's settings, or moves offsets. Such a commit may let retention free space.
+  func addsNothing(to state: ReplicatedState) -> Bool {
+    if case .consumerHeartbeat(let beat) = action,
+      let member = state.kafkaGroups[name]?.members[claim.id]
+    {
+      return beat.applied(to: member).bytes <= member.bytes
+    }
     guard case .commit(let offsets) = action else { return false }
     let cursor: String = KafkaGroupName.cursorPrefix + name
     return offsets.allSatisfy { (offset: KafkaOffset) -> Bool in
@@ -91,7 +120,7 @@ package struct KafkaMemberClaim: Equatable, Sendable {
   package var id: String
   /// Empty unless the member is static.
   package var instance: String
-  /// Negative for a client that manages its partitions itself.
+  /// Or the member's epoch. Negative for a client that manages its partitions itself.
   package var generation: Int32
   /// Of a heartbeat: the `ConnectionStamp.number` of its connection.
   package var connection: UInt64?
@@ -142,6 +171,7 @@ package enum KafkaGroupOutcome: Equatable, Sendable {
   case idRequired(String)
   case joined(KafkaGeneration)
   case assigned([UInt8])
+  case share(KafkaShare)
   /// For each offset or leaving member: why it has failed, or nil.
   case each([KafkaGroupRefusal?])
   case failed(KafkaGroupRefusal)
@@ -161,7 +191,13 @@ package enum KafkaGroupRefusal: Error, Equatable, Sendable {
   case unknownMember
   /// Another process has joined with the same instance.
   case fencedInstance
+  /// The member with this instance has not left.
+  case unreleasedInstance
   case otherGeneration
+  /// The member must drop its partitions, and join again.
+  case fencedEpoch
+  /// The member may repeat its request in its current epoch.
+  case staleEpoch
   case rebalancing
   case noCommonProtocol
   /// A group of distlog's own clients has this name.

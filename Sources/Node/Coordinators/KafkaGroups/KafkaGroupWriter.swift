@@ -42,6 +42,7 @@ struct KafkaGroupWriter {
     retainsForCursors = settings.retainsForCursors
   }
 
+  var logs: LogTable { state.logs }
   var isFull: Bool { hasDeletion || isLarge }
   private var isLarge: Bool { bytes >= Self.maxBytes || work >= Self.maxWork }
 
@@ -127,7 +128,8 @@ struct KafkaGroupWriter {
   }
 
   /// The step's group. A subscription that no member has renewed stays while its topic exists: its member may come back.
-  func group(after step: KafkaRebalance) -> KafkaGroup {
+  mutating func group(after step: any KafkaStep) -> KafkaGroup {
+    work += step.work
     var group: KafkaGroup = step.group
     guard let named = step.namedTopics else { return group }
     for var former in group.subscriptions.all where named[former.topic] == nil {
@@ -202,7 +204,7 @@ struct KafkaGroupWriter {
       if mutant == .offsetsIgnoreGeneration { claim.generation = group.generation }
       // A producer may have other credentials than its consumer. It could also commit without naming a member.
       let consumer: String? = isPending ? group.members[claim.id]?.subject : nil
-      _ = try group.currentMember(claim, of: consumer ?? request.subject)
+      try group.requireOwner(claim, of: consumer ?? request.subject)
       // While the group is joining, members commit what they are about to give up. For producers, this refusal is fatal.
       guard isPending || group.phase != .syncing else { throw .rebalancing }
       // Members that have joined below the feature level do not join again for it. No limit of this may refuse their offsets.

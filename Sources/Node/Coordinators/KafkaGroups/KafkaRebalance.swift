@@ -1,19 +1,17 @@
-package import ClusterProtocol
-package import LogState
+import ClusterProtocol
+import LogState
 import Raft
 
 /// One step of Kafka's classic group protocol, on a copy of a group. Members' metadata and assignments are opaque.
 ///
 /// Only a change of the phase or a timer visits all members, so a rebalance takes linear time.
-struct KafkaRebalance {
-  typealias Answer = (id: UInt64, outcome: KafkaGroupOutcome)
-
+struct KafkaRebalance: KafkaStep {
   private(set) var group: KafkaGroup
   private(set) var round: KafkaRound
-  /// They hold once `group` is committed.
   private(set) var answers: [Answer] = []
   /// The topics that all members together have named, if the step has begun a generation that each of them has joined.
   private(set) var namedTopics: SortedMap<String, Void>?
+  let work: Int = 0
   /// The members that have begun or ceased to wait.
   private var moved: [String] = []
   private let now: Instant
@@ -23,19 +21,13 @@ struct KafkaRebalance {
     (self.group, self.round, self.now, self.mutant) = (group, round, now, mutant)
   }
 
-  /// - Parameter isPromised: whether the claim's id was given out, and has not been used yet.
   mutating func join(
     _ join: KafkaJoin, _ request: KafkaGroupRequest, id: UInt64, isPromised: Bool
   ) throws(KafkaGroupRefusal) {
-    let claim = request.claim
-    let old =
-      claim.id.isEmpty || isPromised
-      ? group.members[instance: claim.instance] : try group.member(claim, of: request.subject)
-    var member = join.member
-    if !claim.id.isEmpty { member.id = claim.id }
-    (member.subject, member.instance) = (request.subject, old?.instance ?? claim.instance)
-    member.assignment = old?.assignment ?? []
-    if group.members.isEmpty { group.protocolType = join.protocolType }
+    let (member, old) = try group.joiner(join, request, isPromised: isPromised)
+    if group.members.isEmpty {
+      (group.protocolType, group.serverAssigns) = (join.protocolType, false)
+    }
     put(member, replacing: old)
     guard group.protocolType == join.protocolType, !join.protocolType.isEmpty,
       member.protocols.contains(where: { group.members.allSupport($0.name) })
@@ -71,16 +63,8 @@ struct KafkaRebalance {
     }
   }
 
-  /// Operators remove members of any subject, and static ones by their instance alone.
   mutating func leave(_ claims: [KafkaMemberClaim], id: UInt64) {
-    var leaving: Set<String> = []
-    let results = claims.map { claim -> KafkaGroupRefusal? in
-      let found = claim.instance.isEmpty ? claim.id : group.members[instance: claim.instance]?.id
-      guard let found, group.members[found] != nil else { return .unknownMember }
-      guard claim.id.isEmpty || claim.id == found else { return .fencedInstance }
-      leaving.insert(found)
-      return nil
-    }
+    let (leaving, results) = group.leavers(claims)
     remove(leaving)
     answers.append((id, .each(results)))
   }
@@ -95,7 +79,6 @@ struct KafkaRebalance {
     if round.waiting.isEmpty { round.setDeadline(of: group, at: now) } else { beginGeneration() }
   }
 
-  /// Ends the step.
   mutating func finish() {
     if group.phase == .joining {
       let needed = mutant == .rebalanceEndsEarly ? 1 : group.members.count
@@ -156,7 +139,10 @@ struct KafkaRebalance {
     if !joined.contains(group.leader) { group.leader = joined[0] }
     if joined.count == group.members.count { namedTopics = round.topics }
     round.topics = SortedMap()
-    for member in group.members { round.unsynced[member.id] = () }
+    for var member in group.members {
+      round.unsynced[member.id] = ()
+      if member.consumer.take() != nil { group.put(member) }
+    }
     round.setDeadline(of: group, at: now)
     for member in joined { answer(member, generation(for: member)) }
   }
@@ -183,27 +169,6 @@ struct KafkaRebalance {
 }
 
 extension KafkaGroup {
-  func member(_ claim: KafkaMemberClaim, of subject: String) throws(KafkaGroupRefusal)
-    -> KafkaMemberState
-  {
-    guard let found = claim.instance.isEmpty ? members[claim.id] : members[instance: claim.instance]
-    else { throw .unknownMember }
-    // librdkafka drops its id when it misses the coordinator for a session, but sends heartbeats until its next poll.
-    guard !claim.id.isEmpty else { throw .unknownMember }
-    guard found.id == claim.id else { throw .fencedInstance }
-    guard subject.utf8.elementsEqual(found.subject.utf8) else { throw .unknownMember }
-    return found
-  }
-
-  package func currentMember(_ claim: KafkaMemberClaim, of subject: String)
-    throws(KafkaGroupRefusal)
-    -> KafkaMemberState
-  {
-    let found = try member(claim, of: subject)
-    guard claim.generation == generation else { throw .otherGeneration }
-    return found
-  }
-
   /// Of the protocols that all members support, the one that most of them prefer.
   fileprivate var preferredProtocol: String? {
     let common = (Array(members).first?.protocols ?? []).map(\.name).filter(members.allSupport)

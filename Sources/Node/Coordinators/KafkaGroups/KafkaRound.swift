@@ -12,17 +12,23 @@ struct KafkaRound {
   var topics: SortedMap<String, Void> = SortedMap()
   /// By when all members must have joined, or have asked for their assignment.
   var deadline = Instant.never
+  var targets: KafkaTargets = .init()
+  /// By when members must have released partitions. Their sessions end then at the latest.
+  private var releases: SortedMap<String, Instant> = .init()
+  /// While the server assigns: the number of the connection on which each member has last joined.
+  private var connections: SortedMap<String, UInt64> = .init()
   /// Their ends, for the members that do not wait: a connection sends no heartbeat behind a waiting request.
   private var sessions: SortedMap<String, Instant> = SortedMap()
   /// No session ends earlier. A heartbeat does not raise this.
   private var sessionsDue: Instant = .never
 
   /// No timer ends earlier.
-  var due: Instant { min(deadline, sessionsDue) }
+  var due: Instant { min(deadline, sessionsDue, targets.due) }
 
   /// Gives all members their full time again.
   mutating func restartTimers(of group: KafkaGroup, at now: Instant) {
-    (sessions, sessionsDue) = (SortedMap(), .never)
+    (sessions, releases, sessionsDue) = (SortedMap(), SortedMap(), .never)
+    if group.serverAssigns { targets.schedule(at: now) }
     for member in group.members where waiting[member.id] == nil {
       renew(member, at: now)
       if group.phase == .syncing { unsynced[member.id] = () }
@@ -36,8 +42,26 @@ struct KafkaRound {
 
   mutating func renew(_ member: KafkaMemberState, at now: Instant) {
     guard waiting[member.id] == nil else { return }
-    let end: Instant = now + UInt64(member.sessionMs) * 1_000_000
+    let end: Instant = min(
+      now + UInt64(member.sessionMs) * 1_000_000, releases[member.id] ?? .never)
     (sessions[member.id], sessionsDue) = (end, min(sessionsDue, end))
+  }
+
+  /// Renews a session, but for no longer than the rebalance timeout while the member holds more than its target.
+  mutating func awaitRelease(by member: KafkaMemberState, anew: Bool, at now: Instant) {
+    if member.consumer?.holdsSurplus != true {
+      releases[member.id] = nil
+    } else if anew || releases[member.id] == nil {
+      releases[member.id] = now + UInt64(member.rebalanceMs) * 1_000_000
+    }
+    renew(member, at: now)
+  }
+
+  /// Joining and leaving release partitions, so a delayed request would release those that the member has got since.
+  mutating func admit(_ connection: ConnectionStamp?, of member: String) throws(KafkaGroupRefusal) {
+    guard let connection else { return }
+    guard connection.number >= connections[member] ?? 0 else { throw .staleConnection }
+    connections[member] = connection.number
   }
 
   /// Starts and stops the sessions of members that have come or gone, or whose place in `waiting` has changed.
@@ -45,6 +69,8 @@ struct KafkaRound {
     for id in ids {
       guard let member = group.members[id], waiting[id] == nil else {
         sessions[id] = nil
+        releases[id] = nil
+        connections[id] = nil
         continue
       }
       if sessions[id] == nil { renew(member, at: now) }

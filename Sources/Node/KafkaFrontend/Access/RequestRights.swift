@@ -42,10 +42,11 @@ struct RequestRights: Sendable {
     case (.create, .createPartitions): .createPartitions
     case (.configure, .alterConfigs), (.configure, .incrementalAlterConfigs): .changeSettings
     case (.group, .joinGroup), (.group, .syncGroup), (.group, .heartbeat), (.group, .leaveGroup),
-      (.group, .offsetCommit), (.group, .addOffsetsToTxn), (.group, .txnOffsetCommit):
+      (.group, .offsetCommit), (.group, .addOffsetsToTxn), (.group, .txnOffsetCommit),
+      (.group, .consumerGroupHeartbeat):
       .readGroup
     case (.group, .findCoordinator), (.group, .describeGroups), (.group, .listGroups),
-      (.group, .offsetFetch):
+      (.group, .offsetFetch), (.group, .consumerGroupDescribe):
       .describeGroup
     case (.group, .deleteGroups), (.group, .offsetDelete): .deleteGroup
     case (.transaction, .findCoordinator), (.transaction, .describeTransactions),
@@ -61,7 +62,8 @@ struct RequestRights: Sendable {
   /// Whoever uses a topic may describe it in these requests, unless an ACL denies that.
   private func standsInForDescribe(_ action: Action) -> Bool {
     switch api {
-    case .metadata, .listOffsets, .offsetForLeaderEpoch, .offsetFetch, .describeTransactions:
+    case .metadata, .listOffsets, .offsetForLeaderEpoch, .offsetFetch, .describeTransactions,
+      .describeGroups, .consumerGroupHeartbeat, .consumerGroupDescribe:
       action == .consume || action == .produce || action == .cursor
     default: false
     }

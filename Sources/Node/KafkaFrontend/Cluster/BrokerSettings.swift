@@ -40,6 +40,7 @@ enum BrokerSettings {
       ("connections.max.idle.ms", .long(), PortLimits.idle.nanoseconds / 1_000_000),
       ("default.replication.factor", .int(), loop.brokerCount),
       ("delete.topic.enable", .boolean, true),
+      ("group.consumer.session.timeout.ms", .int(), port.sessionMs),
       ("group.max.session.timeout.ms", .int(), MemberRequests.sessionMs.upperBound),
       ("group.min.session.timeout.ms", .int(), MemberRequests.sessionMs.lowerBound),
       ("inter.broker.protocol.version", .text, "3.9"),

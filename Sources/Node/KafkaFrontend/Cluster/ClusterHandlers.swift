@@ -167,7 +167,7 @@ final class ClusterHandlers {
     }
     switch type {
     case 0:
-      let name: String = KafkaGroupName.escaping(key) ?? key
+      let name: String = KafkaGroupName.escaping(group: key) ?? key
       if call.authorize("group", on: name) { break }
       return refusal(.groupAuthorizationFailed, call.denial(of: "group", on: name))
     case 1:

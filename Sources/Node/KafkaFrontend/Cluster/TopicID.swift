@@ -1,6 +1,8 @@
+import Coordinators
 import KafkaWire
 import LogAPI
 import LogOperations
+import LogState
 
 /// A topic's id is made of its first log's id and time of creation. So it outlasts a restore, and a topic that is created again
 /// gets a new one.
@@ -19,5 +21,21 @@ extension LogServiceCore {
       return nil
     }
     return log.name
+  }
+
+  /// - Parameter topic: one that `logs` has, or the default log.
+  func id(ofTopic topic: String, in logs: LogTable) -> KafkaUUID {
+    LogHandle(logs[topic], in: runner).topicID
+  }
+
+  /// The ids of their logs, as far as they exist.
+  func partitions(_ topics: [KafkaTopicPartitions], in logs: LogTable) -> [UInt64] {
+    logs.ids(
+      of: topics.compactMap { topic in
+        guard let name = logs.partition(topic.topicId.low)?.topic,
+          id(ofTopic: name, in: logs) == topic.topicId
+        else { return nil }
+        return KafkaTopic(name: name, partitions: topic.partitions)
+      })
   }
 }

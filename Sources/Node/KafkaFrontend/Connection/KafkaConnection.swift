@@ -372,7 +372,7 @@ final class KafkaConnection: ChannelDuplexHandler {
 
   /// Whether the current or the next request is one after which a client may close its connection without waiting.
   private var hasUnawaitedRequest: Bool {
-    [APIKey.produce, .offsetCommit, .leaveGroup].contains { api in
+    [APIKey.produce, .offsetCommit, .leaveGroup, .consumerGroupHeartbeat].contains { api in
       calls.first?.api == api
         || phase == .serving && frames.first?.starts(with: [0, UInt8(api.rawValue)]) == true
     }

@@ -9,8 +9,6 @@ import LogState
 enum GroupAdministration {
   private typealias Description = KafkaDescribeGroupsResponse.Group
 
-  private static let groupType: String = "classic"
-
   static func describe(
     _ request: KafkaDescribeGroupsRequest, _ call: KafkaCall<KafkaDescribeGroupsResponse>
   ) {
@@ -23,16 +21,16 @@ enum GroupAdministration {
       }
     }
     guard asked.contains(where: { $0.refusal == nil }) else { return call.respond(failure(.none)) }
-    call.readGroups(or: failure) { [rights = call.rights] view in
+    call.readGroups(or: failure) { [rights = call.rights, permits = call.callerPermits] view in
       var bytes = 0
       let groups = asked.map { id, refusal -> Description in
         if let refusal { return .init { ($0.groupId, $0.errorCode) = (id, refusal) } }
-        let group = KafkaGroupName.escaping(id).flatMap { view.groups[$0] }
+        let group = KafkaGroupName.escaping(group: id).flatMap { view.groups[$0] }
         bytes += group?.members.bytes ?? 0
         var found =
-          group.map { description(of: $0, id) }
+          group.map { description(of: $0, id, view.logs, permits) }
           ?? .init { ($0.groupId, $0.groupState) = (id, "Dead") }
-        if request.includeAuthorizedOperations, let name = KafkaGroupName.escaping(id) {
+        if request.includeAuthorizedOperations, let name = KafkaGroupName.escaping(group: id) {
           found.authorizedOperations = KafkaOperation.bits(on: .group, name, rights)
         }
         return found
@@ -53,7 +51,7 @@ enum GroupAdministration {
         words(request.statesFilter), words(request.typesFilter)
       )
       let all: [KafkaGroup] =
-        isLeader && (types.isEmpty || types.contains(groupType)) ? Array(view.groups.all) : []
+        isLeader ? view.groups.all.filter { types.isEmpty || types.contains(typeName(of: $0)) } : []
       let groups: [KafkaGroup] = all.filter {
         (states.isEmpty || states.contains($0.phase.name.lowercased())) && permits("group", $0.name)
       }
@@ -61,7 +59,7 @@ enum GroupAdministration {
       response.groups = groups.map { group in
         .init {
           ($0.groupId, $0.protocolType) = (KafkaGroupName.id(of: group.name), group.protocolType)
-          ($0.groupState, $0.groupType) = (group.phase.name, groupType)
+          ($0.groupState, $0.groupType) = (group.phase.name, typeName(of: group))
         }
       }
       return (response, groups.reduce(0) { $0 + $1.name.utf8.count + $1.protocolType.utf8.count })
@@ -86,7 +84,7 @@ enum GroupAdministration {
       var response = KafkaDeleteGroupsResponse()
       for (id, refusal) in asked {
         var code = refusal ?? .invalidGroupId
-        if refusal == nil, let name = KafkaGroupName.escaping(id) {
+        if refusal == nil, let name = KafkaGroupName.escaping(group: id) {
           do throws(OperationError) {
             code = KafkaErrorCode(ofGroup: try await groups.delete(name, seenIn: view, by: caller))
           } catch {
@@ -101,7 +99,7 @@ enum GroupAdministration {
   }
 
   /// Each group once, so that a response is no larger than all groups.
-  private static func admit<Response>(
+  static func admit<Response>(
     _ ids: [String], _ call: KafkaCall<Response>
   ) -> [(id: String, refusal: KafkaErrorCode?)] {
     guard ids.count <= KafkaGroupTable.limit else { return ids.map { ($0, .invalidRequest) } }
@@ -111,10 +109,19 @@ enum GroupAdministration {
     }
   }
 
-  private static func description(of group: KafkaGroup, _ id: String) -> Description {
+  private static func typeName(of group: KafkaGroup) -> String {
+    group.serverAssigns ? "consumer" : "classic"
+  }
+
+  /// Kafka calls a group dead if the server assigns. Here, tools without ConsumerGroupDescribe see it as a classic one.
+  private static func description(
+    of group: KafkaGroup, _ id: String, _ logs: LogTable, _ permits: (String, String?) -> Bool
+  ) -> Description {
     let isStable = group.phase == .stable
+    let phase: KafkaGroup.Phase =
+      [.assigning, .reconciling].contains(group.phase) ? .syncing : group.phase
     var found: Description = Description {
-      ($0.groupId, $0.groupState, $0.protocolType) = (id, group.phase.name, group.protocolType)
+      ($0.groupId, $0.groupState, $0.protocolType) = (id, phase.name, group.protocolType)
       $0.protocolData = isStable ? group.protocolName : ""
     }
     found.members = group.members.map { member in
@@ -123,6 +130,15 @@ enum GroupAdministration {
         $0.groupInstanceId = member.instance.isEmpty ? nil : member.instance
         $0.memberMetadata = isStable ? member.metadata(for: group.protocolName) ?? [] : []
         $0.memberAssignment = isStable ? member.assignment : []
+        guard group.serverAssigns, let state = member.consumer else { return }
+        let shown: Set<String> = Set(state.subscribed).filter {
+          ConsumerHeartbeat.mayDescribe($0, permits)
+        }
+        $0.memberMetadata = ConsumerSubscription(topics: shown.sorted()).bytes
+        $0.memberAssignment =
+          ConsumerAssignment(
+            topics: logs.topics(of: state.assigned).filter { shown.contains($0.name) }
+          ).bytes
       }
     }
     return found

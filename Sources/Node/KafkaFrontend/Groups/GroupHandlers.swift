@@ -9,6 +9,8 @@ final class GroupHandlers {
     routes.add(MemberRequests.sync)
     routes.add(MemberRequests.heartbeat)
     routes.add(MemberRequests.leave)
+    routes.add(ConsumerHeartbeat.answer)
+    routes.add(ConsumerGroupListing.describe)
     routes.add(OffsetRequests.commit)
     routes.add(OffsetRequests.commitInTransaction)
     routes.add(OffsetFetch.answer)

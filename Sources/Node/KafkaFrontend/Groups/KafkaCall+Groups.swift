@@ -8,16 +8,24 @@ extension KafkaCall {
   /// A larger response is encoded on another thread.
   private static var maxInlineBytes: Int { 64 << 10 }
 
+  /// Old clients without a `group.id` commit under the empty one.
+  private var takesEmptyGroup: Bool {
+    [.offsetCommit, .offsetFetch, .describeGroups, .deleteGroups].contains(api)
+      && loop.assignmentRefusal == nil
+  }
+
   /// Why this call cannot use a group here; nil if it can.
   func refusal(ofGroup id: String) -> KafkaErrorCode? {
-    guard let name = KafkaGroupName.escaping(id) else { return .invalidGroupId }
+    guard let name = KafkaGroupName.escaping(group: id), !id.isEmpty || takesEmptyGroup else {
+      return .invalidGroupId
+    }
     guard authorize("group", on: name) else { return .groupAuthorizationFailed }
     return loop.isLeading ? nil : .notCoordinator
   }
 
   /// The escaped name of a group that this call may use. Otherwise responds.
   func admit(group id: String, or failure: (KafkaErrorCode) -> Response) -> String? {
-    guard let code = refusal(ofGroup: id) else { return KafkaGroupName.escaping(id) }
+    guard let code = refusal(ofGroup: id) else { return KafkaGroupName.escaping(group: id) }
     respond(failure(code))
     return nil
   }
@@ -28,6 +36,18 @@ extension KafkaCall {
     _ action: KafkaGroupRequest.Action, in name: String, as claim: KafkaMemberClaim = .init(),
     unknown: KafkaErrorCode = .notCoordinator, or failure: @escaping (KafkaErrorCode) -> Response,
     then response: @escaping (KafkaGroupOutcome) -> Response
+  ) {
+    askCoordinator(action, in: name, as: claim, unknown: unknown, or: failure) { [self] outcome in
+      guard case .failed(let refusal) = outcome else { return respond(response(outcome)) }
+      respond(failure(KafkaErrorCode(ofGroup: refusal)))
+    }
+  }
+
+  /// The same, but `done` responds to the coordinator's answer, also to a refusal.
+  func askCoordinator(
+    _ action: KafkaGroupRequest.Action, in name: String, as claim: KafkaMemberClaim,
+    unknown: KafkaErrorCode = .notCoordinator, or failure: @escaping (KafkaErrorCode) -> Response,
+    then done: @escaping (KafkaGroupOutcome) -> Void
   ) {
     guard
       connectionState(LostMembership.self, LostMembership.init).admits(
@@ -50,10 +70,9 @@ extension KafkaCall {
         respond(failure(KafkaErrorCode(ofGroup: error, unknown: unknown)))
       case .success(.failed(.staleConnection)):
         closeConnection(
-          "its \(api.name) may be delayed: the leader has changed, or the instance has used a newer connection"
+          "its \(api.name) may be delayed: the leader has changed, or the member has used a newer connection"
         )
-      case .success(.failed(let refusal)): respond(failure(KafkaErrorCode(ofGroup: refusal)))
-      case .success(let outcome): respond(response(outcome))
+      case .success(let outcome): done(outcome)
       }
     }
   }
@@ -92,6 +111,9 @@ extension KafkaErrorCode {
       case .unknownMember: .unknownMemberId
       case .fencedInstance: .fencedInstanceId
       case .otherGeneration: .illegalGeneration
+      case .unreleasedInstance: .unreleasedInstanceId
+      case .fencedEpoch: .fencedMemberEpoch
+      case .staleEpoch: .staleMemberEpoch
       case .rebalancing: .rebalanceInProgress
       case .noCommonProtocol, .nativeGroup: .inconsistentGroupProtocol
       case .notFound: .groupIdNotFound

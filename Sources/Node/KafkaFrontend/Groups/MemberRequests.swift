@@ -123,13 +123,7 @@ enum MemberRequests {
   private static func revokes(_ assignment: [UInt8], from subscription: [UInt8])
     throws(KafkaWireError) -> Bool
   {
-    var reader = KafkaReader(subscription)
-    let version = try reader.int16()
-    guard version >= 1 else { return false }
-    // The topics and the assignor's data come first.
-    let _: [String] = try reader.read()
-    _ = try reader.nullableSlice()
-    let owned: [KafkaTopic<Int32>] = try reader.read()
+    let owned: [KafkaTopic<Int32>] = try ConsumerSubscription.owned(in: subscription)
     var kept: [[UInt8]: Set<Int32>] = [:]
     for topic in try ConsumerAssignment(assignment).topics {
       kept[Array(topic.name.utf8), default: []].formUnion(topic.partitions)
@@ -139,7 +133,7 @@ enum MemberRequests {
 
   /// The action `group` alone is for looking at groups.
   /// - Parameter topic: the one that a denial names.
-  private static func mayChangeMembers(
+  static func mayChangeMembers(
     _ call: AnyKafkaCall, topic: @autoclosure () -> String? = nil
   ) -> Bool {
     call.permits("cursor", on: nil) || call.permits("consume", on: nil)
@@ -150,8 +144,7 @@ enum MemberRequests {
     _ request: KafkaJoinGroupRequest, _ call: KafkaCall<KafkaJoinGroupResponse>
   ) -> KafkaMemberState {
     var member = KafkaMemberState()
-    member.client = String(
-      decoding: call.clientId.utf8.prefix(MemberText.maxNameBytes), as: UTF8.self)
+    member.client = MemberText.client(call.clientId)
     member.id = MemberText.newID(
       for: request.groupInstanceId ?? member.client, history: call.loop.history)
     member.host = call.clientHost

@@ -14,8 +14,15 @@ enum MemberText {
   /// - Parameter history: the cluster's current one.
   static func newID(for name: String, history: UInt64) -> String {
     let start = name.utf8.prefix(maxNameBytes).map { $0 < 0x80 ? $0 : UInt8(ascii: "_") }
-    let random = (0..<2).map { _ in String(UInt64.random(in: 1 << 63 ... .max), radix: 16) }
-    return "\(String(decoding: start, as: UTF8.self))-\(random.joined())-\(history)"
+    return "\(String(decoding: start, as: UTF8.self))-\(randomID())-\(history)"
+  }
+
+  static func randomID() -> String {
+    (0..<2).map { _ in String(UInt64.random(in: 1 << 63 ... .max), radix: 16) }.joined()
+  }
+
+  static func client(_ id: String) -> String {
+    String(decoding: id.utf8.prefix(maxNameBytes), as: UTF8.self)
   }
 
   /// The reverse of `newID`; nil if the id names no history.

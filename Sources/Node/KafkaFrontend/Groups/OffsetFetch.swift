@@ -1,4 +1,5 @@
 import ClusterProtocol
+import Coordinators
 import KafkaWire
 import LogAPI
 import LogOperations
@@ -13,6 +14,7 @@ enum OffsetFetch {
     let id: String
     /// Nil for all topics.
     let topics: [KafkaTopic<Int32>]?
+    let claim: KafkaMemberClaim
     let refusal: KafkaErrorCode?
 
     /// Before version 2, only partitions have an error.
@@ -35,12 +37,14 @@ enum OffsetFetch {
     call.map(groups) { group -> Question? in
       guard
         group.topics != nil
-          || KafkaGroupName.escaping(group.groupId).map({ seen.insert($0).inserted }) ?? true
+          || KafkaGroupName.escaping(group: group.groupId).map({ seen.insert($0).inserted }) ?? true
       else {
         return nil
       }
       return Question(
-        id: group.groupId, topics: group.topics, refusal: call.refusal(ofGroup: group.groupId))
+        id: group.groupId, topics: group.topics,
+        claim: MemberText.claim(group.memberId ?? "", generation: group.memberEpoch),
+        refusal: call.refusal(ofGroup: group.groupId))
     } then: { all in
       let questions: [Question] = all.compactMap { $0 }
       let failure = { (code: KafkaErrorCode) in response(questions.map { $0.failure(code) }) }
@@ -77,8 +81,12 @@ enum OffsetFetch {
     // By group: the logs in which an open transaction has an offset.
     var unstable: [String: Set<String>] = [:]
     for question in questions {
-      guard question.refusal == nil, let name = KafkaGroupName.escaping(question.id) else {
+      guard question.refusal == nil, let name = KafkaGroupName.escaping(group: question.id) else {
         answers.append(question.failure(.invalidGroupId))
+        continue
+      }
+      if let refusal = refusal(of: question.claim, in: view.groups[name]) {
+        answers.append(question.failure(KafkaErrorCode(ofGroup: refusal)))
         continue
       }
       if requiresStable, unstable[name] == nil {
@@ -112,6 +120,19 @@ enum OffsetFetch {
       answers.append(Answer { ($0.groupId, $0.topics) = (question.id, shown) })
     }
     return (response(answers), bytes)
+  }
+
+  /// Keeps a member that states an epoch (KIP-848) from starting on partitions that it has lost.
+  private static func refusal(of claim: KafkaMemberClaim, in group: KafkaGroup?)
+    -> KafkaGroupRefusal?
+  {
+    guard claim.generation > 0, let group, group.serverAssigns else { return nil }
+    do throws(KafkaGroupRefusal) {
+      try group.requireOwner(claim, of: group.members[claim.id]?.subject ?? "")
+      return nil
+    } catch {
+      return error
+    }
   }
 
   private static func allOffsets(of group: String, in view: KafkaGroupView, pending: Set<String>)

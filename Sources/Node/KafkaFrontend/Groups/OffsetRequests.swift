@@ -13,12 +13,20 @@ enum OffsetRequests {
     let claim: KafkaMemberClaim = MemberText.claim(
       request.memberId, instance: request.groupInstanceId,
       generation: request.generationIdOrMemberEpoch)
+    // A member that has chosen its id (KIP-848) knows no generations. It gets that error if a restore has lost its group.
+    let hasEpoch: Bool =
+      call.version >= 9 && !claim.id.isEmpty && MemberText.history(ofID: claim.id) == nil
     check(request.topics, of: request.groupId, call) { topics in
       KafkaOffsetCommitResponse { $0.topics = topics }
     } then: { offsets, group, response in
       call.coordinate(
         .commit(offsets), in: group, as: claim, unknown: .requestTimedOut,
-        or: { response(Array(repeating: $0, count: offsets.count)) }, then: { response($0.codes) })
+        or: {
+          response(
+            Array(
+              repeating: hasEpoch && $0 == .illegalGeneration ? .unknownMemberId : $0,
+              count: offsets.count))
+        }, then: { response($0.codes) })
     }
   }
 
@@ -166,7 +174,7 @@ enum OffsetRequests {
 
   /// Nil if the topics of some member are unknown.
   private static func subscribedTopics(of group: KafkaGroup) -> Set<String>? {
-    var all: Set<String> = []
+    var all: Set<String> = Set(group.members.flatMap { $0.consumer?.subscribed ?? [] })
     for subscription in group.members.flatMap(\.protocols) {
       guard group.hasConsumers, let topics = MemberRequests.topics(of: subscription.metadata) else {
         return nil

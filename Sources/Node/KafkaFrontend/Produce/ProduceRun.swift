@@ -90,7 +90,7 @@ final class ProduceRun {
     let (loop, end) = (call.loop, min(partitions.count, next + ProduceLimits.stepPartitions))
     let step = ProduceStep(
       admitted(next..<end), before: end, by: call.subject,
-      in: request.transactionalId.flatMap(KafkaGroupName.escaping),
+      in: request.transactionalId.flatMap(KafkaGroupName.escaping(_:)),
       maxBatchBytes: batchBytes, isTracing: loop.core.tracer != nil)
     guard !step.isEmpty else {
       return end == partitions.count ? converted(step) : call.runFairly { self.converted(step) }

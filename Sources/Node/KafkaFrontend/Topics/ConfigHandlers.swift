@@ -1,3 +1,4 @@
+import Coordinators
 import KafkaWire
 import LogAPI
 import LogOperations
@@ -77,7 +78,23 @@ enum ConfigHandlers {
       return .failure(TopicError(.groupAuthorizationFailed, call.denial(of: "group", on: name)))
     }
     // Members of the classic protocol choose their own timeouts.
-    return .success([])
+    let session: UInt32 = call.loop.configuration.sessionMs
+    let times: [(name: String, value: UInt32)] = [
+      (
+        "consumer.heartbeat.interval.ms",
+        KafkaShare.intervalMs(sessionMs: session, isReconciling: false)
+      ),
+      ("consumer.session.timeout.ms", session),
+    ]
+    return .success(
+      times.map { name, value in
+        Entry {
+          ($0.name, $0.value, $0.configType) = (
+            name, "\(value)", TopicSetting(name, .int(), "", broker: "").type
+          )
+          ($0.readOnly, $0.isDefault, $0.configSource) = (true, true, source.default)
+        }
+      })
   }
 
   private static func entry(_ setting: TopicSetting, of config: TopicConfig, withSynonyms: Bool)

@@ -100,6 +100,8 @@ extension KafkaErrorCode {
       case .defaultLog: .invalidTopicException
       case .tooMany: .coordinatorNotAvailable
       case .tooLarge: .policyViolation
+      // Producers do not know STALE_MEMBER_EPOCH.
+      case .group(.staleEpoch): .illegalGeneration
       case .group(let refusal): KafkaErrorCode(ofGroup: refusal)
       case .staleConnection: .notCoordinator
       }

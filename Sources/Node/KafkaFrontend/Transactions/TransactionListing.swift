@@ -1,3 +1,4 @@
+import Expressions
 import GroupAccess
 import KafkaWire
 import LogAPI
@@ -21,7 +22,7 @@ enum TransactionListing {
     _ request: KafkaListTransactionsRequest, _ call: KafkaCall<KafkaListTransactionsResponse>
   ) {
     let wasLeader: Bool = call.loop.core.runner.isLeader
-    call.respondFromRead(or: { _ in .init { $0.errorCode = .coordinatorLoadInProgress } }) {
+    let read: @Sendable () async -> (response: KafkaListTransactionsResponse, bytes: Int)? = {
       [core = call.loop.core, caller = call.requester] in
       let wanted: [String] = states.filter { state in
         request.stateFilters.isEmpty
@@ -57,6 +58,29 @@ enum TransactionListing {
         bytes += itemBytes + found.name.utf8.count
       }
       return (response: response, bytes: bytes)
+    }
+    call.run(read) { found in
+      guard let found, call.reserve(found.bytes) else {
+        return call.respond(.init { $0.errorCode = .coordinatorLoadInProgress })
+      }
+      call.respond(inBackground: {
+        filter(found.response, by: request.transactionalIdPattern ?? "")
+      })
+    }
+  }
+
+  private static func filter(_ all: KafkaListTransactionsResponse, by pattern: String)
+    -> KafkaListTransactionsResponse
+  {
+    guard !pattern.isEmpty else { return all }
+    guard
+      let states = try? RegularExpression(pattern).filter(
+        all.transactionStates, by: \.transactionalId)
+    else {
+      return .init { $0.errorCode = .invalidRegularExpression }
+    }
+    return .init {
+      ($0.unknownStateFilters, $0.transactionStates) = (all.unknownStateFilters, states)
     }
   }
 

@@ -24,6 +24,10 @@ package struct KafkaGroupOperations: Sendable {
       join.topics = topics(of: join, by: caller)
       return try await request(.join(join), in: name, as: claim, by: caller)
     }
+    if case .consumerHeartbeat(var beat) = action {
+      beat.heldTopics = held((beat.topics ?? []) + (beat.matched ?? []), by: caller)
+      return try await request(.consumerHeartbeat(beat), in: name, as: claim, by: caller)
+    }
     let pieces: [KafkaGroupRequest.Action] = action.pieces(
       bytesOfEach: name.utf8.count + caller.subject.utf8.count)
     var results: [KafkaGroupRefusal?] = []
@@ -46,13 +50,17 @@ package struct KafkaGroupOperations: Sendable {
     return .each(results)
   }
 
-  /// A subscription holds records as a cursor does, and keeps a log alive as a read does. So it needs the rights of both.
   private func topics(of join: KafkaJoin, by caller: Requester) -> [String] {
     guard join.protocolType == KafkaGroup.consumerType else { return [] }
     let named: [String] = join.member.protocols.flatMap {
       (try? ConsumerSubscription($0.metadata))?.topics.filter(LogName.isValid) ?? []
     }
-    return Set(named).filter { caller.permits("cursor", $0) && caller.permits("consume", $0) }
+    return held(named, by: caller)
+  }
+
+  /// A subscription holds records as a cursor does, and keeps a log alive as a read does. So it needs the rights of both.
+  private func held(_ topics: [String], by caller: Requester) -> [String] {
+    Set(topics).filter { caller.permits("cursor", $0) && caller.permits("consume", $0) }
       .sorted()
   }
 
@@ -74,6 +82,11 @@ package struct KafkaGroupOperations: Sendable {
     switch result {
     // The rules may have changed during the wait.
     case .joined, .assigned: try rights.check()
+    // A heartbeat that leaves, or is from the previous epoch, costs an entry each time.
+    case .share, .done:
+      if case .consumerHeartbeat = action, bytes == nil, !isUrgent {
+        try await limit(0, of: caller)
+      }
     case .failed(.tooMany(let limit)): core.limitReports.note(limit, reachedBy: caller.subject)
     case .each(let refusals):
       for case .tooMany(let limit)? in refusals {
@@ -95,10 +108,11 @@ package struct KafkaGroupOperations: Sendable {
   }
 
   /// As far as this server knows them.
-  func known() async throws(OperationError) -> KafkaGroupView {
+  package func known() async throws(OperationError) -> KafkaGroupView {
     let view: KafkaGroupView? = await core.runner.readState { [core] in
       KafkaGroupView(
-        groups: $0.kafkaGroups, cursors: $0.cursors, transactions: $0.transactions, core: core)
+        groups: $0.kafkaGroups, logs: $0.logs, cursors: $0.cursors, transactions: $0.transactions,
+        core: core)
     }
     guard let view else { throw .stopping }
     return view
@@ -139,9 +153,13 @@ package struct KafkaGroupOperations: Sendable {
   }
 
   private func isValidHeartbeat(_ request: KafkaGroupRequest) async -> Bool {
-    guard case .heartbeat = request.action,
-      let group = await core.runner.kafkaGroups()?.groups[request.name]
+    guard request.isHeartbeat, let group = await core.runner.kafkaGroups()?.groups[request.name]
     else { return false }
+    if case .consumerHeartbeat(let beat) = request.action {
+      let member: KafkaMemberState? = try? group.consumer(request.claim, of: request.subject)
+      return !beat.hasSettings
+        && member?.consumer.map { $0.epoch == request.claim.generation } == true
+    }
     return (try? group.currentMember(request.claim, of: request.subject)) != nil
   }
 
@@ -151,7 +169,7 @@ package struct KafkaGroupOperations: Sendable {
     case .commit(let offsets): offsets.map(\.log)
     case .deleteOffsets(let logs): logs
     case .delete(let ids): ids.compactMap { core.log(id: $0)?.name }
-    case .join, .sync, .heartbeat, .leave: []
+    case .join, .sync, .heartbeat, .consumerHeartbeat, .leave: []
     }
   }
 
@@ -172,6 +190,8 @@ package struct KafkaGroupOperations: Sendable {
     }
     return switch action {
     case .heartbeat: nil
+    case .consumerHeartbeat(let beat):
+      beat.hasSettings ? each + beat.bytes / Self.rebalanceDiscount : nil
     case .commit(let offsets): offsets.reduce(0) { $0 + each + $1.metadata.utf8.count }
     case .join(let join): each + join.member.bytes / Self.rebalanceDiscount
     case .sync(let assignments):

@@ -14,6 +14,7 @@ package struct KafkaGroupView: Sendable {
   private static let maxLookups = 4
 
   package let groups: KafkaGroupTable
+  package let logs: LogTable
   let cursors: CursorTable
   let transactions: TransactionTable
   let core: LogServiceCore
@@ -84,7 +85,13 @@ package struct KafkaGroupView: Sendable {
     for (place, state) in group.members.enumerated() {
       var member = GroupMemberInfo()
       (member.memberID, member.name, member.subject) = (UInt64(place + 1), state.id, state.subject)
-      let assignment = group.hasConsumers ? try? ConsumerAssignment(state.assignment) : nil
+      for id in state.consumer?.held ?? [] {
+        member.slots += 1
+        owners[id] = state.id
+      }
+      let assignment =
+        group.hasConsumers && state.consumer == nil
+        ? try? ConsumerAssignment(state.assignment) : nil
       for topic in assignment?.topics ?? [] {
         member.slots += UInt32(topic.partitions.count)
         for index in topic.partitions.prefix(Self.maxPartitions) {
@@ -111,11 +118,4 @@ package struct KafkaGroupView: Sendable {
     }
     return info
   }
-}
-
-extension KafkaGroup {
-  /// The protocol type whose subscriptions and assignments name topics.
-  package static let consumerType = "consumer"
-
-  package var hasConsumers: Bool { protocolType == Self.consumerType }
 }

@@ -9,6 +9,10 @@ package struct KafkaGroup: Keyed, Equatable, Sendable {
     /// Has a new generation, and waits for its leader's assignments.
     case syncing
     case stable
+    /// The server has yet to compute new targets.
+    case assigning
+    /// Some members do not have their targets yet.
+    case reconciling
 
     /// As Kafka's tools know it.
     package var name: String {
@@ -17,10 +21,14 @@ package struct KafkaGroup: Keyed, Equatable, Sendable {
       case .joining: "PreparingRebalance"
       case .syncing: "CompletingRebalance"
       case .stable: "Stable"
+      case .assigning: "Assigning"
+      case .reconciling: "Reconciling"
       }
     }
   }
 
+  /// The protocol type whose subscriptions and assignments name topics.
+  package static let consumerType: String = "consumer"
   package static let maxMembers = 1_024
   /// Maximum of `members.bytes`. A change of all members must fit into one entry.
   package static let maxBytes = 8 << 20
@@ -30,6 +38,9 @@ package struct KafkaGroup: Keyed, Equatable, Sendable {
   package private(set) var creator: String
   /// Invariant: `.empty` exactly if there are no members.
   package var phase = Phase.empty
+  /// Whether some member speaks the protocol of KIP-848; in an empty group, whether the last one did.
+  package var serverAssigns: Bool = false
+  /// While the server assigns, each new epoch of a member is a new generation.
   package private(set) var generation: Int32 = 0
   package var protocolType = ""
   package var protocolName = ""
@@ -46,6 +57,7 @@ package struct KafkaGroup: Keyed, Equatable, Sendable {
   package init(_ name: String, creator: String) { (self.name, self.creator) = (name, creator) }
 
   var key: String { name }
+  package var hasConsumers: Bool { protocolType == Self.consumerType }
 
   /// Replaces the member with the same id, or adds one.
   package mutating func put(_ member: KafkaMemberState) {
@@ -80,6 +92,7 @@ package struct KafkaGroup: Keyed, Equatable, Sendable {
     (change.name, change.creator, change.phase) = (name, creator, phase.rawValue)
     (change.protocolType, change.protocolName) = (protocolType, protocolName)
     (change.generation, change.leader, change.idleSince) = (UInt32(generation), leader, idleSince)
+    change.serverAssigns = serverAssigns
     return change
   }
 
@@ -108,7 +121,7 @@ package struct KafkaGroup: Keyed, Equatable, Sendable {
   mutating func apply(_ change: KafkaGroupChange) {
     (creator, phase) = (change.creator, Phase(rawValue: change.phase) ?? .joining)
     (protocolType, protocolName) = (change.protocolType, change.protocolName)
-    (leader, idleSince) = (change.leader, change.idleSince)
+    (leader, idleSince, serverAssigns) = (change.leader, change.idleSince, change.serverAssigns)
     generation = Int32(clamping: change.generation)
     for id in change.left { members.remove(id) }
     for member in change.members { members.put(member) }
@@ -118,10 +131,12 @@ package struct KafkaGroup: Keyed, Equatable, Sendable {
 }
 
 extension KafkaMemberState {
+  package var isClassic: Bool { !protocols.isEmpty }
+
   /// At least the serialized size.
   package var bytes: Int {
     let texts = [id, instance, subject, client, host].reduce(0) { $0 + $1.utf8.count }
-    return protocols.reduce(256 + texts + assignment.count) {
+    return protocols.reduce(256 + texts + assignment.count + (consumer?.bytes ?? 0)) {
       $0 + 64 + $1.name.utf8.count + $1.metadata.count
     }
   }
@@ -129,5 +144,19 @@ extension KafkaMemberState {
   /// The subscription for a protocol; nil if the member does not support it.
   package func metadata(for name: String) -> [UInt8]? {
     protocols.first { $0.name == name }?.metadata
+  }
+}
+
+extension KafkaConsumerState {
+  /// The partitions that no other member may get.
+  package var held: [UInt64] { revoking.isEmpty ? assigned : assigned + revoking }
+  package var isAtTarget: Bool { !mustRejoin && revoking.isEmpty && assigned == target }
+  /// A topic may occur twice.
+  package var subscribed: [String] { matched.isEmpty ? topics : topics + matched }
+
+  /// At least the serialized size. It does not grow on the way to the target, so no limit stops a member there.
+  var bytes: Int {
+    let texts: Int = (subscribed + [pattern, assignor, rack]).reduce(0) { $0 + 4 + $1.utf8.count }
+    return texts + 30 * max(target.count, assigned.count + revoking.count)
   }
 }

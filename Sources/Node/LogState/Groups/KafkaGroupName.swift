@@ -4,6 +4,11 @@ package enum KafkaGroupName {
   package static let cursorPrefix = "kafka:"
   /// Of an id, before it is escaped.
   package static let maxBytes = 255
+  /// Stands for the empty group id, which can have offsets, but no members.
+  private static let unnamed: String = "%"
+
+  /// Nil if the id is too long.
+  package static func escaping(group id: String) -> String? { id.isEmpty ? unnamed : escaping(id) }
 
   /// Nil if the id is empty or too long.
   package static func escaping(_ id: String) -> String? {
@@ -25,6 +30,7 @@ package enum KafkaGroupName {
 
   /// The reverse of `escaping`.
   package static func id(of name: String) -> String {
+    guard name != unnamed else { return "" }
     let pieces = name.split(separator: "%", omittingEmptySubsequences: false)
     var bytes = Array(pieces[0].utf8)
     for piece in pieces.dropFirst() {
@@ -35,7 +41,7 @@ package enum KafkaGroupName {
   }
 
   package static func isValid(_ name: String) -> Bool {
-    isPrefix(name) && escaping(id(of: name)) == name
+    isPrefix(name) && escaping(group: id(of: name)) == name
   }
 
   /// Whether `text`, which may be empty, has the length and the characters of an escaped name.

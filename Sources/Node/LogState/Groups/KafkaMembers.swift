@@ -21,7 +21,13 @@ package struct KafkaMembers: Sequence, Equatable, Sendable {
   private var instances: SortedMap<Instance, Int> = SortedMap()
   /// How many members support each protocol.
   private var support: SortedMap<String, Int> = SortedMap()
+  /// How many members hold each partition. Only a client's assignor can have given one to several.
+  private var holders: SortedMap<UInt64, Int> = .init()
   private var arrivals: Int = 0
+  private var rejoiningCount: Int = 0
+  package private(set) var classicCount: Int = 0
+  /// The number of members that are not at their target.
+  package private(set) var reconcilingCount: Int = 0
   /// The sum of `KafkaMemberState.bytes`.
   package private(set) var bytes: Int = 0
 
@@ -40,11 +46,18 @@ package struct KafkaMembers: Sequence, Equatable, Sendable {
     instances[Instance(text: instance)].flatMap { states[$0] }
   }
 
-  package func allSupport(_ protocolName: String) -> Bool { support[protocolName] == count }
+  /// Whether all classic members do.
+  package func allSupport(_ protocolName: String) -> Bool { support[protocolName] == classicCount }
+
+  /// Whether some member may still use a partition, or commit for it.
+  package func holds(_ partition: UInt64) -> Bool {
+    rejoiningCount > 0 || holders[partition] != nil
+  }
 
   /// Replaces the member with the same id, or adds one.
   mutating func put(_ member: KafkaMemberState) {
     let number: Int = ids[member.id] ?? arrivals
+    moveHolds(from: states[number]?.consumer?.held ?? [], to: member.consumer?.held ?? [])
     if let old = states[number] {
       index(old, as: nil)
     } else {
@@ -58,12 +71,27 @@ package struct KafkaMembers: Sequence, Equatable, Sendable {
   mutating func remove(_ id: String) {
     guard let number = ids[id].take(), let old = states[number].take() else { return }
     index(old, as: nil)
+    moveHolds(from: old.consumer?.held ?? [], to: [])
+  }
+
+  private mutating func moveHolds(from old: [UInt64], to new: [UInt64]) {
+    guard old != new else { return }
+    let kept: Set<UInt64> = Set(old).intersection(new)
+    for (partitions, sign) in [(old, -1), (new, 1)] {
+      for partition in partitions where !kept.contains(partition) {
+        let sum: Int = (holders[partition] ?? 0) + sign
+        holders[partition] = sum == 0 ? nil : sum
+      }
+    }
   }
 
   /// - Parameter number: nil takes the member out of the indexes and sums.
   private mutating func index(_ member: KafkaMemberState, as number: Int?) {
     let sign: Int = number == nil ? -1 : 1
     bytes += sign * member.bytes
+    if member.consumer?.mustRejoin == true { rejoiningCount += sign }
+    if member.isClassic { classicCount += sign }
+    if member.consumer?.isAtTarget == false { reconcilingCount += sign }
     if !member.instance.isEmpty { instances[Instance(text: member.instance)] = number }
     for name in Set(member.protocols.map(\.name)) {
       let sum: Int = (support[name] ?? 0) + sign

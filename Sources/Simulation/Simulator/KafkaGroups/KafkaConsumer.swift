@@ -67,7 +67,7 @@ struct KafkaConsumer {
       claim = KafkaMemberClaim(instance: claim.instance)
       rejoin()
     case .failed(.rebalancing), .failed(.otherGeneration): rejoin()
-    case .done, .failed, nil: if !isWorking { rejoin() }
+    case .done, .share, .failed, nil: if !isWorking { rejoin() }
     }
   }
 

@@ -1,0 +1,68 @@
+import ClusterProtocol
+import LogState
+import Raft
+
+/// Decides when the members of one group get new targets, and computes them. Only the leader's memory has it.
+struct KafkaTargets {
+  /// The pause after a computation, in nanoseconds for each partition and subscribed topic. Members that come meanwhile
+  /// share the next one, so the start of a large group does not take quadratic time.
+  private static let pausePerItem: UInt64 = 20_000
+  /// Up to so many items need no pause.
+  private static let fewItems: Int = 500
+  /// After targets that have exceeded a limit, in nanoseconds.
+  private static let retryPause: UInt64 = 5_000_000_000
+
+  /// When `update` must be called.
+  private(set) var due: Instant = .never
+  /// The partitions of each subscribed topic, as of the last update.
+  private(set) var topics: [String: [UInt64]] = [:]
+  private var pauseEnd: Instant?
+
+  mutating func schedule(at now: Instant) { due = max(now, pauseEnd ?? now) }
+
+  mutating func postpone(at now: Instant) {
+    due = now + Self.retryPause
+    pauseEnd = due
+  }
+
+  /// Whether a subscribed topic was created, deleted or enlarged.
+  func areOutdated(by logs: LogTable) -> Bool {
+    topics.contains { !logs.topic($0.key, stillHas: $0.value) }
+  }
+
+  /// Returns the number of items that it has visited.
+  mutating func update(_ group: inout KafkaGroup, _ logs: LogTable, at now: Instant) -> Int {
+    // A static member keeps its rank, and so its ranges, when it restarts.
+    let all: [KafkaMemberState] = Array(group.members)
+    let members: [KafkaMemberState] =
+      all.filter { !$0.instance.isEmpty }.sorted {
+        $0.instance.utf8.lexicographicallyPrecedes($1.instance.utf8)
+      }
+      + all.filter(\.instance.isEmpty)
+    let inputs: [KafkaAssignor.Member] = members.map {
+      .init(topics: $0.consumer?.subscribed ?? [], partitions: $0.consumer?.target ?? [])
+    }
+    let known: [String: [UInt64]] = exchange(&topics, with: [:])
+    for topic in inputs.lazy.flatMap(\.topics) where topics[topic] == nil {
+      let old: [UInt64] = known[topic] ?? []
+      topics[topic] = logs.topic(topic, stillHas: old) ? old : logs.ids(ofTopic: topic)
+    }
+    let partitions: [UInt64] = topics.values.flatMap { $0 }
+    let items: Int = inputs.reduce(partitions.count) { $0 + 1 + $1.topics.count }
+    (due, pauseEnd) = (
+      .never, items > Self.fewItems ? now + UInt64(items) * Self.pausePerItem : nil
+    )
+    // A new leader keeps the targets that it finds.
+    guard group.phase == .assigning || Set(partitions) != Set(inputs.flatMap(\.partitions)) else {
+      return items
+    }
+    let assignor = KafkaAssignor(preferredBy: members.compactMap(\.consumer?.assignor))
+    for (var member, target) in zip(members, assignor.assign(topics, to: inputs))
+    where member.consumer?.target != target {
+      member.consumer?.target = target
+      group.put(member)
+    }
+    (group.phase, group.protocolName) = (.reconciling, assignor.rawValue)
+    return items
+  }
+}
