@@ -13,6 +13,7 @@ if [ "${2:-}" != long ]; then
   simulate --seconds 20 --seeds 100 --mutants
   simulate --seconds 20 --seed 101 --seeds 22
   for profile in history groups producers topics space; do simulate --seconds 20 --seeds 2 --profile $profile; done
+  simulate --seconds 10 --seed 1800000001 --seeds 1 --profile groups # both of Kafka's group protocols
   simulate --seconds 10 --seeds 8 --profile compaction
   simulate --seconds 8 --seed 9 --seeds 4 --profile transactions
   simulate --seconds 10 --seeds 5 --profile bucket

@@ -16,11 +16,15 @@ struct KafkaConsumers {
   /// Time between two calls of `step`, in nanoseconds.
   static let interval: UInt64 = 20_000_000
 
+  /// Earlier seeds keep their runs.
+  private static let firstMixedSeed: UInt64 = 1_800_000_000
+
   var checker = KafkaGroupChecker()
   /// Index of the last entry that `checker` has seen.
   var followed: UInt64 = 0
   var random: SeededRandom
   private var job: KafkaBatchJob
+  private var mixed: MixedKafkaGroup?
   private var consumers = [nil, nil, "a", "b"].map(KafkaConsumer.init(instance:))
   /// The latest identities under which consumers have worked.
   private var former: [KafkaMemberClaim] = []
@@ -29,13 +33,14 @@ struct KafkaConsumers {
   init(seed: UInt64) {
     random = SeededRandom(seed: seed ^ 0x6B61_666B_6100)
     job = KafkaBatchJob(seed: seed)
+    mixed = seed >= Self.firstMixedSeed ? MixedKafkaGroup(seed: seed) : nil
   }
 
   private var working: [KafkaMemberClaim] { consumers.filter(\.isWorking).map(\.claim) }
 
   /// Whether the group has exactly these consumers, each has committed in its generation, and the job's offset has expired.
   var isSettled: Bool {
-    !job.hasOffset && checker.group.members.count == consumers.count
+    !job.hasOffset && mixed?.isSettled != false && checker.group.members.count == consumers.count
       && consumers.allSatisfy {
         $0.hasCommitted && $0.claim.generation == checker.group.head.generation
       }
@@ -63,18 +68,27 @@ struct KafkaConsumers {
     if hasFaults, let request = job.request(offset: offset, at: now) {
       calls.append(Call(number: 0, request: request, term: term, sent: now))
     }
+    for (number, request) in mixed?.step(hasFaults: hasFaults, at: now) ?? [] {
+      calls.append(Call(number: number, request: request, term: term, sent: now))
+    }
     return calls
   }
 
   /// Checks the next committed entry.
   mutating func follow(_ entry: CursorsEntry, term: UInt64, at now: UInt64) {
     checker.follow(entry, term: term, working: working, at: now)
+    mixed?.follow(entry)
     if let breach = job.follow(entry, at: now) { checker.fail(breach) }
   }
 
   mutating func answered(_ call: Call, _ outcome: CommandOutcome, hasFaults: Bool, at now: UInt64) {
     guard call.request.name != KafkaBatchJob.group else { return }
     let result: KafkaGroupOutcome? = outcome.answer(as: KafkaGroupOutcome.self)
+    guard call.request.name != MixedKafkaGroup.name else {
+      mixed?.answered((call.number, call.request), result, hasFaults: hasFaults, at: now)
+      if let breach = mixed?.breach { checker.fail(breach) }
+      return
+    }
     if let result { checker.answered(call, result) }
     if case .assigned? = result { former = former.suffix(11) + [call.request.claim] }
     guard let place = consumers.firstIndex(where: { $0.awaited == call.number }) else { return }
