@@ -37,6 +37,7 @@ find_missing() {
   need libsnappy-dev library snappy
   need liblz4-dev library liblz4
   need libzstd-dev library libzstd
+  need libre2-dev library re2
   need libcurl4-openssl-dev library 'libcurl >= 7.66'
   need openssl has openssl
   if [ "$scope" = test ]; then
