@@ -38,12 +38,13 @@ import grpc
 import buckets
 import checks
 import clusters
+import exampleworkers
 import ext4
 import kafkas
 import network
 import powercut
 import servers
-from chaos_loads import Transfers, Updates
+from chaos_loads import Invoices, Transfers, Updates
 from chaos_machine import DISK, MIB, Machine
 from checks import equal, true, within
 from history import History, judge
@@ -225,7 +226,7 @@ class Run:
     def __init__(self, cluster, machines, bucket, options):
         self.cluster, self.machines, self.bucket, self.options = cluster, machines, bucket, options
         self.nemesis = Nemesis(cluster, machines, bucket, options)
-        self.stack, self.updates, self.transfers = contextlib.ExitStack(), None, None
+        self.stack, self.updates, self.transfers, self.invoices = contextlib.ExitStack(), None, None, None
         for machine in machines:
             self.nemesis.begin(machine, self.nemesis.versions[-1 if machine is not machines[0] else 0])
         Client(cluster.leader(60)).create("busy", retention_ms=1000 * AGE)
@@ -251,7 +252,8 @@ class Run:
     def add_loads(self):
         self.cluster.await_brokers()
         self.updates, self.transfers = Updates(self.cluster), Transfers(self.cluster, self.stack)
-        self.threads += [self._repeat(self.updates.write, 0.2), self._repeat(self.transfers.order, 2)]
+        self.invoices = Invoices(self.cluster, self.stack)
+        self.threads += [self._repeat(self.updates.write, 0.2), self._repeat(self.transfers.order, 2), self._repeat(self.invoices.order, 0.5)]
 
     def bucket_status(self):
         return json.loads(self.cluster.client("-o", "json", "bucket", "status"))
@@ -278,6 +280,7 @@ class Run:
         true(left and left == self.consumed[-len(left):], f"{node.id} has other records than the consumer got")
         equal(self.updates.compare(node), self.updates.acknowledged, f"the end of the compacted log on {node.id}")
         self.transfers.bank.compare(self.transfers.ledger(node), node.id)
+        exampleworkers.audit(node, self.invoices.orders)
 
     def _repeat(self, function, pause):
         def run():
@@ -318,6 +321,7 @@ class Run:
         equal(self.consumer.poll(), None, "exit code of the consumer")
         if self.transfers:
             self.transfers.audit()
+            self.invoices.await_invoices()
             self.await_restore_point()
 
     def check_retention(self):
@@ -368,12 +372,13 @@ def nothing_is_lost_repeated_or_reordered(run):
     within(15, lambda: len(run.consumed) >= len(run.busy.acknowledged), "the consumer has all records")
     equal(judge(run.busy, run.consumed), [], "faults of what the consumer got")
     run.transfers.audit()
+    run.invoices.await_invoices()
     true(run.cluster.verify()["same"], "all servers have the same records")
     for node in run.cluster.nodes:
         run.compare(node)
     removed = Client(run.cluster.leader()).describe("latest").removed_records
     true(removed, "nothing was compacted")
-    print(f"  {run.updates.acknowledged} updates, {removed} of them compacted; {len(run.transfers.bank.expected) // 2} transfers")
+    print(f"  {run.updates.acknowledged} updates, {removed} of them compacted; {len(run.transfers.bank.expected) // 2} transfers; {run.invoices.orders} invoices")
     equal(run.errors, [], "errors of clients")
     print(f"  acknowledged: {len(run.kept.acknowledged)} records that are kept, {len(run.busy.acknowledged)} that expire; MiB on the disks: "
           f"{[(DISK - ext4.free_bytes(machine.mount.folder)) // MIB for machine in run.machines]}", flush=True)
@@ -426,6 +431,8 @@ def main():
         bucket = store.bucket(host=network.HOST)
         flags = [*FLAGS, "--storage-pack-after", "10s", *bucket.flags(interval="3s", keep="1min", local_bytes=options.local_bytes)]
         cluster = kafkas.Cluster(workspace, flags=flags, places=[network.Place(number) for number in (1, 2, 3)])
+        # 1.2 refuses a policy with the action `access`.
+        cluster.policy.write_text("".join(line for line in cluster.policy.read_text().splitlines(True) if not line.endswith(", access\n")))
         servers.POLICY = servers.OLD_POLICY
         machines = [Machine(node, restarts=node.number > 1) for node in cluster.nodes]
         try:

@@ -1,6 +1,7 @@
-"""The loads of chaos.py that need feature level 7: a compacted log, and the bank with its group and transactions."""
+"""The loads of chaos.py that begin after the upgrade: a compacted log, the bank with its transactions, and HTTP workers."""
 
 import concurrent.futures
+import contextlib
 import itertools
 import random
 import signal
@@ -8,10 +9,14 @@ import subprocess
 
 import confluent_kafka as confluent
 
+import exampleworkers
+import kafkas
+import passwords
 from checks import HANG, equal, true, within
 from kafka_bank import PARTITIONS, Bank, settings
 from kafkaclients import stored
 from logclient import Client
+from stubs import log_pb2 as pb, log_pb2_grpc as rpc
 from teller import REPLACED
 
 MAX_BACKLOG = 20 * PARTITIONS  # entries of the ledger that are ordered, but not booked
@@ -114,3 +119,40 @@ class Transfers:
         equal(len(ledger), 2 * passed, "entries of the restored ledger")
         within(15, lambda: set(ledger) <= set(self.bank.seen["Kafka"]), "the restored ledger has only what readers got")
         return ledger
+
+
+class Invoices:
+    """Three workers of Examples/http-workers turn orders into invoices, and are killed now and then."""
+
+    def __init__(self, cluster: kafkas.Cluster, stack: contextlib.ExitStack) -> None:
+        self.cluster, self.orders = cluster, 0
+        with cluster.policy.open("a") as policy:
+            policy.write(f"p, root, *, access\n{exampleworkers.RULES}")
+        question = pb.CheckAccessRequest(object="default", action="access")
+        within(15, lambda: all(rpc.AccessStub(Client(node).channel).CheckAccess(question, timeout=HANG).allowed
+                               for node in cluster.nodes), "the servers have loaded the rules")
+        passwords.Administrator(cluster.leader(60)).create(exampleworkers.USER, exampleworkers.PASSWORD)
+        for log in "orders", "invoices":
+            Client(cluster.leader(60)).create(log, content_type="application/json")
+            cluster.await_topic(log, 1)
+        self._producer = confluent.Producer(settings(cluster, enable_idempotence=True, message_timeout_ms=0))
+        self._thread = stack.enter_context(concurrent.futures.ThreadPoolExecutor(1))  # outlives the workers
+        self._workers: list[exampleworkers.Worker] = list(self._thread.map(self._start, range(3)))
+
+    def _start(self, number: int) -> exampleworkers.Worker:
+        workspace, nodes = self.cluster.workspace, self.cluster.nodes
+        urls = [f"https://{node.host}:{node.http_port}" for node in nodes[number:] + nodes[:number]]
+        return exampleworkers.Worker(workspace, [*exampleworkers.command("javascript", workspace), f"worker-{number}", *urls])
+
+    def order(self) -> None:
+        for record in map(exampleworkers.order, range(self.orders, self.orders + 5)):
+            self._producer.produce("orders", record.value, record.key or None)
+        equal(self._producer.flush(3 * HANG), 0, "orders without a report")
+        self.orders += 5
+        if random.random() < 0.02:
+            random.choice(self._workers).kill()
+        list(self._thread.map(exampleworkers.Worker.supervise, self._workers))
+
+    def await_invoices(self) -> None:
+        orders = self.orders
+        within(30, lambda: Client(self.cluster.leader(60)).offsets("invoices")[1] >= orders, "the HTTP workers catch up")
