@@ -80,12 +80,12 @@ schemas:
   NewRecord:
     type: object
     additionalProperties: false
-    properties: &newRecord
+    properties:
       value: {description: "A string is stored as its text, other JSON as it is written. Required without hasNullValue."}
-      encoding: {enum: [json, text, base64, null]}
-      key: {description: "A string, a number, or an object with encoding and value."}
-      headers: {type: [object, array, "null"], description: "Values like the key by name, or a list as in Record."}
-      time: {type: [string, "null"], description: RFC 3339; by default the time of the append.}
+      encoding: &anyEncoding {enum: [json, text, base64, null]}
+      key: &key {description: "A string, a number, or an object with encoding and value."}
+      headers: &headers {type: [object, array, "null"], description: "Values like the key by name, or a list as in Record."}
+      time: &anyTime {type: [string, "null"], description: RFC 3339; by default the time of the append.}
       hasEmptyKey: &optionalFlag {type: [boolean, "null"]}
       hasNullValue: *optionalFlag
       offset: &ignored {description: "Has no effect, so that a Record is valid input."}
@@ -117,10 +117,10 @@ schemas:
     additionalProperties: false
     properties:
       worker: {type: string, minLength: 1}
-      logs: {type: [array, "null"], items: *text, description: Logs or topics. Creates the group if it is missing.}
-      max: {type: [integer, string, "null"], minimum: 1, maximum: 1000, default: 100}
+      logs: {type: [array, "null"], maxItems: 100, items: *text, description: Logs or topics. Creates the group if it is missing.}
+      max: {type: [integer, "null"], minimum: 1, maximum: 1000, default: 100}
       wait: {type: [number, "null"], minimum: 0, maximum: 60, default: 20, description: Seconds to wait for a record.}
-      lease: {type: [number, "null"], default: 30, description: Seconds until the records go to another worker.}
+      lease: {type: [number, "null"], minimum: 0.1, maximum: 3000, default: 30, description: Seconds until the records go to another worker.}
       receipt: {type: [string, "null"], description: That of the last response.}
       results: {type: [array, "null"], items: {$ref: "#/components/schemas/WorkResult"}}
       extend: {<<: *optionalFlag, description: Only prolong the lease.}
@@ -133,12 +133,19 @@ schemas:
     additionalProperties: false
     properties:
       id: *text
-      outputs:
-        type: [array, "null"]
-        items: {type: object, required: [log], additionalProperties: false, properties: {<<: *newRecord, log: *text, value: {}}}
+      outputs: {type: [array, "null"], items: {$ref: "#/components/schemas/WorkOutput"}}
       error: &optionalText {type: [string, "null"]}
-      retryAfter: {type: [number, "null"], minimum: 0, description: Seconds until the next attempt.}
+      retryAfter: {type: [number, "null"], minimum: 0, maximum: 604800, description: Seconds until the next attempt.}
       reject: {<<: *optionalText, description: Why the record becomes a dead letter at once.}
+  WorkOutput:
+    type: object
+    required: [log]
+    additionalProperties: false
+    properties:
+      {log: *text, value: {description: "As in NewRecord, but in a JSON log a string keeps its quotes."}, encoding: *anyEncoding,
+       key: *key, headers: *headers, time: *anyTime, hasEmptyKey: *optionalFlag, hasNullValue: *optionalFlag,
+       partitioner: {<<: *optionalText, description: "Write by key: murmur2 or crc32."},
+       id: *ignored, attempt: *ignored, offset: *ignored}
   Work:
     type: object
     required: [receipt, records, notAccepted, notes]

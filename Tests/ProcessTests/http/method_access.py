@@ -10,12 +10,15 @@ import pathlib
 import shutil
 import signal
 import sys
+import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
 
 import checks
+import kafkas
 import passwords
 import servers
+import testclock
 import web
 from checks import equal, true
 from connectcalls import Caller
@@ -38,6 +41,8 @@ def restart(server, *flags):
     equal(server.terminate(), 0)
     server.flags += flags
     server.start()
+    user = alice(server, tls="--http-tls" not in server.flags)
+    checks.within(10, lambda: user.ask("Access/WhoAmI").status != 503, "the server knows its users")
 
 
 def alice(server, password="secret of alice", **options):
@@ -70,7 +75,6 @@ def a_password_is_enough_only_if_it_is_for_grpc(workspace):
     Caller(server).call("Users/CreateUser", {"name": "alice", "password": "secret of alice"})
     equal(alice(server).failure("Access/WhoAmI"), OFF)
     restart(server, "--rpc-client-auth", "optional")
-    checks.within(10, lambda: alice(server).ask("Access/WhoAmI").status != 503, "the server knows its users")
     equal(alice(server).call("Access/WhoAmI"), {"subject": "user:alice"})
     equal(alice(server, "wrong").failure("Access/WhoAmI")[:2], (401, "unauthenticated"))
     equal(Caller(server, None).failure("Access/WhoAmI"), (401, "unauthenticated", "NO_CREDENTIALS"))
@@ -136,6 +140,19 @@ def a_waiting_call_ends_with_its_right_its_client_or_its_server(workspace):
         await_readers(server, 1)
         equal(server.terminate(), 0)
         equal(waiting.result(), (503, "unavailable", "DRAINING"))
+
+
+@check
+@testclock.idle_time()
+@testclock.with_date()
+def a_waiting_call_ends_with_its_token(workspace):
+    cluster = kafkas.Cluster(workspace, 1).start()
+    server = cluster.leader()
+    # The server accepts a token for 30 s after its end, as clocks differ.
+    token = cluster.token(seconds=int(testclock.date() - time.time()) - 27)
+    equal(Caller(server, None, authorization=f"Bearer {token}").failure("Log/Consume", WAIT)[2], "TOKEN_EXPIRED")
+    root = Caller(server)
+    true(b'"Consume",code="UNAUTHENTICATED"} 1' in web.ask(root.port, path="/metrics", tls=root.tls).body, "the call had begun")
 
 
 if __name__ == "__main__":

@@ -116,7 +116,8 @@ def large_messages_arrive_whole_up_to_the_limit_of_their_method(node, _):
     def copy(number):
         value = base64.b64encode(bytes([number]) * 10_000 * number).decode()
         offset = root.call("Log/Produce", {"log": "large", "record": {"value": value}}).get("offset")
-        equal(root.call("Log/Consume", {"log": "large", "offset": offset, "waitMs": 60_000})["record"]["value"], value)
+        read = root.call("Log/Consume", {"log": "large", "offset": offset, "consistency": "READ_LINEARIZABLE"})
+        equal(read["record"]["value"], value)
     with concurrent.futures.ThreadPoolExecutor(8) as pool:
         list(pool.map(copy, range(1, 9)))
     too_large = 429, "resource_exhausted", "MESSAGE_TOO_LARGE"

@@ -1,0 +1,109 @@
+"""The OpenAPI description, compared with the server by schemathesis.
+
+    description.py [CHECK ...]
+"""
+
+# ci:
+# long:
+
+import os
+import pathlib
+import re
+import subprocess
+import sys
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
+
+import checks
+import schemathesis
+import servers
+import web
+from checks import HANG, equal
+from connectcalls import UNARY, Caller, path_of
+
+check = checks.Checks()
+SEED = 11
+SETTINGS = """
+[generation]
+# HTTP allows unknown headers.
+allow-extra-parameters = false
+[checks]
+# The description cannot say which names exist, or which parameters go together.
+positive_data_acceptance.enabled = false
+# A missing feature, and a deadline that the request has set.
+not_a_server_error.expected-statuses = ["2xx", "3xx", "4xx", "501", "504"]
+"""
+
+
+def document(server):
+    return web.ask(web.port(server), path="/v1/openapi.json").json()
+
+
+@check
+def the_description_is_valid_and_has_each_route_and_method(server):
+    described = document(server)
+    schemathesis.openapi.from_dict(described).validate()
+    equal(described["info"]["version"], web.ask(web.port(server), path="/version").body.decode().strip())
+    listed = web.ask(web.port(server), path="/missing").json()["detail"].partition("there are ")[2]
+    routes = re.sub(r"<(\w+)>", r"{\1}", listed).split(", ") + ["/v1/cursors/{log}/{name}", "/v1/groups/{name}/work"]
+    equal(set(described["paths"]) ^ {*routes, *map(path_of, UNARY)}, set(), "paths on one side only")
+
+
+@check
+def responses_with_data_have_no_member_that_the_description_lacks(server):
+    def closed(node):
+        if not isinstance(node, dict):
+            return node
+        parts = {name: closed(part) for name, part in node.items()}
+        return parts | {"additionalProperties": False} if "properties" in node else parts
+    schema = schemathesis.openapi.from_dict(closed(document(server)))
+    text, names = {"media_type": "application/json"}, {"log": "orders", "name": "billing"}
+    record = {"key": "k", "headers": {"source": "shop"}, "value": {"item": "tea"}}
+    producer = {"Producer-Id": "shop", "Producer-Epoch": "0", "Producer-Seq": "0"}
+    for name, parts in [
+        ("appendRecords", {"body": record, **text}),
+        ("appendRecords", {"body": record, "query": {"partitioner": "crc32"}, **text}),
+        *[("appendRecords", {"body": record, "headers": producer, **text})] * 2,
+        ("appendToStream", {"body": [1], **text}), ("describeStream", {}), ("readStream", {}),
+        ("readStream", {"query": {"view": "records", "partitions": "all"}}), ("readKey", {"query": {"key": "k"}}),
+        ("appendToDefault", {"body": {"record": {"value": "AA=="}}, **text}), ("readFromDefault", {"query": {"offset": 0}}),
+        ("work", {"body": {"worker": "w1", "lease": 300}, **text}),
+        ("writeCursor", {"body": {"nextOffset": 1}, **text}), ("readCursors", {}), ("showLogs", {"query": {"sort": "bytes"}}),
+        ("showConsumers", {}), ("showGroup", {"query": {"name": "billing"}}), ("showCluster", {}), ("showCaller", {}),
+        ("DescribeGroup", {"body": {"group": "billing"}, **text}), ("Consume", {"body": {"log": "orders"}, **text}),
+    ]:
+        operation = schema.find_operation_by_id(name)
+        case = operation.Case(path_parameters={key: names[key] for key in re.findall(r"{(\w+)}", operation.path)}, **parts)
+        response = case.call_and_validate(base_url=f"http://127.0.0.1:{web.port(server)}", timeout=HANG)
+        equal(response.status_code // 100, 2, f"the class of {name}'s status ({response.content})")
+
+
+@check
+def generated_requests_find_no_disagreement(server):
+    folder, url = server.workspace.path, f"http://127.0.0.1:{web.port(server)}"
+    (folder / "schemathesis.toml").write_text(SETTINGS)
+    hooks = {"SCHEMATHESIS_HOOKS": "openapi_hooks", "PYTHONPATH": str(servers.REPOSITORY / "Tests/Python")}
+    run = subprocess.run([
+        sys.executable, "-B", "-m", "schemathesis.cli", "run", f"{url}/v1/openapi.json", "--url", url, "--seed", str(SEED),
+        "--phases", checks.scaled("fuzzing", "examples,coverage,fuzzing"), "--max-examples", checks.scaled("2", "20"),
+        "--generation-database", "none", "--generation-with-security-parameters", "false", "--no-shrink", "--max-redirects", "0",
+        "--suppress-health-check", "all", "--warnings", "off", "--request-timeout", str(HANG),
+    ], cwd=folder, env=os.environ | hooks, stdout=sys.stderr, check=False)
+    equal(run.returncode, 0, f"the exit code of schemathesis with the seed {SEED}")
+
+
+if __name__ == "__main__":
+    checks.give_up_after(checks.scaled(300, 1800))
+    with servers.Workspace() as workspace:
+        # With these actions, random requests could make the server dial any address, or lock the test out.
+        rules = workspace.path / "rules.csv"
+        granted = re.sub(r"p, root, \*, (cluster.admin|access)\n", "", servers.POLICY.read_text())
+        rules.write_text(granted.replace("p, root,", "p, anonymous,"))
+        server = workspace.server(
+            "--listen-http", "127.0.0.1:0", "--http-tls", "off", "--http-methods", "on", "--acl-policy", str(rules))
+        server.start()
+        caller = Caller(server, tls=False)
+        equal(caller.failure("Cluster/AddServer")[2], "ACL_DENIED")
+        caller.call("Logs/CreateLog", {"name": "orders", "config": {"contentType": "application/json"}})
+        caller.call("Groups/CreateGroup", {"group": "billing", "config": {"logs": ["orders"]}})
+        sys.exit(check.run(server, only=sys.argv[1:]))
