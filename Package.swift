@@ -213,6 +213,10 @@ let tests: [Target] = [
     "FuzzTargets",
     uses: "Protobuf", "TextFormats", "GRPCWire", "AccessControl", "JSON", "ProtobufJSON",
     "KafkaWire", "LogAPI", "CommitLog", "AccessTokens", "Passwords", "HTTP2", "KafkaRecords"),
+  testSupport(
+    "LocalServer",
+    uses: "Raft", "ClusterProtocol", "LogAPI", "CommitLog", "LogGroup", "Coordinators",
+    "GroupAccess", "GroupRunner", "LogOperations", "Administration", "TestSupport", products: nio),
   test("FuzzTests", uses: "FuzzTargets"),
   test("ProtobufTests", uses: "Protobuf"),
   test(
@@ -276,13 +280,18 @@ let tests: [Target] = [
   test(
     "LogOperationsTests",
     uses: "Protobuf", "Raft", "ClusterProtocol", "LogAPI", "CommitLog", "Serving", "LogState",
-    "LogGroup", "Coordinators", "GroupAccess", "GroupRunner", "LogOperations", "Administration",
-    "TestSupport",
+    "LogGroup", "Coordinators", "GroupAccess", "GroupRunner", "LogOperations", "TestSupport",
+    "LocalServer",
     products: nio),
   test(
     "GRPCFrontendTests",
     uses: "Protobuf", "GRPCWire", "LogAPI", "RPC", "LogState", "LogGroup", "GroupRunner",
     "LogOperations", "GRPCFrontend"),
+  test(
+    "KafkaFrontendTests",
+    uses: "AccessControl", "KafkaWire", "CommitLog", "KafkaRecords", "RPC", "LogState",
+    "GroupRunner", "LogOperations", "AccessGate", "KafkaFrontend", "LocalServer",
+    products: nio + logging),
   test("AccessGateTests", uses: "AccessControl", "LogAPI", "AccessGate"),
   test("SettingsTests", uses: "GroupRunner", "Settings"),
   test(

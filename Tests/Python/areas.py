@@ -7,7 +7,7 @@ AREAS = {
     "groups": ["LogGroupTests", "LogStateTests"],
     "grpc": ["CodecTests", "GRPCFrontendTests", "GRPCWireTests", "HTTP2Tests", "InteropTests", "ProtobufTests", "RPCTests"],
     "http": ["JSONTests", "ProtobufJSONTests"],
-    "kafka": ["KafkaWireTests", "ExpressionsTests", "LogGroupTests"],
+    "kafka": ["KafkaFrontendTests", "KafkaWireTests", "ExpressionsTests", "LogGroupTests"],
     "logs": ["LogGroupTests", "LogOperationsTests", "LogStateTests"],
     "manual": [],
     "operations": ["MetricsTests", "ObservabilityTests", "PortsTests", "SettingsTests"],
