@@ -23,6 +23,7 @@ SERVER = ("Sources/Node", "Sources/IO/RPC", "Sources/IO/HTTP1", "Sources/IO/Serv
 CLIENTS = ("Sources/Client", "Sources/Programs/distlog-client", "Sources/Programs/distlogd")
 CLIENT_ERROR = re.compile(r"\b(?:reason|code)(?::| =)\s[^,\n]*|\bDistlogError\([\w.]+,\s*\"\w+\"")
 NO_REASONS = {
+    "KAFKA",  # the name of the listener in DescribeQuorum
     "DELETE", "HEAD", "OPTIONS", "POST",  # HTTP methods
     "OAUTHBEARER", "PLAIN",  # SASL mechanisms
     "ANONYMOUS",  # a principal of Kafka
