@@ -114,7 +114,13 @@ static void *drain(void *number) {
 }
 
 static void *idle(void *number) {
+  // One joins at a time: a burst of joins is no part of the measurement.
+  static pthread_mutex_t joining = PTHREAD_MUTEX_INITIALIZER;
+  pthread_mutex_lock(&joining);
   Connection *own = dial((long)number);
+  ask_for_work(own, 0);
+  receive_work(own);
+  pthread_mutex_unlock(&joining);
   // The first waits differ, so that the requests are spread evenly.
   for (double wait = (double)DEFAULT_WAIT * own->number / workers;; wait = DEFAULT_WAIT) {
     ask_for_work(own, wait);
