@@ -19,6 +19,7 @@ final class HTTPLoop {
   private var connections: [ObjectIdentifier: HTTPConnection] = [:]
   private var whenEmpty: [EventLoopPromise<Void>] = []
   private var isTicking = false
+  private var trimmer: MemoryTrimmer = .init()
   /// Time before which no further unknown `Content-Encoding` is logged.
   var nextEncodingWarning = NIODeadline.distantPast
 
@@ -75,7 +76,7 @@ final class HTTPLoop {
 
   /// Closes the connections whose client is too slow. Runs every second while there are connections.
   private func tickSoon() {
-    guard !isTicking, !connections.isEmpty else { return }
+    guard !isTicking else { return }
     isTicking = true
     eventLoop.assumeIsolated().scheduleTask(in: .seconds(1)) {
       self.isTicking = false
@@ -87,7 +88,10 @@ final class HTTPLoop {
           connection.recheck()
         }
       }
-      self.tickSoon()
+      // Goes on until the memory of the last connection is returned.
+      if !self.trimmer.trimIfDue(now: now.uptimeNanoseconds) || !self.connections.isEmpty {
+        self.tickSoon()
+      }
     }
   }
 
