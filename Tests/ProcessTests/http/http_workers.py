@@ -240,11 +240,12 @@ def outputs_fit_their_logs_or_fail_their_record(cluster):
 
 @check
 def the_data_of_one_record_does_not_refuse_the_batch(cluster):
-    job = Job(cluster, "abcd", "--max-attempts", "1")
+    job = Job(cluster, "abcdef", "--max-attempts", "1")
     first = job.work()
     last = job.work(first, [{"id": "0", "error": "cut \ud83d"}, {"id": "1", "outputs": [{"log": job.out.name, "value": "\ud83d"}]},
-                            {"id": "2", "retryAfter": -0.1}, *job.done(first["records"][3:])])
-    equal((refused(last), values(last), job.outputs()), (["1"], [2], [3]))
+                            {"id": "2", "retryAfter": -0.1}, *job.done(first["records"][3:4]),
+                            {"id": "4", "retryAfter": 1e9}, {"id": "5", "outputs": [{"log": job.out.name}]}])
+    equal((refused(last), values(last), job.outputs()), (["1", "5"], [2], [3]))
     for words in "cut ", "not valid Unicode":
         says(job.dead.get("view=records").json(), words)
 

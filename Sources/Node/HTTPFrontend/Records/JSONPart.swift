@@ -10,9 +10,6 @@ struct JSONPart {
     case element(Int, of: String)
   }
 
-  /// Ends the error for a string with half of a surrogate pair.
-  static let notUnicode: String = "is not valid Unicode"
-
   let bytes: UnsafeRawBufferPointer
   private let place: Place
 
@@ -46,7 +43,7 @@ struct JSONPart {
         decoding: UnsafeRawBufferPointer(rebasing: bytes.dropFirst().dropLast()), as: UTF8.self)
     }
     guard case .string(let text)? = try? JSONValue(parsing: bytes) else {
-      throw wrong(Self.notUnicode)
+      throw wrong("is not valid Unicode")
     }
     return text
   }

@@ -108,9 +108,11 @@ struct WorkBody: Sendable {
       }
       result.failure = .rejected(try reject.cause())
     } else if let retryAfter {
-      result.failure = try .retryAfter(
-        milliseconds: retryAfter.decimal ?? 0 < 0
-          ? 0 : retryAfter.milliseconds(0...Self.maxRetryAfterMs), error?.cause() ?? "")
+      guard let seconds = retryAfter.decimal else {
+        throw retryAfter.wrong("must be a number of seconds")
+      }
+      let delay = UInt32(min(max(0, seconds * 1_000), Double(Self.maxRetryAfterMs)))
+      result.failure = .retryAfter(milliseconds: delay, try error?.cause() ?? "")
     } else if let error {
       result.failure = .error(try error.cause())
     }
@@ -120,13 +122,9 @@ struct WorkBody: Sendable {
         throw part.wrong("is a failure, which can have no outputs")
       }
       do { try add(output, to: &result, limits) } catch {
-        // Cutting a string can do that to any record's data. The other errors are those of the worker's program.
-        guard error.message.hasSuffix(JSONPart.notUnicode) else {
-          throw .badRequest("\(part.name): \(error.message)")
-        }
-        result.failure = .invalidOutput(error.message)
-        break
+        throw .badRequest("\(part.name): \(error.message)")
       }
+      if result.failure != nil { break }
     }
     return result
   }
@@ -153,8 +151,16 @@ struct WorkBody: Sendable {
     } else {
       plainLogs.insert(log)
     }
-    let record: Record = try RecordLines.record(
-      members, of: output, maxHeaders: limits.headers, ignored: &ignored)
+    let record: Record
+    do {
+      record = try RecordLines.record(
+        members, of: output, maxHeaders: limits.headers, ignored: &ignored)
+    } catch {
+      // A value or a time comes from one record's data, so only that record fails. Without a receipt there is none.
+      guard request.receipt != nil else { throw error }
+      result.failure = .invalidOutput(error.message)
+      return
+    }
     if let value = members["value"], value.isString, members["encoding"]?.unlessNull == nil,
       !record.hasNullValue
     {
