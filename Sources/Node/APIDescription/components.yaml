@@ -135,7 +135,7 @@ schemas:
       id: *text
       outputs: {type: [array, "null"], items: {$ref: "#/components/schemas/WorkOutput"}}
       error: &optionalText {type: [string, "null"]}
-      retryAfter: {type: [number, "null"], minimum: 0, maximum: 604800, description: Seconds until the next attempt.}
+      retryAfter: {type: [number, "null"], description: Seconds until the next attempt. More than 7 days count as 7.}
       reject: {<<: *optionalText, description: Why the record becomes a dead letter at once.}
   WorkOutput:
     type: object

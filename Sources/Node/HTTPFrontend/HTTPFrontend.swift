@@ -159,7 +159,8 @@ package final class HTTPFrontend: Sendable {
     default:
       refuse(
         reply, pages: "/", "/ui", "/v1/stream/<log>", "/v1/records/<log>", "/v1/cursors/<log>",
-        "/v1/keys/<log>", "/v1/logs", "/v1/consumers", "/v1/group", "/v1/cluster", "/v1/whoami",
+        "/v1/keys/<log>", "/v1/groups/<name>/work", "/log.v1.<Service>/<Method>", "/v1/logs",
+        "/v1/consumers", "/v1/group", "/v1/cluster", "/v1/whoami",
         "/v1/openapi.json", "/livez", "/readyz", "/leader", "/version", "/metrics")
     }
   }

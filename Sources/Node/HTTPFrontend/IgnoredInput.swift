@@ -108,6 +108,7 @@ struct IgnoredInput {
 
   private var knownHeaders: [String] {
     if case .records? = LogRoute(request.path) { return Self.producerHeaders }
+    if request.path.hasPrefix("/log.v1.") { return ["distlog-cluster"] }
     guard request.streamPath != nil else { return [] }
     switch request.method {
     case "GET" where isSSE: return hasView ? ["last-event-id"] : []

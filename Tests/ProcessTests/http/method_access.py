@@ -55,6 +55,15 @@ def await_readers(server, count):
 
 
 @check
+def a_header_that_guards_a_write_is_not_ignored(workspace):
+    root = Caller(started(workspace))
+    for name, status, words in ("distlog-cluster", 503, b"CLUSTER_MISMATCH"), ("producer-id", 400, b"/v1/records"):
+        headers = {"content-type": "application/json", name: "other"}
+        answer = web.ask(root.port, "POST", "/log.v1.Log/Produce", '{"record": {}}', headers, root.tls)
+        equal((answer.status, words in answer.body), (status, True), name)
+
+
+@check
 def a_port_without_tls_has_no_methods_until_they_are_turned_on(workspace):
     server = started(workspace, "--http-tls", "off", "--tls-client-auth", "optional", rules="p, anonymous, *, create\n")
     passwords.Administrator(server).create("alice", create="*")

@@ -11,6 +11,7 @@ import RPC
 struct ConnectCall {
   /// A larger response is converted on another thread.
   private static let maxBytesOnLoop: Int = 4 << 10
+  private static let passedHeaders: [String] = ["traceparent", "tracestate", "distlog-cluster"]
   private static let json: String = "application/json"
   private static let binary: String = "application/proto"
 
@@ -38,6 +39,12 @@ struct ConnectCall {
     }
     guard try request.header("Connect-Protocol-Version") ?? "1" == "1" else {
       throw .badRequest("Connect-Protocol-Version must be 1")
+    }
+    // A client that relies on these would repeat records.
+    guard !request.headers.contains(where: { IgnoredInput.producerHeaders.contains($0.name) })
+    else {
+      throw .badRequest(
+        "Producer-Id works on /v1/records and /v1/stream; a method has producerId in its request")
     }
     timeout = try Self.timeout(of: request)
     (self.method, self.call, self.reply, isJSON) = (method, call, reply, type == Self.json)
@@ -83,12 +90,10 @@ struct ConnectCall {
 
   private func start(_ message: [UInt8]) {
     guard reply.exchange.isOpen else { return }
-    let trace: Headers = reply.request.headers.filter {
-      $0.name == "traceparent" || $0.name == "tracestate"
-    }
+    let passed: Headers = reply.request.headers.filter { Self.passedHeaders.contains($0.name) }
     reply.isLogged = true
     reply.exchange.onCancel = call.cancel
-    call.start(message, metadata: Metadata(trace), timeout: timeout) {
+    call.start(message, metadata: Metadata(passed), timeout: timeout) {
       [weak exchange = reply.exchange] in
       exchange?.abort()
     } report: { (event: BridgedCall.Event) in
@@ -112,6 +117,8 @@ struct ConnectCall {
       return reply.exchange.runFairly(for: reply.subject) { send(convert()) }
     }
     reply.exchange.runInBackground(for: reply.subject, convert, then: send)
+    // The conversion may wait for many others. It is dropped if the client leaves.
+    reply.exchange.isLive = true
   }
 
   private func send(_ text: Result<[UInt8], MappingError>) {

@@ -19,7 +19,11 @@ extension HTTPFrontend {
   func admitToStream(_ reply: Reply, _ caller: Caller) {
     do throws(OperationError) {
       let name = try reply.request.streamName()
-      guard ["PUT", "POST"].contains(reply.request.method) else { throw .noBody }
+      if ["GET", "HEAD", "DELETE"].contains(reply.request.method) { throw .noBody }
+      // This refuses the method.
+      guard ["PUT", "POST"].contains(reply.request.method) else {
+        return serveStream(reply, caller)
+      }
       // Only a chunked body can still turn out to be empty.
       let actions = try reply.request.streamWrite(to: name).actions(hasRecords: true)
       if let refusal = gate.denial(of: actions, on: name, to: caller) { throw refusal }
