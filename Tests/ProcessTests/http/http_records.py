@@ -73,7 +73,8 @@ def a_producer_writes_records_with_keys_once(node):
         path = stream.name + query
         for seq, server in enumerate(node.cluster.nodes):
             answer = write(server, path, 1, seq, 200)
-            equal(len({each["partition"] for each in answer["records"]}) if partitions else answer["offset"], partitions or 20 * seq)
+            equal(len({each["partition"] for each in answer["records"]}) if partitions else answer["offset"],
+                  partitions or 20 * seq)
             write(node, path, 1, seq, 204)
         write(node, path, 1, 4, 409)
         write(node, path, 0, 3, 403)
@@ -84,11 +85,11 @@ def a_producer_writes_records_with_keys_once(node):
 
 @check
 def a_value_that_is_no_json_gets_a_warning_in_a_json_log(node):
-    for kind, line, warns in (JSON, '{"value": "paid"}', True), (JSON, '{"value": "7"}', False), (streams.TEXT, '{"value": "paid"}', False):
-        stream = Stream(node, kind).having()
+    for kind, value, warns in (JSON, "paid", True), (JSON, "7", False), (streams.TEXT, "paid", False):
+        stream, line = Stream(node, kind).having(), json.dumps({"value": value})
         answer = web.ask(stream.port, "POST", f"/v1/records/{stream.name}", '{"value": 1}\n' + line, None, stream.tls)
         equal((answer.status, "line 2: the log is for JSON" in str(answer.headers["distlog-warning"])), (200, warns))
-        equal(stored(node, stream.name)[1][0].decode(), json.loads(line)["value"])
+        equal(stored(node, stream.name)[1][0].decode(), value)
 
 
 @check

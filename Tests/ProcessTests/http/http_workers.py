@@ -195,7 +195,7 @@ def a_waiting_worker_shares_at_once_and_holds_nothing_back(cluster):
     with ThreadPoolExecutor() as threads, contextlib.ExitStack() as stack:
         stack.callback(is_over.set)
         waits = [threads.submit(first_record, job.work(worker=name, wait=0), name) for name in "ab"]
-        checks.within(checks.HANG, lambda: [each["slotCount"] for each in job.group("show")["members"]] == [1, 1], "each has a slot")
+        checks.within(checks.HANG, lambda: [each["slotCount"] for each in job.group("show")["members"]] == [1, 1], "both share")
         job.add([""])
         checks.within(checks.HANG, lambda: job.group("show")["lag"] == 0, "the idle slot passes the record")
         job.add([""])
@@ -220,7 +220,8 @@ def losses_and_pauses_come_in_words(cluster):
 
 @check
 def outputs_fit_their_logs_or_fail_their_record(cluster):
-    job, text, topic = Job(cluster, "abc", "--max-attempts", "1"), Stream(cluster.nodes[0], TEXT).having(), Stream(cluster.nodes[0])
+    job = Job(cluster, "abc", "--max-attempts", "1")
+    text, topic = Stream(cluster.nodes[0], TEXT).having(), Stream(cluster.nodes[0])
     topic.put(distlog_partitions=4)
     first = job.work()
     says(job.work(first, [{"id": "0", "outputs": [{"log": "missing", "value": 1}]}], status=404), "missing")
@@ -242,7 +243,8 @@ def outputs_fit_their_logs_or_fail_their_record(cluster):
 def the_data_of_one_record_does_not_refuse_the_batch(cluster):
     job = Job(cluster, "abcdef", "--max-attempts", "1")
     first = job.work()
-    last = job.work(first, [{"id": "0", "error": "cut \ud83d"}, {"id": "1", "outputs": [{"log": job.out.name, "value": "\ud83d"}]},
+    last = job.work(first, [{"id": "0", "error": "cut \ud83d"},
+                            {"id": "1", "outputs": [{"log": job.out.name, "value": "\ud83d"}]},
                             {"id": "2", "retryAfter": -0.1}, *job.done(first["records"][3:4]),
                             {"id": "4", "retryAfter": 1e9}, {"id": "5", "outputs": [{"log": job.out.name}]}])
     equal((refused(last), values(last), job.outputs()), (["1", "5"], [2], [3]))
@@ -258,9 +260,9 @@ def bad_requests_are_named_and_store_nothing(cluster):
     receipt, good = first["receipt"], job.done(first["records"])
     for words, wrong in [
         ("worker", {"worker": None}), ("worker", {"worker": "a b"}), ("max", {"max": 1001}), ("wait", {"wait": -1}),
-        ("lease", {"lease": 1e99}), ("reciept", {"reciept": ""}), ("damaged", {"receipt": receipt[:-8]}), ("extend", {"extend": True}),
+        ("lease", {"lease": 1e99}), ("reciept", {"reciept": ""}), ("damaged", {"receipt": receipt[:-8]}),
         ("no outputs", {"results": [good[0] | {"error": "e"}]}), ("1000", {"results": good * 1001}), ("id", {"results": [{}]}),
-        ("log", {"results": [{"id": "0", "outputs": [{"value": 1}]}]}),
+        ("extend", {"extend": True}), ("log", {"results": [{"id": "0", "outputs": [{"value": 1}]}]}),
     ]:
         says(job.work(first, status=400, **{"results": good} | wrong)["detail"], words)
     equal(job.outputs(), [])
