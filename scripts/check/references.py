@@ -27,7 +27,6 @@ NO_REASONS = {
     "DELETE", "HEAD", "OPTIONS", "POST",  # HTTP methods
     "OAUTHBEARER", "PLAIN",  # SASL mechanisms
     "ANONYMOUS",  # a principal of Kafka
-    "KAFKA",  # the name of a listener
     "AWS_", "AWS_DEFAULT_REGION", "AWS_REGION", "CONFIG", "DISTLOG_", "HOME",  # variables
     "DLCP", "DLHS",  # magic numbers of files
     "ACCESS_CHANGED", "LOG_DELETED",  # gaps in a read

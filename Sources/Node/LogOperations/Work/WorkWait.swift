@@ -103,9 +103,16 @@ final class WorkWait: @unchecked Sendable {
     )
     endWatch = PendingAssignment(watch: loop.core.assignments, request: request, answer: assignment)
       .deliver(on: loop.eventLoop) { [self] news in
-        guarded { () throws(OperationError) in assignment = try news.get() }
-        wake()
+        guarded { () throws(OperationError) in try hear(news.get()) }
       }
+  }
+
+  /// Most changes of a large group concern other members, and the wait goes on.
+  private func hear(_ new: GroupAssignment) throws(OperationError) {
+    let old: GroupAssignment = exchange(&assignment, with: new)
+    guard new.generation > old.generation, new.slots == old.slots else { return wake() }
+    endWatch = nil
+    if session?.isWaiting != false { try idle() }
   }
 
   private func wake() {
