@@ -95,6 +95,8 @@ struct ConnectCall {
     reply.exchange.onCancel = call.cancel
     call.start(message, metadata: Metadata(passed), timeout: timeout) {
       [weak exchange = reply.exchange] in
+      // A queued conversion would keep the response, which the budget no longer counts.
+      exchange?.onCancel?()
       exchange?.abort()
     } report: { (event: BridgedCall.Event) in
       switch event {
