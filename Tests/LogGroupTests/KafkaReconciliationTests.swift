@@ -52,7 +52,8 @@ import Testing
   private func beat(
     _ id: String, owning owned: [UInt64]? = nil, epoch: Int32? = nil, instance: String? = nil,
     topics: [String] = ["t"],
-    subject: String = "s", connection: UInt64 = 1
+    subject: String = "s", connection: UInt64 = 1,
+    with edit: (inout KafkaHeartbeat) -> Void = { _ in }
   ) -> KafkaGroupRefusal? {
     let claim = KafkaMemberClaim(id, instance: instance, generation: epoch ?? epochs[id] ?? 0)
     var beat = KafkaHeartbeat()
@@ -61,6 +62,7 @@ import Testing
     if claim.generation == 0 {
       (beat.topics, beat.heldTopics, beat.rebalanceMs) = (topics, topics, 2_000)
     }
+    edit(&beat)
     switch send(KafkaGroupRequest("g", subject: subject, as: claim, .consumerHeartbeat(beat))) {
     case .share(let share): (epochs[id], shares[id]) = (share.epoch, share.partitions ?? shares[id])
     case .failed(let refusal): return refusal
@@ -74,6 +76,41 @@ import Testing
       KafkaGroupRequest(
         "g", subject: "s", as: .init(id, generation: epoch ?? 0),
         .commit([KafkaOffset("t", next: 0)])))
+  }
+
+  /// As a classic, cooperative member.
+  @discardableResult
+  private func joinClassic(_ id: String, owning owned: [UInt64] = [], topics: [String] = ["t"])
+    -> KafkaGroupOutcome?
+  {
+    var (member, way) = (KafkaMemberState(), KafkaMemberProtocol())
+    (way.name, way.metadata) = ("cooperative-sticky", [0, 1])
+    way.metadata += ConsumerSubscription(topics: topics).bytes.dropFirst(2)
+    way.metadata += assignment(owned).dropFirst(2).dropLast(4)
+    (member.id, member.sessionMs, member.rebalanceMs, member.protocols) = (id, 9_000, 9_000, [way])
+    let claim = KafkaMemberClaim(group?.members[id] == nil ? "" : id)
+    return send(
+      .init("g", subject: "s", as: claim, .join(KafkaJoin(member, protocolType: "consumer"))))
+  }
+
+  private func sync(_ id: String, _ generation: Int32?, _ given: [String: [UInt64]] = [:])
+    -> KafkaGroupOutcome?
+  {
+    let claim = KafkaMemberClaim(id, generation: generation ?? 0)
+    return send(.init("g", subject: "s", as: claim, .sync(given.mapValues(assignment))))
+  }
+
+  private func assignment(_ partitions: [UInt64]) -> [UInt8] {
+    ConsumerAssignment(topics: state.logs.topics(of: partitions)).bytes
+  }
+
+  /// Adds a member that leaves the group less than 100 bytes.
+  private func fill() {
+    let rack = String(
+      repeating: "r", count: KafkaGroup.maxBytes - (group?.members.bytes ?? 0) - 350)
+    #expect(
+      beat("filler", topics: [], with: { ($0.rack, $0.newMember.sessionMs) = (rack, 60_000) })
+        == nil)
   }
 
   private func settle(_ ids: String...) {
@@ -191,6 +228,83 @@ import Testing
       beat("a") == nil && shares["a"] == [4] && commit("late", 1) == .failed(.otherGeneration))
   }
 
+  @Test func `a takeover before the first sync leaves a classic member an encoded assignment`() {
+    joinClassic("c")
+    #expect(group?.phase == .syncing && beat("a") == nil)
+    #expect(sync("c", 1) == .assigned(assignment([])))
+  }
+
+  @Test(arguments: [false, true])
+  func `after going back, a member gets no partition that another still owns`(failsOver: Bool)
+    throws
+  {
+    beat("a")
+    for id in ["c", "d"] { joinClassic(id) }
+    beat("a", epoch: -1)
+    joinClassic("c", owning: [1, 2])
+    joinClassic("d", owning: [3])
+    if failsOver { try failOver() }
+    #expect(
+      sync("c", group?.generation, ["c": [1], "d": [2, 3, 4]]) == .assigned(assignment([1])))
+    #expect(sync("d", group?.generation) == .assigned(assignment([3, 4])))
+  }
+
+  @Test func `a member of either protocol may name only so many topics`() {
+    let topics: [String] = (0...KafkaGroup.maxNamedTopics).map { "absent\($0)" }
+    let refusal: KafkaGroupRefusal = .tooMany("10000 topics that a Kafka member names")
+    #expect(beat("a") == nil && beat("b", topics: topics) == refusal)
+    #expect(joinClassic("c", topics: topics) == .failed(refusal))
+  }
+
+  @Test(arguments: [["t"], ["t", "u"]])
+  func `a delayed heartbeat does not undo a newer subscription`(topics: [String]) {
+    settle("a")
+    #expect(beat("a", connection: 2, with: { $0.topics = topics }) == nil)
+    #expect(beat("a", with: { $0.topics = ["old"] }) == .staleConnection)
+    #expect(beat("a", owning: []) == .staleConnection)
+    #expect(group?.members["a"]?.consumer?.topics == topics)
+  }
+
+  @Test func `at a limit, the partitions of a member that leaves go to the others`() {
+    for id in ["a", "b"] { beat(id, topics: ["later", "t"]) }
+    settle("a", "b")
+    fill()
+    create("later", partitions: 40)
+    cluster.run(milliseconds: 2_100)
+    #expect(beat("a", epoch: -1) == nil && beat("b") == nil && shares["b"] == [3, 4])
+    cluster.run(milliseconds: 5_100)
+    #expect(beat("b") == nil && shares["b"] == [1, 2, 3, 4] && group?.phase == .assigning)
+  }
+
+  @Test func `at a limit, a member stays without its new matches, and still loses old ones`() {
+    beat("a", topics: [], with: { ($0.pattern, $0.matched) = (".*", ["denied", "t"]) })
+    fill()
+    let matched: [String] = ["t", String(repeating: "u", count: 200)]
+    #expect(beat("a", with: { $0.matched = matched }) == nil && shares["a"] == [1, 2, 3, 4])
+    #expect(group?.members["a"]?.consumer?.matched == ["t"])
+    let refusal: KafkaGroupRefusal? = beat(
+      "a", with: { ($0.pattern, $0.matched) = (".+", matched) })
+    #expect(refusal == .tooMany("\(KafkaGroup.maxBytes) bytes of a Kafka group's members"))
+  }
+
+  @Test func `a member has its whole rebalance timeout from when it is asked to release`() {
+    for id in ["a", "b", "a"] { beat(id) }
+    for _ in 0..<2 {
+      cluster.run(milliseconds: 1_400)
+      #expect(beat("a", owning: shares["a"]) == nil && shares["a"] == [1, 2])
+    }
+  }
+
+  @Test func `offsets are not deleted if a member has subscribed since the check`() {
+    settle("a")
+    beat("b", topics: [])
+    #expect(commit("a", epochs["a"]) == .each([nil]) && beat("a", with: { $0.topics = [] }) == nil)
+    let claim = KafkaMemberClaim(generation: group?.generation ?? 0)
+    #expect(beat("b", with: { $0.topics = ["t"] }) == nil && group?.generation == claim.generation)
+    #expect(
+      send(.init("g", subject: "s", as: claim, .deleteOffsets(["t"]))) == .failed(.interrupted))
+  }
+
   @Test func `a group of other clients than consumers is not taken over`() {
     var member = KafkaMemberState()
     (member.id, member.sessionMs, member.rebalanceMs, member.protocols) = (
@@ -212,7 +326,7 @@ import Testing
     let logs: LogTable = state.logs
     func join(_ id: Int) throws -> KafkaGroupChange {
       var step = KafkaReconciliation(
-        table["g"] ?? KafkaGroup("g", creator: "s"), round, logs, at: now, mayAssign: true)
+        table["g"] ?? KafkaGroup("g", creator: "s"), round, logs, at: now, assigning: .all)
       var beat = KafkaHeartbeat()
       beat.topics = topics
       try step.heartbeat(

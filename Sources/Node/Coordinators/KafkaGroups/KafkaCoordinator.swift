@@ -15,6 +15,8 @@ final class KafkaCoordinator: Coordinator {
   private static let sweepInterval: UInt64 = 60_000_000_000
   /// Beyond so many unused ids, clients join without getting theirs first.
   private static let maxPromised = 10_000
+  /// Least time between two warnings about one group, in nanoseconds.
+  private static let warningInterval: UInt64 = 60_000_000_000
 
   /// By name, of the groups with members.
   private var rounds: [String: KafkaRound] = [:]
@@ -25,6 +27,8 @@ final class KafkaCoordinator: Coordinator {
   /// The leader's, as of the last `write`.
   private var term: UInt64 = 0
   private var queue: [(id: UInt64, request: KafkaGroupRequest)] = []
+  /// The fields of those that `write` has yet to emit.
+  private var warnings: [[String: String]] = []
   private var timersDue = Instant.never
   private var sweepDue = Instant.never
   /// The logs as of the last search for outdated targets. Each creation or deletion changes one of the numbers.
@@ -93,8 +97,14 @@ final class KafkaCoordinator: Coordinator {
       guard case .heartbeat = request.action else { return nil }
       return group.phase == .joining ? .failed(.rebalancing) : .done
     }
+    if case .consumerHeartbeat(let beat) = request.action, request.reports {
+      // The step's round is discarded. New settings are left to `write`, which limits its work.
+      try? rounds[group.name]?.admit(beat.connection, of: member.id)
+      guard beat.applied(to: member) == member else { return nil }
+    }
     var step = KafkaReconciliation(
-      group, rounds[group.name] ?? KafkaRound(), host.latest.logs, at: host.now, mayAssign: false)
+      group, rounds[group.name] ?? KafkaRound(), host.latest.logs, at: host.now, assigning: .nothing
+    )
     // Such an answer repeats what the member has learned with its epoch, and so is committed.
     guard (try? step.heartbeat(request, id: 0)) != nil, step.group.editedMembers.isEmpty else {
       return nil
@@ -138,6 +148,9 @@ final class KafkaCoordinator: Coordinator {
     var writer: KafkaGroupWriter = KafkaGroupWriter(
       after: host.latest, settings, limits: limits, clock: clock, mutant: mutant)
     let (answers, parked): ([KafkaStep.Answer], [UInt64]) = write(&writer, at: host.now)
+    for fields in exchange(&warnings, with: []) {
+      host.emit(.warning("a limit keeps new partitions from a Kafka group", fields: fields))
+    }
     for id in parked { host.emit(.parked(id: id)) }
     // Even refusals get an entry. Its commit proves that they rest on the current state, and not on a deposed leader's.
     if !answers.isEmpty || writer.entry != CursorsEntry() { host.propose(.cursors, writer.entry) }
@@ -178,7 +191,7 @@ final class KafkaCoordinator: Coordinator {
   private func handle(
     _ request: KafkaGroupRequest, id: UInt64, _ writer: inout KafkaGroupWriter, at now: Instant
   ) throws(KafkaGroupRefusal) -> [KafkaStep.Answer] {
-    var group: KafkaGroup = try writer.group(of: request)
+    let group: KafkaGroup = try writer.group(of: request)
     switch request.action {
     case .heartbeat:
       guard !isReplaced(request.claim, in: group) else { throw .fencedInstance }
@@ -186,13 +199,9 @@ final class KafkaCoordinator: Coordinator {
       guard group.serverAssigns else {
         return [(id, group.phase == .joining ? .failed(.rebalancing) : .done)]
       }
+      return try reconcile(request, id: id, in: group, assigning: .all, &writer, at: now)
     case .consumerHeartbeat(let beat):
-      if request.addsMember, group.members[request.claim.id] != nil,
-        beat.connection?.term ?? term != term
-      {
-        throw .staleConnection
-      }
-      try writer.subscribe(&group, to: beat.heldTopics)
+      return try handle(beat, request, id: id, in: group, &writer, at: now)
     case .commit(let offsets): return [(id, .each(try writer.commit(offsets, request)))]
     case .deleteOffsets(let logs): return [(id, .each(try writer.deleteOffsets(of: logs, request)))]
     case .delete(let logs):
@@ -208,8 +217,43 @@ final class KafkaCoordinator: Coordinator {
       step.leave(claims, id: id)
       return try admit(step, &writer, at: now)
     }
+  }
+
+  private func handle(
+    _ beat: KafkaHeartbeat, _ request: KafkaGroupRequest, id: UInt64, in group: KafkaGroup,
+    _ writer: inout KafkaGroupWriter, at now: Instant
+  ) throws(KafkaGroupRefusal) -> [KafkaStep.Answer] {
+    let old: KafkaMemberState? = group.members[request.claim.id]
+    if request.addsMember, old != nil, beat.connection?.term ?? term != term {
+      throw .staleConnection
+    }
+    try KafkaGroup.admit(namedTopics: beat.topics?.count ?? 0)
+    do throws(KafkaGroupRefusal) {
+      return try reconcile(request, id: id, in: group, assigning: .all, &writer, at: now)
+    } catch {
+      // This refusal ends a consumer, which the creation of a topic must not do.
+      guard case .tooMany = error, let state = old?.consumer,
+        let reduced = beat.withoutNewMatches(for: state)
+      else { throw error }
+      warn(of: error, in: group.name, at: now)
+      let repeated = KafkaGroupRequest(
+        request.name, subject: request.subject, as: request.claim, .consumerHeartbeat(reduced))
+      return try reconcile(repeated, id: id, in: group, assigning: .nothing, &writer, at: now)
+    }
+  }
+
+  /// Handles a heartbeat of either protocol for a group in which the server assigns.
+  private func reconcile(
+    _ request: KafkaGroupRequest, id: UInt64, in old: KafkaGroup,
+    assigning scope: KafkaTargets.Scope,
+    _ writer: inout KafkaGroupWriter, at now: Instant
+  ) throws(KafkaGroupRefusal) -> [KafkaStep.Answer] {
+    var group: KafkaGroup = old
+    if case .consumerHeartbeat(let beat) = request.action {
+      try writer.subscribe(&group, to: beat.heldTopics)
+    }
     var step = KafkaReconciliation(
-      group, rounds[group.name] ?? KafkaRound(), writer.logs, at: now, mayAssign: true)
+      group, rounds[group.name] ?? KafkaRound(), writer.logs, at: now, assigning: scope)
     try step.heartbeat(request, id: id)
     return try admit(step, &writer, at: now)
   }
@@ -218,6 +262,10 @@ final class KafkaCoordinator: Coordinator {
     _ join: KafkaJoin, _ request: KafkaGroupRequest, id: UInt64, in old: KafkaGroup,
     _ writer: inout KafkaGroupWriter, at now: Instant
   ) throws(KafkaGroupRefusal) -> [KafkaStep.Answer] {
+    if old.serverAssigns, old.phase != .empty, join.protocolType == old.protocolType {
+      try KafkaGroup.admit(
+        namedTopics: max(join.topics.count, ClassicSubscription.topicCount(of: join.member)))
+    }
     let claim: KafkaMemberClaim = request.claim
     let arrival: ConnectionStamp? =
       claim.id.isEmpty && !claim.instance.isEmpty ? join.connection : nil
@@ -241,13 +289,14 @@ final class KafkaCoordinator: Coordinator {
   }
 
   private func step(
-    of group: KafkaGroup, _ writer: KafkaGroupWriter, at now: Instant, mayAssign: Bool = true
+    of group: KafkaGroup, _ writer: KafkaGroupWriter, at now: Instant,
+    assigning scope: KafkaTargets.Scope = .all
   ) -> any KafkaStep {
     let round: KafkaRound = rounds[group.name] ?? KafkaRound()
     guard group.serverAssigns, group.phase != .empty else {
       return KafkaRebalance(group, round, at: now, mutant: writer.mutant)
     }
-    return KafkaReconciliation(group, round, writer.logs, at: now, mayAssign: mayAssign)
+    return KafkaReconciliation(group, round, writer.logs, at: now, assigning: scope)
   }
 
   /// Ends a step, and stores its group unless that exceeds a limit.
@@ -256,6 +305,7 @@ final class KafkaCoordinator: Coordinator {
   {
     var step: any KafkaStep = begun
     step.finish()
+    rounds[step.group.name]?.targets.keepPause(of: step.round.targets)
     // A request to leave must not create the group.
     if writer.groups[step.group.name] != nil || !step.group.members.isEmpty {
       try writer.admit(writer.group(after: step))
@@ -288,13 +338,8 @@ final class KafkaCoordinator: Coordinator {
     findOutdatedTargets(writer.logs, at: now)
     for name in rounds.filter({ $0.value.due <= now }).keys.sorted() {
       guard !writer.isFull, let group = writer.groups[name] else { continue }
-      if group.serverAssigns {
-        var step: any KafkaStep = step(of: group, writer, at: now)
-        step.checkTimers()
-        // If the new targets exceed a limit, the members keep their old ones.
-        if (try? admit(step, &writer, at: now)) != nil { continue }
-      }
-      var step: any KafkaStep = step(of: group, writer, at: now, mayAssign: false)
+      if group.serverAssigns, assignWithinLimits(group, &writer, at: now) { continue }
+      var step: any KafkaStep = step(of: group, writer, at: now, assigning: .nothing)
       step.checkTimers()
       step.finish()
       writer.store(writer.group(after: step))
@@ -305,6 +350,36 @@ final class KafkaCoordinator: Coordinator {
     timersDue =
       next.map { min(max($0, now + Self.checkInterval), now + Self.maxInterval) } ?? .never
     return answers
+  }
+
+  /// Checks a group's timers, and stores the targets that are due. Returns false if none fit.
+  private func assignWithinLimits(
+    _ group: KafkaGroup, _ writer: inout KafkaGroupWriter, at now: Instant
+  ) -> Bool {
+    // Both begin now, so that the pause after the first does not hold back the second.
+    let steps: [any KafkaStep] = [
+      step(of: group, writer, at: now), step(of: group, writer, at: now, assigning: .previous),
+    ]
+    var refusal: KafkaGroupRefusal?
+    defer { warn(of: refusal, in: group.name, at: now) }
+    for var attempt in steps {
+      attempt.checkTimers()
+      do throws(KafkaGroupRefusal) {
+        _ = try admit(attempt, &writer, at: now)
+        return true
+      } catch {
+        refusal = error
+      }
+    }
+    return false
+  }
+
+  /// Reports a limit that no client learns of.
+  private func warn(of refusal: KafkaGroupRefusal?, in name: String, at now: Instant) {
+    guard case .tooMany(let limit)? = refusal else { return }
+    if let last = rounds[name]?.lastWarning, now.since(last) < Self.warningInterval { return }
+    rounds[name]?.lastWarning = now
+    warnings.append(["group": name, "limit": limit])
   }
 
   private func findOutdatedTargets(_ logs: LogTable, at now: Instant) {

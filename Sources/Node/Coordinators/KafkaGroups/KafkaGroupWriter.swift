@@ -220,6 +220,12 @@ struct KafkaGroupWriter {
   ) throws(KafkaGroupRefusal) -> [KafkaGroupRefusal?] {
     guard var group = groups[request.name] else { throw .notFound }
     guard group.generation == request.claim.generation else { throw .interrupted }
+    // While the server assigns, a member can subscribe without a new generation.
+    if group.serverAssigns {
+      let subscribed: [String] = group.members.flatMap { $0.consumer?.subscribed ?? [] }
+      work += subscribed.count
+      guard Set(topics(of: logs)).isDisjoint(with: subscribed) else { throw .interrupted }
+    }
     let results: [KafkaGroupRefusal?] = logs.map { put(KafkaOffset($0, next: nil), request) }
     let cursor: String = KafkaGroupName.cursorPrefix + group.name
     for topic in topics(of: logs) where group.subscriptions[topic] != nil {

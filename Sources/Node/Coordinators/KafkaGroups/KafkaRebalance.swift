@@ -2,7 +2,8 @@ import ClusterProtocol
 import LogState
 import Raft
 
-/// One step of Kafka's classic group protocol, on a copy of a group. Members' metadata and assignments are opaque.
+/// One step of Kafka's classic group protocol, on a copy of a group. Members' metadata and assignments are opaque,
+/// except to `CooperativeOwners`.
 ///
 /// Only a change of the phase or a timer visits all members, so a rebalance takes linear time.
 struct KafkaRebalance: KafkaStep {
@@ -56,8 +57,10 @@ struct KafkaRebalance: KafkaStep {
     wait(member.id, id)
     guard member.id == group.leader else { return }
     group.phase = .stable
+    let owners: CooperativeOwners? = round.mayMixGenerations ? CooperativeOwners(in: group) : nil
     for var member in group.members {
-      member.assignment = assignments[member.id] ?? []
+      let given: [UInt8] = assignments[member.id] ?? []
+      member.assignment = owners?.restrict(given, of: member.id) ?? given
       group.put(member)
       answer(member.id, .assigned(member.assignment))
     }
@@ -88,6 +91,7 @@ struct KafkaRebalance: KafkaStep {
         beginGeneration()
       }
     }
+    if group.phase == .stable, round.unsynced.isEmpty { round.mayMixGenerations = false }
     round.follow(moved + group.editedMembers, of: group, at: now)
   }
 

@@ -13,9 +13,13 @@ struct KafkaRound {
   /// By when all members must have joined, or have asked for their assignment.
   var deadline = Instant.never
   var targets: KafkaTargets = .init()
+  /// Whether classic members may still have their assignments from the server. A new leader assumes so during a rebalance.
+  var mayMixGenerations: Bool = false
+  /// When the server's log last said that a limit keeps partitions from this group.
+  var lastWarning: Instant?
   /// By when members must have released partitions. Their sessions end then at the latest.
   private var releases: SortedMap<String, Instant> = .init()
-  /// While the server assigns: the number of the connection on which each member has last joined.
+  /// While the server assigns: the number of the connection on which each member has last joined or reported.
   private var connections: SortedMap<String, UInt64> = .init()
   /// Their ends, for the members that do not wait: a connection sends no heartbeat behind a waiting request.
   private var sessions: SortedMap<String, Instant> = SortedMap()
@@ -28,6 +32,7 @@ struct KafkaRound {
   /// Gives all members their full time again.
   mutating func restartTimers(of group: KafkaGroup, at now: Instant) {
     (sessions, releases, sessionsDue) = (SortedMap(), SortedMap(), .never)
+    if group.phase == .joining || group.phase == .syncing { mayMixGenerations = true }
     if group.serverAssigns { targets.schedule(at: now) }
     for member in group.members where waiting[member.id] == nil {
       renew(member, at: now)
@@ -57,7 +62,7 @@ struct KafkaRound {
     renew(member, at: now)
   }
 
-  /// Joining and leaving release partitions, so a delayed request would release those that the member has got since.
+  /// A delayed request would release partitions that the member has got since, or undo its newer settings.
   mutating func admit(_ connection: ConnectionStamp?, of member: String) throws(KafkaGroupRefusal) {
     guard let connection else { return }
     guard connection.number >= connections[member] ?? 0 else { throw .staleConnection }

@@ -94,6 +94,7 @@ struct MixedKafkaGroup {
     if case .commit = call.request.action, outcome == .each([]) {
       breach = breach ?? "not fenced: \(call.request.claim)"
     }
+    if outcome == .assigned([]) { breach = breach ?? "no assignment: \(call.request.claim)" }
     guard let place = consumers.firstIndex(where: { $0.awaited == call.number }) else { return }
     (consumers[place].awaited, consumers[place].due) = (nil, now + Self.pause)
     consumers[place].answered(hasFaults && random.oneIn(8) ? nil : outcome)

@@ -9,17 +9,34 @@ struct ClassicSubscription {
   /// Ids of logs.
   let owned: [UInt64]
 
-  /// Nil if the member's metadata is not that of a consumer.
+  /// Nil if the member's metadata is not that of a consumer, or names too many topics.
   init?(of member: KafkaMemberState, _ logs: LogTable) {
-    guard let bytes = member.protocols.first?.metadata,
+    guard Self.topicCount(of: member) <= KafkaGroup.maxNamedTopics,
+      let bytes = member.protocols.first?.metadata,
       let named = try? ConsumerSubscription(bytes).topics,
       let partitions = try? ConsumerSubscription.owned(in: bytes)
     else { return nil }
     (topics, owned) = (Set(named.filter(LogTable.mayNameTopic)).sorted(), logs.ids(of: partitions))
   }
+
+  /// It decodes no name.
+  static func topicCount(of member: KafkaMemberState) -> Int {
+    var reader = KafkaReader(member.protocols.first?.metadata ?? [])
+    _ = try? reader.int16()
+    return Int((try? reader.int32()) ?? 0)
+  }
 }
 
 extension KafkaGroup {
+  /// Of one member, while the server assigns. Each costs time on the Raft thread, even if it does not exist.
+  static let maxNamedTopics: Int = 10_000
+
+  static func admit(namedTopics count: Int) throws(KafkaGroupRefusal) {
+    guard count <= maxNamedTopics else {
+      throw .tooMany("\(maxNamedTopics) topics that a Kafka member names")
+    }
+  }
+
   /// Their members need no data from the group's leader, although librdkafka sends some.
   private static let stockAssignors: [String] = [
     "range", "roundrobin", "sticky", "cooperative-sticky",

@@ -25,7 +25,8 @@ package enum KafkaAssignor: String, CaseIterable, Sendable {
   func assign(_ partitions: [String: [UInt64]], to members: [Member]) -> [[UInt64]] {
     var subscribers: [String: [Int]] = [:]
     for (place, member) in members.enumerated() {
-      for topic in member.topics where subscribers[topic]?.last != place {
+      for topic in member.topics
+      where partitions[topic]?.isEmpty == false && subscribers[topic]?.last != place {
         subscribers[topic, default: []].append(place)
       }
     }

@@ -43,6 +43,16 @@ package struct KafkaHeartbeat: Sendable {
     (member.rebalanceMs, member.consumer) = (rebalanceMs ?? old.rebalanceMs, state)
     return member
   }
+
+  /// Nil unless it has matches for the expression that the member has already.
+  func withoutNewMatches(for state: KafkaConsumerState) -> KafkaHeartbeat? {
+    guard let matched, pattern?.utf8.elementsEqual(state.pattern.utf8) != false else { return nil }
+    let kept: Set<String> = Set(state.matched)
+    var beat: KafkaHeartbeat = self
+    beat.matched = matched.filter(kept.contains)
+    beat.heldTopics = heldTopics.filter(kept.union(topics ?? []).contains)
+    return beat
+  }
 }
 
 /// What a member learns from a `KafkaHeartbeat`.

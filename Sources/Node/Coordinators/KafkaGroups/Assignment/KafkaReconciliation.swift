@@ -13,13 +13,14 @@ struct KafkaReconciliation: KafkaStep {
   private(set) var work: Int = 0
   private let logs: LogTable
   private let now: Instant
-  private let mayAssign: Bool
+  private let scope: KafkaTargets.Scope
 
-  /// - Parameter mayAssign: false postpones targets that are due.
-  init(_ group: KafkaGroup, _ round: KafkaRound, _ logs: LogTable, at now: Instant, mayAssign: Bool)
-  {
+  init(
+    _ group: KafkaGroup, _ round: KafkaRound, _ logs: LogTable, at now: Instant,
+    assigning scope: KafkaTargets.Scope
+  ) {
     (self.group, self.round, self.logs) = (group, round, logs)
-    (self.now, self.mayAssign) = (now, mayAssign)
+    (self.now, self.scope) = (now, scope)
   }
 
   private mutating func heartbeat(_ beat: KafkaHeartbeat, _ request: KafkaGroupRequest, id: UInt64)
@@ -31,8 +32,8 @@ struct KafkaReconciliation: KafkaStep {
       member = try enter(beat, request)
     } else {
       member = try group.consumer(claim, of: request.subject)
+      if claim.generation < 0 || request.reports { try round.admit(beat.connection, of: member.id) }
       if claim.generation < 0 {
-        try round.admit(beat.connection, of: member.id)
         leave(member, restarts: claim.generation == KafkaHeartbeat.restartEpoch)
         return answers.append((id, .done))
       }
@@ -49,8 +50,9 @@ struct KafkaReconciliation: KafkaStep {
       state.beginEpoch(in: &group, fences: hasReleased)
     }
     if joins { state.previousEpoch = state.epoch }
+    let beginsRevoking: Bool = member.consumer?.revoking.isEmpty == true && !state.revoking.isEmpty
     member.consumer = state
-    store(member, hasReleased: hasReleased)
+    store(member, restartsDeadline: hasReleased || beginsRevoking)
     let isKnown: Bool =
       claim.generation == state.epoch && beat.owned == nil && state.unconfirmed.isEmpty
     let interval: UInt32 = KafkaShare.intervalMs(
@@ -85,8 +87,11 @@ struct KafkaReconciliation: KafkaStep {
   mutating func sync(_: [String: [UInt8]], _ request: KafkaGroupRequest, id: UInt64)
     throws(KafkaGroupRefusal)
   {
-    answers.append(
-      (id, .assigned(try group.currentMember(request.claim, of: request.subject).assignment)))
+    let member: KafkaMemberState = try group.currentMember(request.claim, of: request.subject)
+    // A takeover can precede a member's first assignment, and Java's client refuses one without bytes.
+    let assignment = ConsumerAssignment(topics: logs.topics(of: member.consumer?.assigned ?? []))
+    work += member.consumer?.assigned.count ?? 0
+    answers.append((id, .assigned(assignment.bytes)))
   }
 
   /// A heartbeat of either protocol. A classic member is asked to join again if that would take it closer to its target.
@@ -97,7 +102,7 @@ struct KafkaReconciliation: KafkaStep {
     let member: KafkaMemberState = try group.currentMember(request.claim, of: request.subject)
     var state: KafkaConsumerState = member.consumer ?? .init()
     advance(&state, of: member)
-    store(member, hasReleased: false)
+    store(member, restartsDeadline: false)
     answers.append(
       (id, state == member.consumer && !state.holdsSurplus ? .done : .failed(.rebalancing)))
   }
@@ -183,7 +188,10 @@ struct KafkaReconciliation: KafkaStep {
       group.put(member)
       group.phase = .assigning
       round.targets.schedule(at: now)
-      assignIfDue()
+      // Beyond these, the step will be refused.
+      if group.members.count <= KafkaGroup.maxMembers, group.members.bytes <= KafkaGroup.maxBytes {
+        assignIfDue()
+      }
     } else {
       group.put(member)
     }
@@ -195,7 +203,7 @@ struct KafkaReconciliation: KafkaStep {
     var member: KafkaMemberState = leaver
     member.consumer?.keepOnly([])
     member.consumer?.isAway = true
-    store(member, hasReleased: true)
+    store(member, restartsDeadline: true)
   }
 
   /// Leaves the new targets to the timer, so that no limit keeps a member from leaving.
@@ -210,11 +218,13 @@ struct KafkaReconciliation: KafkaStep {
 
   private mutating func assignIfDue() {
     guard round.targets.due <= now, group.members.classicCount < group.members.count else { return }
-    guard mayAssign else {
+    if scope != .nothing {
+      work += round.targets.update(&group, logs, addsPartitions: scope == .all, at: now)
+    }
+    guard scope == .all else {
       group.phase = .assigning
       return round.targets.postpone(at: now)
     }
-    work += round.targets.update(&group, logs, at: now)
     var named = SortedMap<String, Void>()
     for topic in round.targets.topics.keys.sorted() { named[topic] = () }
     namedTopics = named
@@ -242,15 +252,15 @@ struct KafkaReconciliation: KafkaStep {
     state.unconfirmed = []
     member.consumer = state
     member.assignment = ConsumerAssignment(topics: logs.topics(of: state.assigned)).bytes
-    store(member, hasReleased: hasReleased)
+    store(member, restartsDeadline: hasReleased)
     let generation = KafkaGeneration(
       number: group.generation, protocolName: member.protocols.first?.name ?? "", leader: "",
       member: member.id, members: [])
     answers.append((id, .joined(generation)))
   }
 
-  private mutating func store(_ member: KafkaMemberState, hasReleased: Bool) {
+  private mutating func store(_ member: KafkaMemberState, restartsDeadline: Bool) {
     group.put(member)
-    round.awaitRelease(by: member, anew: hasReleased, at: now)
+    round.awaitRelease(by: member, anew: restartsDeadline, at: now)
   }
 }

@@ -4,6 +4,14 @@ import Raft
 
 /// Decides when the members of one group get new targets, and computes them. Only the leader's memory has it.
 struct KafkaTargets {
+  /// The partitions that a step may divide. It postpones the others.
+  enum Scope {
+    case all
+    /// Those that have been in a target, and so within the limits.
+    case previous
+    case nothing
+  }
+
   /// The pause after a computation, in nanoseconds for each partition and subscribed topic. Members that come meanwhile
   /// share the next one, so the start of a large group does not take quadratic time.
   private static let pausePerItem: UInt64 = 20_000
@@ -21,8 +29,13 @@ struct KafkaTargets {
   mutating func schedule(at now: Instant) { due = max(now, pauseEnd ?? now) }
 
   mutating func postpone(at now: Instant) {
-    due = now + Self.retryPause
+    due = max(now + Self.retryPause, pauseEnd ?? now)
     pauseEnd = due
+  }
+
+  /// A computation needs its pause also if its step is discarded.
+  mutating func keepPause(of discarded: KafkaTargets) {
+    pauseEnd = discarded.pauseEnd ?? pauseEnd
   }
 
   /// Whether a subscribed topic was created, deleted or enlarged.
@@ -31,7 +44,9 @@ struct KafkaTargets {
   }
 
   /// Returns the number of items that it has visited.
-  mutating func update(_ group: inout KafkaGroup, _ logs: LogTable, at now: Instant) -> Int {
+  mutating func update(
+    _ group: inout KafkaGroup, _ logs: LogTable, addsPartitions: Bool, at now: Instant
+  ) -> Int {
     // A static member keeps its rank, and so its ranges, when it restarts.
     let all: [KafkaMemberState] = Array(group.members)
     let members: [KafkaMemberState] =
@@ -46,6 +61,10 @@ struct KafkaTargets {
     for topic in inputs.lazy.flatMap(\.topics) where topics[topic] == nil {
       let old: [UInt64] = known[topic] ?? []
       topics[topic] = logs.topic(topic, stillHas: old) ? old : logs.ids(ofTopic: topic)
+    }
+    if !addsPartitions {
+      let previous: Set<UInt64> = Set(known.values.joined()).union(inputs.flatMap(\.partitions))
+      topics = topics.mapValues { $0.filter(previous.contains) }
     }
     let partitions: [UInt64] = topics.values.flatMap { $0 }
     let items: Int = inputs.reduce(partitions.count) { $0 + 1 + $1.topics.count }
