@@ -184,8 +184,7 @@ package struct EntryBuilder {
       logs.apply(change, in: tail.nextIndex, at: logTime)
     }
     defer { if !isPlain { end() } }
-    return append(
-      AppendBatch.AtomicRequest(log: name, condition: condition, records: records), to: change.log)
+    return append(.init(log: name, condition: condition, records: records), to: change.log)
   }
 
   /// Appends requests for different logs as one entry, or rejects all. The stamp of the first counts all their records.
