@@ -45,7 +45,8 @@ def the_description_is_valid_and_has_each_route_and_method(server):
     schemathesis.openapi.from_dict(described).validate()
     equal(described["info"]["version"], web.ask(web.port(server), path="/version").body.decode().strip())
     listed = web.ask(web.port(server), path="/missing").json()["detail"].partition("there are ")[2]
-    routes = re.sub(r"<(\w+)>", r"{\1}", listed).split(", ") + ["/v1/cursors/{log}/{name}", "/v1/groups/{name}/work"]
+    routes = re.sub(r"<(\w+)>", r"{\1}", listed).split(", ") + ["/v1/cursors/{log}/{name}"]
+    routes.remove("/log.v1.{Service}/{Method}")  # the description has each of them
     equal(set(described["paths"]) ^ {*routes, *map(path_of, UNARY)}, set(), "paths on one side only")
 
 
