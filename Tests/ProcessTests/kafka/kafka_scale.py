@@ -47,9 +47,11 @@ class Counted(kafkas.Cluster):
         work(*arguments)
         return int.from_bytes(self.file.read_bytes()[16:], sys.byteorder) - before
 
+    def has_reported(self, *words):
+        return any(all(word in line for word in ("has reached a limit", *words)) for line in self.nodes[0].log().splitlines())
+
     def await_report(self, *words):
-        within(10, lambda: any(all(word in line for word in ("has reached a limit", *words))
-                               for line in self.nodes[0].log().splitlines()), f"the server logs {words}")
+        within(10, lambda: self.has_reported(*words), f"the server logs {words}")
 
 
 def grows(what, costs, at_most):
@@ -137,9 +139,13 @@ def a_scrape_and_a_deletion_cost_the_event_loop_nothing_for_each_offset(cluster)
 def a_large_commit_is_stored_and_the_wait_for_its_rate_is_logged(cluster):
     raw, topics = cluster.raw(who="greedy"), ["noted"] * scaled(450, 1_030)
     cluster.create("noted")
-    equal(commit(raw, "notes", topics, 1, metadata="x" * 4096), [None] * len(topics))
-    equal(commit(raw, "notes", ["noted"], 1), [None])
-    cluster.await_report("250 kB a second", "greedy")
+
+    # On a slow machine, one commit takes so long that it stays within the burst.
+    def exceeds_the_rate():
+        equal(commit(raw, "notes", topics, 1, metadata="x" * 4096), [None] * len(topics))
+        equal(commit(raw, "notes", ["noted"], 1), [None])
+        return cluster.has_reported("250 kB a second", "greedy")
+    within(checks.HANG, exceeds_the_rate, "the server logs the wait")
     delete(cluster.raw(), "noted")
 
 

@@ -347,12 +347,14 @@ def only_a_topics_cursor_holds_a_partition_that_is_added_during_its_commit(clust
 
 @check
 def a_commit_changes_all_partitions_or_none(cluster, client):
+    # An unoptimized leader may be busy with these for so long that a follower drops its connection, and the outcomes with it.
+    client = Client(cluster.leader())
     client.create("atomic", partitions=1000)
     position = responses(client, "atomic")[-1].position
     calls = {name: client.cursors.CommitCursor.future(pb.CommitCursorRequest(log="atomic", name=name, position=position))
              for name in "abcd"}
     failed = [name for name, call in calls.items() if call.exception(checks.HANG)]
-    equal(len(failed), 1)
+    equal(len(failed), 1, f"failures ({[calls[name].details() for name in failed]})")
     refused(calls.pop(failed[0]).result, "SUBJECT_LIMIT", Code.RESOURCE_EXHAUSTED)
     refused(lambda: client.cursors.GetCursor(pb.GetCursorRequest(log="atomic", name=failed[0], whole_topic=True)),
             "CURSOR_NOT_FOUND", Code.NOT_FOUND)
