@@ -79,7 +79,7 @@ def closed_for(cluster, reason, connection):
 @check
 def a_client_without_credentials_learns_only_the_versions(cluster):
     with closed_for(cluster, "authentication", cluster.raw(who=None)) as connection:
-        count = len(rawkafka.VERSIONS) + 14  # with the declined requests that are advertised
+        count = len(rawkafka.VERSIONS) + 16  # with the two of KIP-848, and the declined requests that are advertised
         equal(len(connection.ask("ApiVersions").api_keys), count)
         connection.socket.sendall(framed(header(18, 99)))
         equal(struct.unpack_from(">ihi", connection.frame()), (7, 35, count), "answer to a future version")
