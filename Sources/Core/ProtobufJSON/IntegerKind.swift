@@ -50,7 +50,7 @@ package struct IntegerKind: Sendable {
     else { return nil }
     var digits: ArraySlice<UInt8> = Array(parts.joined()).drop { $0 == 0x30 }
     guard !digits.isEmpty else { return 0 }
-    var zeros: Int = Int(exponent) - (parts.count == 2 ? parts[1].count : 0)
+    var zeros = Int(exponent) - (parts.count == 2 ? parts[1].count : 0)
     while digits.last == 0x30 { (digits, zeros) = (digits.dropLast(), zeros + 1) }
     // 2^64 has 20 digits.
     guard zeros >= 0, digits.count + zeros <= 20 else { return nil }

@@ -72,7 +72,7 @@ package struct MethodService: Sendable {
     return connect
   }
 
-  /// An operator who has opened this port more widely than the gRPC port has not thereby opened the methods.
+  /// By default, methods stay closed to clients that this port admits and the gRPC port does not.
   private func obstacle(for client: HTTPClient) -> String? {
     switch access {
     case .off: "this server serves methods only with gRPC: http.methods is off"
