@@ -121,7 +121,9 @@ final class OnlyServer: AppendCaller {
   /// The first byte of each live record, which is its offset.
   func read() throws -> [UInt8] {
     try (replica.applied.start.offset..<replica.committedEnd).flatMap {
-      try LogReader(replica.engine).read(from: $0, maxRecords: 1, maxBytes: 1).map { $0.value[0] }
+      try LogReader(replica.engine, reach: .bucket).read(from: $0, maxRecords: 1, maxBytes: 1).map {
+        $0.value[0]
+      }
     }
   }
 

@@ -68,7 +68,8 @@ import Testing
     try run { (log, findings) throws(CommitLogError) in
       let first = log.offsets.lowerBound
       do throws(CommitLogError) {
-        let records = try LogReader(log).read(from: first, maxRecords: 1_000, maxBytes: 1 << 20)
+        let records = try LogReader(log, reach: .disk).read(
+          from: first, maxRecords: 1_000, maxBytes: 1 << 20)
         if let flaw = Self.flaw(records, from: first) { findings.add(flaw) }
       } catch .offsetTruncated {
         // The start has moved since `offsets` was read.
@@ -92,7 +93,7 @@ import Testing
   @Test func `an idle reader does not keep removed segments open`() throws {
     let log = try SimulatedLog("/log", disk: SimulatedDisk(), options: .small(TestClock()))
     for number in 0..<40 { _ = try log.append([Record(value: Self.value(number))]) }
-    let reader = LogReader(log)
+    let reader = LogReader(log, reach: .disk)
     #expect(try reader.read(from: 0, maxRecords: 100, maxBytes: 1 << 20).count == 40)
     weak let first = log.currentView.segments[0]
     #expect(first != nil)

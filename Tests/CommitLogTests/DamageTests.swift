@@ -74,7 +74,7 @@ import Testing
       let found: [Record]
       do throws(CommitLogError) {
         let opened = try SimulatedLog("/log", disk: copy, options: options)
-        found = try LogReader(opened).read(from: 0, maxRecords: .max, maxBytes: .max)
+        found = try LogReader(opened, reach: .disk).read(from: 0, maxRecords: .max, maxBytes: .max)
       } catch {
         continue
       }
@@ -101,7 +101,7 @@ import Testing
         copy.flip(index, byte, mask: 1 << UInt8(bit % 8))
         let log = try SimulatedLog("/log", disk: copy, options: options)
         for record in records {
-          let found = try LogReader(log).read(
+          let found = try LogReader(log, reach: .disk).read(
             from: record.offset, maxRecords: 1, maxBytes: 1000)
           #expect(found == [record], "\(index), byte \(byte)")
         }

@@ -29,8 +29,8 @@ import Testing
     #expect(written == 1 && error == nil)
     var bytes: [UInt8] = []
     var cursor = LogCursor(nextOffset: base)
-    _ = try LogReader(log).read(
-      &cursor, limit: .max, maxRecords: .max, maxBytes: .max, mayBlock: true
+    _ = try LogReader(log, reach: .disk).read(
+      &cursor, limit: .max, maxRecords: .max, maxBytes: .max
     ) { bytes = [UInt8]($0.bytes) }
     return bytes
   }

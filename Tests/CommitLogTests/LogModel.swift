@@ -30,7 +30,7 @@ extension LogEngine {
   /// All records from the log's start on.
   func allRecords() throws -> [Record] {
     let offsets = self.offsets
-    return try LogReader(self).read(
+    return try LogReader(self, reach: .disk).read(
       from: offsets.lowerBound, maxRecords: .max, maxBytes: .max)
   }
 

@@ -17,7 +17,7 @@ struct ModelRun {
   init(seed: UInt64) throws {
     random = SeededRandom(seed: seed)
     log = try SimulatedLog("/log", disk: disk, options: ModelRun.options(clock))
-    reader = LogReader(log)
+    reader = LogReader(log, reach: .disk)
   }
 
   static func options(_ clock: TestClock) -> CommitLog.Options {
@@ -60,7 +60,8 @@ struct ModelRun {
     guard !model.offsets.isEmpty else { return }
     let offset = model.start + UInt64(random.below(model.offsets.count))
     let count = 1 + random.below(5)
-    let found = try LogReader(log).read(from: offset, maxRecords: count, maxBytes: 1 << 20)
+    let found = try LogReader(log, reach: .disk).read(
+      from: offset, maxRecords: count, maxBytes: 1 << 20)
     let wanted = Array(model.records.dropFirst(Int(offset - model.start)).prefix(count))
     try expect(found == wanted, "at \(offset): \(found) instead of \(wanted)")
   }
@@ -73,8 +74,7 @@ struct ModelRun {
     let before = cursor.nextOffset
     var count = 0
     let outcome = try reader.read(
-      &cursor, limit: .max, maxRecords: 1 + random.below(4), maxBytes: random.below(400),
-      mayBlock: true
+      &cursor, limit: .max, maxRecords: 1 + random.below(4), maxBytes: random.below(400)
     ) { run in count = run.count }
     try expect((outcome == .run) == (before < model.next), "\(outcome) at \(before)")
     try expect(cursor.nextOffset == before + UInt64(count), "the cursor moved by \(count)")
@@ -136,7 +136,7 @@ struct ModelRun {
 
   private mutating func open() throws {
     log = try SimulatedLog("/log", disk: disk, options: ModelRun.options(clock))
-    reader = LogReader(log)
+    reader = LogReader(log, reach: .disk)
     cursor = LogCursor(nextOffset: cursor.nextOffset)
   }
 }

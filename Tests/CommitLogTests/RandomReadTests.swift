@@ -36,7 +36,7 @@ import Testing
   ) throws -> Answer {
     var answer = Answer(outcome: .atEnd)
     answer.outcome = try reader.read(
-      &cursor, limit: limit, maxRecords: maxRecords, maxBytes: maxBytes, mayBlock: true
+      &cursor, limit: limit, maxRecords: maxRecords, maxBytes: maxBytes, reach: .disk
     ) { run in
       answer.bytes = Array(run.bytes)
       answer.firstOffset = run.firstOffset
@@ -53,7 +53,7 @@ import Testing
     }
     // A batch with records that are larger than a block.
     _ = try log.append(batch(30, bytes: 5_000, &random))
-    let reader = EngineReader(log)
+    let reader = EngineReader(log, reach: .disk)
     for step in 0..<600 {
       let end = log.offsets.upperBound
       var cursor = LogCursor(nextOffset: UInt64(random.below(Int(end))))
@@ -64,7 +64,8 @@ import Testing
       for part in 0..<1 + random.below(3) {
         var fresh = LogCursor(nextOffset: cursor.nextOffset)
         let expected = try answer(
-          EngineReader(log), &fresh, limit: limit, maxRecords: records, maxBytes: bytes)
+          EngineReader(log, reach: .disk), &fresh, limit: limit, maxRecords: records,
+          maxBytes: bytes)
         let found = try answer(
           reader, &cursor, limit: limit, maxRecords: records, maxBytes: bytes)
         #expect(found == expected, "step \(step), part \(part), seed \(Self.seed)")
@@ -92,7 +93,7 @@ import Testing
     for _ in 0..<4 {
       _ = try log.append((0..<10_000).map { _ in Record(value: [UInt8](repeating: 3, count: 128)) })
     }
-    let reader = EngineReader(log)
+    let reader = EngineReader(log, reach: .disk)
     func read(_ offset: UInt64) throws -> ReadStatistics {
       let before = disk.readCounter.statistics
       var cursor = LogCursor(nextOffset: offset)
@@ -122,7 +123,7 @@ import Testing
     let place = try segment.frame(holding: 500)
     let key = FrameMaps.Key(segment: segment.firstIndex, position: place.position)
     for round in 0..<40 {
-      let reader = EngineReader(log)
+      let reader = EngineReader(log, reach: .disk)
       // The later frames push the first one out of the cache, but its map stays.
       for number in 0..<6 as Range<UInt64> {
         var cursor = LogCursor(nextOffset: number * 1_000 + 10)
@@ -149,7 +150,7 @@ import Testing
     var random = SeededRandom(seed: Self.seed + 3)
     let log = try log()
     _ = try log.append(batch(4_000, bytes: 200, &random))
-    let reader = EngineReader(log)
+    let reader = EngineReader(log, reach: .disk)
     var cursor = LogCursor(nextOffset: 200)
     _ = try answer(reader, &cursor, limit: .max, maxRecords: 1, maxBytes: 100)
     let map = try #require(reader.maps[.init(segment: 1, position: 64)])

@@ -21,13 +21,13 @@ private final class Flag: Sendable {
 
   @Test func `a reader continues after new segments, and after truncation at either end`() throws {
     let (log, _, _) = try log(6)
-    let reader = LogReader(log)
+    let reader = LogReader(log, reach: .disk)
     var cursor = LogCursor(nextOffset: 4)
     var seen: [String] = []
     func readAll() throws {
       while true {
         let outcome = try reader.read(
-          &cursor, limit: .max, maxRecords: 10, maxBytes: 1000, mayBlock: true
+          &cursor, limit: .max, maxRecords: 10, maxBytes: 1000
         ) { run in
           seen.append(
             String(decoding: run.bytes, as: UTF8.self).filter { $0.isNumber || $0.isLetter })
@@ -55,7 +55,7 @@ private final class Flag: Sendable {
     let clock = TestClock()
     let log = try SimulatedLog("/log", disk: SimulatedDisk(), options: .small(clock))
     _ = try log.append((0..<20).map { Record(value: [UInt8](repeating: $0, count: 10)) })
-    let reader = LogReader(log)
+    let reader = LogReader(log, reach: .disk)
     for (records, bytes, limit, expected) in [
       (5, 10_000, UInt64.max, 5), (100, 1, .max, 1), (100, 10_000, 7, 7), (100, 10_000, .max, 20),
       (0, 0, .max, 1),
@@ -63,14 +63,14 @@ private final class Flag: Sendable {
       var cursor = LogCursor(nextOffset: 0)
       var count = 0
       let outcome = try reader.read(
-        &cursor, limit: limit, maxRecords: records, maxBytes: bytes, mayBlock: true
+        &cursor, limit: limit, maxRecords: records, maxBytes: bytes
       ) { count = $0.count }
       #expect(outcome == .run && count == expected)
       #expect(cursor.nextOffset == UInt64(expected))
     }
     var cursor = LogCursor(nextOffset: 7)
     let outcome = try reader.read(
-      &cursor, limit: 7, maxRecords: 1, maxBytes: 1, mayBlock: true
+      &cursor, limit: 7, maxRecords: 1, maxBytes: 1
     ) { _ in }
     #expect(outcome == .atEnd)
   }
@@ -81,13 +81,13 @@ private final class Flag: Sendable {
     let log = try SimulatedLog(
       "/log", disk: disk, options: .small(clock, segmentBytes: 4 << 20, entries: 100))
     _ = try log.append((0..<1800).map { _ in Record(value: [UInt8](repeating: 1, count: 128)) })
-    let reader = LogReader(log)
+    let reader = LogReader(log, reach: .disk)
     var cursor = LogCursor(nextOffset: 0)
     var pieces = 0
     let before = disk.readCounter.statistics
     while cursor.nextOffset < 1800 {
       _ = try reader.read(
-        &cursor, limit: .max, maxRecords: .max, maxBytes: 64 << 10, mayBlock: true
+        &cursor, limit: .max, maxRecords: .max, maxBytes: 64 << 10
       ) { _ in pieces += 1 }
     }
     #expect(pieces == 5)

@@ -101,12 +101,14 @@ import Testing
   @Test func `nothing expires by age while the time is unknown`() throws {
     let (_, log, clock, _) = try prepared(Retention(bytes: 1_000, age: 10 * Self.second))
     clock.advance(1_000 * Self.second)
-    let bySize = try #require(try log.retentionTarget(Retention(bytes: 500), now: nil))
+    let bySize = try #require(
+      try log.retentionTarget(Retention(bytes: 500), now: nil, reach: .disk))
     #expect(bySize.cause == .bytes)
-    #expect(try log.retentionTarget(Retention(age: 1), now: nil) == nil)
+    #expect(try log.retentionTarget(Retention(age: 1), now: nil, reach: .disk) == nil)
     while let step = try log.applyRetention(now: nil) { #expect(step.cause == .bytes) }
     #expect(log.offsets.count > 4)
-    let byAge = try #require(try log.retentionTarget(Retention(age: 1), now: clock.now))
+    let byAge = try #require(
+      try log.retentionTarget(Retention(age: 1), now: clock.now, reach: .disk))
     #expect(byAge.cause == .age && byAge.offset == 22)
   }
 
@@ -198,20 +200,20 @@ import Testing
     throws
   {
     let (_, log, _, _) = try prepared(Retention(bytes: 1))
-    let below = LogReader(log)
+    let below = LogReader(log, reach: .disk)
     var behind = LogCursor(nextOffset: 0)
     var ahead = LogCursor(nextOffset: 21)
-    let follower = LogReader(log)
-    _ = try below.read(&behind, limit: .max, maxRecords: 1, maxBytes: 1, mayBlock: true) { _ in }
-    _ = try follower.read(&ahead, limit: .max, maxRecords: 1, maxBytes: 1, mayBlock: true) { _ in }
+    let follower = LogReader(log, reach: .disk)
+    _ = try below.read(&behind, limit: .max, maxRecords: 1, maxBytes: 1) { _ in }
+    _ = try follower.read(&ahead, limit: .max, maxRecords: 1, maxBytes: 1) { _ in }
     _ = try apply(log)
     #expect(log.offsets == 20..<22)
     #expect(throws: CommitLogError.offsetTruncated(offset: 1, start: 20)) {
-      _ = try below.read(&behind, limit: .max, maxRecords: 1, maxBytes: 1, mayBlock: true) { _ in }
+      _ = try below.read(&behind, limit: .max, maxRecords: 1, maxBytes: 1) { _ in }
     }
     _ = try log.append([Record(value: [1])])
     var found: [UInt64] = []
-    _ = try follower.read(&ahead, limit: .max, maxRecords: 9, maxBytes: 900, mayBlock: true) {
+    _ = try follower.read(&ahead, limit: .max, maxRecords: 9, maxBytes: 900) {
       found.append($0.firstOffset)
     }
     #expect(found == [22])

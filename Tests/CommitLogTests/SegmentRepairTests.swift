@@ -33,7 +33,8 @@ import Testing
   }
 
   private func records(_ engine: LogEngine<SimulatedDisk>) throws -> [[UInt8]] {
-    try LogReader(engine).read(from: 0, maxRecords: 1000, maxBytes: 1 << 20).map(\.value)
+    try LogReader(engine, reach: .disk).read(from: 0, maxRecords: 1000, maxBytes: 1 << 20).map(
+      \.value)
   }
 
   @Test(arguments: 0..<40)
@@ -167,7 +168,7 @@ import Testing
           disk.setBytes(bytes, of: file)
           let opened = try LogEngine("/data", disk: disk, options: options())
           #expect(disk.bytes(of: file) == good, "\(file), byte \(place)")
-          let found = try LogReader(opened).read(
+          let found = try LogReader(opened, reach: .disk).read(
             from: opened.offsets.lowerBound, maxRecords: 1000, maxBytes: 1 << 20)
           #expect(found.count == opened.offsets.count && found.last?.offset == 89)
         }

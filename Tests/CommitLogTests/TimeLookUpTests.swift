@@ -156,7 +156,7 @@ private struct TimeHistory {
     for end in 0...5 as ClosedRange<UInt64> {
       for time in [50, 100, 180, 200, 250, 300, 400, 401] as [UInt64] {
         let all = try log.offset(at: time)?.offset
-        let found = try log.offset(at: time, below: end)?.offset
+        let found = try log.offset(at: time, below: end, reach: .disk)?.offset
         #expect(found == all.flatMap { $0 < end ? $0 : nil }, "\(time) below \(end)")
       }
     }

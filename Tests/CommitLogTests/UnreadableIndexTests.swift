@@ -30,7 +30,8 @@ import Testing
     let log = try SimulatedLog("/log", disk: disk, options: options)
     #expect(try log.terms().runs.count == 1)
     for record in records {
-      let found = try LogReader(log).read(from: record.offset, maxRecords: 1, maxBytes: 100)
+      let found = try LogReader(log, reach: .disk).read(
+        from: record.offset, maxRecords: 1, maxBytes: 100)
       #expect(found == [record])
     }
     for number in 0..<20 { _ = try log.append([Record(value: [UInt8(number)])]) }

@@ -58,11 +58,11 @@ enum FrameFuzz {
     guard let records = log.records(from: offsets.lowerBound) else { return }
     var served: [LogAPI.Record] = []
     var cursor = LogCursor(nextOffset: offsets.lowerBound)
-    let reader = LogReader(log.engine)
+    let reader = LogReader(log.engine, reach: .disk)
     while served.count < records.count {
       var isWire = true
       let outcome = try? reader.read(
-        &cursor, limit: offsets.upperBound, maxRecords: 1_000, maxBytes: 4096, mayBlock: true
+        &cursor, limit: offsets.upperBound, maxRecords: 1_000, maxBytes: 4096
       ) { run in
         if let response = try? ConsumeResponse(reading: run.bytes) {
           served += response.records

@@ -143,7 +143,7 @@ final class FuzzFile: DiskFile, @unchecked Sendable {
   }
 
   func read(
-    into buffer: UnsafeMutableRawBufferPointer, at position: UInt64, mayBlock: Bool
+    into buffer: UnsafeMutableRawBufferPointer, at position: UInt64, reach: Reach
   ) throws(CommitLogError) -> Int? {
     guard position < UInt64(count) else { return 0 }
     let start = Int(position)

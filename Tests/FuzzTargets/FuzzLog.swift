@@ -17,7 +17,7 @@ struct FuzzLog {
     var options = Self.options
     options.acknowledgesOnWrite = acknowledgesOnWrite
     engine = try LogEngine(path, disk: disk, options: options)
-    reader = LogReader(engine)
+    reader = LogReader(engine, reach: .disk)
   }
 
   /// Small segments, and a clock that shows the same times in every run.
@@ -49,7 +49,7 @@ struct FuzzLog {
   /// Looks up a time. The result must be an offset of the log.
   func lookUp(_ time: UInt64) throws(FuzzFinding) {
     let offsets = engine.offsets
-    if let found = try? engine.offset(at: time, below: .max) {
+    if let found = try? engine.offset(at: time, below: .max, reach: .disk) {
       try require(offsets.contains(found.offset), "time \(time) is at \(found.offset)")
     }
     if let found = (try? engine.offset(atLogTime: time)) ?? nil {

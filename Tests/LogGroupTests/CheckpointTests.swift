@@ -59,7 +59,7 @@ import Testing
     for file in try single.disk.checkpoints() { single.disk.spoil(file) }
     let replica = single.replica
     let applied = replica.applied.position.index
-    let start = replica.disk.logStart(at: replica.committedEnd, applied: applied)
+    let start = replica.disk.starts.logStart(at: replica.committedEnd, applied: applied)
     single.carryOut(replica.request(.moveStart(start), id: 1_000, at: single.now))
     let vote = HardState(term: replica.core.hard.term, vote: replica.id)
     let interruption = Interruption([.save(vote)] + single.gather(1), replica.disk)

@@ -67,11 +67,16 @@ import Testing
     _ level: UInt32
   ) throws {
     let group = try filled(level: level)
-    let times = try LogReader(group[1].engine).read(from: 0, maxRecords: .max, maxBytes: .max)
-      .map(\.timestamp)
+    let times = try LogReader(group[1].engine, reach: .disk).read(
+      from: 0, maxRecords: .max, maxBytes: .max
+    )
+    .map(\.timestamp)
     try cleanUntilSegmentIsPack(group, level)
     let engine = group[1].engine
-    #expect(try times.map { try engine.offset(at: $0, below: .max)?.offset } == [0, 1, 2, 3, 4, 5])
+    #expect(
+      try times.map { try engine.offset(at: $0, below: .max, reach: .disk)?.offset } == [
+        0, 1, 2, 3, 4, 5,
+      ])
     _ = try engine.backup(committedEnd: group[1].committedEnd) { _ in }
     let places = try #require(group.disks[0].paths.first { $0.hasSuffix(".places") })
     var random = SeededRandom(seed: 1)

@@ -64,8 +64,9 @@ import Testing
     func update(_ index: LookupIndex) throws -> KeyIndex.Progress {
       _ = index.begin(in: [log.id], changed: [0])
       return try index.update(
-        0, to: state, { _ in state }, from: LogReader(group[1].engine), maxRecords: .max,
-        mayBlock: true)
+        0, to: state, { _ in state }, from: LogReader(group[1].engine, reach: .disk),
+        maxRecords: .max,
+        reach: .disk)
     }
     let second = budget.take(of: 2)
     do {

@@ -86,7 +86,7 @@ import Testing
       if let gap = node.engine.packs.first(where: { $0.isGap && $0.indexes.contains(next) }) {
         next = gap.indexes.upperBound + 1
       }
-      let read = try PieceReader(node.engine).read(next...last) { part in
+      let read = try PieceReader(node.engine, reach: .disk).read(next...last) { part in
         if part.log == id { count += 1 }
         return false
       }
@@ -179,7 +179,8 @@ import Testing
     if let log {
       change(group, log, .truncate(before: lost.end))
     } else {
-      let start = group[leader].disk.logStart(at: lost.end, applied: group[leader].committedIndex)
+      let start = group[leader].disk.starts.logStart(
+        at: lost.end, applied: group[leader].committedIndex)
       _ = group.request(.moveStart(start), of: leader)
     }
     try group.applyRetention(leader)

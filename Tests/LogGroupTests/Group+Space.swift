@@ -79,14 +79,14 @@ extension Group {
     if let log = log.flatMap({ node.applied.logs[$0] }) {
       var cursor = LogCursor(nextOffset: offsets.lowerBound)
       while cursor.nextOffset < offsets.upperBound {
-        _ = try LogReader(node.engine).read(
-          &cursor, of: log.parts, limit: .max, maxRecords: .max, maxBytes: .max, mayBlock: true
+        _ = try LogReader(node.engine, reach: .disk).read(
+          &cursor, of: log.parts, limit: .max, maxRecords: .max, maxBytes: .max
         ) {
           records += $0.decoded
         }
       }
     } else if log == nil {
-      records = try LogReader(node.engine).read(
+      records = try LogReader(node.engine, reach: .disk).read(
         from: offsets.lowerBound, maxRecords: .max, maxBytes: .max)
     }
     #expect(records.map(\.value.last) == offsets.map { UInt8(truncatingIfNeeded: $0) })

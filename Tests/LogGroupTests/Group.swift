@@ -267,7 +267,7 @@ final class Group {
           carryOut(number, node.packed(result, at: now))
         }
         if let run = compacting.removeValue(forKey: number) {
-          carryOut(number, node.compacted(node.disk.compact(run), at: now))
+          carryOut(number, node.compacted(run.step(node.disk.starts), at: now))
         }
         if !holdsFetches, let (indexes, other) = fetching.removeValue(forKey: number) {
           let donor = cutOff.isDisjoint(with: [number, other]) ? nodes[other - 1] : nil

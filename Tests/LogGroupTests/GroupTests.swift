@@ -15,7 +15,8 @@ import Testing
 
   private func records(_ node: Group.Node) throws -> [UInt8] {
     let start = node.engine.offsets.lowerBound
-    let all = try LogReader(node.engine).read(from: start, maxRecords: 10_000, maxBytes: 1 << 24)
+    let all = try LogReader(node.engine, reach: .disk).read(
+      from: start, maxRecords: 10_000, maxBytes: 1 << 24)
     return all.filter { $0.offset < node.committedEnd }.compactMap(\.value.first)
   }
 

@@ -15,7 +15,7 @@ extension PackingTests {
     try #require(engine.lastPacked > 0)
     let writer = try PackWriter(engine, from: 1, name: "fetched")
     try writer.add(through: engine.lastPacked) { (next) throws(CommitLogError) in
-      var pieces = try PieceReader(engine).read(next) {
+      var pieces = try PieceReader(engine, reach: .disk).read(next) {
         $0.log > 1 || !(3..<5).contains($0.baseOffset)
       }
       pieces.asOfIndex = max(pieces.asOfIndex, asOfIndex)
@@ -92,7 +92,9 @@ extension PackingTests {
     try #require(group[1].engine.offsets.lowerBound == 0 && copy.offsets.count > 1)
     #expect(copy.offsets.lowerBound > 0, "the backup has a hole")
     for offset in copy.offsets {
-      #expect(try LogReader(copy).read(from: offset, maxRecords: 1, maxBytes: .max).count == 1)
+      #expect(
+        try LogReader(copy, reach: .disk).read(from: offset, maxRecords: 1, maxBytes: .max).count
+          == 1)
     }
   }
 }

@@ -52,7 +52,7 @@ import Testing
 
   private func records(_ node: Group.Node, _ name: String?) throws -> [UInt8] {
     guard let name else {
-      return try LogReader(node.engine).read(
+      return try LogReader(node.engine, reach: .disk).read(
         from: node.engine.offsets.lowerBound, maxRecords: .max, maxBytes: .max
       )
       .map { $0.value[0] }
@@ -60,8 +60,8 @@ import Testing
     let log = try #require(node.applied.logs[name])
     var (cursor, values) = (LogCursor(nextOffset: log.offsets.lowerBound), [UInt8]())
     while cursor.nextOffset < log.offsets.upperBound {
-      _ = try LogReader(node.engine).read(
-        &cursor, of: log.parts, limit: .max, maxRecords: .max, maxBytes: .max, mayBlock: true
+      _ = try LogReader(node.engine, reach: .disk).read(
+        &cursor, of: log.parts, limit: .max, maxRecords: .max, maxBytes: .max
       ) { values += $0.decoded.map { $0.value[0] } }
     }
     return values
@@ -79,7 +79,7 @@ import Testing
   private func consume(
     _ node: Group.Node, _ names: Set<String>, from position: inout OrderPosition?, most: Int = .max
   ) throws -> [String]? {
-    let reader = OrderReader(node.engine)
+    let reader = OrderReader(node.engine, reach: .disk)
     let logs = OrderReader<SimulatedDisk>.Logs(
       node.applied.logs, index: node.applied.position.index, default: node.engine.offsets)
     func name(_ log: LogLabel) -> String { log.id == 0 ? "" : log.name }
@@ -103,14 +103,16 @@ import Testing
   @Test func `packing frees the space of dead records and keeps the live ones`() throws {
     let (group, _, _) = try filled()
     let before = group[1].engine.sizeBytes
-    let times = try LogReader(group[1].engine).read(from: 0, maxRecords: .max, maxBytes: .max)
-      .map(\.timestamp)
+    let times = try LogReader(group[1].engine, reach: .disk).read(
+      from: 0, maxRecords: .max, maxBytes: .max
+    )
+    .map(\.timestamp)
     try pack(group, 1)
     #expect(group[1].engine.sizeBytes < before / 3 && group[1].engine.segmentCount == 2)
     #expect(group[1].engine.packs.count <= 3, "small packs are merged")
     try expectWhole(group[1])
     #expect(
-      try times.map { try group[1].engine.offset(at: $0, below: .max)?.offset }
+      try times.map { try group[1].engine.offset(at: $0, below: .max, reach: .disk)?.offset }
         == times.indices.map(UInt64.init))
     group.cutPower(1)
     try group.start(1)

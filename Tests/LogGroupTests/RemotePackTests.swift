@@ -40,7 +40,7 @@ func
   let (last, id) = (source.tail.nextIndex - 1, source.identity.logInstanceID)
   func fill(_ writer: PackWriter<SimulatedDisk>, through last: UInt64) throws {
     try writer.add(through: last) { (next) throws(CommitLogError) in
-      try PieceReader(source).read(next) { _ in true }
+      try PieceReader(source, reach: .bucket).read(next) { _ in true }
     }
   }
   func upload() throws -> Manifest {
@@ -73,7 +73,7 @@ func
   // Faults go with the packs.
   try engine.restore(upload(), servingFrom: 0)
   store.objects = store.objects.mapValues { _ in [] }
-  _ = try? engine.lastIndex(before: 0)
+  _ = try? engine.lastIndex(before: 0, reach: .bucket)
   #expect(!engine.objectFaults.isEmpty)
   try engine.restart(LogRestart(behind: source.tail))
   #expect(engine.objectFaults.isEmpty)
@@ -93,9 +93,8 @@ func
       let start = Int(cursors[number].nextOffset)
       var values: [Int] = []
       try retry {
-        let outcome = try LogReader(engine).read(
-          &cursors[number], of: trees[number], limit: .max, maxRecords: 1, maxBytes: .max,
-          mayBlock: true
+        let outcome = try LogReader(engine, reach: .bucket).read(
+          &cursors[number], of: trees[number], limit: .max, maxRecords: 1, maxBytes: .max
         ) { values.append(Int($0.decoded[0].value[0])) }
         if outcome == .atEnd { cursors[number] = LogCursor(nextOffset: 0) }
         return values.count == 37
@@ -106,7 +105,7 @@ func
       EntryScan(from: 1, through: last, asOf: .max, isPartial: true), [UInt64]()
     )
     try retry {
-      try LogReader(engine).scan(&scan, where: { $0 == 0 }) {
+      try LogReader(engine, reach: .bucket).scan(&scan, where: { $0 == 0 }) {
         offsets += $0.offsets
         return true
       }

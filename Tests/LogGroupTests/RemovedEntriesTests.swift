@@ -97,7 +97,7 @@ import Testing
     }
     #expect(!damaged.core.isInDoubt)
     let logs = try [leader, damaged].map {
-      try LogReader($0.engine).read(
+      try LogReader($0.engine, reach: .disk).read(
         from: leader.engine.offsets.lowerBound, maxRecords: 10_000, maxBytes: 1 << 24)
     }
     #expect(logs[0].count > 5 && logs[0] == logs[1])
@@ -191,7 +191,7 @@ import Testing
     group.run(milliseconds: 30_000) { group.leader != nil }
     let leader = try #require(group.leader, "two of three servers are up")
     let kept = group[leader].engine.offsets
-    let records = try LogReader(group[leader].engine).read(
+    let records = try LogReader(group[leader].engine, reach: .disk).read(
       from: kept.lowerBound, maxRecords: 10_000, maxBytes: 1 << 24)
     #expect(records.count { $0.value.first == 99 } == 2)
   }

@@ -64,7 +64,7 @@ import Testing
     var single = try Single()
     for number in 0..<8 { _ = single.propose(["\(number)"]) }
     let replica = single.replica
-    let start = replica.disk.logStart(at: 5, applied: replica.applied.tail.nextIndex - 1)
+    let start = replica.disk.starts.logStart(at: 5, applied: replica.applied.tail.nextIndex - 1)
     single.carryOut(replica.request(.moveStart(start), id: 100, at: single.now))
     #expect(single.outcomes[100] == .done)
     _ = try replica.disk.applyRetention(replica.retentionRun(at: single.now))

@@ -165,7 +165,7 @@ struct Single {
   }
 
   func records() throws(CommitLogError) -> [String] {
-    let reader = LogReader(replica.engine)
+    let reader = LogReader(replica.engine, reach: .disk)
     let end = replica.committedEnd
     let records = try reader.read(from: 0, maxRecords: 10_000, maxBytes: 1 << 20)
     return records.prefix(Int(end)).map { String(decoding: $0.value, as: UTF8.self) }

@@ -159,8 +159,10 @@ private final class Pair {
 
   func values(of node: Node) throws(CommitLogError) -> [String] {
     let start = node.engine.offsets.lowerBound
-    return try LogReader(node.engine).read(from: start, maxRecords: 10_000, maxBytes: 1 << 20)
-      .map { "\($0.offset) " + String(decoding: $0.value, as: UTF8.self) }
+    return try LogReader(node.engine, reach: .disk).read(
+      from: start, maxRecords: 10_000, maxBytes: 1 << 20
+    )
+    .map { "\($0.offset) " + String(decoding: $0.value, as: UTF8.self) }
   }
 }
 
@@ -235,10 +237,10 @@ private final class Pair {
     let (pair, _) = try trimmed()
     let start = pair.leader.engine.offsets.lowerBound
     let applied = pair.leader.applied.tail.nextIndex - 1
-    let asked = pair.leader.disk.logStart(at: start / 2, applied: applied)
+    let asked = pair.leader.disk.starts.logStart(at: start / 2, applied: applied)
     #expect(asked.offset == start / 2 && asked.index == 0)
     #expect(throws: CommitLogError.offsetTruncated(offset: 1, start: start)) {
-      try pair.leader.engine.lastIndex(before: 1)
+      try pair.leader.engine.lastIndex(before: 1, reach: .disk)
     }
   }
 

@@ -57,15 +57,15 @@ import Testing
   /// Reads as an event loop does.
   private func records(_ tree: PartTree) throws -> [Record] {
     var (cursor, records, reader) = (
-      LogCursor(nextOffset: 0), [Record](), LogReader(group[1].engine)
+      LogCursor(nextOffset: 0), [Record](), LogReader(group[1].engine, reach: .disk)
     )
     for _ in 0..<200 where cursor.nextOffset < 60 {
       let outcome = try reader.read(
-        &cursor, of: tree, limit: .max, maxRecords: 3, maxBytes: .max, mayBlock: false
+        &cursor, of: tree, limit: .max, maxRecords: 3, maxBytes: .max, reach: .memory
       ) { records += $0.decoded }
       guard outcome == .wouldBlock else { continue }
       _ = reader.prepare(cursor, of: tree, limit: .max, maxBytes: 1, taking: nil)
-      reader = LogReader(group[1].engine)
+      reader = LogReader(group[1].engine, reach: .disk)
     }
     return records
   }
@@ -82,7 +82,8 @@ import Testing
     #expect(packedBytes + 2_500 < before)
     #expect(try [records(log.parts), records(old)] == [expected, expected])
     let found = try expected.map {
-      try LogReader(group[1].engine).offset(at: $0.timestamp - 500, of: log.parts, in: 0..<60)?
+      try LogReader(group[1].engine, reach: .disk).offset(
+        at: $0.timestamp - 500, of: log.parts, in: 0..<60)?
         .offset
     }
     #expect(found == [7, 7, 20, 20, 20, 20, 20, 41])
@@ -98,7 +99,7 @@ import Testing
         EntryScan(from: first, through: first + 2, asOf: .max, isPartial: isPartial), [[UInt64]]()
       )
       for _ in 0..<9 where scan.next <= first + 2 {
-        try LogReader(group[1].engine).scan(&scan, where: { $0 % 4 != 0 }) {
+        try LogReader(group[1].engine, reach: .disk).scan(&scan, where: { $0 % 4 != 0 }) {
           runs.append([$0.entry, $0.log, $0.offsets.lowerBound, UInt64($0.recordsBefore)])
           return true
         }
@@ -123,13 +124,13 @@ import Testing
     try #require(group[1].engine.firstIndex > trees[0].lastEntry ?? .max)
     for (tree, expected) in zip(trees, expected) {
       var (cursor, found, reader) = (
-        LogCursor(nextOffset: 0), [Record](), LogReader(group[1].engine)
+        LogCursor(nextOffset: 0), [Record](), LogReader(group[1].engine, reach: .disk)
       )
-      _ = LogReader(group[1].engine).prepare(
+      _ = LogReader(group[1].engine, reach: .disk).prepare(
         cursor, of: tree, limit: 8, maxBytes: .max, taking: nil)
       for _ in 0..<8 {
         _ = try reader.read(
-          &cursor, of: tree, limit: 8, maxRecords: 8, maxBytes: .max, mayBlock: false
+          &cursor, of: tree, limit: 8, maxRecords: 8, maxBytes: .max, reach: .memory
         ) { found += $0.decoded }
       }
       #expect(found == expected && found.count == 8)

@@ -74,7 +74,8 @@ import Testing
       group.changeLog(log, .delete)
     } else {
       _ = group.request(
-        .moveStart(group[leader].disk.logStart(at: 150, applied: group[leader].committedIndex)),
+        .moveStart(
+          group[leader].disk.starts.logStart(at: 150, applied: group[leader].committedIndex)),
         of: leader)
     }
     try group.maintain(rounds: 8)

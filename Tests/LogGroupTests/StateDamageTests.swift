@@ -192,7 +192,7 @@ extension Single {
   /// Removes all entries that can be removed.
   fileprivate mutating func truncate() throws(CommitLogError) {
     let applied = replica.applied.position.index
-    let start = replica.disk.logStart(at: replica.committedEnd, applied: applied)
+    let start = replica.disk.starts.logStart(at: replica.committedEnd, applied: applied)
     carryOut(replica.request(.moveStart(start), id: 1_000_000 + applied, at: now))
     try look()
   }

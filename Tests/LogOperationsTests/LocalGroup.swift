@@ -103,8 +103,10 @@ final class LocalGroup: GroupAccess {
   var noticeWaiver: NoticeWaiver { runner.noticeWaiver }
   var keyIndexBudget: KeyIndexBudget { runner.keyIndexBudget }
 
-  func previewStart(of id: UInt64, after change: LogSettings) throws(CommitLogError) -> UInt64 {
-    try runner.previewStart(of: id, after: change)
+  func previewStart(of id: UInt64, after change: LogSettings, reach: Reach) throws(CommitLogError)
+    -> UInt64
+  {
+    try runner.previewStart(of: id, after: change, reach: reach)
   }
 
   func backupStream(salvages: Bool) throws(CommitLogError) -> BackupStream {

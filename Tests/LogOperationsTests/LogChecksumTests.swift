@@ -15,15 +15,15 @@ import Testing
       }
       var request = ChecksumRequest()
       (request.log, request.fromOffset, request.toOffset) = (log, 1, 5)
-      var sum = try LogChecksum(request, server.core).advanced()
+      var sum = try LogChecksum(request, server.core).advanced(reach: .disk)
       #expect(!sum.isDone)
-      while !sum.isDone { sum = try sum.advanced() }
+      while !sum.isDone { sum = try sum.advanced(reach: .disk) }
 
       var (cursor, stored) = (LogCursor(nextOffset: 1), [UInt8]())
       let parts = try server.core.log(named: log).parts
       for _ in 1..<5 {
-        _ = try LogReader(log: server.group.log).read(
-          &cursor, of: parts, limit: 5, maxRecords: 1, maxBytes: 1 << 20, mayBlock: true
+        _ = try LogReader(log: server.group.log, reach: .disk).read(
+          &cursor, of: parts, limit: 5, maxRecords: 1, maxBytes: 1 << 20
         ) { stored += $0.bytes }
       }
       #expect(sum.response.records == 4 && sum.response.toOffset == 5)

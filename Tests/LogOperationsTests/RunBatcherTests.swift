@@ -13,11 +13,11 @@ import Testing
     let folder = try TemporaryFolder()
     let log = try CommitLog.open(folder.file("data"))
     for value in values { _ = try log.append([Record(value: value)]) }
-    let gatherer = RunBatcher(LogReader(log: log))
+    let gatherer = RunBatcher(LogReader(log: log, reach: .disk))
     var cursor = LogCursor(nextOffset: 0)
     var runs: [(first: UInt64, values: [[UInt8]])] = []
     while try gatherer.read(
-      &cursor, limits, mayBlock: true,
+      &cursor, limits,
       { run in
         let found = StoredRecords(run).map { Array($0.content) }
         #expect(found.count == run.count)

@@ -17,11 +17,11 @@ import Testing
     var chunks: [SlotChunk] = []
     try await TestServer.with { server in
       try await server.append((0..<Self.end).map { "\($0)" })
-      let reader = RunBatcher(LogReader(log: server.group.log))
+      let reader = RunBatcher(LogReader(log: server.group.log, reach: .disk))
       let limits = RunBatcher.Limits(offset: Self.end, records: 7, bytes: 1 << 20)
       var cursor = LogCursor(nextOffset: 0)
       while cursor.nextOffset < Self.end {
-        _ = try reader.read(&cursor, limits, mayBlock: true) { run in
+        _ = try reader.read(&cursor, limits) { run in
           var chunk = SlotChunk(run.firstOffset..<run.endOffset)
           chunk.add(run, at: run.firstOffset, of: (0, "default"), GroupSource(origin))
           chunks.append(chunk)

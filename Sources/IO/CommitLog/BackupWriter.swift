@@ -81,7 +81,7 @@ struct BackupWriter<D: Disk> {
       header.termBefore = try view.tail(before: first.header.index).lastTerm
       return (view, header, number, first.position)
     }
-    packs = PieceReader(engine, view: view)
+    packs = PieceReader(engine, reach: .bucket, view: view)
     segment = firstSegment
     position = firstPosition
   }
@@ -201,7 +201,7 @@ struct BackupWriter<D: Disk> {
     }
     let want = BackupHeader.maxChunkBytes
     _ = try region.load(
-      segment.store, at: position, need: FrameHeader.size, want: want, limit: end, mayBlock: true)
+      segment.store, at: position, need: FrameHeader.size, want: want, limit: end, reach: .disk)
     guard region.bytes(from: position).count >= FrameHeader.size,
       let base = region.bytes(from: position).baseAddress
     else { throw damaged("the frame header is truncated") }
@@ -215,7 +215,7 @@ struct BackupWriter<D: Disk> {
       throw damaged("the frame body is truncated")
     }
     _ = try region.load(
-      segment.store, at: position, need: header.frameBytes, want: want, limit: end, mayBlock: true)
+      segment.store, at: position, need: header.frameBytes, want: want, limit: end, reach: .disk)
     if let flaw = header.flaw(ofFrame: region.bytes(from: position)) { throw damaged(flaw) }
     guard header.index == self.header.firstIndex + frames else {
       throw damaged("found entry \(header.index) instead of \(self.header.firstIndex + frames)")

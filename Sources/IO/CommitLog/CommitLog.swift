@@ -51,7 +51,8 @@ public final class CommitLog: Sendable {
   public func read(
     from offset: UInt64, maxRecords: Int = 1_000, maxBytes: Int = 1 << 20
   ) throws(CommitLogError) -> [Record] {
-    let box = readers.withLock { $0.popLast() } ?? ReaderBox(reader: EngineReader(engine))
+    let box =
+      readers.withLock { $0.popLast() } ?? ReaderBox(reader: EngineReader(engine, reach: .bucket))
     defer { readers.withLock { if $0.count < 4 { $0.append(box) } } }
     return try box.reader.read(from: offset, maxRecords: maxRecords, maxBytes: maxBytes)
   }
@@ -62,7 +63,7 @@ public final class CommitLog: Sendable {
   public func offset(
     at timestamp: UInt64
   ) throws(CommitLogError) -> (offset: UInt64, timestamp: UInt64)? {
-    try engine.offset(at: timestamp, below: .max)
+    try engine.offset(at: timestamp, below: .max, reach: .bucket)
   }
 
   /// Finds the first record appended at `time` (ns since 1970) or later, by the log's own clock, which never goes back.
@@ -104,8 +105,8 @@ extension CommitLog {
   /// Append time of the oldest entry in the log, ns since 1970; nil if the log is empty.
   package func firstLogTime() throws(CommitLogError) -> UInt64? { try engine.firstLogTime() }
   /// Append time of the record before the offset `end`, ns since 1970; nil if that record is not in the log.
-  package func lastLogTime(below end: UInt64) throws(CommitLogError) -> UInt64? {
-    try engine.lastLogTime(below: end)
+  package func lastLogTime(below end: UInt64, reach: Reach) throws(CommitLogError) -> UInt64? {
+    try engine.lastLogTime(below: end, reach: reach)
   }
 
   /// Removes all entries from the Raft index `index` on.
@@ -144,7 +145,7 @@ extension EngineReader {
       var runBytes = 0
       let outcome = try read(
         &cursor, limit: limit, maxRecords: maxRecords - records.count, maxBytes: bytesLeft,
-        mayBlock: true
+        reach: reach
       ) { (run) throws(CommitLogError) in
         // Each `read` passes at least one record, even if it exceeds the limit. Allow that only for the first record.
         guard records.isEmpty || run.bytes.count <= bytesLeft else { return }

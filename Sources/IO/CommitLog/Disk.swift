@@ -105,9 +105,9 @@ package protocol DiskFile: AnyObject, Sendable {
   /// Writes `pieces` one after the other, starting at the byte `position`.
   func write(_ pieces: [UnsafeRawBufferPointer], at position: UInt64) throws(CommitLogError)
   /// Reads from `position` until `buffer` is full or the file ends, and returns the number of bytes. Returns nil if
-  /// `mayBlock` is false and the data is not in the page cache.
+  /// `reach` is `memory` and the data is not in the page cache.
   func read(
-    into buffer: UnsafeMutableRawBufferPointer, at position: UInt64, mayBlock: Bool
+    into buffer: UnsafeMutableRawBufferPointer, at position: UInt64, reach: Reach
   ) throws(CommitLogError) -> Int?
   /// Makes contents and size durable (fdatasync). Never throws `diskFull`: a failed sync must not be retried.
   func sync() throws(CommitLogError)
@@ -141,7 +141,7 @@ extension DiskFile {
   package func readExactly(
     into buffer: UnsafeMutableRawBufferPointer, at position: UInt64
   ) throws(CommitLogError) {
-    let count = try read(into: buffer, at: position, mayBlock: true) ?? 0
+    let count = try read(into: buffer, at: position, reach: .disk) ?? 0
     guard count == buffer.count else {
       throw .corrupt(
         file: path, position: position + UInt64(count), offset: 0, what: "the file ends too early")
@@ -161,7 +161,7 @@ extension DiskFile {
     var position: UInt64 = 0
     repeat {
       region.forget()
-      _ = try region.load(self, at: position, need: 1, want: 64 << 10, mayBlock: true)
+      _ = try region.load(self, at: position, need: 1, want: 64 << 10, reach: .disk)
       position = region.end
     } while region.count > 0
   }

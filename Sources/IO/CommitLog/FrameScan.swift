@@ -102,7 +102,7 @@ struct FrameScan<File: DiskFile> {
 
   /// Reads the frame at `place` and verifies its header and body.
   private func frame(at place: UInt64) throws(CommitLogError) -> Result<FrameHeader, Flaw> {
-    _ = try region.load(file, at: place, need: FrameHeader.size, want: 1 << 20, mayBlock: true)
+    _ = try region.load(file, at: place, need: FrameHeader.size, want: 1 << 20, reach: .disk)
     let bytes = region.bytes(from: place)
     guard bytes.count >= FrameHeader.size, let base = bytes.baseAddress else {
       return .failure(Flaw(what: "the frame header is truncated"))
@@ -118,7 +118,7 @@ struct FrameScan<File: DiskFile> {
     guard UInt64(header.frameBytes) <= fileEnd - place else {
       return .failure(Flaw(what: "the frame body is truncated"))
     }
-    _ = try region.load(file, at: place, need: header.frameBytes, want: 1 << 20, mayBlock: true)
+    _ = try region.load(file, at: place, need: header.frameBytes, want: 1 << 20, reach: .disk)
     let flaw = header.flaw(ofFrame: region.bytes(from: place))
     return flaw.map { .failure(Flaw(what: $0)) } ?? .success(header)
   }
@@ -132,7 +132,7 @@ struct FrameScan<File: DiskFile> {
     var place = start
     var found: UInt64?
     while place < fileEnd {
-      _ = try region.load(file, at: place, need: 1, want: 1 << 20, mayBlock: true)
+      _ = try region.load(file, at: place, need: 1, want: 1 << 20, reach: .disk)
       let bytes = region.bytes(from: place)
       guard bytes.count > 0 else { break }
       // Most of a preallocated file is zeros, so skip them a word at a time.
@@ -168,7 +168,7 @@ struct FrameScan<File: DiskFile> {
   /// The end of the frame at `position` according to its header; nil if the header is invalid. Used to skip the body of
   /// a torn frame, in which a client's value may look like a frame.
   private func endByHeader() throws(CommitLogError) -> UInt64? {
-    _ = try region.load(file, at: position, need: FrameHeader.size, want: 4096, mayBlock: true)
+    _ = try region.load(file, at: position, need: FrameHeader.size, want: 4096, reach: .disk)
     let bytes = region.bytes(from: position)
     guard bytes.count >= FrameHeader.size, let base = bytes.baseAddress,
       let header = try? FrameHeader(checking: base)
@@ -179,7 +179,7 @@ struct FrameScan<File: DiskFile> {
   private func nextMagic(from start: UInt64) throws(CommitLogError) -> UInt64? {
     var place = start
     while place + UInt64(FrameHeader.size) <= fileEnd {
-      _ = try region.load(file, at: place, need: FrameHeader.size, want: 1 << 20, mayBlock: true)
+      _ = try region.load(file, at: place, need: FrameHeader.size, want: 1 << 20, reach: .disk)
       let bytes = region.bytes(from: place)
       guard bytes.count >= FrameHeader.size, let base = bytes.baseAddress else { return nil }
       let first = UInt8(truncatingIfNeeded: FrameHeader.magic)

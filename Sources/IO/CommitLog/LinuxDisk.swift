@@ -278,18 +278,18 @@ package final class LinuxFile: DiskFile {
   }
 
   package func read(
-    into buffer: UnsafeMutableRawBufferPointer, at position: UInt64, mayBlock: Bool
+    into buffer: UnsafeMutableRawBufferPointer, at position: UInt64, reach: Reach
   ) throws(CommitLogError) -> Int? {
     guard let base = buffer.baseAddress else { return 0 }
     var count = 0
     while count < buffer.count {
       let got = retrying {
         cplatform_pread(
-          descriptor, base + count, buffer.count - count, off_t(position) + count, mayBlock)
+          descriptor, base + count, buffer.count - count, off_t(position) + count, reach != .memory)
       }
       if got == 0 { break }
       if got < 0 {
-        guard errno == EAGAIN, !mayBlock else { throw failure(path, "pread", errno) }
+        guard errno == EAGAIN, reach == .memory else { throw failure(path, "pread", errno) }
         return count > 0 ? count : nil
       }
       readCounter.add(bytes: got)

@@ -166,7 +166,7 @@ extension LogEngine {
       while start < frame.end {
         _ = try region.load(
           segment.store, at: start, need: PartHeader.maxBytes,
-          want: parts.isEmpty ? PartHeader.maxBytes : 16 << 10, limit: frame.end, mayBlock: true)
+          want: parts.isEmpty ? PartHeader.maxBytes : 16 << 10, limit: frame.end, reach: .disk)
         guard
           let part = PartHeader(
             checking: region.bytes(from: start), at: Int(start - frame.position))

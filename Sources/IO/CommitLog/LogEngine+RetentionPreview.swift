@@ -2,16 +2,17 @@ extension LogEngine {
   /// The offset after the records that are past the limits of `retention`; 0 if none is. These are the records before
   /// `retentionTarget`, and those that are too old and only wait for the rest of their segment. Changes nothing.
   package func endOfExpired(
-    _ retention: Retention, now: UInt64?, keeping hold: RetentionHold?, isShared: Bool
+    _ retention: Retention, now: UInt64?, keeping hold: RetentionHold?, isShared: Bool, reach: Reach
   ) throws(CommitLogError) -> UInt64 {
     // Retention does without this search while the bucket fails, and deletes more later.
     if evictedThrough > 0, retention.age > 0, let now, now > retention.age {
-      _ = try currentView.firstPiece(ofDefault: true, packLoader(), skipsFaults: true) {
+      _ = try currentView.firstPiece(ofDefault: true, packLoader(reach), skipsFaults: true) {
         $0.storedBy >= now - retention.age
       }
     }
     let target =
-      try targetInClosedSegments(retention, now: now, keeping: hold, isShared: isShared)?.offset
+      try targetInClosedSegments(
+        retention, now: now, keeping: hold, isShared: isShared, reach: reach)?.offset
       ?? 0
     guard retention.age > 0, let now, now > retention.age else { return target }
     return try consistently { (view) throws(CommitLogError) in

@@ -265,11 +265,11 @@ package final class LogEngine<D: Disk>: Sendable {
   }
 
   /// Append time of the record before the offset `end`, ns since 1970; nil if that record is not in the log.
-  package func lastLogTime(below end: UInt64) throws(CommitLogError) -> UInt64? {
+  package func lastLogTime(below end: UInt64, reach: Reach) throws(CommitLogError) -> UInt64? {
     try consistently { (view) throws(CommitLogError) in
       guard view.startOffset < end else { return nil }
       if end <= view.floorOffset {
-        return try view.defaultPiece(holding: end - 1, packLoader())?.part.logTime
+        return try view.defaultPiece(holding: end - 1, packLoader(reach))?.part.logTime
       }
       return try view.firstFrame(where: { $0.nextOffset >= end })?.header.logTime
     }
@@ -279,14 +279,15 @@ package final class LogEngine<D: Disk>: Sendable {
   ///
   /// - Parameter end: end of the committed records. Later ones may still be replaced by records with other timestamps.
   package func offset(
-    at timestamp: UInt64, from first: UInt64 = 0, below end: UInt64
+    at timestamp: UInt64, from first: UInt64 = 0, below end: UInt64, reach: Reach
   ) throws(CommitLogError) -> (offset: UInt64, timestamp: UInt64)? {
     try consistently { (view) throws(CommitLogError) in
       let start = max(first, view.startOffset)
       guard view.tail.maxTimestamp >= timestamp, start < min(end, view.tail.nextOffset),
-        let batch = try view.firstBatch(reaching: timestamp, packLoader()), batch.lowerBound < end
+        let batch = try view.firstBatch(reaching: timestamp, packLoader(reach)),
+        batch.lowerBound < end
       else { return nil }
-      let reader = EngineReader(self)
+      let reader = EngineReader(self, reach: reach)
       var found: (offset: UInt64, timestamp: UInt64)?
       try reader.records(
         from: max(batch.lowerBound, start), to: batch.upperBound

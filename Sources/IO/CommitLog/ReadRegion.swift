@@ -25,9 +25,9 @@ final class ReadRegion {
   }
 
   /// Makes sure that the buffer has `need` bytes from `position` on; fewer only at the end of the file or at `limit`.
-  /// Reads up to `want` bytes at once. Returns false if reading would block and `mayBlock` is false.
+  /// Reads up to `want` bytes at once. Returns false if reading would block and `reach` is `memory`.
   func load<File: DiskFile>(
-    _ file: File, at position: UInt64, need: Int, want: Int, limit: UInt64 = .max, mayBlock: Bool
+    _ file: File, at position: UInt64, need: Int, want: Int, limit: UInt64 = .max, reach: Reach
   ) throws(CommitLogError) -> Bool {
     let here = bytes(from: position)
     guard here.count < need else { return true }
@@ -36,9 +36,9 @@ final class ReadRegion {
     moveToFront(here, capacity: wanted)
     start = position
     let target = UnsafeMutableRawBufferPointer(rebasing: memory[here.count..<wanted])
-    let got = try file.read(into: target, at: position + UInt64(here.count), mayBlock: mayBlock)
+    let got = try file.read(into: target, at: position + UInt64(here.count), reach: reach)
     count = here.count + (got ?? 0)
-    return mayBlock || count >= min(need, wanted)
+    return reach != .memory || count >= min(need, wanted)
   }
 
   /// Empties the buffer, and lends `count` bytes of its memory.

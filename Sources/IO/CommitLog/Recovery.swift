@@ -390,13 +390,13 @@ struct Recovery<D: Disk> {
     _ store: D.File, at position: UInt64
   ) throws(CommitLogError) -> FrameHeader? {
     let region = ReadRegion(capacity: 4096)
-    _ = try region.load(store, at: position, need: FrameHeader.size, want: 4096, mayBlock: true)
+    _ = try region.load(store, at: position, need: FrameHeader.size, want: 4096, reach: .disk)
     guard region.count >= FrameHeader.size, let base = region.bytes(from: position).baseAddress,
       let header = try? FrameHeader(checking: base)
     else { return nil }
     _ = try region.load(
       store, at: position, need: header.frameBytes, want: 0, limit: try store.size(),
-      mayBlock: true)
+      reach: .disk)
     return header.flaw(ofFrame: region.bytes(from: position)) == nil ? header : nil
   }
 

@@ -230,22 +230,24 @@ extension LogEngine {
   ///   - hold: records to keep nevertheless.
   ///   - isShared: whether the segments may have records of named logs. Their size does not count.
   package func retentionTarget(
-    _ retention: Retention, now: UInt64?, keeping hold: RetentionHold? = nil, isShared: Bool = false
+    _ retention: Retention, now: UInt64?, keeping hold: RetentionHold? = nil,
+    isShared: Bool = false, reach: Reach
   ) throws(CommitLogError) -> (offset: UInt64, index: UInt64, cause: RetentionStep.Cause)? {
     guard !retention.keepsEverything else { return nil }
     try rollIfOld(retention.age, now: now)
-    return try targetInClosedSegments(retention, now: now, keeping: hold, isShared: isShared)
+    return try targetInClosedSegments(
+      retention, now: now, keeping: hold, isShared: isShared, reach: reach)
   }
 
   /// Like `retentionTarget`, but changes nothing.
   func targetInClosedSegments(
-    _ retention: Retention, now: UInt64?, keeping hold: RetentionHold?, isShared: Bool
+    _ retention: Retention, now: UInt64?, keeping hold: RetentionHold?, isShared: Bool, reach: Reach
   ) throws(CommitLogError) -> (offset: UInt64, index: UInt64, cause: RetentionStep.Cause)? {
     let whole = currentView
     let view = isShared ? whole.fromStart : whole
     let sizes = isShared ? view.defaultBytes : view.segments.map(\.end)
     var expired = try whole.expiredInPacks(
-      retention, now: now, laterBytes: sizes.reduce(0, +), packLoader())
+      retention, now: now, laterBytes: sizes.reduce(0, +), packLoader(reach))
     var (rest, kept, count) = (view, sizes.dropFirst().reduce(0, +), 0)
     while let cause = try rest.expiry(retention, now: now, keptBytes: kept) {
       rest.segments.removeFirst()
@@ -305,10 +307,11 @@ extension LogEngine {
 
   /// Index of the last entry that is entirely before the record `offset`, which must be in the log or its end. Throws
   /// `offsetTruncated` if the record was removed.
-  package func lastIndex(before offset: UInt64) throws(CommitLogError) -> UInt64 {
+  package func lastIndex(before offset: UInt64, reach: Reach) throws(CommitLogError) -> UInt64 {
     try consistently { (view) throws(CommitLogError) in
       guard offset >= view.floorOffset else {
-        guard !view.packs.isEmpty, let piece = try view.defaultPiece(holding: offset, packLoader())
+        guard !view.packs.isEmpty,
+          let piece = try view.defaultPiece(holding: offset, packLoader(reach))
         else {
           throw .offsetTruncated(offset: offset, start: view.startOffset)
         }
@@ -348,7 +351,8 @@ extension LogEngine {
         if try view.packsBelowFloor.last?.file?.modificationTime() ?? .max < time {
           return segment.firstIndex - 1
         }
-        return try view.lastPiece(ofDefault: false, storedBefore: time, packLoader())?.index ?? 0
+        return try view.lastPiece(ofDefault: false, storedBefore: time, packLoader(.disk))?.index
+          ?? 0
       }
       return view.tail.nextIndex - 1
     }

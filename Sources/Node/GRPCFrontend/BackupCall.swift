@@ -101,21 +101,14 @@ final class BackupCall: ServerCallHandler, OpenCall {
   }
 
   private func readNext(_ stream: BackupStream) {
-    let next: @Sendable () -> Result<[UInt8]?, CommitLogError> = {
-      Result { () throws(CommitLogError) in try stream.next() }
-    }
-    if stream.needsStore {
-      read = service.coldReads.runOnce(for: call.subject, on: call.eventLoop) { _ in
-        next()
-      } then: { [weak self] result in
-        self?.send(result)
+    read = service.coldReads.run(for: call.subject, on: call.eventLoop) { attempt in
+      Result { () throws(CommitLogError) -> [UInt8]? in
+        // A step cannot be repeated, so it must not begin without the bucket.
+        guard attempt.reach == .bucket || !stream.needsStore else { throw .needsStore }
+        return try stream.next()
       }
-    } else {
-      read = service.coldReads.run(for: call.subject, on: call.eventLoop) { _ in
-        next()
-      } then: { [weak self] result in
-        self?.send(result)
-      }
+    } then: { [weak self] result in
+      self?.send(result)
     }
   }
 

@@ -28,8 +28,8 @@ final class ChecksumCall: ServerCallHandler {
   }
 
   private func readNext(_ sum: LogChecksum, _ call: ServerCall) {
-    read = service.coldReads.run(for: call.subject, on: call.eventLoop) { _ in
-      Result { () throws(OperationError) in try sum.advanced() }
+    read = service.coldReads.run(for: call.subject, on: call.eventLoop) { attempt in
+      Result { () throws(OperationError) in try sum.advanced(reach: attempt.reach) }
     } then: { result in
       switch result {
       case .failure(let error): call.finish(error: error)

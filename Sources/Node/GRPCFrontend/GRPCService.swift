@@ -144,8 +144,9 @@ package final class GRPCService: Sendable {
     case .describeLog: return read(loop, of: \.name, core.describeLog)
     case .listLogs:
       return read(loop, of: { _ in nil }) {
-        [core, permits = call.permittedObjects] (request: ListLogsRequest) throws(OperationError) in
-        try core.listLogs(request, permits: permits)
+        [core, permits = call.permittedObjects] (request: ListLogsRequest, attempt)
+          throws(OperationError) in
+        try core.listLogs(request, attempt, permits: permits)
       }
     case .findOffset: return read(loop, of: \.log, core.findOffset)
     case .getLatest: return getLatest(loop)
@@ -239,7 +240,7 @@ package final class GRPCService: Sendable {
   /// - Parameter log: returns the log that a request is about, if it is about one.
   private func read<Request: ProtobufMessage, Response: ProtobufMessage>(
     _ loop: GRPCLoop, of log: @escaping (Request) -> String?,
-    _ body: @escaping @Sendable (Request) throws(OperationError) -> Response
+    _ body: @escaping @Sendable (Request, ReaderThread.Attempt) throws(OperationError) -> Response
   ) -> any ServerCallHandler {
     UnaryCall(later: {
       (request: Request, call, done: @escaping (Result<Response, Status>) -> Void) in
@@ -248,8 +249,8 @@ package final class GRPCService: Sendable {
         done(.failure(refusal))
         return nil
       }
-      return loop.operations.query(name, for: call.subject) { () throws(OperationError) in
-        try body(request)
+      return loop.operations.query(name, for: call.subject) { (attempt) throws(OperationError) in
+        try body(request, attempt)
       } then: {
         done($0.mapError { Status($0) })
       }

@@ -53,7 +53,8 @@ package protocol GroupAccess: AnyObject, Sendable {
   var keyIndexBudget: KeyIndexBudget { get }
   func available(_ named: NamedLog) -> Range<UInt64>
   func retention(_ settings: LogSettings) -> (limits: Retention, waitsForCursors: Bool)
-  func previewStart(of id: UInt64, after change: LogSettings) throws(CommitLogError) -> UInt64
+  func previewStart(of id: UInt64, after change: LogSettings, reach: Reach) throws(CommitLogError)
+    -> UInt64
   func backupStream(salvages: Bool) throws(CommitLogError) -> BackupStream
   func noteDamage(_ error: CommitLogError)
   func applyLogStart() async -> CommitLogError?

@@ -22,7 +22,7 @@ extension GroupRunner {
       compactionThread?.run { _ = nice(10) }
     }
     compactionThread?.run { [disk = replica.disk, eventLoop, self] in
-      let result: CompactionResult = disk.compact(run)
+      let result: CompactionResult = run.step(disk.starts)
       eventLoop.execute { [self] in step { replica.compacted(result, at: $0) } }
     }
   }

@@ -36,12 +36,9 @@ extension GroupRunner {
     if named.removed.contains(offsets.lowerBound), log.engine.lastPacked > 0 { return offsets }
     // This server lacks the oldest records, usually because it has installed a snapshot, but not yet the entry that deletes them.
     do throws(CommitLogError) {
-      let stored: UInt64 = try RemoteReads.refusing { () throws(CommitLogError) -> UInt64 in
-        let first = try LogReader(log.engine).first(of: named.parts, from: offsets.lowerBound) {
-          _, _ in true
-        }
-        return first?.header.baseOffset ?? offsets.upperBound
-      }.value
+      let reader = LogReader(log.engine, reach: .disk)
+      let first = try reader.first(of: named.parts, from: offsets.lowerBound) { _, _ in true }
+      let stored: UInt64 = first?.header.baseOffset ?? offsets.upperBound
       return max(offsets.lowerBound, named.start(deletingBefore: stored))..<offsets.upperBound
     } catch {
       // A read of these records reports the error.
@@ -56,7 +53,7 @@ extension GroupRunner {
 
   /// The limits in force for a log with these settings: its own, or else those of this server's configuration.
   package func retention(_ settings: LogSettings) -> (limits: Retention, waitsForCursors: Bool) {
-    (replica.disk.retention(settings), replica.retainsForCursors(settings))
+    (replica.disk.starts.retention(settings), replica.retainsForCursors(settings))
   }
 
   /// A backup of the entries that are never replaced, and of the state before them. May wait for the disk. Any thread.

@@ -15,9 +15,10 @@ extension GroupRunner {
 
   /// Asks until this server has applied all of them, or stops.
   func repeatSavedDeletions() {
-    guard replica.disk.hasSavedDeletions else { return }
+    let file = MissedDeletionsFile(replica.engine)
+    guard file.exists else { return }
     do throws(CommitLogError) {
-      requestDeletions(try replica.disk.savedDeletions())
+      requestDeletions(try file.read())
     } catch {
       step { _ in [.retentionFailed(error)] }
     }
@@ -28,7 +29,9 @@ extension GroupRunner {
     let open = saved.filter { replica.applied.lacks($0) }
     guard !open.isEmpty else {
       // If the file stays, the next start finds nothing to do, and tries again.
-      return maintenanceThread.run { [disk = replica.disk] in try? disk.removeSavedDeletions() }
+      return maintenanceThread.run { [file = MissedDeletionsFile(replica.engine)] in
+        try? file.remove()
+      }
     }
     let request = LogChanges(Array(open.prefix(Self.maxDeletionsPerCall))).serialized()
     Task { [self] in

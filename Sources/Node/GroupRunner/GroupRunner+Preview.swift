@@ -5,12 +5,12 @@ import NIOCore
 import Raft
 
 extension GroupRunner {
-  /// See `ReplicaDisk.previewStart`. Waits for the event loop and the disk, so it must not run on an event loop.
+  /// See `LogStarts.previewStart`. Waits for the event loop and the disk, so it must not run on an event loop.
   package func previewStart(
-    of id: UInt64, after change: LogSettings
+    of id: UInt64, after change: LogSettings, reach: Reach
   ) throws(CommitLogError) -> UInt64 {
     let input = eventLoop.submit { [self] in replica.retentionRun(at: Self.now()) }
     guard let run = try? input.wait() else { throw .closed }
-    return try replica.disk.previewStart(of: id, after: change, run)
+    return try replica.disk.starts.previewStart(of: id, after: change, run, reach: reach)
   }
 }

@@ -60,19 +60,15 @@ extension GroupRunner {
 
   /// Removes all records before `offset`, which must not be greater than `committedEnd`.
   package func truncate(before offset: UInt64, by rights: CallRights?) async -> CommandOutcome {
-    var start = replica.disk.logStart(at: offset, applied: status.appliedIndex)
+    var start = replica.disk.starts.logStart(at: offset, applied: status.appliedIndex)
     if !logs.groups.isEmpty, offset <= logs.defaultEnd {
-      let local: (value: UInt64, wasRefused: Bool) = RemoteReads.refusing {
-        log.engine.deletedEnd(before: offset, of: nil)
-      }
-      start.deletedEnd = local.value
-      if local.wasRefused, logs.featureLevel < FeatureLevel.lateDeletedEnds {
+      if let end = try? LogReader(log: log, reach: .disk).deletedEnd(before: offset, of: nil) {
+        start.deletedEnd = end
+      } else if logs.featureLevel < FeatureLevel.lateDeletedEnds {
         start.deletedEnd = await bucket?.deletedEnd(before: offset) ?? 0
-      } else if local.wasRefused,
-        logs.groups.all.contains(where: {
-          $0.source.log == nil && $0.source.contains(GroupSource.defaultLog)
-        })
-      {
+      } else if logs.groups.all.contains(where: {
+        $0.source.log == nil && $0.source.contains(GroupSource.defaultLog)
+      }) {
         // The entries stay until retention has looked it up.
         start.index = 0
       }

@@ -159,7 +159,7 @@ package final class ClusterRecovery<D: Disk> {
   package func acceptLoss() throws(CommitLogError) -> [MissedDeletion] {
     if let refusal { throw refusal }
     let deletions: [MissedDeletion] = hasReadablePacks ? [] : try missedDeletions()
-    if !deletions.isEmpty { try replica.disk.save(deletions) }
+    if !deletions.isEmpty { try MissedDeletionsFile(replica.engine).save(deletions) }
     try endDoubt()
     return deletions
   }

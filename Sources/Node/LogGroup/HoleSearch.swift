@@ -108,7 +108,7 @@ struct HoleSearch<D: Disk> {
 
   /// Segments have all their records, so only their headers are read.
   private mutating func findHoles(from first: UInt64) throws(CommitLogError) {
-    let (reader, last) = (PieceReader(engine), state.position.index)
+    let (reader, last) = (PieceReader(engine, reach: .bucket), state.position.index)
     var next: UInt64 = first
     while next <= last {
       let (faults, isPacked): (Int, Bool) = (unreadable.count, next < engine.firstIndex)
@@ -143,7 +143,7 @@ struct HoleSearch<D: Disk> {
   private mutating func resolveDoubts(from first: UInt64) throws(CommitLogError) {
     let logs = Set(tracks.filter { $0.key != 0 && !$0.value.doubtful.isEmpty }.keys)
     for id in logs { follow(state.logs[id: id].map { Array($0.parts.roots) } ?? [], of: id) }
-    let (reader, last) = (PieceReader(engine), state.position.index)
+    let (reader, last) = (PieceReader(engine, reach: .bucket), state.position.index)
     var next: UInt64 = first
     while !logs.isEmpty, next <= last {
       do throws(CommitLogError) {

@@ -38,41 +38,43 @@ package struct MissedDeletion: CustomStringConvertible {
 
 /// The file `missed-deletions`, which `accept-loss` leaves because only a leader can append entries. It has a CRC-32C,
 /// then a `raft.v1.LogChanges` with the new starts and the removals.
-extension ReplicaDisk {
-  private var deletionsFile: String { engine.folder + "/missed-deletions" }
+package struct MissedDeletionsFile<D: Disk>: Sendable {
+  private let engine: LogEngine<D>
+
+  package init(_ engine: LogEngine<D>) { self.engine = engine }
+
+  private var path: String { engine.folder + "/missed-deletions" }
 
   /// Durable on return.
   func save(_ deletions: [MissedDeletion]) throws(CommitLogError) {
     let body = LogChanges(deletions.flatMap(\.changes)).serialized()
     var checksum = LittleEndianWriter()
     checksum.add(CRC32C.checksum(body))
-    let file = try engine.disk.create(deletionsFile + ".new")
+    let file = try engine.disk.create(path + ".new")
     try file.write(checksum.bytes + body, at: 0)
     try file.sync()
-    try engine.disk.rename(deletionsFile + ".new", to: deletionsFile)
+    try engine.disk.rename(path + ".new", to: path)
     try engine.disk.syncFolder(engine.folder)
   }
 
-  package var hasSavedDeletions: Bool { engine.disk.exists(deletionsFile) }
+  package var exists: Bool { engine.disk.exists(path) }
 
-  package func savedDeletions() throws(CommitLogError) -> [LogChange] {
-    let file = try engine.disk.open(deletionsFile)
+  package func read() throws(CommitLogError) -> [LogChange] {
+    let file = try engine.disk.open(path)
     let bytes = try file.readBytes(Int(file.size()), at: 0)
     var reader = LittleEndianReader(bytes[...])
     let body = Array(bytes.dropFirst(4))
     guard !body.isEmpty, reader.number(UInt32.self) == CRC32C.checksum(body),
       let saved = try? LogChanges(serialized: body)
-    else { throw .corrupt(file: deletionsFile, position: 0, offset: 0, what: "wrong checksum") }
+    else { throw .corrupt(file: path, position: 0, offset: 0, what: "wrong checksum") }
     guard saved.changes.allSatisfy(\.hasValidRemoval) else {
       throw .corrupt(
-        file: deletionsFile, position: 0, offset: 0, what: "removed offsets cannot be decoded")
+        file: path, position: 0, offset: 0, what: "removed offsets cannot be decoded")
     }
     return saved.changes
   }
 
-  package func removeSavedDeletions() throws(CommitLogError) {
-    try engine.disk.remove(deletionsFile)
-  }
+  package func remove() throws(CommitLogError) { try engine.disk.remove(path) }
 }
 
 extension ReplicatedState {

@@ -24,7 +24,7 @@ extension Replica {
       && core.mutant != .retentionPassesOpen
     return RetentionRun(
       start: start, applied: applied.tail.nextIndex - 1,
-      retention: disk.retention(applied.settings),
+      retention: disk.starts.retention(applied.settings),
       hold: retainsForCursors(applied.settings) ? hold : nil,
       mayPropose: core.role == .leader && core.hasCommittedInTerm && !diskQueue.isBlocked,
       // With eviction, only a bucket that fails keeps the disks full.

@@ -21,16 +21,11 @@ package final class ReplicaDisk<D: Disk>: @unchecked Sendable {
   var packing = PackingProgress<D>()
   /// A pack that is fetched back. A `BucketJob` and the packing run after it take turns in using it.
   var downloaded: PackWriter<D>?
-  /// The ids of the logs that the current retention run has left out. Only its thread uses them.
-  var deferredLogs: Set<UInt64> = []
-  let deferredRun: Mutex<RetentionRun?> = Mutex(nil)
-  let gapSearches: Mutex<GapSearches> = Mutex(GapSearches())
-  /// An entry before which `settleMissingRecords` has found no live records.
-  let completeFrom = Atomic<UInt64>(0)
+  package let starts: LogStarts<D>
+  let missing: MissingRecords<D>
+  let gaps: GapSearches<D>
   /// A snapshot does not wait for the entries before this one; 0 until the first `Skip`.
   let skipsBefore: Atomic<UInt64> = Atomic(0)
-  /// By the id of a log: the entry from which groups of several logs hold it, and its first offset from there on.
-  let groupHolds: Mutex<[UInt64: (index: UInt64, offset: UInt64)]> = Mutex([:])
   /// The bytes of all entries that this process has written.
   let writtenBytes = Atomic<UInt64>(0)
   /// Never held during other work, so the event loop may take it.
@@ -61,6 +56,8 @@ package final class ReplicaDisk<D: Disk>: @unchecked Sendable {
         current: StateSize(applied, growth: 0), saved: engine.checkpoints.sizes.last ?? 0,
         standIn: (try? engine.checkpoints[floor].positionIfIntact()).map { (floor, $0.index) }))
     self.engine = engine
+    starts = LogStarts(engine, mutant: mutant)
+    (missing, gaps) = (MissingRecords(engine), GapSearches(engine))
     self.hardState = hardState
     self.initialMembers = initialMembers
     self.checkpointed = Mutex(checkpointed)
@@ -163,7 +160,7 @@ package final class ReplicaDisk<D: Disk>: @unchecked Sendable {
         forOtherServer(try self.state(through: max(index, engine.firstIndex - 1), known))
       }
       // The follower may have the only copy of what this server lacks, so it must keep its log until it has packs.
-      if let liveness, lacksRecords(liveness) { state.isPacked = true }
+      if let liveness, missing.lacksRecords(liveness) { state.isPacked = true }
       if mutant == .snapshotWithoutProducers || mutant == .snapshotWithoutSequences
         || mutant == .snapshotWithoutUsers
         || mutant == .snapshotWithoutVectors || mutant == .snapshotWithoutTransactions

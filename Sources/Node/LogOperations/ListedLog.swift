@@ -66,20 +66,22 @@ struct ListedLog {
   var partitions: Int { 1 + others.count }
 
   /// The size, and the time of the last write. May wait for the disk.
-  func storage() -> (bytes: UInt64, written: UInt64) {
+  func storage(_ attempt: ReaderThread.Attempt) -> (bytes: UInt64, written: UInt64) {
     var info: LogInfo = LogInfo()
-    first.describeStorage(in: &info, folderCreated: 0)
+    first.describeStorage(in: &info, folderCreated: 0, attempt)
     return others.reduce((bytes: info.bytes, written: info.lastTimestampUnixNano)) { sum, log in
-      log.describeStorage(in: &info, folderCreated: 0)
+      log.describeStorage(in: &info, folderCreated: 0, attempt)
       return (sum.bytes + info.bytes, max(sum.written, info.lastTimestampUnixNano))
     }
   }
 
   /// With the first `limit` cursors by name. May wait for the disk.
-  func summary(with consumers: Consumers, limit: Int, in core: LogServiceCore) -> LogSummary {
-    var info: LogInfo = core.describe(first)
+  func summary(
+    with consumers: Consumers, limit: Int, in core: LogServiceCore, _ attempt: ReaderThread.Attempt
+  ) -> LogSummary {
+    var info: LogInfo = core.describe(first, attempt)
     info.name = name
-    if !others.isEmpty { (info.bytes, info.lastTimestampUnixNano) = storage() }
+    if !others.isEmpty { (info.bytes, info.lastTimestampUnixNano) = storage(attempt) }
     for log in others {
       info.startOffset &+= log.offsets.lowerBound
       info.endOffset &+= log.offsets.upperBound

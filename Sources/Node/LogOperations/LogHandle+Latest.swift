@@ -11,8 +11,8 @@ extension LogHandle {
 
   /// The first record with the highest timestamp; nil if there is no record. If a deleted record's timestamp makes a search by
   /// time end early, it is the best of those that were found and of the last `maxScannedBytes`.
-  func latestRecord(in group: any GroupAccess) throws(CommitLogError) -> Stamped? {
-    if let found = try LogReader(log: group.log).latest(
+  func latestRecord(in group: any GroupAccess, reach: Reach) throws(CommitLogError) -> Stamped? {
+    if let found = try LogReader(log: group.log, reach: reach).latest(
       of: parts, from: offsets.lowerBound, unit: Self.unit)
     {
       return found
@@ -20,11 +20,13 @@ extension LogHandle {
     var (times, best): (Range<UInt64>, Stamped?) = (0..<UInt64.max / Self.unit, nil)
     while !times.isEmpty {
       let middle: UInt64 = times.lowerBound + (times.upperBound - times.lowerBound) / 2
-      guard case (let offset, let time?) = try offset(at: middle * Self.unit) else {
+      guard case (let offset, let time?) = try offset(at: middle * Self.unit, reach: reach) else {
         times = times.lowerBound..<middle
         continue
       }
-      guard time >= middle * Self.unit else { return try scanEnd(of: group, after: best) }
+      guard time >= middle * Self.unit else {
+        return try scanEnd(of: group, reach: reach, after: best)
+      }
       best = (offset, time)
       times = min(time / Self.unit + 1, times.upperBound)..<times.upperBound
     }
@@ -32,10 +34,11 @@ extension LogHandle {
   }
 
   /// Reads backwards, in steps that double.
-  private func scanEnd(of group: any GroupAccess, after found: Stamped?) throws(CommitLogError)
+  private func scanEnd(of group: any GroupAccess, reach: Reach, after found: Stamped?)
+    throws(CommitLogError)
     -> Stamped?
   {
-    let reader: LogReader<LinuxDisk> = LogReader(log: group.log)
+    let reader: LogReader<LinuxDisk> = LogReader(log: group.log, reach: reach)
     var (best, end, step, bytes): (Stamped?, UInt64, UInt64, Int) = (
       found, offsets.upperBound, 1, 0
     )
@@ -44,7 +47,7 @@ extension LogHandle {
       var (cursor, outcome): (LogCursor, ReadOutcome) = (LogCursor(nextOffset: start), .run)
       while outcome == .run, bytes < Self.maxScannedBytes {
         outcome = try reader.read(
-          &cursor, of: parts, limit: end, maxRecords: .max, maxBytes: 1 << 20, mayBlock: true
+          &cursor, of: parts, limit: end, maxRecords: .max, maxBytes: 1 << 20
         ) { run in
           bytes += run.bytes.count
           for record in run.decoded where Self.precedes((record.offset, record.timestamp), best) {

@@ -107,19 +107,25 @@ package struct LogHandle: Sendable {
 
   /// The first record at or after `time`, in nanoseconds since 1970. If there is none, the end of `offsets` without a
   /// timestamp. A deleted record can make the result an earlier one. May wait for the disk.
-  func offset(at time: UInt64) throws(CommitLogError) -> (offset: UInt64, timestamp: UInt64?) {
-    let found = try LogReader(log: group.log).offset(at: time, of: parts, in: offsets)
+  func offset(at time: UInt64, reach: Reach) throws(CommitLogError) -> (
+    offset: UInt64, timestamp: UInt64?
+  ) {
+    let found = try LogReader(log: group.log, reach: reach).offset(at: time, of: parts, in: offsets)
     return (found?.offset ?? offsets.upperBound, found?.timestamp)
   }
 
   /// The first record in the entry `index` or a later one, and its entry; nil if there is none. May wait for the disk.
-  func first(fromEntry index: UInt64) throws(CommitLogError) -> (offset: UInt64, entry: UInt64)? {
-    try LogReader(log: group.log).first(of: parts, in: offsets, fromEntry: index)
+  func first(fromEntry index: UInt64, reach: Reach) throws(CommitLogError) -> (
+    offset: UInt64, entry: UInt64
+  )? {
+    try LogReader(log: group.log, reach: reach).first(of: parts, in: offsets, fromEntry: index)
   }
 
   /// Adds the log's size and times to `info`. May wait for the disk.
   /// - Parameter folderCreated: when this server's data folder was created.
-  func describeStorage(in info: inout LogInfo, folderCreated: UInt64) {
+  func describeStorage(
+    in info: inout LogInfo, folderCreated: UInt64, _ attempt: ReaderThread.Attempt
+  ) {
     if let named {
       info.bytes = named.bytes
       info.createdUnixNano = named.created
@@ -134,12 +140,14 @@ package struct LogHandle: Sendable {
     info.segments = UInt32(log.segmentCount)
     info.createdUnixNano = folderCreated
     // If a segment is unreadable, only these times are missing. Reads of its records report the damage.
-    let first =
+    func time(below end: UInt64) -> UInt64? {
+      attempt.detail { try log.lastLogTime(below: end, reach: attempt.reach) }
+    }
+    let first: UInt64? =
       group.logs.named.wasUsed
-      ? try? log.lastLogTime(below: min(offsets.lowerBound + 1, offsets.upperBound))
-      : try? log.firstLogTime()
+      ? time(below: min(offsets.lowerBound + 1, offsets.upperBound)) : try? log.firstLogTime()
     info.firstTimestampUnixNano = first ?? 0
-    info.lastTimestampUnixNano = (try? log.lastLogTime(below: offsets.upperBound)) ?? 0
+    info.lastTimestampUnixNano = time(below: offsets.upperBound) ?? 0
   }
 }
 

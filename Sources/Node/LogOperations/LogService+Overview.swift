@@ -18,8 +18,8 @@ extension LogService {
     _ request: ListLogsRequest, for subject: String, on eventLoop: any EventLoop,
     permits: @escaping @Sendable (_ log: String) -> Bool
   ) async throws(OperationError) -> ListLogsResponse {
-    try await inTurn(of: subject, on: eventLoop) { [core] () throws(OperationError) in
-      try core.listLogs(request, permits: permits)
+    try await inTurn(of: subject, on: eventLoop) { [core] (attempt) throws(OperationError) in
+      try core.listLogs(request, attempt, permits: permits)
     }
   }
 
@@ -33,13 +33,13 @@ extension LogService {
       return Ranking(items: [], total: 0)
     }
     guard let tables = await core.runner.kafkaGroups() else { throw .stopping }
-    return try await inTurn(of: subject, on: eventLoop) { [core] in
+    return try await inTurn(of: subject, on: eventLoop) { [core] attempt in
       let all: [ListedLog] =
         joinsPartitions
         ? ListedLog.topics(prefix, in: core, permits: permits)
         : core.logs(prefix, after: "", limit: .max, permits: permits).map { ListedLog($0) }
-      return Ranking(all, by: order, places: places) {
-        $0.summary(with: tables, limit: cursorsPerLog, in: core)
+      return Ranking(all, by: order, places: places, attempt) {
+        $0.summary(with: tables, limit: cursorsPerLog, in: core, attempt)
       }
     }
   }
@@ -74,7 +74,7 @@ extension LogService {
       request.after = last.name
     }
     guard let tables = await core.runner.kafkaGroups() else { throw .stopping }
-    return try await inTurn(of: caller.subject, on: eventLoop) { [core, groups] in
+    return try await inTurn(of: caller.subject, on: eventLoop) { [core, groups] _ in
       var topics: Set<String> = []
       let cursors = Set(tables.cursors.sorted.map(\.log)).sorted().flatMap {
         id -> [ConsumerSummary] in
@@ -95,7 +95,7 @@ extension LogService {
   /// Runs long work beside the event loops, where subjects take turns. Drops it if the task is cancelled before.
   private func inTurn<Value: Sendable>(
     of subject: String, on eventLoop: any EventLoop,
-    _ work: @escaping @Sendable () throws(OperationError) -> Value
+    _ work: @escaping @Sendable (ReaderThread.Attempt) throws(OperationError) -> Value
   ) async throws(OperationError) -> Value {
     let isCancelled = CancelFlag()
     let result: Result<Value, OperationError> = await withTaskCancellationHandler {
@@ -103,7 +103,8 @@ extension LogService {
         _ = core.coldReads.run(for: subject, on: eventLoop) {
           attempt -> Result<Value, OperationError> in
           isCancelled.value.load(ordering: .relaxed)
-            ? .failure(.deadlineExceeded) : attempt.fallbackIfSuccessful(Result(catching: work))
+            ? .failure(.deadlineExceeded)
+            : Result { () throws(OperationError) in try work(attempt) }
         } then: {
           continuation.resume(returning: $0)
         }

@@ -8,12 +8,13 @@ import Protobuf
 
 /// Describing and listing logs.
 extension LogServiceCore {
-  @Sendable package func findOffset(_ request: FindOffsetRequest) throws(OperationError)
+  @Sendable package func findOffset(_ request: FindOffsetRequest, _ attempt: ReaderThread.Attempt)
+    throws(OperationError)
     -> FindOffsetResponse
   {
     let log = try log(named: request.log)
     do throws(CommitLogError) {
-      let found = try log.offset(at: request.timestampUnixNano)
+      let found = try log.offset(at: request.timestampUnixNano, reach: attempt.reach)
       var response = FindOffsetResponse()
       response.offset = found.offset
       response.timestampUnixNano = found.timestamp ?? 0
@@ -25,11 +26,13 @@ extension LogServiceCore {
   }
 
   /// Finds the first record with the highest timestamp.
-  @Sendable package func findLatest(in name: String) throws(OperationError) -> FindOffsetResponse {
+  @Sendable package func findLatest(in name: String, _ attempt: ReaderThread.Attempt)
+    throws(OperationError) -> FindOffsetResponse
+  {
     let log: LogHandle = try log(named: name)
     do throws(CommitLogError) {
       var response: FindOffsetResponse = FindOffsetResponse()
-      let found = try log.latestRecord(in: runner)
+      let found = try log.latestRecord(in: runner, reach: attempt.reach)
       (response.offset, response.timestampUnixNano) = found ?? (log.offsets.upperBound, 0)
       response.atEnd = found == nil
       return response
@@ -40,11 +43,12 @@ extension LogServiceCore {
 
   // MARK: - Descriptions
 
-  @Sendable package func describeLog(_ request: DescribeLogRequest) throws(OperationError)
+  @Sendable package func describeLog(_ request: DescribeLogRequest, _ attempt: ReaderThread.Attempt)
+    throws(OperationError)
     -> LogInfo
   {
     let log = try log(named: request.name, field: "name")
-    var info = describe(log)
+    var info = describe(log, attempt)
     let change: LogSettings? = try request.preview?.settings(isNew: false, now: clock())
     guard change != nil || request.previewBeforeOffset > 0 else { return info }
     if request.preview?.setsCompaction == true {
@@ -55,12 +59,14 @@ extension LogServiceCore {
     }
     do throws(CommitLogError) {
       var start: UInt64 = request.previewBeforeOffset
-      if let change { start = try runner.previewStart(of: log.id, after: change) }
+      if let change {
+        start = try runner.previewStart(of: log.id, after: change, reach: attempt.reach)
+      }
       info.previewed = true
       info.previewStartOffset = min(max(start, info.startOffset), info.endOffset)
       info.removedBeforePreview = log.removed.count(in: info.startOffset..<info.previewStartOffset)
       if let change, let named = runner.log(id: log.id) {
-        try previewCompaction(of: named, after: change, in: &info)
+        try previewCompaction(of: named, after: change, in: &info, reach: attempt.reach)
       }
       return info
     } catch {
@@ -73,7 +79,7 @@ extension LogServiceCore {
 
   /// Counts nothing unless the change lets compaction remove more.
   private func previewCompaction(
-    of log: NamedLog, after change: LogSettings, in info: inout LogInfo
+    of log: NamedLog, after change: LogSettings, in info: inout LogInfo, reach: Reach
   ) throws(CommitLogError) {
     let old: LogSettings = log.settings
     let isEarlier: Bool =
@@ -89,7 +95,8 @@ extension LogServiceCore {
     let count: UInt64 = min(Self.maxPreview.records, Self.maxPreview.bytes / recordBytes)
     let start: UInt64 = log.removed.start(ofLast: count, in: rest)
     let preview: CompactionPreview = try CompactionPreview(
-      of: log, after: change, from: start, runner.log.engine, runner.keyIndexBudget)
+      of: log, after: change, from: start, LogReader(log: runner.log, reach: reach),
+      runner.keyIndexBudget)
     info.previewRemovedRecords = preview.records
     info.previewIsPartial = preview.isPartial || start > rest.lowerBound
   }
@@ -101,7 +108,7 @@ extension LogServiceCore {
 
   /// - Parameter permits: whether the caller may describe a log.
   package func listLogs(
-    _ request: ListLogsRequest, permits: (_ log: String) -> Bool
+    _ request: ListLogsRequest, _ attempt: ReaderThread.Attempt, permits: (_ log: String) -> Bool
   ) throws(OperationError) -> ListLogsResponse {
     var response = ListLogsResponse()
     guard LogName.isLogPrefix(request.after) else {
@@ -112,7 +119,7 @@ extension LogServiceCore {
     let found = logs(request.prefix, after: request.after, limit: limit + 1, permits: permits)
     var bytes: Int = 0
     for log in found.prefix(limit) where bytes < Self.bytesPerPage {
-      let info: LogInfo = describe(log)
+      let info: LogInfo = describe(log, attempt)
       bytes += info.serialized().count
       response.logs.append(info)
     }
@@ -120,7 +127,7 @@ extension LogServiceCore {
     return response
   }
 
-  package func describe(_ log: LogHandle) -> LogInfo {
+  package func describe(_ log: LogHandle, _ attempt: ReaderThread.Attempt) -> LogInfo {
     var info = LogInfo()
     info.name = log.name
     info.config = config(log.settings)
@@ -138,7 +145,7 @@ extension LogServiceCore {
         info.openTransaction = oldestTransaction(holding: [log.id], in: table)
       }
     }
-    log.describeStorage(in: &info, folderCreated: about.logCreated)
+    log.describeStorage(in: &info, folderCreated: about.logCreated, attempt)
     var id = runner.log.identity.logInstanceID
     id.low ^= log.id
     info.instanceId = id.description

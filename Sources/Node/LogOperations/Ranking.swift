@@ -53,14 +53,15 @@ extension Ranking where Item == LogSummary {
   /// Describes only the logs at `places`. May wait for the disk.
   /// - Parameter all: in the order of their names.
   init(
-    _ all: [ListedLog], by order: LogOrder, places: Range<Int>, describe: (ListedLog) -> LogSummary
+    _ all: [ListedLog], by order: LogOrder, places: Range<Int>, _ attempt: ReaderThread.Attempt,
+    describe: (ListedLog) -> LogSummary
   ) {
     let keys = all.enumerated().map { place, log -> UInt64 in
       switch order.key {
       case .name: return UInt64(place)
       case .records: return log.records
-      case .bytes: return log.storage().bytes
-      case .written: return log.storage().written
+      case .bytes: return log.storage(attempt).bytes
+      case .written: return log.storage(attempt).written
       }
     }
     let sorted = all.indices.sorted {

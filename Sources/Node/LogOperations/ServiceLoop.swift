@@ -39,7 +39,7 @@ package final class ServiceLoop: @unchecked Sendable {
     barrier = ReadBarrier(eventLoop, core.runner)
     answers = AnswerBarrier(eventLoop, core.runner)
     appender = Appender(eventLoop, core, barrier)
-    logReader = LogReader(log: core.runner.log)
+    logReader = LogReader(log: core.runner.log, reach: .disk)
     reader = RunBatcher(logReader)
     appender.loop = self
   }
@@ -52,7 +52,7 @@ package final class ServiceLoop: @unchecked Sendable {
   /// - Returns: a function that cancels the work.
   package func query<Value>(
     _ log: String?, for subject: String,
-    _ body: @escaping @Sendable () throws(OperationError) -> Value,
+    _ body: @escaping @Sendable (ReaderThread.Attempt) throws(OperationError) -> Value,
     then done: @escaping (Result<Value, OperationError>) -> Void
   ) -> () -> Void {
     var job: ReaderThread.Job?
@@ -61,7 +61,8 @@ package final class ServiceLoop: @unchecked Sendable {
       guard !isOver else { return }
       if let refusal { return done(.failure(refusal)) }
       job = core.coldReads.run(
-        for: subject, on: eventLoop, { $0.fallbackIfSuccessful(Result(catching: body)) }, then: done
+        for: subject, on: eventLoop,
+        { attempt in Result { () throws(OperationError) in try body(attempt) } }, then: done
       )
     }
     if let log, core.mayBeNew(log) { catchUp(begin) } else { barrier.awaitWaivedCommit { begin() } }

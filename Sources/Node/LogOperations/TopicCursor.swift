@@ -72,8 +72,9 @@ struct TopicCursor: Sendable {
     let ids: [UInt64] = partitions.map(\.log.id)
     guard logs.named.name(of: ids[0]) != nil else { throw .logDeleted(topic) }
     let result: Result<[UInt64], CommitLogError> = await core.coldReads.run(for: subject) {
+      attempt in
       Result { () throws(CommitLogError) in
-        try OrderReader(core.runner.log.engine)
+        try OrderReader(core.runner.log.engine, reach: attempt.reach)
           .offsets(of: ids, at: position, core.runner.readable(logs))
       }
     }

@@ -41,7 +41,7 @@ struct RandomRead: ParsableCommand {
       defer { try? FileManager.default.removeItem(atPath: path) }
       try fill(path, batch: size)
       let log = try CommitLog.open(path)
-      let reader = try measure(log, batch: size, through: LogReader(log: log))
+      let reader = try measure(log, batch: size, through: LogReader(log: log, reach: .disk))
       let library = try measure(log, batch: size) { offset in
         try log.read(from: offset, maxRecords: 1).count
       }
@@ -84,7 +84,7 @@ struct RandomRead: ParsableCommand {
       var cursor = LogCursor(nextOffset: offset)
       var count = 0
       _ = try reader.read(
-        &cursor, limit: .max, maxRecords: 1, maxBytes: 1 << 20, mayBlock: true
+        &cursor, limit: .max, maxRecords: 1, maxBytes: 1 << 20
       ) { count = $0.count }
       return count
     }

@@ -303,7 +303,7 @@ package final class SimulatedFile: DiskFile {
   }
 
   package func read(
-    into buffer: UnsafeMutableRawBufferPointer, at position: UInt64, mayBlock: Bool
+    into buffer: UnsafeMutableRawBufferPointer, at position: UInt64, reach: Reach
   ) throws(CommitLogError) -> Int? {
     let wanted = Int(position)..<Int(position) + buffer.count
     guard !wanted.overlaps(inode.unreadable) else {

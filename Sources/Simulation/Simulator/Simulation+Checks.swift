@@ -189,7 +189,7 @@ extension Simulation {
 
   /// Reads a whole log and compares each record with the responses that clients got.
   mutating func checkRecords(_ name: String, _ engine: LogEngine<SimulatedDisk>, end: UInt64) {
-    let reader = LogReader(engine)
+    let reader = LogReader(engine, reach: .bucket)
     var offset = engine.offsets.lowerBound
     var isSeen = Array(repeating: false, count: workload.isIdempotent.count)
     while offset < end {

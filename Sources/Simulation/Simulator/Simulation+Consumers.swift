@@ -41,7 +41,7 @@ extension Simulation {
         workload.consumers[number].next = try firstOffset(number, node, replica)
       }
       guard let next = workload.consumers[number].next, next < replica.committedEnd else { return }
-      let records = try LogReader(replica.engine).read(
+      let records = try LogReader(replica.engine, reach: .bucket).read(
         from: next, maxRecords: Simulation.maxRecordsRead, maxBytes: 64 << 10)
       for record in records where record.offset < replica.committedEnd {
         checkConsumed(record, node, number)
@@ -65,7 +65,7 @@ extension Simulation {
     let time = WallClock(clock).now + 50_000_000 - workload.random.below(1_000_000_000 as UInt64)
     // Searches only committed records. Others may still be replaced by records with different timestamps.
     let limit = options.mutant == .startsAtUncommitted ? UInt64.max : end
-    let offset = try replica.engine.offset(at: time, below: limit)?.offset ?? end
+    let offset = try replica.engine.offset(at: time, below: limit, reach: .bucket)?.offset ?? end
     // Fetched packs lack records that are deleted, even if this node does not know that yet.
     let deleted = replica.engine.lastPacked > 0 ? max(start, oracle.start.offset) : start
     workload.timeLookUps.append(TimeLookUp(time: time, offset: offset, start: deleted))

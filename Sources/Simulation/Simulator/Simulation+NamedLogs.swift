@@ -306,7 +306,7 @@ extension Simulation {
   /// Reads all records of all named logs on a node.
   mutating func readLogs(_ node: Int, mustBeComplete: Bool = false) {
     guard let replica = nodes[node].replica else { return }
-    let reader = LogReader(replica.engine)
+    let reader = LogReader(replica.engine, reach: .bucket)
     readKeyedLogs(node, mustBeComplete: mustBeComplete)
     for log in replica.applied.logs.all where !KeyedClients.owns(log.name) {
       var cursor = LogCursor(nextOffset: log.offsets.lowerBound)
@@ -315,7 +315,7 @@ extension Simulation {
         var records: [Record] = []
         do throws(CommitLogError) {
           _ = try reader.read(
-            &cursor, of: log.parts, limit: .max, maxRecords: 2, maxBytes: .max, mayBlock: true
+            &cursor, of: log.parts, limit: .max, maxRecords: 2, maxBytes: .max
           ) {
             records = $0.decoded
           }
@@ -352,7 +352,7 @@ extension Simulation {
     let node = named.node
     guard let replica = nodes[node].replica, nodes[node].pausedUntil <= now else { return }
     let (reader, start) = (
-      OrderReader(replica.engine),
+      OrderReader(replica.engine, reach: .bucket),
       max(replica.applied.start.offset, replica.engine.offsets.lowerBound)
     )
     let logs = OrderReader<SimulatedDisk>.Logs(

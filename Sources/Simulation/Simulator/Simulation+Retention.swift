@@ -88,7 +88,8 @@ extension Simulation {
   mutating func trim(percent: Int) {
     guard let leader, let replica = nodes[leader].replica else { return }
     let offset = replica.committedEnd * UInt64(percent) / 100
-    let start = replica.disk.logStart(at: offset, applied: replica.applied.tail.nextIndex - 1)
+    let start = replica.disk.starts.logStart(
+      at: offset, applied: replica.applied.tail.nextIndex - 1)
     oracle.noteRequestedStart(start)
     clock.set(now)
     let operation = workload.newOperation(.moveStart)

@@ -92,7 +92,8 @@ extension Simulation {
     }
     guard start > 0 else { return }
     do throws(CommitLogError) {
-      _ = try LogReader(replica.engine).read(from: start - 1, maxRecords: 1, maxBytes: 1)
+      _ = try LogReader(replica.engine, reach: .bucket).read(
+        from: start - 1, maxRecords: 1, maxBytes: 1)
       oracle.fail("n\(node + 1) serves offset \(start - 1), which is before its log start")
     } catch {
       guard case .offsetTruncated = error else {

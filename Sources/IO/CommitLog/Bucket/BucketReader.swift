@@ -34,12 +34,11 @@ final class BucketReader: Sendable {
     state.withLock { state in for (name, fault) in faults { state.faults[name] = fault } }
   }
 
-  /// Exactly these bytes, not verified.
+  /// Exactly these bytes, not verified. Waits for the bucket.
   func get(_ range: Range<UInt64>, of name: ObjectName) throws(CommitLogError) -> [UInt8] {
     guard let store else {
       throw name.failure("this data folder has evicted records, but bucket.url is not set")
     }
-    try RemoteReads.checkMayWait()
     let bytes: [UInt8]
     do throws(ObjectStoreError) { bytes = try store.get(name.description, range: range) } catch {
       throw error.kind == .missing ? missing(name, in: store) : CommitLogError(error, object: name)
@@ -86,9 +85,11 @@ struct RemoteObject: Sendable {
   var readAhead: ReadAhead? { if case .bucket(let readAhead) = source { readAhead } else { nil } }
   var hasFault: Bool { readAhead?.reader.faults[name] != nil }
 
-  func read(into target: UnsafeMutableRawBufferPointer, at place: UInt64) throws(CommitLogError) {
+  func read(into target: UnsafeMutableRawBufferPointer, at place: UInt64, reach: Reach)
+    throws(CommitLogError)
+  {
     switch source {
-    case .bucket(let readAhead): try readAhead.read(name, into: target, at: place)
+    case .bucket(let readAhead): try readAhead.read(name, into: target, at: place, reach: reach)
     case .memory(let bytes):
       bytes.dropFirst(Int(place)).prefix(target.count).withUnsafeBytes {
         target.copyMemory(from: $0)

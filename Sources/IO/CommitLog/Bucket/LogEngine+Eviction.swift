@@ -54,7 +54,7 @@ extension LogEngine {
       try inspect(object.stored)
       let start: [UInt8] = try own.reader.get(0..<UInt64(PackHeader.size), of: object.name)
       guard (try? PackHeader(start, path: "", size: object.size, log: nil)) == object.header,
-        try pack.readSections().encoded == object.sections.encoded
+        try pack.readSections(reach: .bucket).encoded == object.sections.encoded
       else { throw pack.damaged(at: 0, "its tables differ from those in \(manifest.name)") }
     }
     return Eviction(after: after, entries: entries, skipped: skipped)
@@ -93,7 +93,7 @@ extension LogView {
 extension Pack {
   /// Of a sorted pack's records of the default log in the entries after `index`.
   fileprivate func firstDefaultOffset(after index: UInt64) throws(CommitLogError) -> UInt64? {
-    let loader: PackLoader<File> = PackLoader(codec: nil, cache: nil)
+    let loader: PackLoader<File> = PackLoader(codec: nil, cache: nil, reach: .bucket)
     for section in sections(from: index + 1) where section.logs.contains(0) {
       for block in try loader.blocks(of: section, in: self, with: LogSet(ascending: [0]))
       where block.entries.upperBound > index {

@@ -75,7 +75,7 @@ package struct ObjectStoreError: Error, Equatable, CustomStringConvertible {
 }
 
 extension CommitLogError {
-  /// Thrown within `RemoteReads.refusing`.
+  /// The answer is in the bucket, which is beyond the `Reach` of the read.
   package static let needsStore: CommitLogError = .remote(
     object: "records", isLost: false, why: "this operation cannot wait for it")
 

@@ -18,7 +18,7 @@ extension PackLoader {
     of tree: PartTree, at offset: UInt64, _ blocks: ArraySlice<PackBlock>, _ headers: BlockHeaders,
     in pack: Pack<File>, _ view: LogView<File>
   ) {
-    guard mayBlock, let ahead = pack.remote?.readAhead, let cache, let block = blocks.first,
+    guard reach != .memory, let ahead = pack.remote?.readAhead, let cache, let block = blocks.first,
       let last = headers.pieces.last(where: { $0.part.log == tree.log })
     else { return }
     let streak: Streak? = cache.value(.init(.streak, tree.log, offset))
@@ -32,17 +32,15 @@ extension PackLoader {
     let unit: UInt64 = bytes >= 4 << 20 ? 2 << 20 : UInt64(ReadAhead.leastBytes)
     expect(blocks, of: tree.log, in: pack, &bytes, unit: unit)
     var left: Int = min(Self.maxSectionsAhead, count)
-    let own: PackLoader = PackLoader(codec: nil, cache: cache)
+    let own: PackLoader = PackLoader(codec: nil, cache: cache, reach: .memory)
     for later in view.packs[view.packs.place(ofIndex: last.index)...].prefix(Self.maxPacksAhead) {
       guard let name = later.remote?.name else { return }
       for section in later.sections
       where section.entries.lowerBound > last.index && section.logs.contains(tree.log) {
         guard left > 0, let page = section.page(of: tree.log) else { return }
         left -= 1
-        own.mayBlock = ahead.has(name, at: page.chunk.place)
-        let rows: [PackBlock]? = RemoteReads.refusing {
-          try? own.blocks(on: page, of: section, in: later)
-        }.value
+        own.reach = ahead.has(name, at: page.chunk.place) ? .disk : .memory
+        let rows: [PackBlock]? = try? own.blocks(on: page, of: section, in: later)
         if rows == nil { ahead.expect(page.chunk.place..<page.chunk.end, of: name) }
         guard bytes > 0 else { return }
         // Until its page has arrived, a section is taken to have as much of the log as of the others.
@@ -73,7 +71,7 @@ extension PackLoader {
 
   /// Fetches those that are not cached, neighbours in one request.
   func expect(_ blocks: [PackBlock], in pack: Pack<File>) {
-    guard let remote = pack.remote, let ahead = remote.readAhead, RemoteReads.mayWait else {
+    guard let remote = pack.remote, let ahead = remote.readAhead, reach == .bucket else {
       return
     }
     var ranges: [Range<UInt64>] = []
@@ -89,7 +87,7 @@ extension PackLoader {
   }
 
   func expect(pages: [PackSection.Page], in pack: Pack<File>) {
-    guard let remote = pack.remote, RemoteReads.mayWait else { return }
+    guard let remote = pack.remote, reach == .bucket else { return }
     for page in pages {
       let cached: DirectoryPage? = cache?.value(.init(.directory, pack.id, page.place))
       if cached == nil {

@@ -117,7 +117,9 @@ final class ReadAhead: Sendable {
     return request.isDone.load(ordering: .acquiring)
   }
 
-  func read(_ name: ObjectName, into target: UnsafeMutableRawBufferPointer, at start: UInt64)
+  func read(
+    _ name: ObjectName, into target: UnsafeMutableRawBufferPointer, at start: UInt64, reach: Reach
+  )
     throws(CommitLogError)
   {
     var done: Int = 0
@@ -125,7 +127,7 @@ final class ReadAhead: Sendable {
       let rest: Range<UInt64> = start + UInt64(done)..<start + UInt64(target.count)
       let request: Request =
         state.withLock { $0.use(name, at: rest.lowerBound, reads: true) } ?? Request(name, rest)
-      if !request.isDone.load(ordering: .acquiring) { try RemoteReads.checkMayWait() }
+      guard reach == .bucket || request.isDone.load(ordering: .acquiring) else { throw .needsStore }
       let bytes: ArraySlice<UInt8> = try complete(request).get().dropFirst(
         Int(rest.lowerBound - request.range.lowerBound)
       ).prefix(rest.count)

@@ -3,7 +3,7 @@ extension LogEngine {
   package func evictedEnds(of logs: Set<UInt64>, through last: UInt64) throws(CommitLogError)
     -> [UInt64: UInt64]
   {
-    let reader: PieceReader<D> = PieceReader(self)
+    let reader: PieceReader<D> = PieceReader(self, reach: .bucket)
     var wanted: [UInt64] = logs.sorted()
     var ends: [UInt64: UInt64] = [:]
     let sections: [PackSection] = currentView.packs.filter { $0.isRemote }.flatMap { $0.sections }

@@ -241,7 +241,7 @@ extension LogEngine {
     if let last = packs.last, last.header.lastIndex >= view.firstIndex {
       packs.removeLast()
       if last.file != nil {
-        let reader: PieceReader<D> = PieceReader(self, view: view)
+        let reader: PieceReader<D> = PieceReader(self, reach: .disk, view: view)
         let writer = try PackWriter(self, from: last.header.firstIndex, name: "cut")
         defer { writer.discard() }
         try writer.add(through: view.firstIndex - 1) { (indexes) throws(CommitLogError) in

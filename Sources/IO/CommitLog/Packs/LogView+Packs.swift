@@ -94,7 +94,7 @@ extension LogView {
   }
 
   /// The piece with the default log's record `offset`, which is before the floor; nil if reading would block.
-  func defaultPiece(holding offset: UInt64, _ loader: PackLoader<File>, mayBlock: Bool = true)
+  func defaultPiece(holding offset: UInt64, _ loader: PackLoader<File>, reach: Reach = .disk)
     throws(CommitLogError) -> Piece?
   {
     var next = floorOffset
@@ -103,7 +103,7 @@ extension LogView {
       let found: Piece? =
         try pack.header.isSorted
         ? firstDefault(in: pack, loader) { $0.part.endOffset > offset }
-        : pack.defaultPiece(from: offset, mayBlock: mayBlock)
+        : pack.defaultPiece(from: offset, reach: reach)
       guard let piece = found else { return nil }
       if piece.part.baseOffset <= offset { return piece }
       next = min(next, piece.part.baseOffset)
@@ -193,7 +193,7 @@ extension LogView {
       _ = try firstPiece(
         ofDefault: ofDefault, loader, skipsFaults: true, searchesBucket: ofDefault, where: isYoung)
     } catch {
-      guard error.isRemote else { throw error }
+      guard error.isRemote, error != .needsStore else { throw error }
     }
     return last
   }

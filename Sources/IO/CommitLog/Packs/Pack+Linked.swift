@@ -2,11 +2,11 @@
 extension Pack {
   /// The row with this number; nil if reading would block.
   func row(
-    _ number: Int, _ region: ReadRegion, want: Int = 0, mayBlock: Bool = true
+    _ number: Int, _ region: ReadRegion, want: Int = 0, reach: Reach = .disk
   ) throws(CommitLogError) -> PackRow? {
     let place = header.end + UInt64(number * PackRow.size)
     guard
-      let bytes = try load(PackRow.size, at: place, into: region, want: want, mayBlock: mayBlock)
+      let bytes = try load(PackRow.size, at: place, into: region, want: want, reach: reach)
     else { return nil }
     guard let row = PackRow(checking: bytes), row.place < header.end else {
       throw damaged(at: place, "the table of the pack is damaged")
@@ -17,7 +17,7 @@ extension Pack {
   /// Binary search for the first of these rows that matches `fits`. If none does, the result has the place `header.end`.
   /// Nil if reading would block.
   func firstRow(
-    of rows: Range<Int>, mayBlock: Bool = true, where fits: (PackRow) throws(CommitLogError) -> Bool
+    of rows: Range<Int>, reach: Reach = .disk, where fits: (PackRow) throws(CommitLogError) -> Bool
   ) throws(CommitLogError) -> PackRow? {
     guard file != nil else { throw .incomplete(entries: header.indexes) }
     let region = ReadRegion(capacity: 0)
@@ -26,8 +26,8 @@ extension Pack {
     while low < high {
       let (middle, size) = ((low + high) / 2, (high - low) * PackRow.size)
       // One read serves the last steps.
-      if size <= 4096, try row(low, region, want: size, mayBlock: mayBlock) == nil { return nil }
-      guard let row = try row(middle, region, mayBlock: mayBlock) else { return nil }
+      if size <= 4096, try row(low, region, want: size, reach: reach) == nil { return nil }
+      guard let row = try row(middle, region, reach: reach) else { return nil }
       if try fits(row) { (found, high) = (row, middle) } else { low = middle + 1 }
     }
     return found
@@ -35,11 +35,11 @@ extension Pack {
 
   /// The piece at `place`, without its records; nil if reading would block.
   func piece(
-    at place: UInt64, _ region: ReadRegion, want: Int = 0, mayBlock: Bool = true
+    at place: UInt64, _ region: ReadRegion, want: Int = 0, reach: Reach = .disk
   ) throws(CommitLogError) -> Piece? {
     guard
       let bytes = try load(
-        Piece.maxHeaderBytes, at: place, into: region, want: want, mayBlock: mayBlock)
+        Piece.maxHeaderBytes, at: place, into: region, want: want, reach: reach)
     else { return nil }
     guard let piece = Piece(checking: bytes), header.indexes.contains(piece.index),
       place + UInt64(piece.bytes) <= header.end
@@ -59,9 +59,9 @@ extension Pack {
 
   /// Reads the first `size` bytes of the part at `place` into `region`, and returns its header; nil if reading would block.
   func part(
-    _ link: PartLink, size: Int, at place: UInt64, into region: ReadRegion, mayBlock: Bool
+    _ link: PartLink, size: Int, at place: UInt64, into region: ReadRegion, reach: Reach
   ) throws(CommitLogError) -> PartHeader? {
-    guard let bytes = try load(size, at: place, into: region, mayBlock: mayBlock) else {
+    guard let bytes = try load(size, at: place, into: region, reach: reach) else {
       return nil
     }
     guard bytes.count >= size, let part = PartHeader(checking: bytes, at: Int(link.position)),
@@ -71,14 +71,14 @@ extension Pack {
   }
 
   /// The first piece with the default log's record `offset` or a later one; nil if reading would block.
-  func defaultPiece(from offset: UInt64, mayBlock: Bool) throws(CommitLogError) -> Piece? {
+  func defaultPiece(from offset: UInt64, reach: Reach) throws(CommitLogError) -> Piece? {
     if let segment {
-      return try piece(holding: max(offset, header.defaultStart), in: segment, mayBlock: mayBlock)
+      return try piece(holding: max(offset, header.defaultStart), in: segment, reach: reach)
     }
     guard
-      let row = try firstRow(of: header.defaultRows, mayBlock: mayBlock, where: { $0.key > offset })
+      let row = try firstRow(of: header.defaultRows, reach: reach, where: { $0.key > offset })
     else { return nil }
-    return try piece(at: row.place, ReadRegion(capacity: 0), mayBlock: mayBlock)
+    return try piece(at: row.place, ReadRegion(capacity: 0), reach: reach)
   }
 
   /// The first piece in these rows that matches `fits`. All pieces after a match must match, too.
@@ -97,22 +97,22 @@ extension Pack {
   /// Reads the first `size` bytes of a part into `region`, and returns its header; nil if reading would block. Throws that
   /// `offset` is truncated if the pack lacks the part.
   func part(
-    _ link: PartLink, size: Int, for offset: UInt64, into region: ReadRegion, mayBlock: Bool
+    _ link: PartLink, size: Int, for offset: UInt64, into region: ReadRegion, reach: Reach
   ) throws(CommitLogError) -> PartHeader? {
     region.forget()
     if let segment {
-      return try part(link, size: size, in: segment, into: region, mayBlock: mayBlock)
+      return try part(link, size: size, in: segment, into: region, reach: reach)
     }
     let wanted: RunPlace = (link.index, link.position)
     guard
       let row = try firstRow(
-        of: header.rows, mayBlock: mayBlock, where: { ($0.key, $0.position) >= wanted })
+        of: header.rows, reach: reach, where: { ($0.key, $0.position) >= wanted })
     else { return nil }
     guard (row.key, row.position) == wanted else {
       throw .offsetTruncated(offset: offset, start: link.endOffset)
     }
     return try part(
-      link, size: size, at: row.place + UInt64(Piece.size), into: region, mayBlock: mayBlock)
+      link, size: size, at: row.place + UInt64(Piece.size), into: region, reach: reach)
   }
 
   /// Appends wanted pieces, and returns the last entry that was read.

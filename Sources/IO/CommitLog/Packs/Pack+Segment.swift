@@ -80,13 +80,13 @@ extension Pack {
   ///   - ordinal: its number by the index, which is only a cache.
   ///   - search: finds it if the index is wrong.
   private func frame(
-    _ ordinal: Int?, mayBlock: Bool, fits: (FrameHeader) -> Bool,
+    _ ordinal: Int?, reach: Reach, fits: (FrameHeader) -> Bool,
     search: () throws(CommitLogError) -> FramePlace
   ) throws(CommitLogError) -> FramePlace? {
     if let ordinal, let position = segment?.index[ordinal]?.position, position < header.end {
       let region = ReadRegion(capacity: 0)
       defer { withExtendedLifetime(region) {} }
-      guard let bytes = try load(FrameHeader.size, at: position, into: region, mayBlock: mayBlock)
+      guard let bytes = try load(FrameHeader.size, at: position, into: region, reach: reach)
       else { return nil }
       if bytes.count >= FrameHeader.size, let base = bytes.baseAddress,
         let found = try? FrameHeader(checking: base), fits(found)
@@ -97,21 +97,21 @@ extension Pack {
     return try watching(search)
   }
 
-  private func frame(ofEntry index: UInt64, in segment: Segment<File>, mayBlock: Bool)
+  private func frame(ofEntry index: UInt64, in segment: Segment<File>, reach: Reach)
     throws(CommitLogError) -> FramePlace?
   {
     let ordinal = Int(index - segment.firstIndex)
     return try frame(
-      ordinal, mayBlock: mayBlock, fits: { $0.index == index },
+      ordinal, reach: reach, fits: { $0.index == index },
       search: { () throws(CommitLogError) in try segment.frame(at: ordinal) })
   }
 
   /// The piece with the default log's record `offset`; nil if reading would block.
-  func piece(holding offset: UInt64, in segment: Segment<File>, mayBlock: Bool)
+  func piece(holding offset: UInt64, in segment: Segment<File>, reach: Reach)
     throws(CommitLogError) -> Piece?
   {
     let found = try frame(
-      segment.index.ordinal(ofOffset: offset - segment.baseOffset), mayBlock: mayBlock,
+      segment.index.ordinal(ofOffset: offset - segment.baseOffset), reach: reach,
       fits: { $0.offsets.contains(offset) },
       search: { () throws(CommitLogError) in try segment.frame(holding: offset) })
     guard let found else { return nil }
@@ -139,22 +139,22 @@ extension Pack {
 
   /// Reads the first `size` bytes of a part into `region`, and returns its header; nil if reading would block.
   func part(
-    _ link: PartLink, size: Int, in segment: Segment<File>, into region: ReadRegion, mayBlock: Bool
+    _ link: PartLink, size: Int, in segment: Segment<File>, into region: ReadRegion, reach: Reach
   ) throws(CommitLogError) -> PartHeader? {
-    guard let frame = try frame(ofEntry: link.index, in: segment, mayBlock: mayBlock) else {
+    guard let frame = try frame(ofEntry: link.index, in: segment, reach: reach) else {
       return nil
     }
     guard link.position == 0 else {
       return try part(
         link, size: size, at: frame.position + UInt64(link.position), into: region,
-        mayBlock: mayBlock)
+        reach: reach)
     }
     var part = Piece(defaultRecordsOf: frame.header, written: 0).part
     part.recordsChecksum = frame.header.bodyChecksum
     if frame.header.partsLength > 0 {
       guard
         let whole = try load(
-          frame.header.frameBytes, at: frame.position, into: region, mayBlock: mayBlock)
+          frame.header.frameBytes, at: frame.position, into: region, reach: reach)
       else { return nil }
       if let flaw = frame.header.flaw(ofFrame: whole) { throw damaged(at: frame.position, flaw) }
       part.recordsChecksum = CRC32C.checksum(
@@ -163,7 +163,7 @@ extension Pack {
     }
     // The end of the frame's header stands where a part has its own.
     let place = frame.position + UInt64(FrameHeader.size - PartHeader.size)
-    guard let bytes = try load(size, at: place, into: region, mayBlock: mayBlock) else {
+    guard let bytes = try load(size, at: place, into: region, reach: reach) else {
       return nil
     }
     guard bytes.count >= size else { throw damaged(at: place, "the frame is truncated") }

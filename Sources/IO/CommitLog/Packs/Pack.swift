@@ -37,7 +37,9 @@ final class Pack<File: DiskFile>: Sendable {
   /// Opens a file that begins with the header of a pack.
   convenience init(_ file: File, of log: UniqueID) throws(CommitLogError) {
     let header: PackHeader = try PackHeader(of: file, log: log)
-    self.init(header, file, sections: header.isSorted ? try Pack(header, file).readSections() : [])
+    self.init(
+      header, file,
+      sections: header.isSorted ? try Pack(header, file).readSections(reach: .disk) : [])
   }
 
   var isRemote: Bool { remote != nil }
@@ -59,18 +61,18 @@ final class Pack<File: DiskFile>: Sendable {
 
   /// `count` bytes from `place` on, or fewer at the end of the file; nil if reading would block.
   func load(
-    _ count: Int, at place: UInt64, into region: ReadRegion, want: Int = 0, mayBlock: Bool = true
+    _ count: Int, at place: UInt64, into region: ReadRegion, want: Int = 0, reach: Reach = .disk
   ) throws(CommitLogError) -> UnsafeRawBufferPointer? {
     if let remote {
-      guard mayBlock else { return nil }
+      guard reach != .memory else { return nil }
       let target: UnsafeMutableRawBufferPointer = region.scratch(count)
-      try remote.read(into: target, at: place)
+      try remote.read(into: target, at: place, reach: reach)
       return UnsafeRawBufferPointer(target)
     }
     guard let file else { throw .incomplete(entries: header.indexes) }
     do throws(CommitLogError) {
       let isThere = try region.load(
-        file, at: place, need: count, want: want, limit: header.fileBytes, mayBlock: mayBlock)
+        file, at: place, need: count, want: want, limit: header.fileBytes, reach: reach)
       return isThere ? region.bytes(from: place) : nil
     } catch {
       if case .io = error { hasDamage.store(true, ordering: .relaxed) }

@@ -172,7 +172,7 @@ package final class PackWriter<D: Disk> {
       0..<PackHeader.size, with: header.encoded(for: engine.identity.logInstanceID))
     let bytes: [UInt8] = exchange(&output.bytes, with: [])
     let remote: RemoteObject = RemoteObject(name: name, source: .memory(bytes))
-    sections = try Pack<D.File>(header, nil, remote: remote).readSections()
+    sections = try Pack<D.File>(header, nil, remote: remote).readSections(reach: .disk)
     try Pack<D.File>(header, nil, sections: sections, remote: remote).check(
       codec: engine.options.codec, rest: output.rest)
     return (

@@ -1,5 +1,5 @@
 /// Takes the wanted records out of committed entries, whether those are in segments or in packs. Reads only the headers of
-/// the others. May wait for the disk.
+/// the others.
 package struct PieceReader<D: Disk> {
   /// About what the header of a piece takes in a sorted pack.
   private static var sortedHeaderBytes: Int { 32 }
@@ -23,9 +23,10 @@ package struct PieceReader<D: Disk> {
   ///   - prefersPacks: also reads packs beyond the floor, which were fetched for a snapshot.
   ///   - sharesCache: false for a single pass, which would only displace what consumers need.
   package init(
-    _ engine: LogEngine<D>, now: UInt64? = nil, prefersPacks: Bool = false, sharesCache: Bool = true
+    _ engine: LogEngine<D>, reach: Reach, now: UInt64? = nil, prefersPacks: Bool = false,
+    sharesCache: Bool = true
   ) {
-    self.init(engine, view: engine.currentView, now: now)
+    self.init(engine, reach: reach, view: engine.currentView, now: now)
     if sharesCache { loader.cache = engine.cache }
     if prefersPacks { lastPacked = max(lastPacked, view.packs.lastIndex) }
   }
@@ -43,14 +44,15 @@ package struct PieceReader<D: Disk> {
         object.header, nil, sections: object.sections,
         remote: RemoteObject(name: object.name, source: .memory(bytes))))
     view.packs.extend(to: CountLimit.end)
-    self.init(engine, view: view)
+    self.init(engine, reach: .disk, view: view)
   }
 
-  init(_ engine: LogEngine<D>, view: LogView<D.File>, now: UInt64? = nil) {
+  init(_ engine: LogEngine<D>, reach: Reach, view: LogView<D.File>, now: UInt64? = nil) {
     self.view = view
     self.now = now ?? .max
     (sorts, decoder) = (engine.featureLevel >= FeatureLevel.sortedPacks, engine.options.decoder)
-    loader = PackLoader(codec: engine.options.codec, cache: RecordCache())
+    loader = engine.packLoader(reach)
+    loader.cache = RecordCache()
     lastPacked = view.segments.isEmpty ? view.packs.lastIndex : view.firstIndex - 1
   }
 

@@ -93,7 +93,7 @@ struct SegmentPieces<File: DiskFile> {
   ) throws(CommitLogError) -> UnsafeRawBufferPointer {
     _ = try region.load(
       segment.store, at: position, need: count, want: Self.readBytes, limit: segment.end,
-      mayBlock: true)
+      reach: .disk)
     let bytes = region.bytes(from: position)
     guard bytes.count >= count else { throw damaged(position, "the frame is truncated") }
     return UnsafeRawBufferPointer(rebasing: bytes[..<count])

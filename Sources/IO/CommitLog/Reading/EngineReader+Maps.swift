@@ -9,7 +9,7 @@ extension EngineReader {
   /// no such map or it does not help; the caller then reads the whole frame.
   func readMapped(
     _ cursor: inout LogCursor, _ view: LogView<D.File>, limit: UInt64, maxRecords: Int,
-    maxBytes: Int, mayBlock: Bool, _ body: (RecordRun) throws(CommitLogError) -> Void
+    maxBytes: Int, reach: Reach, _ body: (RecordRun) throws(CommitLogError) -> Void
   ) throws(CommitLogError) -> ReadOutcome? {
     guard !maps.isEmpty,
       maxRecords <= EngineReader.partRecords || maxBytes <= EngineReader.partBytes
@@ -31,7 +31,7 @@ extension EngineReader {
       if part.memory.count > EngineReader.keptBytes { part = ReadRegion(capacity: 0) }
     }
     guard
-      try part.load(segment.store, at: start, need: count, want: count, mayBlock: mayBlock)
+      try part.load(segment.store, at: start, need: count, want: count, reach: reach)
     else { return .wouldBlock }
     let bytes = part.bytes(from: start)
     guard bytes.count == count, map.matches(bytes, blocks),

@@ -31,16 +31,17 @@ final class EngineReader<D: Disk> {
   private static var slotCount: Int { 4 }
 
   let engine: LogEngine<D>
+  let reach: Reach
   var slots: [ReadSlot] = []
   var maps = FrameMaps()
   /// Buffer for the blocks that `readMapped` reads; freed if it grew large.
   var part = ReadRegion(capacity: 0)
-  private(set) lazy var parts = PartReader(engine)
+  private(set) lazy var parts = PartReader(engine, reach: reach)
   private var epoch: UInt64 = 0
   private var uses = 0
 
-  init(_ engine: LogEngine<D>) {
-    self.engine = engine
+  init(_ engine: LogEngine<D>, reach: Reach) {
+    (self.engine, self.reach) = (engine, reach)
   }
 
   /// The readable offsets, and the epoch, which changes whenever the log's end is truncated.
@@ -52,7 +53,7 @@ final class EngineReader<D: Disk> {
   /// Passes the next records to `body` and advances the cursor: at least one record, otherwise at most `maxRecords` and
   /// `maxBytes`, all of them below the offset `limit`. The bytes are valid only until `body` returns.
   func read(
-    _ cursor: inout LogCursor, limit: UInt64, maxRecords: Int, maxBytes: Int, mayBlock: Bool,
+    _ cursor: inout LogCursor, limit: UInt64, maxRecords: Int, maxBytes: Int, reach: Reach,
     _ body: (RecordRun) throws(CommitLogError) -> Void
   ) throws(CommitLogError) -> ReadOutcome {
     while true {
@@ -66,20 +67,20 @@ final class EngineReader<D: Disk> {
       guard cursor.nextOffset < limit else { return .atEnd }
       if !view.packs.isEmpty, cursor.nextOffset < view.floorOffset {
         if cursor.upcoming.last?.endOffset ?? 0 <= cursor.nextOffset {
-          guard try findPacked(&cursor, view, mayBlock: mayBlock) else { return .wouldBlock }
+          guard try findPacked(&cursor, view, reach: reach) else { return .wouldBlock }
         }
         return try parts.read(
           &cursor, of: PartTree(log: 0, roots: cursor.upcoming), limit: limit,
-          maxRecords: maxRecords, maxBytes: maxBytes, mayBlock: mayBlock, body)
+          maxRecords: maxRecords, maxBytes: maxBytes, reach: reach, body)
       }
       do throws(CommitLogError) {
         if let outcome = try readMapped(
           &cursor, view, limit: limit, maxRecords: maxRecords, maxBytes: maxBytes,
-          mayBlock: mayBlock, body)
+          reach: reach, body)
         {
           return outcome
         }
-        guard let (frame, place) = try find(&cursor, view, mayBlock: mayBlock) else {
+        guard let (frame, place) = try find(&cursor, view, reach: reach) else {
           return .wouldBlock
         }
         let run = limitedRun(
@@ -102,7 +103,7 @@ final class EngineReader<D: Disk> {
   }
 
   /// Gives the cursor a link that leads to its record before the floor. Returns false if reading would block.
-  private func findPacked(_ cursor: inout LogCursor, _ view: LogView<D.File>, mayBlock: Bool)
+  private func findPacked(_ cursor: inout LogCursor, _ view: LogView<D.File>, reach: Reach)
     throws(CommitLogError) -> Bool
   {
     if let header = view.defaultPack(from: cursor.nextOffset)?.header, header.isSorted {
@@ -117,7 +118,7 @@ final class EngineReader<D: Disk> {
     }
     guard
       let piece = try view.defaultPiece(
-        holding: cursor.nextOffset, parts.loader, mayBlock: mayBlock)
+        holding: cursor.nextOffset, parts.loader, reach: reach)
     else { return false }
     (cursor.upcoming, cursor.entry) = ([piece.link], piece.index)
     return true
@@ -144,7 +145,7 @@ final class EngineReader<D: Disk> {
 
   /// The frame that contains the cursor's offset, and the record's position in that frame; nil if reading would block.
   private func find(
-    _ cursor: inout LogCursor, _ view: LogView<D.File>, mayBlock: Bool
+    _ cursor: inout LogCursor, _ view: LogView<D.File>, reach: Reach
   ) throws(CommitLogError) -> (CheckedFrame, LogCursor.Place)? {
     let offset = cursor.nextOffset
     var number = view.segment(ofOffset: offset)
@@ -165,7 +166,7 @@ final class EngineReader<D: Disk> {
         position = UInt64(SegmentHeader.size)
         cursor.move(to: offset, nil)
       }
-      guard let frame = try load(segment, at: position, for: offset, mayBlock: mayBlock) else {
+      guard let frame = try load(segment, at: position, for: offset, reach: reach) else {
         return nil
       }
       var place = LogCursor.Place(
@@ -250,7 +251,7 @@ final class EngineReader<D: Disk> {
 
   /// The verified frame at `position`, from the cache or the disk; nil if reading would block.
   private func load(
-    _ segment: Segment<D.File>, at position: UInt64, for offset: UInt64, mayBlock: Bool
+    _ segment: Segment<D.File>, at position: UInt64, for offset: UInt64, reach: Reach
   ) throws(CommitLogError) -> CheckedFrame? {
     uses += 1
     for slot in slots.indices where slots[slot].segment == segment.firstIndex {
@@ -262,7 +263,7 @@ final class EngineReader<D: Disk> {
       }
       if slots[slot].verified.upperBound == position {
         slots[slot].isSequential = true
-        return try check(slot, segment, at: position, for: offset, mayBlock: mayBlock)
+        return try check(slot, segment, at: position, for: offset, reach: reach)
       }
     }
     let slot = freeSlot()
@@ -270,7 +271,7 @@ final class EngineReader<D: Disk> {
     slots[slot].verified = position..<position
     slots[slot].isSequential = false
     slots[slot].region.forget()
-    return try check(slot, segment, at: position, for: offset, mayBlock: mayBlock)
+    return try check(slot, segment, at: position, for: offset, reach: reach)
   }
 
   private func freeSlot() -> Int {
@@ -288,7 +289,7 @@ final class EngineReader<D: Disk> {
   /// Reads the missing bytes of the frame at `position` into the slot, and verifies the frame.
   private func check(
     _ slot: Int, _ segment: Segment<D.File>, at position: UInt64, for offset: UInt64,
-    mayBlock: Bool
+    reach: Reach
   ) throws(CommitLogError) -> CheckedFrame? {
     slots[slot].lastUse = uses
     let region = slots[slot].region
@@ -300,7 +301,7 @@ final class EngineReader<D: Disk> {
     guard
       try fill(
         slot, segment, at: position, for: offset, need: FrameHeader.size, end: end,
-        mayBlock: mayBlock)
+        reach: reach)
     else { return nil }
     let header: FrameHeader
     do throws(FrameHeader.Flaw) {
@@ -315,7 +316,7 @@ final class EngineReader<D: Disk> {
     guard
       try fill(
         slot, segment, at: position, for: offset, need: header.frameBytes, end: end,
-        mayBlock: mayBlock),
+        reach: reach),
       let bytes = region.bytes(from: position).baseAddress
     else { return nil }
     if let flaw = header.flaw(ofFrame: region.bytes(from: position)) {
@@ -329,7 +330,7 @@ final class EngineReader<D: Disk> {
   /// Reads from the file until the slot holds `need` bytes from `position` on. Returns false if reading would block.
   private func fill(
     _ slot: Int, _ segment: Segment<D.File>, at position: UInt64, for offset: UInt64, need: Int,
-    end: UInt64, mayBlock: Bool
+    end: UInt64, reach: Reach
   ) throws(CommitLogError) -> Bool {
     let region = slots[slot].region
     if region.bytes(from: position).count >= need { return true }
@@ -338,7 +339,7 @@ final class EngineReader<D: Disk> {
     slots[slot].verified = position..<position
     let ready = try region.load(
       segment.store, at: position, need: need, want: want, limit: end,
-      mayBlock: mayBlock)
+      reach: reach)
     guard ready else { return false }
     guard region.bytes(from: position).count >= need else {
       throw corrupt(slot, segment, position, offset, "the file ends too early")
@@ -365,7 +366,7 @@ extension EngineReader {
     var cursor = LogCursor(nextOffset: start)
     while cursor.nextOffset < end {
       let outcome = try read(
-        &cursor, limit: end, maxRecords: .max, maxBytes: 1 << 20, mayBlock: true
+        &cursor, limit: end, maxRecords: .max, maxBytes: 1 << 20, reach: reach
       ) { (run) throws(CommitLogError) in
         var position = 0
         while position < run.bytes.count {

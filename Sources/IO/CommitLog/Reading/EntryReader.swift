@@ -47,7 +47,7 @@ final class EntryReader<D: Disk> {
     _ count: Int, at position: UInt64, of segment: Segment<D.File>
   ) throws(CommitLogError) -> UnsafeRawBufferPointer {
     _ = try region.load(
-      segment.store, at: position, need: count, want: 256 << 10, limit: segment.end, mayBlock: true)
+      segment.store, at: position, need: count, want: 256 << 10, limit: segment.end, reach: .disk)
     let bytes = region.bytes(from: position)
     guard bytes.count >= count else { throw damaged(segment, position, "the frame is truncated") }
     return bytes
@@ -64,10 +64,10 @@ final class EntryReader<D: Disk> {
 
 extension LogEngine {
   /// Index of the first entry that was appended at `time` (ns since 1970) or later; nil if there is none.
-  package func index(atLogTime time: UInt64) throws(CommitLogError) -> UInt64? {
+  package func index(atLogTime time: UInt64, reach: Reach) throws(CommitLogError) -> UInt64? {
     try consistently { (view) throws(CommitLogError) in
       if let piece = try view.firstPiece(
-        ofDefault: false, packLoader(), where: { $0.part.logTime >= time })
+        ofDefault: false, packLoader(reach), where: { $0.part.logTime >= time })
       {
         return piece.index
       }

@@ -102,7 +102,7 @@ extension LogReader {
     _ body: (EntryRun) throws(CommitLogError) -> Void
   ) throws(CommitLogError) {
     guard entry >= max(1, firstKeptEntry) else { return }
-    let pieces: Pieces = try PieceReader(engine).read(
+    let pieces: Pieces = try PieceReader(engine, reach: reach).read(
       entry...entry, of: logs.map { LogSet(ascending: $0.sorted()) }
     ) {
       isWanted($0.log, $0.offsets)
@@ -145,7 +145,7 @@ extension LogReader {
     _ body: (EntryRun) throws(CommitLogError) -> Bool
   ) throws(CommitLogError) {
     // Before the check, so that it reads the files that are checked.
-    var reader: PieceReader<D> = PieceReader(engine)
+    var reader: PieceReader<D> = PieceReader(engine, reach: reach)
     reader.isOfConsumer = true
     guard scan.isPartial ? hasPartialEntries : scan.next >= firstWholeEntry else {
       throw .offsetTruncated(offset: scan.next, start: firstWholeEntry)
@@ -178,7 +178,7 @@ extension LogReader {
         continue
       }
       var known: [SearchedLog] = upcoming.take() ?? only()
-      let next: UInt64 = min(scan.last + 1, firstEntry(among: &known, from: scan.next))
+      let next: UInt64 = min(scan.last + 1, try firstEntry(among: &known, from: scan.next))
       span = span == 1 && next - scan.next < Self.denseShare ? Self.denseShare : 1
       (scan.next, upcoming) = (next, known)
     }

@@ -8,7 +8,8 @@ extension LogReader {
     throws(CommitLogError) -> (offset: UInt64, timestamp: UInt64)?
   {
     guard log.log != 0 else {
-      return try engine.offset(at: timestamp, from: offsets.lowerBound, below: offsets.upperBound)
+      return try engine.offset(
+        at: timestamp, from: offsets.lowerBound, below: offsets.upperBound, reach: reach)
     }
     var search: TimeSearch<D> = TimeSearch(for: timestamp, in: log, from: offsets.lowerBound, parts)
     return try search.run()
@@ -21,7 +22,8 @@ extension LogReader {
     guard log.log != 0 else {
       let offset: UInt64 =
         entry == 0 ? offsets.lowerBound : try firstOffset(of: log, in: offsets, fromEntry: entry)
-      return offset < offsets.upperBound ? (offset, try engine.lastIndex(before: offset) + 1) : nil
+      return offset < offsets.upperBound
+        ? (offset, try engine.lastIndex(before: offset, reach: reach) + 1) : nil
     }
     guard entry <= log.lastEntry ?? 0 else { return nil }
     let near: UInt64 = engine.evictedThrough > 0 ? entry : 0
@@ -46,7 +48,7 @@ extension LogReader {
     }
     while low < high {
       let middle: UInt64 = low + (high - low) / 2
-      if try engine.lastIndex(before: middle) + 1 < entry {
+      if try engine.lastIndex(before: middle, reach: reach) + 1 < entry {
         low = middle + 1
       } else {
         high = middle
@@ -57,7 +59,9 @@ extension LogReader {
 
   /// The run with the record before `offset`. In a named log, that record may be deleted; the result may then be a later run.
   package func place(before offset: UInt64, of log: PartTree) throws(CommitLogError) -> RunPlace? {
-    guard log.log != 0 else { return (try engine.lastIndex(before: offset - 1) + 1, 0) }
+    guard log.log != 0 else {
+      return (try engine.lastIndex(before: offset - 1, reach: reach) + 1, 0)
+    }
     return try PartSearch(log, parts).place(before: offset)
   }
 
@@ -91,14 +95,14 @@ extension LogReader {
 
   /// The last entry before the records from `start` on. A start that retention has moved meanwhile is as good.
   package func lastEntry(beforeDefaultStart start: UInt64) throws(CommitLogError) -> UInt64 {
-    try engine.lastIndex(before: max(start, engine.offsets.lowerBound))
+    try engine.lastIndex(before: max(start, engine.offsets.lowerBound), reach: reach)
   }
 
   /// The entry with the deleted record before `start`, or a later one.
   package func lastDeletedEntry(beforeDefaultStart start: UInt64) throws(CommitLogError) -> UInt64 {
     guard start > engine.firstOffset else { return firstKeptEntry - 1 }
     do throws(CommitLogError) {
-      return try engine.lastIndex(before: start - 1) + 1
+      return try engine.lastIndex(before: start - 1, reach: reach) + 1
     } catch .offsetTruncated {
       return .max
     }
@@ -107,8 +111,10 @@ extension LogReader {
   // MARK: Only for named logs
 
   /// The first entry from `entry` on that may have records of these logs; `.max` if none has. `entry` must not fall between calls.
-  package func firstEntry(among logs: inout [SearchedLog], from entry: UInt64) -> UInt64 {
-    finder.firstEntry(among: &logs, from: entry)
+  package func firstEntry(among logs: inout [SearchedLog], from entry: UInt64)
+    throws(CommitLogError) -> UInt64
+  {
+    try finder.firstEntry(among: &logs, from: entry)
   }
 
   /// The first record from `start` on with the highest timestamp, in whole units; nil if a few searches do not find it.
@@ -136,7 +142,7 @@ extension LogReader {
     try PartSearch(log, parts).first(from: start, where: fits)
   }
 
-  /// As in `PartSearch`: the offsets from `start` on that are in entries which this server lacks. May wait for the bucket.
+  /// As in `PartSearch`: the offsets from `start` on that are in entries which this server lacks.
   package func offsets(of log: PartTree, from start: UInt64, inGap entries: ClosedRange<UInt64>)
     throws(CommitLogError) -> Range<UInt64>
   {

@@ -15,14 +15,19 @@ package final class LogReader<D: Disk> {
   /// How much the current `scan` has read and decoded.
   var scannedBytes: Int = 0
 
-  var engine: LogEngine<D> { frames.engine }
+  package var engine: LogEngine<D> { frames.engine }
+  /// How far its reads and searches go: to the disk, or to the bucket.
+  package var reach: Reach { frames.reach }
   var parts: PartReader<D> { frames.parts }
 
   /// - Parameter verifiesAlways: reads the disk even for records that other readers have left in the cache.
-  package init(_ engine: LogEngine<D>, verifiesAlways: Bool = false) {
-    frames = EngineReader(engine)
+  package init(_ engine: LogEngine<D>, reach: Reach, verifiesAlways: Bool = false) {
+    frames = EngineReader(engine, reach: reach)
     if verifiesAlways { parts.loader.cache = nil }
   }
+
+  /// A reader that does not wait for the bucket; this one if it does not.
+  package var local: LogReader { reach == .bucket ? LogReader(engine, reach: .disk) : self }
 
   /// Whether even a small run may take tens of microseconds.
   package var isSlow: Bool { hasPartialEntries || parts.lastPart.batch != nil }
@@ -32,36 +37,38 @@ package final class LogReader<D: Disk> {
 
   /// Passes the next records to `body` and advances the cursor: at least one record, otherwise at most `maxRecords` and
   /// `maxBytes`, all of them below the offset `limit`. Skips removed offsets.
+  /// - Parameter reach: if it is less than the reader's.
   @_specialize(where D == LinuxDisk)
   package func read(
     _ cursor: inout LogCursor, of log: PartTree = .default, limit: UInt64, maxRecords: Int,
-    maxBytes: Int, mayBlock: Bool,
+    maxBytes: Int, reach: Reach? = nil,
     _ body: (RecordRun) throws(CommitLogError) -> Void
   ) throws(CommitLogError) -> ReadOutcome {
+    let reach: Reach = limited(to: reach)
     guard log.log != 0 else {
       return try frames.read(
-        &cursor, limit: limit, maxRecords: maxRecords, maxBytes: maxBytes, mayBlock: mayBlock, body)
+        &cursor, limit: limit, maxRecords: maxRecords, maxBytes: maxBytes, reach: reach, body)
     }
     return try parts.read(
       &cursor, of: log, limit: limit, maxRecords: maxRecords, maxBytes: maxBytes,
-      mayBlock: mayBlock, body)
+      reach: reach, body)
   }
 
   /// The same, but passes a batch that `filter` takes as it is stored. `maxBytes` limits only runs of records.
   @_specialize(where D == LinuxDisk)
   package func read(
     _ cursor: inout LogCursor, of log: PartTree, limit: UInt64, maxBytes: Int,
-    taking filter: BatchFilter?, mayBlock: Bool,
+    taking filter: BatchFilter?, reach: Reach? = nil,
     _ body: (StoredRun) -> Void
   ) throws(CommitLogError) -> ReadOutcome {
     if let filter,
       let outcome = try parts.readBatch(
-        &cursor, of: log, limit: limit, filter, mayBlock: mayBlock, body)
+        &cursor, of: log, limit: limit, filter, reach: limited(to: reach), body)
     {
       return outcome
     }
     return try read(
-      &cursor, of: log, limit: limit, maxRecords: .max, maxBytes: maxBytes, mayBlock: mayBlock
+      &cursor, of: log, limit: limit, maxRecords: .max, maxBytes: maxBytes, reach: reach
     ) { body(.records($0)) }
   }
 
@@ -75,10 +82,10 @@ package final class LogReader<D: Disk> {
     let most: Int =
       goesOn ? Self.preparedPackBytes : log.log == 0 ? 0 : min(maxBytes, Self.preparedBytes)
     parts.loader.held = HeldValues()
-    func readNext() throws(CommitLogError) -> Bool {
+    func readNext(_ reach: Reach) throws(CommitLogError) -> Bool {
       var bytes: Int = 0
       let outcome: ReadOutcome = try read(
-        &state.cursor, of: log, limit: limit, maxBytes: maxBytes, taking: filter, mayBlock: true
+        &state.cursor, of: log, limit: limit, maxBytes: maxBytes, taking: filter, reach: reach
       ) {
         bytes += $0.byteCount
         guard case .batch(let batch) = $0 else { return }
@@ -97,8 +104,9 @@ package final class LogReader<D: Disk> {
       return state.bytes < most && parts.loader.held?.bytes ?? 0 < Self.maxHeldBytes
     }
     do throws(CommitLogError) {
-      if try readNext() {
-        _ = RemoteReads.refusing { () -> Void in while (try? readNext()) == true {} }
+      if try readNext(reach) {
+        // These only save later calls. The read that gets there reports what has stopped them.
+        while (try? readNext(.disk)) == true {}
       }
     } catch {
       if error.isRemote { parts.loader.held?.failure = error }
@@ -112,7 +120,7 @@ package final class LogReader<D: Disk> {
     maxBytes: Int, _ body: (StoredRecords.Element, _ appendedBytes: UInt64) -> Void
   ) throws(CommitLogError) -> ReadOutcome {
     try read(
-      &cursor, of: log, limit: limit, maxRecords: maxRecords, maxBytes: maxBytes, mayBlock: true
+      &cursor, of: log, limit: limit, maxRecords: maxRecords, maxBytes: maxBytes
     ) { run in
       let part: PartHeader = parts.lastPart
       for record in StoredRecords(run) {
@@ -127,7 +135,7 @@ package final class LogReader<D: Disk> {
   {
     var (cursor, records): (LogCursor, [Record]) = (LogCursor(nextOffset: offset), [])
     _ = try read(
-      &cursor, of: log, limit: limit, maxRecords: maxRecords, maxBytes: 1 << 20, mayBlock: true
+      &cursor, of: log, limit: limit, maxRecords: maxRecords, maxBytes: 1 << 20
     ) { records = $0.decoded }
     return records
   }
@@ -138,8 +146,11 @@ package final class LogReader<D: Disk> {
   {
     try frames.read(from: offset, maxRecords: maxRecords, maxBytes: maxBytes)
   }
+
+  @inline(__always)
+  private func limited(to other: Reach?) -> Reach { min(reach, other ?? reach) }
 }
 
 extension LogReader<LinuxDisk> {
-  package convenience init(log: CommitLog) { self.init(log.engine) }
+  package convenience init(log: CommitLog, reach: Reach) { self.init(log.engine, reach: reach) }
 }

@@ -31,33 +31,36 @@ final class PartFinder<D: Disk> {
 
   /// The first entry from `index` on that may have a part of the log; `.max` if none has. Deleted parts count while they are
   /// on this disk. If a live part cannot be read, the result is `index`, so that the reader meets the fault in its turn.
-  private func entry(of log: SearchedLog, from index: UInt64) -> UInt64 {
+  /// Throws only `needsStore`.
+  private func entry(of log: SearchedLog, from index: UInt64) throws(CommitLogError) -> UInt64 {
     guard let last = log.parts.roots.last, last.index >= index else { return .max }
     if walks.count >= Self.maxLogs { walks = [:] }
     var known: [Walk] = walks.removeValue(forKey: log.parts.log) ?? []
     let nearest: Int? = known.indices.filter { known[$0].index <= index }
       .max { known[$0].index < known[$1].index }
     var walk: Walk = nearest.map { known.remove(at: $0) } ?? Walk(index: index)
-    let found: UInt64? = advance(&walk, to: index, in: log)
+    let found: UInt64? = try advance(&walk, to: index, in: log)
     walks[log.parts.log] = known.suffix(Self.maxWalks - 1) + [walk]
     return found ?? index
   }
 
   /// The same for several logs. `index` must not fall between calls.
-  func firstEntry(among logs: inout [SearchedLog], from index: UInt64)
+  func firstEntry(among logs: inout [SearchedLog], from index: UInt64) throws(CommitLogError)
     -> UInt64
   {
     var first: UInt64 = .max
     for place in logs.indices where first > index {
       if logs[place].entry < index {
-        logs[place].entry = entry(of: logs[place], from: index)
+        logs[place].entry = try entry(of: logs[place], from: index)
       }
       first = min(first, logs[place].entry)
     }
     return first
   }
 
-  private func advance(_ walk: inout Walk, to index: UInt64, in log: SearchedLog) -> UInt64? {
+  private func advance(_ walk: inout Walk, to index: UInt64, in log: SearchedLog)
+    throws(CommitLogError) -> UInt64?
+  {
     func add(_ links: [PartLink]) {
       walk.ahead += links.reversed().prefix { $0.index >= index }.map { ($0, false) }
     }
@@ -74,6 +77,7 @@ final class PartFinder<D: Disk> {
         }
         links = try search.load(link)?.links
       } catch {
+        guard error != .needsStore else { throw error }
         return nil
       }
       guard links != nil || link.endOffset <= log.start else { return nil }

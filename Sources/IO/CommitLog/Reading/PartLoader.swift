@@ -34,19 +34,19 @@ final class PartLoader<D: Disk> {
   /// Like `loadRecords`, into other memory. From a segment, sound bytes go there directly.
   func loadContent(
     _ slot: Slot, _ link: PartLink, _ view: LogView<D.File>,
-    into target: UnsafeMutableRawBufferPointer, mayBlock: Bool
+    into target: UnsafeMutableRawBufferPointer, reach: Reach
   ) throws(CommitLogError) -> Bool {
     if slot.bytes.count < link.length, link.index >= view.firstIndex {
       let store: D.File = view.segments[view.segment(ofIndex: link.index)].store
       let count: Int? = try store.read(
-        into: target, at: slot.region.start + UInt64(slot.header.recordsStart), mayBlock: mayBlock)
+        into: target, at: slot.region.start + UInt64(slot.header.recordsStart), reach: reach)
       if count == target.count,
         CRC32C.checksum(UnsafeRawBufferPointer(target)) == slot.header.recordsChecksum
       {
         return true
       }
     }
-    guard try loadRecords(slot, link, view, mayBlock: mayBlock) else { return false }
+    guard try loadRecords(slot, link, view, reach: reach) else { return false }
     target.copyMemory(from: slot.content)
     return true
   }
@@ -59,7 +59,7 @@ final class PartLoader<D: Disk> {
     _ link: PartLink, of log: UInt64, _ view: LogView<D.File>
   ) throws(CommitLogError) -> Slot? {
     do throws(CommitLogError) {
-      return try load(link, of: log, for: 0, view, mayBlock: true)
+      return try load(link, of: log, for: 0, view, reach: .disk)
     } catch {
       guard case .offsetTruncated = error else { throw error }
       return nil
@@ -69,14 +69,14 @@ final class PartLoader<D: Disk> {
   /// Reads the first `size` bytes of a part before the log's first entry. Returns false if reading would block.
   private func loadPacked(
     _ link: PartLink, size: Int, for offset: UInt64, into slot: Slot, _ view: LogView<D.File>,
-    mayBlock: Bool
+    reach: Reach
   ) throws(CommitLogError) -> Bool {
     let gone = CommitLogError.offsetTruncated(offset: offset, start: link.endOffset)
     guard let pack = try view.pack(ofIndex: link.index) else { throw gone }
     slot.link = nil
     guard
       let header = try pack.part(
-        link, size: size, for: offset, into: slot.region, mayBlock: mayBlock)
+        link, size: size, for: offset, into: slot.region, reach: reach)
     else { return false }
     (slot.link, slot.header, slot.isWhole, slot.lastUse) = (link, header, false, uses)
     return true
@@ -85,7 +85,7 @@ final class PartLoader<D: Disk> {
   /// The slot with a part's header and links; nil if reading would block. Throws that `offset` is truncated if the part is
   /// not on this disk.
   func load(
-    _ link: PartLink, of log: UInt64, for offset: UInt64, _ view: LogView<D.File>, mayBlock: Bool
+    _ link: PartLink, of log: UInt64, for offset: UInt64, _ view: LogView<D.File>, reach: Reach
   ) throws(CommitLogError) -> Slot? {
     if view.isClosed { throw .closed }
     if view.packs.isEmpty, link.index < view.firstIndex {
@@ -103,7 +103,7 @@ final class PartLoader<D: Disk> {
     empty(oldest, for: link)
     let size = min(Int(link.length), Self.firstReadBytes)
     guard link.index >= view.firstIndex else {
-      return try loadPacked(link, size: size, for: offset, into: oldest, view, mayBlock: mayBlock)
+      return try loadPacked(link, size: size, for: offset, into: oldest, view, reach: reach)
         ? oldest : nil
     }
     let segment = view.segments[view.segment(ofIndex: link.index)]
@@ -117,7 +117,7 @@ final class PartLoader<D: Disk> {
       guard
         try oldest.region.load(
           segment.store, at: frame + UInt64(link.position), need: size, want: size,
-          mayBlock: mayBlock)
+          reach: reach)
       else { return nil }
       guard let header = PartHeader(checking: oldest.bytes, at: Int(link.position)),
         header.log == log, header.endOffset == link.endOffset, header.length == link.length
@@ -146,7 +146,7 @@ final class PartLoader<D: Disk> {
 
   /// Reads and verifies the records of the part in a slot. Returns false if reading would block.
   func loadRecords(
-    _ slot: Slot, _ link: PartLink, _ view: LogView<D.File>, mayBlock: Bool
+    _ slot: Slot, _ link: PartLink, _ view: LogView<D.File>, reach: Reach
   ) throws(CommitLogError) -> Bool {
     if slot.isWhole { return true }
     let size = Int(link.length)
@@ -155,10 +155,10 @@ final class PartLoader<D: Disk> {
       let isLoaded =
         if link.index < view.firstIndex {
           try loadPacked(
-            link, size: size, for: slot.header.baseOffset, into: slot, view, mayBlock: mayBlock)
+            link, size: size, for: slot.header.baseOffset, into: slot, view, reach: reach)
         } else {
           try slot.region.load(
-            store, at: slot.region.start, need: size, want: size, mayBlock: mayBlock)
+            store, at: slot.region.start, need: size, want: size, reach: reach)
         }
       guard isLoaded else { return false }
     }

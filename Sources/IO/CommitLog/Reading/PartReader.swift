@@ -26,24 +26,24 @@ final class PartReader<D: Disk> {
   /// The block that was last used, unless it is large.
   private var block: (headers: BlockHeaders, content: RecordBuffer)?
 
-  init(_ engine: LogEngine<D>) {
-    (self.engine, slots, loader) = (engine, PartLoader(engine), engine.packLoader())
+  init(_ engine: LogEngine<D>, reach: Reach) {
+    (self.engine, slots, loader) = (engine, PartLoader(engine), engine.packLoader(reach))
   }
 
   /// Like `EngineReader.read`, for the log with these parts.
   func read(
     _ cursor: inout LogCursor, of tree: PartTree, limit: UInt64, maxRecords: Int, maxBytes: Int,
-    mayBlock: Bool, _ body: (RecordRun) throws(CommitLogError) -> Void
+    reach: Reach, _ body: (RecordRun) throws(CommitLogError) -> Void
   ) throws(CommitLogError) -> ReadOutcome {
     let end: UInt64 = min(limit, tree.endOffset)
     while cursor.skip(tree.removed, before: end) {
       let view: LogView<D.File> = engine.currentView
-      let location: Location = try locate(&cursor, in: tree, view, mayBlock: mayBlock)
+      let location: Location = try locate(&cursor, in: tree, view, reach: reach)
       if case .missing(let next) = location {
         try passMissing(&cursor, of: tree.log, next: next, limit: end, view)
         continue
       }
-      guard let (records, owner) = try records(at: location, view, mayBlock: mayBlock) else {
+      guard let (records, owner) = try records(at: location, view, reach: reach) else {
         return .wouldBlock
       }
       defer { withExtendedLifetime(owner) {} }
@@ -67,11 +67,11 @@ final class PartReader<D: Disk> {
   /// Passes the batch with the cursor's offset to `body`. Returns nil if there is none that `filter` takes.
   func readBatch(
     _ cursor: inout LogCursor, of tree: PartTree, limit: UInt64, _ filter: BatchFilter,
-    mayBlock: Bool, _ body: (StoredRun) -> Void
+    reach: Reach, _ body: (StoredRun) -> Void
   ) throws(CommitLogError) -> ReadOutcome? {
     guard cursor.skip(tree.removed, before: min(limit, tree.endOffset)) else { return nil }
     let view: LogView<D.File> = engine.currentView
-    let location: Location = try locate(&cursor, in: tree, view, mayBlock: mayBlock)
+    let location: Location = try locate(&cursor, in: tree, view, reach: reach)
     let part: PartHeader
     switch location {
     case .linked(let slot, _): part = slot.header
@@ -94,7 +94,7 @@ final class PartReader<D: Disk> {
       guard case .linked(let slot, let link) = location else { return true }
       isLoaded = false
       do throws(CommitLogError) {
-        isLoaded = try self.slots.loadContent(slot, link, view, into: target, mayBlock: mayBlock)
+        isLoaded = try self.slots.loadContent(slot, link, view, into: target, reach: reach)
       } catch { failure = error }
       return isLoaded
     }
@@ -108,7 +108,7 @@ final class PartReader<D: Disk> {
 
   /// The verified and decoded records of a part, which becomes `lastPart`, and their memory unless a slot has them; nil if reading would block.
   @inline(__always)
-  private func records(at location: Location, _ view: LogView<D.File>, mayBlock: Bool)
+  private func records(at location: Location, _ view: LogView<D.File>, reach: Reach)
     throws(CommitLogError) -> (UnsafeRawBufferPointer, RecordBuffer?)?
   {
     var shared: RecordBuffer?
@@ -121,7 +121,7 @@ final class PartReader<D: Disk> {
         return (headers.content(of: number, in: content), content)
       }
       shared = loader.cache?.value(.init(lastPart))
-      if shared == nil, mayBlock || lastPart.decodedBytes <= PartLoader<D>.largeBytes {
+      if shared == nil, reach != .memory || lastPart.decodedBytes <= PartLoader<D>.largeBytes {
         shared = try engine.decoded(lastPart, headers.content(of: number, in: content))
       }
     case .linked(let slot, let link):
@@ -129,8 +129,8 @@ final class PartReader<D: Disk> {
       if lastPart.batch != nil || !slot.isWhole && link.length > PartLoader<D>.largeBytes {
         shared = loader.cache?.value(.init(lastPart))
       }
-      if shared == nil, mayBlock || lastPart.decodedBytes <= PartLoader<D>.largeBytes,
-        try slots.loadRecords(slot, link, view, mayBlock: mayBlock)
+      if shared == nil, reach != .memory || lastPart.decodedBytes <= PartLoader<D>.largeBytes,
+        try slots.loadRecords(slot, link, view, reach: reach)
       {
         guard lastPart.batch != nil else { return (slot.content, nil) }
         shared = try engine.decoded(lastPart, slot.content)
@@ -144,7 +144,7 @@ final class PartReader<D: Disk> {
   /// The part with the cursor's offset, which must be before the log's end.
   @inline(__always)
   private func locate(
-    _ cursor: inout LogCursor, in tree: PartTree, _ view: LogView<D.File>, mayBlock: Bool
+    _ cursor: inout LogCursor, in tree: PartTree, _ view: LogView<D.File>, reach: Reach
   ) throws(CommitLogError) -> Location {
     let offset = cursor.nextOffset
     while let last = cursor.upcoming.last, last.endOffset <= offset { cursor.upcoming.removeLast() }
@@ -153,12 +153,12 @@ final class PartReader<D: Disk> {
     }
     while let link = cursor.upcoming.last {
       if view.isUnlinked(link.index) {
-        return try search(&cursor, through: link, in: tree, view, mayBlock: mayBlock)
+        return try search(&cursor, through: link, in: tree, view, reach: reach)
       }
       guard link.index >= view.firstIndex || !view.packs.isEmpty else {
         return .missing(before: link.endOffset)
       }
-      guard let slot = try slots.load(link, of: tree.log, for: offset, view, mayBlock: mayBlock)
+      guard let slot = try slots.load(link, of: tree.log, for: offset, view, reach: reach)
       else { return .wouldBlock }
       if offset >= slot.header.baseOffset {
         cursor.entry = 0
@@ -179,7 +179,7 @@ final class PartReader<D: Disk> {
   /// The same among the packed parts up to `last`.
   private func search(
     _ cursor: inout LogCursor, through last: PartLink, in tree: PartTree, _ view: LogView<D.File>,
-    mayBlock: Bool
+    reach: Reach
   ) throws(CommitLogError) -> Location {
     if view.isClosed { throw .closed }
     let offset: UInt64 = cursor.nextOffset
@@ -193,11 +193,11 @@ final class PartReader<D: Disk> {
       cursor.entry = headers.pieces[place].index
       return .sorted(headers, place, content)
     }
-    loader.mayBlock = mayBlock
-    defer { loader.mayBlock = true }
+    let usual: Reach = exchange(&loader.reach, with: reach)
+    defer { loader.reach = usual }
     do throws(CommitLogError) {
       let key: RecordCache.Key = .init(.entry, tree.log, offset)
-      let maySearch: Bool = mayBlock && (view.lastEvicted == 0 || RemoteReads.mayWait)
+      let maySearch: Bool = reach >= (view.lastEvicted == 0 ? .disk : .bucket)
       let known: FoundEntry? = maySearch ? nil : loader.cache?.value(key)
       var search: PackSearch<D.File> = PackSearch(tree, from: offset, view, loader)
       let found: PackSearch<D.File>.Found? = try search.first(
@@ -211,7 +211,7 @@ final class PartReader<D: Disk> {
       }
       cursor.entry = found.piece.index
       guard let (blocks, headers, number) = found.place else {
-        return try slots.load(found.piece.link, of: tree.log, for: offset, view, mayBlock: mayBlock)
+        return try slots.load(found.piece.link, of: tree.log, for: offset, view, reach: reach)
           .map { .linked($0, found.piece.link) } ?? .wouldBlock
       }
       loader.readAhead(of: tree, at: offset, blocks, headers, in: found.pack, view)

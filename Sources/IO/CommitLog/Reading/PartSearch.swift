@@ -144,7 +144,10 @@ struct PartSearch<D: Disk> {
         let next: Piece? = try search.first(through: link.index) {
           ($0.index, $0.part.position) >= place
         }?.piece
-        try search.confirm(start..<max(start, next?.part.baseOffset ?? link.endOffset))
+        let end: UInt64 = next?.part.baseOffset ?? link.endOffset
+        try search.confirm(start..<max(start, end))
+        // The bucket may still have deleted parts.
+        if search.fault == .needsStore, search.endBefore < end { throw .needsStore }
         return search.endBefore
       } else {
         links = try load(link)?.links[...] ?? []

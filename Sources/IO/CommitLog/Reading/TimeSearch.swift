@@ -85,7 +85,8 @@ struct TimeSearch<D: Disk> {
     (cursor.upcoming, cursor.entry) = ([link], link.index)
     while found == nil, cursor.nextOffset < link.endOffset {
       _ = try reader.read(
-        &cursor, of: tree, limit: link.endOffset, maxRecords: .max, maxBytes: .max, mayBlock: true
+        &cursor, of: tree, limit: link.endOffset, maxRecords: .max, maxBytes: .max,
+        reach: reader.loader.reach
       ) {
         var position: Int = 0
         while found == nil, let record = RecordFormat.read($0.bytes, &position) {

@@ -93,16 +93,15 @@ final class ListOffsetsCall {
       return call.respond(response, elements: response.topics.count)
     }
     _ = call.loop.service.query(nil, for: call.subject) {
-      [core = call.loop.core, hasBucketFailed] () throws(OperationError) -> FindOffsetResponse in
-      func find() throws(OperationError) -> FindOffsetResponse {
-        guard time >= 0 else { return try core.findLatest(in: log) }
-        var search: FindOffsetRequest = FindOffsetRequest()
-        (search.log, search.timestampUnixNano) = (
-          log, min(UInt64(time), .max / 1_000_000) * 1_000_000
-        )
-        return try core.findOffset(search)
-      }
-      return try hasBucketFailed ? RemoteReads.refusing(find).value : find()
+      [core = call.loop.core, hasBucketFailed] (attempt) throws(OperationError)
+        -> FindOffsetResponse in
+      attempt.isFinal = hasBucketFailed
+      guard time >= 0 else { return try core.findLatest(in: log, attempt) }
+      var search: FindOffsetRequest = FindOffsetRequest()
+      (search.log, search.timestampUnixNano) = (
+        log, min(UInt64(time), .max / 1_000_000) * 1_000_000
+      )
+      return try core.findOffset(search, attempt)
     } then: { [self] result in
       if case .failure(.storage(.remote(_, false, _))) = result { hasBucketFailed = true }
       var answer = response.topics[topic].partitions[partition]

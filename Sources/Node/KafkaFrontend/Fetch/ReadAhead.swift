@@ -77,7 +77,7 @@ final class ReadAhead: KafkaConnectionState {
     let before: Int = loaded.batches.byteCount
     _ = try? service.logReader.read(
       &cursor, of: log.parts, limit: request.isolation.end(of: log), maxBytes: 1,
-      taking: BatchFilter(start: request.start, maxCodec: request.maxCodec), mayBlock: false
+      taking: BatchFilter(start: request.start, maxCodec: request.maxCodec), reach: .memory
     ) { run in
       guard case .batch(let batch) = run, !batch.isTraced,
         before + batch.byteCount <= request.maxBytes

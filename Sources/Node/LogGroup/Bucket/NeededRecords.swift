@@ -28,7 +28,7 @@ package struct NeededRecords: Sendable, CustomStringConvertible {
     _ engine: LogEngine<D>
   ) {
     let last: UInt64 = min(object.indexes.upperBound, evicted.entry)
-    let reader = LogReader<D>(engine)
+    let reader = LogReader<D>(engine, reach: .disk)
     var seen: Set<UInt64> = []
     _ = object.summary.allLogs { (id: UInt64, entry: UInt64) -> Bool in
       guard entry <= last, seen.insert(id).inserted else { return true }
@@ -36,10 +36,8 @@ package struct NeededRecords: Sendable, CustomStringConvertible {
         let end: UInt64 = min(object.summary.defaultEnd, evicted.defaultOffset)
         if defaultStart < end { ends[LogLabel.default.name] = end }
       } else if let log = logs[id: id], log.records > 0, log.start.index <= last {
-        let (found, wasRefused): (UInt64?, Bool) = RemoteReads.refusing {
-          try? reader.firstOffset(of: log.parts, in: log.offsets, fromEntry: last + 1)
-        }
-        let end: UInt64 = wasRefused ? .max : found ?? .max
+        let end: UInt64 =
+          (try? reader.firstOffset(of: log.parts, in: log.offsets, fromEntry: last + 1)) ?? .max
         if log.removed.firstKept(from: log.offsets.lowerBound) < end { ends[log.name] = end }
       }
       return true

@@ -48,7 +48,7 @@ extension Replica {
     guard !packing.mayLackRecords else { return nil }
     let live: Liveness = liveness(at: now)
     let before: EvictedEnd = engine.evictedEnd
-    let reader = PieceReader<D>(engine, now: live.now, sharesCache: false)
+    let reader = PieceReader<D>(engine, reach: .bucket, now: live.now, sharesCache: false)
     let after: EvictedEnd = engine.evictedEnd
     return UploadBasis(
       state: applied, reader: reader, evictedEnd: before.entry > after.entry ? before : after,

@@ -72,7 +72,7 @@ final class CompactionPass {
       let before: Int = index.work
       let progress: KeyIndex.Progress = try index.update(
         from: reader, of: log.parts, in: new.clamped(to: log.offsets), maxRecords: left,
-        mayBlock: true)
+        reach: reader.reach)
       left -= index.work - before
       if progress != .behind { endMapping(log, vectorBytes: vectorBytes) }
     case .measuring(var vector, let before, var peak):

@@ -14,7 +14,7 @@ struct CompactionPlanner {
   let letters: WaitingLetters
   /// The size of each log's topic, by the id of the log.
   private var topicBytes: [UInt64: UInt64] = [:]
-  /// Results of `ReplicaDisk.lastIndex`, by the age.
+  /// Results of `LogStarts.lastIndex`, by the age.
   private var lastOld: [UInt64: UInt64] = [:]
 
   init(
@@ -57,29 +57,29 @@ struct CompactionPlanner {
   /// The records that a pass maps, and the offset before which it removes tombstones; nil if none is due.
   /// - Parameter recheckPeriod: as in `CompactionDelays`.
   mutating func plan<D: Disk>(
-    _ log: NamedLog, recheckPeriod: UInt64, _ disk: ReplicaDisk<D>, _ reader: LogReader<D>
+    _ log: NamedLog, recheckPeriod: UInt64, _ starts: LogStarts<D>, _ reader: LogReader<D>
   ) throws(CommitLogError) -> (new: Range<UInt64>, expiredEnd: UInt64)? {
     // An earlier version as the next leader would remove the tombstones that hide spared letters.
-    let sparesLetters: Bool = disk.engine.featureLevel >= FeatureLevel.sparedLetters
+    let sparesLetters: Bool = starts.engine.featureLevel >= FeatureLevel.sparedLetters
     let letter: UInt64 = sparesLetters ? .max : letters.first(in: log.id)
-    let held: UInt64 = min(letter, try firstHeld(of: log, disk, reader))
+    let held: UInt64 = min(letter, try firstHeld(of: log, starts, reader))
     var expiredEnd: UInt64 = 0
     for mark in log.compaction.tombstones {
       let (age, isTooLong): (UInt64, Bool) = log.tombstoneRetention.addingReportingOverflow(
         timeSinceExpiry(in: log, recheckPeriod))
       guard mark.end <= held, !isTooLong, isOld(mark.time, age, entry: mark.index, of: log),
-        try mark.index <= lastIndex(olderThan: log.tombstoneRetention, disk),
-        try !hasYoungRecords(before: mark, of: log, disk, reader)
+        try mark.index <= lastIndex(olderThan: log.tombstoneRetention, starts),
+        try !hasYoungRecords(before: mark, of: log, starts, reader)
       else { break }
       expiredEnd = mark.end
     }
     let start: UInt64 = log.compactedEnd
     // An open record supersedes nothing: it may be aborted.
     let stable: UInt64 =
-      disk.mutant == .compactionPassesOpen ? log.offsets.upperBound : log.stableEnd
+      starts.mutant == .compactionPassesOpen ? log.offsets.upperBound : log.stableEnd
     // When full disks end the holds, a cursor still gets the latest record of each key, tombstones too.
     var end: UInt64 = min(stable, run.bytesToRelease > 0 ? letter : held)
-    if start < end { end = min(end, try firstYoung(of: log, from: start, disk, reader)) }
+    if start < end { end = min(end, try firstYoung(of: log, from: start, starts, reader)) }
     // After a released letter, expired tombstones have to be mapped again.
     if expiredEnd > start {
       if start < end { return (start..<end, expiredEnd) }
@@ -95,10 +95,10 @@ struct CompactionPlanner {
 
   /// The start of the first part from `start` on that is younger than the lag; `.max` if none is.
   private mutating func firstYoung<D: Disk>(
-    of log: NamedLog, from start: UInt64, _ disk: ReplicaDisk<D>, _ reader: LogReader<D>
+    of log: NamedLog, from start: UInt64, _ starts: LogStarts<D>, _ reader: LogReader<D>
   ) throws(CommitLogError) -> UInt64 {
     let lag: UInt64 = log.compactionLag
-    let last: UInt64 = try lastIndex(olderThan: lag, disk)
+    let last: UInt64 = try lastIndex(olderThan: lag, starts)
     guard log.parts.lastEntry ?? 0 > last || !isOld(log.lastTime, lag, of: log) else { return .max }
     let young: PartHeader? = try reader.first(of: log.parts, from: start) {
       $1 > last || !isOld($0.logTime, lag, entry: $1, of: log)
@@ -108,12 +108,12 @@ struct CompactionPlanner {
 
   /// The lag may have been raised since the pass that made this expired mark.
   private mutating func hasYoungRecords<D: Disk>(
-    before mark: TombstoneMark, of log: NamedLog, _ disk: ReplicaDisk<D>, _ reader: LogReader<D>
+    before mark: TombstoneMark, of log: NamedLog, _ starts: LogStarts<D>, _ reader: LogReader<D>
   ) throws(CommitLogError) -> Bool {
     guard log.compactionLag > log.tombstoneRetention else { return false }
     let end: UInt64 = log.removed.endOfKept(before: mark.end)
     guard end > log.offsets.lowerBound else { return false }
-    return try firstYoung(of: log, from: end - 1, disk, reader) < end
+    return try firstYoung(of: log, from: end - 1, starts, reader) < end
   }
 
   /// The tombstones of a topic's partitions expire at the same instants, so that they share one `TopicKeys`. These are up to a
@@ -149,10 +149,10 @@ struct CompactionPlanner {
 
   /// The first record that is kept for a cursor or group; `.max` if none is.
   private mutating func firstHeld<D: Disk>(
-    of log: NamedLog, _ disk: ReplicaDisk<D>, _ reader: LogReader<D>
+    of log: NamedLog, _ starts: LogStarts<D>, _ reader: LogReader<D>
   ) throws(CommitLogError) -> UInt64 {
     guard log.settings.retainsForCursors(orElse: run.retainsForCursors) else { return .max }
-    disk.addGroupHold(on: log, to: &run)
+    starts.addGroupHold(on: log, to: &run, reader)
     let needed: UInt64 = run.basis.members.holdsAll(of: log) ? 0 : run.firstNeeded[log.id] ?? .max
     let open: UInt64 = min(log.bytes, run.logs.openRecords(in: log.id).bytes)
     guard needed < log.offsets.upperBound, log.bytes - open > run.maxBytesForCursors else {
@@ -178,12 +178,12 @@ struct CompactionPlanner {
     return index <= run.ages.lastIndex(olderThan: age, at: run.began)
   }
 
-  private mutating func lastIndex<D: Disk>(olderThan age: UInt64, _ disk: ReplicaDisk<D>)
+  private mutating func lastIndex<D: Disk>(olderThan age: UInt64, _ starts: LogStarts<D>)
     throws(CommitLogError) -> UInt64
   {
     guard age > 0 else { return run.applied }
     if let known = lastOld[age] { return known }
-    let index: UInt64 = try disk.lastIndex(olderThan: age, run)
+    let index: UInt64 = try starts.lastIndex(olderThan: age, run)
     lastOld[age] = index
     return index
   }

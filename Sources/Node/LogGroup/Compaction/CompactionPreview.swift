@@ -11,7 +11,7 @@ package struct CompactionPreview: Sendable {
 
   /// Reads the log from `start` on, if the change concerns compaction. Holds no lock, but waits for the disk.
   package init<D: Disk>(
-    of log: NamedLog, after change: LogSettings, from start: UInt64, _ engine: LogEngine<D>,
+    of log: NamedLog, after change: LogSettings, from start: UInt64, _ reader: LogReader<D>,
     _ budget: KeyIndexBudget
   ) throws(CommitLogError) {
     var settings: LogSettings = log.settings
@@ -20,8 +20,8 @@ package struct CompactionPreview: Sendable {
     }
     let index: KeyIndex = budget.newIndex(forPass: false)
     let progress: KeyIndex.Progress = try index.update(
-      from: LogReader(engine), of: log.parts, in: (start..<UInt64.max).clamped(to: log.offsets),
-      maxRecords: .max, mayBlock: true)
+      from: reader, of: log.parts, in: (start..<UInt64.max).clamped(to: log.offsets),
+      maxRecords: .max, reach: reader.reach)
     (records, isPartial) = (index.superseded, progress == .full)
   }
 }

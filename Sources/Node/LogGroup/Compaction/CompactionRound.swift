@@ -1,5 +1,5 @@
 import ClusterProtocol
-import CommitLog
+package import CommitLog
 import LogState
 import Raft
 
@@ -28,8 +28,8 @@ final class CompactionRound: @unchecked Sendable {
   private var topicKeys: TopicKeys?
   /// The log whose pass waits for `topicKeys`.
   private var postponed: UInt64?
-  /// Set when a read from the bucket has failed, so that each further log does not wait for a timeout.
-  fileprivate var skipsBucket: Bool = false
+  /// Lowered when a read from the bucket has failed, so that each further log does not wait for a timeout.
+  private var reach: Reach = .bucket
 
   init(
     _ retention: RetentionRun, _ groups: GroupTable, _ pressure: CleaningPressure,
@@ -40,10 +40,10 @@ final class CompactionRound: @unchecked Sendable {
     (self.settings, self.budget, self.delays) = (settings, budget, delays)
   }
 
-  fileprivate func step<D: Disk>(_ run: CompactionRun, _ disk: ReplicaDisk<D>) -> CompactionResult {
+  fileprivate func step<D: Disk>(_ run: CompactionRun, _ starts: LogStarts<D>) -> CompactionResult {
     var result: CompactionResult = CompactionResult()
     var (left, vectorBytes): (Int, Int) = (run.maxRecords, run.logs.reservedVectorBytes)
-    let reader: LogReader<D> = LogReader(disk.engine)
+    let reader: LogReader<D> = LogReader(starts.engine, reach: reach)
     if let id = pass?.id, run.rejected.contains(id) || run.logs[id: id]?.settings != pass?.settings
     {
       pass = nil
@@ -58,7 +58,7 @@ final class CompactionRound: @unchecked Sendable {
           if delays.unfinished.remove(id) == nil, planner.hasReleasedLetters(log) {
             result.findings.append(try reopening(log, reader))
           } else {
-            try begin(log, in: run, disk, reader, left: &left)
+            try begin(log, in: run, starts, reader, left: &left)
           }
           continue
         }
@@ -78,7 +78,7 @@ final class CompactionRound: @unchecked Sendable {
         if error != .needsStore {
           result.failures.append((log.name, error))
           delays.backOff(log, first: settings.quietTime / 8, at: run.began)
-          if error.isRemote { (skipsBucket, left) = (true, 0) }
+          if error.isRemote { (reach, left) = (.disk, 0) }
         }
       }
       pass = nil
@@ -105,11 +105,11 @@ final class CompactionRound: @unchecked Sendable {
   }
 
   private func begin<D: Disk>(
-    _ log: NamedLog, in run: CompactionRun, _ disk: ReplicaDisk<D>, _ reader: LogReader<D>,
+    _ log: NamedLog, in run: CompactionRun, _ starts: LogStarts<D>, _ reader: LogReader<D>,
     left: inout Int
   ) throws(CommitLogError) {
     let period: UInt64 = delays.recheckPeriod(of: log)
-    guard var plan = try planner.plan(log, recheckPeriod: period, disk, reader) else {
+    guard var plan = try planner.plan(log, recheckPeriod: period, starts, reader) else {
       return delays.pause(log, until: retention.began + pause(for: log))
     }
     if topicKeys?.logs.contains(log.id) == false { topicKeys = nil }
@@ -139,7 +139,7 @@ final class CompactionRound: @unchecked Sendable {
     pass = CompactionPass(
       of: log, new: plan.new, expiredEnd: plan.expiredEnd, except: topicKeys,
       sparing: planner.letters.offsets(in: log.id), budget.newIndex(forPass: true), settings,
-      disk.mutant)
+      starts.mutant)
   }
 
   /// A look at a log reads from the disk, and a pass writes an entry. Thousands of busy logs must not get one each second.
@@ -148,10 +148,9 @@ final class CompactionRound: @unchecked Sendable {
   }
 }
 
-extension ReplicaDisk {
+extension CompactionRun {
   /// Runs one step. It only reads committed records, as a consumer does, so it may run beside all other work.
-  package func compact(_ run: CompactionRun) -> CompactionResult {
-    guard run.round.skipsBucket else { return run.round.step(run, self) }
-    return RemoteReads.refusing { run.round.step(run, self) }.value
+  package func step<D: Disk>(_ starts: LogStarts<D>) -> CompactionResult {
+    round.step(self, starts)
   }
 }

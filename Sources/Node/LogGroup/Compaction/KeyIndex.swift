@@ -68,7 +68,7 @@ package final class KeyIndex: @unchecked Sendable {
   /// Maps the next of these records. Large ones count several times for `maxRecords`.
   func update<D: Disk>(
     from reader: LogReader<D>, of log: PartTree, as partition: Int = 0, in offsets: Range<UInt64>,
-    maxRecords: Int, mayBlock: Bool
+    maxRecords: Int, reach: Reach
   ) throws(CommitLogError) -> Progress {
     while cursors.count <= partition { cursors.append(LogCursor(nextOffset: 0)) }
     if end(of: partition) < offsets.lowerBound {
@@ -81,11 +81,11 @@ package final class KeyIndex: @unchecked Sendable {
       let outcome: ReadOutcome = try reader.read(
         &next, of: log, limit: offsets.upperBound, maxRecords: maxRecords - (work - before),
         maxBytes: Self.readBytes,
-        mayBlock: mayBlock
-      ) { refused = add($0, to: partition, evicts: mayBlock) }
+        reach: reach
+      ) { refused = add($0, to: partition, evicts: reach != .memory) }
       cursors[partition] = refused.map { LogCursor(nextOffset: $0) } ?? next
       guard outcome == .run else { return outcome == .atEnd ? .current : .wouldBlock }
-      guard refused == nil else { return mayBlock ? .full : .wouldBlock }
+      guard refused == nil else { return reach == .memory ? .wouldBlock : .full }
     }
     return .current
   }

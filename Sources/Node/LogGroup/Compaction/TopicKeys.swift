@@ -52,8 +52,7 @@ final class TopicKeys {
         ? LogCursor(nextOffset: log.offsets.lowerBound) : cursor
       var work: Int = 0
       _ = try reader.read(
-        &next, of: log.parts, limit: end, maxRecords: left, maxBytes: KeyIndex.readBytes,
-        mayBlock: true
+        &next, of: log.parts, limit: end, maxRecords: left, maxBytes: KeyIndex.readBytes
       ) { work += add($0) }
       cursor = next
       left -= max(1, work)

@@ -34,7 +34,7 @@ extension Replica {
   /// Called after each retention run, a new manifest, and a packing run that has made a job's change.
   func startBucketJobs() {
     guard let bucket, diskFailure == nil else { return }
-    if let run = disk.takeDeferredRun(), core.canPropose,
+    if let run = disk.starts.takeDeferredRun(), core.canPropose,
       bucket.begin(run, revision: states.revision, at: now)
     {
       effects.append(.readBucket(BucketJob(work: .retention(run))))

@@ -10,9 +10,9 @@ extension ReplicaDisk {
     var result: BucketJobResult = BucketJobResult(isRetention: job.isRetention)
     do throws(CommitLogError) {
       switch job.work {
-      case .retention(let run): result.retention = try findStarts(run)
+      case .retention(let run): result.retention = try starts.find(run)
       case .packs(let run):
-        searchBucketForGap()
+        gaps.searchBucket()
         try prepareChange(run, &result)
       }
     } catch {
@@ -78,7 +78,7 @@ extension ReplicaDisk {
       pack.indexes.upperBound < min(engine.firstIndex, run.liveness.index + 1),
       pack.remoteBytes < run.spareBytes
     else { return false }
-    let reader: PieceReader<D> = PieceReader(engine, sharesCache: false)
+    let reader: PieceReader<D> = PieceReader(engine, reach: .bucket, sharesCache: false)
     let writer: PackWriter<D> = try PackWriter(
       engine, from: pack.indexes.lowerBound, name: "downloaded")
     defer { if downloaded == nil { writer.discard() } }
@@ -109,19 +109,6 @@ extension ReplicaDisk {
         guard writer.nextIndex == engine.evictedThrough + 1 else { return false }
         return try engine.install(writer)
       }
-    }
-  }
-
-  /// The result of `body`; nil if it would have to wait for the bucket.
-  func withoutBucket<Value>(_ body: () throws(CommitLogError) -> Value) throws(CommitLogError)
-    -> Value?
-  {
-    do throws(CommitLogError) {
-      let (value, wasRefused): (Value, Bool) = try RemoteReads.refusing(body)
-      return wasRefused ? nil : value
-    } catch {
-      guard error.isRemote else { throw error }
-      return nil
     }
   }
 }

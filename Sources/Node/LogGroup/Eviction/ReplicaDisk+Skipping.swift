@@ -27,7 +27,7 @@ extension ReplicaDisk {
   func prepare(_ skip: Skip, _ run: PackingRun) throws(CommitLogError) -> Bool {
     let (first, tail): (UInt64, LogTail) = (engine.firstIndex, engine.tail)
     guard first <= min(skip.snapshot.index, run.liveness.index + 1) else { return false }
-    if engine.lastPacked == 0, first > 1, !lacksRecords(run.liveness) {
+    if engine.lastPacked == 0, first > 1, !missing.lacksRecords(run.liveness) {
       try write(1...first - 1, bytes: 0, run)
     }
     // An earlier entry of the snapshot's term is committed, and so is all before it.
@@ -66,7 +66,8 @@ extension ReplicaDisk {
   private func copyFromSegment(_ indexes: ClosedRange<UInt64>, _ liveness: Liveness)
     throws(CommitLogError)
   {
-    let reader: PieceReader<D> = PieceReader(engine, now: liveness.now, sharesCache: false)
+    let reader: PieceReader<D> = PieceReader(
+      engine, reach: .disk, now: liveness.now, sharesCache: false)
     let writer: PackWriter<D> = try PackWriter(engine, from: indexes.lowerBound, name: "packed")
     defer { writer.discard() }
     try writer.add(through: indexes.upperBound) { (next) throws(CommitLogError) -> Pieces in

@@ -69,19 +69,19 @@ package final class LookupIndex: @unchecked Sendable {
 
   package func update<D: Disk>(
     _ partition: Int, to log: IndexedLog, _ states: States, from reader: LogReader<D>,
-    maxRecords: Int, mayBlock: Bool
+    maxRecords: Int, reach: Reach
   ) throws(CommitLogError) -> KeyIndex.Progress {
     queue.beginUpdate()
-    guard noteLoss(in: partition, log, reader, mayBlock: mayBlock) else { return .wouldBlock }
+    guard noteLoss(in: partition, log, reader, reach: reach) else { return .wouldBlock }
     partitions[partition].goneCount = log.goneCount
     partitions[partition].goneAtPurge = partitions[partition].goneAtPurge ?? log.goneCount
     var progress: KeyIndex.Progress = try stable.update(
       from: reader, of: log.parts, as: partition, in: log.offsets.lowerBound..<log.stableEnd,
-      maxRecords: maxRecords, mayBlock: mayBlock)
+      maxRecords: maxRecords, reach: reach)
     if progress == .current, let tail = renewTail(of: partition, log) {
       progress = try tail.keys.update(
         from: reader, of: log.parts, in: log.stableEnd..<log.offsets.upperBound,
-        maxRecords: maxRecords, mayBlock: mayBlock)
+        maxRecords: maxRecords, reach: reach)
     }
     return progress == .full && purge(states) ? .behind : progress
   }
@@ -90,13 +90,15 @@ package final class LookupIndex: @unchecked Sendable {
 
   /// Notes deleted records whose keys the index does not know. Returns false if that would block.
   private func noteLoss<D: Disk>(
-    in partition: Int, _ log: IndexedLog, _ reader: LogReader<D>, mayBlock: Bool
+    in partition: Int, _ log: IndexedLog, _ reader: LogReader<D>, reach: Reach
   ) -> Bool {
     let start: UInt64 = log.offsets.lowerBound
     guard logs.count > 1, start > (partitions[partition].isPurged ? 0 : stable.end(of: partition))
     else { return true }
-    guard mayBlock || log.lastDeleted != nil else { return false }
-    let place: RunPlace? = log.lastDeleted ?? (try? reader.place(before: start, of: log.parts))
+    guard reach != .memory || log.lastDeleted != nil else { return false }
+    // While the place is unknown, the loss counts as the latest possible one.
+    let place: RunPlace? =
+      log.lastDeleted ?? (try? reader.local.place(before: start, of: log.parts))
     let loss = KeyMatches.Loss(in: partition, log, at: place)
     if place == nil { roughLosses[partition] = loss } else { addExact(loss) }
     partitions[partition].isPurged = false

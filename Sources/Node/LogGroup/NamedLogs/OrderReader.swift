@@ -114,9 +114,9 @@ package final class OrderReader<D: Disk> {
   /// The position and the entry of the logs for which `skipRemoved` has last made sure that partial entries hide no lost records.
   private var checked: (position: OrderPosition, index: UInt64)?
 
-  package init(_ engine: LogEngine<D>) {
+  package init(_ engine: LogEngine<D>, reach: Reach) {
     self.engine = engine
-    reader = LogReader(engine)
+    reader = LogReader(engine, reach: reach)
   }
 
   /// The place before the oldest record of the wanted logs.
@@ -196,9 +196,7 @@ package final class OrderReader<D: Disk> {
   {
     let evicted: UInt64 = engine.evictedThrough
     do throws(CommitLogError) {
-      return try RemoteReads.refusing { () throws(CommitLogError) -> UInt64 in
-        try reader.lastEntry(beforeDefaultStart: start)
-      }.value
+      return try reader.local.lastEntry(beforeDefaultStart: start)
     } catch {
       guard error.isRemote else { throw error }
     }

@@ -4,30 +4,37 @@ import Synchronization
 
 /// The searches for the records in a missing pack that need the bucket: a log's last record before the pack may be evicted.
 /// Packing must not wait for the bucket, so it asks, and a `BucketJob` answers.
-struct GapSearches: Sendable {
+final class GapSearches<D: Disk>: Sendable {
+  private struct State {
+    var gap: ClosedRange<UInt64>?
+    /// The logs for the next job.
+    var pending: [NamedLog] = []
+    /// By the id of a log: its offsets in the pack.
+    var found: [UInt64: Range<UInt64>] = [:]
+    /// Of the last job's first search that has failed.
+    var failure: CommitLogError?
+    /// The id of the log that has last kept a gap open.
+    var lackingLog: UInt64?
+  }
+
   /// Limits how long a job keeps eviction waiting.
-  static let maxPending: Int = 64
+  private static var maxPending: Int { 64 }
 
-  var gap: ClosedRange<UInt64>?
-  /// The logs for the next job.
-  var pending: [NamedLog] = []
-  /// By the id of a log: its offsets in the pack.
-  var found: [UInt64: Range<UInt64>] = [:]
-  /// Of the last job's first search that has failed.
-  var failure: CommitLogError?
-}
+  private let engine: LogEngine<D>
+  private let state: Mutex<State> = Mutex(State())
 
-extension ReplicaDisk {
+  init(_ engine: LogEngine<D>) { self.engine = engine }
+
   /// Nil if it is certain that a missing pack has no live records. For the thread that packs.
   func content(ofGap gap: ClosedRange<UInt64>, _ liveness: Liveness) -> GapContent? {
-    let known: GapSearches = gapSearches.withLock {
-      if $0.gap != gap { $0 = GapSearches(gap: gap) }
+    let known: State = state.withLock {
+      if $0.gap != gap { $0 = State(gap: gap, lackingLog: $0.lackingLog) }
       return $0
     }
-    let reader = LogReader<D>(engine)
+    let reader = LogReader<D>(engine, reach: .disk)
     var pending: [NamedLog] = []
     var doubt: CommitLogError?
-    defer { gapSearches.withLock { [pending] in $0.pending = pending } }
+    defer { state.withLock { [pending] in $0.pending = pending } }
     func lost(of log: NamedLog) -> LostRecords? {
       let start: UInt64 = log.removed.firstKept(from: log.offsets.lowerBound)
       var offsets: Range<UInt64>
@@ -47,14 +54,14 @@ extension ReplicaDisk {
       // The answer changes if an object is put back, or a damaged pack is repaired.
       if isFromJob { pending.append(log) }
       offsets = first..<offsets.upperBound
-      packing.lackingLog = log.id
+      state.withLock { $0.lackingLog = log.id }
       return LostRecords(log: log.name, start: start, offsets: offsets, end: offsets.upperBound)
     }
-    let last: NamedLog? = packing.lackingLog.flatMap { liveness.logs[id: $0] }
+    let last: NamedLog? = known.lackingLog.flatMap { liveness.logs[id: $0] }
     if let records = last.flatMap(lost) { return .lost(records) }
     for log in liveness.logs.all where log.id != last?.id {
       if let records = lost(of: log) { return .lost(records) }
-      guard pending.count < GapSearches.maxPending else { break }
+      guard pending.count < Self.maxPending else { break }
     }
     return lostOfDefault(inGap: gap, liveness).map(GapContent.lost) ?? doubt.map(GapContent.unknown)
   }
@@ -72,10 +79,10 @@ extension ReplicaDisk {
   }
 
   /// Makes the pending searches. Waits for the bucket.
-  func searchBucketForGap() {
-    let asked: GapSearches = gapSearches.withLock { $0 }
+  func searchBucket() {
+    let asked: State = state.withLock { $0 }
     guard let gap = asked.gap, !asked.pending.isEmpty else { return }
-    let reader = LogReader<D>(engine)
+    let reader = LogReader<D>(engine, reach: .bucket)
     var found: [UInt64: Range<UInt64>] = [:]
     var failure: CommitLogError?
     do throws(CommitLogError) {
@@ -86,7 +93,7 @@ extension ReplicaDisk {
       // In an outage, each further search would wait as long.
       failure = error
     }
-    gapSearches.withLock { [found, failure] searches in
+    state.withLock { [found, failure] searches in
       guard searches.gap == gap else { return }
       searches.found.merge(found) { $1 }
       (searches.pending, searches.failure) = ([], failure)

@@ -24,7 +24,7 @@ final class PackingSchedule {
   private(set) var damaged: UInt64 = 0
   /// Whether a pack is missing or damaged.
   private var hasFaults: Bool
-  /// As in `ReplicaDisk.lacksRecords`. The server counts as down, but raises no alarm.
+  /// As in `MissingRecords.lacksRecords`. The server counts as down, but raises no alarm.
   private(set) var mayLackRecords = false
 
   init(hasFaults: Bool) { self.hasFaults = hasFaults }

@@ -212,12 +212,14 @@ extension ReplicaDisk {
   }
 
   private func isPinned(through last: UInt64, _ liveness: Liveness) -> Bool {
-    let start = firstStoredOffset(from: liveness.offsets.lowerBound)
+    let start = max(liveness.offsets.lowerBound, engine.firstOffset)
     // The record may be in a pack that cannot be read.
-    if start < liveness.offsets.upperBound, (try? engine.lastIndex(before: start)) ?? 0 < last {
+    if start < liveness.offsets.upperBound,
+      (try? engine.lastIndex(before: start, reach: .disk)) ?? 0 < last
+    {
       return true
     }
-    return liveness.logs.lastUnneeded < last || lacksRecords(liveness)
+    return liveness.logs.lastUnneeded < last || missing.lacksRecords(liveness)
   }
 
   /// The first file that is worth copying, and that there is space to copy. Sets `goesOn` if more have to be counted first.
@@ -270,7 +272,8 @@ extension ReplicaDisk {
       census = known
     }
     try census.count(
-      through: last, PieceReader(engine, prefersPacks: file.kind == .pack), run.liveness,
+      through: last, PieceReader(engine, reach: .disk, prefersPacks: file.kind == .pack),
+      run.liveness,
       rest: file.kind == .pack ? packing.rest : {})
     packing.censuses[first] = census
     return census.liveBytes
@@ -314,9 +317,9 @@ extension ReplicaDisk {
     if engine.lastPacked < last {
       guard isDue || last <= run.goal else { return }
       // The first pack covers all entries from 1, so it must be known whether live records are missing among them.
-      if !run.isAlone, lacksRecords(run.liveness) {
+      if !run.isAlone, missing.lacksRecords(run.liveness) {
         if run.pressure >= .high { try settleMissingRecords(run.liveness) }
-        guard !lacksRecords(run.liveness) else { return }
+        guard !missing.lacksRecords(run.liveness) else { return }
       }
       let file = Candidate(
         kind: .segment, indexes: oldest.indexes,

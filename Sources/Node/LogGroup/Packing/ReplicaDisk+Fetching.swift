@@ -66,7 +66,7 @@ extension ReplicaDisk {
         ?? pack.indexes.lowerBound,
       next > previous,
       case let isKnown = pack.indexes.upperBound <= run.liveness.index,
-      case let (reader, rest) = (PieceReader(engine), next...pack.indexes.upperBound),
+      case let (reader, rest) = (PieceReader(engine, reach: .disk), next...pack.indexes.upperBound),
       let pieces = try? isKnown
         ? reader.read(rest, keeping: run.liveness.all) : reader.read(rest, where: { _ in true })
     {
@@ -94,7 +94,7 @@ extension ReplicaDisk {
     // The newest first: later parts lead to the earlier ones.
     for gap in engine.localPacks.filter(\.isGap).map(\.indexes).reversed()
     where gap.upperBound < min(engine.firstIndex, run.liveness.index + 1) {
-      if let content = content(ofGap: gap, run.liveness) { return content }
+      if let content = gaps.content(ofGap: gap, run.liveness) { return content }
       try empty(gap)
     }
     return nil
@@ -108,10 +108,10 @@ extension ReplicaDisk {
     try checkpointed.withLock { (_) throws(CommitLogError) in
       guard indexes.lowerBound <= liveness.index,
         indexes.lowerBound > min(engine.evictedThrough, engine.firstIndex - 1),
-        indexes.lowerBound >= engine.firstIndex || !lacksRecords(liveness)
+        indexes.lowerBound >= engine.firstIndex || !missing.lacksRecords(liveness)
       else { return nil }
       if liveness.sorts { try engine.raiseFeatureLevel(to: FeatureLevel.sortedPacks) }
-      return try PieceReader(engine, now: liveness.now).read(
+      return try PieceReader(engine, reach: .disk, now: liveness.now).read(
         indexes.lowerBound...min(indexes.upperBound, liveness.index), keeping: liveness.all,
         maxBytes: maxBytes)
     }

@@ -74,8 +74,6 @@ struct PackingProgress<D: Disk> {
   var censuses: [UInt64: Census] = [:]
   /// Whether the disk was nearly full, and files that are half dead may be left.
   var isSweeping = false
-  /// The id of the log that has last kept a gap open.
-  var lackingLog: UInt64?
   /// Entries for which a conversion or a merge has given a larger pack.
   var futile: Set<ClosedRange<UInt64>> = []
   /// The last entry of the pack that `tidy` has last looked at.
@@ -94,10 +92,6 @@ struct PackingProgress<D: Disk> {
 extension ReplicaDisk {
   /// - Parameter rest: called often during work that can wait. It may sleep.
   package func pack(_ run: PackingRun, rest: @escaping () -> Void = {}) -> PackingResult {
-    RemoteReads.refusing { packLocally(run, rest: rest) }.value
-  }
-
-  private func packLocally(_ run: PackingRun, rest: @escaping () -> Void) -> PackingResult {
     let isUrgent: Bool =
       run.pressure > .none || packing.isSweeping || run.goal >= engine.firstIndex
       || run.fetched != nil
@@ -172,10 +166,11 @@ extension ReplicaDisk {
       "what is live in the entries \(indexes) is not known as of entry \(liveness.asOfIndex)")
     // An earlier step of this run may have used the reserve.
     refillReserve()
-    let reader = PieceReader(engine, now: liveness.now, prefersPacks: true, sharesCache: false)
+    let reader = PieceReader(
+      engine, reach: .disk, now: liveness.now, prefersPacks: true, sharesCache: false)
     var (logs, least): (LiveLogs, UInt64) = (liveness.all, .max)
     // Retention may have removed whole segments by the later state, and the first pack covers their entries.
-    let earlier: LiveLogs? = run.applied.flatMap { lacksRecords($0) ? nil : $0.all }
+    let earlier: LiveLogs? = run.applied.flatMap { missing.lacksRecords($0) ? nil : $0.all }
     let hasRemovals: Bool = liveness.logs.vectorBytes > 0
     if mutant == .stateAheadCountsAsApplied { logs.asOfIndex = liveness.index }
     if mutant == .cutCountsAsCurrent, hasRemovals { logs.asOfIndex = 0 }

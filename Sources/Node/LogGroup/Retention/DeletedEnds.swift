@@ -2,14 +2,20 @@ import ClusterProtocol
 package import CommitLog
 package import LogState
 
-extension LogEngine {
+extension LogReader {
   /// The `GroupPosition` after the record before `start`; 0 if it cannot be read. The entry that deletes records states it:
-  /// once they have left the disk, nothing else shows whether a group had passed them. May wait for the disk and the bucket.
+  /// once they have left the disk, nothing else shows whether a group had passed them. Throws only `needsStore`.
   /// - Parameter log: its committed state; nil for the default log, whose record must be committed.
-  package func deletedEnd(before start: UInt64, of log: NamedLog?) -> UInt64 {
+  package func deletedEnd(before start: UInt64, of log: NamedLog?) throws(CommitLogError) -> UInt64
+  {
     let start: UInt64 = log?.start(deletingBefore: start) ?? start
     guard start > log?.offsets.lowerBound ?? 0 else { return 0 }
-    return (try? position(afterRecordBefore: start, of: log)) ?? 0
+    do throws(CommitLogError) {
+      return try position(afterRecordBefore: start, of: log) ?? 0
+    } catch {
+      guard error != .needsStore else { throw error }
+      return 0
+    }
   }
 
   /// Nil if the run with that record has left this server.
@@ -18,15 +24,12 @@ extension LogEngine {
   {
     guard start > 0 else { return nil }
     if let known = log?.position(afterLastRecordBefore: start) { return known }
-    let reader: LogReader<D> = LogReader(self)
-    guard let place = try reader.place(before: start, of: log?.parts ?? .default) else {
+    guard let place = try place(before: start, of: log?.parts ?? .default) else {
       return nil
     }
-    return try reader.position(in: place.entry, afterRecordBefore: start, of: log?.id ?? 0)
+    return try position(in: place.entry, afterRecordBefore: start, of: log?.id ?? 0)
   }
-}
 
-extension LogReader {
   fileprivate func position(in entry: UInt64, afterRecordBefore start: UInt64, of log: UInt64)
     throws(CommitLogError) -> UInt64?
   {
@@ -38,7 +41,7 @@ extension LogReader {
 
 extension OrderReader {
   /// The `GroupPosition` after an existing log's last deleted record, for a `DeletionTable` that lacks it. Nil if `entry`
-  /// does not have that record's run, or if its object is lost. May wait for the bucket.
+  /// does not have that record's run, or if its object is lost.
   package func deletedEnd(of id: UInt64, in entry: UInt64, _ logs: Logs) throws(CommitLogError)
     -> UInt64?
   {
@@ -52,14 +55,14 @@ extension OrderReader {
   }
 }
 
-extension ReplicaDisk {
-  /// `LogEngine.deletedEnd` for retention, which can wait until the bucket answers; 0 unless a group of several logs reads the log.
-  func deletedEnd(before start: UInt64, of log: NamedLog?, _ run: RetentionRun)
+extension StartSearch {
+  /// `LogReader.deletedEnd` for retention, which can wait until the bucket answers; 0 unless a group of several logs reads the log.
+  func deletedEnd(before start: UInt64, of log: NamedLog?)
     throws(CommitLogError) -> UInt64
   {
     guard run.basis.groups.firstEntry(of: LogLabel(log).name) != .max else { return 0 }
     do throws(CommitLogError) {
-      return try engine.position(
+      return try reader.position(
         afterRecordBefore: log?.start(deletingBefore: start) ?? start, of: log) ?? 0
     } catch {
       guard case .remote(_, false, _) = error else { return 0 }
@@ -69,12 +72,12 @@ extension ReplicaDisk {
 
   /// The same for a log's present start; 0 unless the truncation has lacked it, and a group may still need it.
   /// - Parameter entry: has the last deleted record, or is a later one.
-  func lateDeletedEnd(of log: NamedLog?, inOrBefore entry: UInt64, _ run: RetentionRun)
+  func lateDeletedEnd(of log: NamedLog?, inOrBefore entry: UInt64)
     throws(CommitLogError) -> UInt64
   {
     guard let truncation = run.deletions?.trimWithoutEnd(of: log?.id ?? 0),
       run.basis.groups.firstEntry(of: LogLabel(log).name) <= min(entry, truncation)
     else { return 0 }
-    return try deletedEnd(before: log?.offsets.lowerBound ?? run.start.offset, of: log, run)
+    return try deletedEnd(before: log?.offsets.lowerBound ?? run.start.offset, of: log)
   }
 }

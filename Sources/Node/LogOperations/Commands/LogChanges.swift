@@ -181,20 +181,20 @@ extension LogServiceCore {
     return await bucketThreads.runIfNeeded(
       for: rights.subject, until: .now + BucketThreads.patience
     ) {
-      self.describe(handle)
+      self.describe(handle, $0)
     }
   }
 
   /// Adds where the records that a truncation deletes end. If that takes the bucket, retention adds it later.
   private func locating(_ request: LogRequest, for subject: String) async -> LogRequest {
     var request: LogRequest = request
-    let (logs, engine): (CommittedLogs, LogEngine<LinuxDisk>) = (runner.logs, runner.log.engine)
+    let logs: CommittedLogs = runner.logs
     guard let first = logs.named[request.name] else { return request }
     let canAddLater: Bool = logs.featureLevel >= FeatureLevel.lateDeletedEnds
     let deadline: ContinuousClock.Instant = .now + (canAddLater ? .zero : BucketThreads.patience)
     if case .truncate(let offset) = request.action, !logs.groups.isEmpty {
-      let end: UInt64 = await bucketThreads.runIfNeeded(for: subject, until: deadline) {
-        engine.deletedEnd(before: offset, of: first)
+      let end: UInt64 = await bucketThreads.runIfNeeded(for: subject, until: deadline) { attempt in
+        attempt.detail { try attempt.readers.logReader.deletedEnd(before: offset, of: first) } ?? 0
       }
       request.deletedEnd = (first.id, end)
     }

@@ -52,7 +52,7 @@ struct GroupLag {
       guard next < range.upperBound, sample.count < wanted, bytes < maxBytes else { break }
       let limit = wanted - sample.count
       let (found, after) = try lookup.records(from: next, limit: limit)
-      next = found.count < limit ? skip(after) : found[limit - 1].position + 1
+      next = found.count < limit ? try skip(after) : found[limit - 1].position + 1
       sample += found.prefix(limit).filter { $0.position < range.upperBound }
       bytes += found.reduce(0) { $0 + $1.letter(to: "").bytes }
     }

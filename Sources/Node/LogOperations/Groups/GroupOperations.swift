@@ -255,7 +255,8 @@ package struct GroupOperations: Sendable {
       return (backlog: (lag.records, lag.oldest), lost: try lookup.lost(of: group))
     }
     info.endPosition =
-      SourceLookup(source: group.source, runner: core.runner, state: core.runner.logs).end
+      SourceLookup(source: group.source, runner: core.runner, state: core.runner.logs, reach: .disk)
+      .end
     // Records that this server cannot read must not make the group look done.
     (info.lag, info.oldestWaitingUnixNano) =
       found?.backlog ?? (isOneLog ? max(lowest, info.endPosition) - lowest : 1, 0)

@@ -62,9 +62,9 @@ struct QueueLookup {
     }
     // Compaction spares letters, but after a recovery they can have gaps.
     var (cursor, letters): (LogCursor, [Record]) = (LogCursor(nextOffset: first), [])
-    _ = try LogReader(log: lookup.runner.log).read(
+    _ = try lookup.reader().read(
       &cursor, of: log.parts, limit: min(log.offsets.upperBound, run.offsets.upperBound),
-      maxRecords: limit, maxBytes: 1 << 20, mayBlock: true
+      maxRecords: limit, maxBytes: 1 << 20
     ) { letters = $0.decoded }
     guard cursor.nextOffset > first else { return nil }
     defer { pass(cursor.nextOffset - first) }

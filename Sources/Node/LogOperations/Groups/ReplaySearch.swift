@@ -65,11 +65,11 @@ struct ReplaySearch {
       log.offsets.contains(offset), !log.removed.contains(offset)
     else { return false }
     guard lookup.source.log == nil else { return offset >= position }
-    guard let first = try log.first(fromEntry: GroupPosition.index(position)),
+    guard let first = try log.first(fromEntry: GroupPosition.index(position), reach: lookup.reach),
       offset >= first.offset
     else { return false }
     // The letter may be from a deleted log of the same name.
-    let records: [Record] = try LogReader(log: lookup.runner.log).records(
+    let records: [Record] = try lookup.reader().records(
       of: log.parts, from: offset, limit: log.offsets.upperBound, maxRecords: 1)
     return records.first?.timestamp == letter.record.timestamp
       && records.first?.value == letter.record.value

@@ -27,7 +27,7 @@ extension SourceLookup {
   private func hasDeletedRecords(_ id: UInt64, from position: UInt64) throws(CommitLogError) -> Bool
   {
     if let exact = state.deletions.deletedEnd(of: id) { return exact > position }
-    let reader = OrderReader<LinuxDisk>(runner.log.engine)
+    let reader = OrderReader<LinuxDisk>(runner.log.engine, reach: reach)
     let index: UInt64 = min(state.index, try reader.lastDeletedIndex(of: id, .init(state)))
     let least: UInt64 = GroupPosition.of(index: index, record: 1)
     guard least <= position, index == GroupPosition.index(position) else { return least > position }

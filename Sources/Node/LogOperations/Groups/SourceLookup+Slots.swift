@@ -25,7 +25,7 @@ extension SourceLookup {
       guard !own.isEmpty else { continue }
       var position: UInt64 = isQueue ? 0 : try start()
       var left: Int = limit
-      let skip: (UInt64) -> UInt64 = skipping()
+      let skip: (UInt64) throws(CommitLogError) -> UInt64 = skipping()
       for range in own.values.sorted(by: { $0.lowerBound < $1.lowerBound }) {
         position = max(position, range.lowerBound)
         while position < range.upperBound, left > 0,
@@ -36,7 +36,7 @@ extension SourceLookup {
           }) {
             return hit
           }
-          if !isQueue { position = skip(position) }
+          if !isQueue { position = try skip(position) }
           left -= max(1, found.reduce(0) { $0 + 1 + $1.record.value.count / 1_024 })
         }
       }

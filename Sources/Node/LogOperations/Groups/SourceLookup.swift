@@ -5,7 +5,7 @@ import GroupAccess
 import LogGroup
 import LogState
 
-/// Finds single records and positions in a group's source, as of one committed entry. May wait for the disk.
+/// Finds single records and positions in a group's source, as of one committed entry.
 struct SourceLookup {
   struct Found: Sendable {
     let log: String
@@ -22,9 +22,12 @@ struct SourceLookup {
   let source: GroupSource
   let runner: any GroupAccess
   let state: CommittedLogs
+  let reach: Reach
   var searches: SharedSearches?
 
   private var engine: LogEngine<LinuxDisk> { runner.log.engine }
+
+  func reader() -> LogReader<LinuxDisk> { LogReader(engine, reach: reach) }
 
   private func log(id: UInt64) -> LogHandle? { LogHandle(id: id, asOf: state, in: runner) }
 
@@ -51,10 +54,12 @@ struct SourceLookup {
   /// The position of the first record at or after a time. For several logs, the time of the append counts.
   func position(at time: UInt64) throws(CommitLogError) -> UInt64 {
     guard let log = onlyLog else {
-      let found = try engine.index(atLogTime: time).map { GroupPosition.of(index: $0) }
+      let found = try engine.index(atLogTime: time, reach: reach).map {
+        GroupPosition.of(index: $0)
+      }
       return max(try start(), min(end, found ?? .max))
     }
-    return try log.offset(at: time).offset
+    return try log.offset(at: time, reach: reach).offset
   }
 
   /// Nil if no record of the source is there, or if it is deleted or open.
@@ -71,19 +76,19 @@ struct SourceLookup {
     while position < limit, scanned < Self.maxScanned {
       let (found, next) = try records(from: position, limit: .max)
       if let own = found.first(where: { $0.slot == slot }) { return own }
-      (position, scanned) = (skip(next), scanned + max(1, found.count))
+      (position, scanned) = (try skip(next), scanned + max(1, found.count))
     }
     return nil
   }
 
   /// Returns a function that moves ascending positions past entries without records, if the source is a list of topics.
-  func skipping() -> (_ position: UInt64) -> UInt64 {
+  func skipping() -> (_ position: UInt64) throws(CommitLogError) -> UInt64 {
     guard source.log == nil, let list = TopicList(names: source.names, prefixes: source.prefixes)
     else { return { $0 } }
-    let reader = LogReader(engine)
+    let reader = reader()
     var upcoming: [SearchedLog] = list.logs(in: state.named)
-    return { [last = state.index] position in
-      let entry = reader.firstEntry(among: &upcoming, from: GroupPosition.index(position))
+    return { [last = state.index] (position) throws(CommitLogError) in
+      let entry = try reader.firstEntry(among: &upcoming, from: GroupPosition.index(position))
       return max(position, GroupPosition.of(index: min(entry, last + 1)))
     }
   }
@@ -113,7 +118,7 @@ struct SourceLookup {
   func waitingSince(_ found: Found) throws(CommitLogError) -> UInt64 {
     let (offset, stamp): (UInt64, UInt64) = (found.record.offset, found.record.timestamp)
     guard let log = state.named[found.log] else { return stamp }
-    let part = try LogReader(engine).first(of: log.parts, from: offset) { part, _ in
+    let part = try reader().first(of: log.parts, from: offset) { part, _ in
       part.endOffset > offset
     }
     return min(stamp, part?.header.logTime ?? log.lastTime)
@@ -141,7 +146,7 @@ struct SourceLookup {
     }
     // The table of named logs lacks this one.
     if source.contains(LogLabel.default.name), let log = log(id: LogLabel.default.id),
-      let found = try log.first(fromEntry: index)
+      let found = try log.first(fromEntry: index, reach: reach)
     {
       (count, first) = (count + (log.offsets.upperBound - found.offset), min(first, found.entry))
     }
@@ -158,7 +163,7 @@ struct SourceLookup {
     if let known = searches?.outcome(of: key) { return known }
     var isFinal = true
     for divided in logs {
-      let found = try log(id: divided.id)?.first(fromEntry: index)
+      let found = try log(id: divided.id)?.first(fromEntry: index, reach: reach)
       outcome.recordsBefore += divided.removed.keptCount(
         in: divided.offsets.clamped(to: 0..<(found?.offset ?? UInt64.max)))
       if let found {
@@ -195,8 +200,8 @@ struct SourceLookup {
     }
     guard let log = onlyLog, log.offsets.contains(position) else { return ([], end) }
     var cursor = LogCursor(nextOffset: position)
-    _ = try LogReader(log: runner.log).read(
-      &cursor, of: log.parts, limit: end, maxRecords: limit, maxBytes: 1 << 20, mayBlock: true
+    _ = try reader().read(
+      &cursor, of: log.parts, limit: end, maxRecords: limit, maxBytes: 1 << 20
     ) { add(log, $0, $0.firstOffset) }
     return (found, cursor.nextOffset)
   }
@@ -206,7 +211,7 @@ struct SourceLookup {
     from position: UInt64, _ body: (LogHandle, RecordRun, _ start: UInt64) -> Void
   ) throws(CommitLogError) {
     let index = GroupPosition.index(position)
-    let reader = LogReader(engine)
+    let reader = reader()
     try reader.forEachRun(in: index) { id, _ in
       state.named.name(of: id).map(source.contains) ?? false
     } _: { (run) throws(CommitLogError) in
@@ -231,17 +236,18 @@ extension LogServiceCore {
     _ work: @escaping @Sendable (SourceLookup) throws(CommitLogError) -> Value
   ) async throws(OperationError) -> Value {
     let result = await coldReads.run(for: subject, until: deadline) {
-      [runner, sharedSearches] () -> Result<Value, CommitLogError> in
-      func attempt() -> Result<Value, CommitLogError> {
+      [runner, sharedSearches] attempt -> Result<Value, CommitLogError> in
+      func search() -> Result<Value, CommitLogError> {
         Result { () throws(CommitLogError) in
           try work(
             SourceLookup(
-              source: source, runner: runner, state: runner.logs, searches: sharedSearches))
+              source: source, runner: runner, state: runner.logs, reach: attempt.reach,
+              searches: sharedSearches))
         }
       }
-      let result = attempt()
+      let result = search()
       // Retention was faster. The newer state knows that.
-      if case .failure(.offsetTruncated) = result { return attempt() }
+      if case .failure(.offsetTruncated) = result { return search() }
       return result
     }
     return try result.mapError { failure(of: $0) }.get()

@@ -73,7 +73,7 @@ package final class KeyLookup: TailWaiter, OpenCall {
     guard let search else { return }
     proceed(
       after: Step { () throws(OperationError) -> GetLatestResponse? in
-        try search.step(loop.logReader, mayBlock: false)
+        try search.step(loop.logReader, reach: .memory)
       })
   }
 
@@ -93,7 +93,7 @@ package final class KeyLookup: TailWaiter, OpenCall {
     guard !loop.isDraining else { return drain() }
     job = loop.core.scans.run(for: subject, on: loop.eventLoop) { attempt in
       Step { () throws(OperationError) -> GetLatestResponse? in
-        try search.step(attempt.readers.logReader, mayBlock: true)
+        try search.step(attempt.readers.logReader, reach: attempt.reach)
       }
     } then: {
       self.proceed(after: $0)

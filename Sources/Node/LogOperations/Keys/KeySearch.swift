@@ -51,7 +51,7 @@ final class KeySearch: @unchecked Sendable {
   deinit { release() }
 
   /// Returns nil if the search needs another step, which may block.
-  func step(_ reader: LogReader<LinuxDisk>, mayBlock: Bool) throws(OperationError)
+  func step(_ reader: LogReader<LinuxDisk>, reach: Reach) throws(OperationError)
     -> GetLatestResponse?
   {
     (pause, wait) = (nil, nil)
@@ -60,19 +60,19 @@ final class KeySearch: @unchecked Sendable {
     map = held
     func attempt(_ index: LookupIndex) -> Result<Progress, OperationError> {
       Result { () throws(OperationError) -> Progress in
-        try search(index, reader, mayBlock: mayBlock)
+        try search(index, reader, reach: min(reach, .disk))
       }
     }
     let result: Result<Progress, OperationError>?
-    if mayBlock {
-      result = RemoteReads.refusing { held.index.withLock { attempt($0) } }.value
+    if reach != .memory {
+      result = held.index.withLock { attempt($0) }
     } else {
       result = held.index.withLockIfAvailable { attempt($0) }
     }
     switch try result?.get() {
-    case .found(let matches)?: return try answer(matches, reader, mayBlock: mayBlock)
+    case .found(let matches)?: return try answer(matches, reader, reach: reach)
     case .full?: try awaitMemory(for: held)
-    case .needsStep?, nil: if mayBlock { try loadEvicted(reader) }
+    case .needsStep?, nil: if reach != .memory { try loadEvicted(reader) }
     }
     return nil
   }
@@ -101,7 +101,7 @@ final class KeySearch: @unchecked Sendable {
   }
 
   /// Updates the partitions that have changed before the search began, and then finds the key.
-  private func search(_ index: LookupIndex, _ reader: LogReader<LinuxDisk>, mayBlock: Bool)
+  private func search(_ index: LookupIndex, _ reader: LogReader<LinuxDisk>, reach: Reach)
     throws(OperationError) -> Progress
   {
     let own: UInt64 = ticket ?? begin(index)
@@ -109,7 +109,7 @@ final class KeySearch: @unchecked Sendable {
     let table: LogTable = core.runner.logs.named
     func state(_ partition: Int) -> IndexedLog? { self.state(of: index.logs[partition], in: table) }
     var updates: Int = 0
-    for _ in 0...(mayBlock ? Self.maxPartitions.offLoop : Self.maxPartitions.onLoop) {
+    for _ in 0...(reach != .memory ? Self.maxPartitions.offLoop : Self.maxPartitions.onLoop) {
       guard let partition = index.next(for: own) else {
         if let matches = index.matches(of: key, after: awaited, state) { return .found(matches) }
         continue
@@ -122,8 +122,8 @@ final class KeySearch: @unchecked Sendable {
       do throws(CommitLogError) {
         progress = try index.update(
           partition, to: log, state, from: reader,
-          maxRecords: mayBlock ? Self.maxRecords.offLoop : Self.maxRecords.onLoop,
-          mayBlock: mayBlock)
+          maxRecords: reach != .memory ? Self.maxRecords.offLoop : Self.maxRecords.onLoop,
+          reach: reach)
       } catch {
         if error == .needsStore { evicted = (log, index.cursor(of: partition, log)) }
         guard error == .needsStore || isOutdated(log) else { throw core.failure(of: error) }
@@ -142,10 +142,10 @@ final class KeySearch: @unchecked Sendable {
     return index.begin(in: logs, changed: changed)
   }
 
-  private func answer(_ matches: KeyMatches, _ reader: LogReader<LinuxDisk>, mayBlock: Bool)
+  private func answer(_ matches: KeyMatches, _ reader: LogReader<LinuxDisk>, reach: Reach)
     throws(OperationError) -> GetLatestResponse?
   {
-    guard mayBlock || !matches.needsDisk else { return nil }
+    guard reach != .memory || !matches.needsDisk else { return nil }
     var (latest, lossy): (KeyMatches.Match?, Int?) = (nil, nil)
     var response: GetLatestResponse = GetLatestResponse()
     var failure: CommitLogError?
@@ -153,7 +153,7 @@ final class KeySearch: @unchecked Sendable {
       latest = try matches.latest(reader)
       if let latest, !latest.isOpen {
         lossy = try matches.partition(withLossAfter: latest, reader)
-        guard try read(latest, into: &response, reader, mayBlock: mayBlock) else { return nil }
+        guard try read(latest, into: &response, reader, reach: reach) else { return nil }
       }
     } catch {
       failure = error
@@ -180,12 +180,12 @@ final class KeySearch: @unchecked Sendable {
   /// Returns false if it would block.
   private func read(
     _ match: KeyMatches.Match, into response: inout GetLatestResponse,
-    _ reader: LogReader<LinuxDisk>, mayBlock: Bool
+    _ reader: LogReader<LinuxDisk>, reach: Reach
   ) throws(CommitLogError) -> Bool {
     var cursor = LogCursor(nextOffset: match.offset)
     let outcome: ReadOutcome = try reader.read(
       &cursor, of: match.log.parts, limit: match.offset + 1, maxRecords: 1, maxBytes: 1,
-      mayBlock: mayBlock
+      reach: reach
     ) { (run: RecordRun) throws(CommitLogError) in
       for stored in StoredRecords(run) {
         response.record = try? LogAPI.Record(reading: stored.content)

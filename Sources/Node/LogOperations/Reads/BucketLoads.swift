@@ -41,7 +41,9 @@ final class BucketLoads {
   }
 
   /// Replaces any load at the same place. Returns false if the client has too many.
-  func start(at place: Place, _ context: ReadContext, _ work: @escaping @Sendable () -> HeldValues)
+  func start(
+    at place: Place, _ context: ReadContext, _ work: @escaping @Sendable (Reach) -> HeldValues
+  )
     -> Bool
   {
     let (client, eventLoop): (String, any EventLoop) = (context.subject, context.loop.eventLoop)
@@ -54,8 +56,8 @@ final class BucketLoads {
     }
     let new: Load = Load()
     loads[name, default: [:]][place] = new
-    _ = context.loop.core.coldReads.runOnce(for: client, on: eventLoop) { _ in
-      work()
+    _ = context.loop.core.coldReads.runOnce(for: client, on: eventLoop) {
+      work($0.reach)
     } then: { [self] (result: HeldValues) in
       if load(at: place, of: client) === new {
         (new.result, new.ended) = (result, NIODeadline.now())

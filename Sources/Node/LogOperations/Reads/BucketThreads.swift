@@ -52,8 +52,6 @@ package final class BucketThreads: Sendable {
 
   init(_ log: CommitLog) { self.log = log }
 
-  var hasStore: Bool { log.engine.options.store != nil }
-
   /// Ends the threads, and drops the queued reads. Cancel the store's requests first.
   package func stop() {
     let threads: [DiskThread] = state.withLock { state in
@@ -63,28 +61,29 @@ package final class BucketThreads: Sendable {
     for thread in threads { thread.stop() }
   }
 
-  /// Runs `work` on the caller's thread and, if it needs the bucket, again on one of these.
+  /// Runs `work` on the caller's thread and, if it lacks details, again on one of these.
   /// - Parameter deadline: from then on, the first result counts.
   func runIfNeeded<Value: Sendable>(
     for client: String, until deadline: ContinuousClock.Instant,
-    _ work: @escaping @Sendable () -> Value
+    _ work: @escaping @Sendable (ReaderThread.Attempt) -> Value
   ) async -> Value {
-    let first: (value: Value, wasRefused: Bool) = RemoteReads.refusing { work() }
-    guard first.wasRefused else { return first.value }
-    return await run(for: client, until: deadline, work) ?? first.value
+    let attempt = ReaderThread.Attempt(ReaderThread.Job(), ThreadReaders(log, reach: .disk))
+    let first: Value = work(attempt)
+    guard attempt.lacksDetails else { return first }
+    return await run(for: client, until: deadline, work) ?? first
   }
 
   /// Returns nil at the deadline, and when the task is cancelled.
   func run<Value: Sendable>(
     for client: String, until deadline: ContinuousClock.Instant?,
-    _ work: @escaping @Sendable () -> Value
+    _ work: @escaping @Sendable (ReaderThread.Attempt) -> Value
   ) async -> Value? {
     if let deadline, deadline <= ContinuousClock.now { return nil }
     let (results, sender): (AsyncStream<Value>, AsyncStream<Value>.Continuation) = AsyncStream<
       Value
     >.makeStream()
     let job: ReaderThread.Job = ReaderThread.Job()
-    job.put { _ in _ = sender.yield(work()) }
+    job.put { _ = sender.yield(work($0)) }
     enqueue(job, for: client)
     let timer: Task<Void, Never> = Task {
       guard let deadline else { return }
@@ -112,11 +111,8 @@ package final class BucketThreads: Sendable {
   /// Call with the lock, so that the thread cannot have been stopped.
   private func start(_ read: Read, on thread: DiskThread) {
     thread.run { [self] in
-      if ContinuousClock.now - read.queued < Self.maxQueueTime {
-        read.job.run(ThreadReaders(log))
-      } else {
-        _ = RemoteReads.refusing { read.job.run(ThreadReaders(log)) }
-      }
+      let isLate: Bool = ContinuousClock.now - read.queued >= Self.maxQueueTime
+      read.job.run(ThreadReaders(log, reach: isLate ? .disk : .bucket))
       state.withLock { state in
         let others: Int = (state.running[read.client] ?? 1) - 1
         state.running[read.client] = others > 0 ? others : nil

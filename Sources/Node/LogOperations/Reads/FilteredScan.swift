@@ -8,7 +8,7 @@ enum FilteredScan {
   private static let partBytes = 1 << 20
 
   /// Result of reading for one consumer, until the next consumer's turn.
-  struct Part: Sendable {
+  struct Part: ReadResult, Sendable {
     /// Where to continue: after the last record examined, or at the record that ended the scan.
     var cursor: LogCursor
     /// The records that match the filter.
@@ -16,6 +16,8 @@ enum FilteredScan {
     /// Whether the scan has ended, because it has reached the stop time.
     var hasStopped = false
     var failure: CommitLogError?
+
+    var needsBucket: Bool { failure == .needsStore }
   }
 
   /// Reads from `cursor` on until records match the filter, or until about 1 MiB was read.
@@ -29,7 +31,7 @@ enum FilteredScan {
       while bytes < Self.partBytes, part.records.isEmpty, !part.hasStopped, !attempt.job.isCancelled
       {
         var stop: UInt64?
-        let outcome = try attempt.readers.batcher.read(&part.cursor, limits, mayBlock: true) {
+        let outcome = try attempt.readers.batcher.read(&part.cursor, limits) {
           run in
           bytes += run.bytes.count
           stop = filter.apply(run, &part.records)

@@ -1,4 +1,4 @@
-import CommitLog
+package import CommitLog
 import GroupAccess
 package import LogAPI
 
@@ -36,9 +36,9 @@ package struct LogChecksum: Sendable {
   package var isDone: Bool { cursor.nextOffset >= end || bytes >= Self.maxBytes }
 
   /// The checksum after one more step. Waits for the disk.
-  package func advanced() throws(OperationError) -> LogChecksum {
+  package func advanced(reach: Reach) throws(OperationError) -> LogChecksum {
     var sum = self
-    let reader = LogReader(core.runner.log.engine, verifiesAlways: true)
+    let reader = LogReader(core.runner.log.engine, reach: reach, verifiesAlways: true)
     do throws(CommitLogError) {
       if request.skipEvicted, bytes == 0, case let local = try firstLocalOffset(),
         local > cursor.nextOffset
@@ -50,8 +50,7 @@ package struct LogChecksum: Sendable {
         let room: Int =
           log.removed.isEmpty ? Self.stepBytes : min(Self.stepBytes, Self.maxBytes - sum.bytes)
         let outcome = try reader.read(
-          &sum.cursor, of: log.parts, limit: end, maxRecords: .max, maxBytes: room,
-          mayBlock: true
+          &sum.cursor, of: log.parts, limit: end, maxRecords: .max, maxBytes: room
         ) { run throws(CommitLogError) in
           sum.response.crc32c = CRC32C.checksum(run.bytes, continuing: sum.response.crc32c)
           sum.response.records += UInt64(run.count)
@@ -72,16 +71,13 @@ package struct LogChecksum: Sendable {
   private func firstLocalOffset() throws(CommitLogError) -> UInt64 {
     let evicted: UInt64 = core.runner.log.engine.evictedThrough
     guard evicted > 0 else { return cursor.nextOffset }
-    let reader: LogReader<LinuxDisk> = LogReader(log: core.runner.log)
+    let reader: LogReader<LinuxDisk> = LogReader(log: core.runner.log, reach: .disk)
     var (low, high, probe): (UInt64, UInt64, UInt64) = (cursor.nextOffset, end, cursor.nextOffset)
     while low < high {
       let kept: UInt64 = log.removed.firstKept(from: probe)
       var entry: UInt64 = 0
       do throws(CommitLogError) {
-        entry = try RemoteReads.refusing { () throws(CommitLogError) -> UInt64 in
-          guard kept < end else { return UInt64.max }
-          return try reader.place(before: kept + 1, of: log.parts)?.entry ?? UInt64.max
-        }.value
+        entry = kept < end ? try reader.place(before: kept + 1, of: log.parts)?.entry ?? .max : .max
       } catch {
         guard error.isRemote else { throw error }
       }

@@ -227,8 +227,8 @@ package final class LogSource: ReadSource {
   }
 
   private func findOffset(at time: UInt64) -> ReadStep {
-    context.step(on: core.coldReads) { [log] _ in
-      Result { () throws(CommitLogError) in try log.offset(at: time).offset }
+    context.step(on: core.coldReads) { [log] attempt in
+      Result { () throws(CommitLogError) in try log.offset(at: time, reach: attempt.reach).offset }
     } then: { [self] result throws(OperationError) in
       seek(to: try result.mapError(core.failure).get())
       return .more
@@ -318,8 +318,8 @@ package final class LogSource: ReadSource {
     let outcome: ReadOutcome
     do throws(CommitLogError) {
       outcome = try ReaderThread.readOnLoop(after: coldReads) {
-        (mayBlock: Bool) throws(CommitLogError) -> ReadOutcome in
-        try context.loop.reader.read(&cursor, limits, mayBlock: mayBlock) { run in
+        (reach: Reach) throws(CommitLogError) -> ReadOutcome in
+        try context.loop.reader.read(&cursor, limits, reach: reach) { run in
           let isLast: Bool = limits.log.removed.firstKept(from: run.endOffset) >= limits.offset
           reported = isLast ? limits.offset : run.endOffset
           deliver(Batch(records: .stored(run), position: position, next: reported))

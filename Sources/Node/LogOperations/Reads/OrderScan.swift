@@ -60,7 +60,7 @@ struct OrderScan: Sendable {
       position.reportedAsOf = index
       position.rights = permitted.fingerprint
       if case .time(let time) = request.start {
-        let found = try core.runner.log.engine.index(atLogTime: time)
+        let found = try core.runner.log.engine.index(atLogTime: time, reach: reader.reader.reach)
         position.index = max(position.index, min(found ?? .max, index + 1))
       }
       let ids = selection.topic.map(logs.named.ids) ?? []

@@ -205,15 +205,13 @@ package final class OrderSource: ReadSource {
       return .atEnd
     }
     return context.step(on: core.scans) {
-      [scan, position, last, rights = context.rights()] attempt -> (OrderScan.Step, PermittedLogs)
-      in
+      [scan, position, last, rights = context.rights()] attempt -> Scanned in
       let (reader, current) = (attempt.readers.orderReader, former.updated(to: rights))
       let step: OrderScan.Step = scan.step(
         from: position, through: last, reader, current, former: former)
-      if !step.batches.isEmpty { attempt.worth = .complete }
-      return (step, current)
+      return Scanned(step: step, permitted: current)
     } then: { [self] result throws(OperationError) in
-      (scanned, permitted) = (result.0, result.1)
+      (scanned, permitted) = (result.step, result.permitted)
       return .more
     }
   }
@@ -232,4 +230,12 @@ package final class OrderSource: ReadSource {
     subscription?.stopWaiting()
     context.loop.logWaiters.stopWaiting(waiter, for: transactionWait?.log.id ?? LogWaiters.anyLog)
   }
+}
+
+/// A step, and the logs that were permitted in it.
+private struct Scanned: ReadResult {
+  let step: OrderScan.Step
+  let permitted: PermittedLogs
+
+  var needsBucket: Bool { step.failure?.needsBucket == true }
 }

@@ -237,10 +237,10 @@ package final class PartitionSource: ReadSource {
     let outcome: ReadOutcome
     do throws(CommitLogError) {
       outcome = try ReaderThread.readOnLoop(after: coldReads) {
-        (mayBlock: Bool) throws(CommitLogError) -> ReadOutcome in
+        (reach: Reach) throws(CommitLogError) -> ReadOutcome in
         try context.loop.logReader.read(
           &cursor, of: log.parts, limit: end, maxBytes: stepBytes, taking: filter,
-          mayBlock: mayBlock
+          reach: reach
         ) { run in
           let bytes: Int = sizeInResponse(run, place)
           if bytes > room, case .records(let records) = run, records.count > 1 {
@@ -315,7 +315,7 @@ package final class PartitionSource: ReadSource {
 
   /// The step after a read that would have blocked; nil if the records come from the bucket, and the pass goes on without them.
   private func prepare(
-    _ place: Int, of log: LogHandle, _ work: @escaping @Sendable () -> HeldValues
+    _ place: Int, of log: LogHandle, _ work: @escaping @Sendable (Reach) -> HeldValues
   )
     throws(OperationError) -> ReadStep?
   {
@@ -351,11 +351,13 @@ package final class PartitionSource: ReadSource {
   ) -> ReadStep {
     isTracing = true
     return context.step(on: context.loop.core.scans) { attempt in
-      attempt.worth = .complete
+      attempt.isFinal = true
       var cursor: LogCursor = start
-      _ = try? attempt.readers.batcher.read(
-        &cursor, .init(log: log.parts, offset: end, records: .max, bytes: .max), mayBlock: true
-      ) { delivery.sent($0) }
+      return Result { () throws(CommitLogError) -> ReadOutcome in
+        try attempt.readers.batcher.read(
+          &cursor, .init(log: log.parts, offset: end, records: .max, bytes: .max)
+        ) { delivery.sent($0) }
+      }
     } then: { _ throws(OperationError) in
       self.isTracing = false
       return .more

@@ -22,7 +22,7 @@ package struct ReadContext {
   }
 
   /// The step that runs `work` on `thread`, and then `rest` on the event loop.
-  func step<Value>(
+  func step<Value: ReadResult>(
     on thread: ReaderThread, _ work: @escaping @Sendable (ReaderThread.Attempt) -> Value,
     then rest: @escaping (Value) throws(OperationError) -> ReadStep
   ) -> ReadStep {
@@ -37,24 +37,23 @@ package struct ReadContext {
   func loading(
     _ cursor: LogCursor, of log: LogHandle, limit: UInt64, maxBytes: Int,
     taking filter: BatchFilter? = nil
-  ) -> @Sendable () -> HeldValues {
-    return { [storage = loop.core.runner.log] in
-      LogReader(log: storage).prepare(
+  ) -> @Sendable (Reach) -> HeldValues {
+    return { [storage = loop.core.runner.log] reach in
+      LogReader(log: storage, reach: reach).prepare(
         cursor, of: log.parts, limit: limit, maxBytes: maxBytes, taking: filter)
     }
   }
 
   /// The step after a read that would have blocked. Decoded records stay in the cache while the session resumes.
   /// - Parameter ifEvicted: is called instead of waiting for the bucket.
-  func prepare(_ load: @escaping @Sendable () -> HeldValues, ifEvicted: (() -> Void)? = nil)
+  func prepare(_ load: @escaping @Sendable (Reach) -> HeldValues, ifEvicted: (() -> Void)? = nil)
     -> ReadStep
   {
     let waits: Bool = ifEvicted == nil
     return .later { resume in
       loop.core.coldReads.run(for: subject, on: loop.eventLoop) { attempt -> HeldValues in
-        let held: HeldValues = load()
-        if !waits || held.failure == nil { attempt.worth = .complete }
-        return held
+        attempt.isFinal = !waits
+        return load(attempt.reach)
       } then: { (decoded: HeldValues) in
         withExtendedLifetime(decoded) {
           resume { () throws(OperationError) -> ReadStep in

@@ -1,4 +1,4 @@
-import CommitLog
+package import CommitLog
 import LogGroup
 package import NIOCore
 import Serving
@@ -36,27 +36,25 @@ package final class ReaderThread: Sendable {
 
   /// One run of a job's work.
   package final class Attempt {
-    enum Worth {
-      case nothing
-      /// The result lacks only details. It counts if the bucket takes longer than `BucketThreads.patience`.
-      case fallback
-      /// The work is not repeated.
-      case complete
-    }
-
     let job: Job
     let readers: ThreadReaders
-    /// What the result is worth if the work was refused the bucket.
-    var worth: Worth = .nothing
+    /// If set, the work is not repeated, even if it needs the bucket.
+    package var isFinal: Bool = false
+    /// Such a result counts if the bucket takes longer than `BucketThreads.patience`.
+    private(set) var lacksDetails: Bool = false
 
     init(_ job: Job, _ readers: ThreadReaders) { (self.job, self.readers) = (job, readers) }
 
-    /// For work that fails unless it can do without the bucket.
-    func fallbackIfSuccessful<Value>(_ result: Result<Value, OperationError>) -> Result<
-      Value, OperationError
-    > {
-      if case .success = result { worth = .fallback }
-      return result
+    package var reach: Reach { readers.reach }
+
+    /// Searches for something that the result can do without; nil if it is absent or unknown.
+    func detail<Value>(_ search: () throws -> Value?) -> Value? {
+      do {
+        return try search()
+      } catch {
+        if error as? CommitLogError == .needsStore { lacksDetails = true }
+        return nil
+      }
     }
   }
 
@@ -69,12 +67,12 @@ package final class ReaderThread: Sendable {
   init(_ thread: DiskThread, reading log: CommitLog, _ bucket: BucketThreads) {
     self.thread = thread
     self.bucket = bucket
-    readers = ThreadReaders(log)
+    readers = ThreadReaders(log, reach: .disk)
   }
 
   /// Runs `work`, then passes its result to `done` on `eventLoop`.
   /// - Parameter client: the client's name in the access rules.
-  package func run<Value>(
+  package func run<Value: ReadResult>(
     for client: String, on eventLoop: any EventLoop, _ work: @escaping @Sendable (Attempt) -> Value,
     then done: @escaping (Value) -> Void
   ) -> Job {
@@ -84,12 +82,11 @@ package final class ReaderThread: Sendable {
       pending.take()?(value)
     })
     job.put { [bucket] attempt in
-      let first: (value: Value, wasRefused: Bool) = RemoteReads.refusing { work(attempt) }
-      let value: UncheckedBox<Value> = UncheckedBox(first.value)
-      guard first.wasRefused, attempt.worth != .complete else {
+      let value: UncheckedBox<Value> = UncheckedBox(work(attempt))
+      guard value.value.needsBucket || attempt.lacksDetails, !attempt.isFinal else {
         return eventLoop.execute { finish.value(value.value) }
       }
-      if attempt.worth == .fallback {
+      if !value.value.needsBucket {
         _ = eventLoop.scheduleTask(in: TimeAmount(BucketThreads.patience)) { () -> Void in
           job.cancel()
           finish.value(value.value)
@@ -102,30 +99,30 @@ package final class ReaderThread: Sendable {
     return job
   }
 
-  /// The same for work that cannot be repeated, or is known to need the bucket. If there is one, it runs on `BucketThreads`.
-  package func runOnce<Value>(
+  /// The same for work that is known to need the bucket.
+  func runOnce<Value>(
     for client: String, on eventLoop: any EventLoop, _ work: @escaping @Sendable (Attempt) -> Value,
     then done: @escaping (Value) -> Void
   ) -> Job {
     let job: Job = Job()
     job.put(Self.reporting(work, to: UncheckedBox(done), on: eventLoop))
-    if bucket.hasStore { bucket.enqueue(job, for: client) } else { enqueue(job, for: client) }
+    bucket.enqueue(job, for: client)
     return job
   }
 
   /// Runs `work`, and returns its result.
   /// - Parameter deadline: from then on, the result without the bucket counts.
-  func run<Value: Sendable>(
+  func run<Value: ReadResult & Sendable>(
     for client: String, until deadline: ContinuousClock.Instant? = nil,
-    _ work: @escaping @Sendable () -> Value
+    _ work: @escaping @Sendable (Attempt) -> Value
   ) async -> Value {
-    let first: (value: Value, wasRefused: Bool) = await withCheckedContinuation { caller in
+    let first: Value = await withCheckedContinuation { caller in
       let job: Job = Job()
-      job.put { _ in caller.resume(returning: RemoteReads.refusing { work() }) }
+      job.put { caller.resume(returning: work($0)) }
       enqueue(job, for: client)
     }
-    guard first.wasRefused else { return first.value }
-    return await bucket.run(for: client, until: deadline, work) ?? first.value
+    guard first.needsBucket else { return first }
+    return await bucket.run(for: client, until: deadline, work) ?? first
   }
 
   private static func reporting<Value>(
@@ -152,14 +149,13 @@ extension ReaderThread {
   /// Runs a read on an event loop, for which this thread has loaded the records `warmUps` times.
   @inline(__always)
   static func readOnLoop(
-    after warmUps: Int, _ read: (_ mayBlock: Bool) throws(CommitLogError) -> ReadOutcome
+    after warmUps: Int, _ read: (Reach) throws(CommitLogError) -> ReadOutcome
   )
     throws(CommitLogError) -> ReadOutcome
   {
-    guard warmUps >= maxWarmUps else { return try read(false) }
+    guard warmUps >= maxWarmUps else { return try read(.memory) }
     do throws(CommitLogError) {
-      return try RemoteReads.refusing { () throws(CommitLogError) -> ReadOutcome in try read(true) }
-        .value
+      return try read(.disk)
     } catch {
       guard error == .needsStore else { throw error }
       return .wouldBlock

@@ -34,7 +34,7 @@ package final class RunBatcher {
 
   /// Passes the next run to `body`, and moves the cursor to its end. Without a run, the cursor may have passed removed offsets.
   func read(
-    _ cursor: inout LogCursor, _ limits: Limits, mayBlock: Bool, _ body: (RecordRun) -> Void
+    _ cursor: inout LogCursor, _ limits: Limits, reach: Reach? = nil, _ body: (RecordRun) -> Void
   ) throws(CommitLogError) -> ReadOutcome {
     precondition(!isReading, "a read was started during another one")
     isReading = true
@@ -44,7 +44,7 @@ package final class RunBatcher {
     let outcome = try reader.read(
       &cursor, of: limits.log, limit: limits.offset, maxRecords: limits.records,
       maxBytes: limits.bytes,
-      mayBlock: mayBlock
+      reach: reach
     ) { run throws(CommitLogError) in
       if isEnough(run, limits) { body(run) } else { copy(run) }
     }
@@ -71,7 +71,7 @@ package final class RunBatcher {
       var fits = false
       let outcome = try? reader.read(
         &cursor, of: limits.log, limit: limits.offset, maxRecords: limits.records - records,
-        maxBytes: limits.bytes - used, mayBlock: false
+        maxBytes: limits.bytes - used, reach: .memory
       ) { run throws(CommitLogError) in
         fits = run.bytes.count <= limits.bytes - used
         if fits { copy(run) }

@@ -152,7 +152,7 @@ extension Simulation {
     throws
   {
     let (reader, end): (LogReader<SimulatedDisk>, UInt64) = (
-      LogReader(node.engine), oracle.state(at: index).nextOffset
+      LogReader(node.engine, reach: .bucket), oracle.state(at: index).nextOffset
     )
     checkRecords("a restored server", node.engine, end: end)
     for offset in end..<node.committedEnd {
@@ -166,7 +166,7 @@ extension Simulation {
       while case let offset = cursor.nextOffset, offset < log.offsets.upperBound {
         var records: [Record] = []
         _ = try reader.read(
-          &cursor, of: log.parts, limit: .max, maxRecords: .max, maxBytes: .max, mayBlock: true
+          &cursor, of: log.parts, limit: .max, maxRecords: .max, maxBytes: .max
         ) {
           records = $0.decoded
         }

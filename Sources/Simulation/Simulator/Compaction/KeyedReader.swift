@@ -22,7 +22,9 @@ final class KeyedReader {
     _ engine: LogEngine<SimulatedDisk>, _ table: LogTable, known: ClosedRange<UInt64>,
     mutant: RaftMutant? = nil
   ) {
-    (order, self.table, self.known, self.mutant) = (OrderReader(engine), table, known, mutant)
+    (order, self.table, self.known, self.mutant) = (
+      OrderReader(engine, reach: .bucket), table, known, mutant
+    )
     order.mutant = mutant
   }
 
@@ -49,7 +51,7 @@ final class KeyedReader {
       var cursor: LogCursor = LogCursor(nextOffset: log.offsets.lowerBound)
       while try read(
         &cursor, of: log, model[log], limit: log.offsets.upperBound, maxRecords: .max,
-        mayBlock: true)
+        reach: .bucket)
       {}
     }
   }
@@ -67,7 +69,8 @@ final class KeyedReader {
         log.offsets.upperBound, cursor.nextOffset + 1 + random.below(100 as UInt64))
       let most: Int? = random.oneIn(3) ? nil : 1 + random.below(4)
       _ = try read(
-        &cursor, of: log, model, limit: limit, maxRecords: most, mayBlock: !random.oneIn(3))
+        &cursor, of: log, model, limit: limit, maxRecords: most,
+        reach: random.oneIn(3) ? .memory : .bucket)
     }
   }
 
@@ -75,7 +78,7 @@ final class KeyedReader {
   /// - Parameter maxRecords: nil to take whole batches, as a Fetch does.
   private func read(
     _ cursor: inout LogCursor, of log: NamedLog, _ model: KeyedLog, limit: UInt64, maxRecords: Int?,
-    mayBlock: Bool
+    reach: Reach
   ) throws -> Bool {
     let from: UInt64 = cursor.nextOffset
     guard from < limit else { return false }
@@ -86,12 +89,12 @@ final class KeyedReader {
       if let maxRecords {
         outcome = try reader.read(
           &cursor, of: tree, limit: limit, maxRecords: maxRecords, maxBytes: .max,
-          mayBlock: mayBlock
+          reach: reach
         ) { records = $0.decoded }
       } else {
         let filter: BatchFilter = BatchFilter(start: log.offsets.lowerBound, maxCodec: 0)
         outcome = try reader.read(
-          &cursor, of: tree, limit: limit, maxBytes: 300, taking: filter, mayBlock: mayBlock
+          &cursor, of: tree, limit: limit, maxBytes: 300, taking: filter, reach: reach
         ) { records = Self.records(of: $0) }
       }
     } catch {
@@ -112,7 +115,7 @@ final class KeyedReader {
       switch outcome {
       case .run: end > from && (1...(maxRecords ?? .max)).contains(records.count)
       case .atEnd: end == limit
-      case .wouldBlock: !mayBlock
+      case .wouldBlock: reach == .memory
       }
     guard isRight, (from...limit).contains(end) else {
       throw Breach(
@@ -175,7 +178,7 @@ final class KeyedReader {
   func lookUp(in log: NamedLog, _ model: KeyedLog, _ random: inout SeededRandom) throws {
     let index: LookupIndex = budget.take(of: log.id)
     defer { if !random.oneIn(8) { budget.keep(index, of: log.id) } }
-    let (most, mayBlock): (Int, Bool) = (1 + random.below(300), !random.oneIn(4))
+    let (most, reach): (Int, Reach) = (1 + random.below(300), random.oneIn(4) ? .memory : .bucket)
     let (state, ticket): (IndexedLog, UInt64) = (
       IndexedLog(log, of: table), index.begin(in: [log.id], changed: [0])
     )
@@ -189,7 +192,7 @@ final class KeyedReader {
     for (key, last) in model.lastOfEachKey(asOf: known.lowerBound) {
       guard
         let matches = try index.find(
-          key, in: [state], ticket: ticket, reader, maxRecords: most, mayBlock: mayBlock)
+          key, in: [state], ticket: ticket, reader, maxRecords: most, reach: reach)
       else { return }
       let found: String? = matches.all.first.flatMap {
         visible(model.written[Int($0.offset)], isOpen: $0.isOpen)

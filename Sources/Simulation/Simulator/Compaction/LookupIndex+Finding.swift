@@ -6,13 +6,13 @@ extension LookupIndex {
   /// Does what one step of a look-up does, with one state of each partition. Nil if it needs another step.
   func find(
     _ key: [UInt8], in logs: [IndexedLog], ticket: UInt64, _ reader: LogReader<SimulatedDisk>,
-    maxRecords: Int = .max, mayBlock: Bool = true
+    maxRecords: Int = .max, reach: Reach
   ) throws -> KeyMatches? {
     while true {
       while let partition = next(for: ticket) {
         let progress: KeyIndex.Progress = try update(
           partition, to: logs[partition], { logs[$0] }, from: reader, maxRecords: maxRecords,
-          mayBlock: mayBlock)
+          reach: reach)
         guard progress == .current else { return nil }
         finishUpdate()
       }

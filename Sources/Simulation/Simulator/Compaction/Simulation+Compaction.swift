@@ -49,7 +49,8 @@ extension Simulation {
     guard nodes[node].incarnation == incarnation, let replica = nodes[node].replica else { return }
     if postpone(.compact(node: node, incarnation: incarnation, run), node) { return }
     clock.set(now)
-    addCompactionEvent(.compacted(node: node, incarnation: incarnation, replica.disk.compact(run)))
+    addCompactionEvent(
+      .compacted(node: node, incarnation: incarnation, run.step(replica.disk.starts)))
   }
 
   mutating func addCompactionEvent(_ event: EventQueue.Event) {

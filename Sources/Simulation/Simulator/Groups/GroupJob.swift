@@ -88,9 +88,9 @@ extension Replica<SimulatedDisk> {
     var (cursor, records) = (LogCursor(nextOffset: offsets.lowerBound), [Record]())
     while records.count < offsets.count {
       do throws(CommitLogError) {
-        _ = try LogReader(engine).read(
+        _ = try LogReader(engine, reach: .bucket).read(
           &cursor, of: log.parts, limit: .max, maxRecords: offsets.count - records.count,
-          maxBytes: .max, mayBlock: true
+          maxBytes: .max
         ) { records += $0.decoded }
       } catch {
         return nil

@@ -47,7 +47,7 @@ extension Simulation {
       clients.lookups[node] = TopicLookups(incarnation: incarnation)
     }
     clients.lookups[node]?.run(
-      in: replica.applied.logs, LogReader(replica.engine), &clients.checker)
+      in: replica.applied.logs, LogReader(replica.engine, reach: .bucket), &clients.checker)
     if let breach = clients.checker.breach { oracle.fail(breach) }
     topics = clients
   }

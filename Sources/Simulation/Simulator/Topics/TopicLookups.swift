@@ -40,7 +40,8 @@ final class TopicLookups {
     _ key: [UInt8], in logs: [IndexedLog], _ index: LookupIndex, _ ticket: UInt64,
     _ reader: LogReader<SimulatedDisk>
   ) throws -> (found: KeyMatches.Match?, isSure: Bool)? {
-    guard let matches = try index.find(key, in: logs, ticket: ticket, reader) else { return nil }
+    guard let matches = try index.find(key, in: logs, ticket: ticket, reader, reach: reader.reach)
+    else { return nil }
     guard let latest = try matches.latest(reader) else { return (nil, true) }
     return (latest, try matches.partition(withLossAfter: latest, reader) == nil)
   }

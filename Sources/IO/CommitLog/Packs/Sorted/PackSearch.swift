@@ -109,7 +109,7 @@ struct PackSearch<File: DiskFile> {
             }
           }
           passed += 1
-          guard loader.mayBlock || passed <= Self.maxPassed else { throw .wouldBlock }
+          guard loader.reach != .memory || passed <= Self.maxPassed else { throw .wouldBlock }
         } catch {
           if error.isRemote {
             // In an outage, each further request would wait as long.
@@ -160,7 +160,7 @@ struct PackSearch<File: DiskFile> {
       guard
         let part = try pack.part(
           link, size: min(Int(link.length), PartHeader.maxBytes), for: 0, into: region,
-          mayBlock: loader.mayBlock)
+          reach: loader.reach)
       else { throw .wouldBlock }
       guard case let piece = Piece(index: link.index, storedBy: 0, recordsBefore: 0, part: part),
         fits(piece)

@@ -146,7 +146,7 @@ extension PackLoader {
 extension Pack {
   /// Whether a block is compressed, as far as the directories can be read.
   var needsCodec: Bool {
-    let loader: PackLoader<File> = PackLoader(codec: nil, cache: nil)
+    let loader: PackLoader<File> = PackLoader(codec: nil, cache: nil, reach: .disk)
     return sections.contains {
       (try? loader.blocks(of: $0, in: self))?.contains(where: \.isCompressed) == true
     }
@@ -157,8 +157,8 @@ extension Pack {
     _ codec: (any BlockCodec)?, passesPieces: Bool, _ body: (Piece, UnsafeRawBufferPointer) -> Bool,
     _ failed: (CommitLogError) throws(CommitLogError) -> Void, rest: () -> Void = {}
   ) throws(CommitLogError) {
-    let loader: PackLoader<File> = PackLoader(codec: codec, cache: nil)
-    do { _ = try readSections() } catch { try failed(error) }
+    let loader: PackLoader<File> = PackLoader(codec: codec, cache: nil, reach: .disk)
+    do { _ = try readSections(reach: .disk) } catch { try failed(error) }
     for section in sections {
       var (merge, blocks, bytes): (SectionMerge, [PackBlock], [UInt8]) = (SectionMerge(), [], [])
       for page in section.pages {
@@ -171,7 +171,7 @@ extension Pack {
         do throws(CommitLogError) {
           let headers: BlockHeaders = try loader.headers(of: block, in: self)
           if codec == nil, block.isCompressed {
-            _ = try parse(block.content) { $0 }
+            _ = try parse(block.content, reach: .disk) { $0 }
           } else if case let content = try loader.content(of: block, in: self), passesPieces {
             merge.add(block, headers, content, in: section.entries)
           }

@@ -38,7 +38,7 @@ struct SlotScan: Sendable {
 
   /// Scans a source of one log. Nil if that needs the disk and must not block, or retention has just moved the start.
   func scan(
-    _ log: LogHandle, from offset: UInt64, _ reader: RunBatcher, mayBlock: Bool
+    _ log: LogHandle, from offset: UInt64, _ reader: RunBatcher, reach: Reach
   ) throws(OperationError) -> SlotChunk? {
     var chunk = SlotChunk(offset..<max(offset, log.offsets.lowerBound))
     guard chunk.positions.isEmpty else {
@@ -51,7 +51,7 @@ struct SlotScan: Sendable {
     let limits = RunBatcher.Limits(
       log: log.parts, offset: log.stableEnd, records: .max, bytes: Self.chunkBytes)
     do throws(CommitLogError) {
-      _ = try reader.read(&cursor, limits, mayBlock: mayBlock) { run in
+      _ = try reader.read(&cursor, limits, reach: reach) { run in
         chunk.add(run, at: run.firstOffset, of: (log.id, log.name), source)
       }
     } catch .offsetTruncated {

@@ -167,7 +167,7 @@ package final class SlotSource: ReadSource {
       var chunk = quiet(from: position).map(SlotChunk.init) ?? scan.shared(at: position)
       if chunk == nil, let log, scansOnLoop < Self.maxScansOnLoop {
         scansOnLoop += 1
-        chunk = try scan.scan(log, from: position, context.loop.reader, mayBlock: false)
+        chunk = try scan.scan(log, from: position, context.loop.reader, reach: .memory)
       }
       guard let chunk else {
         target = target ?? end
@@ -185,7 +185,7 @@ package final class SlotSource: ReadSource {
         // Another member may have been ahead in the queue.
         if let chunk = scan.shared(at: position) { return chunk }
         guard let log else { return try scan.scan(from: position, attempt.readers.orderReader) }
-        return try scan.scan(log, from: position, attempt.readers.batcher, mayBlock: true)
+        return try scan.scan(log, from: position, attempt.readers.batcher, reach: attempt.reach)
       }
     } then: { [self] result throws(OperationError) in
       if let chunk = try result.get() { try take(chunk) } else { emptyScans += 1 }

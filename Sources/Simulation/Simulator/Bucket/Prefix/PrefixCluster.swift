@@ -108,7 +108,8 @@ final class PrefixCluster {
     if let name = contents.logs[log].name {
       try run(.changeLog(LogRequest(name, .truncate(before: offset))))
     } else {
-      try run(.moveStart(node.disk.logStart(at: offset, applied: node.applied.position.index)))
+      try run(
+        .moveStart(node.disk.starts.logStart(at: offset, applied: node.applied.position.index)))
     }
     contents.logs[log].start = offset
     noteChange()

@@ -27,7 +27,7 @@ struct PrefixContents {
 
   /// Reads all records of a server, and compares them.
   func check(_ node: Replica<SimulatedDisk>) throws {
-    let reader = LogReader<SimulatedDisk>(node.engine)
+    let reader = LogReader<SimulatedDisk>(node.engine, reach: .bucket)
     for log in logs {
       let named: NamedLog? = node.applied.logs.all.first { $0.name == log.name }
       let offsets: Range<UInt64>? =
@@ -41,7 +41,7 @@ struct PrefixContents {
         var records: [Record] = []
         if let named {
           _ = try reader.read(
-            &cursor, of: named.parts, limit: .max, maxRecords: .max, maxBytes: .max, mayBlock: true
+            &cursor, of: named.parts, limit: .max, maxRecords: .max, maxBytes: .max
           ) { records = $0.decoded }
         } else {
           records = try reader.read(from: offset, maxRecords: 1_000, maxBytes: 1 << 20)

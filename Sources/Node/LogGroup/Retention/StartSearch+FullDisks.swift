@@ -3,20 +3,21 @@ import CommitLog
 import LogState
 import Raft
 
-extension ReplicaDisk {
+extension StartSearch {
   /// Ends the holds of cursors that keep a majority of the disks full: the largest first, and no more than writes need to
   /// resume. The limits of retention still apply. Nil if that would not free enough.
-  func releaseHolds(_ run: RetentionRun) throws(CommitLogError) -> RetentionResult? {
-    var unheld = run
-    (unheld.hold, unheld.firstNeeded) = (nil, [:])
+  func releaseHolds() throws(CommitLogError) -> RetentionResult? {
+    let held: RetentionRun = run
+    (run.hold, run.firstNeeded) = (nil, [:])
+    defer { run = held }
     // Nil stands for the default log.
-    var gains: [(trim: LogTrim?, bytes: UInt64)] = try trims(unheld).compactMap { trim in
+    var gains: [(trim: LogTrim?, bytes: UInt64)] = try trims().compactMap { trim in
       guard let old = run.logs[id: trim.change.log]?.start, let new = trim.change.start,
         new.bytes > old.bytes
       else { return nil }
       return (trim, new.bytes - old.bytes)
     }
-    let start = try nextStart(unheld)
+    let start = try nextStart()
     if let start, start.offset > run.start.offset {
       gains.append((nil, engine.defaultBytes(before: start.offset)))
     }
@@ -33,13 +34,20 @@ extension ReplicaDisk {
       var after = run
       after.start = chosen ?? run.start
       for trim in trims { after.logs.apply(trim.change, in: run.applied, at: 0) }
-      if try freesSpace(after, since: run) { return .moveStarts(chosen, trims, run.basis) }
+      if try starts.freesSpace(after, since: run) { return .moveStarts(chosen, trims, run.basis) }
     }
     return nil
   }
+}
+
+extension LogStarts {
+  private var spaceForCopy: UInt64 {
+    let space: DiskSpace = engine.disk.space(of: engine.folder)
+    return space.total == 0 ? .max : min(space.free, .max / 2) + engine.reserve.largestFile
+  }
 
   /// Whether the starts in `after` let retention remove a segment, or let cleaning free as much, or what writes need to resume.
-  private func freesSpace(_ after: RetentionRun, since run: RetentionRun) throws(CommitLogError)
+  fileprivate func freesSpace(_ after: RetentionRun, since run: RetentionRun) throws(CommitLogError)
     -> Bool
   {
     let oldest = engine.segmentEnds.first ?? .max
@@ -71,7 +79,7 @@ extension ReplicaDisk {
     throws(CommitLogError) -> UInt64
   {
     var census = Census(from: indexes.lowerBound, liveness, at: .zero)
-    try census.count(through: indexes.upperBound, PieceReader(engine), liveness)
+    try census.count(through: indexes.upperBound, PieceReader(engine, reach: .disk), liveness)
     return census.liveBytes
   }
 }

@@ -13,22 +13,13 @@ package struct LogTrim: Sendable {
   let lastUse: UInt64?
 }
 
-/// The log whose old records keep segments on disk that are mostly dead otherwise.
-package struct PinnedSpace: Sendable, Equatable {
-  /// Empty for the default log.
-  package let log: String
-  /// Size of the deleted records and control entries that are still on disk.
-  package let bytes: UInt64
-}
-
 /// Retention of named logs. Each has a start of its own. It removes a segment that lies before the starts of all logs.
-extension ReplicaDisk {
+extension StartSearch {
   /// Maximum number of logs that one run changes.
   private static var maxTrims: Int { 10_000 }
 
   /// The changes that the limits of the named logs ask for.
-  func trims(_ run: RetentionRun) throws(CommitLogError) -> [LogTrim] {
-    let ofServer = engine.options.retention
+  func trims() throws(CommitLogError) -> [LogTrim] {
     let limited: [NamedLog] = run.logs.limited
     // Membership and open records are stored as a read, so that a log has its whole idle time after them.
     let unread: [NamedLog] = limited.filter {
@@ -38,47 +29,40 @@ extension ReplicaDisk {
       of: unread, retainsForCursors: run.retainsForCursors
     )
     .union(unread.filter { $0.firstOpenIndex != nil }.map(\.id))
-    func needsChange(_ log: NamedLog) -> Bool { isDue(log, run) || used.contains(log.id) }
-    var due =
-      ofServer.bytes > 0 || ofServer.age > 0
-      ? run.logs.all.filter(needsChange) : limited.filter(needsChange)
+    func needsChange(_ log: NamedLog) -> Bool { isDue(log) || used.contains(log.id) }
+    var due = limitsAll ? run.logs.all.filter(needsChange) : limited.filter(needsChange)
     if due.count > Self.maxTrims {
       // Other logs in each run, so that all logs get their turn.
       let first = Int(run.applied % UInt64(due.count) * 7919) % due.count
       due = Array((due[first...] + due[..<first]).prefix(Self.maxTrims))
     }
-    let reader = LogReader(engine)
     var trims: [LogTrim] = []
-    var lastOld = LastOld()
     for log in due {
-      let found: LogTrim? = try visit(log.id, in: run) { () throws(CommitLogError) -> LogTrim? in
-        try trim(of: log, isRead: used.contains(log.id), run, &lastOld, reader)
+      let found: LogTrim? = try visit(log.id) { () throws(CommitLogError) -> LogTrim? in
+        try trim(of: log, isRead: used.contains(log.id))
       }
       if let found { trims.append(found) }
     }
     return trims
   }
 
-  private func trim(
-    of log: NamedLog, isRead: Bool, _ run: RetentionRun, _ lastOld: inout LastOld,
-    _ reader: LogReader<D>
-  ) throws(CommitLogError) -> LogTrim? {
+  private func trim(of log: NamedLog, isRead: Bool) throws(CommitLogError) -> LogTrim? {
     var change: LogChange = LogChange(of: log.id)
     change.isRead = isRead
     var isIdle: Bool = run.mayExpireIdleLogs && !isRead && log.isIdle(at: run.now)
-    if isIdle { isIdle = try log.lastUse.index <= lastIndex(log.idleTime, run, &lastOld) }
+    if isIdle { isIdle = try log.lastUse.index <= lastIndex(olderThan: log.idleTime) }
     change.deletes = isIdle || log.hasExpired(at: run.now)
     if !change.deletes, !log.offsets.isEmpty || !log.graces.all.isEmpty {
-      let old: UInt64 = try lastIndex(retention(log.settings).age, run, &lastOld)
+      let old: UInt64 = try lastIndex(olderThan: starts.retention(log.settings).age)
       do throws(CommitLogError) {
-        let graces: RetentionGraces = try graces(of: log, run, lastOld: old, reader)
+        let graces: RetentionGraces = try graces(of: log, lastOld: old)
         if graces != log.graces { change.graces = graces }
         if !log.offsets.isEmpty {
-          change.start = try start(of: log, with: graces, run, lastOld: old, reader)
+          change.start = try start(of: log, with: graces, lastOld: old)
         }
       } catch {
         // A pack that is missing or damaged must not keep the other logs from their limits.
-        guard !engine.packFaults.isEmpty, error.damagedSegment == nil else {
+        guard error != .needsStore, !engine.packFaults.isEmpty, error.damagedSegment == nil else {
           throw error
         }
       }
@@ -86,75 +70,29 @@ extension ReplicaDisk {
     guard change.deletes || isRead || change.graces != nil || change.start ?? log.start != log.start
     else { return nil }
     if let start = change.start, start.offset > log.offsets.lowerBound {
-      change.deletedEnd = try deletedEnd(before: start.offset, of: log, run)
+      change.deletedEnd = try deletedEnd(before: start.offset, of: log)
     } else if let start = change.start {
       // Once `deletedIndex` is stored, packs drop the part with the last deleted record.
-      change.deletedEnd = try lateDeletedEnd(of: log, inOrBefore: start.deletedIndex, run)
+      change.deletedEnd = try lateDeletedEnd(of: log, inOrBefore: start.deletedIndex)
     }
     return LogTrim(
       change: change, settings: log.settings, graces: log.graces,
       lastUse: isIdle ? log.lastUse.index : nil)
   }
 
-  private func graces(
-    of log: NamedLog, _ run: RetentionRun, lastOld: UInt64, _ reader: LogReader<D>
-  ) throws(CommitLogError) -> RetentionGraces {
+  private func graces(of log: NamedLog, lastOld: UInt64) throws(CommitLogError) -> RetentionGraces {
     guard let defaultGrace = run.defaultGrace else { return RetentionGraces() }
     var isOverdue: Bool = false
     if log.stableEnd < log.offsets.upperBound, log.graces.all.last?.stableEnd != log.stableEnd {
-      isOverdue = try firstWithinLimits(of: log, run, lastOld: lastOld, reader) > log.stableEnd
+      isOverdue = try firstWithinLimits(of: log, lastOld: lastOld) > log.stableEnd
     }
-    let age: UInt64 = retention(log.settings).age
+    let age: UInt64 = starts.retention(log.settings).age
     return log.graces.next(
       for: log, isOverdue: isOverdue, length: age > 0 ? age : defaultGrace, at: run.now)
   }
 
-  /// After a start, only the time of its file tells how old an entry is. So the segment is closed if it has records that
-  /// expire: otherwise each restart would make them new again.
-  func closeSegmentAfterStart(_ run: RetentionRun) throws(CommitLogError) {
-    let closed = engine.lastClosedIndex
-    guard run.ages.hasJustCaughtUp, closed < run.ages.lastAtStart,
-      run.logs.all.contains(where: {
-        !$0.offsets.isEmpty && retention($0.settings).age > 0
-          && $0.parts.lastEntry ?? 0 > closed || $0.idleMs > 0 && $0.lastUse.index > closed
-          || $0.awaitsCompaction
-            && max($0.parts.lastEntry ?? 0, $0.compaction.tombstones.last?.index ?? 0) > closed
-      })
-    else { return }
-    try engine.roll()
-  }
-
-  /// Results of `lastIndex`, by the age.
-  private typealias LastOld = [UInt64: UInt64]
-
-  /// The last entry that is certainly older than `age` nanoseconds: this server has had it for that long, or had it
-  /// at its start and has not written to its segment for that long. An entry's own time is not enough, because a slow clock
-  /// may have set it. An age of 0 is no limit, so no entry is older.
-  func lastIndex(olderThan age: UInt64, _ run: RetentionRun) throws(CommitLogError) -> UInt64 {
-    guard age > 0 else { return 0 }
-    let index = run.ages.lastIndex(olderThan: age, at: run.began)
-    guard index == 0, let now = run.now.map({ min($0, run.wallClock) }), now > age else {
-      return index
-    }
-    let last = try engine.lastIndex(writtenBefore: now - age)
-    if run.mayLackRecords, last < engine.firstIndex {
-      // No segment is that old, which says nothing about missing entries. Their checkpoint was written after them.
-      guard (try? engine.checkpoints[last].modificationTime()) ?? .max < now - age else { return 0 }
-    }
-    return min(run.ages.lastAtStart, last)
-  }
-
-  private func lastIndex(
-    _ age: UInt64, _ run: RetentionRun, _ known: inout LastOld
-  ) throws(CommitLogError) -> UInt64 {
-    if let index = known[age] { return index }
-    let index = try lastIndex(olderThan: age, run)
-    known[age] = index
-    return index
-  }
-
   /// Whether a log may exceed a limit. Reads nothing from the disk.
-  private func isDue(_ log: NamedLog, _ run: RetentionRun) -> Bool {
+  private func isDue(_ log: NamedLog) -> Bool {
     if log.hasExpired(at: run.now) || log.isIdle(at: run.now) { return true }
     if !log.graces.all.isEmpty { return true }
     guard !log.offsets.isEmpty else { return false }
@@ -165,7 +103,7 @@ extension ReplicaDisk {
     {
       return false
     }
-    let (settings, limits) = (log.settings, retention(log.settings))
+    let (settings, limits) = (log.settings, starts.retention(log.settings))
     return limits.bytes > 0 && log.bytes >= limits.bytes + log.start.partBytes
       || log.start.time < limits.oldestTime(at: run.now)
       || settings.retentionRecords > 0 && log.records > settings.retentionRecords
@@ -173,16 +111,15 @@ extension ReplicaDisk {
 
   /// The first offset that a log's limits keep. As with the default log, at least the bytes of the limit are kept.
   /// - Parameter lastOld: the last entry that may expire.
-  func firstKept(
-    of whole: NamedLog, _ run: RetentionRun, lastOld: UInt64, _ reader: LogReader<D>
-  ) throws(CommitLogError) -> UInt64 {
+  func firstKept(of whole: NamedLog, lastOld: UInt64) throws(CommitLogError) -> UInt64 {
     var log: NamedLog = whole
     // Open records may be aborted, so they must not displace others.
-    if log.firstOpenIndex != nil, mutant != .retentionPassesOpen {
+    if log.firstOpenIndex != nil, starts.mutant != .retentionPassesOpen {
       log.remove(run.logs.openRecords(in: log.id))
     }
-    let byLimits: UInt64 = try firstWithinLimits(of: log, run, lastOld: lastOld, reader)
-    let offset: UInt64 = mutant == .retentionPassesOpen ? byLimits : min(byLimits, log.stableEnd)
+    let byLimits: UInt64 = try firstWithinLimits(of: log, lastOld: lastOld)
+    let offset: UInt64 =
+      starts.mutant == .retentionPassesOpen ? byLimits : min(byLimits, log.stableEnd)
     guard let needed = run.firstNeeded(of: log), needed < offset else { return offset }
     // A consumer that never comes back keeps only so much.
     let part = try reader.first(of: log.parts, from: log.offsets.lowerBound) { part, _ in
@@ -191,17 +128,16 @@ extension ReplicaDisk {
     let most =
       (part.map { log.bytes(from: $0.baseOffset, after: $0.bytesBefore) } ?? 0)
       + run.maxBytesForCursors
-    let held: UInt64 = try first(of: log, reader) { bytesAfter, _, _ in bytesAfter < most }
+    let held: UInt64 = try first(of: log) { bytesAfter, _, _ in bytesAfter < most }
     return min(offset, max(needed, held))
   }
 
   /// Like `firstKept`, without regard to transactions and cursors.
-  private func firstWithinLimits(
-    of log: NamedLog, _ run: RetentionRun, lastOld: UInt64, _ reader: LogReader<D>
-  ) throws(CommitLogError) -> UInt64 {
-    let limits: Retention = retention(log.settings)
+  private func firstWithinLimits(of log: NamedLog, lastOld: UInt64) throws(CommitLogError) -> UInt64
+  {
+    let limits: Retention = starts.retention(log.settings)
     let oldestTime: UInt64 = limits.oldestTime(at: run.now)
-    let kept: UInt64 = try first(of: log, reader) { bytesAfter, time, index in
+    let kept: UInt64 = try first(of: log) { bytesAfter, time, index in
       (limits.bytes == 0 || bytesAfter < limits.bytes) && (time >= oldestTime || index > lastOld)
     }
     let records: Int64 = log.settings.retentionRecords
@@ -211,10 +147,10 @@ extension ReplicaDisk {
 
   /// Where the first part that `isKept` accepts begins, or else the log's end.
   private func first(
-    of log: NamedLog, _ reader: LogReader<D>,
+    of log: NamedLog,
     where isKept: (_ bytesAfter: UInt64, _ time: UInt64, _ index: UInt64) -> Bool
   ) throws(CommitLogError) -> UInt64 {
-    if let missing = try missing(of: log, reader),
+    if let missing = try reader.missingParts(of: log),
       isKept(missing.bytesAfter, missing.time, missing.index)
     {
       return log.offsets.lowerBound
@@ -225,37 +161,15 @@ extension ReplicaDisk {
     }?.header.baseOffset ?? log.offsets.upperBound
   }
 
-  /// The oldest parts of a log that this server lacks, after a snapshot; nil if it lacks none. Other servers
-  /// may have them, so the limits judge them like one part, which is not newer than `time` and the entry `index`.
-  func missing(
-    of log: NamedLog, _ reader: LogReader<D>
-  ) throws(CommitLogError) -> (endOffset: UInt64, bytesAfter: UInt64, time: UInt64, index: UInt64)?
-  {
-    let firstIndex = engine.firstKeptIndex
-    guard log.start.index < firstIndex else { return nil }
-    let first = try reader.first(of: log.parts, from: log.offsets.lowerBound) { _, _ in true }?
-      .header
-    let endOffset = first?.baseOffset ?? log.offsets.upperBound
-    guard endOffset > log.removed.firstKept(from: log.offsets.lowerBound) else { return nil }
-    let bytesAfter = first.map { log.bytes(from: $0.baseOffset, after: $0.bytesBefore) } ?? 0
-    guard let first else { return (endOffset, bytesAfter, log.lastTime, firstIndex - 1) }
-    var time = first.logTime
-    if firstIndex == engine.firstIndex {
-      try engine.headers(from: firstIndex, through: firstIndex) { time = $0.logTime }
-    }
-    return (endOffset, bytesAfter, time, firstIndex - 1)
-  }
-
   /// Where a log has to start.
   private func start(
-    of log: NamedLog, with graces: RetentionGraces, _ run: RetentionRun, lastOld: UInt64,
-    _ reader: LogReader<D>
+    of log: NamedLog, with graces: RetentionGraces, lastOld: UInt64
   ) throws(CommitLogError) -> NamedLogStart {
     let kept: UInt64 = min(
-      try firstKept(of: log, run, lastOld: lastOld, reader), graces.all.first?.offset ?? .max)
+      try firstKept(of: log, lastOld: lastOld), graces.all.first?.offset ?? .max)
     let offset: UInt64 = log.start(deletingBefore: max(log.offsets.lowerBound, kept))
     // This server cannot tell in which entry such a start lies.
-    if let missing = try missing(of: log, reader),
+    if let missing = try reader.missingParts(of: log),
       log.removed.firstKept(from: offset) < missing.endOffset
     {
       return log.start
@@ -299,48 +213,12 @@ extension ReplicaDisk {
     return start
   }
 
-  /// The last entry that no log needs, nor any entry before it.
-  func lastUnneeded(_ run: RetentionRun) throws(CommitLogError) -> UInt64 {
-    min(try lastUnneededByDefault(run), run.logs.lastUnneeded)
-  }
-
-  func lastUnneededByDefault(_ run: RetentionRun) throws(CommitLogError) -> UInt64 {
-    let start = firstStoredOffset(from: run.start.offset)
-    guard start < run.end else { return run.applied }
-    do throws(CommitLogError) {
-      return min(run.applied, try lastRemovable(before: start))
-    } catch {
-      // The record is in a pack that is missing or damaged.
-      guard !engine.packFaults.isEmpty, error.damagedSegment == nil else {
-        throw error
-      }
-      return 0
-    }
-  }
-
-  /// The log that keeps much more on disk than all logs hold: at least as much again, and eight segments. Nil if none does, or if packing takes care of it.
-  package func pinnedSpace(_ run: RetentionRun) -> PinnedSpace? {
-    guard run.logs.wasUsed, !run.packs else { return nil }
-    // Atomic appends count for the default log, and for their named logs.
-    let shared = (try? engine.measureSharedBytes(committed: run.applied)) ?? 0
-    let (size, live) = (
-      engine.sizeBytes, max(shared, engine.defaultBytes) - shared + run.logs.bytes
-    )
-    let dead = size - min(size, live)
-    guard dead > max(live, 8 * UInt64(engine.options.segmentBytes)),
-      let ofDefault = try? lastUnneededByDefault(run),
-      // Otherwise the oldest segment is about to be removed.
-      min(ofDefault, run.logs.lastUnneeded) < engine.segmentEnds.first ?? 0
-    else { return nil }
-    let name = ofDefault < run.logs.lastUnneeded ? nil : run.logs.oldest?.name
-    return PinnedSpace(log: name ?? "", bytes: dead)
-  }
 }
 
 extension NamedLog {
   /// The size of the remaining records from a part's boundary on, before which `appended` bytes lie. If a removed run spans the
   /// boundary, it is less, so that retention keeps more.
-  fileprivate func bytes(from offset: UInt64, after appended: UInt64) -> UInt64 {
+  func bytes(from offset: UInt64, after appended: UInt64) -> UInt64 {
     let first: UInt64 = removed.contains(offset) ? removed.endOfKept(before: offset) : offset
     return totalBytes - min(totalBytes, appended + removed.bytes(in: first..<UInt64.max))
   }

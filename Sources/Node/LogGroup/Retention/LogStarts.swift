@@ -1,0 +1,159 @@
+package import ClusterProtocol
+package import CommitLog
+import LogState
+import Raft
+import Synchronization
+
+/// The log whose old records keep segments on disk that are mostly dead otherwise.
+package struct PinnedSpace: Sendable, Equatable {
+  /// Empty for the default log.
+  package let log: String
+  /// Size of the deleted records and control entries that are still on disk.
+  package let bytes: UInt64
+}
+
+/// Finds where logs have to start, and which entries they no longer need. Any thread.
+package final class LogStarts<D: Disk>: Sendable {
+  let engine: LogEngine<D>
+  /// A deliberate bug, set only by the simulator.
+  let mutant: RaftMutant?
+  private let deferredRun: Mutex<RetentionRun?> = Mutex(nil)
+  /// By the id of a log: the entry from which groups of several logs hold it, and its first offset from there on.
+  private let groupHolds: Mutex<[UInt64: (index: UInt64, offset: UInt64)]> = Mutex([:])
+
+  init(_ engine: LogEngine<D>, mutant: RaftMutant?) {
+    (self.engine, self.mutant) = (engine, mutant)
+  }
+
+  /// The retention limits in force: those set for the log, otherwise those of this server's configuration.
+  package func retention(_ settings: LogSettings) -> Retention {
+    var retention = engine.options.retention
+    if settings.retentionBytes != 0 { retention.bytes = UInt64(max(0, settings.retentionBytes)) }
+    if settings.retentionMs != 0 {
+      // Earlier versions accepted values that overflow 64 bits when converted to nanoseconds.
+      let (age, isTooLong) = UInt64(max(0, settings.retentionMs))
+        .multipliedReportingOverflow(by: 1_000_000)
+      retention.age = isTooLong ? .max : age
+    }
+    return retention
+  }
+
+  /// The starts that the leader has to move. A run leaves out the logs that need the bucket; a `BucketJob` repeats it for those.
+  func find(_ run: RetentionRun) throws(CommitLogError) -> RetentionResult {
+    let search = StartSearch(run, self, reach: run.deferred == nil ? .disk : .bucket)
+    defer {
+      var rest: RetentionRun = run
+      rest.deferred = search.unknown
+      if !search.unknown.isEmpty { deferredRun.withLock { [rest] in $0 = rest } }
+    }
+    return try search.result()
+  }
+
+  func takeDeferredRun() -> RetentionRun? { deferredRun.withLock { $0.take() } }
+
+  /// The argument of `Command.moveStart` that makes `offset` the default log's first offset.
+  package func logStart(at offset: UInt64, applied: UInt64) -> LogStart {
+    // If the record's entry is unknown, the log still starts at `offset`, but this command removes no segments.
+    let index: UInt64 = (try? engine.lastIndex(before: offset, reach: .disk)) ?? 0
+    return LogStart(offset: offset, index: min(index, applied), cause: .request)
+  }
+
+  /// The last entry that is certainly older than `age` nanoseconds: this server has had it for that long, or had it
+  /// at its start and has not written to its segment for that long. An entry's own time is not enough, because a slow clock
+  /// may have set it. An age of 0 is no limit, so no entry is older.
+  func lastIndex(olderThan age: UInt64, _ run: RetentionRun) throws(CommitLogError) -> UInt64 {
+    guard age > 0 else { return 0 }
+    let index = run.ages.lastIndex(olderThan: age, at: run.began)
+    guard index == 0, let now = run.now.map({ min($0, run.wallClock) }), now > age else {
+      return index
+    }
+    let last = try engine.lastIndex(writtenBefore: now - age)
+    if run.mayLackRecords, last < engine.firstIndex {
+      // No segment is that old, which says nothing about missing entries. Their checkpoint was written after them.
+      guard (try? engine.checkpoints[last].modificationTime()) ?? .max < now - age else { return 0 }
+    }
+    return min(run.ages.lastAtStart, last)
+  }
+
+  /// The last entry that no log needs, nor any entry before it.
+  func lastUnneeded(_ run: RetentionRun) throws(CommitLogError) -> UInt64 {
+    min(try lastUnneededByDefault(run), run.logs.lastUnneeded)
+  }
+
+  private func lastUnneededByDefault(_ run: RetentionRun) throws(CommitLogError) -> UInt64 {
+    let start = max(run.start.offset, engine.firstOffset)
+    guard start < run.end else { return run.applied }
+    do throws(CommitLogError) {
+      return min(run.applied, try engine.lastIndex(before: start, reach: .disk))
+    } catch {
+      // The record is evicted, or in a pack that is missing or damaged. So it precedes all segments.
+      guard error.isRemote || !engine.packFaults.isEmpty && error.damagedSegment == nil else {
+        throw error
+      }
+      return 0
+    }
+  }
+
+  /// The log that keeps much more on disk than all logs hold: at least as much again, and eight segments. Nil if none does, or if packing takes care of it.
+  package func pinnedSpace(_ run: RetentionRun) -> PinnedSpace? {
+    guard run.logs.wasUsed, !run.packs else { return nil }
+    // Atomic appends count for the default log, and for their named logs.
+    let shared = (try? engine.measureSharedBytes(committed: run.applied)) ?? 0
+    let (size, live) = (
+      engine.sizeBytes, max(shared, engine.defaultBytes) - shared + run.logs.bytes
+    )
+    let dead = size - min(size, live)
+    guard dead > max(live, 8 * UInt64(engine.options.segmentBytes)),
+      let ofDefault = try? lastUnneededByDefault(run),
+      // Otherwise the oldest segment is about to be removed.
+      min(ofDefault, run.logs.lastUnneeded) < engine.segmentEnds.first ?? 0
+    else { return nil }
+    let name = ofDefault < run.logs.lastUnneeded ? nil : run.logs.oldest?.name
+    return PinnedSpace(log: name ?? "", bytes: dead)
+  }
+
+  /// - Parameter log: nil for the default log.
+  /// - Returns: why the hold cannot be looked up. It then covers the whole log.
+  @discardableResult
+  func addGroupHold(on log: NamedLog?, to run: inout RetentionRun, _ reader: LogReader<D>)
+    -> CommitLogError?
+  {
+    let index = run.basis.groups.firstEntry(of: log?.name ?? GroupSource.defaultLog)
+    guard index != .max else { return nil }
+    let offsets = log?.offsets ?? min(run.start.offset, run.end)..<run.end
+    let id: UInt64 = log?.id ?? 0
+    do throws(CommitLogError) {
+      let offset: UInt64 = try firstHeld(of: log, in: offsets, fromEntry: index, reader)
+      run.firstNeeded[id] = min(offset, run.firstNeeded[id] ?? .max)
+      return nil
+    } catch {
+      run.firstNeeded[id] = 0
+      return error
+    }
+  }
+
+  /// Committed records keep their entries, so a log is searched only when its groups have moved.
+  private func firstHeld(
+    of log: NamedLog?, in offsets: Range<UInt64>, fromEntry index: UInt64, _ reader: LogReader<D>
+  )
+    throws(CommitLogError) -> UInt64
+  {
+    let id = log?.id ?? 0
+    if let known = groupHolds.withLock({ $0[id] }), known.index == index {
+      return max(offsets.lowerBound, known.offset)
+    }
+    let offset: UInt64 = try reader.firstOffset(
+      ofNamed: log, in: offsets, fromEntry: index)
+    // The search passes records that this server still lacks.
+    guard
+      log?.start.index ?? .max >= engine.firstKeptIndex
+        || log?.removed.contains(offsets.lowerBound) == true && engine.lastPacked > 0,
+      log != nil || engine.offsets.lowerBound <= offsets.lowerBound
+    else { return offset }
+    groupHolds.withLock {
+      if $0.count > 2 * LogTable.limit { $0 = [:] }
+      $0[id] = (index, offset)
+    }
+    return offset
+  }
+}
