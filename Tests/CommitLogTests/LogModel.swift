@@ -37,7 +37,7 @@ extension LogEngine {
   func offset(
     at timestamp: UInt64
   ) throws(CommitLogError) -> (offset: UInt64, timestamp: UInt64)? {
-    try offset(at: timestamp, below: .max)
+    try offset(at: timestamp, below: .max, reach: .disk)
   }
 
   /// Removes the oldest segment if retention allows it, by the log's own clock.
