@@ -181,6 +181,7 @@ static const ProtobufCMessageDescriptor *const messages[] = {
     &raft__v1__transaction_change__descriptor,
     &raft__v1__open_records_state__descriptor,
     &raft__v1__kafka_group_change__descriptor,
+    &raft__v1__kafka_matches__descriptor,
     &raft__v1__kafka_subscription__descriptor,
     &raft__v1__kafka_member_state__descriptor,
     &raft__v1__kafka_consumer_state__descriptor,

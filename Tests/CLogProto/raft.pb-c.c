@@ -2224,6 +2224,51 @@ void   raft__v1__kafka_group_change__free_unpacked
   assert(message->base.descriptor == &raft__v1__kafka_group_change__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raft__v1__kafka_matches__init
+                     (Raft__V1__KafkaMatches         *message)
+{
+  static const Raft__V1__KafkaMatches init_value = RAFT__V1__KAFKA_MATCHES__INIT;
+  *message = init_value;
+}
+size_t raft__v1__kafka_matches__get_packed_size
+                     (const Raft__V1__KafkaMatches *message)
+{
+  assert(message->base.descriptor == &raft__v1__kafka_matches__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raft__v1__kafka_matches__pack
+                     (const Raft__V1__KafkaMatches *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raft__v1__kafka_matches__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raft__v1__kafka_matches__pack_to_buffer
+                     (const Raft__V1__KafkaMatches *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raft__v1__kafka_matches__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raft__V1__KafkaMatches *
+       raft__v1__kafka_matches__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raft__V1__KafkaMatches *)
+     protobuf_c_message_unpack (&raft__v1__kafka_matches__descriptor,
+                                allocator, len, data);
+}
+void   raft__v1__kafka_matches__free_unpacked
+                     (Raft__V1__KafkaMatches *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raft__v1__kafka_matches__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   raft__v1__kafka_subscription__init
                      (Raft__V1__KafkaSubscription         *message)
 {
@@ -8416,7 +8461,7 @@ const ProtobufCMessageDescriptor raft__v1__open_records_state__descriptor =
   (ProtobufCMessageInit) raft__v1__open_records_state__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raft__v1__kafka_group_change__field_descriptors[14] =
+static const ProtobufCFieldDescriptor raft__v1__kafka_group_change__field_descriptors[17] =
 {
   {
     "name",
@@ -8586,27 +8631,66 @@ static const ProtobufCFieldDescriptor raft__v1__kafka_group_change__field_descri
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "matches",
+    15,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raft__V1__KafkaGroupChange, n_matches),
+    offsetof(Raft__V1__KafkaGroupChange, matches),
+    &raft__v1__kafka_matches__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "session_ms",
+    16,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__KafkaGroupChange, session_ms),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "heartbeat_ms",
+    17,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__KafkaGroupChange, heartbeat_ms),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raft__v1__kafka_group_change__field_indices_by_name[] = {
   2,   /* field[2] = creator */
   1,   /* field[1] = deletes */
   4,   /* field[4] = generation */
+  16,   /* field[16] = heartbeat_ms */
   8,   /* field[8] = idle_since */
   7,   /* field[7] = leader */
   10,   /* field[10] = left */
+  14,   /* field[14] = matches */
   9,   /* field[9] = members */
   0,   /* field[0] = name */
   3,   /* field[3] = phase */
   6,   /* field[6] = protocol_name */
   5,   /* field[5] = protocol_type */
   13,   /* field[13] = server_assigns */
+  15,   /* field[15] = session_ms */
   11,   /* field[11] = subscriptions */
   12,   /* field[12] = unsubscribed */
 };
 static const ProtobufCIntRange raft__v1__kafka_group_change__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 14 }
+  { 0, 17 }
 };
 const ProtobufCMessageDescriptor raft__v1__kafka_group_change__descriptor =
 {
@@ -8616,11 +8700,75 @@ const ProtobufCMessageDescriptor raft__v1__kafka_group_change__descriptor =
   "Raft__V1__KafkaGroupChange",
   "raft.v1",
   sizeof(Raft__V1__KafkaGroupChange),
-  14,
+  17,
   raft__v1__kafka_group_change__field_descriptors,
   raft__v1__kafka_group_change__field_indices_by_name,
   1,  raft__v1__kafka_group_change__number_ranges,
   (ProtobufCMessageInit) raft__v1__kafka_group_change__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raft__v1__kafka_matches__field_descriptors[3] =
+{
+  {
+    "subject",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__KafkaMatches, subject),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "pattern",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__KafkaMatches, pattern),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "topics",
+    3,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_STRING,
+    offsetof(Raft__V1__KafkaMatches, n_topics),
+    offsetof(Raft__V1__KafkaMatches, topics),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raft__v1__kafka_matches__field_indices_by_name[] = {
+  1,   /* field[1] = pattern */
+  0,   /* field[0] = subject */
+  2,   /* field[2] = topics */
+};
+static const ProtobufCIntRange raft__v1__kafka_matches__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor raft__v1__kafka_matches__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raft.v1.KafkaMatches",
+  "KafkaMatches",
+  "Raft__V1__KafkaMatches",
+  "raft.v1",
+  sizeof(Raft__V1__KafkaMatches),
+  3,
+  raft__v1__kafka_matches__field_descriptors,
+  raft__v1__kafka_matches__field_indices_by_name,
+  1,  raft__v1__kafka_matches__number_ranges,
+  (ProtobufCMessageInit) raft__v1__kafka_matches__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor raft__v1__kafka_subscription__field_descriptors[4] =
@@ -8855,7 +9003,7 @@ const ProtobufCMessageDescriptor raft__v1__kafka_member_state__descriptor =
   (ProtobufCMessageInit) raft__v1__kafka_member_state__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raft__v1__kafka_consumer_state__field_descriptors[14] =
+static const ProtobufCFieldDescriptor raft__v1__kafka_consumer_state__field_descriptors[13] =
 {
   {
     "epoch",
@@ -8912,18 +9060,6 @@ static const ProtobufCFieldDescriptor raft__v1__kafka_consumer_state__field_desc
     PROTOBUF_C_TYPE_STRING,
     0,   /* quantifier_offset */
     offsetof(Raft__V1__KafkaConsumerState, pattern),
-    NULL,
-    &protobuf_c_empty_string,
-    0,             /* flags */
-    0,NULL,NULL    /* reserved1,reserved2, etc */
-  },
-  {
-    "matched",
-    6,
-    PROTOBUF_C_LABEL_REPEATED,
-    PROTOBUF_C_TYPE_STRING,
-    offsetof(Raft__V1__KafkaConsumerState, n_matched),
-    offsetof(Raft__V1__KafkaConsumerState, matched),
     NULL,
     &protobuf_c_empty_string,
     0,             /* flags */
@@ -9027,25 +9163,25 @@ static const ProtobufCFieldDescriptor raft__v1__kafka_consumer_state__field_desc
   },
 };
 static const unsigned raft__v1__kafka_consumer_state__field_indices_by_name[] = {
-  9,   /* field[9] = assigned */
-  6,   /* field[6] = assignor */
+  8,   /* field[8] = assigned */
+  5,   /* field[5] = assignor */
   2,   /* field[2] = commit_epoch */
   0,   /* field[0] = epoch */
-  12,   /* field[12] = is_away */
-  5,   /* field[5] = matched */
-  13,   /* field[13] = must_rejoin */
+  11,   /* field[11] = is_away */
+  12,   /* field[12] = must_rejoin */
   4,   /* field[4] = pattern */
   1,   /* field[1] = previous_epoch */
-  7,   /* field[7] = rack */
-  11,   /* field[11] = revoking */
-  8,   /* field[8] = target */
+  6,   /* field[6] = rack */
+  10,   /* field[10] = revoking */
+  7,   /* field[7] = target */
   3,   /* field[3] = topics */
-  10,   /* field[10] = unconfirmed */
+  9,   /* field[9] = unconfirmed */
 };
-static const ProtobufCIntRange raft__v1__kafka_consumer_state__number_ranges[1 + 1] =
+static const ProtobufCIntRange raft__v1__kafka_consumer_state__number_ranges[2 + 1] =
 {
   { 1, 0 },
-  { 0, 14 }
+  { 7, 5 },
+  { 0, 13 }
 };
 const ProtobufCMessageDescriptor raft__v1__kafka_consumer_state__descriptor =
 {
@@ -9055,10 +9191,10 @@ const ProtobufCMessageDescriptor raft__v1__kafka_consumer_state__descriptor =
   "Raft__V1__KafkaConsumerState",
   "raft.v1",
   sizeof(Raft__V1__KafkaConsumerState),
-  14,
+  13,
   raft__v1__kafka_consumer_state__field_descriptors,
   raft__v1__kafka_consumer_state__field_indices_by_name,
-  1,  raft__v1__kafka_consumer_state__number_ranges,
+  2,  raft__v1__kafka_consumer_state__number_ranges,
   (ProtobufCMessageInit) raft__v1__kafka_consumer_state__init,
   NULL,NULL,NULL    /* reserved[123] */
 };

@@ -55,7 +55,7 @@ let codecMessages: [any ProtobufMessage.Type] = [
   TransactionChange.self, OpenRecordsState.self, BucketState.self,
   GroupChange.self, GroupOrigin.self, GroupSettings.self, GroupMemberState.self,
   KafkaGroupChange.self, KafkaMemberState.self, KafkaMemberProtocol.self, KafkaSubscription.self,
-  KafkaConsumerState.self,
+  KafkaConsumerState.self, KafkaMatches.self,
   GroupSlotState.self, SuspectRecord.self, LetterChange.self,
   StreamWrite.self, StreamProducer.self, StreamState.self,
   AccessRule.self, CreateUserRequest.self, RotatePasswordRequest.self, DeleteUserRequest.self,

@@ -56,7 +56,12 @@ package enum KafkaRequestFuzz {
   static func run(_ input: FuzzInput) throws(FuzzFinding) {
     let bytes = Array(input.rest)
     _ = try? ConsumerSubscription(bytes)
-    _ = try? ConsumerSubscription.owned(in: bytes)
+    let owned: [[Int32]]? = try? ConsumerSubscription.owned(in: bytes).map(\.partitions)
+    if let restated = try? ConsumerSubscription.replacingGeneration(in: bytes, with: 7) {
+      try require(
+        (try? ConsumerSubscription.owned(in: restated).map(\.partitions)) == owned,
+        "another generation changes a member's partitions")
+    }
     if let again = try? ConsumerAssignment(bytes).bytes {
       try require(
         (try? ConsumerAssignment(again).bytes) == again, "an assignment changes when it is encoded")

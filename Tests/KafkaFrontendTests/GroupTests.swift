@@ -101,6 +101,37 @@ import Testing
     }
   }
 
+  @Test func `a member of a lost group must join again, whatever its id looks like`() async throws {
+    try await TestBroker.run { _, client async throws in
+      let member = Member { ($0.memberId, $0.generationId) = ("base64-7", 3) }
+      #expect(codes(try await client.ask(commit(1, as: member), version: 9)) == [.unknownMemberId])
+      #expect(
+        codes(try await client.ask(commit(1, as: member), version: 8)) == [.illegalGeneration])
+    }
+  }
+
+  @Test func `a member learns its group's new heartbeat interval`() async throws {
+    try await TestBroker.run { _, client async throws in
+      var beat = KafkaConsumerGroupHeartbeatRequest {
+        ($0.groupId, $0.memberId, $0.rebalanceTimeoutMs) = ("billing", "m", 3_600_000)
+        ($0.subscribedTopicNames, $0.topicPartitions) = (["orders"], [])
+      }
+      let edits: [(name: String, value: String, interval: Int32)] = [
+        ("session.timeout", "3600000", 3_000), ("heartbeat.interval", "50000", 50_000),
+      ]
+      for (name, value, interval) in edits {
+        let resource = KafkaIncrementalAlterConfigsRequest.Resource {
+          ($0.resourceType, $0.resourceName) = (32, "billing")
+          $0.configs = [.init { ($0.name, $0.value) = ("consumer.\(name).ms", value) }]
+        }
+        _ = try await client.ask(KafkaIncrementalAlterConfigsRequest { $0.resources = [resource] })
+        let answer = try await client.ask(beat)
+        #expect(answer.heartbeatIntervalMs == interval)
+        beat.memberEpoch = answer.memberEpoch
+      }
+    }
+  }
+
   @Test func `each offset of a commit has its own outcome`() async throws {
     try await TestBroker.run { _, client async throws in
       let response = try await client.ask(commit(4, in: ["secret", "missing", "orders"]))

@@ -45,21 +45,23 @@ final class TestConnection {
     }.takingOwnershipOfDescriptors(input: ends[0], output: ends[1]).get()
   }
 
-  func ask<Request: KafkaRequest>(_ request: Request) async throws -> Request.Response {
-    try await send(request)()
+  func ask<Request: KafkaRequest>(_ request: Request, version: Int16? = nil) async throws
+    -> Request.Response
+  {
+    try await send(request, version: version)()
   }
 
-  /// Sends the newest version that names one group, and topics by name.
+  /// By default, sends the newest version that names one group, and topics by name.
   /// - Parameter isLast: ends the input before the event loop does anything else.
   /// - Returns: a function that reads the next response, which must be the one to this request.
   @discardableResult
-  func send<Request: KafkaRequest>(_ request: Request, isLast: Bool = false)
+  func send<Request: KafkaRequest>(_ request: Request, version: Int16? = nil, isLast: Bool = false)
     -> () async throws -> Request.Response
   {
     lastID += 1
     let (api, id): (APIKey, Int32) = (Request.api, lastID)
     let older: [APIKey: Int16] = [.fetch: 12, .offsetFetch: 7]
-    let version: Int16 = older[api] ?? api.versions.upperBound
+    let version: Int16 = version ?? older[api] ?? api.versions.upperBound
     var writer = KafkaWriter(isFlexible: api.isFlexible(version))
     writer.integer(api.rawValue)
     writer.integer(version)

@@ -203,6 +203,18 @@ import Testing
     #expect(group == nil && state.cursors["kafka:g"] == nil)
   }
 
+  @Test func `the settings of a group outlast its offsets`() throws {
+    let settings = KafkaGroupSettings(sessionMs: 5_000, heartbeatMs: 1_000)
+    ask(.configure(settings))
+    ask(commit(5))
+    try restartAll(afterDays: 8)
+    #expect(group?.settings == settings && state.cursors["kafka:g"] == nil)
+    #expect(try ReplicatedState(serialized: state.serialized()).kafkaGroups == state.kafkaGroups)
+    ask(.configure(KafkaGroupSettings()))
+    try restartAll(afterDays: 1)
+    #expect(group == nil)
+  }
+
   @Test func `groups, members, bytes and offsets are limited for each subject`() throws {
     var (settings, limits) = (ReplicaSettings(), GroupLimits())
     (limits.groupsPerSubject, limits.membersPerSubject) = (6, 5)

@@ -78,16 +78,28 @@ import Testing
         .commit([KafkaOffset("t", next: 0)])))
   }
 
+  /// Version 2, as Java's `cooperative-sticky` sends it.
+  private func subscription(_ topics: [String], _ owned: [UInt64], _ generation: UInt8) -> [UInt8] {
+    var bytes: [UInt8] = [0, 2]
+    bytes += ConsumerSubscription(topics: topics).bytes.dropFirst(2).dropLast(4)
+    bytes += [0, 0, 0, 4, 0, 0, 0, generation]
+    bytes += assignment(owned).dropFirst(2).dropLast(4)
+    return bytes + [0, 0, 0, generation]
+  }
+
   /// As a classic, cooperative member.
   @discardableResult
-  private func joinClassic(_ id: String, owning owned: [UInt64] = [], topics: [String] = ["t"])
+  private func joinClassic(
+    _ id: String, owning owned: [UInt64] = [], topics: [String] = ["t"], rebalanceMs: UInt32 = 9_000
+  )
     -> KafkaGroupOutcome?
   {
     var (member, way) = (KafkaMemberState(), KafkaMemberProtocol())
-    (way.name, way.metadata) = ("cooperative-sticky", [0, 1])
-    way.metadata += ConsumerSubscription(topics: topics).bytes.dropFirst(2)
-    way.metadata += assignment(owned).dropFirst(2).dropLast(4)
-    (member.id, member.sessionMs, member.rebalanceMs, member.protocols) = (id, 9_000, 9_000, [way])
+    let generation = UInt8(group?.members[id]?.consumer?.epoch ?? 0)
+    (way.name, way.metadata) = ("cooperative-sticky", subscription(topics, owned, generation))
+    (member.id, member.sessionMs, member.rebalanceMs, member.protocols) = (
+      id, 9_000, rebalanceMs, [way]
+    )
     let claim = KafkaMemberClaim(group?.members[id] == nil ? "" : id)
     return send(
       .init("g", subject: "s", as: claim, .join(KafkaJoin(member, protocolType: "consumer"))))
@@ -107,7 +119,7 @@ import Testing
   /// Adds a member that leaves the group less than 100 bytes.
   private func fill() {
     let rack = String(
-      repeating: "r", count: KafkaGroup.maxBytes - (group?.members.bytes ?? 0) - 350)
+      repeating: "r", count: KafkaGroup.maxBytes - (group?.memberBytes ?? 0) - 350)
     #expect(
       beat("filler", topics: [], with: { ($0.rack, $0.newMember.sessionMs) = (rack, 60_000) })
         == nil)
@@ -249,6 +261,72 @@ import Testing
     #expect(sync("d", group?.generation) == .assigned(assignment([3, 4])))
   }
 
+  @Test(arguments: [(UInt64(3), UInt8(3)), (2, 2)])
+  func `after going back, the assignor sees one generation, unless two members claim a partition`(
+    claimed: UInt64, shown: UInt8
+  ) {
+    beat("a")
+    for id in ["c", "d"] { joinClassic(id) }
+    beat("a", epoch: -1)
+    joinClassic("d", owning: [claimed])
+    var seen: [[UInt8]] = []
+    if case .joined(let new)? = joinClassic("c", owning: [1, 2]) {
+      seen = new.members.flatMap(\.protocols).map(\.metadata)
+    }
+    #expect(seen == [subscription(["t"], [1, 2], shown), subscription(["t"], [claimed], 3)])
+  }
+
+  @Test func `a classic member has its whole rebalance timeout from the join that revokes`() {
+    joinClassic("c", rebalanceMs: 2_000)
+    #expect(sync("c", 1, ["c": [1, 2, 3, 4]]) != nil && beat("a") == nil)
+    let heartbeat = KafkaGroupRequest("g", subject: "s", as: .init("c", generation: 1), .heartbeat)
+    #expect(send(heartbeat) == .failed(.rebalancing))
+    cluster.run(milliseconds: 1_400)
+    joinClassic("c", owning: [1, 2, 3, 4], rebalanceMs: 2_000)
+    cluster.run(milliseconds: 1_400)
+    #expect(group?.members["c"]?.consumer?.revoking == [3, 4])
+  }
+
+  @Test func `members with one subject and expression share their matches until the last leaves`()
+    throws
+  {
+    create("u", partitions: 2)
+    for (id, subject) in [("a", "s"), ("b", "s"), ("c", "other")] {
+      beat(id, topics: [], subject: subject, with: { ($0.pattern, $0.matched) = (".*", ["u"]) })
+    }
+    beat("a", with: { $0.matched = ["t", "u"] })
+    #expect(group?.matches.all.map(\.topics) == [["u"], ["t", "u"]])
+    #expect(group?.members.map(\.consumer?.target.count) == [2, 2, 2])
+    #expect(group?.members["c"]?.consumer?.target == [5, 6])
+    let copy: KafkaGroupTable = try ReplicatedState(serialized: state.serialized()).kafkaGroups
+    #expect(copy == state.kafkaGroups && copy.bytes == group?.memberBytes)
+    #expect(beat("a", epoch: -1) == nil && group?.matches.countForAllMembers == 3)
+    #expect(beat("b", with: { $0.pattern = "" }) == nil && group?.subscribedTopics == ["u"])
+    #expect(beat("b", epoch: -1) == nil && beat("c", epoch: -1, subject: "other") == nil)
+    #expect(state.kafkaGroups.bytes == 0 && state.kafkaGroups.usage.bytes["other"] == 0)
+  }
+
+  @Test func `100 members fit with 10,000 matches, but no more`() {
+    var (group, member) = (KafkaGroup("g", creator: "s"), KafkaMemberState())
+    member.consumer = KafkaConsumerState()
+    member.consumer?.pattern = ".*"
+    group.setMatches(of: member, to: (0..<10_000).map { "orders-of-the-customer-\($0)" })
+    for count in 1...101 {
+      member.id = "\(count)"
+      group.put(member)
+      #expect((group.exceededLimit == nil) == (count <= 100))
+    }
+  }
+
+  @Test func `a group's session applies from each member's next heartbeat`() throws {
+    settle("a", "b")
+    #expect(send(.init("g", subject: "s", .configure(.init(sessionMs: 3_000)))) == .done)
+    try failOver()
+    beat("a")
+    cluster.run(milliseconds: 3_500)
+    #expect(group?.members.map(\.id) == ["b"])
+  }
+
   @Test func `a member of either protocol may name only so many topics`() {
     let topics: [String] = (0...KafkaGroup.maxNamedTopics).map { "absent\($0)" }
     let refusal: KafkaGroupRefusal = .tooMany("10000 topics that a Kafka member names")
@@ -281,7 +359,7 @@ import Testing
     fill()
     let matched: [String] = ["t", String(repeating: "u", count: 200)]
     #expect(beat("a", with: { $0.matched = matched }) == nil && shares["a"] == [1, 2, 3, 4])
-    #expect(group?.members["a"]?.consumer?.matched == ["t"])
+    #expect(group?.subscribedTopics == ["t"])
     let refusal: KafkaGroupRefusal? = beat(
       "a", with: { ($0.pattern, $0.matched) = (".+", matched) })
     #expect(refusal == .tooMany("\(KafkaGroup.maxBytes) bytes of a Kafka group's members"))

@@ -7,7 +7,7 @@ package enum ActionPart: CaseIterable, Sendable {
   case addPartitions, changeSettings
   /// Adding partitions also creates logs.
   case createPartitions
-  case readGroup, describeGroup, deleteGroup
+  case readGroup, describeGroup, deleteGroup, describeGroupSettings, changeGroupSettings
   case describeTransaction
   case describeCluster, describeBrokerSettings
 
@@ -17,7 +17,8 @@ package enum ActionPart: CaseIterable, Sendable {
     case .describeTopic, .describeSettings: .describe
     case .addPartitions, .changeSettings: .configure
     case .createPartitions: .create
-    case .readGroup, .describeGroup, .deleteGroup: .group
+    case .readGroup, .describeGroup, .deleteGroup, .describeGroupSettings, .changeGroupSettings:
+      .group
     case .describeTransaction: .transaction
     case .describeCluster, .describeBrokerSettings: .clusterRead
     }

@@ -78,8 +78,9 @@ package struct Grant: Sendable {
     "kafka:Group:Read": Grant(.escaped, parts: [.readGroup], impliesParts: [.describeGroup]),
     "kafka:Group:Delete": Grant(.escaped, parts: [.deleteGroup], impliesParts: [.describeGroup]),
     "kafka:Group:Describe": Grant(.escaped, parts: [.describeGroup]),
-    "kafka:Group:DescribeConfigs": Grant(.escaped),
-    "kafka:Group:AlterConfigs": Grant(.escaped),
+    "kafka:Group:DescribeConfigs": Grant(.escaped, parts: [.describeGroupSettings]),
+    "kafka:Group:AlterConfigs": Grant(
+      .escaped, parts: [.changeGroupSettings], impliesParts: [.describeGroupSettings]),
     "kafka:Group:All": Grant(.escaped, [.group]),
 
     "kafka:TransactionalId:Write": Grant(.escaped, [.transaction]),

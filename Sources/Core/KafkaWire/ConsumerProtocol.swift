@@ -22,6 +22,25 @@ package struct ConsumerSubscription: Equatable, Sendable {
     // Some clients state version 1, and end here.
     return reader.remaining == 0 ? [] : try reader.read()
   }
+
+  /// For the assignor `cooperative-sticky`. In Java, its data is the generation, which version 2 also has as a field.
+  package static func replacingGeneration(in bytes: [UInt8], with generation: Int32)
+    throws(KafkaWireError) -> [UInt8]
+  {
+    var (reader, result) = (KafkaReader(bytes), bytes)
+    func replaceLastRead() {
+      let end: Int = bytes.count - reader.remaining
+      withUnsafeBytes(of: generation.bigEndian) { result.replaceSubrange(end - 4..<end, with: $0) }
+    }
+    let version: Int16 = try reader.int16()
+    let _: [String] = try reader.read()
+    if try reader.nullableSlice()?.count == 4 { replaceLastRead() }
+    guard version >= 2 else { return result }
+    let _: [KafkaTopic<Int32>] = try reader.read()
+    _ = try reader.int32()
+    replaceLastRead()
+    return result
+  }
 }
 
 /// A member's partitions in a group of protocol type `consumer`. They follow its version.

@@ -246,6 +246,10 @@ package final class AccessGate: Sendable {
     }
   }
 
+  @Sendable package func mayConfigure(_ subject: String, kafkaGroup name: String) -> Bool {
+    currentRules.allows(subject: subject, action: .group, part: .changeGroupSettings, object: name)
+  }
+
   /// The names, and prefixes with their stars, for which a rule denies a client an action.
   @Sendable package func denials(of subject: String, action: String) -> [String] {
     Action(exactly: action).map { currentRules.deniedObjects(of: subject, $0) } ?? []

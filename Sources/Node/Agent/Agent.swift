@@ -264,6 +264,9 @@ package final class Agent: Sendable {
           if let result = await groupService.run(call, on: core) { return result }
           if let result = await UserService(gate).run(call, on: core) { return result }
           if let result = await AccessKeeper.answer(call, runner) { return result }
+          if let result = await core.kafkaGroups.run(call, mayConfigure: gate.mayConfigure) {
+            return result.mapError { Status($0) }
+          }
           return await GRPCService.run(call, on: core, permits: gate.permitsForwarded)
         },
         join: { await administrator.change($0).map { Status($0) } }))

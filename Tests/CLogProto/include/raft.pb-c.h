@@ -66,6 +66,7 @@ typedef struct Raft__V1__Cursors Raft__V1__Cursors;
 typedef struct Raft__V1__TransactionChange Raft__V1__TransactionChange;
 typedef struct Raft__V1__OpenRecordsState Raft__V1__OpenRecordsState;
 typedef struct Raft__V1__KafkaGroupChange Raft__V1__KafkaGroupChange;
+typedef struct Raft__V1__KafkaMatches Raft__V1__KafkaMatches;
 typedef struct Raft__V1__KafkaSubscription Raft__V1__KafkaSubscription;
 typedef struct Raft__V1__KafkaMemberState Raft__V1__KafkaMemberState;
 typedef struct Raft__V1__KafkaConsumerState Raft__V1__KafkaConsumerState;
@@ -1755,10 +1756,39 @@ struct  Raft__V1__KafkaGroupChange
    * replaces the group's; needs feature level 8
    */
   protobuf_c_boolean server_assigns;
+  /*
+   * each replaces that of its subject and pattern; needs feature level 8
+   */
+  size_t n_matches;
+  Raft__V1__KafkaMatches **matches;
+  /*
+   * this and the next replace the group's; 0 = default; need feature level 8
+   */
+  uint32_t session_ms;
+  uint32_t heartbeat_ms;
 };
 #define RAFT__V1__KAFKA_GROUP_CHANGE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__kafka_group_change__descriptor) \
-    , (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0 }
+    , (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0, 0, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0,NULL, 0, 0 }
+
+
+/*
+ * The topics that match a regular expression, and that a subject may consume.
+ */
+struct  Raft__V1__KafkaMatches
+{
+  ProtobufCMessage base;
+  char *subject;
+  char *pattern;
+  /*
+   * sorted
+   */
+  size_t n_topics;
+  char **topics;
+};
+#define RAFT__V1__KAFKA_MATCHES__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raft__v1__kafka_matches__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0,NULL }
 
 
 /*
@@ -1848,11 +1878,6 @@ struct  Raft__V1__KafkaConsumerState
    */
   char *pattern;
   /*
-   * the topics that match `pattern`, and that it may consume, sorted
-   */
-  size_t n_matched;
-  char **matched;
-  /*
    * the one that it prefers; empty for any
    */
   char *assignor;
@@ -1888,7 +1913,7 @@ struct  Raft__V1__KafkaConsumerState
 };
 #define RAFT__V1__KAFKA_CONSUMER_STATE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__kafka_consumer_state__descriptor) \
-    , 0, 0, 0, 0,NULL, (char *)protobuf_c_empty_string, 0,NULL, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0 }
+    , 0, 0, 0, 0,NULL, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0,NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0 }
 
 
 /*
@@ -3256,6 +3281,25 @@ Raft__V1__KafkaGroupChange *
 void   raft__v1__kafka_group_change__free_unpacked
                      (Raft__V1__KafkaGroupChange *message,
                       ProtobufCAllocator *allocator);
+/* Raft__V1__KafkaMatches methods */
+void   raft__v1__kafka_matches__init
+                     (Raft__V1__KafkaMatches         *message);
+size_t raft__v1__kafka_matches__get_packed_size
+                     (const Raft__V1__KafkaMatches   *message);
+size_t raft__v1__kafka_matches__pack
+                     (const Raft__V1__KafkaMatches   *message,
+                      uint8_t             *out);
+size_t raft__v1__kafka_matches__pack_to_buffer
+                     (const Raft__V1__KafkaMatches   *message,
+                      ProtobufCBuffer     *buffer);
+Raft__V1__KafkaMatches *
+       raft__v1__kafka_matches__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raft__v1__kafka_matches__free_unpacked
+                     (Raft__V1__KafkaMatches *message,
+                      ProtobufCAllocator *allocator);
 /* Raft__V1__KafkaSubscription methods */
 void   raft__v1__kafka_subscription__init
                      (Raft__V1__KafkaSubscription         *message);
@@ -3715,6 +3759,9 @@ typedef void (*Raft__V1__OpenRecordsState_Closure)
 typedef void (*Raft__V1__KafkaGroupChange_Closure)
                  (const Raft__V1__KafkaGroupChange *message,
                   void *closure_data);
+typedef void (*Raft__V1__KafkaMatches_Closure)
+                 (const Raft__V1__KafkaMatches *message,
+                  void *closure_data);
 typedef void (*Raft__V1__KafkaSubscription_Closure)
                  (const Raft__V1__KafkaSubscription *message,
                   void *closure_data);
@@ -3906,6 +3953,7 @@ extern const ProtobufCMessageDescriptor raft__v1__cursors__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__transaction_change__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__open_records_state__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__kafka_group_change__descriptor;
+extern const ProtobufCMessageDescriptor raft__v1__kafka_matches__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__kafka_subscription__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__kafka_member_state__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__kafka_consumer_state__descriptor;

@@ -18,6 +18,7 @@ import servers
 import stubs
 from checks import HANG, equal, true, within
 from kafka_passwords import change, closes
+from kafka_topics import SET, describe, edit
 from kafkaclients import member, take, values, write
 from kafkamembers import Member
 from kafkausers import ANY, CLUSTER, GROUP, TOPIC, acl, create_user, grant, log_in
@@ -152,6 +153,19 @@ def each_operation_on_a_group_allows_only_its_requests(cluster: kafkas.Cluster) 
     with stubs.channel(cluster.leader().address, cluster.credentials("gus")) as channel:
         stubs.expect(lambda: stubs.log_pb2_grpc.CursorsStub(channel).CommitCursor(pb.CommitCursorRequest(log="orders", name="c")),
                      grpc.StatusCode.PERMISSION_DENIED)
+
+
+@check
+def the_settings_of_a_group_have_their_own_operations(cluster: kafkas.Cluster) -> None:
+    leader, denied = cluster.leader(), "GROUP_AUTHORIZATION_FAILED"
+    with cluster.raw() as root, cluster.raw(next(node for node in cluster.nodes if node is not leader), who="gus") as gus:
+        grant(root, acl("", k.ALTER_CONFIGS, GROUP, f"set-{k.ALL}", principal="Certificate:gus", permission_type=k.DENY))
+        for operation, expected in [(k.READ, (False, denied)), (k.DESCRIBE_CONFIGS, (True, denied)),
+                                    (k.ALTER_CONFIGS, (True, None)), (k.ALL, (True, denied))]:
+            group = f"set-{operation}"
+            grant(root, acl("", operation, GROUP, group, principal="Certificate:gus"))
+            equal((describe(gus, group, 32) != denied, edit(gus, group, "consumer.session.timeout.ms", SET, "9000", 32)),
+                  expected, group)
 
 
 @check

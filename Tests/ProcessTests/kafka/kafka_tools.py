@@ -15,8 +15,9 @@ import kafkas
 import rawkafka
 import servers
 from checks import equal, true, within
-from kafka_topics import BROKER, SET, describe, edit
+from kafka_topics import BROKER, SET, describe, edit, replace
 from kafkamembers import Member
+from kafkausers import ALTER_CONFIGS, DESCRIBE_CONFIGS
 from rawkafka import batch, error
 from vectors import kind_of, sample
 
@@ -116,7 +117,8 @@ def rules_are_listed_for_those_who_may_check_them(cluster):
     reads = {(TOPIC, "orders-eu", LITERAL, READ, ALLOW)}
     with cluster.raw(who="watcher") as watcher, cluster.raw(who="alice") as alice:
         equal(rules(alice), "CLUSTER_AUTHORIZATION_FAILED")
-        equal(rules(watcher), writes | reads | {(GROUP, "billing", LITERAL, one, ALLOW) for one in (READ, DELETE, DESCRIBE)})
+        equal(rules(watcher), writes | reads | {(GROUP, "billing", LITERAL, one, ALLOW)
+                                                for one in (READ, DELETE, DESCRIBE, DESCRIBE_CONFIGS, ALTER_CONFIGS)})
         equal(rules(watcher, resource_name_filter="orders-audit", pattern_type_filter=MATCH), writes)
         equal(rules(watcher, resource_type_filter=TOPIC, operation=READ), reads)
         equal(rules(watcher, permission_type=DENY, pattern_type_filter=PREFIXED), set())
@@ -158,11 +160,30 @@ def resources_with_settings_are_listed_by_rights(cluster: kafkas.Cluster) -> Non
 
 
 @check
-def the_settings_of_a_group_can_only_be_read(cluster: kafkas.Cluster) -> None:
-    with cluster.raw(who="alice") as alice:
-        equal([describe(alice, name, 32) for name in ("busy", "")], ["GROUP_AUTHORIZATION_FAILED", "INVALID_REQUEST"])
-        equal(describe(alice, "billing", 32), {"consumer.heartbeat.interval.ms": "3000", "consumer.session.timeout.ms": "45000"})
-        equal(edit(alice, "billing", "consumer.session.timeout.ms", SET, "50000", 32), "INVALID_REQUEST")
+def the_settings_of_a_group_are_changed_through_any_server(cluster: kafkas.Cluster) -> None:
+    beat, session, kind = "consumer.heartbeat.interval.ms", "consumer.session.timeout.ms", 32
+    leader = cluster.leader()
+    one, other = (node for node in cluster.nodes if node is not leader)
+    cluster.client("group", "create", "native", "default")
+    with cluster.raw(one, who="alice") as alice, cluster.raw(other) as root, cluster.raw(who="watcher") as watcher:
+        equal([describe(alice, name, kind) for name in ("busy", "")], ["GROUP_AUTHORIZATION_FAILED", "INVALID_REQUEST"])
+        for bad in (session, SET, "2999"), (session, SET, "soon"), (session, 2, "5000"), (beat, SET, "45000"), ("other", SET, "1"):
+            equal(edit(alice, "billing", *bad, kind), "INVALID_CONFIG", f"the error of {bad}")
+        equal(edit(root, "native", session, SET, "6000", kind), "POLICY_VIOLATION")
+        equal(edit(alice, "billing", session, SET, "6000", kind, validate_only=True), None)
+        equal(describe(root, "billing", kind), {beat: "3000", session: "45000"})
+        for change, times in [((session, SET, "6000"), ("2000", "6000")), ((beat, SET, "5000"), ("5000", "6000")),
+                              ((session, 1, None), ("5000", "45000"))]:
+            equal((edit(alice, "billing", *change, kind), tuple(describe(root, "billing", kind).values())), (None, times))
+        equal(replace(alice, "billing", {session: "60000"}, kind), None)
+        resource = {"resource_type": kind, "resource_name": "billing", "configuration_keys": None}
+        equal([(each.value, each.config_source) for each in root.ask("DescribeConfigs", resources=[resource]).results[0].configs],
+              [("3000", 5), ("60000", 8)])
+        equal([[each.resource_name for each in kafka.ask("ListConfigResources", resource_types=[kind]).config_resources]
+               for kafka in (root, watcher)], [["billing"], []])
+    with cluster.raw() as root:
+        equal(error(root.ask("DeleteGroups", groups_names=["billing"]).results[0]), None)
+        equal(describe(root, "billing", kind)[session], "45000")
 
 
 @check

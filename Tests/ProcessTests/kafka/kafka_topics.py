@@ -37,9 +37,9 @@ def edit(kafka, topic, name, operation, value=None, kind=TOPIC, **fields):
     return error(kafka.ask("IncrementalAlterConfigs", resources=[resource], **fields).responses[0])
 
 
-def replace(kafka, topic, values):
+def replace(kafka, topic, values, kind=TOPIC):
     configs = [{"name": name, "value": value} for name, value in values.items()]
-    resource = {"resource_type": TOPIC, "resource_name": topic, "configs": configs}
+    resource = {"resource_type": kind, "resource_name": topic, "configs": configs}
     return error(kafka.ask("AlterConfigs", resources=[resource]).responses[0])
 
 

@@ -13,8 +13,6 @@ package struct KafkaConsumerState: ProtobufMessage, Equatable {
   package var topics: [String] = []
   /// Its regular expression; empty if it has none.
   package var pattern: String = ""
-  /// The topics that match `pattern`, and that it may consume, sorted.
-  package var matched: [String] = []
   /// The one that it prefers; empty for any.
   package var assignor: String = ""
   package var rack: String = ""
@@ -41,7 +39,6 @@ package struct KafkaConsumerState: ProtobufMessage, Equatable {
     FieldDescription(3, "commit_epoch", .uint32),
     FieldDescription(4, "topics", .string, repeated: true),
     FieldDescription(5, "pattern", .string),
-    FieldDescription(6, "matched", .string, repeated: true),
     FieldDescription(7, "assignor", .string),
     FieldDescription(8, "rack", .string),
     FieldDescription(9, "target", .uint64, repeated: true),
@@ -60,7 +57,6 @@ package struct KafkaConsumerState: ProtobufMessage, Equatable {
       case .varint(3): commitEpoch = try reader.uint32()
       case .length(4): topics.append(try reader.string(field: 4))
       case .length(5): pattern = try reader.string(field: 5)
-      case .length(6): matched.append(try reader.string(field: 6))
       case .length(7): assignor = try reader.string(field: 7)
       case .length(8): rack = try reader.string(field: 8)
       case .varint(9): target.append(try reader.varint())
@@ -88,7 +84,6 @@ package struct KafkaConsumerState: ProtobufMessage, Equatable {
     writer.varint(3, UInt64(commitEpoch))
     for topic in topics { writer.string(4, topic, always: true) }
     writer.string(5, pattern)
-    for topic in matched { writer.string(6, topic, always: true) }
     writer.string(7, assignor)
     writer.string(8, rack)
     writer.packed(9, target) { $0.rawVarint($1) }

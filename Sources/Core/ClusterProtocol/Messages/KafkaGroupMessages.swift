@@ -26,6 +26,11 @@ package struct KafkaGroupChange: ProtobufMessage, Equatable {
   package var unsubscribed: [String] = []
   /// Replaces the group's.
   package var serverAssigns: Bool = false
+  /// Each replaces that of its subject and pattern.
+  package var matches: [KafkaMatches] = []
+  /// These two replace the group's settings; 0 = the default.
+  package var sessionMs: UInt32 = 0
+  package var heartbeatMs: UInt32 = 0
 
   package init() {}
 
@@ -46,6 +51,9 @@ package struct KafkaGroupChange: ProtobufMessage, Equatable {
       12, "subscriptions", .message, of: "raft.v1.KafkaSubscription", repeated: true),
     FieldDescription(13, "unsubscribed", .string, repeated: true),
     FieldDescription(14, "server_assigns", .bool),
+    FieldDescription(15, "matches", .message, of: "raft.v1.KafkaMatches", repeated: true),
+    FieldDescription(16, "session_ms", .uint32),
+    FieldDescription(17, "heartbeat_ms", .uint32),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -65,6 +73,9 @@ package struct KafkaGroupChange: ProtobufMessage, Equatable {
       case .length(12): try reader.message(appendingTo: &subscriptions)
       case .length(13): unsubscribed.append(try reader.string(field: 13))
       case .varint(14): serverAssigns = try reader.bool()
+      case .length(15): try reader.message(appendingTo: &matches)
+      case .varint(16): sessionMs = try reader.uint32()
+      case .varint(17): heartbeatMs = try reader.uint32()
       default: try reader.skip(tag)
       }
     }
@@ -85,6 +96,9 @@ package struct KafkaGroupChange: ProtobufMessage, Equatable {
     writer.messages(12, subscriptions)
     for topic in unsubscribed { writer.string(13, topic, always: true) }
     writer.bool(14, serverAssigns)
+    writer.messages(15, matches)
+    writer.varint(16, UInt64(sessionMs))
+    writer.varint(17, UInt64(heartbeatMs))
   }
 }
 

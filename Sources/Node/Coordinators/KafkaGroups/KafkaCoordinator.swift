@@ -87,8 +87,7 @@ final class KafkaCoordinator: Coordinator {
     guard let group = host.latest.kafkaGroups[request.name],
       let member = try? group.member(request.claim, of: request.subject)
     else { return nil }
-    let isCurrent: Bool =
-      request.claim.generation == member.consumer?.epoch ?? UInt32(group.generation)
+    let isCurrent: Bool = request.claim.generation == group.epoch(of: member)
     let joins: Bool = if case .join = request.action { true } else { false }
     guard isCurrent || joins else { return nil }
     rounds[group.name]?.renew(member, at: host.now)
@@ -100,7 +99,9 @@ final class KafkaCoordinator: Coordinator {
     if case .consumerHeartbeat(let beat) = request.action, request.reports {
       // The step's round is discarded. New settings are left to `write`, which limits its work.
       try? rounds[group.name]?.admit(beat.connection, of: member.id)
-      guard beat.applied(to: member) == member else { return nil }
+      guard beat.applied(to: member) == member,
+        beat.matched == nil || beat.matched == group.matches.topics(of: member)
+      else { return nil }
     }
     var step = KafkaReconciliation(
       group, rounds[group.name] ?? KafkaRound(), host.latest.logs, at: host.now, assigning: .nothing
@@ -207,6 +208,9 @@ final class KafkaCoordinator: Coordinator {
     case .delete(let logs):
       try writer.delete(group.name, withOffsetsIn: logs)
       return [(id, .done)]
+    case .configure(let edit):
+      try writer.configure(group, edit)
+      return [(id, .done)]
     case .join(let join): return try handle(join, request, id: id, in: group, &writer, at: now)
     case .sync(let assignments):
       var step: any KafkaStep = step(of: group, writer, at: now)
@@ -232,8 +236,7 @@ final class KafkaCoordinator: Coordinator {
       return try reconcile(request, id: id, in: group, assigning: .all, &writer, at: now)
     } catch {
       // This refusal ends a consumer, which the creation of a topic must not do.
-      guard case .tooMany = error, let state = old?.consumer,
-        let reduced = beat.withoutNewMatches(for: state)
+      guard case .tooMany = error, let reduced = beat.withoutNewMatches(in: group, request)
       else { throw error }
       warn(of: error, in: group.name, at: now)
       let repeated = KafkaGroupRequest(

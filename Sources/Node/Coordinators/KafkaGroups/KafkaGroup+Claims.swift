@@ -21,9 +21,7 @@ extension KafkaGroup {
   {
     let found = try member(claim, of: subject)
     guard found.isClassic else { throw .unknownMember }
-    guard claim.generation == found.consumer?.epoch ?? UInt32(generation) else {
-      throw .otherGeneration
-    }
+    guard claim.generation == epoch(of: found) else { throw .otherGeneration }
     return found
   }
 

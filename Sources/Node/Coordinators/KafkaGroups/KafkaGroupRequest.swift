@@ -1,6 +1,6 @@
 package import ClusterProtocol
 package import LogGroup
-import LogState
+package import LogState
 
 /// A request of one of Kafka's group protocols, or about a group's offsets.
 package struct KafkaGroupRequest: Sendable {
@@ -17,6 +17,8 @@ package struct KafkaGroupRequest: Sendable {
     case deleteOffsets([String])
     /// Deletes an empty group, if it has offsets only in the logs with these ids.
     case delete(logs: Set<UInt64>)
+    /// An edit for `KafkaGroupSettings.applying`. It may create the group.
+    case configure(KafkaGroupSettings)
   }
 
   /// Escaped by `KafkaGroupName`.
@@ -47,6 +49,7 @@ package struct KafkaGroupRequest: Sendable {
     case .join(let join): return join.member.bytes
     case .consumerHeartbeat(let beat): return beat.bytes
     case .sync(let assignments): return assignments.values.reduce(0) { $0 + $1.count }
+    case .configure: return 40 + name.utf8.count + subject.utf8.count
     default: return 0
     }
   }
@@ -79,9 +82,10 @@ package struct KafkaGroupRequest: Sendable {
   /// Whether it only repeats a member's settings, or moves offsets. Such a commit may let retention free space.
   func addsNothing(to state: ReplicatedState) -> Bool {
     if case .consumerHeartbeat(let beat) = action,
-      let member = state.kafkaGroups[name]?.members[claim.id]
+      let group = state.kafkaGroups[name], let member = group.members[claim.id]
     {
       return beat.applied(to: member).bytes <= member.bytes
+        && beat.matched?.allSatisfy(Set(group.matches.topics(of: member)).contains) != false
     }
     guard case .commit(let offsets) = action else { return false }
     let cursor: String = KafkaGroupName.cursorPrefix + name

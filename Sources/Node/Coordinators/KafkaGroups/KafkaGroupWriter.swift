@@ -60,16 +60,14 @@ struct KafkaGroupWriter {
     next.apply(change)
     try require(next.count, atMost: KafkaGroupTable.limit, "Kafka groups")
     try require(next.bytes, atMost: KafkaGroupTable.maxBytes, "bytes of all Kafka groups")
-    try require(group.members.count, atMost: KafkaGroup.maxMembers, "members of a Kafka group")
-    try require(
-      group.members.bytes, atMost: KafkaGroup.maxBytes, "bytes of a Kafka group's members")
+    if let limit = group.exceededLimit { throw .tooMany(limit) }
     let (old, new, creator) = (groups.usage, next.usage, group.creator)
     if limits.groupsPerSubject > 0, new.groups[creator] > old.groups[creator] {
       try require(
         new.groups[creator] + state.groups.count(of: creator), atMost: limits.groupsPerSubject,
         "groups (limits.groupsPerSubject)")
     }
-    for subject in [creator] + change.members.map(\.subject) {
+    for subject in [creator] + change.members.map(\.subject) + change.matches.map(\.subject) {
       try require(
         new.bytes[subject], atMost: KafkaGroupTable.maxBytesPerSubject,
         "bytes of a subject in Kafka groups")
@@ -106,7 +104,14 @@ struct KafkaGroupWriter {
     entry.kafkaGroups.append(change)
     entry.idleTime = clock
     bytes += change.members.reduce(2_048 + 512 * change.left.count) { $0 + $1.bytes }
+    bytes += change.matches.reduce(0) { $0 + $1.bytes }
     bytes += change.subscriptions.reduce(256 * change.unsubscribed.count) { $0 + $1.bytes }
+  }
+
+  mutating func configure(_ old: KafkaGroup, _ edit: KafkaGroupSettings) throws(KafkaGroupRefusal) {
+    var group: KafkaGroup = old
+    group.settings = old.settings.applying(edit)
+    if group.settings != old.settings { try admit(group) }
   }
 
   // MARK: Subscriptions
@@ -199,7 +204,7 @@ struct KafkaGroupWriter {
       group.idleSince = clock
       try admit(group)
     } else if !(isPending && isAnonymous) {
-      guard groups[group.name] != nil else { throw .otherGeneration }
+      guard groups[group.name] != nil else { throw isPending ? .otherGeneration : .notFound }
       var claim = request.claim
       if mutant == .offsetsIgnoreGeneration { claim.generation = group.generation }
       // A producer may have other credentials than its consumer. It could also commit without naming a member.
@@ -222,7 +227,7 @@ struct KafkaGroupWriter {
     guard group.generation == request.claim.generation else { throw .interrupted }
     // While the server assigns, a member can subscribe without a new generation.
     if group.serverAssigns {
-      let subscribed: [String] = group.members.flatMap { $0.consumer?.subscribed ?? [] }
+      let subscribed: [String] = group.subscribedTopics
       work += subscribed.count
       guard Set(topics(of: logs)).isDisjoint(with: subscribed) else { throw .interrupted }
     }
@@ -335,7 +340,7 @@ struct KafkaGroupWriter {
     delete(name)
   }
 
-  /// Deletes the groups without members that have no offsets, or whose offsets have expired.
+  /// Deletes the groups without members that have no offsets, or whose offsets have expired. Their settings stay.
   mutating func deleteAbandoned() {
     let transactions: TransactionTable = state.transactions
     for var group in groups.all where group.phase == .empty && !isLarge {
@@ -347,6 +352,9 @@ struct KafkaGroupWriter {
       }
       if let lifetime = lifetime(of: group), clock - min(clock, group.idleSince) >= lifetime {
         delete(group.name)
+        var rest = KafkaGroup(group.name, creator: group.creator)
+        rest.settings = group.settings
+        if !rest.settings.areDefaults { store(rest) }
       }
     }
   }
@@ -368,6 +376,7 @@ struct KafkaGroupWriter {
       || group.subscriptions.all.contains {
         settings(of: $0.topic)?.retainsForCursors(orElse: retainsForCursors) == true
       }
+    if !isNeeded, !group.settings.areDefaults, group.subscriptions.bytes == 0 { return nil }
     return isNeeded
       ? retention : min(retention ?? .max, Self.timeWithoutOffsets)
   }

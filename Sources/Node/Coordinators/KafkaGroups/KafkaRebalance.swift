@@ -152,11 +152,14 @@ struct KafkaRebalance: KafkaStep {
   }
 
   private func generation(for member: String) -> KafkaGroupOutcome {
-    .joined(
+    var members: [KafkaMemberState] = member == group.leader ? Array(group.members) : []
+    if !members.isEmpty, round.mayMixGenerations, let owners = CooperativeOwners(in: group) {
+      members = members.map { owners.restate($0, inGeneration: group.generation - 1) }
+    }
+    return .joined(
       KafkaGeneration(
         number: group.generation, protocolName: group.protocolName, leader: group.leader,
-        member: member,
-        members: member == group.leader ? Array(group.members) : []))
+        member: member, members: members))
   }
 
   private mutating func wait(_ member: String, _ id: UInt64) {

@@ -32,6 +32,8 @@ enum KafkaOperation: Int8, CaseIterable {
     (.group, .read, .group, .readGroup),
     (.group, .delete, .group, .deleteGroup),
     (.group, .describe, .group, .describeGroup),
+    (.group, .describeConfigs, .group, .describeGroupSettings),
+    (.group, .alterConfigs, .group, .changeGroupSettings),
     (.transactionalID, .write, .transaction, nil),
     (.transactionalID, .describe, .transaction, .describeTransaction),
     (.cluster, .describe, .clusterRead, .describeCluster),

@@ -36,7 +36,8 @@ struct RequestRights: Sendable {
     // Each request for offsets also needs a right to their group.
     case (.cursor, _): .offsets
     case (.describe, .describeConfigs), (.describe, .createTopics): .describeSettings
-    case (.group, .describeConfigs): .describeGroup
+    case (.group, .describeConfigs), (.group, .listConfigResources): .describeGroupSettings
+    case (.group, .alterConfigs), (.group, .incrementalAlterConfigs): .changeGroupSettings
     case (.describe, _): .describeTopic
     case (.configure, .createPartitions): .addPartitions
     case (.create, .createPartitions): .createPartitions

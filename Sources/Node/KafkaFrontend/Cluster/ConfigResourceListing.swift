@@ -1,7 +1,8 @@
 import KafkaWire
 import LogOperations
+import LogState
 
-/// Answers ListConfigResources: the brokers, and the topics that the caller may describe.
+/// Answers ListConfigResources: the brokers, and the topics and configured groups that the caller may describe.
 enum ConfigResourceListing {
   private typealias Resource = KafkaListConfigResourcesResponse.Resource
 
@@ -22,13 +23,28 @@ enum ConfigResourceListing {
     guard kinds.count >= asked.count else {
       return call.respond(.init { $0.errorCode = .unsupportedVersion })
     }
+    call.run { [groups = call.loop.core.kafkaGroups] in
+      try? await groups.known().groups
+    } then: { groups in
+      guard let groups else { return call.closeConnection("the server is stopping") }
+      list(kinds, brokers, groups, call)
+    }
+  }
+
+  private static func list(
+    _ kinds: [ConfigResource], _ brokers: BrokerList, _ groups: KafkaGroupTable,
+    _ call: KafkaCall<KafkaListConfigResourcesResponse>
+  ) {
     call.inBackground { [core = call.loop.core, permits = call.callerPermits] () -> [Resource] in
       kinds.flatMap { kind -> [Resource] in
         let names: [String] =
           switch kind {
           case .topic: core.topics(where: { permits("describe", $0) }).map(\.name)
           case .broker, .logger: brokers.brokers.map { String($0.nodeId) }
-          case .clientMetrics, .group: []
+          case .group:
+            groups.all.filter { !$0.settings.areDefaults && permits("group", $0.name) }
+              .map { KafkaGroupName.id(of: $0.name) }
+          case .clientMetrics: []
           }
         return names.map { name in
           Resource { ($0.resourceName, $0.resourceType) = (name, kind.rawValue) }

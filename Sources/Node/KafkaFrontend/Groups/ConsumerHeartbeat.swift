@@ -108,7 +108,6 @@ struct ConsumerHeartbeat {
       (beat.pattern, beat.assignor) = (request.subscribedTopicRegex, request.serverAssignor)
       beat.topics = request.subscribedTopicNames.map { Set($0.filter(LogName.isValid)).sorted() }
       beat.owned = request.topicPartitions.map { core.partitions($0, in: view.logs) }
-      if beat.pattern?.isEmpty == true { beat.matched = [] }
       return (beat, view)
     } then: { found in
       guard let (beat, view) = found else { return call.respond(Response(.notCoordinator)) }
@@ -117,7 +116,8 @@ struct ConsumerHeartbeat {
       guard let pattern = beat.pattern ?? stored?.pattern, !pattern.isEmpty else {
         return coordinate(beat)
       }
-      match(pattern, in: view.logs, known: beat.pattern == nil ? stored?.matched : nil, for: beat)
+      let known: [String]? = view.groups[group]?.matches.topics(of: pattern, for: call.subject)
+      match(pattern, in: view.logs, known: beat.pattern == nil ? known : nil, for: beat)
     }
   }
 

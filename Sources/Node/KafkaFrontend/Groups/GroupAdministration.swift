@@ -26,7 +26,7 @@ enum GroupAdministration {
       let groups = asked.map { id, refusal -> Description in
         if let refusal { return .init { ($0.groupId, $0.errorCode) = (id, refusal) } }
         let group = KafkaGroupName.escaping(group: id).flatMap { view.groups[$0] }
-        bytes += group?.members.bytes ?? 0
+        bytes += group?.memberBytes ?? 0
         var found =
           group.map { description(of: $0, id, view.logs, permits) }
           ?? .init { ($0.groupId, $0.groupState) = (id, "Dead") }
@@ -131,14 +131,14 @@ enum GroupAdministration {
         $0.memberMetadata = isStable ? member.metadata(for: group.protocolName) ?? [] : []
         $0.memberAssignment = isStable ? member.assignment : []
         guard group.serverAssigns, let state = member.consumer else { return }
-        let shown: Set<String> = Set(state.subscribed).filter {
+        // All matches for each member could be far larger than the group.
+        let assigned: [KafkaTopic<Int32>] = logs.topics(of: state.assigned)
+        let shown: Set<String> = Set(state.topics + assigned.map(\.name)).filter {
           ConsumerHeartbeat.mayDescribe($0, permits)
         }
         $0.memberMetadata = ConsumerSubscription(topics: shown.sorted()).bytes
         $0.memberAssignment =
-          ConsumerAssignment(
-            topics: logs.topics(of: state.assigned).filter { shown.contains($0.name) }
-          ).bytes
+          ConsumerAssignment(topics: assigned.filter { shown.contains($0.name) }).bytes
       }
     }
     return found

@@ -13,20 +13,17 @@ enum OffsetRequests {
     let claim: KafkaMemberClaim = MemberText.claim(
       request.memberId, instance: request.groupInstanceId,
       generation: request.generationIdOrMemberEpoch)
-    // A member that has chosen its id (KIP-848) knows no generations. It gets that error if a restore has lost its group.
-    let hasEpoch: Bool =
-      call.version >= 9 && !claim.id.isEmpty && MemberText.history(ofID: claim.id) == nil
+    // A restore may have lost the group. From version 9, Kafka answers GROUP_ID_NOT_FOUND, on which clients give up.
+    let lost: KafkaErrorCode = call.version >= 9 ? .unknownMemberId : .illegalGeneration
     check(request.topics, of: request.groupId, call) { topics in
       KafkaOffsetCommitResponse { $0.topics = topics }
     } then: { offsets, group, response in
+      let answer = { (codes: [KafkaErrorCode]) in
+        response(codes.map { $0 == .groupIdNotFound ? lost : $0 })
+      }
       call.coordinate(
         .commit(offsets), in: group, as: claim, unknown: .requestTimedOut,
-        or: {
-          response(
-            Array(
-              repeating: hasEpoch && $0 == .illegalGeneration ? .unknownMemberId : $0,
-              count: offsets.count))
-        }, then: { response($0.codes) })
+        or: { answer(Array(repeating: $0, count: offsets.count)) }, then: { answer($0.codes) })
     }
   }
 
@@ -174,7 +171,7 @@ enum OffsetRequests {
 
   /// Nil if the topics of some member are unknown.
   private static func subscribedTopics(of group: KafkaGroup) -> Set<String>? {
-    var all: Set<String> = Set(group.members.flatMap { $0.consumer?.subscribed ?? [] })
+    var all: Set<String> = Set(group.subscribedTopics)
     for subscription in group.members.flatMap(\.protocols) {
       guard group.hasConsumers, let topics = MemberRequests.topics(of: subscription.metadata) else {
         return nil

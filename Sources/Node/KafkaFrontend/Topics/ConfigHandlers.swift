@@ -1,14 +1,13 @@
-import Coordinators
 import KafkaWire
 import LogAPI
 import LogOperations
 import LogState
 
-/// The requests that read and change settings. Those of brokers and groups can only be read.
+/// The requests that read and change settings. Those of brokers can only be read.
 enum ConfigHandlers {
   private typealias Entry = KafkaDescribeConfigsResponse.Config
 
-  static let source: (topic: Int8, default: Int8) = (1, 5)
+  static let source: (topic: Int8, default: Int8, group: Int8) = (1, 5, 8)
 
   static func add(to routes: inout KafkaRoutes) {
     routes.add(describe)
@@ -46,7 +45,13 @@ enum ConfigHandlers {
         // An empty name asks for the defaults that were set through Kafka's protocol.
         batch.add(known: name.isEmpty ? [] : broker)
       case .logger?, .clientMetrics?: batch.add(known: [])
-      case .group?: batch.add(deciding: { settings(ofGroup: name, call) })
+      case .group?:
+        let session: UInt32 = call.loop.configuration.sessionMs
+        batch.add(group: name, isChange: false) { administrator, group throws(TopicError) in
+          GroupSetting.describe(
+            try await administrator.settings(ofGroup: group), defaultSessionMs: session,
+            withSynonyms: request.includeSynonyms)
+        }
       case nil:
         batch.refuse(TopicError(.invalidRequest, "only topics, brokers and groups have settings"))
       }
@@ -65,36 +70,6 @@ enum ConfigHandlers {
       }
       return KafkaDescribeConfigsResponse { $0.results = results }
     }
-  }
-
-  private static func settings(ofGroup id: String, _ call: AnyKafkaCall)
-    -> Result<[Entry], TopicError>
-  {
-    guard let name = KafkaGroupName.escaping(id) else {
-      return .failure(
-        TopicError(.invalidRequest, "a group's id has 1 to \(KafkaGroupName.maxBytes) bytes"))
-    }
-    guard call.authorize("group", on: name) else {
-      return .failure(TopicError(.groupAuthorizationFailed, call.denial(of: "group", on: name)))
-    }
-    // Members of the classic protocol choose their own timeouts.
-    let session: UInt32 = call.loop.configuration.sessionMs
-    let times: [(name: String, value: UInt32)] = [
-      (
-        "consumer.heartbeat.interval.ms",
-        KafkaShare.intervalMs(sessionMs: session, isReconciling: false)
-      ),
-      ("consumer.session.timeout.ms", session),
-    ]
-    return .success(
-      times.map { name, value in
-        Entry {
-          ($0.name, $0.value, $0.configType) = (
-            name, "\(value)", TopicSetting(name, .int(), "", broker: "").type
-          )
-          ($0.readOnly, $0.isDefault, $0.configSource) = (true, true, source.default)
-        }
-      })
   }
 
   private static func entry(_ setting: TopicSetting, of config: TopicConfig, withSynonyms: Bool)
@@ -154,15 +129,23 @@ enum ConfigHandlers {
   ) {
     guard var batch = TopicBatch<_, Void>(call, count: changes.count) else { return }
     for change in changes {
-      guard change.type == ConfigResource.topic.rawValue else {
+      switch ConfigResource(rawValue: change.type) {
+      case .topic?:
+        batch.add(change.name, needs: .updateLog) { topics throws(TopicError) in
+          try await topics.configure(change.name, change.edits, replacesAll: replacesAll)
+        }
+      case .group?:
+        let session: UInt32 = call.loop.configuration.sessionMs
+        batch.add(group: change.name, isChange: true) { administrator, group throws(TopicError) in
+          try await administrator.configure(
+            group: group, GroupSetting.parse(change.edits, replacesAll: replacesAll),
+            defaultSessionMs: session)
+        }
+      default:
         batch.refuse(
           TopicError(
-            .invalidRequest, "only topics can be configured here: servers have a configuration file"
-          ))
-        continue
-      }
-      batch.add(change.name, needs: .updateLog) { topics throws(TopicError) in
-        try await topics.configure(change.name, change.edits, replacesAll: replacesAll)
+            .invalidRequest,
+            "only topics and groups can be configured here: servers have a configuration file"))
       }
     }
     batch.run(isDryRun: isDryRun) { outcomes in

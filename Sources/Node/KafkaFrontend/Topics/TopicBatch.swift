@@ -2,18 +2,21 @@ import GroupAccess
 import KafkaWire
 import LogAPI
 import LogOperations
+import LogState
 
 /// The items of one administrative request. Each is authorized, and succeeds or fails, on its own.
 struct TopicBatch<Response: KafkaResponse, Value: Sendable> {
   typealias Outcome = Result<Value, TopicError>
   typealias Work = @Sendable (TopicAdministrator) async throws(TopicError) -> Value
+  /// It gets the group's escaped name.
+  typealias GroupWork = @Sendable (TopicAdministrator, String) async throws(TopicError) -> Value
 
   /// The target is what the item changes.
   private typealias Checked = (work: Result<Work, TopicError>, target: String?)
 
   private enum Item {
     case known(Result<Work, TopicError>)
-    case undecided(() -> Outcome)
+    case group(id: String, isChange: Bool, GroupWork)
     case unchecked(topic: String, partition: Int32?, needs: [LogMethod], Work)
   }
 
@@ -41,8 +44,9 @@ struct TopicBatch<Response: KafkaResponse, Value: Sendable> {
 
   mutating func add(known value: Value) { items.append(.known(.success({ _ in value }))) }
 
-  /// - Parameter outcome: runs on the event loop, in the item's turn.
-  mutating func add(deciding outcome: @escaping () -> Outcome) { items.append(.undecided(outcome)) }
+  mutating func add(group id: String, isChange: Bool, work: @escaping GroupWork) {
+    items.append(.group(id: id, isChange: isChange, work))
+  }
 
   mutating func refuse(_ error: TopicError) { items.append(.known(.failure(error))) }
 
@@ -55,7 +59,17 @@ struct TopicBatch<Response: KafkaResponse, Value: Sendable> {
   private func check(_ item: Item) -> Checked {
     switch item {
     case .known(let work): return (work, nil)
-    case .undecided(let outcome): return (outcome().map { value -> Work in { _ in value } }, nil)
+    case .group(let id, let isChange, let work):
+      guard let name = KafkaGroupName.escaping(id) else {
+        let rule: String = "a group's id has 1 to \(KafkaGroupName.maxBytes) bytes"
+        return (.failure(TopicError(.invalidRequest, rule)), nil)
+      }
+      guard call.authorize("group", on: name) else {
+        let denial: String = call.denial(of: "group", on: name)
+        return (.failure(TopicError(.groupAuthorizationFailed, denial)), nil)
+      }
+      let bound: Work = { administrator throws(TopicError) in try await work(administrator, name) }
+      return (.success(bound), isChange ? "the group \"\(name)\"" : nil)
     case .unchecked(let topic, let partition, let methods, let work):
       guard LogName.isValid(topic) else {
         return (

@@ -18,7 +18,7 @@ struct TopicConfig: Sendable {
     var operation: Int8 = 0
   }
 
-  private enum Operation: Int8 { case set, delete, append, subtract }
+  enum Operation: Int8 { case set, delete, append, subtract }
 
   /// A higher limit means none: 2^53 bytes, or 278 years.
   private static let highest: (bytes: Int64, milliseconds: Int64) = (1 << 53, 1 << 43)

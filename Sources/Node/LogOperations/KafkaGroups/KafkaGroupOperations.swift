@@ -169,7 +169,7 @@ package struct KafkaGroupOperations: Sendable {
     case .commit(let offsets): offsets.map(\.log)
     case .deleteOffsets(let logs): logs
     case .delete(let ids): ids.compactMap { core.log(id: $0)?.name }
-    case .join, .sync, .heartbeat, .consumerHeartbeat, .leave: []
+    case .join, .sync, .heartbeat, .consumerHeartbeat, .leave, .configure: []
     }
   }
 
@@ -196,7 +196,7 @@ package struct KafkaGroupOperations: Sendable {
     case .join(let join): each + join.member.bytes / Self.rebalanceDiscount
     case .sync(let assignments):
       each + assignments.values.reduce(0) { $0 + $1.count } / Self.rebalanceDiscount
-    case .leave, .delete, .deleteOffsets: each
+    case .leave, .delete, .deleteOffsets, .configure: each
     }
   }
 

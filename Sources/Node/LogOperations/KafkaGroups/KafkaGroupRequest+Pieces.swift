@@ -12,7 +12,7 @@ extension KafkaGroupRequest.Action {
     case .commit(let offsets):
       Self.split(offsets) { bytesOfEach + $0.metadata.utf8.count }.map(Self.commit)
     case .deleteOffsets(let logs): Self.split(logs) { _ in bytesOfEach }.map(Self.deleteOffsets)
-    case .join, .sync, .heartbeat, .consumerHeartbeat, .leave, .delete: [self]
+    case .join, .sync, .heartbeat, .consumerHeartbeat, .leave, .delete, .configure: [self]
     }
   }
 

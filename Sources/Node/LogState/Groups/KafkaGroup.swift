@@ -30,7 +30,7 @@ package struct KafkaGroup: Keyed, Equatable, Sendable {
   /// The protocol type whose subscriptions and assignments name topics.
   package static let consumerType: String = "consumer"
   package static let maxMembers = 1_024
-  /// Maximum of `members.bytes`. A change of all members must fit into one entry.
+  /// Maximum of `memberBytes`. A change of all members must fit into one entry.
   package static let maxBytes = 8 << 20
 
   /// Escaped by `KafkaGroupName`.
@@ -48,27 +48,69 @@ package struct KafkaGroup: Keyed, Equatable, Sendable {
   package var leader = ""
   /// Time of the last use without members, by the leaders' `IdleClock`; 0 if it is unknown.
   package var idleSince: UInt64 = 0
+  package var settings: KafkaGroupSettings = .init()
   package private(set) var members: KafkaMembers = KafkaMembers()
   package private(set) var subscriptions: KafkaSubscriptions = KafkaSubscriptions()
+  package private(set) var matches: KafkaMatchTable = .init()
   /// What was edited in this copy, so that `change` need not compare the rest. Empty in the table.
   package private(set) var editedMembers: [String] = []
   private var editedTopics: [String] = []
+  private var editedMatches: [KafkaMatchTable.Key: KafkaMatches] = [:]
 
   package init(_ name: String, creator: String) { (self.name, self.creator) = (name, creator) }
 
   var key: String { name }
   package var hasConsumers: Bool { protocolType == Self.consumerType }
+  package var memberBytes: Int { members.bytes + matches.bytes }
+  /// Those that members have named or matched while the server assigns. A topic may occur several times.
+  package var subscribedTopics: [String] {
+    members.flatMap { $0.consumer?.topics ?? [] } + matches.all.flatMap(\.topics)
+  }
+
+  /// One member's part of `subscribedTopics`.
+  package func topics(of member: KafkaMemberState) -> [String] {
+    let (named, matched) = (member.consumer?.topics ?? [], matches.topics(of: member))
+    return named.isEmpty ? matched : matched.isEmpty ? named : named + matched
+  }
+
+  /// The generation that a member's requests must state.
+  package func epoch(of member: KafkaMemberState) -> UInt32 {
+    member.consumer?.epoch ?? UInt32(generation)
+  }
 
   /// Replaces the member with the same id, or adds one.
   package mutating func put(_ member: KafkaMemberState) {
     guard members[member.id] != member else { return }
-    members.put(member)
-    editedMembers.append(member.id)
+    edit(member.id, member)
   }
 
-  package mutating func remove(member id: String) {
-    members.remove(id)
+  package mutating func remove(member id: String) { edit(id, nil) }
+
+  /// Sets them for all members with this one's subject and expression.
+  package mutating func setMatches(of member: KafkaMemberState, to topics: [String]) {
+    guard let pattern = member.consumer?.pattern, !pattern.isEmpty else { return }
+    let new = KafkaMatches(of: pattern, for: member.subject, topics)
+    matches.put(new)
+    editedMatches[.init(of: new)] = new
+  }
+
+  private mutating func edit(_ id: String, _ new: KafkaMemberState?) {
+    if let last = replace(id, with: new) { setMatches(of: last, to: []) }
     editedMembers.append(id)
+  }
+
+  /// Returns the replaced member if nobody needs its matches any more.
+  @discardableResult
+  private mutating func replace(_ id: String, with new: KafkaMemberState?) -> KafkaMemberState? {
+    let old: KafkaMemberState? = members[id]
+    if let new {
+      members.put(new)
+      matches.count(new, times: 1)
+    } else {
+      members.remove(id)
+    }
+    guard let old, matches.count(old, times: -1) else { return nil }
+    return old
   }
 
   /// - Parameter subscription: nil removes it.
@@ -82,8 +124,8 @@ package struct KafkaGroup: Keyed, Equatable, Sendable {
   /// Begins a generation without members.
   package mutating func clear() {
     beginGeneration()
-    editedMembers += members.map(\.id)
-    (members, phase, protocolName, leader, idleSince) = (KafkaMembers(), .empty, "", "", 0)
+    for member in members { remove(member: member.id) }
+    (phase, protocolName, leader, idleSince) = (.empty, "", "", 0)
   }
 
   /// The change that leaves this group as it is.
@@ -93,6 +135,7 @@ package struct KafkaGroup: Keyed, Equatable, Sendable {
     (change.protocolType, change.protocolName) = (protocolType, protocolName)
     (change.generation, change.leader, change.idleSince) = (UInt32(generation), leader, idleSince)
     change.serverAssigns = serverAssigns
+    (change.sessionMs, change.heartbeatMs) = (settings.sessionMs, settings.heartbeatMs)
     return change
   }
 
@@ -101,6 +144,7 @@ package struct KafkaGroup: Keyed, Equatable, Sendable {
     var change: KafkaGroupChange = head
     guard let old else {
       (change.members, change.subscriptions) = (Array(members), subscriptions.all)
+      change.matches = matches.all
       return change
     }
     var seen: Set<String> = []
@@ -108,6 +152,8 @@ package struct KafkaGroup: Keyed, Equatable, Sendable {
       if let member = members[id] { change.members.append(member) } else { change.left.append(id) }
     }
     change.left.sort()
+    change.matches = editedMatches.filter { matches[$0.key] != old.matches[$0.key] }
+      .sorted { $0.key < $1.key }.map(\.value)
     for topic in Set(editedTopics).sorted() where subscriptions[topic] != old.subscriptions[topic] {
       if let subscription = subscriptions[topic] {
         change.subscriptions.append(subscription)
@@ -123,8 +169,10 @@ package struct KafkaGroup: Keyed, Equatable, Sendable {
     (protocolType, protocolName) = (change.protocolType, change.protocolName)
     (leader, idleSince, serverAssigns) = (change.leader, change.idleSince, change.serverAssigns)
     generation = Int32(clamping: change.generation)
-    for id in change.left { members.remove(id) }
-    for member in change.members { members.put(member) }
+    settings = KafkaGroupSettings(in: change)
+    for id in change.left { replace(id, with: nil) }
+    for member in change.members { replace(member.id, with: member) }
+    for list in change.matches { matches.put(list) }
     for topic in change.unsubscribed { subscriptions[topic] = nil }
     for subscription in change.subscriptions { subscriptions[subscription.topic] = subscription }
   }
@@ -151,12 +199,10 @@ extension KafkaConsumerState {
   /// The partitions that no other member may get.
   package var held: [UInt64] { revoking.isEmpty ? assigned : assigned + revoking }
   package var isAtTarget: Bool { !mustRejoin && revoking.isEmpty && assigned == target }
-  /// A topic may occur twice.
-  package var subscribed: [String] { matched.isEmpty ? topics : topics + matched }
 
   /// At least the serialized size. It does not grow on the way to the target, so no limit stops a member there.
   var bytes: Int {
-    let texts: Int = (subscribed + [pattern, assignor, rack]).reduce(0) { $0 + 4 + $1.utf8.count }
+    let texts: Int = (topics + [pattern, assignor, rack]).reduce(0) { $0 + 4 + $1.utf8.count }
     return texts + 30 * max(target.count, assigned.count + revoking.count)
   }
 }

@@ -64,14 +64,15 @@ package struct KafkaGroupTable: Sendable, Equatable {
       ? groups[change.name]?.subscriptions.all.map(\.topic) ?? [] : change.unsubscribed
     for topic in ended { subscribers.remove(Subscriber(topic: topic, group: change.name)) }
     let touched = change.deletes ? nil : Set(change.left + change.members.map(\.id))
-    addToUsage(change.name, members: touched, times: -1)
+    let lists = change.deletes ? nil : Set(change.matches.map(KafkaMatchTable.Key.init))
+    addToUsage(change.name, members: touched, matches: lists, times: -1)
     if change.deletes { return groups.remove(change.name) }
     for new in change.subscriptions {
       subscribers.insert(Subscriber(topic: new.topic, group: change.name))
     }
     groups.insert(KafkaGroup(change.name, creator: change.creator))
     groups.change(change.name) { $0.apply(change) }
-    addToUsage(change.name, members: touched, times: 1)
+    addToUsage(change.name, members: touched, matches: lists, times: 1)
   }
 
   /// After a restore, members must fetch their offsets again, and have the whole retention time to come back.
@@ -83,12 +84,19 @@ package struct KafkaGroupTable: Sendable, Equatable {
     }
   }
 
-  /// - Parameter members: ids; nil for all.
-  private mutating func addToUsage(_ name: String, members: Set<String>?, times: Int) {
+  /// Nil stands for all members, or all matches.
+  private mutating func addToUsage(
+    _ name: String, members: Set<String>?, matches: Set<KafkaMatchTable.Key>?, times: Int
+  ) {
     guard let group = groups[name] else { return }
     usage.groups.add(times, to: group.creator)
     bytes += times * group.subscriptions.bytes
     usage.bytes.add(times * group.subscriptions.bytes, to: group.creator)
+    for list in matches?.compactMap({ group.matches[$0] }) ?? group.matches.all {
+      let size: Int = times * list.bytes
+      bytes += size
+      usage.bytes.add(size, to: list.subject)
+    }
     for member in members?.compactMap({ group.members[$0] }) ?? Array(group.members) {
       bytes += times * member.bytes
       usage.members.add(times, to: member.subject)

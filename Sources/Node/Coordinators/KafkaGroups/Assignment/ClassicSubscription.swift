@@ -28,15 +28,6 @@ struct ClassicSubscription {
 }
 
 extension KafkaGroup {
-  /// Of one member, while the server assigns. Each costs time on the Raft thread, even if it does not exist.
-  static let maxNamedTopics: Int = 10_000
-
-  static func admit(namedTopics count: Int) throws(KafkaGroupRefusal) {
-    guard count <= maxNamedTopics else {
-      throw .tooMany("\(maxNamedTopics) topics that a Kafka member names")
-    }
-  }
-
   /// Their members need no data from the group's leader, although librdkafka sends some.
   private static let stockAssignors: [String] = [
     "range", "roundrobin", "sticky", "cooperative-sticky",
@@ -51,7 +42,7 @@ extension KafkaGroup {
           || member.protocols.contains(where: { Self.stockAssignors.contains($0.name) })
       else { throw .noCommonProtocol }
       var state = KafkaConsumerState()
-      state.epoch = member.consumer?.epoch ?? UInt32(generation)
+      state.epoch = epoch(of: member)
       state.commitEpoch = member.consumer?.commitEpoch ?? state.epoch
       (state.topics, state.assigned) = (subscription.topics, logs.ids(of: assignment.topics))
       (state.target, state.revoking) = (state.assigned, subscription.owned.without(state.assigned))

@@ -25,14 +25,17 @@ extension KafkaConsumerState {
   }
 
   /// Takes the next step, if there is one.
+  /// - Parameter topics: those to which the member subscribes.
   /// - Parameter isFree: whether no member holds a partition.
-  mutating func advance(_ logs: LogTable, isFree: (UInt64) -> Bool) {
+  mutating func advance(
+    _ logs: LogTable, topics: @autoclosure () -> [String], isFree: (UInt64) -> Bool
+  ) {
     revoking = revoking.filter(logs.contains)
     guard revoking.isEmpty, assigned != target else { return }
     let surplus: [UInt64] = assigned.without(target)
     // A member that is still taking a partition leaves it out of its reports, as if it had released it. But a client may
     // never take one of a topic that it has dropped.
-    guard ofSubscribedTopics(unconfirmed.without(target), logs).isEmpty else { return }
+    guard unconfirmed.without(target).within(topics(), logs).isEmpty else { return }
     revoking = surplus.filter(logs.contains)
     let gained: [UInt64] = revoking.isEmpty ? target.without(assigned).filter(isFree) : []
     assigned = (assigned.without(surplus) + gained).sorted()
@@ -45,15 +48,15 @@ extension KafkaConsumerState {
     (previousEpoch, epoch) = (epoch, UInt32(group.generation))
     commitEpoch = fences ? epoch : min(commitEpoch, epoch)
   }
-
-  func ofSubscribedTopics(_ partitions: [UInt64], _ logs: LogTable) -> [UInt64] {
-    guard !partitions.isEmpty else { return [] }
-    let names: Set<String> = Set(subscribed)
-    return partitions.filter { logs.partition($0).map { names.contains($0.topic) } ?? false }
-  }
 }
 
 extension [UInt64] {
+  func within(_ topics: @autoclosure () -> [String], _ logs: LogTable) -> [UInt64] {
+    guard !isEmpty else { return [] }
+    let names = Set(topics())
+    return filter { logs.partition($0).map { names.contains($0.topic) } ?? false }
+  }
+
   func without(_ others: [UInt64]) -> [UInt64] {
     guard !isEmpty, !others.isEmpty else { return self }
     let removed: Set<UInt64> = Set(others)

@@ -8,15 +8,16 @@ package struct KafkaHeartbeat: Sendable {
   /// A static member leaves with this one, and its target waits for its next process.
   package static let restartEpoch: Int32 = -2
 
-  /// Client, host and session of a member that joins.
+  /// Client and host of a member that joins. A session other than 0 is the server's default, also for other members.
   package var newMember: KafkaMemberState = .init()
   package var rebalanceMs: UInt32?
-  /// This and the next four as in `KafkaConsumerState`.
+  /// This and the next three as in `KafkaConsumerState`.
   package var topics: [String]?
   package var pattern: String?
-  package var matched: [String]?
   package var assignor: String?
   package var rack: String?
+  /// The topics that match the member's expression, and that it may consume, sorted.
+  package var matched: [String]?
   /// Those of `topics` and `matched` in which the member may hold records.
   package var heldTopics: [String] = []
   /// Ids of logs.
@@ -33,21 +34,26 @@ package struct KafkaHeartbeat: Sendable {
   }
 
   /// About the most that it adds to the replicated state, apart from partitions.
-  package var bytes: Int { hasSettings ? applied(to: newMember).bytes : 0 }
+  package var bytes: Int {
+    hasSettings
+      ? (matched ?? []).reduce(applied(to: newMember).bytes) { $0 + 4 + $1.utf8.count } : 0
+  }
 
   func applied(to old: KafkaMemberState) -> KafkaMemberState {
     var (member, state): (KafkaMemberState, KafkaConsumerState) = (old, old.consumer ?? .init())
-    (state.topics, state.matched) = (topics ?? state.topics, matched ?? state.matched)
+    (state.topics, state.rack) = (topics ?? state.topics, rack ?? state.rack)
     (state.pattern, state.assignor) = (pattern ?? state.pattern, assignor ?? state.assignor)
-    state.rack = rack ?? state.rack
     (member.rebalanceMs, member.consumer) = (rebalanceMs ?? old.rebalanceMs, state)
     return member
   }
 
-  /// Nil unless it has matches for the expression that the member has already.
-  func withoutNewMatches(for state: KafkaConsumerState) -> KafkaHeartbeat? {
-    guard let matched, pattern?.utf8.elementsEqual(state.pattern.utf8) != false else { return nil }
-    let kept: Set<String> = Set(state.matched)
+  /// Nil unless it has matches for an expression that the member, or another of its subject, has already.
+  func withoutNewMatches(in group: KafkaGroup, _ request: KafkaGroupRequest) -> KafkaHeartbeat? {
+    let own: String = group.members[request.claim.id]?.consumer?.pattern ?? ""
+    let kept = Set(group.matches.topics(of: pattern ?? own, for: request.subject))
+    guard let matched, !kept.isEmpty || pattern?.utf8.elementsEqual(own.utf8) != false else {
+      return nil
+    }
     var beat: KafkaHeartbeat = self
     beat.matched = matched.filter(kept.contains)
     beat.heldTopics = heldTopics.filter(kept.union(topics ?? []).contains)
@@ -63,8 +69,7 @@ package struct KafkaShare: Equatable, Sendable {
   /// When to send the next heartbeat.
   package var intervalMs: UInt32
 
-  /// librdkafka also takes the interval as the timeout of its next heartbeat, so it must not be much shorter.
-  package static func intervalMs(sessionMs: UInt32, isReconciling: Bool) -> UInt32 {
-    min(sessionMs / 3, isReconciling ? 1_000 : 3_000)
-  }
+  /// The longest interval while a member's partitions change. librdkafka also takes the interval as the timeout of its next
+  /// heartbeat, so it must not be much shorter.
+  static let reconcilingIntervalMs: UInt32 = 1_000
 }

@@ -37,8 +37,14 @@ struct KafkaReconciliation: KafkaStep {
         leave(member, restarts: claim.generation == KafkaHeartbeat.restartEpoch)
         return answers.append((id, .done))
       }
-      if beat.hasSettings { member = put(beat.applied(to: member), replacing: member) }
+      if beat.hasSettings {
+        member = put(beat.applied(to: member), replacing: member, matched: beat.matched)
+      }
     }
+    // A new session begins with the answer that has its interval.
+    let times: KafkaGroupSettings = group.settings.inForce(
+      defaultSessionMs: beat.newMember.sessionMs > 0 ? beat.newMember.sessionMs : member.sessionMs)
+    member.sessionMs = times.sessionMs
     var state: KafkaConsumerState = member.consumer ?? .init()
     let joins: Bool = claim.generation == KafkaHeartbeat.joinEpoch
     let isCurrent: Bool = joins || claim.generation == state.epoch
@@ -50,16 +56,13 @@ struct KafkaReconciliation: KafkaStep {
       state.beginEpoch(in: &group, fences: hasReleased)
     }
     if joins { state.previousEpoch = state.epoch }
-    let beginsRevoking: Bool = member.consumer?.revoking.isEmpty == true && !state.revoking.isEmpty
-    member.consumer = state
-    store(member, restartsDeadline: hasReleased || beginsRevoking)
+    store(member, with: state, hasReleased: hasReleased)
     let isKnown: Bool =
       claim.generation == state.epoch && beat.owned == nil && state.unconfirmed.isEmpty
-    let interval: UInt32 = KafkaShare.intervalMs(
-      sessionMs: member.sessionMs, isReconciling: !state.isAtTarget || group.phase == .assigning)
+    let isSettled: Bool = state.isAtTarget && group.phase != .assigning
     let share = KafkaShare(
       epoch: Int32(clamping: state.epoch), partitions: isKnown ? nil : state.assigned,
-      intervalMs: interval)
+      intervalMs: min(times.heartbeatMs, isSettled ? .max : KafkaShare.reconcilingIntervalMs))
     answers.append((id, .share(share)))
   }
 
@@ -102,7 +105,7 @@ struct KafkaReconciliation: KafkaStep {
     let member: KafkaMemberState = try group.currentMember(request.claim, of: request.subject)
     var state: KafkaConsumerState = member.consumer ?? .init()
     advance(&state, of: member)
-    store(member, restartsDeadline: false)
+    round.awaitRelease(by: member, anew: false, at: now)
     answers.append(
       (id, state == member.consumer && !state.holdsSurplus ? .done : .failed(.rebalancing)))
   }
@@ -153,7 +156,7 @@ struct KafkaReconciliation: KafkaStep {
     var member: KafkaMemberState = beat.applied(to: beat.newMember)
     (member.id, member.instance, member.subject) = (claim.id, claim.instance, request.subject)
     member.consumer?.target = old?.consumer?.target ?? []
-    return put(member, replacing: old)
+    return put(member, replacing: old, matched: beat.matched)
   }
 
   /// Converts a classic group, in any phase.
@@ -176,34 +179,36 @@ struct KafkaReconciliation: KafkaStep {
   }
 
   /// Returns the member with its new target.
-  private mutating func put(_ new: KafkaMemberState, replacing old: KafkaMemberState?)
-    -> KafkaMemberState
-  {
+  private mutating func put(
+    _ new: KafkaMemberState, replacing old: KafkaMemberState?, matched: [String]? = nil
+  ) -> KafkaMemberState {
     var member: KafkaMemberState = new
+    let before: [String]? = old.map { group.topics(of: $0) }
+    // They may also be those of other members.
+    let changesMatches: Bool = matched.map { $0 != group.matches.topics(of: new) } ?? false
     if let old, old.id != new.id { group.remove(member: old.id) }
+    group.put(member)
+    if let matched { group.setMatches(of: member, to: matched) }
+    let topics: [String] = group.topics(of: member)
     if let state = new.consumer,
-      state.subscribed != old?.consumer?.subscribed || state.assignor != old?.consumer?.assignor
+      changesMatches || topics != before || state.assignor != old?.consumer?.assignor
     {
-      member.consumer?.target = state.ofSubscribedTopics(state.target, logs)
+      member.consumer?.target = state.target.within(topics, logs)
       group.put(member)
       group.phase = .assigning
       round.targets.schedule(at: now)
-      // Beyond these, the step will be refused.
-      if group.members.count <= KafkaGroup.maxMembers, group.members.bytes <= KafkaGroup.maxBytes {
-        assignIfDue()
-      }
-    } else {
-      group.put(member)
+      // Beyond a limit, the step will be refused.
+      if group.exceededLimit == nil { assignIfDue() }
     }
     return group.members[member.id] ?? member
   }
 
   private mutating func leave(_ leaver: KafkaMemberState, restarts: Bool) {
     guard restarts, !leaver.instance.isEmpty else { return remove([leaver.id]) }
-    var member: KafkaMemberState = leaver
-    member.consumer?.keepOnly([])
-    member.consumer?.isAway = true
-    store(member, restartsDeadline: true)
+    var state: KafkaConsumerState = leaver.consumer ?? .init()
+    state.keepOnly([])
+    state.isAway = true
+    store(leaver, with: state, hasReleased: true)
   }
 
   /// Leaves the new targets to the timer, so that no limit keeps a member from leaving.
@@ -237,7 +242,7 @@ struct KafkaReconciliation: KafkaStep {
     released.consumer = state
     group.put(released)
     work += state.target.count + state.assigned.count
-    state.advance(logs) { !group.members.holds($0) }
+    state.advance(logs, topics: group.topics(of: member)) { !group.members.holds($0) }
   }
 
   private mutating func answerJoin(of joiner: KafkaMemberState, owning owned: [UInt64], id: UInt64)
@@ -250,17 +255,23 @@ struct KafkaReconciliation: KafkaStep {
     state.beginEpoch(in: &group, fences: hasReleased)
     // It takes its partitions before it joins again.
     state.unconfirmed = []
-    member.consumer = state
+    // The classic protocol needs it after going back, when no limit may refuse its bytes.
     member.assignment = ConsumerAssignment(topics: logs.topics(of: state.assigned)).bytes
-    store(member, restartsDeadline: hasReleased)
+    store(member, with: state, hasReleased: hasReleased)
     let generation = KafkaGeneration(
       number: group.generation, protocolName: member.protocols.first?.name ?? "", leader: "",
       member: member.id, members: [])
     answers.append((id, .joined(generation)))
   }
 
-  private mutating func store(_ member: KafkaMemberState, restartsDeadline: Bool) {
+  /// The time to release partitions begins when the member is told which.
+  private mutating func store(
+    _ old: KafkaMemberState, with state: KafkaConsumerState, hasReleased: Bool
+  ) {
+    let beginsRevoking: Bool = old.consumer?.revoking.isEmpty == true && !state.revoking.isEmpty
+    var member: KafkaMemberState = old
+    member.consumer = state
     group.put(member)
-    round.awaitRelease(by: member, anew: restartsDeadline, at: now)
+    round.awaitRelease(by: member, anew: hasReleased || beginsRevoking, at: now)
   }
 }

@@ -55,7 +55,7 @@ struct KafkaTargets {
       }
       + all.filter(\.instance.isEmpty)
     let inputs: [KafkaAssignor.Member] = members.map {
-      .init(topics: $0.consumer?.subscribed ?? [], partitions: $0.consumer?.target ?? [])
+      .init(topics: group.topics(of: $0), partitions: $0.consumer?.target ?? [])
     }
     let known: [String: [UInt64]] = exchange(&topics, with: [:])
     for topic in inputs.lazy.flatMap(\.topics) where topics[topic] == nil {
