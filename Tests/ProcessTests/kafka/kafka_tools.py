@@ -167,7 +167,7 @@ def the_settings_of_a_group_are_changed_through_any_server(cluster: kafkas.Clust
     cluster.client("group", "create", "native", "default")
     with cluster.raw(one, who="alice") as alice, cluster.raw(other) as root, cluster.raw(who="watcher") as watcher:
         equal([describe(alice, name, kind) for name in ("busy", "")], ["GROUP_AUTHORIZATION_FAILED", "INVALID_REQUEST"])
-        for bad in (session, SET, "2999"), (session, SET, "soon"), (session, 2, "5000"), (beat, SET, "45000"), ("other", SET, "1"):
+        for bad in (session, SET, "2999"), (session, SET, "soon"), (session, 2, "5000"), (beat, SET, "45000"), ("x", SET, "1"):
             equal(edit(alice, "billing", *bad, kind), "INVALID_CONFIG", f"the error of {bad}")
         equal(edit(root, "native", session, SET, "6000", kind), "POLICY_VIOLATION")
         equal(edit(alice, "billing", session, SET, "6000", kind, validate_only=True), None)
