@@ -1,7 +1,8 @@
 """Measures distlog and Kafka with one librdkafka client, and prints a Markdown table of medians.
 
 Each single result, and the leader's process id, goes to standard error. Each round of distlog has a new cluster, and its
-variants take turns. Kafka runs afterwards, alone; both of its columns use the same warmed-up brokers.
+variants take turns. Kafka runs afterwards, alone; all of its columns use the same warmed-up brokers.
+The rows of groups run once, after the rounds.
 """
 
 import argparse
@@ -25,14 +26,16 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Tests/Kafk
 import confluent_kafka
 
 import checks
+import kafka_heartbeats
+import kafka_joins
 import kafka_requests
 import kafka_systems
 import release
 import servers
 from kafka_systems import System
 
-SYSTEMS = {"kafka": "Kafka, default", "kafka-sync": "Kafka, syncing", "old": "old distlog", "distlog": "distlog",
-           "followers": "distlog, `readFrom: any`"}
+SYSTEMS = {"kafka": "Kafka, default", "kafka-sync": "Kafka, syncing", "kafka-one": "Kafka, one leader", "old": "old distlog",
+           "distlog": "distlog", "followers": "distlog, `readFrom: any`"}
 CPU = {"servers": "servers' CPU for one, µs", "client": "client's CPU for one, µs"}
 # The titles of each row's figures.
 ROWS = {
@@ -49,7 +52,13 @@ ROWS = {
                 "ratio-100": "to the Produce beside it", "all-1": "the three bare requests of a one-record transaction: p50, ms"},
     "txn-small": {"rate": "one-record transactions a second", "p50": "p50, ms", "p99": "p99, ms"},
     "failover": {"max": "no writes after kill -9, default timeouts, ms"},
+    "join": {"share": "a member joins a group: it has its share after, s", "unowned": "its partitions have no owner for, s",
+             "pause": "longest delay of the others' records, ms", "calm": "the same before the join, ms"},
+    "join-cost": {"start-1": "servers' CPU to start a group, ms", "start-10": "at ten times the size",
+                  "beat-1": "for a heartbeat of each member, ms", "beat-10": "at ten times the size",
+                  "join-1": "for one more member, ms", "join-10": "at ten times the size"},
 }
+GROUP_ROWS = ["join", "join-cost"]
 PRODUCER = {"enable.idempotence": "true", "acks": "all"}
 MODES = {"produce": PRODUCER, "paced": PRODUCER, "single": PRODUCER | {"linger.ms": "0"},
          "consume": {"fetch.queue.backoff.ms": "2", "auto.offset.reset": "error", "enable.auto.commit": "false"}}
@@ -112,6 +121,13 @@ class Bench:
         if "memory" in rows:
             self._keep(name, "memory", {"resident": system.most_resident_bytes() / 2**20})
         self._transactions(name, system, rows)
+        if "join" in rows:
+            note(f"{name} join")
+            for figures in kafka_joins.joins(system, options.members, options.joins):
+                self._keep(name, "join", figures)
+        if "join-cost" in rows:
+            note(f"{name} join-cost")
+            self._keep(name, "join-cost", kafka_heartbeats.costs(system, options.members, options.joins))
         if "failover" in rows:
             figures = self._run(f"{name} failover", system, "single", system.create_topic(1), 1, 10, kills=True)
             self._keep(name, "failover", figures)
@@ -188,9 +204,10 @@ def turns(names: list[str], rounds: int) -> list[str]:
 def measure_distlog(bench: Bench, options: argparse.Namespace) -> None:
     for name in turns([name for name in options.systems if not name.startswith("kafka")], options.rounds):
         programs = options.old if name == "old" else pathlib.Path(servers.program("distlogd")).parent
-        rows, flags = options.rows, [] if name == "old" else shlex.split(options.flags)
-        if name == "old":
-            rows = [row for row in rows if not row.startswith("txn-")]  # 1.1.0 has no transactions
+        rows = [row for row in options.rows if row not in GROUP_ROWS]
+        flags = [] if name == "old" else shlex.split(options.flags)
+        if not kafka_systems.has_transactions(programs):
+            rows = [row for row in rows if not row.startswith("txn-")]
         if name == "followers":
             rows, flags = [row for row in rows if row.endswith("consume")], [*flags, READ_FROM, "any"]
             if rows and READ_FROM not in subprocess.check_output([programs / "distlogd", "serve", "--help"], text=True):
@@ -199,6 +216,11 @@ def measure_distlog(bench: Bench, options: argparse.Namespace) -> None:
         if rows:
             with kafka_systems.distlog(programs, bench.folder, flags, is_old=name == "old") as system:
                 bench.round(name, system, rows)
+    for row in GROUP_ROWS:
+        if row in options.rows and "distlog" in options.systems:
+            programs = pathlib.Path(servers.program("distlogd")).parent
+            with kafka_systems.distlog(programs, bench.folder, shlex.split(options.flags)) as system:
+                bench.round("distlog", system, [row])
 
 
 def measure_kafka(bench: Bench, options: argparse.Namespace) -> None:
@@ -206,18 +228,22 @@ def measure_kafka(bench: Bench, options: argparse.Namespace) -> None:
     if not names:
         return
     with kafka_systems.kafka(options.kafka, bench.folder) as (system, restart):
-        variants = {"kafka": system, "kafka-sync": dataclasses.replace(system, topic_settings={"flush.messages": "1"})}
-        rows = [row for row in options.rows if row != "failover"]
+        variants = {"kafka": system, "kafka-sync": dataclasses.replace(system, topic_settings={"flush.messages": "1"}),
+                    "kafka-one": dataclasses.replace(system, has_one_leader=True)}
+        rows = [row for row in options.rows if row not in ("failover", *GROUP_ROWS)]
         end, count = time.monotonic() + options.warm_up, 0
         while set(rows) - {"memory"} and time.monotonic() < end:
             bench.round("warm-up", variants[names[count % len(names)]], rows)
             system.delete_topics()
             count += 1
         for name in turns(names, options.rounds):
-            bench.round(name, variants[name], rows)
+            bench.round(name, variants[name], [row for row in rows if name != "kafka-one" or row.startswith("json-")])
+            system.delete_topics()
+        if "join" in options.rows and "kafka" in names:
+            bench.round("kafka", system, ["join"])
             system.delete_topics()
         # These come last, because a restarted broker is cold.
-        for name in turns(names, options.rounds) if "failover" in options.rows else []:
+        for name in turns([name for name in names if name != "kafka-one"], options.rounds) if "failover" in options.rows else []:
             restart()
             bench.round(name, variants[name], ["failover"])
 
@@ -247,6 +273,7 @@ def parse_options() -> argparse.Namespace:
             ("rounds", 3, "rounds of each system"), ("reads", 1, "how often a round reads each topic"),
             ("small", 2_000_000, "records of 128 bytes"), ("json", 500_000, "records of JSON"),
             ("transactions", 200, "transactions in txn-small, and of each size in txn-end"),
+            ("members", 100, "members of a group, each with ten partitions"), ("joins", 5, "members that then join it"),
             ("single", 1000, "records sent one at a time"), ("partitions", 12, "partitions in the rows with rates")):
         add(f"--{name}", type=positive, default=default, metavar="N", help=f"{meaning} (default: {default})")
     add("--warm-up", type=float, default=240, metavar="SECONDS", help="Kafka first runs rounds for so long (default: 240)")
@@ -255,11 +282,13 @@ def parse_options() -> argparse.Namespace:
     add("--folder", type=pathlib.Path, default=os.environ.get("DISTLOG_BENCH_FOLDER") or servers.REPOSITORY / "bench/data",
         help="where the data goes (default: DISTLOG_BENCH_FOLDER, or bench/data)")
     options = parser.parse_args()
-    folders = {"kafka": options.kafka, "kafka-sync": options.kafka, "old": options.old}
+    folders = {"kafka": options.kafka, "kafka-sync": options.kafka, "kafka-one": options.kafka, "old": options.old}
     options.systems = options.systems or [name for name in SYSTEMS if folders.get(name, True)]
     for name in options.systems:
         if not folders.get(name, True):
             parser.error(f"the system {name} needs --{name.partition('-')[0]}")
+    if options.members > 100 or options.joins > min(24, options.members):
+        parser.error("the limits of topics and groups allow 100 --members, and as many --joins, up to 24")
     if options.old and not (options.old / "distlogd").exists():
         parser.error(f"there is no distlogd in {options.old}")
     return options

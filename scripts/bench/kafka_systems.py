@@ -40,6 +40,7 @@ class System:
     processes: dict[int, subprocess.Popen]  # by the port for Kafka's clients
     record_files: str  # a pattern, in which {topic} stands for a topic's name
     topic_settings: dict[str, str] = dataclasses.field(default_factory=dict)
+    has_one_leader: bool = False  # asks Kafka for what distlog always does
 
     def settings(self) -> dict[str, str]:
         """For librdkafka. It connects to all brokers at once, so that no rate includes a handshake."""
@@ -53,8 +54,9 @@ class System:
 
         def created() -> str | None:
             name = f"bench-{uuid.uuid4().hex[:8]}"
+            replicas = {"replica_assignment": [[1, 2, 3]] * partitions} if self.has_one_leader else {"replication_factor": 3}
             try:
-                admin.create_topics([NewTopic(name, partitions, 3, config=self.topic_settings)])[name].result()
+                admin.create_topics([NewTopic(name, partitions, **replicas, config=self.topic_settings)])[name].result()
             except KafkaException as error:
                 # After a restart, the brokers may disagree on which of them are up.
                 print(f"creating a topic: {error}", file=sys.stderr)
@@ -65,7 +67,7 @@ class System:
 
     def delete_topics(self) -> None:
         admin = AdminClient(self.settings())
-        for name in admin.list_topics(timeout=checks.HANG).topics.keys() - {"__transaction_state"}:
+        for name in admin.list_topics(timeout=checks.HANG).topics.keys() - {"__transaction_state", "__consumer_offsets"}:
             admin.delete_topics([name])[name].result()
 
     def leader(self, topic: str) -> subprocess.Popen:
@@ -103,11 +105,16 @@ class System:
                 "received": sum(received[ends] for ends, pid in owners.items() if pid == client)}
 
 
+def has_transactions(programs: pathlib.Path) -> bool:
+    return not subprocess.check_output([programs / "distlogd", "--version"], text=True).startswith("distlogd 1.1.")
+
+
 @contextlib.contextmanager
 def distlog(programs: pathlib.Path, folder: pathlib.Path, flags: list[str], is_old: bool = False) -> Iterator[System]:
+    rules = "p, root, *, transaction" if is_old and has_transactions(programs) else ""
     with servers.Workspace(folder) as workspace, mock.patch.dict(os.environ, DISTLOG_BIN_DIR=str(programs)):
         with mock.patch.object(servers, "POLICY", servers.OLD_POLICY if is_old else servers.POLICY):
-            cluster = kafkas.Cluster(workspace, flags=flags).start().await_brokers()
+            cluster = kafkas.Cluster(workspace, flags=flags, rules=rules).start().await_brokers()
         try:
             yield System(workspace, {node.kafka_port: node.process for node in cluster.nodes}, "node?/**/*.store")
         except Exception:
