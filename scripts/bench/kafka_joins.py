@@ -15,7 +15,8 @@ from kafka_systems import System
 
 SHARE: int = 10  # partitions for each of the first members
 TICK_SECONDS: float = 0.1
-TICKS_PER_PASS: int = 20  # in so many ticks, each partition gets one record
+# Each record is a request of its own, and Kafka serves those of a connection one by one: a higher rate would measure that queue.
+RECORDS_PER_TICK: int = 5
 WARM_UP_SECONDS: float = 20
 HEARTBEAT_SECONDS: float = 5  # Kafka's interval, which is the longer one
 
@@ -32,6 +33,7 @@ class Group:
         self.assigned: dict[int, float] = {}  # the last time, by partition
         self.revoked: dict[int, float] = {}
         self.records: list[list[tuple[float, float]]] = [[] for _ in range(partitions)]  # when each was sent and received
+        self.sent: list[int] = [0] * partitions
         self.ending = threading.Event()
         self.threads = concurrent.futures.ThreadPoolExecutor(partitions + 1)
         self.tasks: list[concurrent.futures.Future] = []
@@ -49,8 +51,8 @@ class Group:
             time.sleep(HEARTBEAT_SECONDS / members)  # spreads the heartbeats
         self._await(self._is_balanced, "the first members have their shares")
         self.tasks.append(self.threads.submit(self._produce))
-        self._await_records()
         time.sleep(WARM_UP_SECONDS)
+        self._await_records()
 
     def join(self) -> dict[str, float]:
         calm: float = time.monotonic()
@@ -77,8 +79,9 @@ class Group:
         return len(sizes) == self.members and sum(sizes) == self.partitions and max(sizes) - min(sizes) <= 1
 
     def _await_records(self) -> None:
-        now: float = time.monotonic()
-        self._await(lambda: all(records and records[-1][0] > now for records in self.records), "each partition has a new record")
+        sent: list[int] = self.sent.copy()
+        self._await(lambda: all(len(records) >= count for records, count in zip(self.records, sent, strict=True)),
+                    "the members have all records so far")
 
     def _await(self, condition: Callable[[], bool], what: str) -> None:
         def holds() -> bool:
@@ -89,13 +92,12 @@ class Group:
 
     def _produce(self) -> None:
         producer = Producer(self.settings | {"enable.idempotence": "true"})
-        order: list[int] = random.sample(range(self.partitions), self.partitions)
-        for tick in itertools.cycle(range(TICKS_PER_PASS)):
-            for partition in order[tick::TICKS_PER_PASS]:
+        order: Iterator[int] = itertools.cycle(random.sample(range(self.partitions), self.partitions))
+        while not self.ending.wait(TICK_SECONDS):
+            for partition in itertools.islice(order, RECORDS_PER_TICK):
+                self.sent[partition] += 1
                 producer.produce(self.topic, f"{time.monotonic():<128}", partition=partition)
             producer.poll(0)
-            if self.ending.wait(TICK_SECONDS):
-                break
         producer.flush(checks.HANG)
 
     def _consume(self, member: int) -> None:
