@@ -15,8 +15,6 @@ from kafka_systems import System
 
 SHARE: int = 10  # partitions for each of the first members
 TICK_SECONDS: float = 0.1
-# Each record is a request of its own, and Kafka serves those of a connection one by one: a higher rate would measure that queue.
-RECORDS_PER_TICK: int = 5
 WARM_UP_SECONDS: float = 20
 HEARTBEAT_SECONDS: float = 5  # Kafka's interval, which is the longer one
 
@@ -24,7 +22,8 @@ HEARTBEAT_SECONDS: float = 5  # Kafka's interval, which is the longer one
 class Group:
     """A topic's producer and consumers. Each has a thread, and they share the clock."""
 
-    def __init__(self, system: System, partitions: int) -> None:
+    def __init__(self, system: System, partitions: int, rate: int) -> None:
+        self.records_per_tick: int = max(1, round(rate * TICK_SECONDS))
         self.partitions: int = partitions
         self.topic: str = system.create_topic(partitions)
         self.settings: dict[str, str] = system.settings() | {"enable.sparse.connections": "true"}
@@ -94,7 +93,7 @@ class Group:
         producer = Producer(self.settings | {"enable.idempotence": "true"})
         order: Iterator[int] = itertools.cycle(random.sample(range(self.partitions), self.partitions))
         while not self.ending.wait(TICK_SECONDS):
-            for partition in itertools.islice(order, RECORDS_PER_TICK):
+            for partition in itertools.islice(order, self.records_per_tick):
                 self.sent[partition] += 1
                 producer.produce(self.topic, f"{time.monotonic():<128}", partition=partition)
             producer.poll(0)
@@ -122,9 +121,9 @@ class Group:
             consumer.close()
 
 
-def joins(system: System, members: int, count: int) -> Iterator[dict[str, float]]:
-    """The figures of `count` members, which join one after the other and stay."""
-    with Group(system, members * SHARE) as group:
+def joins(system: System, members: int, count: int, rate: int) -> Iterator[dict[str, float]]:
+    """The figures of `count` members, which join one after the other and stay, at `rate` records a second."""
+    with Group(system, members * SHARE, rate) as group:
         group.start(members)
         for _ in range(count):
             yield group.join()
