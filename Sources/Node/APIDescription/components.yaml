@@ -199,13 +199,14 @@ schemas:
       {consumers: {type: array, items: {$ref: "#/components/schemas/Consumer"}}, more: *flag, total: *count, groupsHidden: *flag}
   Consumer:
     type: object
-    description: Only /v1/group has members, notes, blocked and partitions.
+    description: Only /v1/group has members, notes, blocked, partitions and unreadByPartition.
     required: [kind, name, logs, lag, lost, updated]
     properties:
       {kind: {type: string, enum: [cursor, group]}, name: *text, logs: *texts, lag: *count, lost: *count, updated: *optionalTime,
        nextOffset: *count, partitionCount: *count, committedPartitions: *count, oldestWaiting: *optionalTime, memberCount: *count,
        kafkaState: *text, blockedSlots: *count, isolatedSlots: *count, deadLetters: *count, deadLettersWaiting: *count,
-       deadLetterLog: *text, redriving: *count, paused: *flag, failing: *flag, notes: *texts,
+       deadLetterLog: *text, redriving: *count, paused: *flag, failing: *flag, notes: *texts, unread: *count, partitionsWithoutOffset: *count,
+       unreadByPartition: {type: array, items: {type: object, properties: {log: *text, endOffset: *count, records: *count, unread: *count}}},
        members: {type: array, items: {type: object, properties: {id: *text, name: *text, subject: *text, slots: *count}}},
        blocked: {type: array, items: {$ref: "#/components/schemas/BlockedSlot"}},
        partitions: {type: array, items: {$ref: "#/components/schemas/PartitionProgress"}}}
@@ -235,6 +236,7 @@ schemas:
     properties:
       {id: *text, rpcAddr: *text, role: {type: string, enum: [leader, voter, learner]}, answers: *flag, matchIndex: *count,
        lastContactMs: *count, replication: *text, version: *text, term: *count, appliedIndex: *count, startOffset: *count,
+       logs: *count, records: *count,
        endOffset: *count, lagRecords: *count, lagMs: *count, diskFreeBytes: *count, diskUsedBytes: *count, featureLevel: *count,
        certificateNotAfter: *optionalTime, writeDurations: {type: object, additionalProperties: *count}}
   Caller: {type: object, required: [subject, groups], properties: {subject: *text, issuer: *text, notAfter: *time, groups: *texts}}

@@ -234,7 +234,7 @@ paths:
       operationId: showConsumers
       tags: [Overview]
       summary: List groups and cursors
-      parameters: [*prefix, *skip, *limit, *partitions]
+      parameters: [*prefix, {name: topic, in: query, schema: {type: string}}, *skip, *limit, *partitions]
       responses:
         "200": {description: A page., content: {application/json: {schema: {$ref: "#/components/schemas/ConsumerPage"}}}}
         <<: *errors

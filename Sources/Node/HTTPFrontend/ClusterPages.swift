@@ -155,6 +155,8 @@ extension JSONObject {
     set("appliedIndex", replica.appliedIndex)
     set("startOffset", replica.startOffset)
     set("endOffset", replica.endOffset)
+    set("logs", replica.logs)
+    set("records", replica.records)
     set("lagRecords", replica.lagRecords)
     set("lagMs", replica.lagMs)
     set("diskFreeBytes", replica.diskFreeBytes)

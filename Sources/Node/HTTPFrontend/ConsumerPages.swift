@@ -9,6 +9,10 @@ import LogState
 extension HTTPFrontend {
   func consumers(_ reply: Reply, _ caller: Caller) {
     let (prefix, viewer) = (reply.request.parameter("prefix") ?? "", gate.viewer(caller))
+    let topic: String? = reply.request.parameter("topic")
+    if let topic, !LogName.isLog(topic) || topic.contains("@") {
+      return reply.fail(.badRequest("topic must be the name of a log, without a partition"))
+    }
     let places: Range<Int>
     let joinsPartitions: Bool
     do throws(OperationError) {
@@ -20,7 +24,8 @@ extension HTTPFrontend {
     guard let service = service(reply) else { return }
     reply.run { [eventLoop = reply.eventLoop] () async throws(OperationError) in
       let (page, seesGroups) = try await service.consumers(
-        prefix, places: places, joinsPartitions: joinsPartitions, for: viewer, on: eventLoop)
+        prefix, of: topic, places: places, joinsPartitions: joinsPartitions, for: viewer,
+        on: eventLoop)
       var object = JSONObject()
       object.set("consumers", page.items.map(JSONObject.init(consumer:)))
       object.set("more", places.upperBound < page.total)
@@ -40,7 +45,11 @@ extension HTTPFrontend {
     }
     guard let service = service(reply) else { return }
     reply.run { [request, viewer = gate.viewer(caller)] () async throws(OperationError) in
-      JSONObject(details: try await service.core.groups.describe(request, by: viewer)).text
+      let group: GroupInfo = try await service.core.groups.describe(request, by: viewer)
+      let (partitions, total) = try await service.core.groups.unread(of: group.name, by: viewer)
+      var object = JSONObject(details: group, unread: total)
+      object.set("unreadByPartition", partitions.map(JSONObject.init(unread:)))
+      return object.text
     } then: {
       reply.json($0)
     }
@@ -64,7 +73,7 @@ extension JSONObject {
         set("partitionCount", partitions)
         set("committedPartitions", begun)
       }
-    case .group(let group):
+    case .group(let group, let unread):
       set("kind", "group")
       set("name", group.name)
       set("logs", group.config?.logs ?? [])
@@ -75,6 +84,8 @@ extension JSONObject {
       set("memberCount", group.memberCount)
       if let kafka = group.kafka {
         set("kafkaState", kafka.state)
+        set("unread", unread?.records ?? group.lag)
+        set("partitionsWithoutOffset", unread?.partitionsWithoutOffset ?? 0)
         return
       }
       set("blockedSlots", group.blockedSlots)
@@ -97,8 +108,16 @@ extension JSONObject {
     set("member", partition.member)
   }
 
-  fileprivate init(details group: GroupInfo) {
-    self.init(consumer: .group(group))
+  fileprivate init(unread partition: UnreadPartition) {
+    self.init()
+    set("log", partition.log)
+    set("endOffset", partition.endOffset)
+    set("records", partition.records)
+    set("unread", partition.unread)
+  }
+
+  fileprivate init(details group: GroupInfo, unread: UnreadTotal?) {
+    self.init(consumer: .group(group, unread: unread))
     if let kafka = group.kafka {
       set("partitions", kafka.partitions.map(JSONObject.init(partition:)))
     } else if let logs = group.config?.logs, logs.count == 1, LogName.isLog(logs[0]) {

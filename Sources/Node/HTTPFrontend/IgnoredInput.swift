@@ -57,10 +57,10 @@ struct IgnoredInput {
     switch request.path {
     case "/": return request.method == "GET" ? ["offset", "log"] : ["log"]
     case "/v1/logs": return ["prefix", "after", "sort", "skip", "limit", "partitions"]
-    case "/v1/consumers": return ["prefix", "skip", "limit", "partitions"]
+    case "/v1/consumers": return ["prefix", "topic", "skip", "limit", "partitions"]
     case "/v1/group": return ["name"]
     case "/readyz": return ["verbose"]
-    case "/ui", "/ui/": return ["log"]
+    case "/ui", "/ui/": return ["log", "view", "topic", "group", "cursor"]
     default: return []
     }
   }

@@ -62,7 +62,7 @@ struct ListedLog {
     }
   }
 
-  private var logs: [LogHandle] { [first] + others }
+  var logs: [LogHandle] { [first] + others }
   var partitions: Int { 1 + others.count }
 
   /// The size, and the time of the last write. May wait for the disk.

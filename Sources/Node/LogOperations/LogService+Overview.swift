@@ -55,8 +55,10 @@ extension LogService {
   }
 
   /// The groups and cursors that `caller` may list, the most urgent first. Checks the access rules.
+  /// - Parameter topic: only those that read it, or one of its partitions.
   package func consumers(
-    _ prefix: String, places: Range<Int>, joinsPartitions: Bool, for caller: Requester,
+    _ prefix: String, of topic: String?, places: Range<Int>, joinsPartitions: Bool,
+    for caller: Requester,
     on eventLoop: any EventLoop
   ) async throws(OperationError) -> (page: Ranking<ConsumerSummary>, seesGroups: Bool) {
     let seesGroups = caller.permits("group", nil)
@@ -64,20 +66,28 @@ extension LogService {
     guard seesGroups || caller.mayCall(.listCursors, on: nil) else {
       throw .aclDenied(subject: caller.subject, action: "describe", object: "*")
     }
+    if let topic, !caller.mayCall(.listCursors, on: topic) {
+      throw .aclDenied(subject: caller.subject, action: "describe", object: topic)
+    }
+    let wanted: ListedLog? = try topic.map { (name: String) throws(OperationError) in
+      ListedLog(topicOf: try core.log(named: name), in: core)
+    }
     guard KafkaGroupName.isPrefix(prefix) else { return (Ranking(items: [], total: 0), seesGroups) }
-    var (request, groups) = (ListGroupsRequest(), [ConsumerSummary]())
+    var (request, groups) = (ListGroupsRequest(), [GroupInfo]())
     request.prefix = prefix
     while true {
       let page = try await core.groups.list(request, by: caller)
-      groups += page.groups.map(ConsumerSummary.group)
+      groups += page.groups
       guard page.more, let last = page.groups.last else { break }
       request.after = last.name
     }
-    guard let tables = await core.runner.kafkaGroups() else { throw .stopping }
+    let kafka: KafkaGroupView = try await core.kafkaGroups.known()
+    let tables: ListedLog.Consumers = (kafka.groups, kafka.cursors)
     return try await inTurn(of: caller.subject, on: eventLoop) { [core, groups] _ in
+      let groups: [ConsumerSummary] = groups.compactMap { Self.row(of: $0, reading: wanted, kafka) }
+      let ids: [UInt64] = wanted?.logs.map(\.id) ?? Set(tables.cursors.sorted.map(\.log)).sorted()
       var topics: Set<String> = []
-      let cursors = Set(tables.cursors.sorted.map(\.log)).sorted().flatMap {
-        id -> [ConsumerSummary] in
+      let cursors = ids.flatMap { id -> [ConsumerSummary] in
         guard let log = core.log(id: id), caller.mayCall(.listCursors, on: log.name),
           !joinsPartitions || topics.insert(LogName.split(log.name).topic).inserted
         else { return [] }
@@ -90,6 +100,22 @@ extension LogService {
       }
       return (Ranking(groups + cursors, places: places), seesGroups)
     }
+  }
+
+  /// Nil if there is a `topic`, and the group does not read it.
+  private static func row(of info: GroupInfo, reading topic: ListedLog?, _ kafka: KafkaGroupView)
+    -> ConsumerSummary?
+  {
+    if let group = kafka.groups[info.name] {
+      if let topic, !kafka.topics(of: group).contains(topic.name) { return nil }
+      return .group(info, unread: kafka.unreadTotal(of: group))
+    }
+    if let topic {
+      guard let source = kafka.core.runner.logs.groups[info.name]?.source,
+        topic.logs.contains(where: { source.contains($0.name) })
+      else { return nil }
+    }
+    return .group(info, unread: nil)
   }
 
   /// Runs long work beside the event loops, where subjects take turns. Drops it if the task is cancelled before.

@@ -24,17 +24,18 @@ package struct LogOrder: Sendable {
 
 /// Something that reads logs, and whose position the cluster stores.
 package enum ConsumerSummary: Sendable {
-  case group(GroupInfo)
+  /// Only a group of Kafka clients has `unread`.
+  case group(GroupInfo, unread: UnreadTotal?)
   /// The sum of a name's cursors in `partitions` logs, of which `begun` have one.
   case cursor(CursorInfo, partitions: Int, begun: Int)
 
   /// Higher for a consumer that needs attention sooner.
   fileprivate var urgency: (trouble: Int, lag: UInt64, lost: UInt64) {
     switch self {
-    case .group(let group):
+    case .group(let group, let unread):
       let isStuck: Bool = group.blockedSlots > 0 || group.isolatedSlots > 0 || group.failing
       let awaitsOperator: Bool = group.deadLettersWaiting > 0 || group.paused
-      return (isStuck ? 2 : awaitsOperator ? 1 : 0, group.lag, group.lost)
+      return (isStuck ? 2 : awaitsOperator ? 1 : 0, unread?.records ?? group.lag, group.lost)
     case .cursor(let cursor, _, _): return (0, cursor.lag, cursor.lost)
     }
   }

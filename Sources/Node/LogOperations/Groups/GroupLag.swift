@@ -1,6 +1,7 @@
 import CommitLog
 import Coordinators
 import LogGroup
+import LogState
 
 /// The records that a group has not handled: all from its highest position on, and before that, those of the slots that are behind.
 ///
@@ -15,6 +16,9 @@ struct GroupLag {
   private(set) var records: UInt64
   /// The timestamp of the first record; 0 without one.
   private(set) var oldest: UInt64
+  private var sampled: [SourceLookup.Found] = []
+  /// Which part of the records between the positions that were not sampled is taken to be unhandled.
+  private var share: Double = 1
 
   /// - Parameter positions: of each slot.
   init(of positions: [UInt64], in lookup: SourceLookup) throws(CommitLogError) {
@@ -27,6 +31,7 @@ struct GroupLag {
     let between = records - ahead.records
     let (sample, next) = try Self.sample(lowest..<highest, of: between, in: lookup)
     guard !sample.isEmpty else { return }
+    (sampled, share) = (sample, 0)
     let waiting = sample.filter { $0.position >= positions[Int($0.slot)] }
     let unread = between - min(between, UInt64(sample.count))
     records = ahead.records + UInt64(waiting.count)
@@ -36,8 +41,44 @@ struct GroupLag {
     let distances = sample.reduce(0.0) { sum, found in
       sum + Double(highest - min(highest, max(next, positions[Int(found.slot)])))
     }
-    let share = distances / Double(highest - next) / Double(sample.count)
+    share = distances / Double(highest - next) / Double(sample.count)
     records += max(1, UInt64(share * Double(unread)))
+  }
+
+  /// The lag in each of `logs`, from one sample.
+  static func byLog(_ logs: [LogHandle], of positions: [UInt64], in lookup: SourceLookup)
+    throws(CommitLogError) -> [UInt64]
+  {
+    let whole = try GroupLag(of: positions, in: lookup)
+    guard lookup.source.log == nil, whole.records > 0 else {
+      return logs.map { _ in whole.records }
+    }
+    let all: [UInt64] = try backlogs(of: logs, from: positions.min() ?? 0, in: lookup)
+    let ahead: [UInt64] = try backlogs(of: logs, from: positions.max() ?? 0, in: lookup)
+    let samples: [String: [SourceLookup.Found]] = Dictionary(grouping: whole.sampled, by: \.log)
+    return logs.indices.map { (place: Int) -> UInt64 in
+      let sample: [SourceLookup.Found] = samples[logs[place].name] ?? []
+      let waiting: Int = sample.count { $0.position >= positions[Int($0.slot)] }
+      let unseen: UInt64 = all[place] - min(all[place], ahead[place] + UInt64(sample.count))
+      let estimate: Double = (whole.share * Double(unseen)).rounded(.up)
+      return ahead[place] + UInt64(waiting) + UInt64(estimate)
+    }
+  }
+
+  /// How many records each log has from a position in several logs on.
+  private static func backlogs(of logs: [LogHandle], from position: UInt64, in lookup: SourceLookup)
+    throws(CommitLogError) -> [UInt64]
+  {
+    guard position < lookup.end else { return logs.map { _ in 0 } }
+    var inEntry: [String: UInt64] = [:]
+    try lookup.forEachRun(from: position) { log, run, _ in
+      inEntry[log.name, default: 0] += UInt64(run.count)
+    }
+    return try logs.map { (log: LogHandle) throws(CommitLogError) -> UInt64 in
+      let entry: UInt64 = GroupPosition.index(position) + 1
+      let next: UInt64? = try log.first(fromEntry: entry, reach: lookup.reach)?.offset
+      return inEntry[log.name, default: 0] + log.recordCount(from: next ?? log.offsets.upperBound)
+    }
   }
 
   /// The first of the `count` records in a range, and the position after them.

@@ -207,7 +207,7 @@ struct SourceLookup {
   }
 
   /// For several logs: passes the source's live records in the entry of a position to `body`, from that position on.
-  private func forEachRun(
+  func forEachRun(
     from position: UInt64, _ body: (LogHandle, RecordRun, _ start: UInt64) -> Void
   ) throws(CommitLogError) {
     let index = GroupPosition.index(position)
