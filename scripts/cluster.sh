@@ -5,7 +5,7 @@
 #   scripts/cluster.sh down    stops them; their data stays
 #
 #   DISTLOG_CLUSTER     the folder (default cluster)
-#   DISTLOG_PORT        the port of the first; the others follow (default 8401)
+#   DISTLOG_PORT        the port of the first; the others follow (default 8401). HTTP is 100 higher
 #   DISTLOG_BIN_DIR     where distlogd and distlog-client are (default: the release build)
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -36,6 +36,7 @@ launch() { # <1, 2 or 3>
   setsid "$programs/distlogd" serve --id "node$1" --data "$folder/node$1" --listen "$(address "$1")" --expect 3 \
     --join "$(address 1),$(address 2),$(address 3)" --tls-peer-names node1,node2,node3 --tls-cert "certs/node$1.pem" \
     --tls-key "certs/node$1-key.pem" --tls-ca certs/ca.pem --acl-policy certs/policy.csv \
+    --listen-http "$(address $(($1 + 100)))" --http-client-auth optional --http-methods on \
     </dev/null >"$folder/node$1.out" 2>>"$folder/node$1.log" &
   echo $! >"$folder/node$1.pid"
 }
@@ -68,6 +69,10 @@ Three servers run: $(address 1), $(address 2), $(address 3). Paste this, and try
   seq 1 100000 | distlog-client produce
   distlog-client tail
   kill -9 \$(cat $folder/node1.pid)      # it may lead; scripts/cluster.sh up starts it again
+
+The web page is https://$(address 103)/ui. To sign in there as "operator", this prints a password:
+
+  distlog-client user create operator --admin
 TEXT
 }
 

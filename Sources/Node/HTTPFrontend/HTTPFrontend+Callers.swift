@@ -33,7 +33,10 @@ extension HTTPFrontend {
       done(caller)
     case .failure(let refusal):
       // Browsers, and the clients of Java and Python, send a password only when they are asked for it.
-      if offersPasswords, refusal.code == .unauthenticated, gate.users.table.userCount > 0 {
+      // A script with its own form sends X-Requested-With, so that the browser opens no dialog.
+      if offersPasswords, reply.request.values("x-requested-with").isEmpty,
+        refusal.code == .unauthenticated, gate.users.table.userCount > 0
+      {
         reply.headers.append(("www-authenticate", "Basic realm=\"distlog\", charset=\"UTF-8\""))
       }
       reply.fail(OperationError(refusal))

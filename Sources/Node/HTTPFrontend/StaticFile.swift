@@ -7,6 +7,35 @@ struct StaticFile {
     String(decoding: PackageResources.page_html, as: UTF8.self).replacing("=\"ui/", with: "=\"")
       .utf8)
 
+  private static let parts: [String: [UInt8]] = [
+    "/ui/page.css": PackageResources.page_css,
+    "/ui/tables.css": PackageResources.tables_css,
+    "/ui/action.js": PackageResources.action_js,
+    "/ui/bucket.js": PackageResources.bucket_js,
+    "/ui/charts.js": PackageResources.charts_js,
+    "/ui/cluster.js": PackageResources.cluster_js,
+    "/ui/command.js": PackageResources.command_js,
+    "/ui/consumers.js": PackageResources.consumers_js,
+    "/ui/group.js": PackageResources.group_js,
+    "/ui/group-actions.js": PackageResources.group_actions_js,
+    "/ui/lists.js": PackageResources.lists_js,
+    "/ui/logs.js": PackageResources.logs_js,
+    "/ui/page.js": PackageResources.page_js,
+    "/ui/record.js": PackageResources.record_js,
+    "/ui/records.js": PackageResources.records_js,
+    "/ui/reset.js": PackageResources.reset_js,
+    "/ui/retention.js": PackageResources.retention_js,
+    "/ui/router.js": PackageResources.router_js,
+    "/ui/server.js": PackageResources.server_js,
+    "/ui/session.js": PackageResources.session_js,
+    "/ui/sources.js": PackageResources.sources_js,
+    "/ui/topic.js": PackageResources.topic_js,
+    "/ui/topic-actions.js": PackageResources.topic_actions_js,
+    "/ui/users.js": PackageResources.users_js,
+    "/ui/view.js": PackageResources.view_js,
+    "/ui/waiting.js": PackageResources.waiting_js,
+  ]
+
   private let type: String
   private let bytes: [UInt8]
 
@@ -15,16 +44,9 @@ struct StaticFile {
     switch request.path {
     case "/ui": (type, bytes) = ("text/html", PackageResources.page_html)
     case "/ui/": (type, bytes) = ("text/html", Self.pageInFolder)
-    case "/ui/page.css": (type, bytes) = ("text/css", PackageResources.page_css)
-    case "/ui/page.js": (type, bytes) = ("text/javascript", PackageResources.page_js)
-    case "/ui/records.js": (type, bytes) = ("text/javascript", PackageResources.records_js)
-    case "/ui/record.js": (type, bytes) = ("text/javascript", PackageResources.record_js)
-    case "/ui/lists.js": (type, bytes) = ("text/javascript", PackageResources.lists_js)
-    case "/ui/consumers.js": (type, bytes) = ("text/javascript", PackageResources.consumers_js)
-    case "/ui/server.js": (type, bytes) = ("text/javascript", PackageResources.server_js)
-    case "/ui/sources.js": (type, bytes) = ("text/javascript", PackageResources.sources_js)
-    case "/ui/view.js": (type, bytes) = ("text/javascript", PackageResources.view_js)
-    default: return nil
+    default:
+      guard let part = Self.parts[request.path] else { return nil }
+      (type, bytes) = (request.path.hasSuffix(".css") ? "text/css" : "text/javascript", part)
     }
   }
 

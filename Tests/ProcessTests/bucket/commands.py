@@ -101,6 +101,9 @@ def a_store_that_fails_is_named_by_alarm_command_and_page(cluster, bucket):
             page = context.new_page()
             page.goto(f"https://127.0.0.1:{cluster.leader().http_port}/ui#token={cluster.token()}", timeout=1000 * HANG)
             has(page.inner_text("#bucket.bad", timeout=1000 * HANG), r"Bucket failing: restore point .* ago, .*iB stored")
+            page.click("#bucket a", timeout=1000 * HANG)
+            has(page.inner_text("#bucket-facts:has(dd)", timeout=1000 * HANG),
+                r"(?s)failing.*AccessDenied.*UTC, up to entry \d.*iB in \d+ object.*Evicted on")
     await_status(cluster)
     with bucket.proxy.damage(only=lambda request: request.name.startswith("packs/")):
         has(cluster.client("bucket", "verify", code=10).decode(), r"packs/\S+: it is damaged")

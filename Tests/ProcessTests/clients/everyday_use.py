@@ -395,7 +395,7 @@ def doctor_checks_all_servers(cli):
 @check
 def the_first_make_up_prints_nothing_to_standard_error(cli):
     environment = cli.environment | {
-        "DISTLOG_CLUSTER": str(cli.workspace.path / "cluster"), "DISTLOG_PORT": str(clusters.first_port([0])),
+        "DISTLOG_CLUSTER": str(cli.workspace.path / "cluster"), "DISTLOG_PORT": str(clusters.first_port([0, 100])),
         "DISTLOG_BIN_DIR": os.path.dirname(servers.program("distlogd"))}
     script = servers.REPOSITORY / "scripts" / "cluster.sh"
     try:

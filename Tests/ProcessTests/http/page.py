@@ -17,6 +17,7 @@ import subprocess
 import sys
 import threading
 import time
+import urllib.parse
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
 
@@ -103,12 +104,12 @@ def until(page, selector, pattern, seconds=10):
     began = time.monotonic()
     while not re.search(pattern, text := page.inner_text(selector)):
         true(time.monotonic() - began < checks.HANG, f"{selector} has {text[:300]!r}, not {pattern!r}")
-        page.wait_for_timeout(10)
+        page.wait_for_timeout(40)
     checks.in_time(time.monotonic() - began, seconds, f"showing {pattern!r}")
     return time.monotonic() - began
 
 
-def visit(dev, context, log="default", token=True):
+def visit(dev, context, log=None, token=True, **view):
     page = context.new_page()
     page.errors, page.requests = [], []
     page.on("console", lambda message: message.type in ("error", "warning") and page.errors.append(message.text))
@@ -116,7 +117,7 @@ def visit(dev, context, log="default", token=True):
     page.on("request", lambda request: page.requests.append(request.url))
     page.add_init_script(WATCH_LAYOUT)
     address, _, fragment = dev.link.partition("#")
-    page.goto(f"{address}?log={log}" + (f"#{fragment}" if token else ""))
+    page.goto(f"{address}?{urllib.parse.urlencode({'log': log} if log else view)}" + (f"#{fragment}" if token else ""))
     return page
 
 
@@ -140,30 +141,32 @@ def the_page_shows_records_and_a_new_leader_in_time(dev, context):
     client = logclient.Client(own)
     client.create("orders", content_type="application/json")
     client.create("payments")
-    page = visit(dev, context, "orders")
+    page, records = visit(dev, context), visit(dev, context, "orders")
     until(page, "#summary", "node1 leads, 3 of 3 servers up")
-    until(page, "#following", "Following orders")
+    until(records, "#following", "Following orders")
     true("token" not in page.url, "the token has left the address")
     times = []
     for number in range(20):
         began = time.monotonic()
         client.produce("orders", json.dumps({"order": number, "item": "<img src=x onerror=alert(1)>"}).encode())
-        until(page, "#records", f'"order": {number}, "item": "<img', seconds=1)
+        until(records, "#records", f'"order": {number}, "item": "<img', seconds=1)
         times.append(time.monotonic() - began)
     client.cursors.CommitCursor(pb.CommitCursorRequest(log="orders", name="billing", next_offset=15), timeout=30)
     until(page, "#logs", r"orders\s+0 – 19\s.*\sbilling 5")
     until(page, "#p99", r"highest [\d.]+ ms")
-    until(page, "#servers", r"node1\s+leader\s+\d+\s+empty\s+\d+ ms\s+[\d.]+ .iB\s+\d+\.\d+\.\d+\s+[\d,]+ days\s+now")
+    until(page, "#servers", r"node1\s+leader\s+\d+\s+20\s+\d+ ms\s+[\d.]+ .iB\s+\d+\.\d+\.\d+\s+[\d,]+ days\s+now")
     check_contrast(page)
     with dev.without(first):
         elected = until(page, "#summary", r"node[23] leads, node1 is down", seconds=2)
         until(page, "#servers", r"node1\s+down\s+\d+ s ago")
         check_contrast(page)
     client.produce("orders", b'"after the kill"')
-    until(page, "#records", "after the kill")
+    until(records, "#records", "after the kill")
+    check_contrast(records)
+    records.close()
     until(page, "#summary", "3 of 3 servers up", seconds=20)
-    equal((page.errors, page.evaluate("shifts")), ([], []), "errors and layout shifts")
-    true(all(url.startswith(dev.link.partition("/ui")[0]) for url in page.requests), "nothing comes from elsewhere")
+    equal((page.errors + records.errors, page.evaluate("shifts")), ([], []), "errors and layout shifts")
+    true(all(url.startswith(dev.link.partition("/ui")[0]) for url in page.requests + records.requests), "nothing comes from elsewhere")
     print(f"from produce to the page: at most {max(times):.3f} s; from the kill to the new leader: {elected:.3f} s", file=sys.stderr)
     page.close()
 
@@ -176,9 +179,9 @@ def records_are_found_by_offset_and_time_with_the_keyboard(dev, context):
     client.log.Produce(pb.ProduceRequest(log="old", records=records), timeout=30)
     page = visit(dev, context)
     until(page, "#logs", "old")
-    for _ in range(30):
+    for _ in range(40):
         page.keyboard.press("Tab")
-        if page.evaluate("document.activeElement.textContent") == "old":
+        if page.evaluate("document.activeElement.title || document.activeElement.parentElement.title") == "Show the records of old":
             break
     page.wait_for_event("requestfinished", lambda request: "/v1/logs" in request.url)  # the focus survives an update
     page.keyboard.press("Enter")
@@ -205,7 +208,7 @@ def records_are_found_by_offset_and_time_with_the_keyboard(dev, context):
 @check
 def the_page_has_only_the_rights_of_its_viewer(dev, context):
     page = visit(dev, context, "orders", token=False)
-    until(page, "#summary", "enter a token")
+    until(page, "#title", "Sign in")
     with open(dev.folder / "policy.csv", "a") as rules:
         rules.write("p, token:alice, orders, consume\n")
     token = dev.client("token", "mint", "--dev", "alice", "--signing-key", str(dev.certificates / "tokens-key.pem")).decode().strip()
@@ -226,8 +229,6 @@ def the_page_says_when_it_no_longer_follows_and_shows_alarms(dev, context):
     dev.lead(first)
     page, client = visit(dev, context, "orders"), logclient.Client(first)
     until(page, "#following", "Following")
-    if os.environ.get("DISTLOG_SCREENSHOTS"):
-        show_traffic(page, client)
     page.fill("#log", "payments")  # not submitted
     with dev.without(own):
         until(page, "#following", "Not following", seconds=1)
@@ -242,7 +243,9 @@ def the_page_says_when_it_no_longer_follows_and_shows_alarms(dev, context):
     until(page, "#following", "Not following", seconds=1)
     own.signal(signal.SIGCONT)
     until(page, "#following", "Following orders")
-    page.fill("#log", "orders")
+    page.click("#views >> text=Overview")
+    if os.environ.get("DISTLOG_SCREENSHOTS"):
+        show_traffic(page, client)
     (dev.certificates / f"{second.id}.pem").unlink()
     clusters.issue(dev, second.id, days=3)
     until(page, "#alarms", "node2, CERTIFICATE_EXPIRES", seconds=20)
@@ -274,7 +277,7 @@ def show_traffic(page, client):
 
 if __name__ == "__main__":
     checks.give_up_after(400)
-    with servers.Workspace() as workspace, browser.opened(viewport={"width": 1360, "height": 1200}) as context:
+    with servers.Workspace() as workspace, browser.opened(viewport={"width": 1360, "height": 800}) as context:
         dev = Dev(workspace)
         try:
             code = check.run(dev, context, only=sys.argv[1:])

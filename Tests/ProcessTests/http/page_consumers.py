@@ -7,6 +7,7 @@ import json
 import os
 import pathlib
 import re
+import shlex
 import subprocess
 import sys
 
@@ -88,12 +89,12 @@ def the_page_names_the_stuck_consumer_and_its_record(dev, context):
     screenshot(page, "blocked")
     page.click("#waiting button")
     until(page, "#record-value", '{\n  "order": 47\n}')
-    for dialog in "#record", "#consumer":
-        page.click(f"{dialog} >> text=Close")
+    page.click("#record >> text=Close")
+    page.go_back()
     page.click("#consumers >> text=reports")
     until(page, "#waiting", r'orders, offset 8\s+customer-8\s+{"order":8}')
-    page.keyboard.press("Escape")
-    page.click("#consumers tr:has-text('mails') td:last-child button")
+    page.go_back()
+    page.click("#consumers tr:has-text('mails') td:last-child a")
     until(page, "#records", '{"order":29}')
     page.click("#records td button")
     until(page, "#record-facts", r"distlog-error\s+no price for <img")
@@ -103,7 +104,7 @@ def the_page_names_the_stuck_consumer_and_its_record(dev, context):
 
 @check
 def all_logs_are_paged_and_sorted(dev, context):
-    page = visit(dev, context)
+    page = visit(dev, context, view="topics")
     page.fill("#logs-prefix", "shop-")
     until(page, "#logs-note", f"^1 – 50 of {LOGS:,}$")
     page.click("#logs-next")
@@ -179,13 +180,14 @@ def a_reload_keeps_the_token_until_the_viewer_signs_out(dev, context):
     until(page, "#summary", "leads")
     page.reload()
     until(page, "#records", "customer-49")
+    page.click("#views >> text=Consumers")
     until(page, "#consumers", "invoices")
     equal(("token" in page.url, context.cookies(), page.evaluate("localStorage.length")), (False, [], 0), "lasting copies")
     page.click("#sign-out")
-    until(page, "#summary", "enter a token")
+    until(page, "#title", "Sign in")
     equal(page.locator("main td").count(), 0, "cells")
     page.reload()
-    until(page, "#summary", "enter a token")
+    until(page, "#title", "Sign in")
     page.close()
 
 
@@ -200,16 +202,20 @@ def lists_have_only_what_the_viewer_may_see_and_refuse_wrong_parameters(dev, con
     for path, total, names in [
         ("logs?sort=-records&limit=2", 10, ["shop-00077", "shop-00071"]), ("logs?skip=10", 10, []),
         ("consumers", 2, ["invoices", "stock"]), ("consumers?skip=1", 2, ["stock"]), ("consumers?prefix=s", 1, ["stock"]),
+        ("consumers?topic=shop-00077", 1, ["stock"]), ("consumers?topic=shop-00078", 0, []),
         ("consumers?prefix=%3C", 0, []), ("consumers?partitions=all", 2, ["invoices", "stock"]),
         ("logs?partitions=all&limit=1", 10, ["shop-00070"]), ("logs?partitions=all&prefix=orders@", 0, []),
     ]:
         found = get(page, f"/v1/{path}", bob)[1]
         equal((found["total"], [each["name"] for each in found[path.partition("?")[0]]]), (total, names), path)
     equal([slot["error"] for slot in get(page, "/v1/group?name=invoices", bob)[1]["blocked"]], [""], "errors without consume")
+    equal(get(page, "/v1/group?name=invoices", bob)[1]["unreadByPartition"], [], "partitions without describe")
     for path, token, status, cause in [
         ("group?name=mails", bob, 403, "mails"), ("group?name=absent", bob, 403, "absent"), ("group", bob, 400, "name"),
         ("consumers", eve, 403, "eve"), ("logs?sort=name", eve, 403, "eve"), ("logs?sort=size", bob, 400, "bytes"),
         ("logs?sort=name&after=a", bob, 400, "skip"), ("consumers?skip=-1", bob, 400, "skip"),
+        ("consumers?topic=orders", bob, 403, "orders"), ("consumers?topic=shop-0007x", bob, 404, "shop-0007x"),
+        ("consumers?topic=a@1", bob, 400, "partition"), ("consumers?topic=", bob, 400, "topic"),
         ("logs?partitions=2", bob, 400, "all"), ("logs?partitions=all&after=a", bob, 400, "partitions"),
     ]:
         found, problem = get(page, f"/v1/{path}", token)
@@ -226,7 +232,7 @@ def a_viewer_without_the_right_to_groups_is_told_so(dev, context):
     until(page, "#consumers-note", "those in trouble first")
     rules = dev.folder / "policy.csv"
     rules.write_text(rules.read_text().replace("p, token:dev-viewer, *, group\n", ""))
-    until(page, "#consumers-note", "of 3; groups are hidden")
+    until(page, "#consumers-note", "^3 consumers; groups are hidden")
     with open(rules, "a") as file:
         file.write("p, token:dev-viewer, *, group\n")
     finish(page)
@@ -260,7 +266,7 @@ def a_topic_is_one_row_and_its_lag_is_that_of_all_partitions(dev, context):
     screenshot(page, "topic")
     page.click("#consumers >> text=tax")
     until(page, "#waiting tbody", r"^sales@2, offset 6\s+in 2\s+sales@0, offset 9\s+in 0$")
-    page.keyboard.press("Escape")
+    page.click("#consumer-facts a")
     apart = get(page, "/v1/logs?prefix=sales&sort=name", token)[1]["logs"]
     equal([log["name"] for log in apart], ["sales", "sales-old", "sales@1", "sales@2"], "logs without the option")
     equal([each["lag"] for each in get(page, "/v1/consumers?prefix=tax", token)[1]["consumers"]], [4, 1, 0])
@@ -271,26 +277,32 @@ def a_topic_is_one_row_and_its_lag_is_that_of_all_partitions(dev, context):
     client.produce("sales@3", *[b"in 3"] * 3)
     client.truncate("sales@3", 2)
     until(page, "#consumers", r"tax\s+cursor\s+sales\s+6\s.*2 records lost")
-    page.click("#logs >> text=4 partitions")
-    within(10, lambda: column(page, "#logs") == [f"sales@{n}" for n in range(4)], "the partitions are listed")
-    page.click("#logs >> text=sales@0")
+    equal(column(page, "#consumers"), ["third", "till", "tax"], "the topic's consumers")
+    within(10, lambda: column(page, "#partitions") == [f"sales@{n}" for n in range(4)], "the partitions are listed")
+    page.click("#partitions >> text=sales@0")
     lists(page, "Following sales@0,", [str(n) for n in range(9, -1, -1)])
     finish(page)
 
 
 @check
-def a_kafka_group_has_the_same_lag_in_both_lists(dev, context):
+def a_kafka_group_shows_what_is_unread_in_partitions_without_an_offset(dev, context):
     client = Client(dev.nodes[2])
-    client.create("clicks", partitions=2)
-    client.produce("clicks@0", b"read")
-    subprocess.run(["kcat", "-F", dev.folder / "kcat.conf", "-Xauto.offset.reset=earliest", "-c1", "-G", "ads", "clicks"],
-                   check=True, capture_output=True, timeout=checks.HANG)
-    client.produce_all(request("clicks@0", b"x"), request("clicks@1", *[b"unread"] * 4))
-    page = visit(dev, context)
-    until(page, "#logs", r"clicks\s+2 partitions\s+6\s.*ads 5\n")
-    until(page, "#consumers", r"ads\s+Kafka group\s+clicks\s+5\s")
-    page.click("#consumers button:text-is('ads')")
+    client.create("clicks", partitions=3)
+    client.produce_all(request("clicks@1", *[b"unread"] * 200), request("clicks@2", *[b"x"] * 130))
+    kcat = ["kcat", "-F", dev.folder / "kcat.conf", "-Xauto.offset.reset=latest", "-c1", "-G", "ads <b>&'", "clicks"]
+    with subprocess.Popen(kcat, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True) as member:
+        true(any("end of topic clicks [0]" in line for line in member.stderr), "kcat waits for records")
+        client.produce("clicks@0", b"read")
+        member.communicate(timeout=checks.HANG)
+    client.produce("clicks@0", *[b"x"] * 20)
+    page = visit(dev, context, topic="clicks")
+    until(page, "#consumers tbody", r"^ads\S+\s+Kafka group\s+clicks\s+350\s.*no offset in 2 partitions\s*$")
+    page.click("#consumers td:first-child a")
+    page.reload()
+    until(page, "#lags tbody", r"^clicks@0\s+1\s+21\s+20\s+clicks@1\s+none\s+200\s+200\s+clicks@2\s+none\s+130\s+130")
+    until(page, "#consumer-facts", r"Unread\s+350 records\s+Lag in metrics\s+20\. The other 330")
     until(page, "#waiting tbody", r"^clicks@1, offset 0\s+unread")
+    screenshot(page, "kafka")
     finish(page)
 
 
@@ -347,7 +359,7 @@ def a_topic_is_followed_paged_and_searched_as_one(dev, context):
 
 
 def has_state(page, group, text, kind):
-    cell = f"#consumers tr:has(button:text-is('{group}')) td:nth-child(6)"
+    cell = f"#consumers tr:has(a:text-is('{group}')) td:nth-child(6)"
     until(page, cell, text)
     equal(page.get_attribute(cell, "class") or "", kind, f"the look of {text}")
 
@@ -358,12 +370,10 @@ def a_group_is_not_well_while_dead_letters_wait_and_their_errors_are_whole(dev, 
     workers = [Worker(node, name, dead_letter_log=f"{name}-dead", max_attempts=1) for name in ("labels", "letters")]
     for worker in workers:
         worker.commit(error=error)
-    page = visit(dev, context)
+    page = visit(dev, context, view="consumers")
     has_state(page, "labels", "^1 dead letter waiting$", "bad")
-    page.click("#consumers button:text-is('labels')")
-    until(page, "#consumer-facts", "Members")
-    command = re.search("distlog-client (group redrive .*)", page.inner_text("#consumer-facts"))[1]
-    page.click("#consumer-facts button")
+    page.click("#consumers td:first-child a:text-is('labels')")
+    page.click("#consumer-facts >> text=1 waiting")
     until(page, "#records", "the job")
     cell = page.locator("#records td:last-child")
     equal(cell.inner_text(), error)
@@ -374,7 +384,8 @@ def a_group_is_not_well_while_dead_letters_wait_and_their_errors_are_whole(dev, 
     page.click("#records td button")
     true(error in page.inner_text("#record-facts"), "the record's dialog lacks the error")
     page.keyboard.press("Escape")
-    dev.client(*command.split(), "--yes")
+    page.click("#views >> text=Consumers")
+    dev.client("group", "redrive", "labels", "--all", "--yes")
     dev.client("group", "redrive", "letters", "--all", "--discard", "--yes")
     has_state(page, "labels", "^behind, 1 member, redriving$", "")
     has_state(page, "letters", "^up to date", "good")
@@ -390,7 +401,7 @@ def the_page_says_why_a_group_does_not_work(dev, context):
     crashing.crash_until_isolated()
     Worker(node, "w-later").commit(error="rate limit", retry_after_ms=3_600_000)
     Worker(node, "w-never").commit(error="no such customer", never_retry=True)
-    page = visit(dev, context)
+    page = visit(dev, context, view="consumers")
     page.fill("#consumers-prefix", "w-")
     within(10, lambda: column(page, "#consumers") == ["w-crash", "w-never", "w-outage", "w-paused", "w-later"], "the order")
     until(page, "#consumers", r"w-paused\s+group\s+w-paused\s+1\s")
@@ -403,11 +414,11 @@ def the_page_says_why_a_group_does_not_work(dev, context):
         ("w-never", "^1 slot blocked$", "bad", "(?s)never to be retried.*no such customer"),
     ]:
         has_state(page, name, state, kind)
-        page.click(f"#consumers button:text-is('{name}')")
-        until(page, "#consumer", details)
+        page.click(f"#consumers td:first-child a:text-is('{name}')")
+        until(page, "main", details)
         equal(len(column(page, "#waiting")), 0 if name == paused.name else 1, "records; a position in a topic is no offset")
         screenshot(page, name)
-        page.keyboard.press("Escape")
+        page.go_back()
     finish(page)
 
 
@@ -421,8 +432,9 @@ def a_compacted_log_shows_its_tombstones_and_the_latest_record_of_a_key(dev, con
     page = visit(dev, context, "prices")
     lists(page, "Following", ["150", "0"])
     until(page, "#records", r"rice\s*\(tombstone\)")
-    page.fill("#logs-prefix", "prices")
+    page.click("#views >> text=Topics")
     until(page, "#logs", r"150, compacted\s*2")
+    page.go_back()
     for key, said in ("", "Enter a key"), ("rice", "has no value for this key"), ("té +", "at offset 150 of prices"):
         page.fill("#key", key)
         page.click("#latest")
@@ -440,11 +452,11 @@ def the_page_names_the_transaction_that_readers_wait_for(dev, context):
     page = visit(dev, context)
     page.fill("#logs-prefix", "payments")
     page.click("#logs button:has-text('held by -%3Cimg%20src')")
-    until(page, "#transaction", r"(?s)Readers of payments.*Timeout\s+600 s.*1 in all partitions")
+    until(page, "#action", r"(?s)Readers of payments.*timeout of 600 s.*1 in all partitions.*removes its records")
     screenshot(page, "transaction")
-    _, noun, verb, *rest = page.inner_text("#transaction dd:last-child").split()
-    dev.client(noun, verb, "--yes", *rest)
-    page.keyboard.press("Escape")
+    _, noun, verb, *rest = shlex.split(page.inner_text("#action-command"))
+    true(b"-%3Cimg" in dev.client(noun, verb, "--dry-run", *rest), "the command finds the transaction")
+    page.click("#action-run")
     within(10, lambda: "held by" not in page.inner_text("#logs"), "the transaction is gone")
     finish(page)
 

@@ -55,7 +55,7 @@ def follow(step, terminal, install=False):
 @contextlib.contextmanager
 def page_afterwards(link, screenshot):
     """Checks the page when the block ends."""
-    with browser.opened(viewport={"width": 1400, "height": 626}) as context:
+    with browser.opened(viewport={"width": 1400, "height": 810}) as context:
         page, errors = context.new_page(), []
         page.set_default_timeout(checks.HANG * 1000)
         page.on("pageerror", lambda error: errors.append(error))
@@ -67,13 +67,12 @@ def page_afterwards(link, screenshot):
         until(page, "#summary", r"node\d leads, 3 of 3 servers up")
         until(page, "#consumers", r"(?s)shipping\s+cursor\s+orders\s+997\s.*billing\s+group\s+orders\s+0\s")
         until(page, "#logs", r"(?s)invoices\s+0 – 999\s.*orders\s+0 – 999\s")
+        if screenshot:
+            page.screenshot(path=screenshot)
         page.click("#logs >> text=invoices")
+        page.click("#tabs >> text=Records")
         until(page, "#records", r"customer-\d+\s+invoice for order \d+")
         equal(errors, [], "errors of the page")
-        if screenshot:
-            # The height that a reader gets by dragging the table's corner.
-            page.evaluate("document.querySelector('#consumers').closest('.box').style.height = '6rem'; scrollTo(0, 0)")
-            page.screenshot(path=screenshot)
 
 
 @check

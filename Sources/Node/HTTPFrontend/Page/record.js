@@ -1,5 +1,5 @@
 // One record: its bytes as text, JSON or hex, and the dialog that shows it whole.
-import { $, describe, number, plural, put } from "./view.js";
+import { $, describe, number, plural, put, putAll } from "./view.js";
 
 /** Deeper JSON is not indented further, or its text would grow with the square of its size. */
 const MAX_INDENT = 32;
@@ -63,7 +63,7 @@ export const isError = (header) => header.name === "distlog-error";
 /** An error stays text even with control characters, which a program's standard error may have. */
 export const errorText = (header) => new TextDecoder().decode(bytesOf(header));
 
-export function openRecord(log, record) {
+export function openRecord(log, record, actions = []) {
   const bytes = bytesOf(record);
   const text = textOf(bytes);
   const json = text && indented(text);
@@ -79,6 +79,7 @@ export function openRecord(log, record) {
     ...(record.headers ?? []).map((header) => [`Header ${header.name}`, isError(header) ? errorText(header) : whole(header)]),
   ]);
   Object.assign($("record-format"), { value: text === null ? "hex" : json ? "JSON" : "text", onchange: draw });
+  putAll($("record-actions"), actions);
   draw();
   $("record").showModal();
 }

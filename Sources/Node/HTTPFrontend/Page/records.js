@@ -1,7 +1,10 @@
 // The records of a log or topic: following, reading pages, and searching.
+import { toClipboard } from "./command.js";
+import { letterActions } from "./group-actions.js";
 import { bytesOf, errorText, isError, openRecord, preview } from "./record.js";
 import { ask, pause } from "./server.js";
 import { PAGE, findSource } from "./sources.js";
+import { showTitle } from "./topic.js";
 import { $, fill, number, plural, put } from "./view.js";
 
 /** Records in one request of a search. */
@@ -36,7 +39,7 @@ function draw() {
     const [log, headers] = [source.logOf(record), record.headers ?? []];
     const others = headers.filter((header) => !isError(header)).map((header) => `${header.name}: ${decode(header)}`);
     return [
-      { text: source.label(record), title: `${log}, offset ${record.offset}`, action: () => openRecord(log, record) },
+      { text: source.label(record), title: `${log}, offset ${record.offset}`, action: () => openRecord(log, record, letterActions(log, record)) },
       record.time.slice(0, 23).replace("T", " "), [record.key && decode(record.key), ...others].filter(Boolean).join(", "),
       decode(record, $("format").value), { text: headers.filter(isError).map(errorText).join("\n").slice(0, ERROR_LENGTH), kind: "bad" },
     ];
@@ -146,14 +149,14 @@ async function lookUp() {
 async function copy(from) {
   if (!source) return;
   const command = `${source.command(records, from)} ${$("follow").checked ? "--follow" : `-n ${records.length || PAGE}`}`;
-  await navigator.clipboard.writeText(command).then(() => say(`Copied: ${command}`), () => say(`Copy this: ${command}`));
+  say(`${(await toClipboard(command)) ? "Copied" : "Copy this"}: ${command}`);
 }
 
 /** Gives up the connection, because the server does not answer other requests. */
 export const interrupt = () => connection?.cancel().catch(() => {});
 
 /** Shows what the form asks for, and goes on after errors that may pass. A position in a topic takes the place of “From”. */
-export async function show(position = "") {
+async function show(position = "") {
   reading.abort();
   const { signal } = (reading = new AbortController());
   const [log, from] = [$("log").value.trim(), $("from").value.trim()];
@@ -168,7 +171,8 @@ export async function show(position = "") {
     $("stop").disabled = true;
     say(`Stopped: ${found(place)}. Next records searches on.`);
   };
-  history.replaceState(null, "", `?log=${encodeURIComponent(log)}`);
+  history.replaceState(null, "", `?${new URLSearchParams({ log })}`);
+  showTitle(log, "records");
   [source, records] = [null, []];
   draw();
   while (!signal.aborted) {
@@ -191,10 +195,13 @@ export async function show(position = "") {
   if (!signal.aborted) $("stop").disabled = true;
 }
 
-/** Follows a log. */
-export function openLog(name) {
+/** Follows a log until the viewer leaves. */
+export function openRecords(name, signal) {
   [$("log").value, $("from").value, $("key").value, $("text").value, $("follow").checked] = [name, "", "", "", true];
-  $("tail").scrollIntoView();
+  signal.addEventListener("abort", () => {
+    reading.abort();
+    records = [];
+  });
   show();
 }
 
@@ -202,7 +209,6 @@ $("search").onsubmit = (event) => {
   event.preventDefault();
   // Following would push the record that was searched for out of sight.
   if ($("from").value.trim()) $("follow").checked = false;
-  $("tail").scrollIntoView();
   show();
 };
 $("follow").onchange = () => {

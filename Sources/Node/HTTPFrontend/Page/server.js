@@ -2,63 +2,80 @@
 
 export const pause = (milliseconds) => new Promise((done) => setTimeout(done, milliseconds));
 export const stream = (log) => `/v1/stream/${encodeURIComponent(log)}`;
+export const refusal = (message) => Object.assign(new Error(message), { isRefusal: true });
+export const base64 = (text) => btoa(Array.from(new TextEncoder().encode(text), (byte) => String.fromCharCode(byte)).join(""));
 
-/** A proxy may serve several clusters under one origin. */
-const TOKEN_KEY = `token ${new URL(".", import.meta.url).pathname}`;
-/** Lasts as long as the tab. Without one, the browser's client certificate counts. */
-export let token = withStorage((storage) => storage.getItem(TOKEN_KEY));
+/** Without `authorization`, the browser's client certificate counts. No cookie is used, so no other site can borrow it. */
+export const credentials = { authorization: null, onRefused: () => {} };
+const CALL_MS = 60000;
 /** For each poll, a function that makes it ask again now. */
-const refreshers = [];
-
-function withStorage(use) {
-  try {
-    return use(sessionStorage);
-  } catch {
-    return null; // The browser blocks storage, so the token lasts until a reload.
-  }
-}
-
-export function setToken(value) {
-  token = value;
-  withStorage((storage) => (value ? storage.setItem(TOKEN_KEY, value) : storage.removeItem(TOKEN_KEY)));
-  for (const refresh of refreshers) refresh();
-}
+const refreshers = new Set();
+export const refreshAll = () => refreshers.forEach((refresh) => refresh());
 
 /** Returns a successful response. Errors have a `message` for the viewer; `isRefusal` if asking again would not help. */
-export async function ask(path, options = {}) {
-  if (/[^!-~]/.test(token ?? "")) throw Object.assign(new Error("the access token has a space or another invalid character"), { isRefusal: true });
+export async function ask(path, { authorization = credentials.authorization, ...options } = {}) {
+  // With X-Requested-With, a 401 does not open the browser's own dialog for passwords.
+  const headers = { ...options.headers, "x-requested-with": "fetch", ...(authorization && { authorization }) };
   let response;
   try {
-    response = await fetch(new URL(`..${path}`, import.meta.url), { ...options, cache: "no-store", headers: token ? { authorization: `Bearer ${token}` } : {} });
+    response = await fetch(new URL(`..${path}`, import.meta.url), { ...options, cache: "no-store", headers });
   } catch {
     throw Object.assign(new Error(`${location.host} does not answer`), { isSilence: true });
   }
   if (response.ok) return response;
-  const problem = await response.json().catch(() => ({ detail: response.statusText }));
-  const message = problem.detail + (response.status === 401 ? "; enter a token, or open the link of `distlogd dev` again" : "");
-  throw Object.assign(new Error(message), { isRefusal: response.status < 500, reason: problem.reason });
+  const problem = await response.json().catch(() => ({}));
+  const error = Object.assign(new Error(problem.detail ?? problem.message ?? `${response.status} ${response.statusText}`), {
+    status: response.status, isRefusal: response.status < 500, reason: problem.reason ?? problem.details?.[0]?.debug?.reason,
+  });
+  if (response.status === 401 && authorization === credentials.authorization) credentials.onRefused(error);
+  throw error;
 }
 
-/** Asks for a path again and again; seldom after a refusal. Returns a function that drops the pending answer and asks now. */
-export function poll(path, every, onAnswer, onError, patience = 3000) {
+export const json = async (path, query, signal) => (await ask(`${path}?${new URLSearchParams(query)}`, { signal })).json();
+
+/** Calls a method of log.proto. In its response, 64-bit numbers are strings, and zeros are left out. */
+export async function call(method, request, signal = AbortSignal.timeout(CALL_MS)) {
+  const headers = { "content-type": "application/json" };
+  return (await ask(`/log.v1.${method}`, { method: "POST", headers, body: JSON.stringify(request), signal })).json();
+}
+
+/** Like `map`, with a few requests at a time. */
+export async function inTurns(items, request) {
+  const results = [];
+  while (results.length < items.length) results.push(...(await Promise.all(items.slice(results.length, results.length + 4).map(request))));
+  return results;
+}
+
+async function content(path, signal) {
+  const response = await ask(path, { signal });
+  return response.headers.get("content-type") === "application/json" ? response.json() : response.text();
+}
+
+/**
+ * Asks again and again until `signal` ends it; seldom after a refusal. `get` returns a path, or a promise of the answer.
+ * Returns a function that drops the pending answer and asks now.
+ */
+export function poll({ get, signal, every = 1000, patience = CALL_MS }, onAnswer, onError) {
   let latest = null;
   async function refresh() {
     latest?.abort();
-    for (const own = (latest = new AbortController()); own === latest; ) {
-      const began = Date.now();
+    const own = AbortSignal.any([signal, (latest = new AbortController()).signal]);
+    while (!own.aborted) {
+      const [began, limited] = [Date.now(), AbortSignal.any([own, AbortSignal.timeout(patience)])];
       try {
-        const response = await ask(path(), { signal: AbortSignal.any([own.signal, AbortSignal.timeout(patience)]) });
-        const answer = await (response.headers.get("content-type") === "application/json" ? response.json() : response.text());
-        if (own === latest) onAnswer(answer);
+        const wanted = get(limited);
+        const answer = await (typeof wanted === "string" ? content(wanted, limited) : wanted);
+        if (!own.aborted) onAnswer(answer);
         // A costly answer is asked for less often.
         await pause(Math.max(every, Math.min(10 * (Date.now() - began), patience / 6)));
       } catch (error) {
-        if (own === latest) onError(error);
-        await pause(error.isRefusal ? 10000 : every);
+        if (!own.aborted) onError(error);
+        await pause(error.isRefusal && error.status !== 404 ? 10000 : every);
       }
     }
   }
-  refreshers.push(refresh);
+  refreshers.add(refresh);
+  signal.addEventListener("abort", () => refreshers.delete(refresh));
   refresh();
   return refresh;
 }

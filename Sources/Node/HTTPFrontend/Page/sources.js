@@ -1,15 +1,17 @@
 // Where records come from. A place in one log is an offset; a place in a whole topic is an opaque position.
-import { ask, stream } from "./server.js";
+import { command } from "./command.js";
+import { ask, refusal, stream } from "./server.js";
 import { number, plural } from "./view.js";
 
 export const PAGE = 100;
-const refusal = (message) => Object.assign(new Error(message), { isRefusal: true });
 const isOffset = (from) => /^[\d,]+$/.test(from);
-const consume = (name) => `distlog-client consume --log ${name.replace(/[^\w.@-]/g, "")}`;
+/** `Date` takes 30 February for a day in March. */
+const isDay = (text) => new Date(text).toJSON()?.startsWith(text);
+const consume = (name) => command("consume", [], { log: name });
 
-function timeOf(from) {
+export function timeOf(from, rule = "“From” must be an offset, or a time") {
   const time = new Date(/(Z|[+-]\d\d:\d\d)$/i.test(from) || from.length <= 10 ? from : `${from.replace(" ", "T")}Z`);
-  if (!/^\d{4}-/.test(from) || Number.isNaN(+time)) throw refusal("“From” must be an offset, or a time in UTC like 2030-01-31 12:00");
+  if (!/^\d{4}-/.test(from) || !(time >= 0) || !isDay(from.slice(0, 10))) throw refusal(`${rule} in UTC like 2030-01-31 12:00`);
   return time.toISOString();
 }
 

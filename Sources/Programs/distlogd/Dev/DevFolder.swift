@@ -149,12 +149,15 @@ final class DevFolder {
     if text(keySetFile) != keySet { try replace(keySetFile, with: keySet, mode: 0o644) }
   }
 
-  /// Returns a token for the page /ui. Adds rules that let it read everything, unless the rules mention it already.
+  /// Returns a token for the page /ui. Adds rules that let it read everything and act on logs and groups, unless the rules mention it already.
   func viewerToken() throws -> String {
     let (subject, now) = ("dev-viewer", Int64(Date().timeIntervalSince1970))
     let policy = try String(contentsOfFile: file("policy.csv"), encoding: .utf8)
     if !policy.contains("token:\(subject)") {
-      let rules = ["consume", "describe", "cluster.read", "group"].map {
+      let rules = [
+        "consume", "describe", "cluster.read", "group", "cursor", "produce", "create", "configure",
+        "transaction",
+      ].map {
         "p, token:\(subject), *, \($0)\n"
       }
       let comment = "\n# The link to the page /ui that `distlogd dev` prints:\n"

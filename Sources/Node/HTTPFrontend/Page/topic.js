@@ -1,0 +1,64 @@
+// The view of a topic: its contents, settings, consumers and partitions.
+import { command } from "./command.js";
+import { watchConsumers } from "./consumers.js";
+import { pagedTable } from "./lists.js";
+import { changeRetention } from "./retention.js";
+import { setTitle } from "./router.js";
+import { call, json, poll, refusal } from "./server.js";
+import { heldBy, writeRecord } from "./topic-actions.js";
+import { $, TIME_UNITS, ago, bytes, exact, facts, number, plural, putAll, range, settle, timeText, topicOf } from "./view.js";
+
+/** The heading that a topic shares with the view of its records. */
+export function showTitle(log, view) {
+  const topic = topicOf(log);
+  setTitle(log);
+  putAll($("tabs"), [{ text: "Details", link: { topic } }, { text: "Records", link: { log } }]);
+  $("tabs").querySelectorAll("a")[view === "topic" ? 0 : 1].ariaCurrent = "page";
+  putAll($("actions"), [{ text: "Change retention", action: () => changeRetention(topic) }, { text: "Write a record", action: () => writeRecord(log) }]);
+}
+
+function showContents(log) {
+  facts($("topic-facts"), [
+    ["Records", { text: number(log.records), link: { log: log.name } }], ["Size", bytes(log.bytes)], ["Partitions", number(log.partitionCount ?? 1)],
+    ["Last write", ago(log.lastTimestamp) || "none"], ["Content type", log.contentType], ["Readers", heldBy(log)],
+  ]);
+  settle($("topic-facts"));
+}
+
+function showSettings({ config, closed }) {
+  const isOn = (name) => config[name] === "TOGGLE_ON";
+  const time = (milliseconds) => (milliseconds > 0 ? exact(milliseconds, TIME_UNITS) : "0s");
+  const limits = [
+    config.retentionMs > 0 && time(config.retentionMs), config.retentionBytes > 0 && bytes(+config.retentionBytes),
+    config.retentionRecords > 0 && plural(+config.retentionRecords, "record"),
+  ].filter(Boolean).join(", ");
+  facts($("settings-facts"), [
+    ["Retention", limits ? `at most ${limits}${config.partitions > 1 ? " in each partition" : ""}` : "no limit"],
+    ["Waits for consumers", isOn("retainForCursors") ? "yes" : "no"],
+    ["Compaction", isOn("compact") ? `after ${time(config.compactAfterMs)}; tombstones stay for ${time(config.tombstoneRetentionMs)}` : "off"],
+    ["Writes", closed ? "closed for good" : isOn("readOnly") ? "refused: read-only" : `up to ${bytes(config.maxRecordBytes ?? 0)} a record`],
+    ["Kafka’s batches", isOn("keepBatches") && "kept as they were sent"], ["Expires", timeText(config.expiresUnixNano)],
+    ["Expires when idle for", config.expireIdleMs > 0 && time(config.expireIdleMs)],
+    ["Labels", Object.entries(config.labels ?? {}).map((pair) => pair.join("=")).join("\n")],
+  ]);
+  settle($("settings-facts"));
+}
+
+async function contents(name, signal) {
+  const { logs: [log] } = await json("/v1/logs", { prefix: name, partitions: "all", limit: 1 }, signal);
+  if (log?.name !== name) throw Object.assign(refusal(`there is no log “${name}” that you may describe`), { status: 404 });
+  return log;
+}
+
+const partitionRow = (log) => [
+  { text: log.name, link: { log: log.name } }, range(log.startOffset, log.endOffset), number(log.records), bytes(log.bytes), ago(log.lastTimestamp),
+];
+
+export function openTopic(name, signal) {
+  const show = command("log show", [name]);
+  showTitle(name, "topic");
+  poll({ get: (signal) => contents(name, signal), signal }, showContents, (error) => settle($("topic-facts"), error, show));
+  poll({ get: (signal) => call("Logs/DescribeLog", { name }, signal), signal }, showSettings, (error) => settle($("settings-facts"), error, show));
+  watchConsumers({ signal, query: { topic: name } });
+  pagedTable("partitions", { route: "logs", query: { prefix: `${name}@` }, signal, command: show }, (logs) => logs.map(partitionRow));
+}
