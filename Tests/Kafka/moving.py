@@ -24,7 +24,7 @@ check = checks.Checks()
 PAGE = (servers.REPOSITORY / "docs/moving-from-kafka.md").read_text()
 BLOCKS = {marker: text for marker, _, text in manual.BLOCK.findall(PAGE)}
 TOPICS = {"orders": 3, "payments": 1, "stamped": 1, "tuned": 1}
-LEFT_OUT = ["__debezium-heartbeat.db", "own.internal"]
+LEFT_OUT = ["__debezium-heartbeat.db", "mm2-own.internal"]
 NOT_COPIED = {
     "message.timestamp.type": "CreateTime", "message.timestamp.difference.max.ms": "86400000", "min.insync.replicas": "1",
     "unclean.leader.election.enable": "true", "leader.replication.throttled.replicas": "0:1",
@@ -46,7 +46,8 @@ def fill(kafka):
     for topic in "orders", "payments", *LEFT_OUT:
         kafka.create(topic, TOPICS.get(topic, 1))
     kafka.create("stamped", settings={"message.timestamp.type": "LogAppendTime"})
-    kafka.create("tuned", settings=kafka.settings("orders", own=False) | NOT_COPIED | TUNED)
+    defaults = kafka.settings("orders", own=False)  # Kafka 4 has no message.timestamp.difference.max.ms
+    kafka.create("tuned", settings={name: NOT_COPIED.get(name, value) for name, value in defaults.items()} | TUNED)
     kafka.write("orders", "old", 3000)
     kafka.truncate("orders", 100)
     kafka.write("stamped", "old", 10)
