@@ -32,6 +32,7 @@ let core: [Target] = [
     uses: "Protobuf", "TextFormats", "JSON"),
   layer("Core", "KafkaWire"),
   layer("Core", "Raft"),
+  layer("Core", "DiskPlanner"),
   layer(
     "Core", "ClusterProtocol",
     uses: "Protobuf", "GRPCWire", "Raft"),
@@ -90,7 +91,7 @@ let node: [Target] = [
     uses: "Protobuf", "Raft", "ClusterProtocol", "CommitLog"),
   layer(
     "Node", "LogGroup",
-    uses: "Protobuf", "GRPCWire", "Raft", "ClusterProtocol", "CommitLog", "LogState"),
+    uses: "Protobuf", "GRPCWire", "Raft", "DiskPlanner", "ClusterProtocol", "CommitLog", "LogState"),
   layer(
     "Node", "Coordinators",
     uses: "Protobuf", "KafkaWire", "Raft", "ClusterProtocol", "CommitLog", "LogState", "LogGroup"),
@@ -241,6 +242,7 @@ let tests: [Target] = [
   test(
     "BucketTests",
     uses: "Raft", "ClusterProtocol", "CommitLog", "LogState", "LogGroup", "Bucket", "SimulatedDisk"),
+  test("DiskPlannerTests", uses: "DiskPlanner"),
   test("MetricsTests", uses: "Metrics"),
   test(
     "LogStateTests",

@@ -7468,7 +7468,7 @@ const ProtobufCMessageDescriptor log__v1__status_response__limits_entry__descrip
   (ProtobufCMessageInit) log__v1__status_response__limits_entry__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor log__v1__status_response__field_descriptors[18] =
+static const ProtobufCFieldDescriptor log__v1__status_response__field_descriptors[20] =
 {
   {
     "server_id",
@@ -7686,11 +7686,37 @@ static const ProtobufCFieldDescriptor log__v1__status_response__field_descriptor
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "cleaning",
+    20,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__StatusResponse, cleaning),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "cleaning_index",
+    21,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__StatusResponse, cleaning_index),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned log__v1__status_response__field_indices_by_name[] = {
   12,   /* field[12] = alarms */
   8,   /* field[8] = applied_index */
   17,   /* field[17] = bucket */
+  18,   /* field[18] = cleaning */
+  19,   /* field[19] = cleaning_index */
   1,   /* field[1] = cluster_id */
   7,   /* field[7] = commit_index */
   10,   /* field[10] = disk_free_bytes */
@@ -7711,7 +7737,7 @@ static const ProtobufCIntRange log__v1__status_response__number_ranges[2 + 1] =
 {
   { 1, 0 },
   { 11, 9 },
-  { 0, 18 }
+  { 0, 20 }
 };
 const ProtobufCMessageDescriptor log__v1__status_response__descriptor =
 {
@@ -7721,7 +7747,7 @@ const ProtobufCMessageDescriptor log__v1__status_response__descriptor =
   "Log__V1__StatusResponse",
   "log.v1",
   sizeof(Log__V1__StatusResponse),
-  18,
+  20,
   log__v1__status_response__field_descriptors,
   log__v1__status_response__field_indices_by_name,
   2,  log__v1__status_response__number_ranges,

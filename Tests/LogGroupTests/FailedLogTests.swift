@@ -8,7 +8,7 @@ import Testing
     let group = try Group()
     let leader = try #require(group.leader)
     let (node, disk) = (group[leader], group.disks[leader - 1])
-    node.disk.refillReserve()
+    node.disk.meter.refillReserve()
     group.propose(leader, [1])
     disk.faults.failingCall = disk.calls + 1
     // The first run gets the I/O error, and the second finds that it has stopped the log.

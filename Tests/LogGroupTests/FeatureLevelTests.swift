@@ -75,7 +75,7 @@ import Testing
     group.run(milliseconds: 500)
     let leader = try #require(group.leader)
     let follower = leader == 1 ? 2 : 1
-    group[follower].disk.refillReserve()
+    group[follower].disk.meter.refillReserve()
     group.disks[follower - 1].faults.capacity = group.disks[follower - 1].used
     #expect(group.finishUpgrade(leader) == .done)
     group.hold(6 - leader - follower, true)

@@ -263,7 +263,7 @@ final class Group {
         if now >= node.deadline { carryOut(number, node.tick(at: now)) }
         if let run = packing.removeValue(forKey: number) {
           let result = node.disk.pack(run)
-          node.measured(node.disk.measureSpace())
+          node.measured(node.disk.meter.measure())
           carryOut(number, node.packed(result, at: now))
         }
         if let run = compacting.removeValue(forKey: number) {
@@ -368,7 +368,7 @@ final class Group {
     for _ in 0..<1_000 {
       let node = self[number]
       let finding = try node.disk.applyRetention(node.retentionRun(at: now))
-      node.measured(node.disk.measureSpace())
+      node.measured(node.disk.meter.measure())
       carryOut(number, node.retentionDone(.success(finding), at: now))
       switch finding {
       case .nothing: return

@@ -280,7 +280,7 @@ private final class Pair {
     for number in 0..<600 { pair.propose("\(number)") }
     try pair.trim()
     try pair.restartFollower(stopped)
-    pair.follower.disk.refillReserve()
+    pair.follower.disk.meter.refillReserve()
     pair.followerDisk.faults.powerOffAfter = pair.followerDisk.calls + 8 + operation
     pair.run { pair.hasCaughtUp || pair.follower.core.isFenced }
     var random = SeededRandom(seed: UInt64(operation))

@@ -13,7 +13,7 @@ AREAS = {
     "operations": ["MetricsTests", "ObservabilityTests", "PortsTests", "SettingsTests"],
     "recovery": ["CommitLogTests", "LogGroupTests"],
     "security": ["AccessControlTests", "AccessGateTests", "AccessTokensTests", "AttackTests", "FuzzTests", "TLSTests"],
-    "storage": ["CommitLogTests"],
+    "storage": ["CommitLogTests", "DiskPlannerTests"],
     "tools": ["BenchTests", "Benchmarks", "Python", "SimulationTests"],
 }
 

@@ -240,6 +240,7 @@ package struct ClusterView {
     object.set("appliedIndex", status.appliedIndex)
     object.set("diskFreeBytes", status.diskFreeBytes)
     object.set("diskUsedBytes", status.diskUsedBytes)
+    object.set("cleaning", status.cleaning)
     var limits = JSONObject()
     for (key, value) in status.limits.sorted(by: { $0.key < $1.key }) { limits.set(key, value) }
     object.set("limits", limits)

@@ -79,6 +79,8 @@ public struct ClusterStatus: Sendable, Equatable {
   public var diskFreeBytes: UInt64
   /// Used bytes of the disk with the reporting server's data folder.
   public var diskUsedBytes: UInt64
+  /// What the reporting server's cleaning does or waits for, for people to read. Empty if it has not run.
+  public var cleaning: String
   /// The reporting server's limits by configuration key, in bytes, milliseconds or as a count.
   public var limits: [String: UInt64]
   /// When the reporting server started, in nanoseconds since 1970.
@@ -106,6 +108,7 @@ public struct ClusterStatus: Sendable, Equatable {
     appliedIndex = response.appliedIndex
     diskFreeBytes = response.diskFreeBytes
     diskUsedBytes = response.diskUsedBytes
+    cleaning = response.cleaning
     limits = Dictionary(
       response.limits.pairs.map { ($0.key, $0.value) }, uniquingKeysWith: { $1 })
     started = response.startedUnixNano

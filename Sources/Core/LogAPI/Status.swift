@@ -36,6 +36,8 @@ package struct StatusResponse: TableDrivenMessage {
   package var limits = NumberMap()
   package var replicas: [ReplicaStatus] = []
   package var bucket: BucketInfo?
+  package var cleaning: String = ""
+  package var cleaningIndex: UInt64 = 0
   package var featureLevel: UInt32 = 0
 
   package init() {}
@@ -62,6 +64,8 @@ package struct StatusResponse: TableDrivenMessage {
     .numbers(17, "limits", of: "log.v1.StatusResponse.LimitsEntry", \.limits),
     .messages(18, "replicas", \.replicas),
     .message(19, "bucket", \.bucket),
+    .string(20, "cleaning", \.cleaning),
+    .uint64(21, "cleaning_index", \.cleaningIndex),
   ]
 }
 

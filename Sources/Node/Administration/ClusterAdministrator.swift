@@ -48,6 +48,7 @@ package struct ClusterAdministrator: ClusterOperations {
     response.appliedIndex = status.appliedIndex
     response.diskFreeBytes = own.diskFreeBytes
     response.diskUsedBytes = own.diskUsedBytes
+    (response.cleaning, response.cleaningIndex) = await runner.cleaning() ?? ("", 0)
     response.startedUnixNano = started
     response.featureLevel = status.featureLevel
     response.set(limits: limits)

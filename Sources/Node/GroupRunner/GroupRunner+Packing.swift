@@ -17,12 +17,19 @@ extension GroupRunner {
         if awaitedJobs.load(ordering: .relaxed) == 0 { pacer.rest() }
       }
       result.rested = pacer.rested
-      let space = disk.measureSpace()
+      let space = disk.meter.measure()
       eventLoop.execute { [self, result] in
         replica.measured(space)
+        let before: String? = replica.cleaning?.text
         step { replica.packed(result, at: $0) }
+        if let text = replica.cleaning?.text, text != before { notice(.cleaning(text)) }
       }
     }
+  }
+
+  /// What cleaning does or waits for, as of an applied entry.
+  package func cleaning() async -> (text: String, index: UInt64)? {
+    await onLoop { [self] in replica.cleaning }
   }
 
   /// Asks the leader for its state, to learn what is deleted.

@@ -8,7 +8,7 @@ extension GroupRunner {
   func applyRetention(_ run: RetentionRun) {
     maintenanceThread.run { [disk = replica.disk, eventLoop, self] in
       let result = Result { () throws(CommitLogError) in try disk.applyRetention(run) }
-      let (pinned, space) = (disk.starts.pinnedSpace(run), disk.measureSpace())
+      let (pinned, space) = (disk.starts.pinnedSpace(run), disk.meter.measure())
       eventLoop.execute { [self] in
         raisedAlarms.replace(pinnedSpace: pinned)
         replica.measured(space)

@@ -90,7 +90,7 @@ extension GroupRunner {
     }
   }
 
-  private func onLoop<Value: Sendable>(_ look: @escaping @Sendable () -> Value) async -> Value {
+  func onLoop<Value: Sendable>(_ look: @escaping @Sendable () -> Value) async -> Value {
     await withCheckedContinuation { continuation in
       eventLoop.execute { continuation.resume(returning: look()) }
     }

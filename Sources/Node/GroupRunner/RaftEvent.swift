@@ -29,6 +29,8 @@ package enum RaftEvent: Sendable {
   case logDeleted(String, records: UInt64, hasExpired: Bool)
   /// Packs have replaced the oldest segment, which ended with this entry and had this size.
   case packed(through: UInt64, bytes: UInt64)
+  /// What cleaning does or waits for has changed.
+  case cleaning(String)
   /// The pack of these entries is missing or damaged; nil: none is any more.
   case packFaults(ClosedRange<UInt64>?)
   /// The bucket has a new restore point, which ends with this entry and has this size.

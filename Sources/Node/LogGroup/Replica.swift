@@ -2,6 +2,7 @@ package import ClusterProtocol
 package import LogState
 package import Raft
 package import CommitLog
+import DiskPlanner
 
 /// One server's part in a Raft group: the Raft core and its log on disk. Synchronous and deterministic: the same
 /// events at the same times give the same effects, so that the simulator can run this code, too.
@@ -186,7 +187,7 @@ package final class Replica<D: Disk> {
 
   /// Saves the state as of the last applied entry. Called before the log is closed, so that the next start reads less.
   package func checkpointAll() throws(CommitLogError) {
-    guard disk.affords(checkpoint: disk.checkpointBytes) else { return }
+    guard disk.meter.room.fits(.optionalCheckpoint(disk.meter.checkpointBytes)) else { return }
     try engine.checkpoints.ofStop.write(applied)
   }
 

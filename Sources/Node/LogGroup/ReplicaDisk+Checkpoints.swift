@@ -1,5 +1,6 @@
 package import ClusterProtocol
 package import CommitLog
+import DiskPlanner
 package import LogState
 import Raft
 import Synchronization
@@ -22,7 +23,7 @@ extension ReplicaDisk {
         let done = known.position.index
         guard engine.lastClosedIndex > done,
           let end = engine.segmentEnds.first(where: { $0 > done }), end <= applied,
-          affords(checkpoint: stateSizes.withLock { $0.skipped })
+          meter.room.fits(.optionalCheckpoint(meter.stateSizes.withLock { $0.skipped }))
         else { return true }
         var state = try latest(known)
         if let earlier, (done...end).contains(earlier.position.index) { state = earlier }
@@ -70,7 +71,7 @@ extension ReplicaDisk {
       // server removes any older ones.
       engine.reserve.claim(checkpoints[before].path)
       try checkpoints[before].remove()
-      if !affords(checkpoint: checkpoints.ofStop.bytes) {
+      if !meter.room.fits(.optionalCheckpoint(checkpoints.ofStop.bytes)) {
         try engine.reserve.remove(checkpoints.ofStop.path)
       }
       return (step, last)
@@ -83,9 +84,9 @@ extension ReplicaDisk {
   ) throws(CommitLogError) {
     var state: ReplicatedState?
     if try !isIntact(last) {
-      if let later = standIn, later >= last {
+      if let later = meter.standIn, later >= last {
         try checkpoints.pass(engine.firstIndex - 1, onTo: last)
-        return stateSizes.withLock { $0.standIn = (last, later) }
+        return meter.stateSizes.withLock { $0.standIn = (last, later) }
       }
       let computed = try knownState(through: last, known)
       state =
@@ -134,14 +135,6 @@ extension ReplicaDisk {
     }
   }
 
-  /// The entry whose state the oldest checkpoint has, if that is in the log and not before it.
-  var standIn: UInt64? {
-    guard let (name, index) = stateSizes.withLock({ $0.standIn }), name + 1 == engine.firstIndex,
-      index > name
-    else { return nil }
-    return index
-  }
-
   /// Saves the checkpoint that lets the segment up to the entry `last` go, and returns its state.
   ///
   /// The reserve covers one checkpoint of the current state. Earlier states may be larger, and a row of growing ones would use it
@@ -150,18 +143,18 @@ extension ReplicaDisk {
     _ state: ReplicatedState, through last: UInt64, applied: UInt64
   ) throws(CommitLogError) -> ReplicatedState {
     let body: [UInt8] = state.serialized()
-    let most: UInt64 = max(CheckpointFile<D>.size(ofBody: body.count), checkpointBytes)
-    let space: DiskSpace = engine.disk.space(of: engine.folder)
+    let most: UInt64 = max(CheckpointFile<D>.size(ofBody: body.count), meter.checkpointBytes)
     let freed: UInt64 = max(
       checkpoints[engine.firstIndex - 1].bytes, CheckpointFile<D>.size(ofBody: 0))
-    if engine.featureLevel >= FeatureLevel.laterCheckpoints, space.total > 0, space.free < 2 * most,
-      most > min(checkpointBytes, freed)
+    if engine.featureLevel >= FeatureLevel.laterCheckpoints,
+      !meter.room.fits(.state(most, freed: 0)),
+      most > min(meter.checkpointBytes, freed)
     {
       do throws(CommitLogError) {
         var current: ReplicatedState = state
         try engine.advance(&current, through: applied)
         try save(current.serialized(), as: last, using: engine.reserve)
-        stateSizes.withLock { $0.standIn = (last, current.position.index) }
+        meter.stateSizes.withLock { $0.standIn = (last, current.position.index) }
         return current
       } catch {
         // The earlier state may still fit, and needs no later entry.
@@ -176,8 +169,8 @@ extension ReplicaDisk {
   private func saveIfAfforded(_ state: ReplicatedState) throws(CommitLogError) -> Bool {
     let body: [UInt8] = state.serialized()
     let bytes: UInt64 = CheckpointFile<D>.size(ofBody: body.count)
-    guard affords(checkpoint: bytes) else {
-      stateSizes.withLock { $0.skipped = bytes }
+    guard meter.room.fits(.optionalCheckpoint(bytes)) else {
+      meter.stateSizes.withLock { $0.skipped = bytes }
       return false
     }
     try save(body, as: state.position.index, using: nil)
@@ -188,13 +181,9 @@ extension ReplicaDisk {
   private func save(_ body: [UInt8], as index: UInt64, using reserve: Reserve<D>?)
     throws(CommitLogError)
   {
-    stateSizes.withLock { if $0.standIn?.name == index { $0.standIn = nil } }
+    meter.stateSizes.withLock { if $0.standIn?.name == index { $0.standIn = nil } }
     try checkpoints[index].write(serialized: body, using: reserve)
-    noteSaved(bodyBytes: body.count)
-  }
-
-  func noteSaved(bodyBytes: Int) {
-    stateSizes.withLock { ($0.saved, $0.skipped) = (CheckpointFile<D>.size(ofBody: bodyBytes), 0) }
+    meter.noteSaved(bodyBytes: body.count)
   }
 
   /// Whether both copies of the checkpoint for the entry `index` are intact on disk.

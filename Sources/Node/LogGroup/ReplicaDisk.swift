@@ -2,6 +2,7 @@ import ClusterProtocol
 import LogState
 import Raft
 package import CommitLog
+import DiskPlanner
 import Protobuf
 import Synchronization
 
@@ -9,7 +10,7 @@ import Synchronization
 /// in parallel, which can take seconds.
 package final class ReplicaDisk<D: Disk>: @unchecked Sendable {
   // Safe: `engine` is Sendable, and only the disk thread uses `hardState`, `lastError`, `failure` and `single`.
-  // Only the thread that packs uses `packing`.
+  // Only the thread that packs uses `survey`, `draft` and `hasCheckedStart`.
   package let engine: LogEngine<D>
   private var hardState: HardStateFile<D.File>
   let initialMembers: [Member]
@@ -18,7 +19,11 @@ package final class ReplicaDisk<D: Disk>: @unchecked Sendable {
   /// While its lock is held, no other thread changes checkpoint files or removes entries from the log's start. Take
   /// this lock before that of the log's writer.
   let checkpointed: Mutex<ReplicatedState>
-  var packing = PackingProgress<D>()
+  package let meter: SpaceMeter<D>
+  let survey: DiskSurvey<D>
+  /// The pack that is being fetched from other servers.
+  var draft: PackWriter<D>?
+  var hasCheckedStart: Bool = false
   /// A pack that is fetched back. A `BucketJob` and the packing run after it take turns in using it.
   var downloaded: PackWriter<D>?
   package let starts: LogStarts<D>
@@ -26,13 +31,6 @@ package final class ReplicaDisk<D: Disk>: @unchecked Sendable {
   let gaps: GapSearches<D>
   /// A snapshot does not wait for the entries before this one; 0 until the first `Skip`.
   let skipsBefore: Atomic<UInt64> = Atomic(0)
-  /// The bytes of all entries that this process has written.
-  let writtenBytes = Atomic<UInt64>(0)
-  /// Never held during other work, so the event loop may take it.
-  let stateSizes: Mutex<StateSizes>
-  /// As in `Replica.Settings`.
-  let marks: FreeSpace
-  let packs: Bool
   /// Highest feature level that this server supports.
   let featureLevel: UInt32
   /// A deliberate bug, set only by the simulator.
@@ -49,15 +47,12 @@ package final class ReplicaDisk<D: Disk>: @unchecked Sendable {
     checkpointed: ReplicatedState, applied: ReplicatedState, settings: Replica<D>.Settings,
     mutant: RaftMutant? = nil
   ) {
-    (featureLevel, marks, packs) = (settings.featureLevel, settings.freeSpace, settings.packs)
-    let floor: UInt64 = engine.firstIndex - 1
-    stateSizes = Mutex(
-      StateSizes(
-        current: StateSize(applied, growth: 0), saved: engine.checkpoints.sizes.last ?? 0,
-        standIn: (try? engine.checkpoints[floor].positionIfIntact()).map { (floor, $0.index) }))
+    featureLevel = settings.featureLevel
+    meter = SpaceMeter(engine, applied: applied, settings: settings, mutant: mutant)
     self.engine = engine
-    starts = LogStarts(engine, mutant: mutant)
+    starts = LogStarts(engine, meter, mutant: mutant)
     (missing, gaps) = (MissingRecords(engine), GapSearches(engine))
+    survey = DiskSurvey(engine, meter, missing)
     self.hardState = hardState
     self.initialMembers = initialMembers
     self.checkpointed = Mutex(checkpointed)
@@ -126,7 +121,7 @@ package final class ReplicaDisk<D: Disk>: @unchecked Sendable {
   ) -> (written: Int, error: CommitLogError?) {
     let result = engine.write(batches, committed: mark)
     for place in 0..<result.written {
-      writtenBytes.add(UInt64(batches[place].bytes), ordering: .relaxed)
+      meter.writtenBytes.add(UInt64(batches[place].bytes), ordering: .relaxed)
     }
     guard result.written > 0, mark >= batches[0].firstIndex ?? .max else { return result }
     do { try engine.saveCommitMark(mark) } catch { return (0, error) }
@@ -186,10 +181,11 @@ package final class ReplicaDisk<D: Disk>: @unchecked Sendable {
     return try checkpointed.withLock { (known) throws(CommitLogError) in
       // The old log may have one of only two copies of a record. It stays until there is another one on this disk (rule 48).
       guard
-        !state.isPacked || hasPacks(through: state.position.index) || mutant == .snapshotBeforeFetch
+        !state.isPacked || coverage.admitsSnapshot(through: state.position.index)
+          || mutant == .snapshotBeforeFetch
       else { return .needsPacks(snapshot) }
       let size: UInt64 = CheckpointFile<D>.size(ofBody: bytes.count)
-      guard snapshot.isUrgent || affords(snapshot: size, keepsPacks: state.isPacked) else {
+      guard snapshot.isUrgent || meter.hasRoom(forSnapshot: size, keepsPacks: state.isPacked) else {
         return .needsSpace(state.position)
       }
       if mutant == .snapshotInstalledBeforeDurable { try engine.restart(state.restart) }
@@ -207,7 +203,7 @@ package final class ReplicaDisk<D: Disk>: @unchecked Sendable {
       try engine.restart(state.restart)
       try engine.checkpoints.adoptSnapshot(state)
       known = state
-      noteSaved(bodyBytes: bytes.count)
+      meter.noteSaved(bodyBytes: bytes.count)
       return .installed(state)
     }
   }

@@ -164,7 +164,7 @@ package enum ReplicaEffect {
   case removed(RetentionStep)
   /// Retention failed with this error and removed nothing.
   case retentionFailed(CommitLogError)
-  /// Run `ReplicaDisk.compact` on a thread of its own. `Replica.compacted` takes the result.
+  /// Run `CompactionRun.step` on a thread of its own. `Replica.compacted` takes the result.
   indirect case compact(CompactionRun)
   indirect case compactionFailed(log: String, CommitLogError)
   /// Run `ReplicaDisk.pack` on the thread that applies retention. `Replica.packed` takes the result.

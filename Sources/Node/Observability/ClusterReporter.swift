@@ -90,6 +90,7 @@ package final class ClusterReporter: Sendable {
       logger.info(
         "packed the oldest segment of the log",
         metadata: ["lastEntry": .stringConvertible(last), "bytes": .stringConvertible(bytes)])
+    case .cleaning(let text): logger.debug("cleaning", metadata: ["plan": .string(text)])
     case .restorePoint(let index, let bytes):
       logger.info(
         "the bucket has a new restore point",

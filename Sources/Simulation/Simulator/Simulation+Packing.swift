@@ -52,7 +52,7 @@ extension Simulation {
     let before = storedBytes(replica)
     noteLocalEntries(node, replica.engine)
     let result = replica.disk.pack(run)
-    replica.measured(replica.disk.measureSpace())
+    replica.measured(replica.disk.meter.measure())
     checkGrowth(node, replica, since: before, run)
     checkEviction(node)
     note("n\(node + 1) packs: \(result); it has \(replica.engine.packs.map(\.indexes))")

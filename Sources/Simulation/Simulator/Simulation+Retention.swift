@@ -12,7 +12,7 @@ extension Simulation {
     _ node: Int, _ replica: Replica<SimulatedDisk>, _ run: RetentionRun
   ) {
     let result = Result { () throws(CommitLogError) in try replica.disk.applyRetention(run) }
-    replica.measured(replica.disk.measureSpace())
+    replica.measured(replica.disk.meter.measure())
     checkReserve(node, replica)
     if case .success(.removed(let step, let last)) = result {
       mix(step.removed.upperBound)

@@ -986,10 +986,18 @@ struct  Log__V1__StatusResponse
    * absent if none of them has bucket.url
    */
   Log__V1__BucketInfo *bucket;
+  /*
+   * what the answering server does to its files; begins with "waits" if nothing; may be empty
+   */
+  char *cleaning;
+  /*
+   * the applied entry as of which that holds
+   */
+  uint64_t cleaning_index;
 };
 #define LOG__V1__STATUS_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&log__v1__status_response__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0,NULL, 0, 0, 0,NULL, 0, 0, 0,NULL, 0,NULL, NULL }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0,NULL, 0, 0, 0,NULL, 0, 0, 0,NULL, 0,NULL, NULL, (char *)protobuf_c_empty_string, 0 }
 
 
 struct  Log__V1__Alarm

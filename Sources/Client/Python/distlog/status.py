@@ -128,6 +128,8 @@ class ClusterStatus:
     replicas: list[Replica]
     alarms: list[Alarm]
     bucket: BucketStatus | None = None
+    cleaning: str = ""
+    """What this server's cleaning does or waits for."""
 
 
 @dataclass(frozen=True)

@@ -1,5 +1,6 @@
 import ClusterProtocol
 import CommitLog
+import DiskPlanner
 import LogState
 import Raft
 

@@ -1,5 +1,6 @@
 import ClusterProtocol
 package import CommitLog
+import DiskPlanner
 
 /// Work that waits for the bucket, and so needs a thread of its own. It changes nothing in the log: a packing run or an entry does.
 package struct BucketJob: Sendable {
@@ -20,16 +21,10 @@ struct BucketRun: Sendable {
   /// As of the same entry.
   let state: BucketState
   let checks: EvictionChecks
-  /// How much may be fetched back, in bytes.
-  var spareBytes: UInt64 = 0
-  /// Nil if this server does not evict.
-  var localBytes: DiskMark?
-  /// How much it has to evict in any case.
-  var lackingBytes: UInt64 = 0
-  /// As in `PackingRun`, like the next one.
-  var needed: UInt64 = .max
-  var goal: UInt64 = 0
-  var referral: Referral?
+  let terms: DiskTerms
+  /// Nil if this server keeps all records on its disk.
+  let localBytes: DiskMark?
+  let referral: Referral?
 }
 
 /// A server's answer to a request for records that it has evicted.

@@ -44,15 +44,11 @@ extension Replica {
         || bucket.failure != nil,
       bucket.begin(at: now)
     else { return }
-    let packingRun: PackingRun = self.packingRun(at: now)
-    var run = BucketRun(
+    let run = BucketRun(
       liveness: liveness(at: now), state: bucketState,
-      checks: bucket.checks(avoiding: bucketState.notes.damaged, at: now))
-    (run.goal, run.referral) = (packingRun.goal, bucket.referral.take())
-    if settings.localBytes == nil { run.spareBytes = budget.spareBytes }
-    if run.state.isOwned { run.localBytes = settings.localBytes }
-    if packingRun.pressure > .none { run.lackingBytes = max(1, budget.lackingBytes) }
-    if packingRun.pressure < .high { run.needed = packingRun.needed }
+      checks: bucket.checks(avoiding: bucketState.notes.damaged, at: now),
+      terms: diskTerms(at: now),
+      localBytes: settings.localBytes, referral: bucket.referral.take())
     effects.append(.readBucket(BucketJob(work: .packs(run))))
   }
 

@@ -1,4 +1,5 @@
 import CommitLog
+import DiskPlanner
 import Raft
 import Synchronization
 
@@ -13,14 +14,6 @@ struct Skip: Sendable {
 }
 
 extension ReplicaDisk {
-  /// Whether a snapshot may replace the log although this pack is missing or damaged (rule 48).
-  func snapshotMaySkip(_ indexes: ClosedRange<UInt64>, isGap: Bool) -> Bool {
-    let first: UInt64 = engine.firstIndex
-    guard indexes.upperBound >= first else { return true }
-    return isGap && indexes.upperBound < skipsBefore.load(ordering: .relaxed)
-      && max(first, indexes.lowerBound) > engine.tail.commitMark
-  }
-
   /// For the thread that packs. First copies the log's own committed records to packs, one segment in a run: this server
   /// has not checked their objects.
   /// - Returns: whether another run has to follow.
@@ -33,7 +26,11 @@ extension ReplicaDisk {
     // An earlier entry of the snapshot's term is committed, and so is all before it.
     let committed: UInt64 =
       tail.lastTerm == skip.snapshot.term ? tail.nextIndex - 1 : tail.commitMark
-    if let own = firstUnpacked(through: min(committed, skip.snapshot.index)) {
+    let (end, coverage): (UInt64, PackCoverage) = (min(committed, skip.snapshot.index), coverage)
+    for segment in engine.segmentSizes where segment.indexes.lowerBound <= end {
+      guard let own = coverage.firstUnpacked(of: segment.indexes.clamped(to: 0...end)) else {
+        continue
+      }
       try endGap(at: own.lowerBound - 1, floor: first)
       try copyFromSegment(own, run.liveness)
       return true
@@ -42,17 +39,6 @@ extension ReplicaDisk {
     try endGap(at: last, floor: first)
     skipsBefore.store(max(last + 1, skipsBefore.load(ordering: .relaxed)), ordering: .relaxed)
     return false
-  }
-
-  /// The first entries that one segment has, and no pack.
-  private func firstUnpacked(through last: UInt64) -> ClosedRange<UInt64>? {
-    var gaps: [ClosedRange<UInt64>] = engine.packFaults.filter { $0.isGap }.map { $0.indexes }
-    gaps.append(engine.lastPacked + 1...UInt64.max)
-    for segment in engine.segmentSizes where segment.indexes.lowerBound <= last {
-      let own: ClosedRange<UInt64> = segment.indexes.clamped(to: 0...last)
-      if let gap = gaps.first(where: { $0.overlaps(own) }) { return gap.clamped(to: own) }
-    }
-    return nil
   }
 
   private func endGap(at index: UInt64, floor: UInt64) throws(CommitLogError) {

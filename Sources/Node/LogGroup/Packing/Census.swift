@@ -1,4 +1,5 @@
 import CommitLog
+import DiskPlanner
 import LogState
 import Raft
 
@@ -70,14 +71,15 @@ struct Census {
 
   /// Takes the size that a pack of these records has turned out to have.
   mutating func correct(to bytes: UInt64) {
-    correction *= Double(bytes + 1) / Double(max(1, liveBytes))
+    if liveBytes == 0 { (otherBytes, correction) = (1, 1) }
+    correction *= Double(bytes + 1) / Double(liveBytes)
   }
 
   /// What is still live at least.
   func leastLiveBytes(_ run: PackingRun) -> UInt64 {
     let othersMayBeDead: Bool =
       run.liveness.logs.bytes != namedBytes
-      && (run.pressure == .full || run.began.since(taken) >= Self.lifetime)
+      && (run.terms.pressure == .full || run.began.since(taken) >= Self.lifetime)
     return sum(others: !othersMayBeDead) {
       $1.liveCount(run.liveness.records(of: $0)) == $1.count ? 1 : 0
     }

@@ -1,4 +1,5 @@
 import CommitLog
+import DiskPlanner
 import Raft
 
 /// Schedules packing runs, one at a time, and keeps what they have found out about this server's disk.
@@ -16,8 +17,8 @@ final class PackingSchedule {
   private(set) var failure: CommitLogError?
   /// As in the result of the last run.
   private(set) var gapContent: GapContent?
-  /// As in the result of the last run.
-  private(set) var lackingBytes: UInt64?
+  /// The planner's last answer, and the applied entry as of which it holds.
+  private(set) var planned: (plan: DiskPlan, index: UInt64)?
   /// Whether the last run has found nothing to free on a full disk.
   private(set) var isExhausted = false
   /// The last entry of a damaged segment that the other servers have packed.
@@ -30,6 +31,10 @@ final class PackingSchedule {
   init(hasFaults: Bool) { self.hasFaults = hasFaults }
 
   var due: Instant { began == nil ? next : .never }
+  /// How much more space it would take to copy a file that is worth it.
+  var lackingBytes: UInt64? {
+    if case .wait(.space(let bytes)) = planned?.plan { bytes } else { nil }
+  }
   var awaitsSpace: Bool { failure?.isRetryable == true }
 
   /// Whether a pack, or a segment of a log that starts at `firstIndex`, has to be fetched.
@@ -76,7 +81,7 @@ final class PackingSchedule {
   func end(_ result: PackingResult, isUrgent: Bool, firstIndex: UInt64, at now: Instant) {
     let took = now.since(began.take() ?? now)
     gapContent = result.gapContent
-    lackingBytes = result.goesOn ? nil : result.lackingBytes
+    planned = result.planned ?? planned
     isExhausted = !result.goesOn && result.failure == nil
     pauseEnd = now + (isUrgent ? 0 : took - min(took, 2 * result.rested))
     if result.goesOn { next = min(next, pauseEnd) }

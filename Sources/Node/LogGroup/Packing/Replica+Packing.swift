@@ -1,5 +1,6 @@
 import ClusterProtocol
 package import CommitLog
+import DiskPlanner
 import LogState
 package import Raft
 
@@ -37,6 +38,13 @@ extension Replica {
   package var spaceForPacking: UInt64? {
     guard case .diskFull = packing.failure, !isIncomplete else { return packing.lackingBytes }
     return max(engine.segmentBytes.oldest, UInt64(engine.options.segmentBytes))
+  }
+
+  /// What cleaning does or waits for, as of an applied entry; nil before the first run.
+  package var cleaning: (text: String, index: UInt64)? {
+    guard let (plan, index) = packing.planned else { return nil }
+    let awaitsUpload: Bool = plan == .wait(.nothing) && bucket?.awaitedIndex ?? 0 > 0
+    return ((awaitsUpload ? .wait(.upload) : plan).description, index)
   }
 
   private var pressure: CleaningPressure {
@@ -99,12 +107,24 @@ extension Replica {
     return engine.lastPacked >= index ? index : 0
   }
 
+  func diskTerms(at now: Instant) -> DiskTerms {
+    let served: [FollowerStatus] = core.followers.filter {
+      now.since($0.lastHeard) < settings.raft.electionTimeout.lowerBound
+        && !needsAnotherSnapshot($0.node)
+    }
+    var terms = DiskTerms(segmentBytes: UInt64(settings.log.segmentBytes))
+    (terms.mayPack, terms.mayCompress) = (mayPack, mayCompress)
+    terms.mayLink = applied.featureLevel >= FeatureLevel.segmentPacks
+    (terms.pressure, terms.lastEvictable) = (pressure, lastEvictable)
+    (terms.applied, terms.ahead) = (committedIndex, ahead.index)
+    (terms.goal, terms.damaged) = (max(packing.damaged, snapshotGoal), packing.damaged)
+    terms.needed = served.map { $0.match + 1 }.min() ?? .max
+    terms.leastGainOfRoll = min(terms.segmentBytes / 2, (budget.last?.plan.allowance ?? .max) / 4)
+    return terms
+  }
+
   /// The input of a packing run that starts now.
   package func packingRun(at now: Instant, fetched: Pieces? = nil) -> PackingRun {
-    let heard = core.followers.filter {
-      now.since($0.lastHeard) < settings.raft.electionTimeout.lowerBound
-    }
-    let served: [FollowerStatus] = heard.filter { !needsAnotherSnapshot($0.node) }
     let isRash: Bool =
       core.mutant == .packsByUncommitted
       || core.mutant == .packsByUncommittedRemovals
@@ -113,19 +133,12 @@ extension Replica {
     return PackingRun(
       liveness: liveness(
         of: isRash ? latest : ahead.state ?? applied, ahead: ahead.index, at: now),
-      began: now, mayPack: mayPack,
-      mayKeepSegments: applied.featureLevel >= FeatureLevel.segmentPacks,
-      mayCompress: mayCompress,
+      began: now, terms: diskTerms(at: now),
       compressBefore: mayCompress ? clock - min(clock, settings.packAfter ?? .max) : 0,
       knowsDeletions: mayFetch && knowsDeletions,
       isAlone: latest.members.count == 1 && core.role == .leader && core.hasCommittedInTerm,
-      goal: max(packing.damaged, snapshotGoal),
-      damaged: packing.damaged, pressure: pressure,
-      leastGainOfRoll: min(
-        UInt64(settings.log.segmentBytes) / 2, (budget.last?.plan.allowance ?? .max) / 4),
-      needed: served.map { $0.match + 1 }.min() ?? .max,
       isStalled: fetcher.hasAskedAllInVain(members: latest.members.count),
-      fetched: fetched, lastEvictable: lastEvictable,
+      fetched: fetched,
       applied: ahead.state?.featureLevel == applied.featureLevel
         ? liveness(of: applied, ahead: nil, at: now) : nil)
   }

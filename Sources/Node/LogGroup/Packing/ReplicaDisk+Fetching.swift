@@ -1,31 +1,40 @@
 package import CommitLog
+import DiskPlanner
 import LogState
 import Raft
 import Synchronization
 
 /// Packs that come from other servers, and live records for them (rule 48). For the thread that packs.
 extension ReplicaDisk {
-  /// The entries for which this server needs a pack, but cannot make one.
-  func wanted(goal: UInt64) -> ClosedRange<UInt64>? {
-    let last: UInt64 = engine.lastPacked
-    let faults: [(indexes: ClosedRange<UInt64>, isGap: Bool)] = engine.packFaults
-    guard engine.firstIndex <= goal else { return faults.first?.indexes }
-    let rest: ClosedRange<UInt64>? = last < goal ? last + 1...goal : nil
-    guard skipsBefore.load(ordering: .relaxed) > 0 else { return faults.first?.indexes ?? rest }
-    if let fault = faults.first(where: { !snapshotMaySkip($0.indexes, isGap: $0.isGap) }) {
-      return fault.indexes
-    }
-    return rest ?? faults.first?.indexes
+  /// Any thread may call this.
+  var coverage: PackCoverage {
+    let end: UInt64 = skipsBefore.load(ordering: .relaxed)
+    return PackCoverage(
+      floor: engine.firstIndex, lastPacked: engine.lastPacked, faults: engine.packFaults,
+      skippable: end == 0 ? nil : min(end, engine.tail.commitMark + 1)..<end)
   }
 
-  func fits(_ draft: PackWriter<D>, _ wanted: ClosedRange<UInt64>) -> Bool {
+  /// The entries to ask another server for. Those after the packs wait while this server `isPacking` its own segments.
+  func nextToFetch(goal: UInt64, isPacking: Bool) -> ClosedRange<UInt64>? {
+    guard let wanted = coverage.wanted(goal: goal),
+      !isPacking || wanted.lowerBound <= engine.lastPacked
+    else {
+      draft.take()?.discard()
+      return nil
+    }
+    guard let draft, fits(draft, wanted) else { return wanted }
+    return draft.nextIndex...wanted.upperBound
+  }
+
+  private func fits(_ draft: PackWriter<D>, _ wanted: ClosedRange<UInt64>) -> Bool {
     draft.firstIndex == wanted.lowerBound && draft.nextIndex <= wanted.upperBound
   }
 
   /// Adds what another server has sent to the pack that is being fetched, and installs that when it is complete.
   /// - Returns: false if the pieces are invalid. Those that are no longer needed are ignored.
   func store(_ fetched: Pieces, _ run: PackingRun) throws(CommitLogError) -> Bool {
-    guard let wanted = wanted(goal: run.goal), fetched.indexes.upperBound <= wanted.upperBound
+    guard let wanted = coverage.wanted(goal: run.terms.goal),
+      fetched.indexes.upperBound <= wanted.upperBound
     else {
       return true
     }
@@ -35,14 +44,14 @@ extension ReplicaDisk {
       }
       try engine.raiseFeatureLevel(to: FeatureLevel.sortedPacks)
     }
-    if let draft = packing.draft, !fits(draft, wanted) || fetched.isUnlinked && !draft.isSorted {
-      packing.draft.take()?.discard()
+    if let draft = self.draft, !fits(draft, wanted) || fetched.isUnlinked && !draft.isSorted {
+      self.draft.take()?.discard()
     }
     let draft =
-      if let draft = packing.draft.take() { draft } else {
+      if let draft = self.draft.take() { draft } else {
         try PackWriter(engine, from: wanted.lowerBound, name: "fetched")
       }
-    defer { if packing.draft == nil { draft.discard() } }
+    defer { if self.draft == nil { draft.discard() } }
     var fetched = fetched
     if mutant == .fetchedCountsAsCurrent { fetched.asOfIndex = 0 }
     let isValid = fetched.indexes.lowerBound == draft.nextIndex ? try draft.add(fetched) : true
@@ -51,7 +60,7 @@ extension ReplicaDisk {
     if draft.nextIndex > wanted.upperBound || draft.isFull && mayEnd {
       try install(draft)
     } else {
-      packing.draft = draft
+      self.draft = draft
     }
     return isValid
   }
@@ -62,7 +71,7 @@ extension ReplicaDisk {
     var previous: UInt64 = 0
     while let pack = engine.localPacks.first(where: { !$0.isSound }), !pack.isGap,
       pack.indexes.upperBound < engine.firstIndex,
-      case let next = packing.draft.flatMap({ fits($0, pack.indexes) ? $0.nextIndex : nil })
+      case let next = self.draft.flatMap({ fits($0, pack.indexes) ? $0.nextIndex : nil })
         ?? pack.indexes.lowerBound,
       next > previous,
       case let isKnown = pack.indexes.upperBound <= run.liveness.index,
@@ -115,12 +124,6 @@ extension ReplicaDisk {
         indexes.lowerBound...min(indexes.upperBound, liveness.index), keeping: liveness.all,
         maxBytes: maxBytes)
     }
-  }
-
-  /// Whether sound packs have the live records from the log's first entry to the entry `index`, except those of a `Skip`.
-  func hasPacks(through index: UInt64) -> Bool {
-    engine.lastPacked >= index
-      && engine.packFaults.allSatisfy { snapshotMaySkip($0.indexes, isGap: $0.isGap) }
   }
 
   /// Notes in a state for another server whether the entries that it replaces may have live records.

@@ -11,7 +11,7 @@ extension ReplicaDisk {
   package func applyRetention(
     _ run: RetentionRun
   ) throws(CommitLogError) -> RetentionResult {
-    defer { refillReserve() }
+    defer { meter.refillReserve() }
     // Makes the commit index durable. Without it, the server could mistake damaged committed entries for a torn write
     // when it starts again, and cut them. The log's start must not move beyond the durable commit index either.
     try engine.saveCommitMark(run.applied)
@@ -32,13 +32,13 @@ extension ReplicaDisk {
 
   /// Version 1.0 may have fetched records of the default log without serving them again. Checks that once.
   func restoreDefaultStart(_ liveness: Liveness) throws(CommitLogError) {
-    guard !packing.hasCheckedStart, engine.lastPacked > 0, (try? engine.checkPacksReadable()) != nil
+    guard !hasCheckedStart, engine.lastPacked > 0, (try? engine.checkPacksReadable()) != nil
     else { return }
     try checkpointed.withLock { (_) throws(CommitLogError) in
       guard liveness.index >= engine.firstIndex - 1 else { return }
       try engine.lowerStart(to: liveness.offsets.lowerBound)
     }
-    packing.hasCheckedStart = true
+    hasCheckedStart = true
   }
 
   /// After a start, only the time of its file tells how old an entry is. So the segment is closed if it has records that

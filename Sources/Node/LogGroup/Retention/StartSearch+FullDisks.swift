@@ -1,5 +1,6 @@
 import ClusterProtocol
 import CommitLog
+import DiskPlanner
 import LogState
 import Raft
 
@@ -41,11 +42,6 @@ extension StartSearch {
 }
 
 extension LogStarts {
-  private var spaceForCopy: UInt64 {
-    let space: DiskSpace = engine.disk.space(of: engine.folder)
-    return space.total == 0 ? .max : min(space.free, .max / 2) + engine.reserve.largestFile
-  }
-
   /// Whether the starts in `after` let retention remove a segment, or let cleaning free as much, or what writes need to resume.
   fileprivate func freesSpace(_ after: RetentionRun, since run: RetentionRun) throws(CommitLogError)
     -> Bool
@@ -54,32 +50,28 @@ extension LogStarts {
     if try lastUnneeded(run) < oldest, try lastUnneeded(after) >= oldest { return true }
     guard run.packs else { return false }
     let (before, liveness) = (Liveness(run), Liveness(after))
-    let files =
-      engine.packs.filter {
-        $0.isSound && !$0.isRemote && $0.indexes.upperBound < engine.firstIndex
-      }.map {
-        ($0.indexes, $0.bytes)
-      }
-      + engine.segmentSizes.map { ($0.indexes, $0.bytes) }
     var freed: UInt64 = 0
     let least = min(run.bytesToRelease, UInt64(engine.options.segmentBytes))
-    for (indexes, bytes) in files where indexes.upperBound <= run.applied && freed < least {
+    let packs: [PackSummary] = engine.localPacks.filter {
+      $0.isSound && $0.indexes.upperBound < engine.firstIndex
+    }
+    for file in engine.files(with: packs) where file.last <= run.applied && freed < least {
       // This disk may have room, and so files that the full ones have cleaned already.
-      let (old, new) = (
-        min(bytes, try packedBytes(indexes, before)), try packedBytes(indexes, liveness)
-      )
-      if CleaningPressure.full.isWorthCopying(new, of: old), new < spaceForCopy {
-        freed += old - new
+      let old = LogFile(
+        .sortedPack, file.indexes, bytes: min(file.bytes, try packedBytes(file, before)))
+      let new: UInt64 = try packedBytes(file, liveness)
+      if new <= old.mostLive(deadOneIn: CleaningPressure.full.deadOneIn),
+        meter.room.fits(.smallerPack(new))
+      {
+        freed += old.bytes - new
       }
     }
     return freed >= least
   }
 
-  private func packedBytes(_ indexes: ClosedRange<UInt64>, _ liveness: Liveness)
-    throws(CommitLogError) -> UInt64
-  {
-    var census = Census(from: indexes.lowerBound, liveness, at: .zero)
-    try census.count(through: indexes.upperBound, PieceReader(engine, reach: .disk), liveness)
+  private func packedBytes(_ file: LogFile, _ liveness: Liveness) throws(CommitLogError) -> UInt64 {
+    var census = Census(from: file.first, liveness, at: .zero)
+    try census.count(through: file.last, PieceReader(engine, reach: .disk), liveness)
     return census.liveBytes
   }
 }

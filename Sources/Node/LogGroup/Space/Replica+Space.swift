@@ -8,11 +8,11 @@ extension Replica {
   /// Fills the reserve and measures the disk. Call before the first event.
   package func prepareSpace() {
     for entry in states.pending { space.budget.add(stored: entry, logs: latest.logs.count) }
-    disk.refillReserve()
-    measured(disk.measureSpace())
+    disk.meter.refillReserve()
+    measured(disk.meter.measure())
   }
 
-  /// Takes the result of `ReplicaDisk.measureSpace`, which follows each run of retention and of packing.
+  /// Takes the result of `SpaceMeter.measure`, which follows each run of retention and of packing.
   package func measured(_ measurement: SpaceMeasurement?) { space.measured(measurement) }
 
   package var budget: SpaceBudget { space.budget }
@@ -127,12 +127,12 @@ extension Replica {
       index == nil || packing.isExhausted || packing.awaitsSpace || !mayPack
     {
       space.plannedAhead = index
-      disk.planAhead(for: ahead.state)
+      disk.meter.planAhead(for: ahead.state)
     }
     if let asked = space.budget.askForStateSize(
       applied: committedIndex, pending: { states.pending }, at: now)
     {
-      disk.measureNext(applied, growth: asked.growth)
+      disk.meter.measureNext(applied, growth: asked.growth)
       if asked.isUrgent { retention.runNow(now) }
     }
     if core.role == .leader {

@@ -1,4 +1,5 @@
 import CommitLog
+import DiskPlanner
 import LogState
 import Raft
 
@@ -64,19 +65,6 @@ package struct SpaceBudget: Sendable {
   package var level: FreeSpace.Level { room.records == 0 ? .full : measuredLevel }
   private(set) var lowRoom: UInt64 = 0
   private(set) var window = Room.unlimited.records
-
-  /// How much may be added before space is low.
-  var spareBytes: UInt64 {
-    guard let last else { return .max }
-    return room.records - min(room.records, lowRoom + last.plan.low / 4)
-  }
-
-  /// How much has to be freed until it no longer is.
-  var lackingBytes: UInt64 {
-    guard let last else { return 0 }
-    let wanted: UInt64 = last.plan.full + lowRoom + last.plan.low / 4
-    return wanted - min(wanted, last.free)
-  }
 
   /// How much it is worth to copy for more space.
   var pressure: CleaningPressure {

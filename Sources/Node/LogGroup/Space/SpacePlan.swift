@@ -59,6 +59,9 @@ package struct SpacePlan: Sendable {
   /// The room for records below which cleaning is under pressure.
   var lowRoom: UInt64 { max(low, resume) - full }
 
+  /// The free space at which eviction has done enough.
+  var endOfLow: UInt64 { max(low, resume) + low / 4 }
+
   func level(free: UInt64, before: FreeSpace.Level) -> FreeSpace.Level {
     if free < (before == .full ? resume : full) { return .full }
     return free < (before <= .low ? Self.end(of: low) : low) ? .low : .enough

@@ -1,4 +1,5 @@
-import CommitLog
+package import CommitLog
+import DiskPlanner
 import LogState
 import Raft
 import Synchronization
@@ -12,7 +13,7 @@ struct StateSizes: Sendable {
   var skipped: UInt64 = 0
   /// The entry after which a checkpoint is named, and the later one whose state it has.
   var standIn: (name: UInt64, index: UInt64)?
-  /// The state that the next `measureSpace` measures.
+  /// The state that the next `measure` measures.
   var next: (state: ReplicatedState, growth: UInt64)?
   /// A `StateAhead`, before and after it is measured.
   var nextAhead: ReplicatedState?
@@ -24,8 +25,43 @@ struct StateSizes: Sendable {
   }
 }
 
-/// The reserve and the free space of a replica's disk. For the thread that applies retention.
-extension ReplicaDisk {
+/// Measures a replica's disk, and keeps its reserve filled.
+package final class SpaceMeter<D: Disk>: Sendable {
+  /// The bytes of all entries that this process has written.
+  let writtenBytes: Atomic<UInt64> = Atomic(0)
+  /// Never held during other work, so the event loop may take it.
+  let stateSizes: Mutex<StateSizes>
+  private let engine: LogEngine<D>
+  private let marks: FreeSpace
+  private let packs: Bool
+  private let mutant: RaftMutant?
+
+  init(
+    _ engine: LogEngine<D>, applied: ReplicatedState, settings: ReplicaSettings, mutant: RaftMutant?
+  ) {
+    (self.engine, marks, packs, self.mutant) = (engine, settings.freeSpace, settings.packs, mutant)
+    let floor: UInt64 = engine.firstIndex - 1
+    stateSizes = Mutex(
+      StateSizes(
+        current: StateSize(applied, growth: 0), saved: engine.checkpoints.sizes.last ?? 0,
+        standIn: (try? engine.checkpoints[floor].positionIfIntact()).map { (floor, $0.index) }))
+  }
+
+  /// Any thread may ask, but may have to wait for the disk.
+  var room: DiskRoom { measureRoom()?.room ?? .unlimited }
+
+  /// The entry whose state the oldest checkpoint has, if that is in the log and not before it.
+  var standIn: UInt64? {
+    guard let (name, index) = stateSizes.withLock({ $0.standIn }), name + 1 == engine.firstIndex,
+      index > name
+    else { return nil }
+    return index
+  }
+
+  func noteSaved(bodyBytes: Int) {
+    stateSizes.withLock { ($0.saved, $0.skipped) = (CheckpointFile<D>.size(ofBody: bodyBytes), 0) }
+  }
+
   /// Any thread may call this.
   func measureNext(_ state: ReplicatedState, growth: UInt64) {
     stateSizes.withLock { $0.next = (state, growth) }
@@ -60,16 +96,11 @@ extension ReplicaDisk {
       to: mutant == .reserveIsFreeSpace ? [:] : wanted, checkpointBytes: checkpointBytes)
   }
 
-  /// Whether a checkpoint of this size leaves room for records. One of the least size is too small to matter.
-  func affords(checkpoint bytes: UInt64) -> Bool {
-    guard bytes > CheckpointFile<D>.size(ofBody: 0), let space = freeSpace() else { return true }
-    return space.free >= space.plan.resume + bytes
-  }
-
-  /// Whether the next checkpoint fits once a snapshot's file of this size has replaced the log. Otherwise no segment could ever be removed.
-  func affords(snapshot bytes: UInt64, keepsPacks: Bool) -> Bool {
-    let saved: UInt64 = stateSizes.withLock { max($0.saved, CheckpointFile<D>.size(ofBody: 0)) }
-    guard bytes > saved, case let free = freeBytes, free < 2 * bytes else { return true }
+  /// Whether a snapshot's file of this size may replace the log.
+  func hasRoom(forSnapshot bytes: UInt64, keepsPacks: Bool) -> Bool {
+    guard bytes > stateSizes.withLock({ max($0.saved, CheckpointFile<D>.size(ofBody: 0)) }) else {
+      return true
+    }
     let log: UInt64 =
       engine.unwrittenBytes + (keepsPacks ? engine.segmentBytes.all : engine.sizeBytes)
     let checkpoints: UInt64 = engine.checkpoints.sizes.reduce(
@@ -78,11 +109,11 @@ extension ReplicaDisk {
     let linked: UInt64 = engine.localPacks.reduce(0) {
       $1.isSegment && $1.indexes.upperBound >= engine.firstIndex ? $0 + $1.bytes : $0
     }
-    return free + log + checkpoints >= 2 * bytes + linked
+    return room.fits(.state(bytes, freed: max(log + checkpoints, linked) - linked))
   }
 
   /// Fits the reserve to the state, and measures what is left. Nil if the disk reports no size.
-  package func measureSpace() -> SpaceMeasurement? {
+  package func measure() -> SpaceMeasurement? {
     if let next = stateSizes.withLock({ $0.next.take() }) {
       let size: StateSize = StateSize(next.state, growth: next.growth)
       stateSizes.withLock { $0.current = size }
@@ -95,24 +126,30 @@ extension ReplicaDisk {
       }
       refillReserve()
     }
-    return freeSpace()
-  }
-
-  private func freeSpace() -> SpaceMeasurement? {
     // In this order, a write in between makes the result too small, never too large.
     let (written, uses) = (writtenBytes.load(ordering: .relaxed), engine.reserve.counts)
-    let (unwritten, held) = (engine.unwrittenBytes, engine.reserve.held)
-    let space = engine.disk.space(of: engine.folder)
-    guard space.total > 0 else { return nil }
-    let plan = plan(total: space.total)
-    var free = space.free + unwritten + held.values.reduce(0, +)
-    // A quota does not show in the free space, but keeps the reserve from being refilled.
-    if uses.all > 0, held[.entries] == nil, plan.reserve[.entries] != nil { free -= space.free }
-    // Only entries can use what the open segment has taken ahead. They must not grow a state that has no room for its checkpoint.
-    let needed: UInt64 = 2 * stateSizes.withLock { $0.planned.bytes }
-    if space.free + (held[.checkpoint] ?? 0) < needed { free -= unwritten }
+    guard let (room, plan) = measureRoom() else { return nil }
     return SpaceMeasurement(
-      free: free, plan: plan, written: written, reserveUses: uses,
+      free: room.free, plan: plan, written: written, reserveUses: uses,
       state: stateSizes.withLock { $0.current })
+  }
+
+  private func measureRoom() -> (room: DiskRoom, plan: SpacePlan)? {
+    let (unwritten, held) = (engine.unwrittenBytes, engine.reserve.held)
+    let space: DiskSpace = engine.disk.space(of: engine.folder)
+    guard space.total > 0 else { return nil }
+    let plan: SpacePlan = plan(total: space.total)
+    let unused: UInt64 = min(space.free, DiskRoom.unlimited.free)
+    // A quota does not show in the unused space, but keeps the reserve from being refilled.
+    let isOverQuota: Bool =
+      engine.reserve.timesUsed > 0 && held[.entries] == nil && plan.reserve[.entries] != nil
+    var room = DiskRoom(
+      unused: unused, free: held.values.reduce(isOverQuota ? 0 : unused, +),
+      reserveForPack: engine.reserve.largestFile, endOfFull: plan.resume, endOfLow: plan.endOfLow)
+    // Only entries can use what the open segment has taken ahead. They must not grow a state that has no room for its checkpoint.
+    if room.fits(.state(stateSizes.withLock { $0.planned.bytes }, freed: held[.checkpoint] ?? 0)) {
+      room.free += unwritten
+    }
+    return (room, plan)
   }
 }

@@ -1,0 +1,103 @@
+import DiskPlanner
+
+/// A disk of numbers that carries out the planner's steps, and knows by itself which ones it could not take.
+struct ModelDisk {
+  struct Breach: Error { let what: String }
+
+  static let segment: UInt64 = 128_000
+  private static let header = LogFile.packHeaderBytes
+
+  var terms = DiskTerms(segmentBytes: segment)
+  var unused: UInt64 = 100 * segment
+  var reserve = segment
+  var isCold = false
+  /// Whether another program takes all that is freed.
+  var isBesieged = false
+  /// The size of records in a pack, in percent of that in a segment.
+  var packedPercent: UInt64 = 100
+  private(set) var files: [LogFile] = []
+  /// The size of each file's live records in a pack.
+  private(set) var live: [UInt64] = []
+  private var futile: Set<ClosedRange<UInt64>> = []
+
+  /// Adds a file of the next ten entries.
+  mutating func add(_ kind: LogFile.Kind, livePercent: UInt64, bytes: UInt64 = segment) {
+    let first = (files.last?.last ?? 0) + 1
+    let file = LogFile(kind, first...first + 9, bytes: bytes)
+    files.append(file)
+    live.append(file.packBytes * livePercent * (kind == .sortedPack ? 100 : packedPercent) / 10_000)
+  }
+
+  var layout: DiskLayout {
+    let packed = files.last { $0.isPack }?.last ?? 0
+    var layout = DiskLayout(
+      terms, files: files, coverage: PackCoverage(floor: packed + 1, lastPacked: packed),
+      room: DiskRoom(unused: unused, free: unused + reserve, reserveForPack: reserve))
+    (layout.liveBytes, layout.futile, layout.isOldestCold) = (live.reduce(0, +), futile, isCold)
+    return layout
+  }
+
+  /// Takes all steps, and returns the plans, of which the last waits.
+  mutating func run() throws -> [DiskPlan] {
+    var plans: [DiskPlan] = []
+    while plans.count < 50 {
+      plans.append(CleaningPlanner(layout).next)
+      guard case .step(let step, _) = plans.last else { return plans }
+      try take(step)
+    }
+    throw Breach(what: "the steps do not end: \(plans.suffix(4))")
+  }
+
+  private mutating func take(_ step: DiskStep) throws {
+    switch step {
+    case .count(let file):
+      let place = try place(of: file, moves: false)
+      files[place].live = .counted(live[place])
+    case .copy(let file, let size): try replace(at: place(of: file), count: 1, size)
+    case .merge(let left, let right):
+      try require(right.isPack && right.first == left.last + 1, "only neighboring packs are merged")
+      try replace(at: place(of: left), count: 2, .noLarger)
+    case .link(let file):
+      try require(terms.mayLink, "links are possible")
+      try change(at: place(of: file), to: .linkedSegment, bytes: file.packBytes)
+    case .roll:
+      try require(files.last?.kind == .openSegment, "the open segment has entries")
+      change(at: files.count - 1, to: .segment, bytes: files[files.count - 1].bytes)
+    case .remove, .cut, .settle: throw Breach(what: "\(step), although packs end at the floor")
+    }
+  }
+
+  private mutating func replace(at place: Int, count: Int, _ size: DiskStep.Size) throws {
+    let places = place..<place + count
+    let (old, new) = (files[places].reduce(0) { $0 + $1.packBytes }, live[places].reduce(0, +))
+    let indexes = files[place].first...files[place + count - 1].last
+    try require(
+      new + Self.header <= (size == .noLarger ? unused : unused + reserve), "the copy fits")
+    if size == .noLarger, new > old { return _ = futile.insert(indexes) }
+    try require(size == .smaller ? new < old : new <= old, "the folder does not grow")
+    files.replaceSubrange(places, with: [LogFile(.sortedPack, indexes, bytes: new)])
+    files[place].live = .estimated(new)
+    live.replaceSubrange(places, with: [new])
+    if !isBesieged { unused += old - new }
+  }
+
+  private mutating func change(at place: Int, to kind: LogFile.Kind, bytes: UInt64) {
+    let old = files[place]
+    files[place] = LogFile(kind, old.indexes, bytes: bytes)
+    files[place].live = old.live
+  }
+
+  private func place(of file: LogFile, moves: Bool = true) throws -> Int {
+    guard let place = files.firstIndex(where: { $0.first == file.first }) else {
+      throw Breach(what: "no such file")
+    }
+    try require(file.last <= terms.applied, "the file is applied")
+    let isOldest = file.kind == .segment && (place == 0 || files[place - 1].isPack)
+    try require(!moves || file.isPack || isOldest, "segments go in order")
+    return place
+  }
+
+  private func require(_ holds: Bool, _ what: String) throws {
+    if !holds { throw Breach(what: "not true: \(what)") }
+  }
+}
