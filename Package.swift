@@ -249,9 +249,9 @@ let tests: [Target] = [
     uses: "Protobuf", "Raft", "ClusterProtocol", "CommitLog", "LogState"),
   test(
     "LogGroupTests",
-    uses: "Protobuf", "GRPCWire", "KafkaWire", "Raft", "ClusterProtocol", "CommitLog",
-    "KafkaRecords", "LogState", "LogGroup", "Coordinators", "SimulatedDisk", "Simulator",
-    "TestSupport"),
+    uses: "Protobuf", "GRPCWire", "KafkaWire", "Raft", "DiskPlanner", "ClusterProtocol",
+    "CommitLog", "KafkaRecords", "LogState", "LogGroup", "Coordinators", "SimulatedDisk",
+    "Simulator", "TestSupport"),
   test(
     "GroupRunnerTests",
     uses: "Protobuf", "GRPCWire", "Raft", "ClusterProtocol", "LogAPI", "CommitLog", "TLS",

@@ -3,7 +3,9 @@ import Testing
 
 /// Every row of up to five packs and segments, of which each is dead, mostly live or all live.
 @Suite struct AllLayoutsTests {
-  enum Situation: CaseIterable { case besieged, smallReserve, withoutLinks, low, cold, snapshot }
+  enum Situation: CaseIterable {
+    case besieged, smallReserve, withoutLinks, stuckFloor, low, cold, snapshot
+  }
 
   private func disk(_ situation: Situation) -> ModelDisk {
     var disk = ModelDisk()
@@ -13,9 +15,10 @@ import Testing
         .full, 0, true, 105
       )
     case .smallReserve: (disk.terms.pressure, disk.unused, disk.reserve) = (.full, 0, 1_000)
-    case .withoutLinks: (disk.terms.pressure, disk.unused, disk.terms.mayLink) = (.high, 0, false)
+    case .withoutLinks: (disk.terms.pressure, disk.unused, disk.hasHardLinks) = (.high, 0, false)
     case .low:
       (disk.terms.pressure, disk.unused, disk.packedPercent) = (.low, ModelDisk.segment, 52)
+    case .stuckFloor: (disk.terms.pressure, disk.unused, disk.checkpoint) = (.full, 0, 20_000)
     case .cold: (disk.isCold, disk.packedPercent) = (true, 105)
     case .snapshot: (disk.terms.goal, disk.terms.applied, disk.unused) = (100, 30, 0)
     }
@@ -48,6 +51,8 @@ import Testing
         guard case .wait(.space) = wait else { return live < file.packBytes }
         return live < file.packBytes && live + LogFile.packHeaderBytes <= disk.unused + disk.reserve
       case .low: return file.kind != .openSegment && 2 * live < file.packBytes
+      case .stuckFloor:
+        return live < file.packBytes && (file.isPack || disk.unused >= disk.checkpoint)
       case .cold: return !file.isPack || 2 * live < file.packBytes
       case .snapshot: return file.kind == .segment && file.last <= disk.terms.applied
       }

@@ -11,6 +11,9 @@ struct ModelDisk {
   var unused: UInt64 = 100 * segment
   var reserve = segment
   var isCold = false
+  var hasHardLinks = true
+  /// The unused space without which no segment can be closed or removed.
+  var checkpoint: UInt64 = 0
   /// Whether another program takes all that is freed.
   var isBesieged = false
   /// The size of records in a pack, in percent of that in a segment.
@@ -19,6 +22,10 @@ struct ModelDisk {
   /// The size of each file's live records in a pack.
   private(set) var live: [UInt64] = []
   private var futile: Set<ClosedRange<UInt64>> = []
+
+  init() {
+    (terms.mayPack, terms.mayLink, terms.mayCompress, terms.applied) = (true, true, true, .max)
+  }
 
   /// Adds a file of the next ten entries.
   mutating func add(_ kind: LogFile.Kind, livePercent: UInt64, bytes: UInt64 = segment) {
@@ -37,48 +44,60 @@ struct ModelDisk {
     return layout
   }
 
-  /// Takes all steps, and returns the plans, of which the last waits.
+  /// Takes all steps, run after run, and returns the plans, of which the last waits.
   mutating func run() throws -> [DiskPlan] {
-    var plans: [DiskPlan] = []
+    var (plans, known): ([DiskPlan], DiskLayout) = ([], layout)
     while plans.count < 50 {
-      plans.append(CleaningPlanner(layout).next)
-      guard case .step(let step, _) = plans.last else { return plans }
-      try take(step)
+      plans.append(CleaningPlanner(known).next)
+      switch plans.last {
+      case .step(let step, _): if !known.goesOn(after: try take(step)) { known = layout }
+      case .wait(.nextRun): known = layout
+      default: return plans
+      }
     }
     throw Breach(what: "the steps do not end: \(plans.suffix(4))")
   }
 
-  private mutating func take(_ step: DiskStep) throws {
+  private mutating func take(_ step: DiskStep) throws -> DiskStep.Outcome {
+    if step.concernsFloor, unused < checkpoint { return .stuck }
     switch step {
     case .count(let file):
       let place = try place(of: file, moves: false)
       files[place].live = .counted(live[place])
-    case .copy(let file, let size): try replace(at: place(of: file), count: 1, size)
+      return .counted(file, live[place])
+    case .copy(let file, let size): return try replace(at: place(of: file), count: 1, size)
     case .merge(let left, let right):
       try require(right.isPack && right.first == left.last + 1, "only neighboring packs are merged")
-      try replace(at: place(of: left), count: 2, .noLarger)
+      return try replace(at: place(of: left), count: 2, .noLarger)
     case .link(let file):
-      try require(terms.mayLink, "links are possible")
+      guard hasHardLinks else { return .noHardLinks }
       try change(at: place(of: file), to: .linkedSegment, bytes: file.packBytes)
     case .roll:
       try require(files.last?.kind == .openSegment, "the open segment has entries")
       change(at: files.count - 1, to: .segment, bytes: files[files.count - 1].bytes)
     case .remove, .cut, .settle: throw Breach(what: "\(step), although packs end at the floor")
     }
+    return .done
   }
 
-  private mutating func replace(at place: Int, count: Int, _ size: DiskStep.Size) throws {
+  private mutating func replace(at place: Int, count: Int, _ size: DiskStep.Size) throws
+    -> DiskStep.Outcome
+  {
     let places = place..<place + count
     let (old, new) = (files[places].reduce(0) { $0 + $1.packBytes }, live[places].reduce(0, +))
     let indexes = files[place].first...files[place + count - 1].last
     try require(
       new + Self.header <= (size == .noLarger ? unused : unused + reserve), "the copy fits")
-    if size == .noLarger, new > old { return _ = futile.insert(indexes) }
+    if size == .noLarger, new > old {
+      futile.insert(indexes)
+      return .tooLarge(new)
+    }
     try require(size == .smaller ? new < old : new <= old, "the folder does not grow")
     files.replaceSubrange(places, with: [LogFile(.sortedPack, indexes, bytes: new)])
     files[place].live = .estimated(new)
     live.replaceSubrange(places, with: [new])
     if !isBesieged { unused += old - new }
+    return .done
   }
 
   private mutating func change(at place: Int, to kind: LogFile.Kind, bytes: UInt64) {

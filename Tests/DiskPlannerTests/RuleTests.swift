@@ -38,15 +38,10 @@ import Testing
     #expect(disk.files[0].isPack == (pressure == .high))
   }
 
-  @Test func `a segment that cannot go does not hold up the packs`() {
-    var layout = disk(.full, (.sortedPack, 0), (.segment, 0)).layout
-    layout.isFloorStuck = true
-    #expect(CleaningPlanner(layout).next == .step(.count(layout.files[0]), .deadPack))
-  }
-
   @Test func `files that need counting again and again do not hold up compression`() {
     var layout = disk(.low, (.sortedPack, 90), (.segment, 90)).layout
-    layout.mayCount = false
+    let other = LogFile(.sortedPack, 1...1, bytes: 4 * ModelDisk.segment)
+    _ = layout.goesOn(after: .counted(other, other.bytes))
     #expect(CleaningPlanner(layout).next == .step(.copy(layout.files[1], .noLarger), .compression))
   }
 

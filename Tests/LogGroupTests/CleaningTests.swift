@@ -1,5 +1,6 @@
 import ClusterProtocol
 import CommitLog
+import DiskPlanner
 import LogState
 import Raft
 import SimulatedDisk
@@ -176,6 +177,26 @@ import Testing
     try group.maintain()
     try #require(group[1].engine.firstIndex > 1)
     #expect(try stores.map { try $0.readBytes(Int($0.size()), at: 0) } == before)
+  }
+
+  @Test
+  func
+    `a copy on a full disk leaves the room for commands, also while a reader has the old file open`()
+    throws
+  {
+    #expect(LogFile.packHeaderBytes == PackSummary.headerBytes)
+    let (group, _) = try Group.withLogs(1)
+    group.append(to: ["kept", "gone"], bytes: 25_000)
+    group.changeLog("gone", .delete)
+    try group[1].engine.roll()
+    group.limit(1, room: -1)
+    let stores = try group.disks[0].paths.filter { $0.hasSuffix(".store") }.map {
+      try group.disks[0].open($0)
+    }
+    while step(group).goesOn {}
+    group[1].measured(group[1].disk.meter.measure())
+    try #require(group[1].engine.packs.contains { $0.bytes > 25_000 })
+    withExtendedLifetime(stores) { #expect(group[1].room.commands > 0) }
   }
 
   @Test func `a full leader does not keep segments for a follower that stores nothing`() throws {

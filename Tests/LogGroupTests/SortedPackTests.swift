@@ -162,6 +162,25 @@ import Testing
     #expect(group.offsets(nil, on: 1) == 12..<12 && !group[1].isIncomplete)
   }
 
+  @Test func `a search by time needs only the packs around its answer`() throws {
+    let engine = group[1].engine
+    let times = try LogReader(engine, reach: .disk).read(from: 0, maxRecords: .max, maxBytes: .max)
+      .map(\.timestamp)
+    let last = try #require(engine.packs.last { $0.defaultEnd > 0 })
+    try #require(last.defaultStart > 1)
+    let writer = try PackWriter(engine, from: last.indexes.lowerBound, name: "ahead")
+    try writer.add(through: last.indexes.upperBound) { (next) throws(CommitLogError) in
+      var pieces = try PieceReader(engine, reach: .disk).read(next) { _ in true }
+      pieces.asOfIndex = 1_000
+      return pieces
+    }
+    try group[1].disk.install(writer)
+    #expect(try engine.offset(at: times[1], below: .max, reach: .disk)?.offset == 1)
+    #expect(throws: CommitLogError.incomplete(entries: last.indexes)) {
+      try engine.offset(at: times[Int(last.defaultStart)], below: .max, reach: .disk)
+    }
+  }
+
   @Test func `a truncation ends after the last record that it deletes`() throws {
     try remove()
     group.changeLog("kept", .truncate(before: 15))

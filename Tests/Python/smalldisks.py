@@ -97,16 +97,13 @@ class SmallDisks:
         status = log_pb2_grpc.ClusterStub(self.client.channel).GetStatus(log_pb2.GetStatusRequest(), timeout=30)
         return {alarm.server_id: alarm.message for alarm in status.alarms if alarm.kind == kind}
 
-    def await_cleaning(self, node):
-        """What a server's cleaning waits for, once it has done all it can for the entries that are applied now."""
+    def await_cleaning(self, node, waits_for="records to die or grow old"):
+        """Returns when a server has done all that it can for the entries that it has applied now."""
         def status():
             return log_pb2_grpc.ClusterStub(Client(node).channel).GetStatus(log_pb2.GetStatusRequest(), timeout=LONG)
         applied = status().applied_index
-
-        def waits():
-            found = status()
-            return found.cleaning_index >= applied and found.cleaning.startswith("waits") and found.cleaning
-        return checks.within(LONG, waits, f"cleaning on {node.id} waits")
+        checks.within(LONG, lambda: (found := status()).cleaning_index >= applied and found.cleaning == f"waits for {waits_for}",
+                      f"cleaning on {node.id} waits for {waits_for}")
 
     def stored(self, node):
         """The size of a server's segments and packs."""

@@ -5,11 +5,12 @@ package struct CleaningPlanner {
 
   private let layout: DiskLayout
   private let terms: DiskTerms
+  private let mayCount: Bool
   private let packs: ArraySlice<LogFile>
   private let segments: ArraySlice<LogFile>
 
   package init(_ layout: DiskLayout) {
-    (self.layout, terms) = (layout, layout.terms)
+    (self.layout, terms, mayCount) = (layout, layout.terms, layout.mayCount)
     packs = layout.files.prefix { $0.isPack }
     segments = layout.files[packs.endIndex...]
   }
@@ -30,15 +31,15 @@ package struct CleaningPlanner {
   /// Whether a sweep is over: all closed segments have had their turn, and no file is left that is worth copying.
   package var isSwept: Bool {
     let candidates: [LogFile] = self.candidates
-    return layout.mayCount
+    return mayCount
       && candidates.count { !$0.isPack } == segments.count { $0.kind == .segment }
       && free(candidates, deadOneIn: terms.pressure.deadOneIn) == nil
   }
 
-  /// Whether a step may pause for appends. Dead segments have to go as fast as new ones come.
+  /// Whether a step may pause for appends. Dead segments have to go as fast as new ones come, and merges precede them.
   package func mayPause(for reason: DiskPlan.Reason) -> Bool {
     terms.pressure == .none && !layout.isSweeping && canWait
-      && (reason != .deadSegment || layout.isOldestCold == true)
+      && reason != .deadSegment && (reason != .smallPacks || !layout.wantsSpace)
   }
 
   // MARK: The rules
@@ -60,7 +61,7 @@ package struct CleaningPlanner {
     let candidates: [LogFile] = self.candidates
     for pressure in CleaningPressure.allCases where pressure > .none && pressure <= terms.pressure {
       if let plan = free(candidates, deadOneIn: pressure.deadOneIn) { return plan }
-      guard layout.mayCount else { break }
+      guard mayCount else { break }
     }
     if hasLargeCheckpoints, let plan = moveFloor(.checkpoints) { return plan }
     guard let open = segments.last, open.kind == .openSegment, !layout.isFloorStuck else {
@@ -134,6 +135,7 @@ package struct CleaningPlanner {
 
   /// Why no rule has a step.
   private var obstacle: DiskPlan.Wait {
+    guard mayCount else { return .nextRun }
     let lacking: [UInt64] = (layout.wantsSpace ? candidates + openCandidate : [])
       .filter { isWorthCopying($0, deadOneIn: terms.pressure.deadOneIn) }
       .map { layout.room.lackingBytes(for: .smallerPack($0.live.bytes)) }
@@ -170,7 +172,7 @@ package struct CleaningPlanner {
     }
     let reason: DiskPlan.Reason = file.isPack ? .deadPack : .deadSegment
     guard case .counted(let bytes) = file.live else {
-      return layout.mayCount ? .step(.count(file), reason) : nil
+      return mayCount ? .step(.count(file), reason) : nil
     }
     guard layout.room.fits(.smallerPack(bytes)) else { return nil }
     if file.kind == .segment { return moveFloor(reason, deadOneIn: divisor) }
@@ -185,7 +187,8 @@ package struct CleaningPlanner {
     if layout.mayLackRecords { return terms.pressure >= .high ? .step(.settle, reason) : nil }
     // A copy verifies the records, so it tells whether a damaged segment has to be fetched.
     let mayLink: Bool =
-      terms.mayLink && layout.coverage.lastPacked < oldest.first && oldest.last > terms.damaged
+      terms.mayLink && layout.hasHardLinks && layout.coverage.lastPacked < oldest.first
+      && oldest.last > terms.damaged
     if terms.pressure < .full, mayCompress(oldest), !layout.futile.contains(oldest.indexes) {
       return .step(.copy(oldest, .noLarger), reason)
     }

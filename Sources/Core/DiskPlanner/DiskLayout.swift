@@ -26,10 +26,6 @@ package struct DiskLayout: Sendable {
   package var isOldestCold: Bool?
   /// Whether live records lie in or before the oldest segment, so that retention will not remove it.
   package var isOldestPinned: Bool = true
-  /// Whether an attempt to remove or close a segment has just failed. The packs may make the space for it.
-  package var isFloorStuck: Bool = false
-  /// False once a run has counted its share. Otherwise files whose records keep dying could keep all others waiting.
-  package var mayCount: Bool = true
   /// Whether live records may be missing before the floor, without a gap to say so. The first pack would hide that.
   package var mayLackRecords: Bool = false
   /// Whether the leader has yet to store what only the links of unsorted packs tell, after an upgrade.
@@ -38,15 +34,30 @@ package struct DiskLayout: Sendable {
   package var isSweeping: Bool = false
   /// Entries for which compressing or merging has given a larger pack.
   package var futile: Set<ClosedRange<UInt64>> = []
+  /// Whether this run has failed to remove or close a segment. The packs may make the space for it.
+  private(set) var isFloorStuck: Bool = false
+  private(set) var hasHardLinks: Bool = true
+  private var countedBytes: UInt64 = 0
 
   package init(_ terms: DiskTerms, files: [LogFile], coverage: PackCoverage, room: DiskRoom) {
     (self.terms, self.files, self.coverage, self.room) = (terms, files, coverage, room)
   }
 
-  /// Takes the result of the step `count`.
-  package mutating func note(live bytes: UInt64, of file: LogFile) {
-    if let place = files.firstIndex(of: file) { files[place].live = .counted(bytes) }
+  /// Notes what a step has found out. Returns false if it has written: the next step needs a new run, and a new layout.
+  package mutating func goesOn(after outcome: DiskStep.Outcome) -> Bool {
+    switch outcome {
+    case .done, .tooLarge: return false
+    case .counted(let file, let bytes):
+      if let place = files.firstIndex(of: file) { files[place].live = .counted(bytes) }
+      countedBytes += file.rawBytes
+    case .noHardLinks: hasHardLinks = false
+    case .stuck: isFloorStuck = true
+    }
+    return true
   }
+
+  /// False once a run has counted its share. Files whose records keep dying must not hold up retention, or other steps.
+  var mayCount: Bool { countedBytes < (wantsSpace ? 4 : 1) * terms.segmentBytes }
 
   package var bytes: UInt64 { files.reduce(0) { $0 + $1.bytes } }
 

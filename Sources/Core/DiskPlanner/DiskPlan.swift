@@ -27,6 +27,8 @@ package enum DiskPlan: Equatable, Sendable {
     /// Files have to be evicted, but the bucket does not have their records yet.
     case upload
     case retry
+    /// This run has counted its share of the files.
+    case nextRun
   }
 }
 
@@ -59,6 +61,16 @@ package enum DiskStep: Equatable, Sendable {
     case unlimited
   }
 
+  package enum Outcome: Equatable, Sendable {
+    case done
+    case counted(LogFile, UInt64)
+    /// The copy was given up, because it has turned out to have this size.
+    case tooLarge(UInt64)
+    case noHardLinks
+    /// A segment could not be closed or removed.
+    case stuck
+  }
+
   /// Whether the step is part of closing or removing a segment.
   package var concernsFloor: Bool {
     switch self {
@@ -82,6 +94,7 @@ extension DiskPlan: CustomStringConvertible {
     case .wait(.entries): "waits for the leader's entries"
     case .wait(.upgrade): "waits for the leader to finish the upgrade"
     case .wait(.upload): "waits for an upload"
+    case .wait(.nextRun): "counts live records"
     case .wait(.retry): "waits to repeat a step that has failed"
     }
   }

@@ -1,14 +1,14 @@
 /// What the settings and the cluster allow a server to do to its files, and what they ask of it.
 package struct DiskTerms: Sendable {
   /// Whether packing is on, all members know packs, and retention alone may not free all that is dead.
-  package var mayPack: Bool = true
-  /// Whether a segment may become a pack as it is: all members know such packs, and the file system has hard links.
-  package var mayLink: Bool = true
+  package var mayPack: Bool = false
+  /// Whether all members know packs that are whole segments.
+  package var mayLink: Bool = false
   /// Whether packing is on, and all members know sorted packs.
-  package var mayCompress: Bool = true
+  package var mayCompress: Bool = false
   package var pressure: CleaningPressure = .none
   /// The last entry that this server has applied.
-  package var applied: UInt64 = .max
+  package var applied: UInt64 = 0
   /// A later entry, if a follower that is too full to reach it cleans by the leader's state at that entry.
   package var ahead: UInt64?
   /// Packs have to replace the entries up to this one, for a snapshot or a repair; 0 if not.

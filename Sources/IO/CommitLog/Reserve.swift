@@ -40,6 +40,8 @@ package final class Reserve<D: Disk>: Sendable {
   private let lacksSpace: Atomic<Bool>
   private let uses = Atomic(0)
   private let usesForEntries: Atomic<Int> = Atomic(0)
+  /// The size of the removed file that becomes the one for packs when its last reader has closed it.
+  private let awaited: Atomic<UInt64> = Atomic(0)
   private let total = Atomic<UInt64>(0)
 
   init(_ disk: D, in folder: String, isEnabled: Bool) {
@@ -60,6 +62,12 @@ package final class Reserve<D: Disk>: Sendable {
   /// How many files were taken from the reserve.
   package var timesUsed: Int { uses.load(ordering: .relaxed) }
   package var counts: ReserveUses { (timesUsed, usesForEntries.load(ordering: .relaxed)) }
+
+  /// By how much the reserve grows when readers have closed a removed file.
+  package func awaitedBytes(for wanted: Sizes, _ held: Sizes) -> UInt64 {
+    let size: UInt64 = min(awaited.load(ordering: .relaxed), wanted[.pack] ?? 0)
+    return size - min(size, held[.pack] ?? 0)
+  }
 
   private func path(_ slot: ReserveSlot) -> String { folder + "/" + slot.rawValue }
 
@@ -87,10 +95,13 @@ package final class Reserve<D: Disk>: Sendable {
 
   /// Creates the file `new` in the log's folder, with `bytes` zeros that have their disk space: on a full disk, from
   /// the smallest file of the reserve that is large enough. Entries and checkpoints keep theirs.
+  /// - Parameter prefersReserve: whether to leave the unused space to commits, if the file would take much of it.
   package func create(
-    _ new: String, named name: String? = nil, bytes: UInt64, isCheckpoint: Bool = false
+    _ new: String, named name: String? = nil, bytes: UInt64, isCheckpoint: Bool = false,
+    prefersReserve: Bool = false
   ) throws(CommitLogError) -> D.File {
     do throws(CommitLogError) {
+      if prefersReserve, bytes > free / 8, bytes <= largestFile { throw .diskFull(file: new) }
       return try disk.create(new, named: name, bytes: bytes)
     } catch {
       guard case .diskFull = error else { throw error }
@@ -162,12 +173,13 @@ package final class Reserve<D: Disk>: Sendable {
       for slot in ReserveSlot.allCases {
         sizes[slot] = has(slot) ? try disk.open(path(slot)).size() : nil
       }
-      try resize(&sizes, to: wanted)
       let freed = try freedPaths()
+      try resize(&sizes, to: wanted, awaitsFile: !freed.isEmpty)
+      awaited.store(0, ordering: .relaxed)
       if !freed.isEmpty {
         let inUse = isShort(sizes) ? try reuse(freed, &sizes, for: wanted, checkpointBytes) : []
         for path in try freedPaths() where !inUse.contains(path) { try disk.remove(path) }
-        try resize(&sizes, to: wanted)
+        try resize(&sizes, to: wanted, awaitsFile: awaitedBytes(for: wanted, sizes) > 0)
         guard inUse.isEmpty else { return }
       }
       lacksSpace.store(isShort(sizes), ordering: .relaxed)
@@ -175,7 +187,10 @@ package final class Reserve<D: Disk>: Sendable {
   }
 
   /// Gives the files their sizes, as far as the free space goes.
-  private func resize(_ sizes: inout Sizes, to wanted: Sizes) throws(CommitLogError) {
+  /// - Parameter awaitsFile: whether a removed file may become the one for packs. That one then leaves the last space to commits.
+  private func resize(_ sizes: inout Sizes, to wanted: Sizes, awaitsFile: Bool)
+    throws(CommitLogError)
+  {
     let before = sizes
     for slot in ReserveSlot.allCases where sizes[slot] ?? 0 > wanted[slot] ?? 0 {
       if let size = wanted[slot] {
@@ -186,8 +201,9 @@ package final class Reserve<D: Disk>: Sendable {
       sizes[slot] = wanted[slot]
     }
     let missing = wanted.reduce(0) { $0 + $1.value - (sizes[$1.key] ?? 0) }
-    for most in free < 2 * missing ? [Self.firstBytes, .max] : [.max] {
-      for slot in ReserveSlot.allCases {
+    let isScarce: Bool = free < 2 * missing
+    for most in isScarce ? [Self.firstBytes, .max] : [.max] {
+      for slot in ReserveSlot.allCases where !(slot == .pack && isScarce && awaitsFile) {
         let (size, goal) = (sizes[slot] ?? 0, min(most, wanted[slot] ?? 0))
         guard size < goal, case let end = size + min(goal - size, free), end > size,
           end >= min(goal, Self.leastBytes)
@@ -259,6 +275,7 @@ package final class Reserve<D: Disk>: Sendable {
       let file = try disk.open(found.path)
       guard file.sharing == .exclusive else {
         inUse.append(found.path)
+        if slot == .pack { awaited.store(found.size, ordering: .relaxed) }
         continue
       }
       do throws(CommitLogError) {

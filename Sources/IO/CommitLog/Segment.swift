@@ -14,7 +14,7 @@ final class Segment<File: DiskFile>: Sendable {
   private let reservedEnd: Atomic<UInt64>
   /// The last result of `defaultBytes`, and the segment's end then.
   private let counted = Mutex<(bytes: UInt64, end: UInt64)>((0, 0))
-  /// In a closed segment, how much of that belongs to named logs; nil until `LogEngine.measureSharedBytes` has read it.
+  /// In a closed segment, how much of that belongs to named logs; nil until `LogEngine.ownDefaultBytes` has read it.
   let sharedBytes = Mutex<UInt64?>(nil)
 
   init(

@@ -1,5 +1,6 @@
 import ClusterProtocol
 import LogState
+import DiskPlanner
 package import Raft
 package import CommitLog
 
@@ -54,7 +55,8 @@ extension Replica {
     guard let position = snapshotReceiver.postponedPosition, core.needsSnapshot(position) else {
       return
     }
-    let mayInstall = disk.hasPacks(through: position.index) && core.mayInstallSnapshot
+    let mayInstall =
+      disk.coverage.admitsSnapshot(through: position.index) && core.mayInstallSnapshot
     let lacksSpace: Bool = packing.awaitsSpace && now >= snapshotReceiver.keptUntil
     perform(snapshotReceiver.resume(mayInstall: mayInstall, lacksSpace: lacksSpace))
     if !mayInstall { packing.retry(after: now) }

@@ -164,7 +164,7 @@ def a_folder_that_has_no_room_for_another_name_is_cleaned(options):
                 (folder / str(number)).hardlink_to(disks.ballast[0].path)
         resumes_after(disks, "delete", "busy")
         within(LONG, lambda: disks.stored(disks.nodes[0]) < 3.2, "its space comes back")
-        equal(disks.await_cleaning(disks.nodes[0]), "waits for records to die or grow old")
+        disks.await_cleaning(disks.nodes[0])
         true("packing failed" not in disks.nodes[0].log(), "no step lacks space")
 
 

@@ -97,10 +97,10 @@ extension LogEngine {
     return start..<max(start, end)
   }
 
-  /// How much of `defaultBytes` is known to be records of named logs, in frames of atomic appends. Reads the headers of up
+  /// `defaultBytes` without what is known to be records of named logs, in frames of atomic appends. Reads the headers of up
   /// to four more segments to find out, the newest first.
   /// - Parameter committed: the last entry that is known to be committed.
-  package func measureSharedBytes(committed: UInt64) throws(CommitLogError) -> UInt64 {
+  package func ownDefaultBytes(committed: UInt64) throws(CommitLogError) -> UInt64 {
     let view = currentView.fromStart
     var (sum, left) = (UInt64(0), 4)
     for (segment, next) in zip(view.segments, view.segments.dropFirst()).reversed()
@@ -119,7 +119,7 @@ extension LogEngine {
       }
       sum += segment.sharedBytes.withLock { $0 ?? 0 }
     }
-    return sum
+    return max(sum, defaultBytes) - sum
   }
 
   /// The entries and the size of each segment that has entries, and whether it is the open one.

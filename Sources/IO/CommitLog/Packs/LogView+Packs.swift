@@ -134,19 +134,27 @@ extension LogView {
   {
     var packs = ofDefault ? defaultPacks : Array(packsBelowFloor)
     if skipsFaults { packs.removeAll { !$0.isSound || !mayRead($0) } }
-    try checkReadable(packs)
-    var isLocal: Bool = false
-    let local: Piece? = try firstPiece(
-      in: packs.filter { !$0.isRemote }, ofDefault: ofDefault, loader
-    ) { piece in
+    let readable: [Pack<File>] = packs.filter(mayRead)
+    var lastMiss: UInt64 = 0
+    func matches(_ piece: Piece) -> Bool {
       if fits(piece) { return true }
-      isLocal = true
+      lastMiss = max(lastMiss, piece.index)
       return false
     }
-    guard !isLocal, searchesBucket else { return local }
-    let remote: Piece? = try firstPiece(
-      in: packs.filter(\.isRemote), ofDefault: ofDefault, loader, where: fits)
-    return remote?.index ?? .max <= lastEvicted ? remote : local
+    var found: Piece? = try firstPiece(
+      in: readable.filter { !$0.isRemote }, ofDefault: ofDefault, loader, where: matches)
+    if lastMiss == 0, searchesBucket,
+      let remote = try firstPiece(
+        in: readable.filter(\.isRemote), ofDefault: ofDefault, loader, where: matches),
+      remote.index <= lastEvicted
+    {
+      found = remote
+    }
+    // Only a pack between those two pieces could have an earlier match.
+    try checkReadable(
+      packs.filter { $0.header.lastIndex > lastMiss && $0.header.firstIndex < found?.index ?? .max }
+    )
+    return found
   }
 
   private func firstPiece(

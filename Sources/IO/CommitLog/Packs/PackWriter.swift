@@ -48,12 +48,15 @@ package final class PackWriter<D: Disk> {
   ///   - name: tells this draft from others that are written at the same time.
   ///   - bytes: the size of the pack, if it frees more than that. Such a pack gets a file of the reserve on a full disk.
   package convenience init(
-    _ engine: LogEngine<D>, from index: UInt64, name: String, bytes: UInt64? = nil
+    _ engine: LogEngine<D>, from index: UInt64, name: String, bytes: UInt64? = nil,
+    prefersReserve: Bool = false
   ) throws(CommitLogError) {
     let path: String = "\(engine.folder)/\(name).pack.new"
     let file: D.File =
-      if let bytes { try engine.reserve.create(path, bytes: bytes + UInt64(PackHeader.size)) } else
-      { try engine.disk.create(path) }
+      if let bytes {
+        try engine.reserve.create(
+          path, bytes: bytes + UInt64(PackHeader.size), prefersReserve: prefersReserve)
+      } else { try engine.disk.create(path) }
     self.init(engine, from: index, to: file)
   }
 

@@ -1,6 +1,7 @@
 import ClusterProtocol
 import CommitLog
 import LogState
+import DiskPlanner
 package import Raft
 
 /// Routes the events about compaction to `CompactionSchedule`, and appends what its steps find.

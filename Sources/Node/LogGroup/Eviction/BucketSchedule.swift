@@ -37,7 +37,6 @@ final class BucketSchedule {
   private var checks: EvictionChecks
   private var manifest: String = ""
   private var change: BucketChange?
-  private var isChanging: Bool = false
   /// What the last retention job was for.
   private var deferred: (logs: Set<UInt64>?, revision: Int) = (nil, 0)
 
@@ -75,15 +74,11 @@ final class BucketSchedule {
   }
 
   /// The change that the packing run which begins now has to make.
-  func takeForRun() -> BucketChange? {
-    isChanging = change != nil
-    return change.take()
-  }
+  func takeForRun() -> BucketChange? { change.take() }
 
-  /// Ends a packing run.
+  /// Ends that run.
   func packed(hasChanged: Bool, at now: Instant) {
-    if isChanging { packs.end(wasInVain: !hasChanged, interval: interval, at: now) }
-    isChanging = false
+    packs.end(wasInVain: !hasChanged, interval: interval, at: now)
   }
 
   // MARK: Retention

@@ -5,14 +5,19 @@ import Raft
 
 /// Tells the planner what is on a replica's disk, and remembers what was costly to find out. For the thread that packs.
 final class DiskSurvey<D: Disk> {
+  /// A pack that was fetched for a snapshot may begin with the same entry as a segment.
+  private struct Key: Hashable {
+    let first: UInt64
+    let isCopy: Bool
+  }
+
   /// While no space is wanted, a run looks at the two oldest packs, and at so many others in turn.
   private static var packsInTurn: Int { 8 }
 
   private let engine: LogEngine<D>
   private let meter: SpaceMeter<D>
   private let missing: MissingRecords<D>
-  /// By the first entry of a segment or pack.
-  private var censuses: [UInt64: Census] = [:]
+  private var censuses: [Key: Census] = [:]
   /// Entries for which compressing or merging has given a larger pack.
   private var futile: Set<ClosedRange<UInt64>> = []
   private var isSweeping: Bool = false
@@ -29,7 +34,8 @@ final class DiskSurvey<D: Disk> {
     var layout = DiskLayout(
       run.terms, files: engine.files(with: packs), coverage: coverage, room: meter.room)
     let firsts: Set<UInt64> = Set(layout.files.map(\.first))
-    censuses = censuses.filter { firsts.contains($0.key) }
+    let keys: Set<Key> = Set(layout.files.map(key))
+    censuses = censuses.filter { keys.contains($0.key) }
     futile = futile.filter { firsts.contains($0.lowerBound) }
     isSweeping = isSweeping || run.terms.pressure >= .high
     (layout.futile, layout.isSweeping, layout.awaitsUpgrade) = (
@@ -46,8 +52,7 @@ final class DiskSurvey<D: Disk> {
       layout.isOldestCold = try engine.oldestSegmentTime() < run.compressBefore
     }
     if run.terms.mayPack {
-      let shared: UInt64 = try engine.measureSharedBytes(committed: liveness.index)
-      layout.liveBytes = max(shared, engine.defaultBytes) - shared + liveness.logs.bytes
+      layout.liveBytes = try engine.ownDefaultBytes(committed: liveness.index) + liveness.logs.bytes
       layout.isOldestPinned = isSweeping || isOldestPinned(liveness)
     }
     estimateLive(in: &layout, packs, run)
@@ -59,7 +64,7 @@ final class DiskSurvey<D: Disk> {
     if isSweeping, CleaningPlanner(layout).isSwept { isSweeping = false }
     // Packs keep their turn until the rule about dead records has had its own.
     if case .step(_, let reason) = plan, reason == .deadPack || reason == .smallPacks { return }
-    guard layout.mayCount, run.began >= turn.at else { return }
+    guard plan != .wait(.nextRun) || layout.wantsSpace, run.began >= turn.at else { return }
     let packs: [PackSummary] = engine.localPacks
     let seen: [PackSummary] = placesInTurn(packs).map { packs[$0] }
     // Looking up very many logs takes at most a hundredth of the time.
@@ -72,24 +77,32 @@ final class DiskSurvey<D: Disk> {
   /// The size that a pack of this file would have. Reads only the entries that no earlier count covers.
   func count(_ file: LogFile, _ run: PackingRun, rest: () -> Void) throws(CommitLogError) -> UInt64
   {
-    var census = Census(from: file.first, run.liveness, at: run.began, after: censuses[file.first])
-    if let known = censuses[file.first], known.nextIndex <= file.last + 1,
+    var census = Census(from: file.first, run.liveness, at: run.began, after: censuses[key(file)])
+    if let known = censuses[key(file)], known.nextIndex <= file.last + 1,
       known.leastLiveBytes(run) == known.liveBytes
     {
       census = known
     }
     let reader = PieceReader(engine, reach: .disk, prefersPacks: file.isPack)
     try census.count(through: file.last, reader, run.liveness, rest: rest)
-    censuses[file.first] = census
+    censuses[key(file)] = census
     return census.liveBytes
   }
 
-  /// Takes the size that a copy has turned out to have.
-  func correct(_ file: LogFile, to bytes: UInt64) { censuses[file.first]?.correct(to: bytes) }
+  /// Keeps a copy that has turned out too large from being planned again.
+  func note(_ file: LogFile, _ size: DiskStep.Size, took bytes: UInt64) {
+    if size == .smaller {
+      censuses[key(file)]?.correct(to: bytes)
+    } else {
+      futile.insert(file.indexes)
+    }
+  }
 
-  func noteFutile(_ file: LogFile) { futile.insert(file.indexes) }
+  func forget(packAt first: UInt64) { censuses[Key(first: first, isCopy: true)] = nil }
 
-  func forget(fileAt first: UInt64) { censuses[first] = nil }
+  private func key(_ file: LogFile) -> Key {
+    Key(first: file.first, isCopy: file.isPack && file.kind != .linkedSegment)
+  }
 
   /// Where space is wanted, an estimate is what is live at least. Otherwise it is what is likely, and a file whose turn it is
   /// not counts as live.
@@ -110,7 +123,7 @@ final class DiskSurvey<D: Disk> {
       layout.files[place].isCompacted =
         file.isPack && hasTurn && liveness.logs.vectorBytes > 0
         && !packs[place].allLogs { id, _ in liveness.records(of: id)?.removed.isEmpty != false }
-      guard let census = censuses[file.first], census.nextIndex <= file.last + 1 else { continue }
+      guard let census = censuses[key(file)], census.nextIndex <= file.last + 1 else { continue }
       let least: UInt64 = census.leastLiveBytes(run)
       layout.files[place].live =
         census.nextIndex > file.last && least == census.liveBytes

@@ -37,8 +37,8 @@ package struct PackingResult: Sendable {
   var gapContent: GapContent?
   /// The planner's last answer, and the applied entry as of which it holds. Nil if it was not asked.
   var planned: (plan: DiskPlan, index: UInt64)?
-  /// Whether the run has made its `BucketChange`.
-  var hasMadeChange: Bool = false
+  /// Whether the run has made its `BucketChange`; nil if it had none.
+  var hasMadeChange: Bool?
   package internal(set) var failure: CommitLogError?
   /// How long the run has slept, in nanoseconds.
   package var rested: UInt64 = 0

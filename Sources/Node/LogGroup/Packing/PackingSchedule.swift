@@ -26,7 +26,7 @@ final class PackingSchedule {
   /// Whether a pack is missing or damaged.
   private var hasFaults: Bool
   /// As in `MissingRecords.lacksRecords`. The server counts as down, but raises no alarm.
-  private(set) var mayLackRecords = false
+  var mayLackRecords = false
 
   init(hasFaults: Bool) { self.hasFaults = hasFaults }
 
@@ -94,6 +94,4 @@ final class PackingSchedule {
     hasFaults.toggle()
     return .packFaults(firstFault)
   }
-
-  func note(mayLackRecords: Bool) { self.mayLackRecords = mayLackRecords }
 }

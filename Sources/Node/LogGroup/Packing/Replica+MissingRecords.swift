@@ -14,7 +14,7 @@ extension Replica {
   func checkMissingRecords() {
     // The disk thread may have replaced the log already.
     guard !core.isInstalling else { return }
-    packing.note(mayLackRecords: mayFetch && disk.missing.lacksRecords(liveness(at: now)))
+    packing.mayLackRecords = mayFetch && disk.missing.lacksRecords(liveness(at: now))
   }
 
   /// Whether this server has applied all that was committed when it started, or got its last snapshot. Until then, later

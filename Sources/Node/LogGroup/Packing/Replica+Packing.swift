@@ -175,9 +175,9 @@ extension Replica {
       let faults = engine.packFaults
       emit(packing.note(firstFault: faults.first?.indexes))
       emit(fetcher.request(after: result, members: latest.members.map(\.id), leader: core.leader))
-      bucket?.packed(hasChanged: result.hasMadeChange, at: self.now)
+      if let isMade = result.hasMadeChange { bucket?.packed(hasChanged: isMade, at: self.now) }
       if let wanted = result.wanted { repairFromBucket(wanted.lowerBound) }
-      if result.hasMadeChange { startBucketJobs() }
+      if result.hasMadeChange == true { startBucketJobs() }
       continueSnapshot()
       if faults.contains(where: \.isGap) { yieldLeadership() }
     }

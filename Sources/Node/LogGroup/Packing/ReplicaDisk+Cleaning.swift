@@ -13,89 +13,75 @@ extension ReplicaDisk {
     if mutant == .packsBeyondApplied {
       layout.terms.applied = max(layout.terms.applied, engine.firstIndex - 1)
     }
-    var counted: UInt64 = 0
     // A snapshot that replaces the log moves the floor, and voids the layout.
     while engine.firstIndex == layout.coverage.floor {
       let planner = CleaningPlanner(layout)
       let plan: DiskPlan = planner.next
+      result.planned = (plan, run.liveness.index)
       guard case .step(let step, let reason) = plan else {
-        if layout.mayCount { result.planned = (plan, run.liveness.index) } else { break }
+        result.goesOn = result.goesOn || plan == .wait(.nextRun)
         return survey.end(run, after: plan, layout)
       }
-      result.planned = (plan, run.liveness.index)
+      var outcome: DiskStep.Outcome = .stuck
       do throws(CommitLogError) {
-        if try take(step, &layout, run, &result, rest: planner.mayPause(for: reason) ? rest : {}) {
-          survey.end(run, after: plan, layout)
-          break
-        }
+        outcome = try take(step, run, &result, rest: planner.mayPause(for: reason) ? rest : {})
       } catch {
         guard case .diskFull = error, step.concernsFloor else { throw error }
         meter.refillReserve()
-        (result.failure, layout.isFloorStuck, layout.room) = (error, true, meter.room)
+        (result.failure, layout.room) = (error, meter.room)
       }
-      if case .count(let file) = step { counted += file.rawBytes }
-      // Retention waits for the run.
-      layout.mayCount = counted < (layout.wantsSpace ? 4 : 1) * run.terms.segmentBytes
+      if layout.goesOn(after: outcome) { continue }
+      survey.end(run, after: plan, layout)
+      break
     }
     result.goesOn = true
   }
 
-  /// Returns whether the step ends the run. Otherwise `layout` has what the step has found out.
   private func take(
-    _ step: DiskStep, _ layout: inout DiskLayout, _ run: PackingRun, _ result: inout PackingResult,
-    rest: @escaping () -> Void
-  ) throws(CommitLogError) -> Bool {
-    var isDone: Bool = true
+    _ step: DiskStep, _ run: PackingRun, _ result: inout PackingResult, rest: @escaping () -> Void
+  ) throws(CommitLogError) -> DiskStep.Outcome {
     switch step {
     case .count(let file):
-      layout.note(live: try survey.count(file, run, rest: file.isPack ? rest : {}), of: file)
-      return false
+      return .counted(file, try survey.count(file, run, rest: file.isPack ? rest : {}))
     case .copy(let file, let size):
-      if try copy(file, size, run, rest: rest), !file.isPack {
-        isDone = try removePackedSegment(run, &result)
-      }
+      let outcome: DiskStep.Outcome = try copy(file, size, run, rest: rest)
+      return try outcome == .done && !file.isPack
+        ? take(.remove, run, &result, rest: rest) : outcome
     case .link(let file):
-      layout.terms.mayLink =
-        try mutant == .packsGrow ? copy(file, .unlimited, run, rest: rest) : link(file, run)
-      guard layout.terms.mayLink else { return false }
-      isDone = try removePackedSegment(run, &result)
+      if mutant == .packsGrow { return try take(.copy(file, .unlimited), run, &result, rest: rest) }
+      return try link(file, run) ? take(.remove, run, &result, rest: rest) : .noHardLinks
     case .merge(let left, let right):
       let both = LogFile(left.kind, left.first...right.last, bytes: left.bytes + right.bytes)
-      _ = try copy(both, .noLarger, run, rest: rest)
+      return try copy(both, .noLarger, run, rest: rest)
     case .roll:
       let count: Int = engine.segmentCount
       try engine.roll()
-      isDone = engine.segmentCount > count
-    case .remove: isDone = try removePackedSegment(run, &result)
+      return engine.segmentCount > count ? .done : .stuck
+    case .remove: return try removePackedSegment(run, &result) ? .done : .stuck
     case .cut:
       try checkpointed.withLock { (_) throws(CommitLogError) in try engine.cutPacksAtFloor() }
+      return .done
     case .settle:
       try settleMissingRecords(run.liveness)
-      isDone = !missing.lacksRecords(run.liveness)
+      return missing.lacksRecords(run.liveness) ? .stuck : .done
     }
-    if !isDone { layout.isFloorStuck = true }
-    return isDone
   }
 
-  /// Returns false if the pack has turned out too large, and was given up.
   private func copy(
     _ file: LogFile, _ size: DiskStep.Size, _ run: PackingRun, rest: @escaping () -> Void
-  )
-    throws(CommitLogError) -> Bool
-  {
+  ) throws(CommitLogError) -> DiskStep.Outcome {
     // The first pack covers all entries from 1.
-    guard case let first = file.isPack ? file.first : engine.lastPacked + 1, first <= file.last
-    else { return true }
+    let first: UInt64 = file.isPack ? file.first : engine.lastPacked + 1
+    guard first <= file.last else { return .stuck }
     let (estimate, most): (UInt64?, UInt64) =
       switch size {
       case .smaller: (file.live.bytes, max(1, file.packBytes) - 1)
       case .noLarger: (nil, file.packBytes)
       case .unlimited: (file.live.bytes, .max)
       }
-    guard let bytes = try write(first...file.last, bytes: estimate, atMost: most, run, rest: rest)
-    else { return true }
-    if size == .smaller { survey.correct(file, to: bytes) } else { survey.noteFutile(file) }
-    return false
+    let outcome = try write(first...file.last, bytes: estimate, atMost: most, run, rest: rest)
+    if case .tooLarge(let bytes) = outcome { survey.note(file, size, took: bytes) }
+    return outcome
   }
 
   /// Returns false if the file system has no hard links.

@@ -11,7 +11,7 @@ extension ReplicaDisk {
   /// - Parameter rest: called often during work that can wait. It may sleep.
   package func pack(_ run: PackingRun, rest: @escaping () -> Void = {}) -> PackingResult {
     defer { meter.refillReserve() }
-    var result = PackingResult()
+    var result = PackingResult(hasMadeChange: run.change == nil ? nil : false)
     do throws(CommitLogError) {
       // A pack is not read until the entries that have deleted what it lacks count as committed. This makes them count at
       // once after a restart; if the disk is too full for it, they count when a leader has said so.
@@ -33,7 +33,7 @@ extension ReplicaDisk {
         try settleMissingRecords(run.liveness)
         try restoreDefaultStart(run.liveness)
       }
-      if case .evict = run.change, result.hasMadeChange {
+      if case .evict = run.change, result.hasMadeChange == true {
         // The run's pressure is out of date.
         result.goesOn = true
       } else {
@@ -47,20 +47,38 @@ extension ReplicaDisk {
         result.failure = result.failure ?? error
       }
     }
-    result.wanted = nextToFetch(goal: run.terms.goal, isPacking: result.goesOn)
+    let isPacking: Bool = result.goesOn && result.planned?.plan != .wait(.nextRun)
+    result.wanted = nextToFetch(goal: run.terms.goal, isPacking: isPacking)
     return result
+  }
+
+  /// Opens a gap if live records are missing before the log's first entry.
+  func settleMissingRecords(_ liveness: Liveness) throws(CommitLogError) {
+    try checkpointed.withLock { (_) throws(CommitLogError) in
+      if try missing.needsGap(liveness) { try engine.openGap(from: liveness.offsets.lowerBound) }
+    }
+  }
+
+  /// Version 1.0 may have fetched records of the default log without serving them again. Checks that once.
+  private func restoreDefaultStart(_ liveness: Liveness) throws(CommitLogError) {
+    guard !hasCheckedStart, engine.lastPacked > 0, (try? engine.checkPacksReadable()) != nil
+    else { return }
+    try checkpointed.withLock { (_) throws(CommitLogError) in
+      guard liveness.index >= engine.firstIndex - 1 else { return }
+      try engine.lowerStart(to: liveness.offsets.lowerBound)
+    }
+    hasCheckedStart = true
   }
 
   /// Writes and installs the pack of these entries.
   /// - Parameters:
   ///   - bytes: an estimate of its size, if it may use the reserve.
   ///   - most: a sorted pack is given up if it is larger. Only writing it tells how well it compresses.
-  /// - Returns: its size if it was given up.
   @discardableResult
   func write(
     _ indexes: ClosedRange<UInt64>, bytes: UInt64?, atMost most: UInt64 = .max, _ run: PackingRun,
     rest: @escaping () -> Void = {}
-  ) throws(CommitLogError) -> UInt64? {
+  ) throws(CommitLogError) -> DiskStep.Outcome {
     let liveness = run.liveness
     require(
       indexes.upperBound <= liveness.asOfIndex || mutant != nil,
@@ -96,13 +114,15 @@ extension ReplicaDisk {
         else { continue }
         size = exact
       }
-      let writer = try PackWriter(engine, from: indexes.lowerBound, name: "packed", bytes: size)
+      let writer = try PackWriter(
+        engine, from: indexes.lowerBound, name: "packed", bytes: size,
+        prefersReserve: run.terms.pressure == .full)
       defer { writer.discard() }
       guard try fill(writer) <= most || !writer.isSorted else { continue }
       try install(finished: writer)
-      return nil
+      return .done
     }
-    return least
+    return .tooLarge(least)
   }
 
   func install(_ writer: PackWriter<D>) throws(CommitLogError) {
@@ -111,7 +131,7 @@ extension ReplicaDisk {
   }
 
   private func install(finished writer: PackWriter<D>) throws(CommitLogError) {
-    survey.forget(fileAt: writer.firstIndex)
+    survey.forget(packAt: writer.firstIndex)
     // If a snapshot has replaced the log meanwhile, the pack may no longer fit. The next run sees what is to do then.
     _ = try checkpointed.withLock { (_) throws(CommitLogError) in try engine.install(writer) }
   }

@@ -98,11 +98,8 @@ package final class LogStarts<D: Disk>: Sendable {
   /// The log that keeps much more on disk than all logs hold: at least as much again, and eight segments. Nil if none does, or if packing takes care of it.
   package func pinnedSpace(_ run: RetentionRun) -> PinnedSpace? {
     guard run.logs.wasUsed, !run.packs else { return nil }
-    // Atomic appends count for the default log, and for their named logs.
-    let shared = (try? engine.measureSharedBytes(committed: run.applied)) ?? 0
-    let (size, live) = (
-      engine.sizeBytes, max(shared, engine.defaultBytes) - shared + run.logs.bytes
-    )
+    let own: UInt64 = (try? engine.ownDefaultBytes(committed: run.applied)) ?? engine.defaultBytes
+    let (size, live) = (engine.sizeBytes, own + run.logs.bytes)
     let dead = size - min(size, live)
     guard dead > max(live, 8 * UInt64(engine.options.segmentBytes)),
       let ofDefault = try? lastUnneededByDefault(run),

@@ -2,7 +2,6 @@ import ClusterProtocol
 package import CommitLog
 import LogState
 import Raft
-import Synchronization
 
 /// Retention on disk. The leader appends an entry with the log's new start; each server removes older segments.
 extension ReplicaDisk {
@@ -21,24 +20,6 @@ extension ReplicaDisk {
     if let (step, last) = try removeSegment(run) { return .removed(step, through: last) }
     guard run.mayPropose else { return .nothing }
     return try starts.find(run)
-  }
-
-  /// Opens a gap if live records are missing before the log's first entry.
-  func settleMissingRecords(_ liveness: Liveness) throws(CommitLogError) {
-    try checkpointed.withLock { (_) throws(CommitLogError) in
-      if try missing.needsGap(liveness) { try engine.openGap(from: liveness.offsets.lowerBound) }
-    }
-  }
-
-  /// Version 1.0 may have fetched records of the default log without serving them again. Checks that once.
-  func restoreDefaultStart(_ liveness: Liveness) throws(CommitLogError) {
-    guard !hasCheckedStart, engine.lastPacked > 0, (try? engine.checkPacksReadable()) != nil
-    else { return }
-    try checkpointed.withLock { (_) throws(CommitLogError) in
-      guard liveness.index >= engine.firstIndex - 1 else { return }
-      try engine.lowerStart(to: liveness.offsets.lowerBound)
-    }
-    hasCheckedStart = true
   }
 
   /// After a start, only the time of its file tells how old an entry is. So the segment is closed if it has records that

@@ -146,6 +146,7 @@ package final class SpaceMeter<D: Disk>: Sendable {
     var room = DiskRoom(
       unused: unused, free: held.values.reduce(isOverQuota ? 0 : unused, +),
       reserveForPack: engine.reserve.largestFile, endOfFull: plan.resume, endOfLow: plan.endOfLow)
+    room.free += engine.reserve.awaitedBytes(for: plan.reserve, held)
     // Only entries can use what the open segment has taken ahead. They must not grow a state that has no room for its checkpoint.
     if room.fits(.state(stateSizes.withLock { $0.planned.bytes }, freed: held[.checkpoint] ?? 0)) {
       room.free += unwritten
