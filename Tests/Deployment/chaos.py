@@ -1,5 +1,5 @@
-"""Three real servers under all faults at once: kills, stops, partitions, power cuts, full disks, clock jumps, upgrades,
-and a failing bucket.
+"""Three real servers under all faults at once: kills, stops, partitions, power cuts, full disks, slow leaders, clock jumps,
+upgrades, and a failing bucket.
 
     chaos.py [--minutes M] [--seed S] [--old FOLDER] [--local-bytes SIZE] [--control]
 
@@ -11,7 +11,7 @@ Uploads begin at feature level 7, and the loads of chaos_loads.py after the upgr
 from the bucket is compared with what clients were told. --local-bytes is bucket.localBytes.
 With --old, restarted servers change between that version and this one during the first quarter of the run; then the
 feature level is raised, if this one has a higher. Versions before 0.13 can miss a SIGTERM, which fails the run.
-A restart would hide a leak, so node1 has all faults but those that end its process.
+A restart would hide a leak, so node1 has all faults but slow syncs and those that end its process.
 
 With --control, syncs do nothing, and the script must find a loss. Needs root or a user namespace.
 """
@@ -84,6 +84,8 @@ class Nemesis:
             self.note("upgrades" if version == self.new else "downgrades", machine.node.id)
         machine.version = os.environ["DISTLOG_BIN_DIR"] = version
         machine.node.flags = machine.flags if version in self.with_bucket else FLAGS
+        if version == self.new:
+            machine.node.flags = [*machine.node.flags, "--kafka-session-timeout", "6s"]
         machine.node.begin()
         os.environ["DISTLOG_BIN_DIR"] = self.new
         machine.must_run = True
@@ -92,7 +94,7 @@ class Nemesis:
         self.end = time.monotonic() + ROUND
         steps = [(0, number, self.repeat(fault, pause)) for number, (fault, pause) in enumerate((
             (self.restart, 10), (self.restart, 25), (self.freeze, 14), (self.partition, 14), (self.fill, 30), (self.jump, 12),
-            (self.outage, 20)))]
+            (self.outage, 20), (self.slow_leader, 15)))]
         while steps:
             due, number, generator = heapq.heappop(steps)
             time.sleep(max(0, due - time.monotonic()))
@@ -162,6 +164,15 @@ class Nemesis:
         for machine in victims:
             machine.leave_free(None)
 
+    def slow_leader(self):
+        for machine in self.machines[1:]:
+            if leads(machine.node):
+                usual, machine.faults["delay"] = machine.faults["delay"], self.chance.choice([20, 50, 500]) * 1_000_000
+                self.note("slow leaders", machine.node.id, machine.faults["delay"])
+                yield self.chance.uniform(2, 12)
+                machine.faults["delay"] = usual
+                return
+
     def jump(self):
         """One clock at a time: the time of a majority is the cluster's time. A year ahead, no certificate is valid."""
         machine = self.chance.choice(self.machines)
@@ -186,6 +197,21 @@ class Nemesis:
                 self.begin(machine, self.new)
                 await_health(self.cluster)
         self.cluster.await_followers().client("cluster", "upgrade", "--yes")
+
+
+def leads(node):
+    with contextlib.suppress(grpc.RpcError):
+        return clusters.servers_of(node, timeout=0.3).leader_id == node.id
+
+
+def retained(node):
+    """The records of "busy"; None if retention has overtaken the read."""
+    try:
+        return stored(node, "busy")
+    except grpc.RpcError as error:
+        if error.code() != grpc.StatusCode.OUT_OF_RANGE:
+            raise
+        return None
 
 
 def await_health(cluster):
@@ -276,7 +302,8 @@ class Run:
     def compare(self, node):
         """The server has all that was acknowledged. The loads must have ended."""
         equal(judge(self.kept, clusters.read_all(node)), [], f"faults of the default log on {node.id}")
-        left = [(record.offset, record.value.rstrip(b"x")) for record in stored(node, "busy")]
+        records = within(15, lambda: retained(node), f"a read of busy on {node.id} stays ahead of retention")
+        left = [(record.offset, record.value.rstrip(b"x")) for record in records]
         true(left and left == self.consumed[-len(left):], f"{node.id} has other records than the consumer got")
         equal(self.updates.compare(node), self.updates.acknowledged, f"the end of the compacted log on {node.id}")
         self.transfers.bank.compare(self.transfers.ledger(node), node.id)

@@ -69,7 +69,7 @@ class Transfers:
             cluster.create(topic, PARTITIONS)
         # A teller is killed when the thread ends that has started it.
         self._thread = stack.enter_context(concurrent.futures.ThreadPoolExecutor(1))
-        self.bank = Bank(cluster, stack)
+        self.bank = Bank(cluster, stack, "both")
         self.bank.tellers.exit_codes.remove(REPLACED)  # no two live tellers have the same name here
         self._victims = itertools.cycle(self.bank.tellers.current)
 

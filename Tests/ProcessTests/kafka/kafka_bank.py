@@ -111,9 +111,10 @@ class Tellers:
             self.start(name)
 
     def start(self, name):
+        protocol = self._protocol if self._protocol != "both" else "consumer" if name == "cy" else "classic"
         self.current[name] = self._stack.enter_context(subprocess.Popen([
             "setpriv", "--pdeathsig", "KILL", sys.executable, "-B", teller.__file__,
-            json.dumps(settings(self._cluster)), name, self._cluster.workspace.path, self._protocol]))
+            json.dumps(settings(self._cluster)), name, self._cluster.workspace.path, protocol]))
         self._stack.callback(self.current[name].kill)
 
     def restart_ended(self):
@@ -264,7 +265,7 @@ def each_transfer_is_booked_once_and_no_port_shows_an_aborted_record(cluster, ro
 if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--rounds", type=int, default=2)
-    parser.add_argument("--protocol", choices=["classic", "consumer"], default="classic")
+    parser.add_argument("--protocol", choices=["classic", "consumer", "both"], default="classic")
     options = parser.parse_args()
     checks.give_up_after(140 + 20 * options.rounds)
     with servers.Workspace() as workspace:
