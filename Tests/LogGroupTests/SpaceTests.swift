@@ -201,7 +201,9 @@ import Testing
       for _ in 0..<20 { group.append(to: names, bytes: 100) }
       var run = group[1].retentionRun(at: group.now)
       run.bytesToRelease = 4_096
-      #expect(try (group[1].disk.releaseHolds(run) != nil) == releases)
+      #expect(
+        try (StartSearch(run, group[1].disk.starts, reach: .disk).releaseHolds() != nil) == releases
+      )
     }
   }
 
