@@ -70,7 +70,11 @@ extension PackingTests {
     } else {
       try group.applyRetention(1)
       // The first pack is too large to be merged with the next.
-      for _ in 0..<4 { _ = group[1].disk.pack(group[1].packingRun(at: group.now)) }
+      let floor = group[1].engine.segmentEnds[3]
+      while group[1].engine.firstIndex <= floor {
+        try #require(group[1].disk.pack(group[1].packingRun(at: group.now)).goesOn)
+      }
+      _ = group[1].disk.pack(group[1].packingRun(at: group.now))
       var start = LogStart()
       start.offset = 11
       _ = group.request(.moveStart(start), of: 1)
