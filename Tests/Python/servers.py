@@ -182,8 +182,13 @@ class Server:
         try:
             return self._gone(within)
         except subprocess.TimeoutExpired:
+            clues = []
+            with contextlib.suppress(OSError):
+                clues += self.log().splitlines()[-10:]
+                for task in pathlib.Path(f"/proc/{self.pid}/task").iterdir():
+                    clues.append(f"{(task / 'comm').read_text().strip()}: {self._state(task)} in {(task / 'wchan').read_text()}")
             self.kill()
-            raise AssertionError(f"distlogd did not end within {within} s") from None
+            raise AssertionError("\n  ".join([f"distlogd did not end within {within} s", *clues])) from None
 
     def _gone(self, within):
         code = self.process.wait(timeout=within)
