@@ -274,7 +274,7 @@ def parse_options() -> argparse.Namespace:
             ("small", 2_000_000, "records of 128 bytes"), ("json", 500_000, "records of JSON"),
             ("transactions", 200, "transactions in txn-small, and of each size in txn-end"),
             ("members", 100, "members of a group, each with ten partitions"), ("joins", 5, "members that then join it"),
-            ("join-rate", 50, "records a second during the joins; 500 overload Kafka on two cores"),
+            ("join-rate", 50, "records a second during the joins"),
             ("single", 1000, "records sent one at a time"), ("partitions", 12, "partitions in the rows with rates")):
         add(f"--{name}", type=positive, default=default, metavar="N", help=f"{meaning} (default: {default})")
     add("--warm-up", type=float, default=240, metavar="SECONDS", help="Kafka first runs rounds for so long (default: 240)")
