@@ -32,7 +32,7 @@ extension PackLoader {
     let unit: UInt64 = bytes >= 4 << 20 ? 2 << 20 : UInt64(ReadAhead.leastBytes)
     expect(blocks, of: tree.log, in: pack, &bytes, unit: unit)
     var left: Int = min(Self.maxSectionsAhead, count)
-    let own: PackLoader = PackLoader(codec: nil, cache: cache, reach: .memory)
+    let own = PackLoader(codec: nil, cache: cache, reach: .memory)
     for later in view.packs[view.packs.place(ofIndex: last.index)...].prefix(Self.maxPacksAhead) {
       guard let name = later.remote?.name else { return }
       for section in later.sections

@@ -97,7 +97,7 @@ final class ListOffsetsCall {
         -> FindOffsetResponse in
       attempt.isFinal = hasBucketFailed
       guard time >= 0 else { return try core.findLatest(in: log, attempt) }
-      var search: FindOffsetRequest = FindOffsetRequest()
+      var search = FindOffsetRequest()
       (search.log, search.timestampUnixNano) = (
         log, min(UInt64(time), .max / 1_000_000) * 1_000_000
       )

@@ -64,7 +64,7 @@ extension PackLoader {
     let start: UInt64 = section.entries.lowerBound
     let first: UInt64 = start + (max(index, start) - start) / count * count
     return try value(.init(.merged, pack.id, first)) { () throws(CommitLogError) in
-      let own: PackLoader = PackLoader(codec: codec, cache: nil, reach: reach)
+      let own = PackLoader(codec: codec, cache: nil, reach: reach)
       var (pieces, next): (Pieces, UInt64) = (
         Pieces(first...min(first + count - 1, section.entries.upperBound), asOfIndex: 0), first
       )

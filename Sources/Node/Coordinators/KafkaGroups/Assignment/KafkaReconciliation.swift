@@ -264,7 +264,7 @@ struct KafkaReconciliation: KafkaStep {
     answers.append((id, .joined(generation)))
   }
 
-  /// The time to release partitions begins when the member is told which.
+  /// A member's rebalance timeout starts when it learns which partitions to revoke.
   private mutating func store(
     _ old: KafkaMemberState, with state: KafkaConsumerState, hasReleased: Bool
   ) {
