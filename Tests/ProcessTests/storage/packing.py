@@ -123,6 +123,14 @@ def sole_packs(server):
     return files(server, "*.pack")
 
 
+def await_retention(nodes):
+    """Waits until all servers have the last record of "busy", and know that it is the only one. Packs alone show neither."""
+    def is_settled():
+        found = {Client(node).offsets("busy") for node in nodes}
+        return [end - start for start, end in found] == [1]
+    within(30, is_settled, "retention has run")
+
+
 def await_packing(nodes):
     within(30, lambda: all(files(node, "*.pack") and len(files(node, "*.store")) <= 2 for node in nodes), "segments are packed")
 
@@ -340,8 +348,7 @@ def recover_deletes_what_precedes_records_that_the_old_cluster_has_deleted(works
             client.produce_all(request("short", noise(size, seed)), *(request(name, b"x") for name in ("", "empty", "whole")))
         for _ in range(20):
             client.produce("busy", bytes(MIB // 4))
-        end = client.offsets("busy")[1]
-        within(10, lambda: all(Client(node).offsets("busy")[1] == end for node in cluster.nodes), "all servers have the records")
+        await_retention(cluster.nodes)
         await_packing(cluster.nodes)
     for _ in range(5):
         client.produce_all(request("short", b"x"), request("", b"x"))
