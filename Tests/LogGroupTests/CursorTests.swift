@@ -180,7 +180,7 @@ import Testing
     for _ in 0..<40 { group.propose(leader, [UInt8](repeating: 7, count: 1_000)) }
     _ = group.request(change(3), of: leader)
     var run = group[leader].retentionRun(at: group.now)
-    run.hold = RetentionHold(offset: 3, maxBytes: 1_000)
+    run.maxBytesForCursors = 1_000
     let found = try group[leader].disk.applyRetention(run)
     var rewind = CursorChange(name: "other", nextOffset: 2)
     rewind.allowsRewind = true

@@ -110,7 +110,7 @@ extension CommitLog {
     guard meta?.hasPacks != false else { return true }
     let floor = meta?.firstIndex ?? 1
     var goesOn = true
-    let packs = try Pack.all(disk, in: logFolder, of: identity.logInstanceID, floor: floor) {
+    let (packs, _) = try Pack.all(disk, in: logFolder, of: identity.logInstanceID, floor: floor) {
       skipped("\($0)")
     }
     evicted.isPending = packs.first?.isRemote == true

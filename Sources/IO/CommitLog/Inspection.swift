@@ -152,7 +152,7 @@ struct Inspector<D: Disk> {
   {
     guard meta?.hasPacks == true, let floor = stores.first?.header else { return }
     var faults: [CommitLogError] = []
-    let packs = try Pack.all(
+    let (packs, _) = try Pack.all(
       disk, in: logFolder, of: identity.logInstanceID, floor: floor.firstIndex
     ) {
       faults.append($0)

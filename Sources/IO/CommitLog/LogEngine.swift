@@ -248,6 +248,16 @@ package final class LogEngine<D: Disk>: Sendable {
     return try writer.withLock { (writer) throws(CommitLogError) in try body(&writer) }
   }
 
+  /// The same, but throws if the log takes no writes.
+  func ifWritable<Value: Sendable>(_ body: (inout LogWriter<D>) throws(CommitLogError) -> Value)
+    throws(CommitLogError) -> Value
+  {
+    try withWriter { (writer) throws(CommitLogError) in
+      try writer.checkWritable()
+      return try body(&writer)
+    }
+  }
+
   package func close() throws(CommitLogError) {
     defer { bucket.stop() }
     try writer.withLock { (writer) throws(CommitLogError) in try writer.close() }

@@ -139,45 +139,12 @@ extension LogView {
 }
 
 extension LogWriter {
-  /// Removes the oldest segment if `retention` allows it; else returns nil. Removes one per call, so that writes are
-  /// not delayed. The log's new start is durable before a file is removed. After a crash in between, the next opening
-  /// removes the file.
-  ///
-  /// - Parameter prepare: called with the last index to be removed. Returns false to postpone the removal.
-  mutating func applyRetention(
-    _ retention: Retention, now: UInt64?,
-    _ prepare: (_ last: UInt64) throws(CommitLogError) -> Bool
+  /// Removes the oldest segment, which must be closed. The log's new start is durable before the file is removed. After a
+  /// crash in between, the next opening removes the file.
+  fileprivate mutating func removeOldest(
+    _ cause: RetentionStep.Cause, _ prepare: (_ last: UInt64) throws(CommitLogError) -> Bool
   ) throws(CommitLogError) -> RetentionStep? {
-    guard !retention.keepsEverything else { return nil }
-    try checkWritable()
-    if try view.activeIsOld(retention.age, now: now) { try rollUnlessFull() }
-    guard let cause = try view.expiry(retention, now: now) else { return nil }
-    let oldest = view.segments[0]
-    let next = view.segments[1]
-    guard try prepare(next.firstIndex - 1) else { return nil }
-    let start = max(view.startOffset, oldest.baseOffset)
-    let step = RetentionStep(
-      cause: cause, removed: start..<max(start, next.baseOffset), bytes: oldest.end)
-    try dropSegments(before: next, startOffset: max(view.startOffset, next.baseOffset))
-    return step
-  }
-}
-
-extension LogWriter {
-  /// Removes the oldest segment if all its entries are at or below `index`, which must be committed. If there is no
-  /// such segment, makes the record `offset` the log's start and returns nil.
-  mutating func advanceStart(
-    to offset: UInt64, through index: UInt64, _ cause: RetentionStep.Cause,
-    _ prepare: (_ last: UInt64) throws(CommitLogError) -> Bool
-  ) throws(CommitLogError) -> RetentionStep? {
-    try checkWritable()
-    let offset = min(offset, view.tail.nextOffset)
-    let oldest = view.segments[0]
-    guard view.segments.count > 1, view.segments[1].firstIndex <= index + 1 else {
-      if offset > view.startOffset { try dropSegments(before: oldest, startOffset: offset) }
-      return nil
-    }
-    let next = view.segments[1]
+    let (oldest, next) = (view.segments[0], view.segments[1])
     guard try prepare(next.firstIndex - 1) else { return nil }
     let start = max(view.startOffset, oldest.baseOffset)
     let step = RetentionStep(
@@ -186,14 +153,6 @@ extension LogWriter {
     return step
   }
 
-  /// Closes the active segment if it contains entries older than `age` at the time `now`.
-  mutating func rollIfOld(_ age: UInt64, now: UInt64?) throws(CommitLogError) {
-    try checkWritable()
-    if try view.activeIsOld(age, now: now) { try rollUnlessFull() }
-  }
-}
-
-extension LogWriter {
   /// Starts a new segment. On a full disk the old one stays active, and older segments can still be removed.
   fileprivate mutating func rollUnlessFull() throws(CommitLogError) {
     guard !livesOnReserve else { return }
@@ -216,8 +175,13 @@ extension LogEngine {
     by retention: Retention? = nil, now: UInt64?,
     _ prepare: (_ last: UInt64) throws(CommitLogError) -> Bool = { _ in true }
   ) throws(CommitLogError) -> RetentionStep? {
-    try withWriter { (writer) throws(CommitLogError) in
-      try writer.applyRetention(retention ?? options.retention, now: now, prepare)
+    guard case let limits = retention ?? options.retention, !limits.keepsEverything else {
+      return nil
+    }
+    try rollIfOld(limits.age, now: now)
+    return try ifWritable { (writer) throws(CommitLogError) in
+      guard let cause = try writer.view.expiry(limits, now: now) else { return nil }
+      return try writer.removeOldest(cause, prepare)
     }
   }
 
@@ -277,13 +241,14 @@ extension LogEngine {
   /// - Parameter now: as for `applyRetention`.
   package func rollIfOld(_ age: UInt64, now: UInt64?) throws(CommitLogError) {
     guard age > 0, now != nil else { return }
-    try withWriter { (writer) throws(CommitLogError) in try writer.rollIfOld(age, now: now) }
+    try ifWritable { (writer) throws(CommitLogError) in
+      if try writer.view.activeIsOld(age, now: now) { try writer.rollUnlessFull() }
+    }
   }
 
   /// Closes the active segment, unless it is empty or the disk is full.
   package func roll() throws(CommitLogError) {
-    try withWriter { (writer) throws(CommitLogError) in
-      try writer.checkWritable()
+    try ifWritable { (writer) throws(CommitLogError) in
       if !writer.active.isEmpty { try writer.rollUnlessFull() }
     }
   }
@@ -293,15 +258,21 @@ extension LogEngine {
   ///
   /// - Parameters:
   ///   - offset: the first record to keep.
-  ///   - index: the last entry that may be removed.
+  ///   - index: the last entry that may be removed, which must be committed.
   ///   - prepare: as for `applyRetention`.
   package func advanceStart(
     to offset: UInt64, through index: UInt64, cause: RetentionStep.Cause,
     _ prepare: (_ last: UInt64) throws(CommitLogError) -> Bool
   ) throws(CommitLogError) -> RetentionStep? {
     defer { forgetDroppedObjects() }
-    return try withWriter { (writer) throws(CommitLogError) in
-      try writer.advanceStart(to: offset, through: index, cause, prepare)
+    return try ifWritable { (writer) throws(CommitLogError) in
+      let (view, offset) = (writer.view, min(offset, writer.view.tail.nextOffset))
+      if view.segments.count > 1, view.segments[1].firstIndex <= index + 1 {
+        return try writer.removeOldest(cause, prepare)
+      }
+      guard offset > view.startOffset else { return nil }
+      try writer.dropSegments(before: view.segments[0], startOffset: offset)
+      return nil
     }
   }
 

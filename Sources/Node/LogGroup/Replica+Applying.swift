@@ -35,7 +35,7 @@ extension Replica {
 
   /// Undoes `extend` for entries that will not be written.
   func forgetEntries(from index: UInt64) {
-    for entry in states.pending where entry.header.index >= index { space.withdraw(entry) }
+    for entry in states.pending where entry.header.index >= index { space.budget.withdraw(entry) }
     states.truncate(from: index)
     diskQueue.unblock()
   }

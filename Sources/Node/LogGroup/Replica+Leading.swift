@@ -68,7 +68,7 @@ extension Replica {
     guard let frames = frames(for: plan) else { return false }
     guard let request = core.appendRequest(plan, through: frames.last) else { return false }
     effects.append(.send(Packet(.append(request), frames: frames.bytes), to: node))
-    space.sent(frames.bytes.count, to: node)
+    space.cluster.sent(frames.bytes.count, to: node)
     let event = Event.sent(plan, through: frames.last, bytes: frames.bytes.count)
     // The only action that can follow is `replicate`.
     return !core.handle(event, at: now).isEmpty

@@ -10,7 +10,6 @@ extension Replica {
     let basis = RetentionBasis(
       settings: applied.settings, firstNeeded: applied.firstNeeded,
       groups: GroupHolds(applied.groups), members: MemberHolds(applied, mutant: core.mutant))
-    let needed = basis.firstNeeded
     var start = applied.start
     if core.role != .leader, let later = ahead.state?.start {
       (start.offset, start.index, start.cause) = (
@@ -18,19 +17,16 @@ extension Replica {
       )
     }
     if core.mutant == .dropsWhenFull, room.records == 0 { start.index = committedIndex }
-    let hold = needed[0].map { RetentionHold(offset: $0, maxBytes: settings.maxBytesForCursors) }
     let grantsGraces: Bool =
       applied.featureLevel >= FeatureLevel.retentionGraces && admitsNextWrite
       && core.mutant != .retentionPassesOpen
     return RetentionRun(
       start: start, applied: applied.tail.nextIndex - 1,
-      retention: disk.starts.retention(applied.settings),
-      hold: retainsForCursors(applied.settings) ? hold : nil,
       mayPropose: core.role == .leader && core.hasCommittedInTerm && !diskQueue.isBlocked,
       // With eviction, only a bucket that fails keeps the disks full.
       bytesToRelease: evicts ? 0 : space.bytesToRelease(at: now),
       now: time(at: now), end: committedEnd, settings: applied.settings, logs: applied.logs,
-      firstNeeded: needed, retainsForCursors: settings.retainsForCursors,
+      firstNeeded: basis.firstNeeded, retainsForCursors: settings.retainsForCursors,
       maxBytesForCursors: settings.maxBytesForCursors, basis: basis, ages: retention.ages,
       earlier: retention.lastState,
       mayExpireIdleLogs: retention.mayExpireIdleLogs(at: now),

@@ -244,5 +244,4 @@ extension ReplicaDisk {
       return try begin(state.serialized(), state.position.index)
     }
   }
-
 }

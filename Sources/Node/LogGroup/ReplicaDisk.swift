@@ -63,6 +63,13 @@ package final class ReplicaDisk<D: Disk>: @unchecked Sendable {
     }
   }
 
+  /// Changes packs while no snapshot replaces the log, and no segment is removed.
+  func exclusively<Value: Sendable>(_ change: @autoclosure () throws(CommitLogError) -> Value)
+    throws(CommitLogError) -> Value
+  {
+    try checkpointed.withLock { (_) throws(CommitLogError) in try change() }
+  }
+
   /// Performs jobs in order, and combines consecutive writes into as few writes and fsyncs as segments allow. Stops at
   /// the first job that fails or finds the disk full. After a failure, all later jobs fail.
   package func perform(_ jobs: [DiskJob]) -> DiskTurn {

@@ -48,19 +48,10 @@ package struct PackSummary: Sendable {
 
 extension LogEngine {
   /// The packs in order: none, or from the first entry to at least the one before the log's first.
-  package var packs: [PackSummary] {
-    currentView.packs.map {
-      PackSummary(
-        $0.header, $0.sections, isGap: $0.isGap, isSound: $0.isSound, isRemote: $0.isRemote)
-    }
-  }
+  package var packs: [PackSummary] { currentView.packs.map { $0.summary } }
 
   /// Those that are not remote.
-  package var localPacks: [PackSummary] {
-    currentView.localPacks.map {
-      PackSummary($0.header, $0.sections, isGap: $0.isGap, isSound: $0.isSound)
-    }
-  }
+  package var localPacks: [PackSummary] { currentView.localPacks.map { $0.summary } }
 
   /// As in `Pieces`, for any pack.
   package var packsLackRemoved: Bool { currentView.packs.contains { $0.header.lacksRemoved } }
@@ -259,8 +250,7 @@ extension LogEngine {
   /// - Parameter offset: the default log's first live record.
   package func openGap(from offset: UInt64) throws(CommitLogError) {
     try raiseFeatureLevel(to: FeatureLevel.packs)
-    try withWriter { (writer) throws(CommitLogError) in
-      try writer.checkWritable()
+    try ifWritable { (writer) throws(CommitLogError) in
       if writer.view.packs.isEmpty { try writer.replacePacks(by: [], servingFrom: offset) }
     }
   }
@@ -281,10 +271,7 @@ extension LogEngine {
       packs.extend(to: index)
     }
     try raiseFeatureLevel(to: FeatureLevel.packs)
-    try withWriter { [packs] (writer) throws(CommitLogError) in
-      try writer.checkWritable()
-      try writer.replacePacks(by: packs)
-    }
+    try ifWritable { [packs] (writer) throws(CommitLogError) in try writer.replacePacks(by: packs) }
   }
 
   /// Serves the default log from `offset` on again, as far as packs have its records; durable on return.
@@ -292,8 +279,7 @@ extension LogEngine {
     guard case let view = currentView, max(offset, view.firstOffset) < view.startOffset,
       !view.packs.isEmpty
     else { return }
-    try withWriter { (writer) throws(CommitLogError) in
-      try writer.checkWritable()
+    try ifWritable { (writer) throws(CommitLogError) in
       try writer.replacePacks(by: writer.view.packs, servingFrom: offset)
     }
   }
@@ -303,8 +289,7 @@ extension LogEngine {
   package func removePackedSegment(
     _ prepare: (_ last: UInt64) throws(CommitLogError) -> Bool
   ) throws(CommitLogError) -> RetentionStep? {
-    try withWriter { (writer) throws(CommitLogError) in
-      try writer.checkWritable()
+    try ifWritable { (writer) throws(CommitLogError) in
       let view = writer.view
       guard view.segments.count > 1, case let last = view.segments[1].firstIndex - 1,
         view.packs.lastIndex >= last,

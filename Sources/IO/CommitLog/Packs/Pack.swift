@@ -46,6 +46,10 @@ final class Pack<File: DiskFile>: Sendable {
   /// Whether this stands for entries whose pack this server lacks.
   var isGap: Bool { file == nil && remote == nil }
 
+  var summary: PackSummary {
+    PackSummary(header, sections, isGap: isGap, isSound: isSound, isRemote: isRemote)
+  }
+
   func mayHave(_ log: UInt64) -> Bool { linkedLogs.withLock { $0?.contains(log) != false } }
   func note(logs: LogSet) { linkedLogs.withLock { $0 = logs } }
 
@@ -110,15 +114,7 @@ extension Pack {
   /// The packs in a log's folder, in order and with gaps, from the first entry to at least the one before `floor`.
   /// - Parameter failed: called for each file that cannot be used.
   static func all<D: Disk>(
-    _ disk: D, in folder: String, of log: UniqueID, floor: UInt64,
-    failed: (CommitLogError) -> Void
-  ) throws(CommitLogError) -> [Pack] where D.File == File {
-    try all(disk, in: folder, of: log, floor: floor, ReadAhead(nil), failed: failed).packs
-  }
-
-  /// The same with remote packs that can be read.
-  static func all<D: Disk>(
-    _ disk: D, in folder: String, of log: UniqueID, floor: UInt64, _ bucket: ReadAhead,
+    _ disk: D, in folder: String, of log: UniqueID, floor: UInt64, _ bucket: ReadAhead = .init(nil),
     failed: (CommitLogError) -> Void
   ) throws(CommitLogError) -> (packs: [Pack], evicted: EvictedEntries?) where D.File == File {
     var evicted: EvictedEntries?

@@ -3,20 +3,16 @@ package import CommitLog
 import DiskPlanner
 
 /// Work that waits for the bucket, and so needs a thread of its own. It changes nothing in the log: a packing run or an entry does.
-package struct BucketJob: Sendable {
-  enum Work: Sendable {
-    case packs(BucketRun)
-    case retention(RetentionRun)
-  }
-
-  let work: Work
+package enum BucketJob: Sendable {
+  case packs(BucketRun)
+  case retention(RetentionRun)
 
   /// One job of each kind may run at a time. Retention can take minutes, for which the others must not wait.
-  package var isRetention: Bool { if case .retention = work { true } else { false } }
+  package var isRetention: Bool { if case .retention = self { true } else { false } }
 }
 
 /// What decides which entries a server reads from the bucket, and from which objects.
-struct BucketRun: Sendable {
+package struct BucketRun: Sendable {
   let liveness: Liveness
   /// As of the same entry.
   let state: BucketState

@@ -37,7 +37,7 @@ extension Replica {
     if let run = disk.starts.takeDeferredRun(), core.canPropose,
       bucket.begin(run, revision: states.revision, at: now)
     {
-      effects.append(.readBucket(BucketJob(work: .retention(run))))
+      effects.append(.readBucket(.retention(run)))
     }
     guard
       settings.localBytes != nil || engine.evictedThrough > 0 || bucket.referral != nil
@@ -49,7 +49,7 @@ extension Replica {
       checks: bucket.checks(avoiding: bucketState.notes.damaged, at: now),
       terms: diskTerms(at: now),
       localBytes: settings.localBytes, referral: bucket.referral.take())
-    effects.append(.readBucket(BucketJob(work: .packs(run))))
+    effects.append(.readBucket(.packs(run)))
   }
 
   /// The answer to another server's effect `fetch`, if this one has evicted the first of its entries.
@@ -66,7 +66,7 @@ extension Replica {
   package func referred(by referral: Referral, at now: Instant) -> [ReplicaEffect] {
     within(now) {
       fetcher.referred(by: referral, at: self.now)
-      packing.fetchEnded(hasPieces: false, at: self.now)
+      packing.retry(after: self.now)
       bucket?.referral = referral
       startBucketJobs()
     }

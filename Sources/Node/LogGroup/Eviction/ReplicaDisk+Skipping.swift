@@ -32,7 +32,12 @@ extension ReplicaDisk {
         continue
       }
       try endGap(at: own.lowerBound - 1, floor: first)
-      try copyFromSegment(own, run.liveness)
+      let reader = PieceReader(engine, reach: .disk, now: run.liveness.now, sharesCache: false)
+      try write(own) { (next) throws(CommitLogError) -> Pieces in
+        try next.lowerBound <= run.liveness.asOfIndex
+          ? reader.read(next.clamped(to: 0...run.liveness.asOfIndex), keeping: run.liveness.all)
+          : reader.read(next, where: { _ in true })
+      }
       return true
     }
     let last: UInt64 = min(skip.lastEvicted, skip.snapshot.index)
@@ -47,21 +52,5 @@ extension ReplicaDisk {
       guard engine.firstIndex == floor, index + 1 >= floor else { return }
       try engine.endGap(at: index)
     }
-  }
-
-  private func copyFromSegment(_ indexes: ClosedRange<UInt64>, _ liveness: Liveness)
-    throws(CommitLogError)
-  {
-    let reader: PieceReader<D> = PieceReader(
-      engine, reach: .disk, now: liveness.now, sharesCache: false)
-    let writer: PackWriter<D> = try PackWriter(engine, from: indexes.lowerBound, name: "packed")
-    defer { writer.discard() }
-    try writer.add(through: indexes.upperBound) { (next) throws(CommitLogError) -> Pieces in
-      guard next.lowerBound <= liveness.asOfIndex else {
-        return try reader.read(next, where: { _ in true })
-      }
-      return try reader.read(next.clamped(to: 0...liveness.asOfIndex), keeping: liveness.all)
-    }
-    try install(writer)
   }
 }

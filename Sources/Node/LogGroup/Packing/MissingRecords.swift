@@ -55,5 +55,4 @@ extension LogReader {
     }
     return (endOffset, bytesAfter, time, firstIndex - 1)
   }
-
 }

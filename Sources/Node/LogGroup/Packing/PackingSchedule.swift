@@ -50,10 +50,6 @@ final class PackingSchedule {
 
   func retry(after now: Instant) { next = min(next, now + Self.retryDelay) }
 
-  func fetchEnded(hasPieces: Bool, at now: Instant) {
-    next = min(next, now + (hasPieces ? 0 : Self.retryDelay))
-  }
-
   func replaceSegment(endingAt index: UInt64, at now: Instant) {
     (damaged, next) = (max(damaged, index), now)
   }

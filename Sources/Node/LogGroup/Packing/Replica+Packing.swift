@@ -187,7 +187,7 @@ extension Replica {
   package func fetched(_ pieces: Pieces?, at now: Instant) -> [ReplicaEffect] {
     within(now) {
       fetcher.answered(pieces)
-      packing.fetchEnded(hasPieces: pieces != nil, at: self.now)
+      if pieces == nil { packing.retry(after: self.now) } else { packing.runNow(self.now) }
     }
   }
 

@@ -1,7 +1,6 @@
 import CommitLog
 import DiskPlanner
 import Raft
-import Synchronization
 
 /// Carries out the steps of `CleaningPlanner`. For the thread that packs.
 extension ReplicaDisk {
@@ -59,7 +58,7 @@ extension ReplicaDisk {
       return engine.segmentCount > count ? .done : .stuck
     case .remove: return try removePackedSegment(run, &result) ? .done : .stuck
     case .cut:
-      try checkpointed.withLock { (_) throws(CommitLogError) in try engine.cutPacksAtFloor() }
+      try exclusively(engine.cutPacksAtFloor())
       return .done
     case .settle:
       try settleMissingRecords(run.liveness)
@@ -88,9 +87,7 @@ extension ReplicaDisk {
   private func link(_ segment: LogFile, _ run: PackingRun) throws(CommitLogError) -> Bool {
     if engine.lastPacked < segment.first - 1 { try write(1...segment.first - 1, bytes: 0, run) }
     do throws(CommitLogError) {
-      try checkpointed.withLock { (_) throws(CommitLogError) in
-        try engine.installAsPack(segment.indexes)
-      }
+      try exclusively(engine.installAsPack(segment.indexes))
       return true
     } catch {
       guard case .io(_, "link", _) = error else { throw error }

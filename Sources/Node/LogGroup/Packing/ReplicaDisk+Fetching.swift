@@ -58,7 +58,8 @@ extension ReplicaDisk {
     // A damaged pack still serves its other records, so it is replaced in one step.
     let mayEnd = !engine.localPacks.contains { !$0.isGap && $0.indexes == wanted }
     if draft.nextIndex > wanted.upperBound || draft.isFull && mayEnd {
-      try install(draft)
+      try draft.finish()
+      try install(finished: draft)
     } else {
       self.draft = draft
     }
@@ -86,25 +87,21 @@ extension ReplicaDisk {
 
   /// Puts an empty pack in the place of a missing or damaged one whose records are all dead. Returns what prevents this.
   func closeDeadGaps(_ run: PackingRun) throws(CommitLogError) -> GapContent? {
-    let logs: LogTable = run.liveness.logs
-    func empty(_ indexes: ClosedRange<UInt64>) throws(CommitLogError) {
-      let writer: PackWriter<D> = try PackWriter(engine, from: indexes.lowerBound, name: "packed")
-      defer { writer.discard() }
-      _ = try writer.add(
-        Pieces(indexes, asOfIndex: run.liveness.index, lacksRemoved: logs.vectorBytes > 0))
-      try install(writer)
+    func nothing(_ indexes: ClosedRange<UInt64>) -> Pieces {
+      Pieces(
+        indexes, asOfIndex: run.liveness.index, lacksRemoved: run.liveness.logs.vectorBytes > 0)
     }
     for pack in engine.localPacks
     where !pack.isSound && pack.indexes.upperBound < engine.firstIndex
       && run.liveness.isAllDeleted(pack)
     {
-      try empty(pack.indexes)
+      try write(pack.indexes, nothing)
     }
     // The newest first: later parts lead to the earlier ones.
     for gap in engine.localPacks.filter(\.isGap).map(\.indexes).reversed()
     where gap.upperBound < min(engine.firstIndex, run.liveness.index + 1) {
       if let content = gaps.content(ofGap: gap, run.liveness) { return content }
-      try empty(gap)
+      try write(gap, nothing)
     }
     return nil
   }

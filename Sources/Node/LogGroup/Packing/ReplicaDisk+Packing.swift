@@ -125,14 +125,20 @@ extension ReplicaDisk {
     return .tooLarge(least)
   }
 
-  func install(_ writer: PackWriter<D>) throws(CommitLogError) {
+  /// Writes and installs the pack of what `read` returns of these entries, whatever its size.
+  func write(
+    _ indexes: ClosedRange<UInt64>, _ read: (ClosedRange<UInt64>) throws(CommitLogError) -> Pieces
+  ) throws(CommitLogError) {
+    let writer = try PackWriter(engine, from: indexes.lowerBound, name: "packed")
+    defer { writer.discard() }
+    try writer.add(through: indexes.upperBound, read)
     try writer.finish()
     try install(finished: writer)
   }
 
-  private func install(finished writer: PackWriter<D>) throws(CommitLogError) {
+  func install(finished writer: PackWriter<D>) throws(CommitLogError) {
     survey.forget(packAt: writer.firstIndex)
     // If a snapshot has replaced the log meanwhile, the pack may no longer fit. The next run sees what is to do then.
-    _ = try checkpointed.withLock { (_) throws(CommitLogError) in try engine.install(writer) }
+    _ = try exclusively(engine.install(writer))
   }
 }

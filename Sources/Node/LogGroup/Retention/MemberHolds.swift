@@ -99,11 +99,8 @@ extension RetentionRun {
     for log in logs where basis.members.holdsAll(of: log) {
       run.firstNeeded[log.id] = min(log.offsets.lowerBound, firstNeeded[log.id] ?? .max)
     }
-    guard basis.members.holdsAll(of: nil) else { return run }
-    let offset: UInt64 = min(start.offset, firstNeeded[0] ?? .max)
-    run.firstNeeded[0] = offset
-    if settings.retainsForCursors(orElse: retainsForCursors) {
-      run.hold = RetentionHold(offset: offset, maxBytes: maxBytesForCursors)
+    if basis.members.holdsAll(of: nil) {
+      run.firstNeeded[0] = min(start.offset, firstNeeded[0] ?? .max)
     }
     return run
   }

@@ -14,10 +14,19 @@ extension ReplicaDisk {
     // Makes the commit index durable. Without it, the server could mistake damaged committed entries for a torn write
     // when it starts again, and cut them. The log's start must not move beyond the durable commit index either.
     try engine.saveCommitMark(run.applied)
-    try checkpointClosedSegments(run)
-    try engine.rollIfOld(run.retention.age, now: run.now)
+    do throws(CommitLogError) {
+      try checkpointClosedSegments(applied: run.applied, earlier: run.earlier)
+    } catch {
+      // The checkpoint did not fit on the disk. Without it, the next start only has to read more entries.
+      guard error.isRetryable else { throw error }
+    }
+    try engine.rollIfOld(starts.retention(run.settings).age, now: run.now)
     try closeSegmentAfterStart(run)
-    if let (step, last) = try removeSegment(run) { return .removed(step, through: last) }
+    let removed = try removeSegment(applied: run.applied) { (mayRemove) throws(CommitLogError) in
+      try engine.advanceStart(
+        to: run.start.offset, through: run.start.index, cause: run.start.retentionCause, mayRemove)
+    }
+    if let (step, last) = removed { return .removed(step, through: last) }
     guard run.mayPropose else { return .nothing }
     return try starts.find(run)
   }
@@ -35,25 +44,6 @@ extension ReplicaDisk {
       })
     else { return }
     try engine.roll()
-  }
-
-  private func checkpointClosedSegments(_ run: RetentionRun) throws(CommitLogError) {
-    do throws(CommitLogError) {
-      try checkpointClosedSegments(applied: run.applied, earlier: run.earlier)
-    } catch {
-      // The checkpoint did not fit on the disk. Without it, the next start only has to read more entries.
-      guard error.isRetryable else { throw error }
-    }
-  }
-
-  private func removeSegment(
-    _ run: RetentionRun
-  ) throws(CommitLogError) -> (step: RetentionStep, last: UInt64)? {
-    try removeSegment(applied: run.applied) { (mayRemove) throws(CommitLogError) in
-      let start = run.start
-      return try engine.advanceStart(
-        to: start.offset, through: start.index, cause: start.retentionCause, mayRemove)
-    }
   }
 }
 

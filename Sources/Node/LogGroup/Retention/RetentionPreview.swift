@@ -6,7 +6,7 @@ import Raft
 /// Previews of a log's settings. They call the functions with which a retention run finds the log's start.
 extension LogStarts {
   /// The offset after the records that are past a log's limits after `change`, and that no cursor holds. It is 0 if the
-  /// present settings delete as much. Changes nothing.
+  /// present settings are known to delete as much. Changes nothing.
   ///
   /// - Parameter id: of the log; 0 for the default log.
   package func previewStart(
@@ -27,12 +27,15 @@ extension LogStarts {
     if let failure, failure.isRemote, changed.retainsForCursors(orElse: run.retainsForCursors) {
       throw failure
     }
-    if failure == .needsStore, present.retainsForCursors(orElse: run.retainsForCursors) {
-      throw .needsStore
-    }
     let search = StartSearch(run, self, reach: reach)
     let start = try search.endOfExpired(in: log, with: changed)
-    return try start > search.endOfExpired(in: log, with: present) ? start : 0
+    do throws(CommitLogError) {
+      return try start > search.endOfExpired(in: log, with: present) ? start : 0
+    } catch {
+      // These records go in any case. Whether they would without the change is not worth a wait for the bucket.
+      guard error.isRemote else { throw error }
+      return start
+    }
   }
 }
 
@@ -47,8 +50,6 @@ extension StartSearch {
         deletingBefore: try firstKept(of: log, lastOld: run.applied))
     }
     run.settings = settings
-    holdDefault(
-      from: settings.retainsForCursors(orElse: run.retainsForCursors) ? run.firstNeeded[0] : nil)
     let end = try engine.endOfExpired(
       starts.retention(settings), now: run.now, keeping: run.hold, isShared: run.logs.wasUsed,
       reach: reader.reach)

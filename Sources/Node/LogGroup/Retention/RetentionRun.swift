@@ -8,9 +8,6 @@ package struct RetentionRun: Sendable {
   /// Where the log starts, according to the committed entries.
   package var start: LogStart
   package var applied: UInt64
-  package var retention: Retention
-  /// What the leader keeps although `retention` would remove it.
-  package var hold: RetentionHold?
   /// Whether this server is the leader and can append entries.
   package var mayPropose: Bool
   /// As in `SpaceControl.bytesToRelease`.
@@ -45,6 +42,12 @@ package struct RetentionRun: Sendable {
   var defaultGrace: UInt64?
   /// In a `BucketJob`: the ids of the logs for which it repeats the run.
   var deferred: Set<UInt64>?
+
+  /// What the default log keeps although its limits would remove it.
+  var hold: RetentionHold? {
+    guard settings.retainsForCursors(orElse: retainsForCursors) else { return nil }
+    return firstNeeded[0].map { RetentionHold(offset: $0, maxBytes: maxBytesForCursors) }
+  }
 
   /// The first record of a named log that is kept for a cursor; nil if none is.
   func firstNeeded(of log: NamedLog) -> UInt64? {

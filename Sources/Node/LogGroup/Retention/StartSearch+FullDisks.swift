@@ -9,7 +9,7 @@ extension StartSearch {
   /// resume. The limits of retention still apply. Nil if that would not free enough.
   func releaseHolds() throws(CommitLogError) -> RetentionResult? {
     let held: RetentionRun = run
-    (run.hold, run.firstNeeded) = (nil, [:])
+    run.firstNeeded = [:]
     defer { run = held }
     // Nil stands for the default log.
     var gains: [(trim: LogTrim?, bytes: UInt64)] = try trims().compactMap { trim in

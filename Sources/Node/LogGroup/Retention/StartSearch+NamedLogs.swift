@@ -212,7 +212,6 @@ extension StartSearch {
     if log.removed.contains(offset) { start.index = max(log.start.index, start.deletedIndex) }
     return start
   }
-
 }
 
 extension NamedLog {

@@ -65,7 +65,6 @@ final class StartSearch<D: Disk> {
     for log in held where hasGroups { addGroupHold(on: log) }
     if hasGroups, run.settings.retainsForCursors(orElse: run.retainsForCursors) {
       addGroupHold(on: nil)
-      holdDefault(from: run.firstNeeded[0])
     }
     if run.basis.members.hasSubscriptions { run = run.addingMemberHolds(on: held) }
   }
@@ -76,10 +75,6 @@ final class StartSearch<D: Disk> {
     if starts.addGroupHold(on: log, to: &run, reader) == .needsStore { unknown.insert(id) }
   }
 
-  func holdDefault(from offset: UInt64?) {
-    run.hold = offset.map { RetentionHold(offset: $0, maxBytes: run.maxBytesForCursors) }
-  }
-
   /// Where the default log has to start, and which entries can go; nil if that has not changed.
   func nextStart() throws(CommitLogError) -> LogStart? {
     try visit(0) { () throws(CommitLogError) -> LogStart? in try defaultStart() }
@@ -88,7 +83,7 @@ final class StartSearch<D: Disk> {
   private func defaultStart() throws(CommitLogError) -> LogStart? {
     var start = run.start
     if let target = try engine.retentionTarget(
-      run.retention, now: run.now, keeping: run.hold, isShared: run.logs.wasUsed,
+      starts.retention(run.settings), now: run.now, keeping: run.hold, isShared: run.logs.wasUsed,
       reach: reader.reach), target.index <= run.applied
     {
       start = LogStart(
@@ -122,5 +117,4 @@ final class StartSearch<D: Disk> {
     guard let hold = run.hold, hold.offset < first else { return first }
     return engine.firstOffset(keeping: hold, before: first)
   }
-
 }

@@ -17,7 +17,6 @@ package struct DiskMark: Sendable {
     let segment = min(minimum.segmentBytes, total / 8)
     return max(min(maxBytes, UInt64(Double(total) * share)), minimum.segments * segment)
   }
-
 }
 
 /// Free-space thresholds of a data folder's disk (rule 39). Below `full`, a server rejects records, so that space

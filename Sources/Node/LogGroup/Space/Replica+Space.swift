@@ -45,7 +45,7 @@ extension Replica {
   }
 
   /// On the leader: the room for commands that a follower has reported.
-  package func room(of node: NodeID) -> UInt64 { space.room(of: node) }
+  package func room(of node: NodeID) -> UInt64 { space.cluster.room(of: node) }
 
   var spaceReport: SpaceReport {
     space.report(isBlocked: diskQueue.isBlocked, isExhausted: isExhausted)
@@ -63,7 +63,7 @@ extension Replica {
   /// A follower's report does not include the snapshot that it is getting. The entries after that must leave its reserve alone.
   func chargeSnapshot(to node: NodeID) {
     guard let snapshot = snapshotInProgress(to: node) else { return }
-    space.sent(Int(snapshot.cost), to: node)
+    space.cluster.sent(Int(snapshot.cost), to: node)
   }
 
   func updateClusterSpace() { space.update(core.membership, isExhausted: isExhausted, at: now) }
@@ -111,7 +111,9 @@ extension Replica {
     return space.admit(state: bytes, expires: expires, own: own)
   }
 
-  func maySend(to node: NodeID) -> Bool { space.maySend(to: node, isCommitSlow: isCommitSlow) }
+  func maySend(to node: NodeID) -> Bool {
+    space.cluster.maySend(to: node, isCommitSlow: isCommitSlow)
+  }
 
   var isCommitSlow: Bool {
     space.isCommitSlow(pending: states.pending, waited: commitWatch.waited(at: now))

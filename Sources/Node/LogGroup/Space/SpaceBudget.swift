@@ -123,8 +123,8 @@ package struct SpaceBudget: Sendable {
     return asked.map { ($0, debt > 0) }
   }
 
-  mutating func withdraw(_ bytes: UInt64) {
-    appended -= bytes
+  mutating func withdraw(_ entry: PendingEntry) {
+    appended -= UInt64(entry.header.frameBytes)
     updateRoom()
   }
 

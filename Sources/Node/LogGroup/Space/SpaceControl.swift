@@ -17,7 +17,7 @@ final class SpaceControl {
   private(set) var otherDefaults: [String] = []
   /// The entry of the `StateAhead` for which the reserve is planned.
   var plannedAhead: UInt64?
-  private var cluster = ClusterSpace()
+  var cluster = ClusterSpace()
   /// What the commands that are admitted, but not yet in the log, may add to the state.
   private var queuedState: UInt64 = 0
   /// What compaction has taken of the space for deletions, less what has become free since.
@@ -56,11 +56,6 @@ final class SpaceControl {
     return budget.add(entry, logs: logs)
   }
 
-  func withdraw(_ entry: PendingEntry) { budget.withdraw(UInt64(entry.header.frameBytes)) }
-
-  /// Returns whether to measure again.
-  func note(reserveUses: ReserveUses) -> Bool { budget.note(reserveUses: reserveUses) }
-
   func report(isBlocked: Bool, isExhausted: Bool) -> SpaceReport {
     SpaceReport(
       room: isBlocked ? .nothing : budget.room, window: budget.window, isExhausted: isExhausted,
@@ -95,15 +90,6 @@ final class SpaceControl {
   func roleChanged() {
     otherDefaults = []
     cluster.restartExhaustion()
-  }
-
-  func room(of node: NodeID) -> UInt64 { cluster.room(of: node) }
-
-  func sent(_ bytes: Int, to node: NodeID) { cluster.sent(bytes, to: node) }
-
-  /// As in `ClusterSpace`.
-  func maySend(to node: NodeID, isCommitSlow: @autoclosure () -> Bool) -> Bool {
-    cluster.maySend(to: node, isCommitSlow: isCommitSlow())
   }
 
   /// Whether an entry that may use the reserve of a full follower has waited long for a commit.
