@@ -12,6 +12,7 @@ package final class HealthService: Sendable {
     var health = WireMap<Health>([("", .serving)])
     var watchers: [UInt64: NIOLoopBound<WatchHandler>] = [:]
     var nextWatcher: UInt64 = 0
+    var endsWatches: Bool = false
   }
 
   private let table = Mutex(Table())
@@ -30,8 +31,9 @@ package final class HealthService: Sendable {
     }
   }
 
-  /// Ends all Watch calls, as they would otherwise delay the server's graceful shutdown.
+  /// Ends all Watch calls, later ones too, as they would otherwise delay the server's graceful shutdown.
   package func endWatches() {
+    table.withLock { $0.endsWatches = true }
     for watcher in table.withLock({ Array($0.watchers.values) }) {
       watcher.eventLoop.execute { watcher.value.end() }
     }
@@ -48,6 +50,8 @@ package final class HealthService: Sendable {
       }
     }
   }
+
+  fileprivate var endsWatches: Bool { table.withLock { $0.endsWatches } }
 
   fileprivate func status(of service: String) -> HealthCheckResponse.ServingStatus? {
     table.withLock { $0.health[service] }.map { $0 == .serving ? .serving : .notServing }
@@ -105,6 +109,7 @@ private final class WatchHandler: ServerCallHandler {
     self.call = call
     id = service.watch(NIOLoopBound(self, eventLoop: call.eventLoop))
     notify()
+    if service.endsWatches { end() }
   }
 
   /// Sends the current health if it has changed since the last update. Waits until the client has read that update, so

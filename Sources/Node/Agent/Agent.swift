@@ -55,6 +55,7 @@ package final class Agent: Sendable {
   private let coldReads = DiskThread()
   private let scans = DiskThread()
   private let running = Mutex(Running())
+  private let stopProgress: StopProgress = .init()
   private var groupService: GroupService {
     GroupService(
       refusal: gate.groupRefusal,
@@ -354,7 +355,12 @@ package final class Agent: Sendable {
     logger.info(
       "draining: waiting for open calls before the server stops",
       metadata: ["longest": "\(configuration.drain)"])
+    let reporting: Task<Void, Never> = Task { [stopProgress, logger] in
+      await stopProgress.report(to: logger)
+    }
+    defer { reporting.cancel() }
     let closed = await tearDown(drain: TimeAmount(configuration.drain))
+    stopProgress.waits(for: "the event loops")
     try await group.shutdownGracefully()
     try closed.get()
     logger.info("stopped")
@@ -376,15 +382,18 @@ package final class Agent: Sendable {
     let parts = running.withLock { $0 }
     parts.surroundings?.cancel()
     parts.eviction?.cancel()
+    stopProgress.waits(for: "a reload")
     await parts.reloader?.stop()
     readiness.drain()
     parts.keepingMembership?.cancel()
+    stopProgress.waits(for: "other servers to take over")
     await parts.runner?.transferLeadership(within: .seconds(1), by: nil)
     if configuration.leavesOnStop { await parts.membership?.leave() }
     parts.service?.drain()
     let end: NIODeadline = .now() + drain
     let accepted: Task<Void, Never> = Task { await parts.runner?.drain() }
     let applied: UInt64 = parts.runner?.status.appliedIndex ?? 0
+    stopProgress.waits(for: "the bucket")
     // This also ends calls that wait for a hanging store, which would use up the time to drain.
     let unsaved: String? = await parts.runner?.leaveBucket(
       within: min(Duration(drain) / 2, Self.longestLastUpload))
@@ -393,7 +402,9 @@ package final class Agent: Sendable {
       await accepted.value
       endpoint.drain()
     }
+    stopProgress.waits(for: "open calls")
     await ports.closeForClients(timeout: end - .now())
+    stopProgress.waits(for: "the disk to store acknowledged records")
     await storeAnswered(parts.runner, within: end - .now())
     if var fields = await parts.runner?.unsavedChanges(after: unsaved == nil ? applied : 0) {
       fields["why"] = unsaved ?? "they have come after this server asked for one"
@@ -405,8 +416,13 @@ package final class Agent: Sendable {
         metadata: fields.mapValues { "\($0)" })
     }
     endpoint.drain()
+    stopProgress.waits(for: "the search for damage")
     await parts.scrub?.stop()
+    stopProgress.waits(for: "the check of users and rules")
+    // That check may wait for a read, which no other server can confirm any more.
+    parts.runner?.abandonRequests()
     await access.stop()
+    stopProgress.waits(for: "the log to close")
     let closed: Result<Void, any Error>
     do {
       try await parts.runner?.stop()
@@ -415,7 +431,9 @@ package final class Agent: Sendable {
       closed = .failure(error)
     }
     await ending.value
+    stopProgress.waits(for: "the export of traces and the health port")
     await ports.closeRest()
+    stopProgress.waits(for: "the last reads")
     // These threads stop before the event loops do, because their last jobs report to the event loops.
     disk.stop()
     coldReads.stop()

@@ -256,6 +256,13 @@ package final class GroupRunner: @unchecked Sendable {
     if let drained, !replica.hasAppends { drained.succeed() }
   }
 
+  /// Ends pending commands and linearizable reads as `stop` does, and refuses later ones. Any thread.
+  package func abandonRequests() {
+    eventLoop.execute { [self] in
+      requests.abandon(term: replica.core.hard.term, index: replica.core.log.lastIndex)
+    }
+  }
+
   /// Ends all pending requests, then closes the log. Commands that have started get the outcome "unknown".
   package func stop() async throws(CommitLogError) {
     await bucket?.stop()

@@ -71,6 +71,10 @@ package final class RaftEndpoint: Sendable {
   /// Ends the message streams from other servers, which would otherwise stay open. Any thread.
   package func drain() {
     attach(nil)
+    endStreams()
+  }
+
+  private func endStreams() {
     let open = calls.withLock { calls in
       defer { calls.removeAll() }
       return calls.values
@@ -81,6 +85,8 @@ package final class RaftEndpoint: Sendable {
   func opened(_ call: ServerCall) {
     let box = UncheckedBox(call)
     calls.withLock { $0[ObjectIdentifier(call)] = box }
+    // Another thread may have run `drain` since this call was admitted.
+    if runner.withLock({ $0 == nil }) { endStreams() }
   }
 
   func closed(_ call: ServerCall) {

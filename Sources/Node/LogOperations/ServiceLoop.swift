@@ -75,7 +75,10 @@ package final class ServiceLoop: @unchecked Sendable {
   // MARK: - Streams that must be ended when the server stops, or when their reader stalls
 
   package func opened(_ call: any OpenCall) {
-    calls[ObjectIdentifier(call)] = call
+    let id = ObjectIdentifier(call)
+    calls[id] = call
+    // It has missed `drain`. Not at once, because the caller is still setting it up.
+    if isDraining { eventLoop.execute { [self] in calls[id]?.drain() } }
     guard sweep == nil else { return }
     sweep = eventLoop.scheduleRepeatedTask(initialDelay: .seconds(1), delay: .seconds(1)) {
       [weak self] _ in

@@ -5,6 +5,7 @@ Prints `ok <name>` or `FAIL <name>: <why>` for each check. Usage: stopping.py [N
 
 # long:
 
+import errno
 import pathlib
 import signal
 import subprocess
@@ -24,7 +25,7 @@ import stubs
 from checks import equal, true, within
 from history import History, judge
 from kill_rounds import Producer, Reader
-from rawgrpc import Connection
+from rawgrpc import Connection, message
 from stubs import Failure, health_pb2, health_pb2_grpc, log_pb2, log_pb2_grpc
 
 check = checks.Checks()
@@ -216,13 +217,47 @@ def a_long_poll_does_not_delay_a_stop(workspace):
         equal(held.code(), grpc.StatusCode.UNAVAILABLE, "code")
 
 
+def ends_if_it_begins_during_the_stop(workspace, method, request):
+    server = workspace.server(data=method.rpartition("/")[2]).start()
+    with Connection(server.address, workspace.certificate("root")) as connection:
+        late = connection.open(method)
+        connection.settle()
+        server.signal()
+        true(connection.until(lambda: connection.goaway is not None), "the server announces its stop")
+        connection.data(late, message(request.SerializeToString()), end=True)
+        equal(connection.reply(late).status, grpc.StatusCode.UNAVAILABLE.value[0], "code")
+        equal(server.wait(), 0, "exit code")
+
+
+@check
+def a_long_poll_that_begins_during_a_stop_does_not_delay_it(workspace):
+    ends_if_it_begins_during_the_stop(workspace, "/log.v1.Log/Consume", log_pb2.ConsumeRequest(wait_ms=300_000))
+
+
+@check
+def a_health_watch_that_begins_during_a_stop_does_not_delay_it(workspace):
+    ends_if_it_begins_during_the_stop(workspace, "/grpc.health.v1.Health/Watch", health_pb2.HealthCheckRequest())
+
+
+@check
+def a_leader_that_cannot_commit_its_first_entry_stops(workspace):
+    """Its own read of the users and rules waits for that entry."""
+    server = workspace.server(data="full")
+    disk = faults.Faults(workspace, server)
+    equal(server.start().terminate(), 0, "exit code")
+    disk.arm(faults.WRITE | faults.RESERVE | faults.RENAME, 1, errno.ENOSPC, lasting=True, only=".store")
+    server.start()
+    within(20, lambda: "DISK_FULL" in server.log(), "the alarm is raised")
+    equal(server.terminate(), 0, "exit code")
+
+
 @check
 def a_second_sigterm_stops_the_server_at_once(workspace):
     server = workspace.server("--shutdown-drain", "1h", data="twice").start()
     with Connection(server.address, workspace.certificate("root")) as connection:
         hold_open(connection)
         server.signal()
-        within(10, lambda: "draining" in server.log(), "the log says that it drains")
+        within(10, lambda: '"waits_for":"open calls"' in server.log(), "the log says what it waits for")
         server.signal()
         code = server.wait(checks.HANG)
         true(code == 130, f"exit code {code}")
