@@ -153,7 +153,9 @@ package final class AccessKeeper: AccessSource {
   }
 
   private static func committedRevision(_ runner: GroupRunner) async -> UInt64? {
-    await runner.linearizableEnd() == nil ? nil : await runner.committedAccess()?.revision
+    // A read cannot be cancelled, and waits for the leader's first commit, which a full disk may put off.
+    guard runner.status.isReady, await runner.linearizableEnd() != nil else { return nil }
+    return await runner.committedAccess()?.revision
   }
 
   /// Answers another server's question for the revision. Returns nil for other calls.
