@@ -9,16 +9,25 @@ import java.util.regex.*;
 class Worker {
   static String bill(String text) {
     Map<String, String> record = members(text), order = members(record.getOrDefault("value", ""));
+    if (!"\"json\"".equals(record.get("encoding")))
+      return "{\"id\": %s, \"reject\": \"the order is not JSON, or its log was not created as application/json\"}".formatted(record.get("id"));
     if (!order.getOrDefault("quantity", "").matches("-?\\d.*"))
       return "{\"id\": %s, \"reject\": \"the order has no quantity\"}".formatted(record.get("id"));
     return "{\"id\": %s, \"outputs\": [{\"log\": \"invoices\", \"key\": %s, \"value\": {\"order\": %s, \"cents\": %s}}]}"
         .formatted(record.get("id"), record.get("key"), order.get("id"), Math.round(250 * Double.parseDouble(order.get("quantity"))));
   }
 
+  // After a 413, half of the results are sent, and the other records come again. A single record fails.
+  static List<String> shrink(List<String> results) {
+    if (results.size() > 1) return results.subList(0, results.size() / 2);
+    return List.of("{\"id\": %s, \"error\": \"the outputs are too large\"}".formatted(members(results.get(0)).get("id")));
+  }
+
   public static void main(String[] arguments) throws Exception {
     var client = HttpClient.newBuilder().version(HttpClient.Version.HTTP_1_1).build();
     var request = HttpRequest.newBuilder().timeout(Duration.ofSeconds(6)).header("content-type", "application/json");
-    String user = System.getenv("DISTLOG_USER"), login = user + ":" + System.getenv("DISTLOG_PASSWORD"), receipt = "null", results = "[]";
+    String user = System.getenv("DISTLOG_USER"), login = user + ":" + System.getenv("DISTLOG_PASSWORD"), receipt = "null";
+    List<String> results = List.of();
     if (user != null) request.header("authorization", "Basic " + Base64.getEncoder().encodeToString(login.getBytes("UTF-8")));
     for (int server = 1; ; ) {
       String body = "{\"worker\": \"%s\", \"logs\": [\"orders\"], \"wait\": 3, \"receipt\": %s, \"results\": %s}"
@@ -26,12 +35,14 @@ class Worker {
       request.uri(URI.create(arguments[server] + "/v1/groups/billing/work")).POST(HttpRequest.BodyPublishers.ofString(body));
       try {
         var response = client.sendAsync(request.build(), HttpResponse.BodyHandlers.ofString()).get(6, TimeUnit.SECONDS);
-        if (response.statusCode() >= 500 || response.statusCode() == 429) throw new ExecutionException(response.body(), null);
+        boolean isTooLarge = response.statusCode() == 413 && !results.isEmpty();
+        if (isTooLarge) results = shrink(results);
+        if (isTooLarge || response.statusCode() >= 500 || response.statusCode() == 429) throw new ExecutionException(response.body(), null);
         if (response.statusCode() != 200) throw new IllegalStateException(response.body());
         Map<String, String> batch = members(response.body());
         parts(batch.get("notes")).forEach(System.err::println);
         receipt = batch.get("receipt");
-        results = parts(batch.get("records")).stream().map(Worker::bill).toList().toString();
+        results = parts(batch.get("records")).stream().map(Worker::bill).toList();
       } catch (ExecutionException | TimeoutException error) { // A repeat commits nothing twice, so it goes to the next server.
         System.err.println(arguments[server] + ": " + error);
         server = server % (arguments.length - 1) + 1;

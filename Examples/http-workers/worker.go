@@ -14,6 +14,9 @@ import (
 type object = map[string]any
 
 func bill(record object) object {
+	if record["encoding"] != "json" {
+		return object{"id": record["id"], "reject": "the order is not JSON, or its log was not created as application/json"}
+	}
 	order, _ := record["value"].(object)
 	if quantity, ok := order["quantity"].(float64); ok {
 		invoice := object{"order": order["id"], "cents": 250 * quantity}
@@ -22,11 +25,20 @@ func bill(record object) object {
 	return object{"id": record["id"], "reject": "the order has no quantity"}
 }
 
+// After a 413, half of the results are sent, and the other records come again. A single record fails.
+func shrink(results []object) []object {
+	if len(results) > 1 {
+		return results[:len(results)/2]
+	}
+	return []object{{"id": results[0]["id"], "error": "the outputs are too large"}}
+}
+
 var servers, client = os.Args[2:], http.Client{Timeout: 6 * time.Second}
 
 // A repeat commits nothing twice, so the request goes to one server after the other.
-func send(body []byte) (batch object) {
+func send(receipt any, results []object) (batch object) {
 	for ; ; servers = append(servers[1:], servers[0]) {
+		body, _ := json.Marshal(object{"worker": os.Args[1], "logs": []string{"orders"}, "wait": 3, "receipt": receipt, "results": results})
 		request, err := http.NewRequest("POST", servers[0]+"/v1/groups/billing/work", bytes.NewReader(body))
 		if err != nil {
 			log.Fatal(err)
@@ -42,7 +54,9 @@ func send(body []byte) (batch object) {
 			response.Body.Close()
 			if status := response.StatusCode; status == 200 && json.Unmarshal(text, &batch) == nil {
 				return batch
-			} else if log.Printf("%s: %s", servers[0], text); status/100 == 4 && status != 429 {
+			} else if log.Printf("%s: %s", servers[0], text); status == 413 && len(results) > 0 {
+				results = shrink(results)
+			} else if status/100 == 4 && status != 429 {
 				os.Exit(1)
 			}
 		}
@@ -51,15 +65,14 @@ func send(body []byte) (batch object) {
 }
 
 func main() {
-	for request := (object{"worker": os.Args[1], "logs": []string{"orders"}, "wait": 3}); ; {
-		body, _ := json.Marshal(request)
-		batch, results := send(body), []object{}
+	for batch := send(nil, nil); ; {
+		results := []object{}
 		for _, note := range batch["notes"].([]any) {
 			log.Print(note)
 		}
 		for _, record := range batch["records"].([]any) {
 			results = append(results, bill(record.(object)))
 		}
-		request["receipt"], request["results"] = batch["receipt"], results
+		batch = send(batch["receipt"], results)
 	}
 }

@@ -4,27 +4,33 @@ const { DISTLOG_USER: user, DISTLOG_PASSWORD: password } = process.env;
 const headers = { "content-type": "application/json" };
 if (user) headers.authorization = "Basic " + Buffer.from(`${user}:${password}`).toString("base64");
 
-function bill({ id, key, value: order }) {
+function bill({ id, key, encoding, value: order }) {
+  if (encoding !== "json") return { id, reject: "the order is not JSON, or its log was not created as application/json" };
   if (typeof order?.quantity !== "number") return { id, reject: "the order has no quantity" };
   return { id, outputs: [{ log: "invoices", key, value: { order: order.id, cents: 250 * order.quantity } }] };
 }
 
+// After a 413, half of the results are sent, and the other records come again. A single record fails.
+const shrink = (results) =>
+  results.length > 1 ? results.slice(0, results.length >> 1) : [{ id: results[0].id, error: "the outputs are too large" }];
+
 // A repeat commits nothing twice, so the request goes to one server after the other.
-async function send(body) {
+async function send(receipt, results) {
   for (; ; servers.push(servers.shift())) {
     const url = new URL(`${servers[0]}/v1/groups/billing/work`);
+    const body = JSON.stringify({ worker, logs: ["orders"], wait: 3, receipt, results });
     const [status, text] = await fetch(url, { method: "POST", headers, body, signal: AbortSignal.timeout(6000) })
       .then(async (response) => [response.status, await response.text()])
       .catch((error) => [503, error.cause ?? error]);
     if (status === 200) return JSON.parse(text);
     console.error(`${servers[0]}: ${text}`);
-    if (status < 500 && status !== 429) process.exit(1);
+    if (status === 413 && results.length) results = shrink(results);
+    else if (status < 500 && status !== 429) process.exit(1);
     await new Promise((resume) => setTimeout(resume, 200));
   }
 }
 
 for (let batch = { records: [] }; ; ) {
-  const results = batch.records.map(bill);
-  batch = await send(JSON.stringify({ worker, logs: ["orders"], wait: 3, receipt: batch.receipt, results }));
+  batch = await send(batch.receipt, batch.records.map(bill));
   for (const note of batch.notes) console.error(note);
 }

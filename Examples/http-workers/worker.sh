@@ -7,7 +7,8 @@ worker=$1 servers=("${@:2}") batch='{"records": []}' login=''
 while true; do
   request=$(jq -c --arg worker "$worker" '
     def bill:
-      if (.value.quantity? // null | type) != "number" then {id, reject: "the order has no quantity"}
+      if .encoding != "json" then {id, reject: "the order is not JSON, or its log was not created as application/json"}
+      elif (.value.quantity? // null | type) != "number" then {id, reject: "the order has no quantity"}
       else {id, outputs: [{log: "invoices", key, value: {order: .value.id, cents: (250 * .value.quantity)}}]} end;
     {$worker, logs: ["orders"], wait: 3, receipt, results: [.records[] | bill]}' <<<"$batch")
 
@@ -19,7 +20,13 @@ while true; do
     status=${response: -3} batch=${response%???}
     [ "$status" != 200 ] || break
     echo "${servers[0]}: $batch" >&2
-    ((status >= 500 || status == 429)) || exit 1
+    if ((status == 413)); then
+      # After a 413, half of the results are sent, and the other records come again. A single record fails.
+      request=$(jq -ce 'select(.results != []) | .results |=
+        if length > 1 then .[:length / 2 | floor] else map({id, error: "the outputs are too large"}) end' <<<"$request")
+    elif ((status < 500 && status != 429)); then
+      exit 1
+    fi
     servers=("${servers[@]:1}" "${servers[0]}")
     sleep 0.2
   done

@@ -28,6 +28,7 @@ class WorkProxy(http.server.ThreadingHTTPServer):
         self.urls: list[str] = [f"https://127.0.0.1:{self.server_port}/{(seed + turn) % len(self.nodes)}"
                                 for turn in range(len(self.nodes))]
         self.added: dict[str, object] = {}  # members that each request gets
+        self.body_limit: int | None = None  # bytes; a larger request gets 413
         self.loss: float = 0  # share of the responses
         self.counts: collections.Counter[str] = collections.Counter()
         threading.Thread(target=self.serve_forever, daemon=True).start()
@@ -54,6 +55,12 @@ class _Handler(http.server.BaseHTTPRequestHandler):
     def do_POST(self) -> None:
         proxy, (_, number, path) = self.server, self.path.split("/", 2)
         request = json.loads(self.rfile.read(int(self.headers["content-length"]))) | proxy.added
+        if proxy.body_limit and int(self.headers["content-length"]) > proxy.body_limit:
+            proxy.counts["large requests"] += 1
+            self.send_response_only(413)
+            self.send_header("content-length", "0")
+            self.end_headers()
+            return
         answer = self._forward(proxy.nodes[int(number)].http_port, f"/{path}", request)
         self.send_response_only(answer.status)
         self.send_header("content-length", str(len(answer.body)))

@@ -147,6 +147,25 @@ def each_worker_alone_finds_a_server_and_rejects_malformed_orders(shop: Shop) ->
 
 
 @check
+def after_a_413_each_worker_sends_fewer_results_and_fails_a_single_one(shop: Shop) -> None:
+    shop.client.update_group("billing", max_attempts=1)
+    for language, proxy in shop.proxies.items():
+        proxy.body_limit, earlier = 8000, len(shop.read("failed-orders"))
+        large = json.dumps({"id": "x" * proxy.body_limit, "item": "tea", "quantity": 1}).encode()
+        shop.order(2)
+        shop.client.produce(large, log="orders")
+        shop.order(1)
+        shop.workers["alone"] = Worker(shop.workspace, [*shop.commands[language], LANGUAGES[0], *proxy.urls])
+        shop.audit()
+        shop.workers.pop("alone").kill()
+        equal(shop.read("failed-orders", earlier), [large], f"the list of dead letters of {language}")
+        true(proxy.counts["large requests"] > 1, f"{language} has sent no batch that was too large")
+        proxy.body_limit = None
+    shop.client.redrive_group("billing", discard=True)
+    shop.client.update_group("billing", max_attempts=None)
+
+
+@check
 def all_share_the_group_while_responses_are_lost(shop: Shop) -> None:
     for language, proxy in shop.proxies.items():
         shop.workers[language] = Worker(shop.workspace, [*shop.commands[language], language, *proxy.urls])
