@@ -5,6 +5,7 @@
 import contextlib
 import pathlib
 import re
+import shutil
 import ssl
 import sys
 
@@ -13,10 +14,12 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
 import checks
 import clusters
 import manual
+import servers
 from checks import equal, true, within
 
 check = checks.Checks()
 STEPS = manual.steps("docs/production.md")
+ORDER = '{"id": 1, "quantity": 2}'
 # Runs the command in the machine's folder, which stands for /etc/distlog.
 SSH = """
 ssh() (
@@ -78,10 +81,22 @@ def three_services_use_the_three_ports(reader: Reader) -> None:
     produce, kcat, curl = map(reader.local, commands("services"))
     reader.left.remove("services")
     reader.service.run(produce)
-    true("paid\n" in reader.service.run(kcat), "billing reads the record")
-    within(20, lambda: "paid" in reader.service.run(curl), "audit reads the record")
+    true(ORDER in reader.service.run(kcat), "shipping reads the record")
+    within(20, lambda: ORDER in reader.service.run(curl), "audit reads the record")
     equal(reader.exit_code("produce forged --log orders --user audit --password-file prod/audit.password"), 77)
     true("1 record" in reader.follow("backup"), "the backup has the record")
+
+
+@check
+def a_worker_makes_a_dead_letter_that_the_user_on_call_redrives(reader: Reader) -> None:
+    shutil.copytree(servers.REPOSITORY / "Examples/http-workers", reader.folder / "Examples/http-workers")
+    reader.follow("worker")
+    login = "--user oncall --password-file prod/oncall.password"
+    within(20, lambda: '{"order":1,"cents":500}' in reader.attempt(f"consume invoices {login}"), "the first order is billed")
+    within(20, lambda: "1 to redrive" in reader.attempt(f"group show billing {login}"), "the second is a dead letter")
+    equal(reader.exit_code(f"group redrive billing --all --yes {login}"), 0)
+    within(20, lambda: reader.attempt(f"consume failed-orders {login}").count('{"id": 2}') == 2, "the worker gets it again")
+    reader.admin.run("kill $!")
 
 
 @check
