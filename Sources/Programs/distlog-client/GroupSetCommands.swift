@@ -23,9 +23,6 @@ struct GroupSetCommand: Verb {
   var noDeadLetterLog: Bool = false
 
   func validate() throws {
-    guard !settings.isEmpty || noDeadLetterLog else {
-      throw ValidationError("Name a setting to change.")
-    }
     guard settings.deadLetterLog == nil || !noDeadLetterLog else {
       throw ValidationError("Give --dead-letter-log or --no-dead-letter-log, not both.")
     }
@@ -33,6 +30,12 @@ struct GroupSetCommand: Verb {
 
   @MainActor
   func run(_ context: VerbContext) async throws {
+    // Not in `validate`, whose error would hide that of a misspelled flag.
+    guard !settings.isEmpty || noDeadLetterLog else {
+      throw ProgramFailure(
+        .usage, code: "USAGE", "Name a setting to change.",
+        hint: "`distlog-client group set --help` lists the flags")
+    }
     let group: GroupDescription = try await context.client().updateGroup(
       name, settings.options, clearsMaxAttempts: settings.hasAutomaticAttempts,
       clearsDeadLetterLog: noDeadLetterLog)

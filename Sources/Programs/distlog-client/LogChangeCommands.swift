@@ -25,15 +25,15 @@ struct LogSetCommand: Verb {
 
   @OptionGroup var confirmation: Confirmation
 
-  func validate() throws {
-    guard settings.options != LogOptions() else {
-      throw ValidationError(
-        "nothing to set: give --retention-bytes, --retention-age or another setting")
-    }
-  }
-
   @MainActor
   func run(_ context: VerbContext) async throws {
+    // Not in `validate`, whose error would hide that of a misspelled flag.
+    guard settings.options != LogOptions() else {
+      throw ProgramFailure(
+        .usage, code: "USAGE",
+        "nothing to set: give --retention-bytes, --retention-age or another setting",
+        hint: "`distlog-client log set --help` lists the flags")
+    }
     let log = try target.name(context)
     let goesOn = try await confirmation.permits(context, on: log) {
       try LogName.refusePartition(log)
