@@ -57,6 +57,7 @@ package final class HTTPFrontend: Sendable {
     } serve: { [self] exchange in
       guard let reply = reply(to: exchange), !health(reply) else { return }
       if let file = StaticFile(exchange.request) { return reply.send(file.response) }
+      if let redirect = StaticFile.redirect(exchange.request) { return reply.send(redirect) }
       identify(reply) { [self] caller in
         guard exchange.hasEncodedBody else { return serve(reply, caller) }
         exchange.decodeBody(for: caller.subject) { [self] failure in

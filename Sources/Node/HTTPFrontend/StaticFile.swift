@@ -1,4 +1,5 @@
 import HTTP1
+import NIOCore
 
 /// A file of the page /ui, which the program contains (folder `Page`). These files hold no data, so anybody may get them.
 struct StaticFile {
@@ -48,6 +49,14 @@ struct StaticFile {
       guard let part = Self.parts[request.path] else { return nil }
       (type, bytes) = (request.path.hasSuffix(".css") ? "text/css" : "text/javascript", part)
     }
+  }
+
+  /// Leads a browser from the server's bare address to the page. The location is relative, as a proxy may add a prefix.
+  static func redirect(_ request: HTTPRequest) -> HTTPResponse? {
+    guard request.path == "/", request.method == "GET", request.query.isEmpty,
+      request.body.readableBytes == 0, request.values("sec-fetch-dest") == ["document"]
+    else { return nil }
+    return HTTPResponse(302, headers: [("location", "ui")])
   }
 
   var response: HTTPResponse {

@@ -111,6 +111,14 @@ def looks_right(page, name):
 
 
 @check
+def the_bare_address_leads_to_the_page(site, page):
+    with page.context.new_page() as other:
+        other.goto(site.link.removesuffix("ui"))
+        other.wait_for_selector("#password")
+        equal(other.url, site.link)
+
+
+@check
 def a_password_signs_in_and_a_link_keeps_its_view(site, page):
     with page.expect_response(lambda response: response.status == 401) as refused:
         sign_in(page, "operator", "wrong é")
@@ -169,7 +177,7 @@ def retention_deletes_only_what_was_previewed_and_confirmed(site, page):
     enter(page, retentionRecords="30")
     confirm(page, "deletes no records", "#action-preview")
     site.client.produce("-old@1", b"after the preview")
-    confirm(page, "would delete records by now", "#action-problem")
+    confirm(page, "would now delete records", "#action-problem")
     for limit, preview in ("29", "deletes 2 of 41 records"), ("4", "deletes 33 of 41 records"):
         enter(page, retentionRecords=limit)
         confirm(page, preview, "#action-preview")
@@ -301,7 +309,7 @@ def a_viewer_learns_which_right_is_lacking_and_is_signed_out_when_deleted(site, 
     site.shell(page.inner_text("#check-result code"))
     looks_right(page, "users")
     page.click("#sign-out")
-    sign_in(page, "reader", password)
+    sign_in(page, "user:reader", password)
     until(page, "main", "Not shown: .*user:reader.*\ndistlog-client user list")
     until(page, "#viewer", "user:reader")
     show(page, "topic=orders")

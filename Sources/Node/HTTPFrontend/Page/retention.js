@@ -55,7 +55,7 @@ export function changeRetention(name) {
       if (!Object.keys(config).length) throw refusal("enter a setting to change");
       async function run({ instanceId, isLoss }) {
         const now = await previewLoss(name, config);
-        if (now.isLoss && !isLoss) throw refusal("this would delete records by now, so look at another preview");
+        if (now.isLoss && !isLoss) throw refusal("the topic has changed since the preview, and this would now delete records; preview it again");
         if (now.instanceId !== instanceId) throw refusal(`${name} was deleted and created again after the preview`);
         await call("Logs/UpdateLog", { name, config });
         return `The retention of ${name} is changed.`;

@@ -10,6 +10,8 @@ let onBegin = null;
 /** The viewer's name in the access rules. */
 export let subject = "";
 export const isSignedIn = () => !session.signal.aborted;
+/** Commands print a user as `user:NAME`, and no name has a colon. */
+const userName = () => $("user").value.trim().replace(/^user:/, "");
 const isToken = (text) => /^[!-~]+$/.test(text);
 
 function withStorage(use) {
@@ -81,7 +83,7 @@ credentials.onRefused = (error) => {
   put($("summary"), "");
   showForm(problem);
 };
-$("with-password").onsubmit = (event) => signIn(event, `Basic ${base64(`${$("user").value.trim()}:${$("password").value}`)}`);
+$("with-password").onsubmit = (event) => signIn(event, `Basic ${base64(`${userName()}:${$("password").value}`)}`);
 $("with-token").onsubmit = (event) => signIn(event, isToken($("token").value.trim()) && `Bearer ${$("token").value.trim()}`);
 $("sign-out").onclick = () => begin(null);
 $("switch").onclick = () => showForm();

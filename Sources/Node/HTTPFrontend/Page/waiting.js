@@ -20,7 +20,7 @@ async function read({ log, offset, slot }, signal) {
   }
 }
 
-/** Why a slot waits at its record, and who has it. */
+/** A blocked slot's number, the causes, and its owner. */
 function slotText({ slot, attempts, rejected, suspect, retryAt, member }) {
   if (slot === undefined) return "";
   const causes = [
