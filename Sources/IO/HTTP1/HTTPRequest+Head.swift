@@ -13,7 +13,9 @@ extension HTTPRequest {
   init?(_ head: HTTPRequestHead) {
     guard head.uri.isASCII, head.headers.allSatisfy({ $0.name.isASCII && $0.value.isASCII }),
       head.uri.utf8.count(where: { $0 == UInt8(ascii: "&") }) < Self.maxParameters,
-      let uri = URLComponents(string: head.uri), uri.path.isASCII,
+      // In a request, two slashes begin a path. Foundation would take its first part for a host.
+      let uri = URLComponents(string: head.uri.hasPrefix("//") ? "//host" + head.uri : head.uri),
+      uri.path.isASCII,
       // Foundation reads a part whose escapes are not UTF-8 as empty.
       uri.percentEncodedPath.removingPercentEncoding != nil
     else { return nil }

@@ -104,6 +104,7 @@ def errors_say_what_is_wrong(workspace):
 
     expect(404, "OFFSET_OUT_OF_RANGE", "GET", "/?offset=7")
     expect(404, "NO_PAGE", "GET", "/nothing")
+    expect(404, "NO_PAGE", "GET", "//nothing/v1/logs")
     expect(405, "WRONG_METHOD", "DELETE", "/")
     for body in ("", "{", "[]", "{}", '{"record": 1}', '{"record": {"value": 1}}', '{"record": {"value": "?"}}',
                  '{"record": {}}', '{"record": {"Value": "eA=="}}', '{"record": {"value": "eA=="}, "x": 1}'):
