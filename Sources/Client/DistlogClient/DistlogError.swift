@@ -125,8 +125,7 @@ extension DistlogError {
       "each consumer needs a cursor of its own; `distlog-client cursor list` shows where a new run would start"
     case "CURSOR_NOT_FOUND": "`distlog-client cursor list` shows the cursors"
     case "GROUP_NOT_FOUND": "`distlog-client group list` shows the groups"
-    case "GROUP_MISMATCH":
-      "`distlog-client group show` shows the group's source; another source needs another group"
+    case "GROUP_MISMATCH": "`distlog-client group show` describes the group that has this name"
     case "LOG_NOT_FOUND": "`distlog-client log list` shows the logs"
     case "TRANSACTION_OPEN":
       "try again when it has ended; `distlog-client transaction list` shows its age and timeout"

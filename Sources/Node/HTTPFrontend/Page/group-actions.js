@@ -50,7 +50,8 @@ export function redrive(group, { discard = false, log, offset } = {}) {
     // Any producer can write the headers of a dead letter.
     if (log && log.replace(/@0$/, "") !== config.deadLetterLog) throw refusal(`${log} is not the dead-letter log of ${group}`);
     const letters = all ? plural(+deadLettersWaiting, "dead letter") : `the letter at offset ${offset} of ${log}`;
-    return { text: `${group} will ${discard ? "never " : ""}get ${letters} again.`, isLoss: discard, deadLetters };
+    const condition = all ? "" : ", if it still waits: a letter is redriven or discarded only once";
+    return { text: `${group} will ${discard ? "never " : ""}get ${letters} again${condition}.`, isLoss: discard, deadLetters };
   }
   async function run({ deadLetters }) {
     if (discard && all && (await call("Groups/DescribeGroup", { group })).deadLetters !== deadLetters) throw refusal("further letters have come since the preview");

@@ -51,7 +51,7 @@ extension OperationError {
       self.init(
         .failedPrecondition,
         "offset \(offset) is no waiting dead letter of \(group): it was redriven, discarded or deleted, "
-          + "or written by someone else, or before feature level 7. Nothing was changed",
+          + "or written by someone else or by a version before 1.2. Nothing was changed",
         reason: "NOT_A_DEAD_LETTER", metadata: [("offset", "\(offset)")])
     case .newLetters:
       self.init(
