@@ -44,13 +44,13 @@ import kafkas
 import network
 import powercut
 import servers
-from chaos_loads import Invoices, Transfers, Updates
+from chaos_loads import Invoices, Logins, Transfers, Updates
 from chaos_machine import DISK, MIB, Machine
 from checks import equal, true, within
 from history import History, judge
 from kafkaclients import stored
 from logclient import Client
-from stubs import log_pb2
+from stubs import log_pb2, log_pb2_grpc
 
 check = checks.Checks()
 ROUND = 55  # seconds of faults
@@ -165,6 +165,10 @@ class Nemesis:
             machine.leave_free(None)
 
     def slow_leader(self):
+        if leads(first := self.machines[0].node):  # It mostly does, because it never restarts.
+            with contextlib.suppress(grpc.RpcError):
+                first.call(lambda channel: log_pb2_grpc.ClusterStub(channel).TransferLeadership(log_pb2.TransferLeadershipRequest(), timeout=1))
+            yield 0.3
         for machine in self.machines[1:]:
             if leads(machine.node):
                 usual, machine.faults["delay"] = machine.faults["delay"], self.chance.choice([20, 50, 500]) * 1_000_000
@@ -204,21 +208,11 @@ def leads(node):
         return clusters.servers_of(node, timeout=0.3).leader_id == node.id
 
 
-def retained(node):
-    """The records of "busy"; None if retention has overtaken the read."""
-    try:
-        return stored(node, "busy")
-    except grpc.RpcError as error:
-        if error.code() != grpc.StatusCode.OUT_OF_RANGE:
-            raise
-        return None
-
-
 def await_health(cluster):
     """Alarms do not count: a wrong clock leaves one about certificates for a while."""
     def is_healthy():
         try:
-            ends = {node.call(lambda channel: clusters.log_pb2_grpc.LogStub(channel).Consume(log_pb2.ConsumeRequest(
+            ends = {node.call(lambda channel: log_pb2_grpc.LogStub(channel).Consume(log_pb2.ConsumeRequest(
                 offset=0, consistency=log_pb2.READ_LINEARIZABLE), timeout=5)).record.offset for node in cluster.nodes}
             return ends == {0}
         except grpc.RpcError:
@@ -252,7 +246,7 @@ class Run:
     def __init__(self, cluster, machines, bucket, options):
         self.cluster, self.machines, self.bucket, self.options = cluster, machines, bucket, options
         self.nemesis = Nemesis(cluster, machines, bucket, options)
-        self.stack, self.updates, self.transfers, self.invoices = contextlib.ExitStack(), None, None, None
+        self.stack, self.logins, self.updates, self.transfers, self.invoices = contextlib.ExitStack(), None, None, None, None
         for machine in machines:
             self.nemesis.begin(machine, self.nemesis.versions[-1 if machine is not machines[0] else 0])
         Client(cluster.leader(60)).create("busy", retention_ms=1000 * AGE)
@@ -277,9 +271,10 @@ class Run:
 
     def add_loads(self):
         self.cluster.await_brokers()
-        self.updates, self.transfers = Updates(self.cluster), Transfers(self.cluster, self.stack)
+        self.logins, self.updates, self.transfers = Logins(self.cluster), Updates(self.cluster), Transfers(self.cluster, self.stack)
         self.invoices = Invoices(self.cluster, self.stack)
-        self.threads += [self._repeat(self.updates.write, 0.2), self._repeat(self.transfers.order, 2), self._repeat(self.invoices.order, 0.5)]
+        self.threads += [self._repeat(self.updates.write, 0.2), self._repeat(self.transfers.order, 2), self._repeat(self.invoices.order, 0.5),
+                         self._repeat(self.logins.attempt, 0.5)]
 
     def bucket_status(self):
         return json.loads(self.cluster.client("-o", "json", "bucket", "status"))
@@ -302,12 +297,12 @@ class Run:
     def compare(self, node):
         """The server has all that was acknowledged. The loads must have ended."""
         equal(judge(self.kept, clusters.read_all(node)), [], f"faults of the default log on {node.id}")
-        records = within(15, lambda: retained(node), f"a read of busy on {node.id} stays ahead of retention")
-        left = [(record.offset, record.value.rstrip(b"x")) for record in records]
+        left = [(record.offset, record.value.rstrip(b"x")) for record in stored(node, "busy")]
         true(left and left == self.consumed[-len(left):], f"{node.id} has other records than the consumer got")
         equal(self.updates.compare(node), self.updates.acknowledged, f"the end of the compacted log on {node.id}")
         self.transfers.bank.compare(self.transfers.ledger(node), node.id)
         exampleworkers.audit(node, self.invoices.orders)
+        self.logins.compare(node)
 
     def _repeat(self, function, pause):
         def run():
@@ -386,6 +381,7 @@ def the_cluster_recovers_after_each_round(run):
         print(f"  {(time.monotonic() - begun) / 60:.0f} min: {len(run.consumed)} records, writes again after {run.recoveries[-1]:.1f} s; "
               f"node1: {resident / MIB:.1f} MiB resident, {heap / MIB:.2f} MiB allocated, {descriptors} descriptors, {threads} threads", flush=True)
     refusals = sum((collections.Counter(producer.refusals) for producer in run.producers), collections.Counter())
+    run.counts["handovers of slow leaders"] = sum(node.log().count("much slower than a majority") for node in run.cluster.nodes)
     forgotten = sum(machine.disk.forgotten for machine in run.machines[1:])
     print(f"  faults: {dict(run.nemesis.counts)}; power cuts took {forgotten} bytes\n  refused and repeated: {dict(refusals)}\n"
           f"  writes again after {statistics.median(run.recoveries):.1f} s, {max(run.recoveries):.1f} s at most; {dict(run.counts)}", flush=True)
@@ -393,19 +389,23 @@ def the_cluster_recovers_after_each_round(run):
 
 @check
 def nothing_is_lost_repeated_or_reordered(run):
+    # Otherwise retention overtakes the reads below, or leaves nothing to compare.
+    Client(run.cluster.leader(60)).update("busy", retention_ms=1000 * YEAR)
     run.over.set()
     for thread in run.threads:
         thread.join(200)
     within(15, lambda: len(run.consumed) >= len(run.busy.acknowledged), "the consumer has all records")
     equal(judge(run.busy, run.consumed), [], "faults of what the consumer got")
     run.transfers.audit()
+    run.transfers.await_both_protocols()
     run.invoices.await_invoices()
     true(run.cluster.verify()["same"], "all servers have the same records")
     for node in run.cluster.nodes:
         run.compare(node)
     removed = Client(run.cluster.leader()).describe("latest").removed_records
     true(removed, "nothing was compacted")
-    print(f"  {run.updates.acknowledged} updates, {removed} of them compacted; {len(run.transfers.bank.expected) // 2} transfers; {run.invoices.orders} invoices")
+    print(f"  {run.updates.acknowledged} updates, {removed} of them compacted; {len(run.transfers.bank.expected) // 2} transfers; "
+          f"{run.invoices.orders} invoices; {run.logins.answered} logins")
     equal(run.errors, [], "errors of clients")
     print(f"  acknowledged: {len(run.kept.acknowledged)} records that are kept, {len(run.busy.acknowledged)} that expire; MiB on the disks: "
           f"{[(DISK - ext4.free_bytes(machine.mount.folder)) // MIB for machine in run.machines]}", flush=True)

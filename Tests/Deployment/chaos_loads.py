@@ -1,4 +1,4 @@
-"""The loads of chaos.py that begin after the upgrade: a compacted log, the bank with its transactions, and HTTP workers."""
+"""The loads of chaos.py that begin after the upgrade: logins, a compacted log, the bank, and HTTP workers."""
 
 import concurrent.futures
 import contextlib
@@ -8,7 +8,10 @@ import signal
 import subprocess
 
 import confluent_kafka as confluent
+import grpc
+from confluent_kafka.admin import AdminClient
 
+import clusters
 import exampleworkers
 import kafkas
 import passwords
@@ -20,6 +23,7 @@ from stubs import log_pb2 as pb, log_pb2_grpc as rpc
 from teller import REPLACED
 
 MAX_BACKLOG = 20 * PARTITIONS  # entries of the ledger that are ordered, but not booked
+USER, PASSWORD, FORMER_PASSWORD = "updater", "the second secret", "the first secret"
 
 
 def update(offset):
@@ -29,14 +33,54 @@ def update(offset):
     return key, None if chance.random() < 0.1 else chance.randbytes(500)
 
 
+class Logins:
+    """Creates the user of `Updates`, with stored rules, and tries its current and its former password over gRPC."""
+
+    def __init__(self, cluster: kafkas.Cluster) -> None:
+        self.cluster, self.answered = cluster, 0
+        with cluster.policy.open("a") as policy:
+            policy.write(f"p, root, *, access\n{exampleworkers.RULES}")
+        question = pb.CheckAccessRequest(object="default", action="access")
+        within(15, lambda: all(rpc.AccessStub(Client(node).channel).CheckAccess(question, timeout=HANG).allowed
+                               for node in cluster.nodes), "the servers have loaded the rules")
+        administrator = passwords.Administrator(cluster.leader(60))
+        administrator.create(USER, FORMER_PASSWORD, produce="latest", describe="latest")
+        equal(list(administrator.rotate(USER, PASSWORD).unconfirmed), [], "servers that lack the new password")
+
+    def attempt(self) -> None:
+        """A server may give no answer, but never a wrong one."""
+        try:
+            self.compare(random.choice(self.cluster.nodes), timeout=3)
+            self.answered += 1
+        except grpc.RpcError as error:
+            if error.code() not in (grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.DEADLINE_EXCEEDED):
+                raise
+
+    @staticmethod
+    def compare(node: clusters.Node, timeout: float = HANG) -> None:
+        def may_write(password: str) -> bool | None:
+            """None if the password is refused."""
+            with passwords.User(node, USER, password).channel as channel:
+                try:
+                    question = pb.CheckAccessRequest(object="latest", action="produce")
+                    return rpc.AccessStub(channel).CheckAccess(question, timeout=timeout).allowed
+                except grpc.RpcError as error:
+                    if error.code() != grpc.StatusCode.UNAUTHENTICATED:
+                        raise
+                    return None
+        equal(may_write(PASSWORD), True, f"the answer of {node.id} to the current password")
+        equal(may_write(FORMER_PASSWORD), None, f"the answer of {node.id} to the former password")
+
+
 class Updates:
-    """An idempotent Kafka producer updates and deletes keys of the compacted log "latest"."""
+    """An idempotent Kafka producer, which logs in with SCRAM, updates and deletes keys of the compacted log "latest"."""
 
     def __init__(self, cluster):
         Client(cluster.leader(60)).create("latest", compact="TOGGLE_ON", compact_after_ms=-1, tombstone_retention_ms=60_000)
         cluster.await_topic("latest", 1)
         self.sent = self.acknowledged = 0
-        self._producer = confluent.Producer(settings(cluster, enable_idempotence=True, message_timeout_ms=0))
+        self._producer = confluent.Producer(settings(
+            cluster, who=USER, token=PASSWORD, sasl_mechanism="SCRAM-SHA-256", enable_idempotence=True, message_timeout_ms=0))
 
     def write(self):
         for key, value in map(update, range(self.sent, self.sent + 10)):
@@ -86,6 +130,16 @@ class Transfers:
             self._explain()
             raise
 
+    def await_both_protocols(self) -> None:
+        """The audit would also pass if the tellers of one protocol did all the work."""
+        admin = AdminClient(settings(self.bank.cluster))
+
+        def all_have_partitions() -> bool:
+            group = admin.describe_consumer_groups(["tellers"], request_timeout=HANG)["tellers"].result()
+            owners = sorted(member.group_instance_id or "" for member in group.members if member.assignment.topic_partitions)
+            return (group.type, owners) == (confluent.ConsumerGroupType.CONSUMER, ["", "ann", "bob"])
+        self._thread.submit(self.bank.until, all_have_partitions, "tellers of both protocols have partitions").result()
+
     def _explain(self):
         """Prints what the tellers wait for, and what the cluster knows of them."""
         cluster = self.bank.cluster
@@ -126,11 +180,6 @@ class Invoices:
 
     def __init__(self, cluster: kafkas.Cluster, stack: contextlib.ExitStack) -> None:
         self.cluster, self.orders = cluster, 0
-        with cluster.policy.open("a") as policy:
-            policy.write(f"p, root, *, access\n{exampleworkers.RULES}")
-        question = pb.CheckAccessRequest(object="default", action="access")
-        within(15, lambda: all(rpc.AccessStub(Client(node).channel).CheckAccess(question, timeout=HANG).allowed
-                               for node in cluster.nodes), "the servers have loaded the rules")
         passwords.Administrator(cluster.leader(60)).create(exampleworkers.USER, exampleworkers.PASSWORD)
         for log in "orders", "invoices":
             Client(cluster.leader(60)).create(log, content_type="application/json")
