@@ -31,6 +31,7 @@ import grpc
 import checks
 import clusters
 import kafkas
+import passwords
 import servers
 import stubs
 from history import History, judge
@@ -341,6 +342,30 @@ def the_kafka_port_serves_once_the_upgrade_is_finished(old, new):
                     checks.within(5, lambda: "needs feature level 6" in cluster.nodes[0].log(), "the client is refused")
         cluster.await_followers().client("cluster", "upgrade", "--yes")
         checks.equal(cluster.await_brokers().kcat("-C", "-t", "default", "-e").stdout, b"before\n")
+
+
+@check
+def users_are_stored_once_the_upgrade_is_finished(old: pathlib.Path, new: pathlib.Path) -> None:
+    if highest_level(old) >= 8:
+        return print("  does not apply: the earlier version has users")
+    with servers.Workspace() as workspace:
+        use_programs(old)
+        cluster = clusters.Cluster(workspace, flags=clusters.CALM)
+        cluster.start().client("produce", "before")
+        use_programs(new)
+        policy = workspace.path / "with-access.csv"
+        policy.write_text(servers.OLD_POLICY.read_text() + "p, root, *, access\n")
+        for node in cluster.nodes:
+            node.terminate()
+            node.flags += [*passwords.FLAGS, "--acl-policy", str(policy)]
+            node.start()
+            cluster.client("cluster", "health", "--wait", "--timeout", "50s")
+        administrator = passwords.Administrator(cluster.await_followers().leader())
+        checks.equal(refusal_of(lambda: administrator.create("ada")), "FEATURE_LEVEL")
+        cluster.client("cluster", "upgrade", "--yes")
+        administrator.create("ada", consume="default")
+        for node in cluster.nodes:
+            checks.equal(passwords.User(node, "ada").read("default"), [b"before"], f"what the user reads on {node.id}")
 
 
 @check
