@@ -111,14 +111,21 @@ for name in kafka_batches compressed_folders compacted_reads latest_values kafka
   uploads evicted_reads; do
   run "$name" DISTLOG_BRIEF=1 "$python" Tests/ProcessTests/*/"$name.py"
 done
+# Passwords, workers over HTTP, and Kafka's consumer protocol.
+for name in users kafka_passwords http_workers kafka_assignments; do
+  run "$name" DISTLOG_BRIEF=1 "$python" Tests/ProcessTests/*/"$name.py"
+done
+run packing DISTLOG_BRIEF=1 "$python" Tests/ProcessTests/storage/packing.py \
+  space_is_given_back_while_readers_and_backups_go_on damaged_and_missing_packs_are_fetched_again
 if [ "$kind" = thread ]; then
+  run slow_leader "$python" Tests/ProcessTests/cluster/slow_leader.py
   run transfers "$python" Tests/ProcessTests/cluster/cluster_kills.py --rounds 6 --kind transfer --producers 32
   run terminations "$python" Tests/ProcessTests/cluster/cluster_kills.py --rounds 6 --kind terminate --producers 32
   run full_disks "$python" Tests/ProcessTests/storage/cluster_full_disks.py
   run groups "$python" Tests/ProcessTests/groups/consumer_groups.py
   run traces "$python" Tests/ProcessTests/operations/traces.py
   run kafka_failover "$python" Tests/ProcessTests/kafka/kafka_failover.py --rounds 2
-  run kafka_bank DISTLOG_BRIEF=1 "$python" Tests/ProcessTests/kafka/kafka_bank.py
+  run kafka_bank DISTLOG_BRIEF=1 "$python" Tests/ProcessTests/kafka/kafka_bank.py --protocol both
 fi
 [ "$runs" -gt 0 ] || { echo "no run matches $pattern" >&2; exit 2; }
 
