@@ -27,7 +27,7 @@ from checks import HANG, equal, true, within
 from group_reads import Reader
 from kafkaclients import Session, member, stored, take, write
 from logclient import Client
-from packing import MIB, await_packing, distlogd, files, sole_packs
+from packing import MIB, await_cleaning, distlogd, files, sole_packs
 from rawkafka import CODECS, HEADER, Record, altered, batch, batches, error, header, records, varint
 from stubs import expect, log_pb2 as pb, log_pb2_grpc as rpc
 
@@ -444,7 +444,7 @@ def packed_batches_are_read_and_repaired(ports):
     ports.client.create("busy", retention_records=1)
     for _ in range(12):
         ports.client.produce("busy", bytes(MIB // 2))
-    await_packing(ports.cluster.nodes)
+    await_cleaning(ports.cluster.nodes)
     expect_alike(ports, "kept")
     expect_alike(ports, "cut", CUT)
     expect_repair(ports, sole_packs)

@@ -18,7 +18,7 @@ import servers
 from checks import equal, within
 from cluster_doubt import tear
 from logclient import Client, request
-from packing import FLAGS, MIB, alarms, await_packing, await_retention, distlogd, files, noise
+from packing import FLAGS, MIB, alarms, await_cleaning, distlogd, files, noise
 
 check = checks.Checks()
 NO_ELECTION = [*FLAGS[:2], "--raft-election-timeout", "1h"]
@@ -40,8 +40,7 @@ def with_holes(workspace):
             client.produce_all(request("short", noise(size, seed)), *(request(name, b"x") for name in ("", "empty", "whole")))
         for _ in range(20):
             client.produce("busy", bytes(MIB // 4))
-        await_retention(cluster.nodes)
-        await_packing(cluster.nodes)
+        await_cleaning(cluster.nodes)
     for _ in range(5):
         client.produce_all(request("short", b"x"), request("", b"x"))
     earlier = workspace.path / "earlier"

@@ -14,7 +14,7 @@ import servers
 from checks import HANG, equal, within
 from cluster_doubt import tear
 from logclient import Client
-from packing import FLAGS, MIB, alarms, await_packing, await_retention, distlogd, files
+from packing import FLAGS, MIB, alarms, await_cleaning, distlogd, files
 from stubs import log_pb2 as pb
 
 check = checks.Checks()
@@ -41,8 +41,7 @@ def with_holes(workspace):
     client.create("busy", retention_records=1)
     for seed in range(20):
         client.produce("busy", random.Random(seed).randbytes(MIB // 4))
-    await_retention(cluster.nodes)
-    await_packing(cluster.nodes)
+    await_cleaning(cluster.nodes)
     for node in holed, other:
         await_compacted(node, ["known"])
     holed.kill()

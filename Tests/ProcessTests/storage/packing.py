@@ -30,15 +30,12 @@ import clusters
 import servers
 from checks import equal, true, within
 from logclient import Client, request
+from packfiles import alarms, await_cleaning, await_packing, files, sole_packs
 from stubs import expect, log_pb2 as pb, log_pb2_grpc as rpc
 
 check = checks.Checks()
 FLAGS = ["--storage-segment-bytes", "1MiB", *clusters.CALM]
 MIB = 1 << 20
-
-
-def files(server, *patterns):
-    return sorted(path for pattern in patterns for path in server.data.glob(f"logs/*/{pattern}"))
 
 
 def stored_bytes(server):
@@ -112,32 +109,6 @@ class Writer:
             return [Client(server).read(name) for name in ("quiet", "")] == [values, values]
         except grpc.RpcError:
             return False
-
-
-def sole_packs(server):
-    """The packs of a stopped server. If it stopped during a merge, this removes the merged ones, as its next start would."""
-    ranges = {path: [int(number) for number in path.stem.split("-")[:2]] for path in files(server, "*.pack")}
-    for path, (first, last) in ranges.items():
-        if any(other != [first, last] and other[0] <= first and last <= other[1] for other in ranges.values()):
-            path.unlink()
-    return files(server, "*.pack")
-
-
-def await_retention(nodes):
-    """Waits until all servers have the last record of "busy", and know that it is the only one. Packs alone show neither."""
-    def is_settled():
-        found = {Client(node).offsets("busy") for node in nodes}
-        return [end - start for start, end in found] == [1]
-    within(30, is_settled, "retention has run")
-
-
-def await_packing(nodes):
-    within(30, lambda: all(files(node, "*.pack") and len(files(node, "*.store")) <= 2 for node in nodes), "segments are packed")
-
-
-def alarms(server):
-    status = rpc.ClusterStub(Client(server).channel).GetStatus(pb.GetStatusRequest(), timeout=30)
-    return [alarm.kind for alarm in status.alarms]
 
 
 def is_ready(server):
@@ -240,7 +211,7 @@ def damaged_and_missing_packs_are_fetched_again(workspace):
     cluster.client("produce", "--log", "single", "its only record")
     writer.write(8)
     cluster.await_same_end()
-    await_packing(cluster.nodes)
+    await_cleaning(cluster.nodes)
     damaged, robbed = (node for node in cluster.nodes if node is not leader)
     for node in damaged, robbed:
         equal(node.terminate(), 0)
@@ -282,7 +253,7 @@ def damage_that_nobody_reads_is_found_and_repaired(workspace):
     leader = cluster.leader(60)
     writer = Writer(leader)
     writer.write(8)
-    await_packing(cluster.nodes)
+    await_cleaning(cluster.nodes)
     for _ in range(12):
         writer.client.produce("quiet", b"value-0003" + bytes(MIB // 4))
     node = next(node for node in cluster.nodes if node is not leader)
@@ -306,7 +277,7 @@ def recover_refuses_a_server_that_lacks_records_until_another_has_sent_them(work
     cluster = clusters.Cluster(workspace, count=5, expected=5, flags=FLAGS).start()
     writer = Writer(cluster.leader(60))
     writer.write(6)
-    await_packing(cluster.nodes)
+    await_cleaning(cluster.nodes)
     left = cluster.nodes[:2]
     # Live records keep their segment from being packed, and later ones close it.
     writer.client.create("live")
@@ -348,8 +319,7 @@ def recover_deletes_what_precedes_records_that_the_old_cluster_has_deleted(works
             client.produce_all(request("short", noise(size, seed)), *(request(name, b"x") for name in ("", "empty", "whole")))
         for _ in range(20):
             client.produce("busy", bytes(MIB // 4))
-        await_retention(cluster.nodes)
-        await_packing(cluster.nodes)
+        await_cleaning(cluster.nodes)
     for _ in range(5):
         client.produce_all(request("short", b"x"), request("", b"x"))
     within(10, lambda: Client(kept).offsets("short") == (0, 15), "the follower has all records")
@@ -407,7 +377,7 @@ def alone(workspace, *names, wrapper=()):
 def fill_and_pack(node):
     for _ in range(20):
         Client(node).produce("busy", bytes(MIB // 4))
-    await_packing([node])
+    await_cleaning([node])
 
 
 @check
