@@ -38,6 +38,22 @@ import Testing
     #expect(try log.allRecords().count == (step == "truncate" ? 2 : 5))
   }
 
+  @Test(arguments: [false, true])
+  func `a small copy does not cost the reserve for packs`(isBesieged: Bool) throws {
+    let (disk, wanted) = (SimulatedDisk(), [ReserveSlot.pack: UInt64(512 << 10)])
+    disk.volume = .init(size: 1 << 20)
+    let reserve = try SimulatedLog("/log", disk: disk, options: options).reserve
+    try reserve.refill(to: wanted, checkpointBytes: 0)
+    let old = try reserve.create("/log/old", bytes: 16 << 10)
+    let unused: UInt64 = isBesieged ? 0 : 32 << 10
+    _ = try reserve.create("/log/other", bytes: disk.space(of: "/log").free - unused)
+    _ = try reserve.create("/log/new", bytes: 8 << 10, prefersReserve: true)
+    #expect(reserve.timesUsed == (isBesieged ? 1 : 0))
+    try reserve.remove("/log/old")
+    try reserve.refill(to: wanted, checkpointBytes: 0)
+    withExtendedLifetime(old) { #expect(reserve.held[.pack] ?? 0 >= 504 << 10) }
+  }
+
   @Test(arguments: CrashFate.allCases)
   func `a power cut while entries are erased leaves the earlier ones`(fate: CrashFate) throws {
     for calls in 0..<100 {

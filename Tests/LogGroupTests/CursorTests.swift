@@ -1,6 +1,6 @@
 import ClusterProtocol
 import CommitLog
-import LogGroup
+@testable import LogGroup
 import LogState
 import Raft
 import Testing

@@ -174,7 +174,8 @@ import Testing
       pieces.asOfIndex = 1_000
       return pieces
     }
-    try group[1].disk.install(writer)
+    try writer.finish()
+    try group[1].disk.install(finished: writer)
     #expect(try engine.offset(at: times[1], below: .max, reach: .disk)?.offset == 1)
     #expect(throws: CommitLogError.incomplete(entries: last.indexes)) {
       try engine.offset(at: times[Int(last.defaultStart)], below: .max, reach: .disk)

@@ -201,7 +201,7 @@ extension Single {
   func look() throws(CommitLogError) {
     while true {
       var look = replica.retentionRun(at: now)
-      (look.retention, look.mayPropose) = (Retention(), false)
+      look.mayPropose = false
       guard case .removed = try replica.disk.applyRetention(look) else { return }
     }
   }

@@ -69,6 +69,10 @@ package final class Reserve<D: Disk>: Sendable {
     return size - min(size, held[.pack] ?? 0)
   }
 
+  /// A smaller file fits in the room for commands. For it, the file for packs is neither cut nor left short: another
+  /// program could take the rest.
+  private static func isLarge(_ bytes: UInt64, for space: UInt64) -> Bool { bytes > space / 8 }
+
   private func path(_ slot: ReserveSlot) -> String { folder + "/" + slot.rawValue }
 
   func has(_ slot: ReserveSlot) -> Bool { isEnabled && disk.exists(path(slot)) }
@@ -101,7 +105,9 @@ package final class Reserve<D: Disk>: Sendable {
     prefersReserve: Bool = false
   ) throws(CommitLogError) -> D.File {
     do throws(CommitLogError) {
-      if prefersReserve, bytes > free / 8, bytes <= largestFile { throw .diskFull(file: new) }
+      if prefersReserve, bytes <= largestFile, Self.isLarge(bytes, for: max(free, largestFile)) {
+        throw .diskFull(file: new)
+      }
       return try disk.create(new, named: name, bytes: bytes)
     } catch {
       guard case .diskFull = error else { throw error }
@@ -275,7 +281,9 @@ package final class Reserve<D: Disk>: Sendable {
       let file = try disk.open(found.path)
       guard file.sharing == .exclusive else {
         inUse.append(found.path)
-        if slot == .pack { awaited.store(found.size, ordering: .relaxed) }
+        if slot == .pack, Self.isLarge(found.size, for: goal) {
+          awaited.store(found.size, ordering: .relaxed)
+        }
         continue
       }
       do throws(CommitLogError) {
