@@ -48,8 +48,8 @@ private final class EndpointSlot: Sendable {
       var reason: String?
       do {
         _ = try await responses.next()
-      } catch RPCError.status(let status) {
-        reason = status.errorInfo()?.reason
+      } catch {
+        if case .status(let status) = error { reason = status.errorInfo()?.reason }
       }
       #expect(reason == "DRAINING")
     }
