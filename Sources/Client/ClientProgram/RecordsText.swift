@@ -13,8 +13,8 @@ package enum RecordsText {
   /// Formats the records of the default log, and the number of those in named logs.
   package static func format(_ offsets: Range<UInt64>, named: UInt64) -> String {
     guard named > 0 else { return format(offsets) }
-    return
-      "\(count(named)) in named logs, deleted ones included, and in the default log \(format(offsets))"
+    let text: String = "\(count(named)) in named logs (deleted ones included)"
+    return offsets.isEmpty ? text : text + " and, in the default log, \(format(offsets))"
   }
 
   /// Formats a count, such as `205,780 records`.

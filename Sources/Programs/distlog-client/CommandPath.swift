@@ -39,6 +39,16 @@ struct CommandPath {
     }
   }
 
+  /// The first long flag after a verb that its full help does not mention.
+  var unknownFlag: Substring? {
+    guard command is any Verb.Type, command.configuration.subcommands.isEmpty else { return nil }
+    let known: [Substring] = command.helpMessage(includeHidden: true).split {
+      !$0.isLetter && !$0.isNumber && $0 != "-"
+    }
+    return after.prefix { $0 != "--" }.map { $0.prefix { $0 != "=" } }
+      .first { $0.hasPrefix("--") && !known.contains($0) }
+  }
+
   /// Parses a verb by itself. Without optimization, the parser validates the connection options again for each level
   /// of nesting. Nil for help, mistakes and default subcommands, which the root command handles.
   static func verb(_ arguments: [String]) -> (any Verb)? {

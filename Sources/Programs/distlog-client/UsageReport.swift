@@ -8,9 +8,14 @@ enum UsageReport {
     let code = DistlogClientCommand.exitCode(for: error)
     let path = CommandPath(Array(CommandLine.arguments.dropFirst()))
     guard code != .success else { exit(withHelp: error, path) }
+    var message: String = DistlogClientCommand.message(for: error)
+    // The parser looks for unknown flags last, so it reports a misspelled one as missing.
+    if code == .validationFailure, !message.hasPrefix("Unknown option"), let flag = path.unknownFlag
+    {
+      message = "Unknown option '\(flag)'. " + message
+    }
     let failure = ProgramFailure(
-      ClientProgram.ExitCode(rawValue: code.rawValue) ?? .usage, code: "USAGE",
-      DistlogClientCommand.message(for: error),
+      ClientProgram.ExitCode(rawValue: code.rawValue) ?? .usage, code: "USAGE", message,
       hint: "`\(path.text) --help` lists the flags")
     exit(with: failure, environment)
   }

@@ -176,9 +176,11 @@ def arguments_are_read_as_people_type_them(user):
     equal(user.json("log", "set", "typed", "--retention-age", "no limit")["retentionMs"], -1)
     user.run("log", "set", "typed", "--retention-age", "1y", code=64)
     user.heard("365d")
-    for noun, misspelled in ("log", "--retention-ag"), ("group", "--max-attempt"):
-        user.run(noun, "set", "typed", misspelled, "3", code=64)
+    for *command, misspelled in map(str.split, ["log set --retention-ag", "group set --max-attempt", "acl grant --raed"]):
+        user.run(*command, "typed", misspelled, "3", code=64)
         user.heard(f"Unknown option '{misspelled}'")
+    user.run("acl", "grant", "typed", "--timeout=3s", code=64)
+    user.heard("error: Name a rule")
     user.run("produce", "--log", "typed", "--key-sep", r"\t", r"k\tv", "second")
     user.heard("--key-sep", r"$'\t'")
     for flags in (["--servers", f"{user.server.address}, {user.server.address} "], ["--server-name", "localhost."],

@@ -218,7 +218,7 @@ def a_repair_says_that_it_cuts_named_logs(workspace):
     distlogd("verify", node.data, "--force", code=64)
     told = subprocess.check_output([servers.program("distlogd"), "verify", node.data, "--repair", "--confirm", store.parent.name],
                                    stderr=subprocess.STDOUT, text=True, timeout=120)
-    true("It holds 1 record in named logs" in told, told)
+    true("It holds 1 record in named logs (deleted ones included)" in told, told)
 
 
 def packed_before_a_truncation(workspace):
