@@ -3,6 +3,7 @@
 user_storage.py [CHECK ...]
 """
 
+import errno
 import pathlib
 import shutil
 import subprocess
@@ -70,6 +71,21 @@ def revocations_work_on_full_disks():
         disks.client.delete("large")
         for ballast in disks.ballast:
             ballast.free()
+
+
+@check
+def a_login_is_answered_while_the_leader_cannot_commit_its_first_entry():
+    with passwords.running(1) as cluster:
+        node = cluster.nodes[0]
+        Administrator(node).create("shop", write="default")
+        equal(node.terminate(), 0)
+        disk = faults.Faults(cluster.workspace, node)
+        disk.arm(faults.WRITE | faults.RESERVE | faults.RENAME, 1, errno.ENOSPC, lasting=True, only=".store")
+        node.start()
+        within(HANG, lambda: "DISK_FULL" in node.log(), "the alarm is raised")
+        equal(reason(User(node, "shop").whoami), "NOT_READY")
+        disk.disarm()
+        within(HANG, lambda: reason(User(node, "shop").whoami) is None, "the user logs in")
 
 
 @check
