@@ -73,7 +73,7 @@ def the_python_library(cluster, model, old):
 def the_command_line(cluster, model, old):
     def consume(*words):
         lines = cluster.client("consume", *words, "--format", r"%l %o %v\n").splitlines()
-        return [(log.decode(), int(at), value) for log, at, value in (line.split() for line in lines if line)]
+        return [(log.decode(), int(at), value) for log, at, value in (line.split(b" ") for line in lines if line)]
     with mock.patch.dict(os.environ, DISTLOG_BIN_DIR=old):
         for log in PLAIN:
             equal(consume(log, "--from", "tail:2"), model.kept(log)[-2:], log)
