@@ -91,6 +91,15 @@ def refuses_writes(node):
         return bool(failure.info) and failure.info.reason == "DISK_FULL"
 
 
+def while_full(disks, condition, what):
+    """Waits for a sign of full disks. Packing frees space, and lets writes go on, so each attempt fills them again."""
+    def attempt():
+        for disk in disks:
+            disk.fill()
+        return condition()
+    return within(60, attempt, what)
+
+
 def one_fill(cluster, disks, load, whom, chance):
     within(30, lambda before=load.count(): load.count() > before + 100, "records are accepted")
     leader = cluster.leader(within=20)
@@ -103,14 +112,14 @@ def one_fill(cluster, disks, load, whom, chance):
     if whom != "all":
         within(20, lambda before=load.count(): load.count() > before + 300, "the others accept writes")
     else:
-        within(20, lambda: refuses_writes(cluster.leader(within=20, confirmed=False)), "the leader refuses records")
+        while_full(disks.values(), lambda: refuses_writes(cluster.leader(within=20, confirmed=False)), "the leader refuses records")
 
         def report():
             """A write can meet the full disk up to a second before the server measures its free space."""
             with contextlib.suppress(AssertionError):
-                return json.loads(cluster.client("-o", "json", "cluster", "health", code=10))
-        health = within(5, report, "the cluster is not healthy")
-        true(any("DISK_FULL" in problem for problem in health["problems"]), f"health says why: {health}")
+                health = json.loads(cluster.client("-o", "json", "cluster", "health", code=10))
+                return any("DISK_FULL" in problem for problem in health["problems"])
+        while_full(disks.values(), report, "the cluster is not healthy, and says why")
         for node in cluster.nodes:
             true(serves_reads(node), f"{node.id} serves reads")
     if whom == "all":
@@ -139,7 +148,7 @@ def check_report_without_majority(cluster, disks, load):
     leader = cluster.leader(within=20)
     full, down = (node for node in cluster.nodes if node is not leader)
     down.kill()
-    disks[full.id].fill()
+    disk = disks[full.id]
 
     def is_reported():
         try:
@@ -149,11 +158,12 @@ def check_report_without_majority(cluster, disks, load):
         # Either of the two may lead by now.
         return f"the disk of {full.id}" in told and f"{down.id} is down" in told
 
-    within(60, is_reported, "the status says that writes have stopped, and why")
-    within(10, lambda: refuses_writes(cluster.leader(among=(leader, full), confirmed=False)), "writers learn it, too")
-    true(b"accepts writes" not in cluster.client("doctor", code=10), "doctor does not say that writes are accepted")
+    while_full([disk], is_reported, "the status says that writes have stopped, and why")
+    while_full([disk], lambda: refuses_writes(cluster.leader(among=(leader, full), confirmed=False)), "writers learn it, too")
+    while_full([disk], lambda: b"Writes stopped" in (told := cluster.client("doctor", code=10)) and b"accepts writes" not in told,
+               "doctor says so")
     before = load.count()
-    disks[full.id].free()
+    disk.free()
     within(30, lambda: load.count() > before, "records are accepted again")
     down.start()
 
