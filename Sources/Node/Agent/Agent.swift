@@ -233,9 +233,16 @@ package final class Agent: Sendable {
     cache.limit(to: max(16 << 20, configuration.memoryBytes / 8)) { [budget = ports.rpc?.memory] in
       budget?.count($0, for: account)
     }
+  }
+
+  /// Gives back the memory and the threads that reads no longer use.
+  private func startEviction(_ cache: RecordCache, _ threads: BucketThreads) {
     let eviction: RepeatedTask = eventLoops[0].scheduleRepeatedTask(
       initialDelay: .zero, delay: .seconds(2)
-    ) { _ in cache.evictIdle() }
+    ) { _ in
+      cache.evictIdle()
+      threads.endIdle()
+    }
     running.withLock { $0.eviction = eviction }
   }
 
@@ -257,6 +264,7 @@ package final class Agent: Sendable {
         logger.info(
           "a client has reached a limit", metadata: ["limit": "\(limit)", "subject": "\(subject)"])
       })
+    startEviction(runner.log.engine.cache, core.bucketThreads)
     let service = LogService(core, on: eventLoops)
     endpoint.introduce(by: runner.answer)
     endpoint.offer(

@@ -257,6 +257,21 @@ def a_subject_with_many_reads_holds_up_neither_another_nor_a_stop(scene):
 
 
 @check
+def threads_end_after_their_reads(scene):
+    def threads():
+        return len(list(pathlib.Path(f"/proc/{scene.node.pid}/task").iterdir()))
+    scene.restart()
+    with scene.proxy.hang(only=of_packs, times=16):
+        waiting = [scene.client.log.Consume.future(pb.ConsumeRequest(log="default"), HANG) for _ in range(40)]
+        checks.within(10, lambda: scene.proxy.hanging == 16, "16 threads wait for the store")
+        busy = threads()
+    equal({call.result().record.value for call in waiting}, {VALUES[0]})
+    # Other threads start with their first job, which may come in the meantime.
+    checks.within(30, lambda: threads() <= busy - 10, "they have ended")
+    equal(scene.client.read("old-a"), VALUES)
+
+
+@check
 def short_waits_make_progress_with_a_slow_store(scene):
     with scene.proxy.delay(0.05):
         equal(scene.fetch("old-a", wait_ms=1), [VALUES])

@@ -61,6 +61,16 @@ package final class BucketThreads: Sendable {
     for thread in threads { thread.stop() }
   }
 
+  /// Ends the threads that have no read.
+  package func endIdle() {
+    let idle: [DiskThread] = state.withLock { state in
+      let idle: [DiskThread] = exchange(&state.idle, with: [])
+      state.threads.removeAll { thread in idle.contains { $0 === thread } }
+      return idle
+    }
+    for thread in idle { thread.stop() }
+  }
+
   /// Runs `work` on the caller's thread and, if it lacks details, again on one of these.
   /// - Parameter deadline: from then on, the first result counts.
   func runIfNeeded<Value: Sendable>(
