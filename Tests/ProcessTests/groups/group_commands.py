@@ -82,7 +82,7 @@ def a_record_that_was_written_in_part_is_not_committed(cluster):
     fill(cluster, "cut", range(100, 110))
     path = cluster.workspace.path / "cut"
     with path.open("w") as out, member(cluster, "cut --group cut", stdout=out, stderr=subprocess.PIPE, preexec_fn=limit) as one:
-        equal(one.wait(60), 74, "exit code")
+        equal(one.wait(60), 74, f"the exit code after {one.stderr.read()}")
     equal(path.read_text(), "100\n101\n102\n10")
     equal(numbers(run(cluster, "consume cut --group cut")), list(range(103, 110)))
 
