@@ -91,13 +91,13 @@ def refuses_writes(node):
         return bool(failure.info) and failure.info.reason == "DISK_FULL"
 
 
-def while_full(disks, condition, what):
+def while_full(disks, seconds, condition, what):
     """Waits for a sign of full disks. Packing frees space, and lets writes go on, so each attempt fills them again."""
     def attempt():
         for disk in disks:
             disk.fill()
         return condition()
-    return within(60, attempt, what)
+    return within(seconds, attempt, what)
 
 
 def one_fill(cluster, disks, load, whom, chance):
@@ -112,14 +112,14 @@ def one_fill(cluster, disks, load, whom, chance):
     if whom != "all":
         within(20, lambda before=load.count(): load.count() > before + 300, "the others accept writes")
     else:
-        while_full(disks.values(), lambda: refuses_writes(cluster.leader(within=20, confirmed=False)), "the leader refuses records")
+        while_full(disks.values(), 20, lambda: refuses_writes(cluster.leader(within=20, confirmed=False)), "the leader refuses records")
 
         def report():
             """A write can meet the full disk up to a second before the server measures its free space."""
             with contextlib.suppress(AssertionError):
                 health = json.loads(cluster.client("-o", "json", "cluster", "health", code=10))
                 return any("DISK_FULL" in problem for problem in health["problems"])
-        while_full(disks.values(), report, "the cluster is not healthy, and says why")
+        while_full(disks.values(), 5, report, "the cluster is not healthy, and says why")
         for node in cluster.nodes:
             true(serves_reads(node), f"{node.id} serves reads")
     if whom == "all":
@@ -158,9 +158,9 @@ def check_report_without_majority(cluster, disks, load):
         # Either of the two may lead by now.
         return f"the disk of {full.id}" in told and f"{down.id} is down" in told
 
-    while_full([disk], is_reported, "the status says that writes have stopped, and why")
-    while_full([disk], lambda: refuses_writes(cluster.leader(among=(leader, full), confirmed=False)), "writers learn it, too")
-    while_full([disk], lambda: b"Writes stopped" in (told := cluster.client("doctor", code=10)) and b"accepts writes" not in told,
+    while_full([disk], 60, is_reported, "the status says that writes have stopped, and why")
+    while_full([disk], 10, lambda: refuses_writes(cluster.leader(among=(leader, full), confirmed=False)), "writers learn it, too")
+    while_full([disk], 10, lambda: b"Writes stopped" in (told := cluster.client("doctor", code=10)) and b"accepts writes" not in told,
                "doctor says so")
     before = load.count()
     disk.free()
