@@ -1,10 +1,13 @@
 """This version restores the bucket of a release, and continues a data folder that has evicted records to it.
 
-    released_buckets.py [CHECK ...]
-    DISTLOG_BIN_DIR=<programs of 1.2.0> released_buckets.py --write
+    released_buckets.py [--level LEVEL] [CHECK ...]
+    DISTLOG_BIN_DIR=<programs of a release> released_buckets.py --level LEVEL --write
 
-The archive has the objects of a prefix, the data folder of its second owner, and what the release itself served from both.
+Each archive has the objects of a prefix, the data folder of its second owner, and what the release itself served from both.
 """
+
+# ci: --level 7
+# ci: --level 8
 
 import argparse
 import pathlib
@@ -14,18 +17,16 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
 
 import buckets
 import checks
-import released_level_7 as level_7
 import servers
 from checks import HANG, equal, true, within
 from packing import alarms
-from released_formats import close_segments, compare, content, pack, restored_content, start, unpack
+from released_formats import ADDITIONS, close_segments, compare, content, pack, restored_content, start, unpack
 from restore_points import points, restore
 from stubs import log_pb2 as pb, log_pb2_grpc as rpc
 from uploads import status
 
 check = checks.Checks()
-LEVEL = 7
-ARCHIVE = f"bucket-{LEVEL}"
+LEVEL = max(ADDITIONS)  # of the archive; --level sets it
 
 
 def serve(workspace, data, bucket, local_bytes="1GiB"):
@@ -67,7 +68,7 @@ def load(workspace, store):
     """Returns a new prefix with the released objects, the folder of the archive, and what the release served."""
     bucket = store.bucket()
     folder = workspace.path / bucket.prefix
-    expected = unpack(ARCHIVE, folder)
+    expected = unpack(f"bucket-{LEVEL}", folder)
     for path in (folder / "objects").rglob("*"):
         if path.is_file():
             bucket.put(str(path.relative_to(folder / "objects")), path.read_bytes())
@@ -90,7 +91,7 @@ def the_newest_point_is_restored_whole_and_taken_over(workspace, store):
     compare(content(server, client, LEVEL), expected["restored"], "the newest point")
     take_over(client)
     for copy, held in expected["held"].items():
-        level_7.clients_go_on(server, client, copy, held, is_restored=True)
+        ADDITIONS[LEVEL].clients_go_on(server, client, copy, held, is_restored=True)
     client.produce("orders", b"after the take-over")
     before = content(server, client, LEVEL)
     await_point(server, bucket)
@@ -110,7 +111,7 @@ def a_folder_with_evicted_records_reads_them_and_goes_on_uploading(workspace, st
     server, client = serve(workspace, folder / "data", bucket)
     compare(content(server, client, LEVEL), expected["data"], "the data folder")
     true(any(each.method == "GET" and each.name in objects for each in list(bucket.proxy.requests)), "it has read the objects")
-    level_7.clients_go_on(server, client, "last", expected["held"]["last"], is_restored=False)
+    ADDITIONS[LEVEL].clients_go_on(server, client, "last", expected["held"]["last"], is_restored=False)
     index = status(server).commit_index
     client.produce("orders", b"after the upgrade")
     within(30, lambda: offers(bucket, index + 1), "the bucket has a new restore point")
@@ -121,9 +122,10 @@ def a_folder_with_evicted_records_reads_them_and_goes_on_uploading(workspace, st
 
 
 def write(workspace, store):
-    """The first owner is the released data folder of the level. The second one is restored from its points."""
+    """The first owner is the released data folder of the level. The second one is restored from an earlier point than the
+    last, which its take-over therefore keeps."""
     bucket, folder = store.bucket(), workspace.path / "archive"
-    expected = {"held": unpack(f"level-{LEVEL}", workspace.path)["held at level 7"]}
+    expected = {"held": unpack(f"level-{LEVEL}", workspace.path)[f"held at level {LEVEL}"]}
     server, client = serve(workspace, "data", bucket)
     await_point(server, bucket)
     expected["earlier time"] = points(bucket)[-1]["time"]
@@ -132,11 +134,11 @@ def write(workspace, store):
     server.kill()
 
     folder.mkdir()
-    restore(bucket, "--data-dir", folder / "data")
+    restore(bucket, "--at", expected["earlier time"], "--data-dir", folder / "data")
     server, client = serve(workspace, folder / "data", bucket, local_bytes="0")
     take_over(client)
     await_point(server, bucket)
-    expected["held"]["last"] = level_7.fill(server, client, "last")
+    expected["held"]["last"] = ADDITIONS[LEVEL].fill(server, client, "last")
     await_point(server, bucket)
     index = status(server).commit_index
     close_segments(client, 1)
@@ -151,19 +153,23 @@ def write(workspace, store):
         (folder / "objects" / name).write_bytes(bucket.get(name))
     expected["points"] = points(bucket)
     equal({each["owner"] for each in expected["points"]}, {1, 2}, "the owners")
+    true(any(each["kept"] for each in expected["points"]), "a point is kept")
     for name, words in ("restored", []), ("earlier", ["--at", expected["earlier time"]]):
         expected[name] = restored_content(*restored(workspace, bucket, workspace.path / name, *words), LEVEL)
     for name, log in expected["data"]["logs"].items():
         if not name.startswith("last-open"):  # a restore aborts its transaction, and thereby shows later records
             true(expected["restored"]["logs"][name] == log, f"the bucket has all of {name}")
-    pack(ARCHIVE, folder, expected, "objects", "data")
+    pack(f"bucket-{LEVEL}", folder, expected, "objects", "data")
 
 
 def main():
+    global LEVEL
     parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("--level", type=int, default=LEVEL)
     parser.add_argument("--write", action="store_true")
     parser.add_argument("names", nargs="*")
     options = parser.parse_args()
+    LEVEL = options.level
     checks.give_up_after(300)
     with servers.Workspace() as workspace, buckets.Store(workspace) as store:
         return write(workspace, store) if options.write else check.run(workspace, store, only=options.names)

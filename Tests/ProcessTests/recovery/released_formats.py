@@ -6,8 +6,8 @@
 Each archive in Tests/Fixtures/released has the folder, the backup, and what the release itself served from each.
 """
 
-# test: => level_0_opens_whole, level_7_opens_whole
-# long: => level_0_opens_whole, level_7_opens_whole
+# test: => level_0_opens_whole, level_8_opens_whole
+# long: => level_0_opens_whole, level_8_opens_whole
 
 import argparse
 import json
@@ -22,6 +22,7 @@ from google.protobuf.json_format import MessageToDict, ParseDict
 import checks
 import released_level_6 as level_6
 import released_level_7 as level_7
+import released_level_8 as level_8
 import servers
 from checks import equal, true, within
 from logclient import Client, request
@@ -30,7 +31,8 @@ from streams import Stream
 from stubs import log_pb2 as pb, log_pb2_grpc as rpc
 
 FIXTURES = servers.REPOSITORY / "Tests/Fixtures/released"
-CURSORS, NAMED_LOGS, STREAMS, PACKS, GROUPS, TRANSACTIONS = 2, 3, 4, 5, 6, 7  # the feature levels that brought them
+CURSORS, NAMED_LOGS, STREAMS, PACKS, GROUPS, TRANSACTIONS, USERS = range(2, 9)  # the feature levels that brought them
+ADDITIONS = {TRANSACTIONS: level_7, USERS: level_8}  # what each level's folder has beyond that of the level before
 
 
 def unpack(name, folder):
@@ -49,7 +51,7 @@ def pack(name, folder, expected, *members):
 
 def start(workspace, data, level, flags=()):
     http = ["--listen-http", "127.0.0.1:0"] if level >= STREAMS else []
-    more = [*level_6.flags(workspace), *flags] if level >= GROUPS else []
+    more = [*level_6.flags(workspace), *(level_8.FLAGS if level >= USERS else []), *flags] if level >= GROUPS else []
     server = workspace.server("--storage-segment-bytes", "1MiB", *http, *more, data=data).start()
     return server, Client(server)
 
@@ -73,7 +75,9 @@ def content(server, client, level):
     logs = [name for name in found if name not in unstable] if unstable else ["*"]
     order = [[log, offset] for log, offset, _ in client.in_order(*logs)[0]] if level >= NAMED_LOGS else []
     state = level_6.content(server, client) if level >= GROUPS else {}
-    return {"logs": found, "order": order, "state": state | (level_7.content(server, client) if level >= TRANSACTIONS else {})}
+    for since, addition in ADDITIONS.items():
+        state |= addition.content(server, client) if level >= since else {}
+    return {"logs": found, "order": order, "state": state}
 
 
 def restored_content(server, client, level):
@@ -130,8 +134,9 @@ def opens_whole(workspace, level):
             Stream(server, name="stream").produce(b"once", 0, 0, status=204)
         if level >= GROUPS:
             level_6.clients_go_on(server, client, expected["held"], is_restored=data == "restored")
-        for copy, held in expected.get("held at level 7", {}).items():
-            level_7.clients_go_on(server, client, copy, held, is_restored=data == "restored")
+        for since, addition in ADDITIONS.items():
+            for copy, held in expected.get(f"held at level {since}", {}).items():
+                addition.clients_go_on(server, client, copy, held, is_restored=data == "restored")
         equal(client.produce("", b"new").offset, end, "the next offset")
         before = content(server, client, level)
         equal(server.terminate(), 0, "the exit code")
@@ -227,17 +232,17 @@ def write_anew(workspace, level):
 
 
 def write_after_upgrade(workspace, level):
-    """Like `write_anew`. It continues the folder of level 6, whose state thereby gets the later formats."""
-    former = unpack(f"level-{GROUPS}", workspace.path)
+    """Like `write_anew`. It continues the folder of the level before, whose state thereby gets the later formats."""
+    former, addition = unpack(f"level-{level - 1}", workspace.path), ADDITIONS[level]
     server, client = start(workspace, "data", level, ["--storage-pack-after", "1s"])
     equal(rpc.ClusterStub(client.channel).FinishUpgrade(pb.FinishUpgradeRequest(), timeout=30).feature_level, level, "the level")
-    held = {"packed": level_7.fill(server, client, "packed")}
+    held = {f"packed{level}": addition.fill(server, client, f"packed{level}")}
     close_segments(client, 2)
     within(30, lambda: is_converted(server), "all closed segments are sorted packs")
     equal(server.terminate(), 0, "the exit code")
     server, client = start(workspace, "data", level)
-    held["recent"] = level_7.fill(server, client, "recent")
-    return server, client, {"last request": former["last request"], "held": former["held"], "held at level 7": held}
+    held[f"recent{level}"] = addition.fill(server, client, f"recent{level}")
+    return server, client, former | {f"held at level {level}": held}
 
 
 def write(workspace, level):
