@@ -112,6 +112,7 @@ check: deps-test ## format, layers, protos, documents, linters; then builds, and
 	@scripts/check/all.sh
 	@$(QUICK_BUILD) distlogd distlog-client
 	@scripts/check/no-mutants.sh .build/debug/distlogd
+	@python3 -B scripts/check/thunks.py .build/debug/distlogd .build/debug/distlog-client
 	@DISTLOG_BIN_DIR="$(CURDIR)/.build/debug" $(PYTHON) -B Tests/Interfaces/interfaces.py
 
 fix: ## format the Swift sources, and list their imports in Package.swift

@@ -138,8 +138,8 @@ package final class Agent: Sendable {
     eventLoops = Array(group.makeIterator())
     readiness = Readiness(electionTimeout: configuration.electionTimeout)
     gate = prepared.gate
-    gate.passwords.onWrongPassword.withLock {
-      $0 = { logger.info("a user's password was wrong", metadata: ["user": "\($0)"]) }
+    gate.passwords.onWrongPassword {
+      logger.info("a user's password was wrong", metadata: ["user": "\($0)"])
     }
     ports = Ports(configuration, prepared.certificates, on: group, logger)
     access = AccessKeeper(gate) { [ports] in await ports.recheckRights() }

@@ -12,7 +12,7 @@ import TLS
 /// The gRPC service raft.v1, through which the servers of the cluster call each other.
 package final class RaftEndpoint: Sendable {
   private let runner = Mutex<GroupRunner?>(nil)
-  private let introduce = Mutex<(@Sendable (Introduction) -> Introduction)?>(nil)
+  private let greeter: Mutex<Greeter?> = .init(nil)
   /// The runner that reports this server's status. Unlike `runner`, it stays set while the server is stopping.
   private let reporter = Mutex<GroupRunner?>(nil)
   /// Addresses of servers that called before `runner` was set, and when each did so last.
@@ -23,6 +23,9 @@ package final class RaftEndpoint: Sendable {
   private let peerName: @Sendable (ServerConnectionInfo) -> String?
   private let permits: @Sendable (_ subject: String, _ action: String, _ log: String) -> Bool
   private let services = Mutex<Services?>(nil)
+
+  /// A bare function would grow with each `withLock`: see scripts/check/thunks.py.
+  private struct Greeter { let answer: @Sendable (Introduction) -> Introduction }
 
   /// What only the leader can do for other servers.
   package struct Services: Sendable {
@@ -62,7 +65,7 @@ package final class RaftEndpoint: Sendable {
 
   /// Sets the function that responds when another server introduces itself.
   package func introduce(by answer: @escaping @Sendable (Introduction) -> Introduction) {
-    introduce.withLock { $0 = answer }
+    greeter.withLock { $0 = Greeter(answer: answer) }
   }
 
   /// Sets what this server does for others while it leads.
@@ -135,8 +138,8 @@ package final class RaftEndpoint: Sendable {
         }
       },
       method(.meet, maxBytes: 64 << 10) { [self] _ in
-        introduce.withLock { $0 }.map { answer in
-          UnaryCall<Introduction, Introduction> { .success(answer($0)) }
+        greeter.withLock { $0 }.map { greeter in
+          UnaryCall<Introduction, Introduction> { .success(greeter.answer($0)) }
         }
       },
       method(.report) { [self] _ in

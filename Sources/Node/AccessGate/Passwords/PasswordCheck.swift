@@ -3,7 +3,7 @@ package import ClusterProtocol
 package import GRPCWire
 import LogState
 package import Passwords
-package import Synchronization
+import Synchronization
 
 /// Identifies users by their passwords. An unknown user gets the answer to a wrong password, after the same time. Any thread.
 package final class PasswordCheck: Sendable {
@@ -16,6 +16,9 @@ package final class PasswordCheck: Sendable {
     fileprivate let verifiers: [PasswordVerifier]
   }
 
+  /// A bare function would grow with each `withLock`: see scripts/check/thunks.py.
+  private struct Observer { let report: @Sendable (_ user: String) -> Void }
+
   /// The least time until a wrong password is answered. Its connection makes no other attempt meanwhile.
   private static let penalty: Duration = .seconds(1)
   /// It grows by that for so many refusals that wait, because each one can lead to a TLS handshake on an event loop.
@@ -26,11 +29,15 @@ package final class PasswordCheck: Sendable {
   private let users: UserDirectory
   private let queue: HashQueue = .init()
   private let refusals: Atomic<Int> = .init(0)
-  /// Gets the name of an existing user whose password was wrong. An unknown name may be a password in the wrong field.
-  package let onWrongPassword: Mutex<(@Sendable (_ user: String) -> Void)?> = .init(nil)
+  private let observer: Mutex<Observer?> = .init(nil)
   let cache: PasswordCache = .init()
 
   init(_ users: UserDirectory) { self.users = users }
+
+  /// `report` gets the name of an existing user whose password was wrong. An unknown name may be a password in the wrong field.
+  package func onWrongPassword(_ report: @escaping @Sendable (_ user: String) -> Void) {
+    observer.withLock { $0 = Observer(report: report) }
+  }
 
   // MARK: A password as it is
 
@@ -145,7 +152,7 @@ package final class PasswordCheck: Sendable {
     -> Status
   {
     let isCertain: Bool = await users.source?.catchUp() == true && isUnchanged()
-    if isCertain, !users.verifiers(of: name).isEmpty { onWrongPassword.withLock { $0 }?(name) }
+    if isCertain, !users.verifiers(of: name).isEmpty { observer.withLock { $0 }?.report(name) }
     await delayRefusal(began: began)
     return isCertain ? .wrongPassword : .accessNotReady
   }

@@ -11,8 +11,10 @@ import Synchronization
 package final class ReaderThread: Sendable {
   /// One read, which can be cancelled.
   package final class Job: Sendable {
+    private struct Work { let run: @Sendable (Attempt) -> Void }
+
     /// The function that reads; nil once it has started or was cancelled.
-    private let work: Mutex<(@Sendable (Attempt) -> Void)?> = Mutex(nil)
+    private let work: Mutex<Work?> = Mutex(nil)
     private let cancelled = Atomic(false)
     private let remote: Atomic<Bool> = Atomic(false)
 
@@ -26,12 +28,12 @@ package final class ReaderThread: Sendable {
     }
 
     func put(_ work: @escaping @Sendable (Attempt) -> Void) {
-      self.work.withLock { if !isCancelled { $0 = work } }
+      self.work.withLock { if !isCancelled { $0 = Work(run: work) } }
     }
 
     func noteBucket() { remote.store(true, ordering: .relaxed) }
 
-    func run(_ readers: ThreadReaders) { work.withLock { $0.take() }?(Attempt(self, readers)) }
+    func run(_ readers: ThreadReaders) { work.withLock { $0.take() }?.run(Attempt(self, readers)) }
   }
 
   /// One run of a job's work.
