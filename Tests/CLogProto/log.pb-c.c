@@ -7972,7 +7972,7 @@ const ProtobufCMessageDescriptor log__v1__replica__write_durations_entry__descri
   (ProtobufCMessageInit) log__v1__replica__write_durations_entry__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor log__v1__replica__field_descriptors[17] =
+static const ProtobufCFieldDescriptor log__v1__replica__field_descriptors[18] =
 {
   {
     "server_id",
@@ -8178,6 +8178,18 @@ static const ProtobufCFieldDescriptor log__v1__replica__field_descriptors[17] =
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "unfit",
+    18,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__Replica, unfit),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned log__v1__replica__field_indices_by_name[] = {
   13,   /* field[13] = applied_index */
@@ -8195,13 +8207,14 @@ static const unsigned log__v1__replica__field_indices_by_name[] = {
   0,   /* field[0] = server_id */
   1,   /* field[1] = start_offset */
   12,   /* field[12] = term */
+  17,   /* field[17] = unfit */
   9,   /* field[9] = version */
   11,   /* field[11] = write_durations */
 };
 static const ProtobufCIntRange log__v1__replica__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 17 }
+  { 0, 18 }
 };
 const ProtobufCMessageDescriptor log__v1__replica__descriptor =
 {
@@ -8211,7 +8224,7 @@ const ProtobufCMessageDescriptor log__v1__replica__descriptor =
   "Log__V1__Replica",
   "log.v1",
   sizeof(Log__V1__Replica),
-  17,
+  18,
   log__v1__replica__field_descriptors,
   log__v1__replica__field_indices_by_name,
   1,  log__v1__replica__number_ranges,

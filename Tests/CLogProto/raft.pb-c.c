@@ -3007,7 +3007,7 @@ const ProtobufCMessageDescriptor raft__v1__deliver_response__descriptor =
   (ProtobufCMessageInit) raft__v1__deliver_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raft__v1__peer_message__field_descriptors[26] =
+static const ProtobufCFieldDescriptor raft__v1__peer_message__field_descriptors[27] =
 {
   {
     "kind",
@@ -3321,12 +3321,25 @@ static const ProtobufCFieldDescriptor raft__v1__peer_message__field_descriptors[
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "conditions",
+    31,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__PeerMessage, conditions),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raft__v1__peer_message__field_indices_by_name[] = {
   9,   /* field[9] = asked */
   15,   /* field[15] = clock */
   20,   /* field[20] = command_room */
   4,   /* field[4] = commit */
+  26,   /* field[26] = conditions */
   16,   /* field[16] = feature_level */
   8,   /* field[8] = frames */
   10,   /* field[10] = has_end */
@@ -3354,7 +3367,7 @@ static const ProtobufCIntRange raft__v1__peer_message__number_ranges[2 + 1] =
 {
   { 1, 0 },
   { 24, 19 },
-  { 0, 26 }
+  { 0, 27 }
 };
 const ProtobufCMessageDescriptor raft__v1__peer_message__descriptor =
 {
@@ -3364,7 +3377,7 @@ const ProtobufCMessageDescriptor raft__v1__peer_message__descriptor =
   "Raft__V1__PeerMessage",
   "raft.v1",
   sizeof(Raft__V1__PeerMessage),
-  26,
+  27,
   raft__v1__peer_message__field_descriptors,
   raft__v1__peer_message__field_indices_by_name,
   2,  raft__v1__peer_message__number_ranges,
@@ -3440,7 +3453,7 @@ const ProtobufCMessageDescriptor raft__v1__server_report__write_durations_entry_
   (ProtobufCMessageInit) raft__v1__server_report__write_durations_entry__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raft__v1__server_report__field_descriptors[24] =
+static const ProtobufCFieldDescriptor raft__v1__server_report__field_descriptors[25] =
 {
   {
     "name",
@@ -3730,6 +3743,18 @@ static const ProtobufCFieldDescriptor raft__v1__server_report__field_descriptors
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "conditions",
+    25,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__ServerReport, conditions),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raft__v1__server_report__field_indices_by_name[] = {
   23,   /* field[23] = access_revision */
@@ -3739,6 +3764,7 @@ static const unsigned raft__v1__server_report__field_indices_by_name[] = {
   16,   /* field[16] = certificate_not_after */
   13,   /* field[13] = cluster_id */
   4,   /* field[4] = commit_index */
+  24,   /* field[24] = conditions */
   9,   /* field[9] = disk_free_bytes */
   10,   /* field[10] = disk_used_bytes */
   7,   /* field[7] = end_offset */
@@ -3760,7 +3786,7 @@ static const unsigned raft__v1__server_report__field_indices_by_name[] = {
 static const ProtobufCIntRange raft__v1__server_report__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 24 }
+  { 0, 25 }
 };
 const ProtobufCMessageDescriptor raft__v1__server_report__descriptor =
 {
@@ -3770,7 +3796,7 @@ const ProtobufCMessageDescriptor raft__v1__server_report__descriptor =
   "Raft__V1__ServerReport",
   "raft.v1",
   sizeof(Raft__V1__ServerReport),
-  24,
+  25,
   raft__v1__server_report__field_descriptors,
   raft__v1__server_report__field_indices_by_name,
   1,  raft__v1__server_report__number_ranges,

@@ -25,6 +25,7 @@ import Testing
     .readIndex(ReadIndexRequest(term: 4, id: 5)),
     .echo(Echo(sent: Instant(nanoseconds: 7))),
     .echo(Echo(sent: Instant(nanoseconds: 7), reach: 0)),
+    .echo(Echo(sent: Instant(nanoseconds: 7), reach: 3, reachWithoutAsker: 5)),
     .readIndexResponse(ReadIndexResponse(term: 4, id: 5, index: 0)),
     .readIndexResponse(ReadIndexResponse(term: 4, id: 5, index: nil)),
     .snapshot(SnapshotChunk(term: 4, session: 8, position: position, start: 1 << 20, isLast: true)),

@@ -115,7 +115,11 @@ import Testing
       evenLeader: false)
     try #require(
       group.change(leader, removal)
-        == .refused(.membership(.majorityAtRisk(up: 1, voters: 2, down: ["n\(full)"]))))
+        == .refused(
+          .membership(
+            .majorityAtRisk(
+              up: 1, voters: 2, down: [.init(name: "n\(full)", why: "still fetches old records")])))
+    )
     group.holdsFetches = false
     group.hold(full, false)
     group.run(milliseconds: 1_000)

@@ -48,11 +48,13 @@ import Testing
     let core = group[leader].core
     let others = core.followers.map(\.node)
     for incomplete in others {
-      var health = FollowerHealth()
-      health.heard(isIncomplete: true, from: incomplete)
+      for node in others {
+        let fitness = Fitness().with(.incomplete, if: node == incomplete)
+        _ = core.handle(.reported(fitness, by: node), at: group.now)
+      }
       let complete = others.filter { $0 != incomplete }
-      expect(others.filter { health.hasCaughtUp($0, core, at: group.now) }, complete)
-      expect(health.bestSuccessor(core), complete.first)
+      expect(others.filter(core.hasCaughtUp), complete)
+      expect(core.successor, complete.first)
     }
   }
 

@@ -58,7 +58,8 @@ import Testing
     let name = "n\(leaves)"
     #expect(
       refusal(.remove(name: name, responding: ids([leaves]), evenLeader: false))
-        == .majorityAtRisk(up: 1, voters: 2, down: ["n\(stays)"]))
+        == .majorityAtRisk(
+          up: 1, voters: 2, down: [.init(name: "n\(stays)", why: "stores no entries")]))
     #expect(group[leader].latest.members.count == 3)
     #expect(
       group.change(leader, .remove(name: name, responding: ids([stays]), evenLeader: false))

@@ -10,13 +10,14 @@ struct PaceWatchTests {
   /// Runs 20 beats a second. Returns the second of the hand-over and the successor's place; times are in milliseconds.
   private func handOver(
     seconds: Range<UInt64> = 0..<30, trip: UInt64 = 1, reach: UInt64 = 1, late: UInt64 = 0,
+    apart: UInt64? = nil,
     _ storeTimes: (_ beat: UInt64) -> [UInt64?]
   ) -> [UInt64]? {
     let membership = Membership(voters: Self.nodes, learners: [])
     for beat in seconds.lowerBound * 20..<seconds.upperBound * 20 {
       let now = Instant(nanoseconds: beat * 50_000_000)
       _ = watch.beat(lateness: late * 1_000_000, interval: 50_000_000, at: now)
-      if let found = watch.judge(membership, at: now, canLead: { _ in true }) {
+      if let found = watch.judge(membership, hasEchoes: true, at: now, canLead: { _ in true }) {
         watch.roleChanged()
         return [beat / 20, found.successor.low - 1]
       }
@@ -25,7 +26,8 @@ struct PaceWatchTests {
         watch.stored(through: beat, on: node, at: now + time * 1_000_000)
         guard watch.wantsEchoes, node != Self.nodes[0] else { continue }
         watch.roundTrips.add(Echo(sent: now), from: node, at: now + trip * 1_000_000)
-        watch.heard(reach: reach * 1_000_000, from: node)
+        watch.heard(
+          reach: reach * 1_000_000, withoutLeader: (apart ?? reach) * 1_000_000, from: node)
       }
     }
     return nil
@@ -54,6 +56,12 @@ struct PaceWatchTests {
   func `rule 59: a leader stays through short stalls, and if the others need it for a majority`() {
     #expect(handOver { [$0 % 4 == 0 ? 200 : 2, 3, 3] } == nil)
     #expect(handOver(seconds: 30..<60) { _ in [45, 3, nil] } == nil)
+  }
+
+  @Test
+  func `rule 59: a slow leader stays if its followers reach each other slowly, or not at all`() {
+    #expect(handOver(apart: 0) { _ in [45, 4, 3] } == nil)
+    #expect(handOver(seconds: 30..<60, apart: 40) { _ in [45, 4, 3] } == nil)
   }
 
   @Test func `rule 59: a leader stays while the servers take turns in being slow`() {

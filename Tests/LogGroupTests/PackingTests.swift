@@ -289,7 +289,11 @@ import Testing
       name: "n\(other)", responding: Set(group[leader].core.membership.voters), evenLeader: false)
     #expect(
       group.change(leader, removal)
-        == .refused(.membership(.majorityAtRisk(up: 1, voters: 2, down: ["n\(away)"]))))
+        == .refused(
+          .membership(
+            .majorityAtRisk(
+              up: 1, voters: 2, down: [.init(name: "n\(away)", why: "still fetches old records")])))
+    )
     // The loss of the other server stops writes until the fetching has ended.
     group.cutPower(other)
     let call = group.propose(leader, [Self.rounds - 1], to: "quiet")

@@ -58,7 +58,7 @@ final class LocalGroup: GroupAccess {
   var committedStart: UInt64 { runner.committedStart }
   var committedEnd: UInt64 { runner.committedEnd }
   var answeredAhead: UInt64 { runner.answeredAhead }
-  var cannotApplyAnswered: Bool { runner.cannotApplyAnswered }
+  var fitness: Fitness { runner.fitness.without(.notMember).with(.notMember, if: !isMember) }
   var hasAnsweredForOtherLogs: Bool { runner.hasAnsweredForOtherLogs }
   var lacksAcknowledged: Bool { runner.lacksAcknowledged }
   var log: CommitLog { runner.log }

@@ -78,6 +78,9 @@ package struct ClusterView {
     if hasAlarm(id, "OLD_VERSION") { return "\(name) runs an older version than the leader" }
     if hasAlarm(id, "SLOW_DISK") { return "the disk of \(name) does not answer" }
     if hasAlarm(id, "DISK_FULL") { return "the disk of \(name) is full" }
+    if let why = status.replicas.first(where: { $0.id == id })?.unfit, !why.isEmpty {
+      return "\(name) \(why)"
+    }
     return silence(of: id).map { "\(id) has not answered the leader for \($0) s" }
   }
 
@@ -122,6 +125,10 @@ package struct ClusterView {
     for alarm in status.alarms where !warnings.contains(alarm.kind) {
       if serversOnly, Self.applicationAlarms.contains(alarm.kind) { continue }
       problems.append("\(alarm.server): \(alarm.kind): \(alarm.message)")
+    }
+    // Most conditions have an alarm, which says more.
+    for replica in status.replicas where problems.isEmpty && !replica.unfit.isEmpty {
+      problems.append("\(replica.id) \(replica.unfit)")
     }
     if status.state == "none" { problems.append("\(status.serverID) is not a member") }
     return problems

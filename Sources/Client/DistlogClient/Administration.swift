@@ -29,6 +29,8 @@ public struct ClusterStatus: Sendable, Equatable {
     public var records: UInt64 = 0
     /// Whether the server lacks old records, unless entries that it has not applied yet delete them.
     public var mayBeIncomplete = false
+    /// Why the server does not count in a majority, such as "is stopping"; empty if it does.
+    public var unfit: String = ""
   }
 
   /// Replication progress of one follower, as seen by the leader.
@@ -126,7 +128,7 @@ public struct ClusterStatus: Sendable, Equatable {
         answeredMilliseconds: $0.lastContactMs, diskFreeBytes: $0.diskFreeBytes,
         diskUsedBytes: $0.diskUsedBytes, featureLevel: Int($0.featureLevel),
         appliedIndex: $0.appliedIndex, logs: $0.logs, records: $0.records,
-        mayBeIncomplete: $0.mayBeIncomplete)
+        mayBeIncomplete: $0.mayBeIncomplete, unfit: $0.unfit)
     }
     alarms = response.alarms.map {
       Alarm(server: $0.serverID, kind: $0.kind, message: $0.message, since: $0.sinceUnixNano)

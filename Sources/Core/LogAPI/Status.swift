@@ -114,6 +114,8 @@ package struct ReplicaStatus: TableDrivenMessage {
   package var records: UInt64 = 0
   /// Whether the server lacks old records, unless entries that it has not applied yet delete them.
   package var mayBeIncomplete = false
+  /// Why the server does not count in a majority; empty if it does.
+  package var unfit: String = ""
 
   package init() {}
 
@@ -136,5 +138,6 @@ package struct ReplicaStatus: TableDrivenMessage {
     .uint64(15, "logs", \.logs),
     .uint64(16, "records", \.records),
     .bool(17, "may_be_incomplete", \.mayBeIncomplete),
+    .string(18, "unfit", \.unfit),
   ]
 }

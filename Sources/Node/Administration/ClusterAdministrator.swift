@@ -149,6 +149,7 @@ package struct ClusterAdministrator: ClusterOperations {
       replica.logs = report.logs
       replica.records = report.records
       replica.mayBeIncomplete = report.mayBeIncomplete
+      replica.unfit = Fitness(bits: report.conditions).obstacle(to: .acknowledge)?.text ?? ""
       replica.lastContactMs = UInt64(clamping: took.inNanoseconds) / 1_000_000
       if let leader {
         replica.lagRecords = leader.endOffset - min(leader.endOffset, report.endOffset)
@@ -284,6 +285,16 @@ package struct ClusterAdministrator: ClusterOperations {
     -> OperationError?
   {
     if let refusal = leaderRefusal() { return refusal }
+    if let learner = runner.status.members.first(where: { $0.isLearner && $0.hasName(request.id) })
+    {
+      do {
+        guard try await runner.storing(among: [learner.id]) == [learner.id] else {
+          return leaderRefusal() ?? refusal(.notCaughtUp, request.id)
+        }
+      } catch {
+        return refusal(.refused(error), request.id)
+      }
+    }
     let promote = MembershipChange.promote(name: request.id)
     let outcome = await runner.request(.changeMembers(promote), by: rights)
     guard case .refused(.membership(.isAlready)) = outcome else {
@@ -306,7 +317,11 @@ package struct ClusterAdministrator: ClusterOperations {
     let voters = runner.status.members.filter { !$0.isLearner }
     if !isForced, voters.contains(where: { $0.hasName(id) }) {
       let others = voters.filter { !$0.hasName(id) && $0.id != runner.id }
-      responding = await runner.responding(among: Set(others.map(\.id)))
+      do {
+        responding = try await runner.storing(among: Set(others.map(\.id)))
+      } catch {
+        return refusal(.refused(error), id)
+      }
     }
     func remove(evenLeader: Bool) -> MembershipChange {
       .remove(name: id, responding: responding, evenLeader: evenLeader)
@@ -344,13 +359,12 @@ package struct ClusterAdministrator: ClusterOperations {
           .failedPrecondition, "\(request.toID) is down: choose another server",
           reason: "SERVER_UNREACHABLE", metadata: [("id", request.toID)])
       }
-      if await runner.report(of: member)?.alarms.contains(where: { $0.kind == "INCOMPLETE" })
-        == true
-      {
-        return OperationError(
-          .failedPrecondition,
-          "\(request.toID) still fetches old records: wait for `cluster health`, or choose another server",
-          reason: "TRANSFER_FAILED", metadata: [("id", request.toID)])
+      if let obstacle = await runner.obstacle(of: member.id, to: .lead, patience: .seconds(1)) {
+        return leaderRefusal()
+          ?? OperationError(
+            .failedPrecondition,
+            "\(request.toID) \(obstacle.text): wait for `cluster health`, or choose another server",
+            reason: "TRANSFER_FAILED", metadata: [("id", request.toID)])
       }
       target = member.id
     }
@@ -372,11 +386,11 @@ package struct ClusterAdministrator: ClusterOperations {
     runner.status.role == .leader ? nil : OperationError(runner.changeRefusal)
   }
 
-  private func address(of id: String) -> String {
+  func address(of id: String) -> String {
     runner.status.members.first { $0.hasName(id) }?.address ?? "an unknown address"
   }
 
-  private func notFound(_ id: String) -> OperationError {
+  func notFound(_ id: String) -> OperationError {
     guard id.utf8.count <= 64 else { return .invalid("id", "a server id has 1 to 64 characters") }
     return OperationError(
       .notFound, "\"\(id)\" is not a member: `servers` lists the members",
@@ -412,71 +426,5 @@ package struct ClusterAdministrator: ClusterOperations {
       metadata: [
         ("have", "\(runner.status.featureLevel)"), ("need", "\(runner.introduction.featureLevel)"),
       ])
-  }
-
-  /// Returns the status for the outcome of a membership change or upgrade; nil if it succeeded.
-  /// - Parameter id: the server that was to be changed.
-  private func refusal(_ outcome: CommandOutcome, _ id: String) -> OperationError? {
-    switch outcome {
-    case .done, .producer, .cursor, .log, .coordinated: return nil
-    case .unknown(let term, let index):
-      return OperationError(
-        .aborted,
-        "this server lost its leadership before the change was committed: the change may or may not take effect",
-        reason: "CHANGE_OUTCOME_UNKNOWN", metadata: [("term", "\(term)"), ("index", "\(index)")])
-    case .refused(.membership(let why)): return refusal(why, id)
-    case .refused(.raft(.notLeader)), .refused(.diskFull), .refused(.disk), .refused(.caller):
-      return runner.failure(of: outcome).map { OperationError($0) }
-    case .refused(.raft(.changeInProgress)), .refused(.raft(.notReady)),
-      .refused(.raft(.transferring)):
-      return OperationError(
-        .unavailable, "another change is in progress: try again", reason: "CHANGE_IN_PROGRESS",
-        retryAfter: .milliseconds(500))
-    case .refused(let why):
-      return OperationError(
-        .failedPrecondition, "the change is refused: \(why)", reason: "CHANGE_REFUSED")
-    }
-  }
-
-  private func refusal(_ why: MembershipRefusal, _ id: String) -> OperationError {
-    switch why {
-    case .notMember: notFound(id)
-    case .isAlready:
-      OperationError(
-        .alreadyExists, "\(id) is already a member", reason: "SERVER_EXISTS",
-        metadata: [("id", id)])
-    case .nameTaken:
-      OperationError(
-        .alreadyExists,
-        "\(id) is a member with another data folder, at \(address(of: id)): remove that member if its disk is lost, or give "
-          + "this server another node.id",
-        reason: "SERVER_EXISTS", metadata: [("id", id)])
-    case .notCaughtUp:
-      OperationError(
-        .failedPrecondition,
-        "\(id) has not caught up yet: `cluster status` shows its progress",
-        reason: "NOT_CAUGHT_UP", metadata: [("id", id)], retryAfter: .seconds(1))
-    case .tooOld(let level):
-      OperationError(
-        .failedPrecondition,
-        "the version of \(id) is too old for this cluster, which has feature level \(level): upgrade the server, then add it again",
-        reason: "FEATURE_LEVEL", metadata: [("need", "\(level)")])
-    case .lastVoter:
-      OperationError(
-        .failedPrecondition, "\(id) is the last voter, which cannot be removed",
-        reason: "QUORUM_AT_RISK")
-    case .leads:
-      OperationError(
-        .failedPrecondition, "\(id) is the leader: transfer the leadership first",
-        reason: "CHANGE_REFUSED")
-    case .majorityAtRisk(let up, let voters, let down):
-      OperationError(
-        .failedPrecondition,
-        "without \(id), \(up) of \(voters) voters would be up, which is no majority",
-        reason: "QUORUM_AT_RISK",
-        metadata: [
-          ("alive", "\(up)"), ("voters", "\(voters)"), ("down", down.joined(separator: ",")),
-        ])
-    }
   }
 }

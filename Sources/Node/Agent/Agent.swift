@@ -388,6 +388,7 @@ package final class Agent: Sendable {
   @discardableResult
   private func tearDown(drain: TimeAmount) async -> Result<Void, any Error> {
     let parts = running.withLock { $0 }
+    await parts.runner?.retire()
     parts.surroundings?.cancel()
     parts.eviction?.cancel()
     stopProgress.waits(for: "a reload")

@@ -14,6 +14,7 @@ package protocol GroupAccess: AnyObject, Sendable {
   var identity: LogIdentity { get }
   var status: RaftStatus { get }
   var isMember: Bool { get }
+  var fitness: Fitness { get }
   var isLeader: Bool { get }
   var changeRefusal: LogFailure { get }
   var longestElection: Duration { get }
@@ -33,7 +34,6 @@ package protocol GroupAccess: AnyObject, Sendable {
   var committedEnd: UInt64 { get }
   var lacksAcknowledged: Bool { get }
   var answeredAhead: UInt64 { get }
-  var cannotApplyAnswered: Bool { get }
   var hasAnsweredForOtherLogs: Bool { get }
   var noticeWaiver: NoticeWaiver { get }
   func log(id: UInt64) -> NamedLog?

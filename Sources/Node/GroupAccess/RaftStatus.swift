@@ -35,8 +35,8 @@ package struct RaftStatus: Sendable, Equatable {
   package var isHeldBack = false
   /// Whether this server takes no entries until it has fetched the packed records before the leader's snapshot.
   package var awaitsPacks = false
-  /// Whether this server lacks old records, unless entries that it has not applied yet delete them.
-  package var mayBeIncomplete = false
+  /// As in `Replica`. `GroupAccess.fitness` also knows whether this server is a member.
+  package var fitness: Fitness = .init()
   /// Whether this server leads and has committed an entry of its own term. Only then is its commit index current.
   package var isReady = false
   /// Index of the log entry that set the current members.

@@ -35,7 +35,8 @@ final class DeliverCall: ServerCallHandler {
       let frames = place.isEmpty ? [] : kept().dropFirst(place.lowerBound).prefix(place.count)
       packet = Packet(
         try received.message(), frames: frames, clock: received.clock,
-        featureLevel: received.featureLevel, isIncomplete: received.isIncomplete,
+        featureLevel: received.featureLevel,
+        fitness: Fitness(bits: received.conditions).with(.incomplete, if: received.isIncomplete),
         space: SpaceReport(received))
       traces = received.traces
     } catch let error as PeerMessage.Fault {

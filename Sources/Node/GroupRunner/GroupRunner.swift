@@ -135,7 +135,10 @@ package final class GroupRunner: @unchecked Sendable {
   package var status: RaftStatus { published.status }
 
   /// Whether this server may serve reads: it is a member, and not cut off from the cluster's leader. Any thread.
-  package var isMember: Bool { published.isMember }
+  package var isMember: Bool { !published.fitness.has(.notMember) }
+
+  /// Any thread.
+  package var fitness: Fitness { published.fitness.with(.stale, if: answered.isStuck) }
 
   /// Whether this server leads. Any thread.
   package var isLeader: Bool { published.isLeader }
@@ -391,7 +394,7 @@ package final class GroupRunner: @unchecked Sendable {
     now.diskFailure = replica.diskFailure
     now.isDiskStalled = replica.isDiskStalled
     now.awaitsPacks = replica.awaitsPacks
-    now.mayBeIncomplete = replica.mayBeIncomplete
+    now.fitness = replica.fitness
     now.isReady = replica.core.role == .leader && replica.core.hasCommittedInTerm
     now.membershipIndex = replica.core.membershipIndex
     now.reachable = links.reachable()

@@ -47,7 +47,9 @@ final class PeerLink {
     message.set(packet.message)
     message.clock = packet.clock
     message.featureLevel = packet.featureLevel
-    message.isIncomplete = packet.isIncomplete
+    (message.conditions, message.isIncomplete) = (
+      packet.fitness.bits, packet.fitness.has(.incomplete)
+    )
     packet.space?.write(to: &message)
     if !traces.isEmpty { message.traces = traces }
     // Taken out, because a stream that ends can make the replica send again.

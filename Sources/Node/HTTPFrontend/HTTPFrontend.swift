@@ -136,8 +136,18 @@ package final class HTTPFrontend: Sendable {
     }
   }
 
+  private static func readsState(_ request: HTTPRequest) -> Bool {
+    (request.method == "GET" || request.method == "HEAD") && !request.isForMethod
+      && !skipAnswerBarrier.contains(request.path) && request.path != "/v1/openapi.json"
+  }
+
   private func route(_ reply: Reply, _ caller: Caller) {
     let request = reply.request
+    if Self.readsState(request), case .success(let service) = slot.current,
+      let refusal = service.core.memberRefusal
+    {
+      return reply.fail(refusal)
+    }
     if request.streamPath != nil { return serveStream(reply, caller) }
     if let route = LogRoute(request.path) { return serve(route, reply, caller) }
     if request.isForMethod { return methods.serve(reply, caller, gate) }

@@ -16,6 +16,8 @@ final class DiskQueue {
   private(set) var isBlocked = false
   /// The error that has stopped this replica until a restart: a failed write, or entries of a later version.
   private(set) var failure: CommitLogError?
+  /// Whether another server has led since the disk has failed, or begun to hang. The cluster then goes on without this one.
+  private(set) var isLeftBehind: Bool = false
   /// Up to two written batches whose memory can be reused. One is not enough, because the disk thread may still refer
   /// to the last batch for a moment after it has reported the write.
   private var spares: [FrameBatch] = []
@@ -34,6 +36,8 @@ final class DiskQueue {
   private var stall: Instant { isStalled ? .never : began.map { $0 + slowDisk } ?? .never }
 
   func add(_ job: DiskJob) { jobs.append(job) }
+
+  func heardLeader() { isLeftBehind = isStalled || failure != nil }
 
   /// Returns whether the disk counts as stalled from now on.
   func tick(at now: Instant) -> Bool {
@@ -83,7 +87,7 @@ final class DiskQueue {
 
   /// Records the results of the disk thread. Jobs that were not done because the disk was full are the next ones again.
   func done(_ turn: DiskTurn) {
-    (began, isStalled) = (nil, false)
+    (began, isStalled, isLeftBehind) = (nil, false, isLeftBehind && failure != nil)
     if let why = turn.diskFullError {
       (diskFullError, isBlocked) = (why, true)
     } else if turn.results.contains(where: \.isWritten) {

@@ -187,7 +187,8 @@ extension Replica {
   /// After a loss of leadership, answers all requests in the log. Uncommitted ones have an unknown outcome (rule 23).
   func failWrittenAppends() {
     answerCommitted()
-    if settings.ownWriteGrace != nil, diskQueue.isHealthy { answerAhead() }
+    // With a full disk, such answers would end this server's reads.
+    if settings.ownWriteGrace != nil, diskFullError == nil { answerAhead() }
     for write in appends.takeWritten() {
       let failure = lossFailure(of: write)
       for batch in write.batches { batch.refuse(failure) }

@@ -26,8 +26,11 @@ extension Replica {
       if let pace, pace.awaitsEntries {
         pace.stored(through: core.match(of: node), on: node, at: self.now)
       }
-      if case .heartbeat = packet.message, core.leader == node {
-        clock.follow(packet.clock, at: now)
+      if packet.message.isHeartbeatResponse {
+        perform(core.handle(.reported(packet.fitness, by: node), at: now))
+      } else if case .heartbeat = packet.message {
+        diskQueue.heardLeader()
+        if core.leader == node { clock.follow(packet.clock, at: now) }
       }
     }
   }
@@ -77,7 +80,6 @@ extension Replica {
     note(packet.space, from: node)
     guard packet.message.isHeartbeatResponse else { return }
     upgrade.heard(level: packet.featureLevel, from: node)
-    followers.heard(isIncomplete: packet.isIncomplete, from: node)
   }
 
   /// Writes the received frames from entry `first` on, unchanged.

@@ -13,7 +13,7 @@ extension Replica {
       entry = MembersEntry(
         try change.applied(
           to: latest.members, featureLevel: latest.featureLevel, leader: id,
-          hasCaughtUp: hasCaughtUp, isIncomplete: countsAsDown))
+          hasCaughtUp: mayVote, fitness: fitness(of:)))
     } catch {
       throw .membership(error)
     }
@@ -29,24 +29,24 @@ extension Replica {
       memberships: [StoredMembership(index: index, membership: entry.membership)])
   }
 
-  func hasCaughtUp(_ node: NodeID) -> Bool { followers.hasCaughtUp(node, core, at: now) }
-
-  private func countsAsDown(_ node: NodeID) -> Bool {
-    node == id
-      ? mayBeIncomplete && core.mutant != .incompleteCountsAsUp : followers.isIncomplete(node, core)
+  private func mayVote(_ node: NodeID) -> Bool {
+    core.hasCaughtUp(node) && fitness(of: node).allows(.acknowledge)
   }
+
+  /// Whether this leader should hand over to `node` of its own accord.
+  func mayTakeOver(_ node: NodeID) -> Bool { core.mayLead(node) && core.hasCaughtUp(node) }
 
   func promoteLearners() {
     guard core.role == .leader,
-      let next = promotion.next(of: latest.members, at: now, hasCaughtUp: hasCaughtUp)
+      let next = promotion.next(of: latest.members, at: now, hasCaughtUp: mayVote)
     else { return }
     // If the change is not possible now, a later tick retries it.
     try? changeMembers(.set(latest.members.promoting(next)))
   }
 
-  /// Transfers leadership to `node`; if that is nil, to the complete voter with the most entries.
+  /// Transfers leadership to `node`; if that is nil, to the fit voter with the most entries.
   package func transferLeadership(to node: NodeID?, at now: Instant) -> [ReplicaEffect] {
-    guard let successor = node ?? followers.bestSuccessor(core) else { return [] }
+    guard let successor = node ?? (core.isHandingOver ? nil : core.successor) else { return [] }
     return handle(.transfer(to: successor), at: now)
   }
 
@@ -54,7 +54,7 @@ extension Replica {
 
   var commonLevel: UInt32 {
     if core.mutant == .levelWithoutAll { return settings.featureLevel }
-    return upgrade.commonLevel(of: latest.members, hasCaughtUp: hasCaughtUp)
+    return upgrade.commonLevel(of: latest.members, hasCaughtUp: core.hasCaughtUp)
   }
 
   func finishUpgrade() {

@@ -57,7 +57,6 @@ package final class Replica<D: Disk> {
   let bucket: BucketSchedule?
 
   // The other members.
-  var followers = FollowerHealth()
   let pace: PaceWatch?
   var promotion: Promotion
   var upgrade: Upgrade
@@ -278,7 +277,7 @@ package final class Replica<D: Disk> {
       let packet = Packet(
         message, clock: clock.stamp(for: message, voters: core.membership.voters, at: now),
         featureLevel: level,
-        isIncomplete: message.isHeartbeatResponse && mayBeIncomplete,
+        fitness: message.isHeartbeatResponse ? fitness : .init(),
         space: message.hasSpaceReport ? spaceReport : nil)
       effects.append(.send(packet, to: node))
     case .saveHardState(let state): diskQueue.add(.save(state))
@@ -292,7 +291,6 @@ package final class Replica<D: Disk> {
     case .commit(let index): apply(through: index)
     case .roleChanged:
       upgrade.roleChanged()
-      followers.roleChanged()
       space.roleChanged()
       pace?.roleChanged()
       promotion.roleChanged()

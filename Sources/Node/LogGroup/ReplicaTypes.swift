@@ -12,19 +12,19 @@ package struct Packet: Sendable, Equatable {
   package var clock: UInt64
   /// In heartbeat replies, the highest feature level that the sender supports.
   package var featureLevel: UInt32
-  /// In heartbeat replies, `Replica.mayBeIncomplete` of the sender.
-  package var isIncomplete: Bool
+  /// In heartbeat replies, `Replica.fitness` of the sender.
+  package var fitness: Fitness
   package var space: SpaceReport?
 
   package init(
     _ message: Message, frames: ArraySlice<UInt8> = [], clock: UInt64 = 0, featureLevel: UInt32 = 0,
-    isIncomplete: Bool = false, space: SpaceReport? = nil
+    fitness: Fitness = .init(), space: SpaceReport? = nil
   ) {
     self.message = message
     self.frames = frames
     self.clock = clock
     self.featureLevel = featureLevel
-    self.isIncomplete = isIncomplete
+    self.fitness = fitness
     self.space = space
   }
 }

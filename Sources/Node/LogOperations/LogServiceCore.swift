@@ -73,14 +73,12 @@ package final class LogServiceCore: Sendable {
   package var commands: LogCommands { LogCommands(core: self) }
   package var cursors: Cursors { Cursors(core: self) }
 
-  /// The error with which a server refuses to serve from its own log, because it is not a member, or lacks records that
-  /// it has acknowledged; nil if it serves.
+  /// The error with which a server that is not fit for reads refuses to serve from its own log; nil if it serves.
   package var memberRefusal: OperationError? {
-    guard runner.isMember else { return .notMember(others: runner.members(nil).map(\.address)) }
-    guard runner.cannotApplyAnswered else { return nil }
+    guard let obstacle = runner.fitness.obstacle(to: .serveReads) else { return nil }
+    if obstacle == .notMember { return .notMember(others: runner.members(nil).map(\.address)) }
     return OperationError(
-      .unavailable,
-      "this server's disk has not stored records that it has acknowledged: ask another server",
+      .unavailable, "this server \(obstacle.text): ask another server",
       reason: "NOT_READY", retryAfter: .milliseconds(200))
   }
 

@@ -86,7 +86,7 @@ package final class ServiceLoop: @unchecked Sendable {
       let now = NIODeadline.now()
       let wasStalled = exchange(&self.wasStalled, with: self.core.runner.status.isStalled)
       self.isStalled = wasStalled && self.wasStalled
-      let calls = self.core.runner.isMember ? self.blockedCalls : self.calls
+      let calls = self.core.memberRefusal == nil ? self.blockedCalls : self.calls
       for call in calls.values { call.check(now) }
       let version = self.core.runner.expiryVersion
       if exchange(&self.expiryVersion, with: version) != version {
@@ -96,7 +96,7 @@ package final class ServiceLoop: @unchecked Sendable {
   }
 
   /// Has an open call checked every second, as when it waits for its client to read.
-  /// Other calls are visited only after a log has begun to expire, or while this server is not a member.
+  /// Other calls are visited only after a log has begun to expire, or while this server is not fit for reads.
   package func blocked(_ call: any OpenCall) {
     blockedCalls[ObjectIdentifier(call)] = calls[ObjectIdentifier(call)]
   }
@@ -125,7 +125,7 @@ package final class ServiceLoop: @unchecked Sendable {
 package protocol OpenCall: AnyObject {
   /// Called when the server stops. The call answers accepted requests, then ends with DRAINING.
   func drain()
-  /// Ends the call if it must not go on. Called every second once it was blocked, and while this server is not a member.
+  /// Ends the call if it must not go on. Called every second once it was blocked, and while this server is not fit for reads.
   func check(_ now: NIODeadline)
   /// Keeps the logs that the call reads from expiring. Called within a second after any log has begun to expire when idle.
   func keepLogs()

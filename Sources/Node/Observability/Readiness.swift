@@ -2,6 +2,7 @@ import GroupAccess
 package import GroupRunner
 import NIOCore
 package import RPC
+import Raft
 import Synchronization
 
 /// Determines whether clients should use this server, and reports it to health checks over gRPC and HTTP.
@@ -70,9 +71,12 @@ package final class Readiness: Sendable {
     let isBehind =
       (!state.hasCaughtUp || status.awaitsPacks) && hasLeader && runner.isMember && !isLeader
       && status.diskFullError == nil && !status.isHeldBack
-    let failure = status.diskFailure.map { "\($0)" }
+    let obstacle: Fitness.Condition? = runner.fitness.without(.notMember, .stopping, .catchingUp)
+      .with(.catchingUp, if: isBehind).obstacle(to: .takeClients)
     return [
-      ServerCheck("log", problem: failure ?? (isBehind ? "catching up with the leader" : nil)),
+      ServerCheck(
+        "log",
+        problem: status.diskFailure.map { "\($0)" } ?? obstacle.map { "this server \($0.text)" }),
       ServerCheck(
         "member", problem: runner.isMember ? nil : "not a member, or cut off from the leader"),
       ServerCheck("leader", problem: hasLeader ? nil : "no server leads the cluster"),

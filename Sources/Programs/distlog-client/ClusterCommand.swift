@@ -199,7 +199,7 @@ struct ClusterRemoveCommand: Verb {
       var failure = ProgramFailure(reporting: error)
       if let down = failure.metadata["down"], !down.isEmpty {
         failure.hint =
-          "start \(down.split(separator: ",").joined(separator: " and ")) first; --force removes the server anyway, and writes stop"
+          "start or repair \(down.split(separator: ",").joined(separator: " and ")) first; --force removes the server anyway, and writes stop"
       }
       throw failure
     }

@@ -1098,10 +1098,14 @@ struct  Log__V1__Replica
    * lacks old records, unless entries that it has not applied yet delete them
    */
   protobuf_c_boolean may_be_incomplete;
+  /*
+   * why the server does not count in a majority, such as "is stopping"; empty if it does, and before 1.4
+   */
+  char *unfit;
 };
 #define LOG__V1__REPLICA__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&log__v1__replica__descriptor) \
-    , (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0,NULL, 0, 0, 0, 0, 0 }
+    , (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0,NULL, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string }
 
 
 struct  Log__V1__FinishUpgradeRequest

@@ -104,7 +104,7 @@ typedef enum _Raft__V1__MessageKind {
   RAFT__V1__MESSAGE_KIND__MESSAGE_KIND_IMAGE_ANSWER = 13,
   /*
    * From feature level 8 on; measures a round trip. The reply is_positive, and repeats the number. Its index is the round
-   * trip from its sender to a majority in nanoseconds, or 0.
+   * trip from its sender to a majority in nanoseconds, or 0. `asked` is the same for a majority without the receiver.
    */
   RAFT__V1__MESSAGE_KIND__MESSAGE_KIND_ECHO = 14
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(RAFT__V1__MESSAGE_KIND)
@@ -248,10 +248,14 @@ struct  Raft__V1__PeerMessage
    * append responses: the commit index may wait some ms for the next entries
    */
   protobuf_c_boolean waives_notice;
+  /*
+   * heartbeat responses: bit n is the sender's Fitness.Condition n; not before version 1.4
+   */
+  uint32_t conditions;
 };
 #define RAFT__V1__PEER_MESSAGE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__peer_message__descriptor) \
-    , RAFT__V1__MESSAGE_KIND__MESSAGE_KIND_UNSPECIFIED, 0, 0, 0, 0, 0, 0, 0, {0,NULL}, 0, 0, 0, 0, 0, 0, 0, 0, 0,NULL, 0, 0, 0, 0, 0, 0, 0, 0 }
+    , RAFT__V1__MESSAGE_KIND__MESSAGE_KIND_UNSPECIFIED, 0, 0, 0, 0, 0, 0, 0, {0,NULL}, 0, 0, 0, 0, 0, 0, 0, 0, 0,NULL, 0, 0, 0, 0, 0, 0, 0, 0, 0 }
 
 
 struct  Raft__V1__ReportRequest
@@ -330,10 +334,14 @@ struct  Raft__V1__ServerReport
    * of the users and stored rules that are in force on all its ports
    */
   uint64_t access_revision;
+  /*
+   * as in PeerMessage
+   */
+  uint32_t conditions;
 };
 #define RAFT__V1__SERVER_REPORT__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__server_report__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0,NULL, 0, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0, 0,NULL, 0, 0, 0, 0, {0,NULL}, 0 }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0,NULL, 0, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0, 0,NULL, 0, 0, 0, 0, {0,NULL}, 0, 0 }
 
 
 struct  Raft__V1__ServerAlarm

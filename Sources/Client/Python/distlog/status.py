@@ -30,6 +30,7 @@ class Replica:
     disk_free_bytes: int
     disk_used_bytes: int
     may_be_incomplete: bool
+    unfit: str = ""  # why the server does not count in a majority; empty if it does
 
 
 @dataclass(frozen=True)

@@ -77,6 +77,7 @@ extension PeerMessage {
     case .echo(let echo):
       kind = Kind.echo.rawValue
       (number, isPositive, index) = (echo.sent.nanoseconds, echo.reach != nil, echo.reach ?? 0)
+      asked = echo.reachWithoutAsker
     }
   }
 
@@ -167,7 +168,10 @@ extension PeerMessage {
     case .snapshotResponse:
       return .snapshotResponse(SnapshotResponse(term: term, session: session, received: number))
     case .echo:
-      return .echo(Echo(sent: Instant(nanoseconds: number), reach: isPositive ? index : nil))
+      return .echo(
+        Echo(
+          sent: Instant(nanoseconds: number), reach: isPositive ? index : nil,
+          reachWithoutAsker: asked))
     case .timeoutNow: return .timeoutNow(term: term)
     case .readIndex: return .readIndex(ReadIndexRequest(term: term, id: number))
     case .readIndexResponse:

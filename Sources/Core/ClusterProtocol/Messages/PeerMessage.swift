@@ -44,6 +44,8 @@ package struct PeerMessage: ProtobufMessage {
   package var retentionDefaults: UInt32 = 0
   /// As in `AppendResponse`.
   package var waivesNotice: Bool = false
+  /// Only in heartbeat responses: `Fitness.bits` of the sender.
+  package var conditions: UInt32 = 0
 
   package init() {}
 
@@ -63,7 +65,7 @@ package struct PeerMessage: ProtobufMessage {
     FieldDescription(24, "record_room", .uint64), FieldDescription(25, "command_room", .uint64),
     FieldDescription(26, "space_window", .uint64), FieldDescription(27, "is_exhausted", .bool),
     FieldDescription(28, "retention_defaults", .uint32), FieldDescription(29, "is_blocked", .bool),
-    FieldDescription(30, "waives_notice", .bool),
+    FieldDescription(30, "waives_notice", .bool), FieldDescription(31, "conditions", .uint32),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -101,6 +103,7 @@ package struct PeerMessage: ProtobufMessage {
       case .varint(28): retentionDefaults = try reader.uint32()
       case .varint(29): isBlocked = try reader.bool()
       case .varint(30): waivesNotice = try reader.bool()
+      case .varint(31): conditions = try reader.uint32()
       default: try reader.skip(tag)
       }
     }
@@ -133,6 +136,7 @@ package struct PeerMessage: ProtobufMessage {
     writer.varint(28, retentionDefaults)
     writer.bool(29, isBlocked)
     writer.bool(30, waivesNotice)
+    writer.varint(31, conditions)
   }
 }
 

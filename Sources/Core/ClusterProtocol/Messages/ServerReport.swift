@@ -50,6 +50,8 @@ package struct ServerReport: ProtobufMessage {
   package var bucket: [UInt8] = []
   /// The revision of users and stored rules that is in force on all ports.
   package var accessRevision: UInt64 = 0
+  /// `Fitness.bits` of the server.
+  package var conditions: UInt32 = 0
 
   package init() {}
 
@@ -76,7 +78,7 @@ package struct ServerReport: ProtobufMessage {
     FieldDescription(19, "named_records", .uint64),
     FieldDescription(20, "logs", .uint64), FieldDescription(21, "records", .uint64),
     FieldDescription(22, "may_be_incomplete", .bool), FieldDescription(23, "bucket", .bytes),
-    FieldDescription(24, "access_revision", .uint64),
+    FieldDescription(24, "access_revision", .uint64), FieldDescription(25, "conditions", .uint32),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -106,6 +108,7 @@ package struct ServerReport: ProtobufMessage {
       case .varint(22): mayBeIncomplete = try reader.bool()
       case .length(23): bucket = try reader.byteArray()
       case .varint(24): accessRevision = try reader.varint()
+      case .varint(25): conditions = try reader.uint32()
       default: try reader.skip(tag)
       }
     }
@@ -136,5 +139,6 @@ package struct ServerReport: ProtobufMessage {
     writer.bool(22, mayBeIncomplete)
     writer.bytes(23, bucket)
     writer.varint(24, accessRevision)
+    writer.varint(25, conditions)
   }
 }

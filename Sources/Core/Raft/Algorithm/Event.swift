@@ -39,6 +39,10 @@ package enum Event: Sendable {
   case diskFailed
   /// This server's disk has stopped responding (true), or responds again (false).
   case diskStalled(Bool)
+  /// This server's stop has begun.
+  case stopping
+  /// A follower has sent its fitness with a heartbeat response.
+  case reported(Fitness, by: NodeID)
   /// All events of one event loop turn are handled: send the heartbeats and read index requests that were batched.
   case turnEnded
 }

@@ -45,8 +45,12 @@ package struct Echo: Equatable, Sendable {
   package var sent: Instant
   /// Nil in a request. In a reply: the round trip from its sender to a majority, in nanoseconds; 0 if unknown.
   package var reach: UInt64?
+  /// In a reply: the same for a majority without the server that has asked.
+  package var reachWithoutAsker: UInt64
 
-  package init(sent: Instant, reach: UInt64? = nil) { (self.sent, self.reach) = (sent, reach) }
+  package init(sent: Instant, reach: UInt64? = nil, reachWithoutAsker: UInt64 = 0) {
+    (self.sent, self.reach, self.reachWithoutAsker) = (sent, reach, reachWithoutAsker)
+  }
 }
 
 package struct VoteRequest: Equatable, Sendable {

@@ -41,6 +41,8 @@ struct Progress: Sendable {
   var needsCommitIndex = false
   /// As in the follower's last acknowledgement.
   var waivesNotice: Bool = false
+  /// As in the follower's last heartbeat response.
+  var reported: Fitness = .init()
 
   init(_ node: NodeID, next: UInt64, session: UInt64, at now: Instant) {
     self.node = node

@@ -31,8 +31,12 @@ struct Election: Sendable {
 
 extension RaftCore {
   /// Whether this server may campaign. If its log may have lost entries, there are further conditions (rule 32).
-  private var mayCampaign: Bool {
-    isElectable && !isFenced && !isStalled && !isInstalling && log.last >= floor
+  var mayCampaign: Bool {
+    // The only voter must lead until its stop has ended: it still has requests to commit.
+    let isNeeded: Bool = membership.voters == [id] || mutant == .stoppingCampaigns
+    let obstacle: Fitness.Condition? = fitness.obstacle(to: .campaign)
+    return isElectable && (obstacle == nil || obstacle == .stopping && isNeeded) && !isInstalling
+      && log.last >= floor
   }
 
   /// Whether this server is a voter, or was one before a membership change that is not committed yet. Before that
@@ -154,7 +158,7 @@ extension RaftCore {
     }
   }
 
-  private func becomeCandidate(
+  func becomeCandidate(
     isTransfer: Bool, surveyed: [(node: NodeID, incarnation: UInt64)]? = nil
   ) {
     role = .candidate
@@ -255,33 +259,5 @@ extension RaftCore {
   func nextSession() -> UInt64 {
     lastSession += 1
     return lastSession
-  }
-
-  // MARK: Leadership transfer
-
-  func beginTransfer(to node: NodeID) {
-    guard role == .leader, node != id, membership.isVoter(node) else { return }
-    transfer = (node, now + settings.electionTimeout.lowerBound)
-    finishTransfer()
-  }
-
-  /// Sends TimeoutNow to the transfer target once its log matches the leader's.
-  func finishTransfer() {
-    guard let transfer, let follower = progress.first(where: { $0.node == transfer.to }),
-      follower.match == log.lastIndex
-    else { return }
-    send(.timeoutNow(term: hard.term), to: transfer.to)
-  }
-
-  /// Sends TimeoutNow to the most up-to-date voter at once. For a leader that must step down.
-  func transferImmediately() {
-    let voters = progress.filter { membership.isVoter($0.node) }
-    guard let best = voters.max(by: { $0.match < $1.match }), best.match >= commit else { return }
-    send(.timeoutNow(term: hard.term), to: best.node)
-  }
-
-  func receivedTimeoutNow(from node: NodeID) {
-    guard role == .follower, mayCampaign, !isInDoubt else { return }
-    becomeCandidate(isTransfer: true)
   }
 }

@@ -218,7 +218,7 @@ extension RaftCore {
       progress[place].waivesNotice = response.waivesNotice
       advanceCommit()
       reportCommit()
-      if transfer?.to == node { finishTransfer() }
+      finishTransfer()
     case .conflict(let previous, let hint):
       handleConflict(place, previous: previous, hint: hint)
     }

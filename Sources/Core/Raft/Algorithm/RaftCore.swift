@@ -60,6 +60,7 @@ package final class RaftCore {
   package internal(set) var isInDoubt: Bool
   package internal(set) var isFenced = false
   package internal(set) var isStalled = false
+  var isStopping: Bool = false
   /// Whether a received snapshot is being installed in place of the log.
   package internal(set) var isInstalling = false
 
@@ -127,6 +128,8 @@ package final class RaftCore {
   var firstOfTerm: UInt64 = 0
   var reads: [PendingRead] = []
   var transfer: (to: NodeID, deadline: Instant)?
+  /// Before this time, a stopping leader begins no further transfer.
+  var nextHandOver: Instant = .zero
 
   package init(
     _ id: NodeID, settings: RaftSettings = RaftSettings(), start: Start, random: SeededRandom,
@@ -200,6 +203,8 @@ package final class RaftCore {
     case .writesDropped: forgetUnwritten()
     case .diskFailed: diskFailed()
     case .diskStalled(let isStalled): diskStalled(isStalled)
+    case .stopping: beginToStop()
+    case .reported(let fitness, let node): reported(fitness, by: node)
     case .turnEnded: turnEnded()
     }
     deadline = nextDeadline
@@ -271,6 +276,7 @@ package final class RaftCore {
     writes.removeFirst(done)
     if role == .leader { advanceCommit() } else { acknowledge() }
     reportCommit()
+    finishTransfer()
   }
 
   /// Reports newly committed entries that are on this server's disk, so that they are applied.
@@ -334,6 +340,7 @@ package final class RaftCore {
   private func diskFailed() {
     if mutant == .leadsWithFailedDisk { return }
     isFenced = true
+    reportFitness()
     if role == .leader {
       transferImmediately()
       follow(nil, in: hard.term)
@@ -342,6 +349,7 @@ package final class RaftCore {
 
   private func diskStalled(_ isStalled: Bool) {
     self.isStalled = isStalled
+    reportFitness()
     if isStalled, role == .leader {
       transferImmediately()
       follow(nil, in: hard.term)

@@ -169,6 +169,16 @@ package enum MutantName: String, CaseIterable, Sendable {
   case slowLeaderStays
   /// Breaks rule 59: a leader hands over because it is slow, even if the others are as slow.
   case handsOverAmongEquals
+  /// Breaks rule 59: a slow leader hands over to a server that needs it for a majority.
+  case handsOverAcrossCut
+  /// Breaks rule 60: the leader ignores what followers report about their fitness.
+  case unfitCountsAsFit
+  /// Breaks rule 60: a voter is removed without proof that the others store entries.
+  case removesWithoutWriteTest
+  /// Breaks rule 60: a stopping server starts elections.
+  case stoppingCampaigns
+  /// Breaks rule 61: a leader hands over as soon as its successor has all entries.
+  case handsOverBeforeCommit
   /// Breaks rule 57: a snapshot lacks the users and stored rules.
   case snapshotWithoutUsers
   /// Breaks rule 57: the leader checks a change of users against the applied state, not against the end of its log.

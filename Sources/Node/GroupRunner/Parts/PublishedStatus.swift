@@ -13,19 +13,19 @@ final class PublishedStatus {
   }
 
   private let latest = Mutex(RaftStatus())
-  private let membership = Atomic(true)
+  private let conditions: Atomic<UInt32> = .init(0)
   private let leads = Atomic(false)
   private var waiters: [UInt64: Waiter] = [:]
   private var lastWaiter: UInt64 = 0
 
   var status: RaftStatus { latest.withLock { $0 } }
-  var isMember: Bool { membership.load(ordering: .relaxed) }
+  var fitness: Fitness { Fitness(bits: conditions.load(ordering: .relaxed)) }
   var isLeader: Bool { leads.load(ordering: .relaxed) }
 
   /// Publishes the status of the server `id`, and returns the previous one.
   func replace(with new: RaftStatus, of id: NodeID) -> RaftStatus {
     let isMember = !new.isCutOffFromLeader && new.members.contains { $0.id == id }
-    membership.store(isMember, ordering: .relaxed)
+    conditions.store(new.fitness.with(.notMember, if: !isMember).bits, ordering: .relaxed)
     leads.store(new.role == .leader, ordering: .relaxed)
     return latest.withLock { status in
       let old = exchange(&status, with: new)

@@ -27,7 +27,6 @@ extension HTTPFrontend {
       let service = try slot.current.get()
       let core = service.core
       reply.beginSpan(service)
-      if method.readsLog, let refusal = core.memberRefusal { throw refusal }
       let isWhole = try reply.request.isForWholeTopic()
       if let log = route.log, !isWhole, method != .getLatest,
         reply.request.parameter("partitioner") == nil

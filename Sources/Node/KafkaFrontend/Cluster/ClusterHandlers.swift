@@ -188,6 +188,9 @@ final class ClusterHandlers {
     for call: AnyKafkaCall, then done: @escaping (BrokerList, _ isCurrent: Bool) -> Void
   ) {
     waiters.hold(call) { [self] isCurrent in
+      if case .stale = loop.core.runner.fitness.obstacle(to: .serveReads) {
+        return call.closeConnection("this server \(Fitness.Condition.stale.text)")
+      }
       let brokers = brokers(for: call)
       // Clients try another server then. An empty list would leave some without any.
       guard !brokers.brokers.isEmpty else {

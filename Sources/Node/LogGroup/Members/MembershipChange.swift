@@ -10,8 +10,8 @@ package enum MembershipChange: Sendable {
   case add(Member, featureLevel: UInt32)
   /// Turn a learner into a voter, if it has caught up with the leader's log.
   case promote(name: String)
-  /// Remove a member. `responding` are the voters that reply to the leader; they must be a majority of the remaining
-  /// voters (nil: no check). `evenLeader` permits removing the leader.
+  /// Remove a member. `responding` are the voters that have passed a `WriteTest`; the fit ones must be a majority of the
+  /// remaining voters (nil: no check). `evenLeader` permits removing the leader.
   case remove(name: String, responding: Set<NodeID>?, evenLeader: Bool)
   /// Store a member's Kafka address, and give a broker number to each member that has none.
   case kafkaAddress(String, of: NodeID)
@@ -30,14 +30,20 @@ package enum MembershipRefusal: Error, Equatable, Sendable {
   case lastVoter
   /// The server to remove is the leader. Its leadership should be transferred first.
   case leads
-  case majorityAtRisk(up: Int, voters: Int, down: [String])
+  case majorityAtRisk(up: Int, voters: Int, down: [Down])
+
+  package struct Down: Equatable, Sendable {
+    package let name: String
+    /// As in `Fitness.Condition.text`.
+    package let why: String
+  }
 }
 
 extension MembershipChange {
   /// The members after this change.
   func applied(
     to members: [Member], featureLevel: UInt32, leader: NodeID, hasCaughtUp: (NodeID) -> Bool,
-    isIncomplete: (NodeID) -> Bool
+    fitness: (NodeID) -> Fitness
   ) throws(MembershipRefusal) -> [Member] {
     var members = members
     func place(of name: String) throws(MembershipRefusal) -> Int {
@@ -77,12 +83,16 @@ extension MembershipChange {
       let voters = members.filter { !$0.isLearner }
       guard !voters.isEmpty else { throw .lastVoter }
       if !member.isLearner, let responding {
-        let down = voters.filter {
-          $0.id != leader && !responding.contains($0.id) || isIncomplete($0.id)
+        let down: [MembershipRefusal.Down] = voters.compactMap { voter in
+          let hasPassed: Bool = voter.id == leader || responding.contains(voter.id)
+          let why: String? = fitness(voter.id).obstacle(to: .acknowledge)?.text
+          return (why ?? (hasPassed ? nil : "stores no entries")).map {
+            MembershipRefusal.Down(name: voter.name, why: $0)
+          }
         }
         guard voters.count - down.count > voters.count / 2 else {
           throw .majorityAtRisk(
-            up: voters.count - down.count, voters: voters.count, down: down.map(\.name))
+            up: voters.count - down.count, voters: voters.count, down: down)
         }
       }
       guard member.id != leader || evenLeader else { throw .leads }

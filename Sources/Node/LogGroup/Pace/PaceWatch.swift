@@ -4,7 +4,7 @@ import Raft
 ///
 /// The leader times how long each voter takes to store an entry, about once a heartbeat, and compares the medians of each
 /// period. That cannot show a slow link of its own, for which all others look slow. So while anyone does, the voters also
-/// measure their round trips to each other. Times are in nanoseconds.
+/// measure their round trips to each other. These also show whether a successor could do without a slow leader. Times are in nanoseconds.
 final class PaceWatch {
   private struct Voter {
     let node: NodeID
@@ -15,6 +15,7 @@ final class PaceWatch {
     var storeTime: UInt64 = .max
     /// Its own report in this period, as in `RoundTrips.reach`.
     var reach: UInt64?
+    var reachWithoutLeader: UInt64?
     /// How many of the periods with samples in a row have found it slow, and the last finding.
     var streak: Int = 0
     var finding: SlowServer?
@@ -90,8 +91,10 @@ final class PaceWatch {
     awaitsEntries = voters.contains { $0.awaited != nil }
   }
 
-  func heard(reach: UInt64, from node: NodeID) {
-    if reach > 0, let place = place(of: node) { voters[place].reach = reach }
+  func heard(reach: UInt64, withoutLeader: UInt64, from node: NodeID) {
+    guard reach > 0, let place = place(of: node) else { return }
+    voters[place].reach = reach
+    voters[place].reachWithoutLeader = withoutLeader > 0 ? withoutLeader : nil
   }
 
   private func place(of node: NodeID) -> Int? { voters.indices.first { voters[$0].node == node } }
@@ -99,7 +102,8 @@ final class PaceWatch {
   // MARK: Judging
 
   /// Ends the period if it is over. Returns the server that should lead in this one's place, and why.
-  func judge(_ membership: Membership, at now: Instant, canLead: (NodeID) -> Bool)
+  /// - Parameter hasEchoes: whether the feature level lets the voters measure round trips.
+  func judge(_ membership: Membership, hasEchoes: Bool, at now: Instant, canLead: (NodeID) -> Bool)
     -> (successor: NodeID, reason: SlowServer)?
   {
     guard now >= periodEnd else { return nil }
@@ -107,7 +111,10 @@ final class PaceWatch {
     voters = membership.voters.map { node in place(of: node).map { voters[$0] } ?? Voter(node: node)
     }
     defer {
-      for place in voters.indices { (voters[place].samples, voters[place].reach) = ([], nil) }
+      for place in voters.indices {
+        (voters[place].samples, voters[place].reach) = ([], nil)
+        voters[place].reachWithoutLeader = nil
+      }
       lateness = []
     }
     guard let own = place(of: id) else { return nil }
@@ -116,7 +123,8 @@ final class PaceWatch {
     if now.since(handOvers.last) / period > Self.handOverMemory { handOvers.count = 0 }
     guard let reason = voters[own].finding, !voters[own].samples.isEmpty,
       voters[own].streak >= Self.patience << min(handOvers.count, Self.maxDoublings),
-      let successor = successor(for: reason, at: now, canLead), mutant != .slowLeaderStays
+      let successor = successor(for: reason, hasEchoes: hasEchoes, at: now, canLead),
+      mutant != .slowLeaderStays
     else { return nil }
     (handOvers, voters[own].streak) = ((handOvers.count + 1, now), 0)
     return (successor, reason)
@@ -142,8 +150,7 @@ final class PaceWatch {
       voters[place] = voter
     }
     slowServers = voters.compactMap { $0.streak >= Self.untilAlarm ? $0.finding : nil }
-    if voters.contains(where: { $0.node != id && !$0.samples.isEmpty && $0.storeTime > Self.margin }
-    ) {
+    if voters.contains(where: { !$0.samples.isEmpty && $0.storeTime > Self.margin }) {
       echoesEnd = periods + Self.patience
     }
   }
@@ -173,13 +180,17 @@ final class PaceWatch {
       && ((time - Self.margin) / Self.factor > usual || mutant == .handsOverAmongEquals)
   }
 
-  /// The fastest voter, of those that have not been slow themselves of late.
-  private func successor(for reason: SlowServer, at now: Instant, _ canLead: (NodeID) -> Bool)
+  /// The fastest voter, of those that have not been slow themselves of late, and whose commits would not wait for this one.
+  private func successor(
+    for reason: SlowServer, hasEchoes: Bool, at now: Instant, _ canLead: (NodeID) -> Bool
+  )
     -> NodeID?
   {
     voters.filter {
       $0.node != id && ($0.lastSlow == nil && $0.finding == nil || mutant == .handsOverAmongEquals)
         && isSlow(reason.time, against: time(of: $0, reason.cause, at: now)) && canLead($0.node)
+        && (isSlow(reason.time, against: $0.reachWithoutLeader ?? .max) || !hasEchoes
+          || mutant == .handsOverAcrossCut)
     }.min { time(of: $0, .disk, at: now) < time(of: $1, .disk, at: now) }?.node
   }
 }

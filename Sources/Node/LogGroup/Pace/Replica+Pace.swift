@@ -12,9 +12,10 @@ extension Replica {
     guard let pace, core.role == .leader,
       pace.beat(lateness: lateness, interval: settings.raft.heartbeatInterval, at: now)
     else { return }
-    if pace.wantsEchoes, applied.featureLevel >= FeatureLevel.echoes { sendEchoes() }
-    let verdict = pace.judge(core.membership, at: now) {
-      core.canPropose && !followers.isIncomplete($0, core)
+    let hasEchoes: Bool = applied.featureLevel >= FeatureLevel.echoes
+    if pace.wantsEchoes, hasEchoes { sendEchoes() }
+    let verdict = pace.judge(core.membership, hasEchoes: hasEchoes, at: now) {
+      core.canPropose && core.mayLead($0)
         && space.successors(nextBytes: appends.nextBytes).contains($0)
     }
     guard let (successor, reason) = verdict else { return }
@@ -32,9 +33,11 @@ extension Replica {
     guard let pace, core.membership.isVoter(node) else { return }
     if let reach = echo.reach {
       pace.roundTrips.add(echo, from: node, at: now)
-      return pace.heard(reach: reach, from: node)
+      return pace.heard(reach: reach, withoutLeader: echo.reachWithoutAsker, from: node)
     }
-    let reply = Echo(sent: echo.sent, reach: pace.roundTrips.reach(core.membership, at: now) ?? 0)
+    let reply = Echo(
+      sent: echo.sent, reach: pace.roundTrips.reach(core.membership, at: now) ?? 0,
+      reachWithoutAsker: pace.roundTrips.reach(core.membership, without: node, at: now) ?? 0)
     effects.append(.send(Packet(.echo(reply)), to: node))
     // At most once a beat: two servers may take each other for the leader.
     if core.leader == node,

@@ -21,8 +21,9 @@ struct RoundTrips {
   }
 
   /// The round trip in which this server reaches a majority; nil if it is unknown.
-  func reach(_ membership: Membership, at now: Instant) -> UInt64? {
-    let times: [UInt64] = [0] + membership.voters.compactMap { time(to: $0, at: now) }.sorted()
+  func reach(_ membership: Membership, without: NodeID? = nil, at now: Instant) -> UInt64? {
+    let times: [UInt64] =
+      [0] + membership.voters.compactMap { $0 == without ? nil : time(to: $0, at: now) }.sorted()
     return times.count < membership.quorum ? nil : times[membership.quorum - 1]
   }
 }

@@ -194,7 +194,7 @@ extension Replica {
   /// Lets a complete voter lead in place of this one.
   private func yieldLeadership() {
     guard core.role == .leader,
-      let successor = core.membership.voters.first(where: hasCaughtUp)
+      let successor = core.membership.voters.first(where: mayTakeOver)
     else { return }
     perform(core.handle(.transfer(to: successor), at: now))
   }

@@ -102,6 +102,10 @@ struct ClusterSpace {
     peers.first { $0.node == node }?.report.room.commands ?? .max
   }
 
+  func isFull(_ node: NodeID) -> Bool {
+    peers.contains { $0.node == node && $0.report.room.records == 0 }
+  }
+
   var leastRoom: UInt64 { peers.reduce(UInt64.max) { min($0, $1.report.room.records) } }
 
   /// Whether a majority without the leader can store a deletion.

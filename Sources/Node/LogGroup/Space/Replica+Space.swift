@@ -166,7 +166,7 @@ extension Replica {
       ? .stepDown
       : space.handOver(
         nextBytes: waitingBytes, isBlocked: diskQueue.isBlocked, at: now,
-        hasCaughtUp: hasCaughtUp)
+        hasCaughtUp: mayTakeOver)
     switch step {
     case nil: break
     case .stepDown:

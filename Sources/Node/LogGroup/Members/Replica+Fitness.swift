@@ -1,0 +1,41 @@
+import CommitLog
+package import Raft
+
+/// Adds what Raft does not know to the fitness of the servers (rule 60).
+extension Replica {
+  package var fitness: Fitness {
+    let lacksAnswered: Bool = hasUnwrittenAnswers && answeredAhead == nil
+    return core.fitness.with(.incomplete, if: mayBeIncomplete).with(.catchingUp, if: awaitsPacks)
+      .with(.stale, if: lacksAnswered || diskQueue.isLeftBehind)
+  }
+
+  /// On the leader, for any member.
+  package func fitness(of node: NodeID) -> Fitness {
+    let isOwn: Bool = node == id
+    let known: Fitness =
+      !isOwn ? core.fitness(of: node) : core.mutant == .incompleteCountsAsUp ? .init() : fitness
+    return known.with(.full, if: !isOwn && space.cluster.isFull(node) && admits(records: 0))
+  }
+
+  /// Call when the server's stop begins. From then on it does not lead, if another server can.
+  package func retire(at now: Instant) -> [ReplicaEffect] { handle(.stopping, at: now) }
+
+  package func beginWriteTest(at now: Instant)
+    -> (test: Result<WriteTest, CommandRefusal>, effects: [ReplicaEffect])
+  {
+    do throws(CommandRefusal) { try requireWritable() } catch { return (.failure(error), []) }
+    let effects: [ReplicaEffect] = within(now) { submit(control(.noOperation, [])) }
+    let test = WriteTest(
+      term: core.hard.term, round: core.round, index: core.log.lastIndex, began: self.now)
+    return (.success(test), effects)
+  }
+
+  /// As in `WriteTest`.
+  package func result(of test: WriteTest, among nodes: Set<NodeID>, at now: Instant)
+    -> Set<NodeID>?
+  {
+    if core.mutant == .removesWithoutWriteTest { return nodes }
+    return test.result(
+      among: nodes, core, slowDisk: settings.slowDisk, at: now, fitness: fitness(of:))
+  }
+}
