@@ -23,6 +23,7 @@ if [ "${2:-}" != long ]; then
   # From this seed on, users change, and leaders answer before their own write.
   for profile in trims space bucket members; do simulate --seconds 10 --seed 1800000000 --seeds 2 --profile $profile; done
   simulate --seconds 15 --seeds 8 --profile slow
+  simulate --seconds 15 --seed 1900000000 --seeds 4 --profile sick
   exit
 fi
 
@@ -38,6 +39,7 @@ simulate --seconds 20 --seeds 100 --profile transactions
 simulate --seconds 20 --seeds 100 --profile bucket
 simulate --seconds 20 --seeds 200 --profile prefix
 simulate --seconds 20 --seeds 100 --profile slow
+simulate --seconds 20 --seed 1900000000 --seeds 100 --profile sick
 
 # Seeds that once found a bug. Those of shorter runs are in SimulationTests.
 each_seed <<<'411165 415994 500063 600058 606374 700983 701356 800046 800092 816318 1100197 1100653 1300660 2000949 2201295

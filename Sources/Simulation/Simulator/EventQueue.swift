@@ -43,6 +43,7 @@ struct EventQueue {
     case powerCut(node: Int, downFor: UInt64)
     /// A node is asked to change the membership.
     case changeRequested(node: Int, incarnation: Int, Change)
+    indirect case removal(PendingRemoval)
     /// A node learns that its connection to another node broke.
     case disconnected(node: Int, incarnation: Int, from: Int)
     /// A node restarts after a disk failure or for an upgrade.

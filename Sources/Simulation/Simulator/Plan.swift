@@ -129,6 +129,8 @@ package enum Fault: Codable, Equatable, Sendable {
   /// lost, even if no process was running.
   case crash(Target, power: Bool, downFor: UInt64)
   case crashAll(power: Bool, downFor: UInt64)
+  /// Begins a clean stop. The process ends when that has taken its time, and restarts after `downFor`.
+  case stop(Target, takes: UInt64, downFor: UInt64)
   case pause(Target, for: UInt64)
   /// Drops messages from one group of nodes to another, or in both directions.
   case cut(from: [Target], to: [Target], bothWays: Bool)
@@ -177,6 +179,8 @@ package enum Fault: Codable, Equatable, Sendable {
   /// Injects a fault into the first node on which the event `at` happens from now on.
   case ambush(at: Trigger, AmbushFault)
   case change(Change)
+  /// An operator removes a member without `--force`.
+  case remove(Target)
   /// Removes this percentage of the committed records, the oldest ones, by moving the log start.
   case trim(percent: Int)
   /// Damages bytes in a file of a running node.

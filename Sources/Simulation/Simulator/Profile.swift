@@ -45,6 +45,8 @@ package enum Profile: String, CaseIterable, Codable, Sendable {
   case prefix
   /// Leaders with a slow, stalling or full disk or a slow link, which fail between an answer and their own write.
   case slow
+  /// Hanging disks and stopping servers, during changes of the members and of the leader.
+  case sick
 
   var hasKeyedLogs: Bool { self == .compaction || self == .transactions || self == .bucket }
 
@@ -56,7 +58,8 @@ package enum Profile: String, CaseIterable, Codable, Sendable {
   /// Picks the faults of the servers for a profile that adds clients.
   static func underGroups(_ random: inout SeededRandom) -> Profile {
     let choices: [Profile] =
-      allCases.filter { ![.calm, .history, .prefix, .slow].contains($0) && !$0.addsClients } + [
+      allCases.filter { ![.calm, .history, .prefix, .slow, .sick].contains($0) && !$0.addsClients }
+      + [
         .all, .all, .trims, .space,
       ]
     return choices[random.below(choices.count)]
@@ -72,6 +75,7 @@ package enum Profile: String, CaseIterable, Codable, Sendable {
     if seed % 11 == 7, seed > 1_000, !(100_000..<10_000_000).contains(seed) { return .transactions }
     if seed % 9 == 4, seed >= 100_000_000 { return .bucket }
     if seed % 23 < 3, seed >= 1_800_000_000 { return .slow }
+    if seed % 29 < 3, seed >= 1_900_000_000 { return .sick }
     let choices: [Profile] = [
       .net, .crash, .disk, .leader, .all, .all, .elections, .elections, .figure8, .reads, .torn,
       .gone, .late, .rot, .clocks,
@@ -117,8 +121,9 @@ extension Plan {
     case .links: writer.links()
     case .space: writer.space()
     case .slow: writer.slow(withTrials: hasTrials)
+    case .sick: writer.sick()
     }
-    if profile != .space, profile != .slow { writer.joins() }
+    if ![.space, .slow, .sick].contains(profile) { writer.joins() }
     if hasBucket { writer.bucket() }
     self = writer.plan
     for second in 0..<duration / (12 * Plan.second) {

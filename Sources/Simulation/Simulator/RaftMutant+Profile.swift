@@ -69,8 +69,9 @@ extension MutantName {
     case .snapshotWithoutUsers: .trims
     case .usersJudgedByApplied: .calm
     case .answersAheadOfCommit, .readsPassAnswered, .unwrittenOutsideWindow, .fullLeaderStays,
-      .slowLeaderStays, .handsOverAmongEquals:
+      .slowLeaderStays, .handsOverAmongEquals, .handsOverAcrossCut, .handsOverBeforeCommit:
       .slow
+    case .unfitCountsAsFit, .removesWithoutWriteTest, .stoppingCampaigns: .sick
     case .sequencesJudgedByApplied, .snapshotWithoutSequences, .sequencesForgottenEarly,
       .refusesRememberedRepeat, .sequenceErrorAfterRefusal, .anyBatchSetsSequence:
       .producers

@@ -45,6 +45,8 @@ struct SimulatedNode {
   var slowness: UInt64 = 0
   /// The disk finishes no work until this simulated time.
   var stalledUntil: UInt64 = 0
+  /// When the clean stop of this process began.
+  var stoppingSince: UInt64?
   /// The last entry with a record of the default log that this process has written and acknowledged.
   var lastAnswered: UInt64 = 0
   var heldCommands: [HeldCommand] = []
@@ -115,6 +117,7 @@ struct SimulatedNode {
     diskWork = []
     hasFailedDisk = false
     wasLeader = false
+    stoppingSince = nil
     streams = [:]
     lastArrival = [:]
     isPowered = true

@@ -33,6 +33,7 @@ extension Simulation {
       case .committed: if isLeader(node) { ambush(.committed, node) }
       case .read(let id, let end): readAnswered(node, id, end)
       case .roleChanged:
+        checkCampaign(of: node)
         if isLeader(node), !nodes[node].wasLeader { ambush(.won, node) }
         if nodes[node].replica?.core.role == .preCandidate { ambush(.asked, node) }
       case .withdrawn(let index): oracle.noteWithdrawn(from: index)
@@ -106,6 +107,7 @@ extension Simulation {
       answer = .vote
       if vote.isGranted { oracle.noteVote(id(node), term: vote.electionTerm, for: target) }
     case .preVoteResponse, .appendResponse, .snapshotResponse: answer = .other
+    case .timeoutNow: checkHandOver(from: node, to: number(target))
     case .append(let request): noteEntries(request, from: node, to: target)
     default: break
     }

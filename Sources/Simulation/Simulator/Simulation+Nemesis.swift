@@ -44,6 +44,9 @@ extension Simulation {
     case .tearAll(let time): for node in nodes.indices { crash(node, true, time) }
     case .damageTail(let target, let time):
       if let node = resolve(target) { damageTail(node, time) }
+    case .stop(let target, let time, let downFor):
+      if let node = resolve(target) { beginToStop(node, takes: time, downFor: downFor) }
+    case .remove(let target): if let node = resolve(target) { beginRemoval(of: node) }
     case .pause(let target, let time):
       if let node = resolve(target) { nodes[node].pausedUntil = now + time }
     case .clock(let target, let skew):

@@ -68,7 +68,7 @@ extension Simulation {
       return false
     }
     return nodes[node].pausedUntil <= now && nodes[node].slowness == 0
-      && nodes[node].stalledUntil <= now
+      && nodes[node].stalledUntil <= now && nodes[node].stoppingSince == nil
       && nodes[node].disk.faults.capacity == nil && hasRoom(node)
       && nodes[node].disk.faults.failingCall == nil
   }

@@ -94,6 +94,8 @@ package struct Simulation {
     let total = options.nodes + plan.conditions.spares
     bucket = profile == .bucket ? SimulatedBucket(seed: options.seed, nodes: total) : nil
     network = Network(nodes: total, random: networkRandom)
+    // Reports of fitness rely on the order within a stream.
+    network.keepsOrder = profile == .sick
     nodes = (0..<total).map { [clock] in SimulatedNode($0, clock) }
     workload = Workload(random: workloadRandom)
     spaceReturns = Array(repeating: .max, count: total)
@@ -231,6 +233,7 @@ package struct Simulation {
       if nodes[node].incarnation == incarnation { ask(for: change, of: node) }
     case .disconnected(let node, let incarnation, let other):
       disconnected(node, incarnation, from: other)
+    case .removal(let removal): continueRemoval(removal)
     case .nemesisRestart(let node, let incarnation): restartFenced(node, incarnation)
     case .retention(let node, let incarnation, let result): retentionDone(node, incarnation, result)
     case .packed(let node, let incarnation, let result): packed(node, incarnation, result)

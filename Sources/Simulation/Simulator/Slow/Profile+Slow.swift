@@ -33,6 +33,7 @@ extension PlanWriter {
     var left: [Trial] = [.slowDisk, .slowLink, .stall, random.oneIn(2) ? .allSlow : .allFar]
     var chosen: [Trial] = (0..<2).map { _ in left.remove(at: random.below(left.count)) }
     if random.oneIn(3) { chosen[1] = random.oneIn(2) ? .shortTurns : .longTurns }
+    if random.oneIn(4) { chosen[1] = .followersApart }
     // Between two progress checks, and after the first election.
     time = 1_600_000_000
     for trial in chosen {

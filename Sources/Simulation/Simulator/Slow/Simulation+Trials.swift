@@ -11,13 +11,15 @@ package enum Trial: String, Codable, Sendable {
   case allSlow, allFar
   /// One disk after the other is slow, the leader's last. The leader must stay.
   case shortTurns, longTurns
+  /// The leader's disk is slow, and its followers cannot reach each other. The leader must stay.
+  case followersApart
 
   /// Its length in progress checks.
   func steps(nodes: Int) -> Int {
     switch self {
     case .stall: 6
     case .allSlow, .allFar: 8
-    case .slowDisk, .slowLink, .shortTurns: 10
+    case .slowDisk, .slowLink, .shortTurns, .followersApart: 10
     case .longTurns: 5 * nodes
     }
   }
@@ -43,7 +45,8 @@ extension Simulation {
   }
 
   mutating func endTrial() {
-    guard trial.take() != nil else { return }
+    guard let ended = trial.take() else { return }
+    if ended.kind == .followersApart { _ = network.heal() }
     (network.keepsOrder, network.distances) = (false, [:])
     for node in nodes.indices { nodes[node].slowness = 0 }
   }
@@ -82,6 +85,11 @@ extension Simulation {
     case .stall: nodes[running.leader].stalledUntil = now + Self.progressInterval + 1
     case .allSlow: for node in nodes.indices { nodes[node].slowness = running.delay }
     case .allFar: for node in nodes.indices { network.distances[node] = running.delay / 2 }
+    case .followersApart:
+      nodes[running.leader].slowness = running.delay
+      for from in others(running.leader) {
+        for to in others(running.leader) { network.setCut(from != to, from: from, to: to) }
+      }
     case .shortTurns, .longTurns:
       let turn: Int = running.kind == .shortTurns ? running.step : running.step / 5
       let slow: Int = (running.leader + 1 + turn) % nodes.count
