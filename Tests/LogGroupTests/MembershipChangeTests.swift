@@ -1,10 +1,11 @@
 import ClusterProtocol
 import CommitLog
-import LogGroup
 import LogState
 import Raft
 import SimulatedDisk
 import Testing
+
+@testable import LogGroup
 
 /// Membership changes that an operator requests, in a group of three voters.
 @Suite struct MembershipChangeTests {
