@@ -207,6 +207,7 @@ old: deps-run ## build the release programs of an earlier VERSION (scripts/versi
 	@scripts/build/old.sh '$(VERSION)'
 
 dist: deps-run ## make an archive, a Debian package and the files of a container image in dist/; they need no Swift
+	@scripts/deps.sh dist
 	@scripts/package/dist.sh
 
 install: dist ## install below PREFIX (default /usr/local)

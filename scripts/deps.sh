@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
-# Installs the system packages that are missing: `deps.sh run` for what building and running needs,
+# Installs the system packages that are missing: `deps.sh run` for what building and running needs, `deps.sh dist` for the Debian package,
 # `deps.sh test` for what tests, checks and benchmarks need besides, `deps.sh go` for the Go example and its test, `deps.sh deploy` for the
 # tests of the folder deploy, `deps.sh kafka` and `deps.sh java` for those of Tests/Kafka, `test-long`, `bench-kafka` and `bench-counts` for those targets.
 # Says nothing and changes nothing when all is there.
 set -euo pipefail
 
 scope=${1:-test}
-case $scope in run | test | test-long | go | deploy | kafka | java | bench-kafka | bench-counts) ;; *) echo "usage: $0 run|test|test-long|go|deploy|kafka|java|bench-kafka|bench-counts" >&2; exit 64 ;; esac
+case $scope in run | dist | test | test-long | go | deploy | kafka | java | bench-kafka | bench-counts) ;; *) echo "usage: $0 run|dist|test|test-long|go|deploy|kafka|java|bench-kafka|bench-counts" >&2; exit 64 ;; esac
 
 missing=()
 # need <package> <command...>: the package is missing when the command fails.
@@ -40,6 +40,9 @@ find_missing() {
   need libre2-dev library re2
   need libcurl4-openssl-dev library 'libcurl >= 7.66'
   need openssl has openssl
+  if [ "$scope" = dist ] || [ "$scope" = test ]; then
+    ! has dpkg-deb >/dev/null || need dpkg-dev has dpkg-shlibdeps
+  fi
   if [ "$scope" = test ]; then
     need libprotobuf-c-dev library libprotobuf-c
     need protobuf-c-compiler has protoc-c

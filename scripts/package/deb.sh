@@ -7,9 +7,10 @@ cd "$(dirname "$0")/../.."
 umask 022
 
 prefix=$1 version=$2 out=$3
-root=$(mktemp -d)
-trap 'rm -rf "$root"' EXIT
-chmod 755 "$root"
+work=$(mktemp -d)
+trap 'rm -rf "$work"' EXIT
+root=$work/root
+mkdir "$root"
 cp -r "$prefix" "$root/usr"
 mv "$root/usr/share/zsh/site-functions" "$root/usr/share/zsh/vendor-completions"
 mv "$root/usr/share/doc/distlog/LICENSE" "$root/usr/share/doc/distlog/copyright"
@@ -18,6 +19,10 @@ install -D -m 644 -t "$root/etc/distlog" deploy/debian/distlogd.yaml
 install -D -m 644 -t "$root/usr/share/distlog" certs/policy.csv
 install -D -m 755 -t "$root/DEBIAN" deploy/debian/postinst deploy/debian/prerm deploy/debian/postrm
 (cd "$root" && find etc -type f -printf '/%p\n' | sort >DEBIAN/conffiles)
+# dpkg-shlibdeps wants to run in a source package. It fails for a library that no package has.
+mkdir "$work/debian"
+echo 'Source: distlog' >"$work/debian/control"
+libraries=$(cd "$work" && dpkg-shlibdeps -O --warnings=0 "$root"/usr/bin/*)
 cat >"$root/DEBIAN/control" <<END
 Package: distlog
 Version: $version
@@ -26,7 +31,7 @@ Maintainer: ${DEBFULLNAME:-distlog maintainers} <${DEBEMAIL:-root@localhost}>
 Section: database
 Priority: optional
 Installed-Size: $(du -sk --apparent-size "$root" | cut -f1)
-Depends: libc6 (>= $(getconf GNU_LIBC_VERSION | cut -d' ' -f2)), libstdc++6, libssl3, libnghttp2-14, zlib1g, libsnappy1v5, liblz4-1, libzstd1, libcurl4, passwd
+Depends: ${libraries#shlibs:Depends=}, passwd
 Recommends: ca-certificates
 Description: replicated, durable commit log
  Clients append records over gRPC with mutual TLS, and read them in order.
