@@ -284,7 +284,8 @@ final class HTTPConnection: ChannelInboundHandler {
   private func refuse(_ status: Int, _ reason: String) {
     guard case .receiving(let head, let request, _) = phase else { return }
     loop.logRefusal(address, reason)
-    send(.text(status, reason + "\n"), head, id: request.id, closes: true)
+    let own: HTTPResponse? = status == 413 ? loop.handlers.refuseBody(request, reason) : nil
+    send(own ?? .text(status, reason + "\n"), head, id: request.id, closes: true)
   }
 
   func send(_ response: HTTPResponse, _ head: HTTPRequestHead, id: String, closes: Bool) {

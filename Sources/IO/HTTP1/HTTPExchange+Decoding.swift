@@ -22,12 +22,19 @@ extension HTTPExchange {
   }
 
   /// Replaces the request's body by the decompressed one. Then calls `done`, unless the client has left.
-  package func decodeBody(for subject: String, then done: @escaping (DecodingFailure?) -> Void) {
+  /// - Parameter isStrict: refuses unknown codings, too, except for the name of UTF-8.
+  package func decodeBody(
+    for subject: String, isStrict: Bool, then done: @escaping (DecodingFailure?) -> Void
+  ) {
     let codings = request.values("content-encoding").joined(separator: ",").lowercased()
       .split { $0 == "," || $0.isWhitespace }.map(String.init).filter { $0 != "identity" }
     let text = String(codings.joined(separator: ", ").prefix(100))
-    guard codings.contains(where: { Self.supported.contains($0) || Self.unsupported.contains($0) })
-    else {
+    let isEncoded: Bool = codings.contains {
+      isStrict
+        ? $0 != "utf-8" && $0 != "utf8"
+        : Self.supported.contains($0) || Self.unsupported.contains($0)
+    }
+    guard isEncoded else {
       if !codings.isEmpty { warn(ofIgnored: text) }
       return done(nil)
     }

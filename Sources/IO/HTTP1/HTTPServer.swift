@@ -40,13 +40,17 @@ package final class HTTPServer: Sendable {
     let admit: @Sendable (HTTPExchange) -> Void
     /// Called with each whole request. May respond later.
     let serve: @Sendable (HTTPExchange) -> Void
+    /// The response to a request whose body exceeds the limit; nil for the reason as plain text.
+    let refuseBody: @Sendable (HTTPRequest, _ reason: String) -> HTTPResponse?
 
     package init(
       admit: @escaping @Sendable (HTTPExchange) -> Void,
-      serve: @escaping @Sendable (HTTPExchange) -> Void
+      serve: @escaping @Sendable (HTTPExchange) -> Void,
+      refuseBody: @escaping @Sendable (HTTPRequest, String) -> HTTPResponse? = { _, _ in nil }
     ) {
       self.admit = admit
       self.serve = serve
+      self.refuseBody = refuseBody
     }
   }
 

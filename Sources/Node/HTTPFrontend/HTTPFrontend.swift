@@ -60,7 +60,8 @@ package final class HTTPFrontend: Sendable {
       if let redirect = StaticFile.redirect(exchange.request) { return reply.send(redirect) }
       identify(reply) { [self] caller in
         guard exchange.hasEncodedBody else { return serve(reply, caller) }
-        exchange.decodeBody(for: caller.subject) { [self] failure in
+        exchange.decodeBody(for: caller.subject, isStrict: exchange.request.isForMethod) {
+          [self] failure in
           if let failure { return reply.fail(OperationError(failure)) }
           // Keys and users may have changed meanwhile.
           if let refusal = gate.denial(to: caller) {
@@ -70,6 +71,8 @@ package final class HTTPFrontend: Sendable {
           }
         }
       }
+    } refuseBody: { request, reason in
+      request.isForMethod ? ConnectError.response(toLargeBody: reason) : nil
     }
   }
 

@@ -7,6 +7,7 @@
 
 import base64
 import concurrent.futures
+import gzip
 import pathlib
 import sys
 
@@ -134,11 +135,27 @@ def errors_of_the_protocol_have_its_form(node, _):
     equal(root.failure("Cluster/Backup"), (501, "unimplemented", "NOT_IMPLEMENTED"))
     equal(root.failure("Logs/DescribeLog", {"name": "missing"}), (404, "not_found", "LOG_NOT_FOUND"))
     equal(root.failure("Log/Consume", {"offset": 99}), (400, "out_of_range", "OFFSET_OUT_OF_RANGE"))
-    equal(Caller(node, content_encoding="br").failure("Logs/ListLogs"), (415, "unimplemented", "UNSUPPORTED_ENCODING"))
     equal(Caller(node, content_type="application/proto").failure("Logs/ListLogs", b"\xff")[2], "MALFORMED_MESSAGE")
     for header in {"connect_protocol_version": "2"}, {"connect_timeout_ms": "1s"}, {"connect_timeout_ms": "1" * 11}:
         equal(Caller(node, **header).failure("Logs/ListLogs"), (400, "invalid_argument", "INVALID_ARGUMENT"))
     equal(Caller(node, connect_timeout_ms="50").failure("Log/Consume", {"waitMs": 60_000})[:2], (504, "deadline_exceeded"))
+
+
+@check
+def each_failure_of_decoding_has_the_code_of_the_protocol(node, _):
+    for coding in "br", "snappy", "foo", "gzip, snappy":
+        caller = Caller(node, content_encoding=coding)
+        equal(caller.failure("Logs/ListLogs", b"\x02\x04{}"), (415, "unimplemented", "UNSUPPORTED_ENCODING"), coding)
+    true("gzip or deflate" in caller.ask("Logs/ListLogs").json()["message"], "the message lists the codings")
+    for coding, body in ("identity", "{}"), ("UTF-8", "{}"), ("gzip", gzip.compress(b"{}")):
+        Caller(node, content_encoding=coding).call("Logs/ListLogs", body)
+    zipped = Caller(node, content_encoding="gzip")
+    for body in b"{}", gzip.compress(b"{}")[:-3], gzip.compress(b"{"):
+        equal(zipped.failure("Logs/ListLogs", body)[:2], (400, "invalid_argument"))
+    for size in 2 << 20, 5 << 20:
+        equal(zipped.failure("Logs/ListLogs", gzip.compress(b" " * size)), (429, "resource_exhausted", "MESSAGE_TOO_LARGE"))
+    announcing = Caller(node, content_length=str(5 << 20))
+    equal(announcing.failure("Log/Produce", None), (413, "resource_exhausted", "MESSAGE_TOO_LARGE"))
 
 
 @check

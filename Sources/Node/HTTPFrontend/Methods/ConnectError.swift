@@ -1,6 +1,8 @@
 import GRPCFrontend
 import GRPCWire
+import HTTP1
 import JSON
+import LogAPI
 import LogOperations
 import Protobuf
 
@@ -15,9 +17,17 @@ struct ConnectError {
     case "NO_PAGE": httpStatus = 404
     case "WRONG_METHOD": httpStatus = 405
     case "UNSUPPORTED_ENCODING": (httpStatus, status.code) = (415, .unimplemented)
+    case "MESSAGE_TOO_LARGE": (httpStatus, status.code) = (429, .resourceExhausted)
     default: httpStatus = Self.httpStatus(of: status.code)
     }
     self.status = status
+  }
+
+  /// A client would take a 413 without this body for the code `unknown`.
+  static func response(toLargeBody reason: String) -> HTTPResponse {
+    let error: ConnectError = .init(
+      OperationError(.resourceExhausted, reason, reason: "MESSAGE_TOO_LARGE"))
+    return HTTPResponse(413, type: "application/json", Array((error.text + "\n").utf8))
   }
 
   var text: String {
