@@ -38,6 +38,7 @@ class Proxy:
         self.store, self.path = store, path
         self.requests = []
         self.connections = self.hanging = self.faults = 0
+        self.broken_handshakes = 0  # so many of the next connections are closed after their first bytes
         self._lock, self._healed, self._fault, self._left = threading.Lock(), threading.Event(), None, 0
         self._listener = socket.create_server((host, 0))
         self.port = self._listener.getsockname()[1]
@@ -118,6 +119,11 @@ class Proxy:
                 threading.Thread(target=self._serve, args=accepted, daemon=True).start()
 
     def _serve(self, connection, address):
+        if self.broken_handshakes:
+            self.broken_handshakes -= 1
+            with connection:
+                connection.recv(1 << 16)
+            return
         tls = self.store.server_tls
         with contextlib.suppress(OSError, http.client.HTTPException), \
                 tls.wrap_socket(connection, server_side=True) if tls else connection as stream:
@@ -167,4 +173,4 @@ class _Handler(http.server.BaseHTTPRequestHandler):
         self.end_headers()
         self.wfile.write(content)
 
-    do_GET = do_PUT = do_DELETE = _pass
+    do_GET = do_PUT = do_POST = do_DELETE = _pass

@@ -9,13 +9,14 @@ import urllib.parse
 
 
 class ForwardProxy(socketserver.ThreadingTCPServer):
-    """Use it with `with`."""
+    """Use it with `with`. With `tls`, a server's context, it is an https:// proxy."""
 
     daemon_threads = True
 
-    def __init__(self):
+    def __init__(self, tls=None):
         super().__init__(("127.0.0.1", 0), _Handler)
-        self.url = f"http://127.0.0.1:{self.server_address[1]}"
+        self.tls, self.url = tls, f"http{'s' if tls else ''}://127.0.0.1:{self.server_address[1]}"
+        self.refusals = []  # the statuses with which it answers the next requests
         self.requests = []  # the method and the port of each connection's first
 
     def __enter__(self):
@@ -29,6 +30,13 @@ class ForwardProxy(socketserver.ThreadingTCPServer):
 
 class _Handler(socketserver.BaseRequestHandler):
     def handle(self):
+        with contextlib.suppress(OSError):
+            if self.server.tls:
+                self.request = self.server.tls.wrap_socket(self.request, server_side=True)
+            with self.request:
+                self._pass()
+
+    def _pass(self):
         head = b""
         while b"\r\n\r\n" not in head:
             if not (more := self.request.recv(1 << 16)):
@@ -37,7 +45,14 @@ class _Handler(socketserver.BaseRequestHandler):
         method, target = (word.decode() for word in head.split()[:2])
         port = urllib.parse.urlsplit(f"//{target}" if method == "CONNECT" else target).port
         self.server.requests.append((method, port))
-        with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", port)) as behind:
+        if self.server.refusals:
+            status = self.server.refusals.pop(0)
+            self.request.sendall(b"HTTP/1.1 %d No\r\ncontent-length: 0\r\nconnection: close\r\n\r\n" % status)
+            # Closing with an unread body would reset the connection.
+            while self.request.recv(1 << 16):
+                pass
+            return
+        with socket.create_connection(("127.0.0.1", port)) as behind:
             if method == "CONNECT":
                 self.request.sendall(b"HTTP/1.1 200 OK\r\n\r\n")
             else:

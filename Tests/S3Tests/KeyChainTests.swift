@@ -1,4 +1,5 @@
 import CommitLog
+import Foundation
 import Testing
 
 @testable import S3
@@ -93,6 +94,44 @@ struct KeyChainTests {
     #expect(
       try source().fetch(world.runtime).credentials
         == S3Credentials(keyID: "a", secret: "b=c", token: nil))
+  }
+
+  /// With the profile `p`, botocore 1.43 finds the key `a` in each.
+  @Test(arguments: [
+    "[profile other]\ncredential_process = /bin/key\n  --quiet\n\n  # why\n  --json\n[profile p]\nKEY",
+    "[profile p]\nnote = it was\n  aws_access_key_id = old\nKEY",
+    "[profile p]\nnote = see\n\t[profile other]\nKEY",
+    "[DEFAULT]\nKEY[profile p]\nregion = x",
+    "[profile p]\nKEY[DEFAULT]\naws_access_key_id = other",
+    "# a\u{2028}b\u{0C}c\u{85}d\r[profile p]\rKEY",
+    "[profile 'p'\"\"]\nKEY",
+    "[profile \\p]\nKEY",
+    "[profile p]\nKEY[profile p]q]\naws_access_key_id = other",
+    "[profile \"p\"]\naws_access_key_id = old\naws_session_token = old\n[profile p]\nKEY",
+  ])
+  func `what botocore reads is read`(text: String) throws {
+    try world.write(".aws/config", text.replacing("KEY", with: key("a")))
+    #expect(
+      try source(["AWS_PROFILE": "p"]).fetch(world.runtime).credentials
+        == S3Credentials(keyID: "a", secret: "a-secret", token: nil))
+  }
+
+  @Test(arguments: [
+    "[default]\naws_access_key_id = a\n  aws_secret_access_key = b",
+    "[profile other]\nregion = x\n  [default]\nKEY",
+    "[default]\nKEY[profile default]\nregion = x",
+  ])
+  func `stray indents and a profile in two parts do no harm`(text: String) throws {
+    try world.write(".aws/config", text.replacing("KEY", with: key("a")))
+    #expect(try keyID() == "a")
+  }
+
+  @Test func `a folder is no file of profiles, and a comment may be in Latin-1`() throws {
+    let path: String = try world.write("config", "")
+    try Data([0x23, 0xE9, 0x0A] + "[default]\n\(key("a"))".utf8).write(to: URL(filePath: path))
+    #expect(
+      try keyID(["AWS_SHARED_CREDENTIALS_FILE": world.home, "AWS_CONFIG_FILE": "$HOME/config"])
+        == "a")
   }
 
   @Test(arguments: [

@@ -37,7 +37,11 @@ struct KeySourceTests {
           "\(form)&WebIdentityToken=\($0)"
         })
     #expect(world.requests[0].url == "https://sts.cn-north-1.amazonaws.com.cn/")
-    #expect(world.requests[0].route == Route(proxy: proxy, timeoutSeconds: 15))
+    #expect(
+      world.requests[0].route
+        == Route(
+          trustAdvice: "check AWS_CA_BUNDLE", proxy: Proxy(url: proxy, authority: "/store-ca"),
+          timeoutSeconds: 15))
     #expect(world.requests[0].keyID == nil)
   }
 
@@ -94,7 +98,7 @@ struct KeySourceTests {
     #expect(throws: ObjectStoreError.self) { try source.fetch(world.runtime) }
     #expect(world.requests.map(\.url) == ["http://169.254.170.2/v2/key?id=1"])
     #expect(world.requests[0].headers == ["authorization": "Bearer a"])
-    #expect(world.requests[0].route == Route(timeoutSeconds: 5))
+    #expect(world.requests[0].route == Route(trustAdvice: "check AWS_CA_BUNDLE", timeoutSeconds: 5))
   }
 
   @Test func `an instance is asked with a session token, and without a proxy`() throws {
@@ -108,6 +112,76 @@ struct KeySourceTests {
     #expect(
       world.requests.map { $0.headers["x-aws-ec2-metadata-token"] } == [nil, "session", "session"])
     #expect(world.requests.allSatisfy { $0.route == Route(timeoutSeconds: 5) })
+  }
+
+  @Test func `an answer that is empty or cut off is asked for again`() throws {
+    world.answer(.ok(), .ok("session"), .ok(), .ok("the-role"), .ok(#"{"Code": "Succ"#), .key("a"))
+    #expect(try source([:]).fetch(world.runtime).credentials.keyID == "a")
+    world.answer(.ok("<Response><Cred"), .role("b"))
+    #expect(try webIdentity().fetch(world.runtime).credentials.keyID == "b")
+  }
+
+  /// The hosts are those of botocore 1.43.
+  @Test(arguments: [
+    ("eu-west-1", "", "sts.eu-west-1.amazonaws.com"),
+    ("eusc-de-east-1", "", "sts.eusc-de-east-1.amazonaws.eu"),
+    ("us-iso-east-1", "", "sts.us-iso-east-1.c2s.ic.gov"),
+    ("us-isob-east-1", "", "sts.us-isob-east-1.sc2s.sgov.gov"),
+    ("eu-isoe-west-1", "", "sts.eu-isoe-west-1.cloud.adc-e.uk"),
+    ("us-isof-south-1", "", "sts.us-isof-south-1.csp.hci.ic.gov"),
+    ("us-east-1", "FIPS", "sts-fips.us-east-1.amazonaws.com"),
+    ("us-east-1-fips", "", "sts-fips.us-east-1.amazonaws.com"),
+    ("us-gov-west-1", "FIPS", "sts.us-gov-west-1.amazonaws.com"),
+    ("us-gov-west-1", "FIPS DUALSTACK", "sts-fips.us-gov-west-1.api.aws"),
+    ("cn-north-1", "DUALSTACK", "sts.cn-north-1.api.amazonwebservices.com.cn"),
+  ])
+  func `STS has the host of its region's partition`(region: String, switches: String, host: String)
+    throws
+  {
+    var variables: [String: String] = ["AWS_REGION": region]
+    for name in switches.split(separator: " ") { variables["AWS_USE_\(name)_ENDPOINT"] = "True" }
+    #expect(try (webIdentity(variables) as? RoleKey)?.endpoint.host == host)
+  }
+
+  @Test func `a profile's services name STS, unless named endpoints are to be ignored`() throws {
+    try world.write(
+      ".aws/config",
+      """
+      [default]
+      services = own
+      endpoint_url = https://all.example
+      [services own]
+      s3 =
+        endpoint_url = https://s3.example
+      sts =
+        endpoint_url = https://sts.example
+      """)
+    #expect(try (webIdentity() as? RoleKey)?.endpoint.host == "sts.example")
+    let ignoring: any KeySource = try webIdentity(["AWS_IGNORE_CONFIGURED_ENDPOINT_URLS": "true"])
+    #expect((ignoring as? RoleKey)?.endpoint.host == "sts.eu-west-1.amazonaws.com")
+  }
+
+  @Test func `a named endpoint of AWS without FIPS gets a warning if FIPS is asked for`() throws {
+    try world.write(
+      ".aws/config",
+      "[default]\nuse_fips_endpoint = true\nrole_arn = r\nweb_identity_token_file = /t")
+    func warnings(_ host: String, _ variables: [String: String] = [:]) throws -> [String] {
+      let options: S3Options = try world.options(variables, url: "https://\(host)/logs")
+      return try S3Store(options, runtime: world.runtime).warnings
+    }
+    #expect(
+      try warnings("s3.us-east-1.amazonaws.com").map { $0.hasSuffix("in bucket.url") } == [true])
+    #expect(try warnings("s3.us-east-1.amazonaws.com", ["AWS_USE_FIPS_ENDPOINT": "false"]) == [])
+    #expect(try warnings("s3-fips.us-east-1.amazonaws.com") == [])
+    #expect(
+      try warnings("store.example", ["AWS_ENDPOINT_URL_STS": "https://sts.amazonaws.com"])
+        .map { $0.hasSuffix("give STS") } == [true])
+  }
+
+  @Test(arguments: ["eusc-de-east-1.amazonaws.eu", "us-iso-east-1.c2s.ic.gov"])
+  func `a host names the bucket in each partition`(rest: String) throws {
+    #expect(try S3Address("https://logs.s3.\(rest)/prod", style: .automatic).prefix == "prod/")
+    #expect(try S3Address("https://s3.\(rest)/logs/prod", style: .automatic).prefix == "prod/")
   }
 
   @Test func `an instance without IMDSv2 is not asked by version 1`() throws {

@@ -8,7 +8,8 @@ struct RetryTests {
 
   @Test(arguments: [
     (503, "SlowDown"), (409, "ConditionalRequestConflict"), (400, "RequestTimeout"),
-    (400, "BadDigest"), (200, "InternalError"),
+    (400, "BadDigest"), (200, "InternalError"), (400, "KMS.ThrottlingException"),
+    (400, "RequestLimitExceeded"),
   ])
   func `a write is repeated after a transient error, three times at most`(status: Int, code: String)
     throws
@@ -48,13 +49,41 @@ struct RetryTests {
   }
 
   @Test func `a broken connection is replaced, and an untrusted one names bucket.ca`() throws {
-    world.answer { _ throws(TransportFailure) in throw TransportFailure(text: "x", isBroken: true) }
+    world.answer { _ throws(TransportFailure) in throw TransportFailure(text: "x", cause: .broken) }
     world.answer { _ throws(TransportFailure) in
-      throw TransportFailure(text: "y", isUntrusted: true)
+      throw TransportFailure(text: "y", cause: .untrustedHost)
     }
     let failure = #expect(throws: ObjectStoreError.self) { try world.store().delete("a") }
     #expect(failure?.kind == .denied)
     #expect(failure?.description.contains("y; check bucket.ca") == true)
+  }
+
+  @Test(arguments: [
+    (TransportFailure.Cause.broken, 4), (.proxyStatus(503), 4), (.timedOut, 2), (.lasting, 1),
+    (.proxyStatus(407), 1), (.untrustedProxy, 1),
+  ])
+  func `the store and each source of keys get as many attempts as can help`(
+    cause: TransportFailure.Cause, attempts: Int
+  ) throws {
+    let sources: [[String: String]] = [
+      ["AWS_ACCESS_KEY_ID": "a", "AWS_SECRET_ACCESS_KEY": "b"], [:],
+      ["AWS_CONTAINER_CREDENTIALS_RELATIVE_URI": "/key"],
+      ["AWS_WEB_IDENTITY_TOKEN_FILE": try world.write("token", "t"), "AWS_ROLE_ARN": "r"],
+    ]
+    for variables in sources {
+      let world = FakeWorld()
+      for _ in 0..<5 {
+        world.answer { _ throws(TransportFailure) in throw TransportFailure(text: "x", cause: cause)
+        }
+      }
+      var options: S3Options = try world.options(variables)
+      options.usesInstanceRole = true
+      let store = try S3Store(options, runtime: world.runtime)
+      let failure = #expect(throws: ObjectStoreError.self) { try store.delete("a") }
+      #expect(world.requests.count == attempts)
+      #expect(
+        failure?.description.contains("hop limit") == (variables.isEmpty && cause == .timedOut))
+    }
   }
 
   @Test func `a refused time is replaced by the store's`() throws {

@@ -3,6 +3,8 @@
 #define DISTLOG_CCURL_H
 
 #include <curl/curl.h>
+#include <stdbool.h>
+#include <string.h>
 
 static inline CURLcode ccurl_start(void) { return curl_global_init(CURL_GLOBAL_DEFAULT); }
 
@@ -45,7 +47,49 @@ static inline void ccurl_set_defaults(CURL *easy) {
 static inline void ccurl_set_proxy(CURL *easy, const char *url) {
   curl_easy_setopt(easy, CURLOPT_PROXY, url);
   curl_easy_setopt(easy, CURLOPT_NOPROXY, "");
+  curl_easy_setopt(easy, CURLOPT_PROXY_SSLVERSION, (long)CURL_SSLVERSION_TLSv1_2);
   curl_easy_setopt(easy, CURLOPT_SUPPRESS_CONNECT_HEADERS, 1L);
+}
+
+/// The path of the system's bundle of CAs, or NULL.
+static inline const char *ccurl_system_authorities(void) {
+#if LIBCURL_VERSION_NUM >= 0x074600
+  return curl_version_info(CURLVERSION_NOW)->cainfo;
+#else
+  return NULL;
+#endif
+}
+
+/// Trusts the proxy by the CAs in `text`, which replace those at `path`. A libcurl before 7.77 takes only the path.
+static inline void ccurl_trust_proxy(CURL *easy, const char *path, const char *text) {
+  curl_easy_setopt(easy, CURLOPT_PROXY_CAINFO, path);
+#if LIBCURL_VERSION_NUM >= 0x074d00
+  struct curl_blob blob = {(void *)text, strlen(text), CURL_BLOB_COPY};
+  curl_easy_setopt(easy, CURLOPT_PROXY_CAINFO_BLOB, &blob);
+#endif
+}
+
+static inline int ccurl_note_alert(CURL *easy, curl_infotype type, char *bytes, size_t count, void *rejected) {
+  (void)easy;
+  // A fatal alert, from bad_certificate to unknown_ca without illegal_parameter (RFC 8446 section 6).
+  if (type == CURLINFO_SSL_DATA_OUT && count == 2 && bytes[0] == 2 && bytes[1] >= 42 && bytes[1] <= 48 && bytes[1] != 47) {
+    *(bool *)rejected = true;
+  }
+  return 0;
+}
+
+/// Sets `rejected` if this side refuses a certificate. Within a proxy's TLS, libcurl 7.88 reports only a broken handshake.
+static inline void ccurl_watch_certificates(CURL *easy, bool *rejected) {
+  curl_easy_setopt(easy, CURLOPT_DEBUGFUNCTION, ccurl_note_alert);
+  curl_easy_setopt(easy, CURLOPT_DEBUGDATA, rejected);
+  curl_easy_setopt(easy, CURLOPT_VERBOSE, 1L);
+}
+
+/// The status of the proxy's answer to CONNECT, or 0.
+static inline long ccurl_tunnel_status(CURL *easy) {
+  long status = 0;
+  curl_easy_getinfo(easy, CURLINFO_HTTP_CONNECTCODE, &status);
+  return status;
 }
 
 static inline long ccurl_status(CURL *easy) {

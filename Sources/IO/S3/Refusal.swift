@@ -25,7 +25,6 @@ struct Refusal: CustomStringConvertible {
     if isRedirect {
       return "redirects are not followed: set the bucket's own endpoint in bucket.url"
     }
-    if response.status == 407 { return "let this machine use bucket.proxy without a password" }
     return remedyByMessage ?? remedyByCode
   }
 
@@ -33,7 +32,7 @@ struct Refusal: CustomStringConvertible {
   private var remedyByMessage: String? {
     let text: String = "\(response.code) \(response.message ?? "")".lowercased()
     func mentions(_ words: String...) -> Bool { words.contains { text.contains($0) } }
-    if mentions("kms:", "kms.", "kms key") {
+    if mentions("kms:", "kms.", "kms key"), !response.isTransient {
       return
         "the bucket's KMS key must be enabled, and the key \(keyOrigin) needs the rights kms:GenerateDataKey and kms:Decrypt for it"
     }

@@ -57,7 +57,8 @@ package struct S3Address: Sendable {
     if host.hasSuffix(".storage.googleapis.com") { return true }
     let labels: [Substring] = host.split(separator: ".")
     // The endpoints of PrivateLink begin with the word "bucket".
-    return labels.contains("amazonaws") && !host.hasPrefix("bucket.vpce-")
+    return (labels.contains("amazonaws") || AWSPartition.anyHas(host: host))
+      && !host.hasPrefix("bucket.vpce-")
       && labels.dropFirst().contains { $0 == "s3" || $0.hasPrefix("s3-") }
   }
 }

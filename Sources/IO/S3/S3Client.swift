@@ -17,12 +17,6 @@ final class S3Client: Sendable {
     }
   }
 
-  private static let maxAttempts: Int = 4
-  /// The longest pause before the second attempt. It doubles with each further one.
-  private static let pauseMilliseconds: Int = 100
-  /// Added after a 429: R2 and Google's store take one write a second for a name.
-  private static let throttledMilliseconds: Int = 1000
-
   let keys: any KeySupply
   /// Seconds by which the store's clock is ahead, once it has refused a request for that.
   let clockError: Atomic<Int> = Atomic(0)
@@ -35,7 +29,7 @@ final class S3Client: Sendable {
     self.keys = keys
     self.runtime = runtime
     address = options.address
-    route = Route(authority: options.authority, proxy: options.proxy)
+    route = options.route
     scope = S3Request.Scope(
       host: address.host, region: options.region, service: options.dialect.service,
       dialect: options.dialect)
@@ -47,43 +41,32 @@ final class S3Client: Sendable {
   func send(_ request: S3Request, to action: Action, _ name: String, accepts: (S3Response) -> Bool)
     throws(ObjectStoreError) -> S3Response
   {
-    var (kind, why): (ObjectStoreError.Kind, String) = (.unavailable, "")
-    var isThrottled: Bool = false
-    for attempt in 0..<Self.maxAttempts {
-      if attempt > 0 { pause(before: attempt, isThrottled: isThrottled) }
+    var retries: Retries = .init(runtime)
+    while true {
       let credentials: S3Credentials
       do {
         credentials = try keys.current()
       } catch {
         throw failure(error.kind, action, name, error.description)
       }
-      do throws(TransportFailure) {
-        let response: S3Response = try perform(request, credentials)
-        if !response.hasLateError, accepts(response) { return response }
-        let repeats: Bool = prepareRepeat(after: response, credentials)
-        (kind, why) = (response.failureKind, explanation(of: response, to: action, credentials))
-        isThrottled = response.status == 429
-        if !repeats { break }
+      let response: S3Response
+      do {
+        response = try perform(request, credentials)
       } catch {
-        kind = error.isUntrusted ? .denied : .unavailable
-        why = error.text + (route.proxy == nil ? "" : " (through bucket.proxy)")
-        if error.isUntrusted { why += "; check bucket.ca and the host in bucket.url" }
-        if !error.isBroken { break }
+        if retries.pause(after: error) { continue }
+        throw failure(error.kind, action, name, error.explanation(for: route))
       }
+      if !response.hasLateError, accepts(response) { return response }
+      if prepareRepeat(after: response, credentials), retries.pause(after: response) { continue }
+      let why: String = explanation(of: response, to: action, credentials)
+      throw failure(response.failureKind, action, name, why)
     }
-    throw failure(kind, action, name, why)
   }
 
   func failure(_ kind: ObjectStoreError.Kind, _ action: Action, _ name: String, _ why: String)
     -> ObjectStoreError
   {
     ObjectStoreError(kind, "cannot \(action.rawValue) \(address.url)/\(name): \(why)")
-  }
-
-  private func pause(before attempt: Int, isThrottled: Bool) {
-    let longest: Int = Self.pauseMilliseconds << (attempt - 1)
-    let least: Int = isThrottled ? Self.throttledMilliseconds : 0
-    runtime.pause(milliseconds: least + Int.random(in: (longest / 2)...longest))
   }
 
   private func perform(_ request: S3Request, _ credentials: S3Credentials) throws(TransportFailure)

@@ -3,7 +3,7 @@ package struct S3Options: Sendable {
   package var address: S3Address
   package var region: String
   package var dialect: S3Dialect
-  /// A PEM file that replaces the system's CAs.
+  /// A PEM file that replaces the system's CAs for the store, and adds to them for the proxy.
   package var authority: String?
   /// The URL of an HTTP proxy for the store and for STS.
   package var proxy: String?
@@ -18,5 +18,15 @@ package struct S3Options: Sendable {
     self.address = address
     self.region = region
     dialect = address.hostName.hasSuffix(".googleapis.com") ? .google : .aws
+  }
+
+  /// The route to the store.
+  var route: Route {
+    let proxy: Proxy? = proxy.map { Proxy(url: $0, authority: authority) }
+    let advice: String =
+      proxy?.usesTLS == true && authority != nil
+      ? "bucket.ca needs the store's CA beside the proxy's, also a public one; check the host in bucket.url, too"
+      : "check bucket.ca and the host in bucket.url"
+    return Route(authority: authority, trustAdvice: advice, proxy: proxy)
   }
 }

@@ -26,12 +26,14 @@ struct S3Response {
 
   /// Whether the same request may succeed soon. 409 is a conflict with a concurrent request for the same name.
   var isTransient: Bool {
+    let code: String = code
     let codes: [String] = [
       "RequestTimeout", "IncompleteBody", "XAmzContentSHA256Mismatch", "BadDigest",
-      "ClientDisconnect", "Throttling", "IDPCommunicationError",
+      "ClientDisconnect", "IDPCommunicationError", "RequestTimeoutException", "SlowDown",
+      "PriorRequestNotComplete", "RequestLimitExceeded", "TooManyRequestsException",
     ]
     return hasLateError || status >= 500 && status != 501 || [408, 409, 429].contains(status)
-      || codes.contains(code)
+      || codes.contains(code) || code.contains("Throttl")
   }
 
   /// Whether a newer key may succeed.

@@ -14,6 +14,9 @@ package final class S3Store: ObjectStore, Sendable {
   /// Whether the store compares Content-MD5; nil until it has shown that.
   let comparesChecksums: Mutex<Bool?> = Mutex(nil)
 
+  /// What the operator has asked for in AWS's variables or files, and does not get.
+  package let warnings: [String]
+
   /// Where the key comes from. Completes "the key ...".
   package var keyOrigin: String { client.keys.origin }
 
@@ -23,15 +26,34 @@ package final class S3Store: ObjectStore, Sendable {
   }
 
   init(_ options: S3Options, runtime: S3Runtime) throws(S3SettingError) {
-    let keys: any KeySupply =
-      if let path: String = options.credentials {
-        try CredentialsFile(path)
-      } else {
-        RenewedKey(try KeyChain(options).source(), runtime: runtime)
-      }
+    let chain: KeyChain = try KeyChain(options)
+    let keys: any KeySupply
+    var sts: Endpoint?
+    if let path: String = options.credentials {
+      keys = try CredentialsFile(path)
+    } else {
+      let source: any KeySource = try chain.source()
+      (keys, sts) = (RenewedKey(source, runtime: runtime), (source as? RoleKey)?.endpoint)
+    }
+    warnings = chain.wantsFIPS ? Self.warningsOfFIPS(store: options.address, sts: sts) : []
     address = options.address
     dialect = options.dialect
     client = S3Client(options, keys: keys, runtime: runtime)
+  }
+
+  /// An endpoint that the operator has named is never replaced. Only AWS's show FIPS in their names.
+  private static func warningsOfFIPS(store: S3Address, sts: Endpoint?) -> [String] {
+    let named: [(host: String?, remedy: String)] = [
+      (store.hostName, "set the region's endpoint s3-fips in bucket.url"),
+      (sts?.hostName, "remove the URL that AWS's variables or the profile give STS"),
+    ]
+    return named.compactMap { host, remedy in
+      guard let host, AWSPartition.anyHas(host: host), !host.contains("s3-fips."),
+        !host.contains("sts-fips."), !host.hasPrefix("sts.us-gov-")
+      else { return nil }
+      return
+        "AWS_USE_FIPS_ENDPOINT or use_fips_endpoint is true, but \(host) is no FIPS endpoint: \(remedy)"
+    }
   }
 
   /// Makes running and later requests fail.

@@ -66,9 +66,6 @@ package struct BucketConfiguration: Sendable {
       "bucket.region", options.region.wholeMatch(of: /[A-Za-z0-9_.-]+/) != nil,
       "must be a name such as eu-west-1")
     let authority: String = read.values["bucket.ca"].text
-    try read.check(
-      "bucket.ca", authority.isEmpty || options.address.usesTLS,
-      "has no effect, because bucket.url begins with http://, not https://")
     options.authority = authority.isEmpty ? nil : authority
     let credentials: String = read.values["bucket.credentials"].text
     try read.check(
@@ -93,6 +90,10 @@ package struct BucketConfiguration: Sendable {
     if let (address, usesTLS) = try read.optionalURL("bucket.proxy") {
       options.proxy = (usesTLS ? "https://" : "http://") + address.description
     }
+    try read.check(
+      "bucket.ca",
+      authority.isEmpty || options.address.usesTLS || options.proxy?.hasPrefix("https:") == true,
+      "has no effect, because bucket.url begins with http://, not https://")
     return options
   }
 

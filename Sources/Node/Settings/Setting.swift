@@ -84,7 +84,7 @@ extension Setting {
     bucket.region               | us-east-1      | Region of the bucket. Without bucket.credentials, AWS_REGION replaces the default.
     bucket.dialect              | auto           | How requests are signed and made conditional: aws, google, or auto: google for a host of googleapis.com.
     bucket.proxy                |                | HTTP proxy for the store and for STS: http://host:port or https://host:port (default: none).
-    bucket.ca                   |                | PEM file: the CA that signs the certificate of the store (default: the system's CAs).
+    bucket.ca                   |                | PEM file: the CA of the store, and of an https:// proxy (default: the system's CAs).
     bucket.credentials          |                | File with the access key, in the format of ~/.aws/credentials; reloaded when it changes (default: found as AWS's SDKs do).
     bucket.instanceRole         | off            | Ask the metadata service of the EC2 instance for a key if there is no other: on or off.
     bucket.localBytes           | all            | History to keep on the local disk: a size, a percentage of the disk, or all. The rest is only in the bucket.

@@ -54,6 +54,7 @@ struct Check: AsyncParsableCommand {
   private func check(_ store: S3Store, folder: String) throws {
     signal(SIGPIPE, SIG_IGN)
     say("the bucket's key is the one \(store.keyOrigin)")
+    for warning in store.warnings { warn(warning) }
     for warning in try store.check(owners: BucketOwners.prefix) { warn(warning) }
     let choices: RestoreChoices = try RestoreChoices(in: store)
     guard let newest = choices.points.last else { return try checkWithoutRestorePoint(folder) }

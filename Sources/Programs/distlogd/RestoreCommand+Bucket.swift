@@ -22,7 +22,8 @@ extension RestoreCommand {
     guard let configuration = try BucketConfiguration(values) else {
       throw ConfigurationError("bucket.url is not set: give the server's --config, or --bucket-url")
     }
-    let store: any ObjectStore = try configuration.openStore()
+    let store: S3Store = try configuration.openStore()
+    for warning in store.warnings { note("Warning: \(warning).") }
     let choices: RestoreChoices = try RestoreChoices(in: store)
     let markers: [RestoreMarker] = try wanted(of: choices.points, url: configuration.url)
     guard !list, let marker = markers.last else { return show(markers, choices) }

@@ -6,6 +6,7 @@ import json
 import os
 import pathlib
 import shutil
+import ssl
 import subprocess
 import sys
 
@@ -15,6 +16,7 @@ import authority
 import buckets
 import checks
 import clusters
+import ext4
 import servers
 from buckets import KEY, SECRET, credentials_text
 from checks import equal, true, within
@@ -54,7 +56,8 @@ def a_profile_supplies_the_key_or_assumes_a_role_at_the_store(workspace, store, 
     (home / ".aws").mkdir(parents=True)
     (home / ".aws/credentials").write_text(credentials_text())
     (home / ".aws/config").write_text(
-        f"[profile role]\nrole_arn = {ROLE}\nsource_profile = default\n[profile sso]\nsso_session = a\n")
+        f"[profile role]\nrole_arn = {ROLE}\nsource_profile = default\n[profile sso]\nsso_session = a\n"
+        "[profile unused]\ncredential_process = /bin/key\n  --quiet\n")
     variables = {"HOME": str(home), "AWS_ENDPOINT_URL_STS": f"https://127.0.0.1:{store.port}"}
     run_without_file(workspace, bucket, services, f"(role {ROLE}, by the profile default in {home}",
                      variables | {"AWS_PROFILE": "role"})
@@ -74,6 +77,56 @@ def the_proxy_leads_to_the_store_and_sts_but_not_to_a_container_endpoint(workspa
         variables = services.container() | {"http_proxy": proxy.url}
         run_without_file(workspace, bucket, services, f"container endpoint {services.url}", variables, proxy=proxy.url)
         equal(set(proxy.requests), {("CONNECT", bucket.proxy.port)})
+
+
+@check
+def an_https_proxy_is_trusted_by_bucket_ca_beside_the_systems_cas(workspace, store, services):
+    bucket, issuer = store.bucket(), authority.Authority("the CA of the proxy")
+    leaf, own, both = issuer.leaf("proxy"), workspace.path / "proxy-ca.pem", workspace.path / "both.pem"
+    (workspace.path / "proxy.pem").write_bytes(leaf.pem + leaf.key_pem)
+    own.write_bytes(issuer.pem)
+    both.write_bytes(store.ca.read_bytes() + issuer.pem)
+    tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+    tls.load_cert_chain(workspace.path / "proxy.pem")
+    with ForwardProxy(tls) as proxy:
+        run(workspace, bucket, 78, "add the proxy's CA to bucket.ca", proxy=proxy.url)
+        run(workspace, bucket, 78, "bucket.ca needs the store's CA", proxy=proxy.url, ca=own)
+        variables = services.web_identity(workspace.path / "token")
+        run_without_file(workspace, bucket, services, "web identity", variables, proxy=proxy.url, ca=both)
+        true(("POST", services.server_port) in proxy.requests, "STS was not asked through the proxy")
+        # The mock of STS stands in for a store without TLS.
+        run(workspace, bucket, 78, "the store answers 401", url=f"{services.url}/logs", proxy=proxy.url, ca=own)
+        if not ext4.namespace_possible(workspace.path):
+            print("NOT TRIED: a proxy that the system trusts, because there are no mount namespaces")
+            return
+        system = subprocess.check_output(["curl-config", "--ca"], text=True).strip()
+        run(workspace, bucket, proxy=proxy.url,
+            wrapper=[*ext4.namespace(), "sh", "-c", 'mount --bind "$0" "$1" && shift && exec "$@"', own, system])
+
+
+@check
+def a_proxys_refusal_has_its_remedy_and_only_a_transient_one_is_repeated(workspace, store, services):
+    bucket, variables = store.bucket(), services.web_identity(workspace.path / "token")
+    with ForwardProxy() as proxy:
+        for status, says, options in (
+                (407, "without a password", {}), (403, "allow CONNECT", {}),
+                (407, "without a password", {"url": f"{services.url}/logs", "ca": None}),
+                (407, "without a password", {"environment": variables, "credentials": None})):
+            proxy.refusals = [status] * 2
+            run(workspace, bucket, 78, says, proxy=proxy.url, **options)
+            equal(proxy.refusals, [status], "the refusals that are left")
+        proxy.refusals = [502, 503]
+        run(workspace, bucket, proxy=proxy.url)
+
+
+@check
+def a_source_of_keys_is_asked_again_after_a_broken_handshake(workspace, store, _):
+    bucket, sts, config = store.bucket(), store.bucket(), workspace.path / "config"
+    config.write_text(f"{credentials_text()}role_arn = {ROLE}\nsource_profile = default\n")
+    variables = {"AWS_CONFIG_FILE": str(config), "AWS_ENDPOINT_URL_STS": f"https://127.0.0.1:{sts.proxy.port}"}
+    sts.proxy.broken_handshakes = 2
+    run(workspace, bucket, environment=variables, credentials=None)
+    equal([request.status for request in sts.proxy.requests], [200], "the answers of STS")
 
 
 @check
@@ -134,4 +187,4 @@ if __name__ == "__main__":
     with servers.Workspace() as folder, buckets.Store(folder, tls=True) as started:
         isolate(folder)
         with KeyServices(started.session(*RIGHTS)) as mocks:
-            sys.exit(check.run(folder, started, mocks))
+            sys.exit(check.run(folder, started, mocks, only=sys.argv[1:]))

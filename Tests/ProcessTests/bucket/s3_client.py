@@ -33,11 +33,12 @@ def isolate(workspace):
     os.environ["HOME"] = str(workspace.path)
 
 
-def run(workspace, bucket, code=0, says="", hides=(), environment=None, **settings):
+def run(workspace, bucket, code=0, says="", hides=(), environment=None, wrapper=(), **settings):
     """Runs `distlogd check`. Returns its output."""
     command = workspace.server(*bucket.flags(**settings)).command()
     command[command.index("serve")] = "check"
-    found = subprocess.run(command, capture_output=True, text=True, timeout=5 * checks.HANG, env=os.environ | (environment or {}))
+    found = subprocess.run([*wrapper, *command], capture_output=True, text=True, timeout=5 * checks.HANG,
+                           env=os.environ | (environment or {}))
     equal(found.returncode, code, f"the exit code ({found.stderr})")
     true(says in found.stderr, f"{found.stderr!r} does not say {says!r}")
     equal([text for text in (SECRET, *hides) if text in found.stdout + found.stderr], [], "secrets in the output")
@@ -132,9 +133,10 @@ def transient_errors_are_repeated(workspace, store):
     bucket = store.bucket()
     errors = [(503, b"SlowDown"), (409, b"ConditionalRequestConflict"), (400, b"RequestTimeout")]
     answers = [(status, {}, b"<Error><Code>%s</Code></Error>" % code) for status, code in errors]
+    bucket.proxy.broken_handshakes = 1
     bucket.proxy.inject(lambda *_: answers.pop(), of("PUT"), times=3)
     run(workspace, bucket)
-    equal(answers, [], "errors that were not sent")
+    equal((answers, bucket.proxy.broken_handshakes), ([], 0), "errors that were not sent")
     if IS_BRIEF:
         return
     bucket.proxy.refuse(503, "SlowDown")
@@ -215,7 +217,7 @@ def a_server_takes_new_keys_and_stops_while_the_store_hangs(workspace, store):
     true(SECRET not in node.log() and "too slow" not in node.log(), "the log has the secret, or a request has timed out")
 
     proxy.inject(lambda request, forward: forward(without="range", query="&max-keys=1" * (request.method == "LIST")))
-    node.data = workspace.path / "restored"
+    node.data, proxy.broken_handshakes = workspace.path / "restored", 1
     subprocess.run([servers.program("distlogd"), "restore", "--from-bucket", "--data", node.data, *bucket.flags()],
                    check=True, timeout=checks.HANG)
     true(any("start-after=" in request.target for request in proxy.requests), "no list had pages")

@@ -13,11 +13,13 @@ final class CurlConnection: @unchecked Sendable {
   private static let maxBytes: (object: Int, other: Int) = (3 << 30, 8 << 20)
   /// A larger Content-Length gets its memory only as the bytes arrive.
   private static let maxReservedBytes: Int = 128 << 20
+  private static let maxAuthorityBytes: Int = 4 << 20
   private static let isStarted: Bool = ccurl_start() == CURLE_OK
 
   private let multi: UnsafeMutableRawPointer?
   private let easy: UnsafeMutableRawPointer?
   private let message: UnsafeMutablePointer<CChar> = .allocate(capacity: Int(CURL_ERROR_SIZE))
+  private let hasRejectedCertificate: UnsafeMutablePointer<Bool> = .allocate(capacity: 1)
   private var response: S3Response = .init()
   private var readsObject: Bool = false
 
@@ -33,6 +35,7 @@ final class CurlConnection: @unchecked Sendable {
     curl_easy_cleanup(easy)
     curl_multi_cleanup(multi)
     message.deallocate()
+    hasRejectedCertificate.deallocate()
   }
 
   func perform(_ request: HTTPRequest, isCancelled: () -> Bool) throws(TransportFailure)
@@ -50,6 +53,7 @@ final class CurlConnection: @unchecked Sendable {
     }
     readsObject = request.readsObject
     configure(request.route)
+    if let proxy: Proxy = request.route.proxy { try use(proxy) }
     ccurl_set_text(easy, CURLOPT_URL, request.url)
     ccurl_set_text(easy, CURLOPT_CUSTOMREQUEST, request.method)
     ccurl_set_pointer(easy, CURLOPT_HTTPHEADER, headers)
@@ -67,13 +71,15 @@ final class CurlConnection: @unchecked Sendable {
       curl_multi_remove_handle(multi, easy)
       return code
     }
-    guard code == CURLE_OK else { throw failure(code) }
+    guard code == CURLE_OK else { throw failure(code, request.route) }
     response.status = ccurl_status(easy)
+    if response.status == 407, request.route.proxy != nil { throw Self.refusal(byProxy: 407) }
     return response
   }
 
   private func configure(_ route: Route) {
     message.pointee = 0
+    hasRejectedCertificate.pointee = false
     ccurl_set_defaults(easy)
     ccurl_set_pointer(easy, CURLOPT_ERRORBUFFER, message)
     ccurl_set_text(easy, CURLOPT_USERAGENT, "distlog")
@@ -83,7 +89,6 @@ final class CurlConnection: @unchecked Sendable {
     ccurl_set_number(easy, CURLOPT_BUFFERSIZE, Self.bufferBytes)
     ccurl_set_number(easy, CURLOPT_UPLOAD_BUFFERSIZE, Self.bufferBytes)
     ccurl_set_number(easy, CURLOPT_TIMEOUT, route.timeoutSeconds ?? 0)
-    if let proxy: String = route.proxy { ccurl_set_proxy(easy, proxy) }
     if let authority: String = route.authority {
       ccurl_set_text(easy, CURLOPT_CAINFO, authority)
       ccurl_set_text(easy, CURLOPT_CAPATH, nil)
@@ -101,6 +106,24 @@ final class CurlConnection: @unchecked Sendable {
       return Unmanaged<CurlConnection>.fromOpaque(owner).takeUnretainedValue()
         .receive(body: UnsafeRawBufferPointer(start: bytes, count: count))
     }
+  }
+
+  private func use(_ proxy: Proxy) throws(TransportFailure) {
+    ccurl_set_proxy(easy, proxy.url)
+    guard proxy.usesTLS else { return }
+    ccurl_watch_certificates(easy, hasRejectedCertificate)
+    guard let path: String = proxy.authority else { return }
+    let own: String
+    do {
+      own = try SmallFile.text(at: path, maxBytes: Self.maxAuthorityBytes)
+    } catch {
+      throw TransportFailure(text: "\(path) \(error)", cause: .untrustedProxy)
+    }
+    // libcurl takes one bundle of CAs, and not every system has a folder of them besides.
+    let system: String? = ccurl_system_authorities().flatMap {
+      try? SmallFile.text(at: String(cString: $0), maxBytes: Self.maxAuthorityBytes)
+    }
+    ccurl_trust_proxy(easy, path, own + "\n" + (system ?? ""))
   }
 
   private func receive(header: UnsafeRawBufferPointer) -> Int {
@@ -134,7 +157,7 @@ final class CurlConnection: @unchecked Sendable {
     return body.count
   }
 
-  private func failure(_ code: CURLcode) -> TransportFailure {
+  private func failure(_ code: CURLcode, _ route: Route) -> TransportFailure {
     if code == CURLE_AGAIN { return TransportFailure(text: "the server is stopping") }
     if code == CURLE_WRITE_ERROR {
       return TransportFailure(
@@ -142,13 +165,29 @@ final class CurlConnection: @unchecked Sendable {
           "the store answers \(ccurl_status(easy)) with more than \(maxResponseBytes) bytes; check bucket.url"
       )
     }
-    let broken: [CURLcode] = [
-      CURLE_SEND_ERROR, CURLE_RECV_ERROR, CURLE_GOT_NOTHING, CURLE_PARTIAL_FILE,
-    ]
+    // The code for a refused tunnel differs between the versions of libcurl.
+    let tunnel: Int = ccurl_tunnel_status(easy)
+    if tunnel >= 300 { return Self.refusal(byProxy: tunnel) }
+    if code == CURLE_SSL_CONNECT_ERROR, tunnel != 0, hasRejectedCertificate.pointee {
+      return TransportFailure(text: "the host's certificate is not trusted", cause: .untrustedHost)
+    }
+    let cause: TransportFailure.Cause =
+      switch code {
+      case CURLE_COULDNT_RESOLVE_PROXY, CURLE_COULDNT_RESOLVE_HOST, CURLE_COULDNT_CONNECT,
+        CURLE_SSL_CONNECT_ERROR, CURLE_SEND_ERROR, CURLE_RECV_ERROR, CURLE_GOT_NOTHING,
+        CURLE_PARTIAL_FILE, CURLE_SEND_FAIL_REWIND, CURLE_WEIRD_SERVER_REPLY:
+        .broken
+      case CURLE_OPERATION_TIMEDOUT: .timedOut
+      case CURLE_PEER_FAILED_VERIFICATION, CURLE_SSL_CACERT_BADFILE:
+        route.proxy?.usesTLS == true && tunnel == 0 ? .untrustedProxy : .untrustedHost
+      default: .lasting
+      }
     return TransportFailure(
       text: message.pointee == 0
-        ? String(cString: curl_easy_strerror(code)) : String(cString: message),
-      isBroken: broken.contains(code),
-      isUntrusted: code == CURLE_PEER_FAILED_VERIFICATION || code == CURLE_SSL_CACERT_BADFILE)
+        ? String(cString: curl_easy_strerror(code)) : String(cString: message), cause: cause)
+  }
+
+  private static func refusal(byProxy status: Int) -> TransportFailure {
+    TransportFailure(text: "the proxy answers \(status)", cause: .proxyStatus(status))
   }
 }

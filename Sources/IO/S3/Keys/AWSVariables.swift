@@ -10,8 +10,16 @@ struct AWSVariables: Sendable {
     return value?.isEmpty == false ? value : nil
   }
 
-  /// Expands a leading `~/`. Nil if that needs a home folder, and there is none.
+  /// Expands a leading `~/` or `$HOME/`. Nil if that needs a home folder, and there is none.
   func path(_ text: String) -> String? {
-    text.hasPrefix("~/") ? self["HOME"].map { $0 + text.dropFirst() } : text
+    guard let home: String = ["~/", "$HOME/", "${HOME}/"].first(where: text.hasPrefix) else {
+      return text
+    }
+    return self["HOME"].map { $0 + text.dropFirst(home.count - 1) }
+  }
+
+  /// Whether a switch is on: by its variable, or else by the profile.
+  func isOn(_ setting: String, in profile: [String: String] = [:]) -> Bool {
+    (self["AWS_" + setting.uppercased()] ?? profile[setting])?.lowercased() == "true"
   }
 }

@@ -45,12 +45,16 @@ struct ContainerKey: KeySource {
       throw ObjectStoreError(
         .denied, "the authorization token has a line break, or a character that is not ASCII")
     }
-    let route = Route(authority: variables["AWS_CA_BUNDLE"], timeoutSeconds: Self.timeoutSeconds)
+    let route = Route(
+      authority: variables["AWS_CA_BUNDLE"], trustAdvice: "check AWS_CA_BUNDLE",
+      timeoutSeconds: Self.timeoutSeconds)
     var request = HTTPRequest(method: "GET", url: endpoint.url, route: route)
     request.headers["authorization"] = authorization
-    let response: S3Response = try ask(request, runtime, hiding: authorization.map { [$0] } ?? []) {
+    return try ask(request, runtime, hiding: authorization.map { [$0] } ?? []) {
+      (response: S3Response) throws(ObjectStoreError) in
+      try IssuedKey(json: response, now: runtime.now())
+    } advice: {
       $0 == 401 || $0 == 403 ? "check the container's role and its authorization token" : nil
     }
-    return try IssuedKey(json: response, now: runtime.now())
   }
 }

@@ -33,22 +33,25 @@ struct InstanceKey: KeySource {
     let opening = HTTPRequest(
       method: "PUT", url: endpoint.url(below: "latest/api/token"),
       headers: ["x-aws-ec2-metadata-token-ttl-seconds": "\(Self.tokenSeconds)"], route: Self.route)
-    let token: String = try word(
-      in: ask(opening, runtime, hiding: []) {
-        $0 == nil
-          ? "in a container, the instance's hop limit for metadata must be at least 2"
-          : "the instance must offer IMDSv2"
-      })
-    func get(_ path: String) throws(ObjectStoreError) -> S3Response {
+    let token: String = try ask(opening, runtime, hiding: [], parse: word) {
+      $0 == nil
+        ? "in a container, the instance's hop limit for metadata must be at least 2"
+        : "the instance must offer IMDSv2"
+    }
+    func get<Value>(_ path: String, parse: (S3Response) throws(ObjectStoreError) -> Value)
+      throws(ObjectStoreError) -> Value
+    {
       let request = HTTPRequest(
         method: "GET", url: endpoint.url(below: path), headers: ["x-aws-ec2-metadata-token": token],
         route: Self.route)
-      return try ask(request, runtime, hiding: [token]) {
+      return try ask(request, runtime, hiding: [token], parse: parse) {
         $0 == 404 ? "attach a role to the instance" : nil
       }
     }
-    let role: String = try word(in: get(Self.rolesPath))
-    return try IssuedKey(json: get(Self.rolesPath + role), now: runtime.now())
+    let role: String = try get(Self.rolesPath, parse: word)
+    return try get(Self.rolesPath + role) { (response: S3Response) throws(ObjectStoreError) in
+      try IssuedKey(json: response, now: runtime.now())
+    }
   }
 
   private func word(in response: S3Response) throws(ObjectStoreError) -> String {

@@ -8,7 +8,7 @@ struct KeyChain {
 
   private let options: S3Options
   private let variables: AWSVariables
-  /// The file of credentials, then that of the configuration. None if the variables have a key.
+  /// The file of credentials, then that of the configuration. None if the key is in a key file or the variables.
   private var files: [ProfileFile] = []
 
   private var namedProfile: String? { variables["AWS_PROFILE"] ?? variables["AWS_DEFAULT_PROFILE"] }
@@ -17,10 +17,13 @@ struct KeyChain {
     files.isEmpty ? "~/.aws" : files.map(\.path).joined(separator: " or ")
   }
 
+  /// Whether the operator has asked for AWS's FIPS endpoints.
+  var wantsFIPS: Bool { variables.isOn("use_fips_endpoint", in: settings(of: profile)) }
+
   init(_ options: S3Options) throws(S3SettingError) {
     self.options = options
     variables = AWSVariables(all: options.variables)
-    guard variables["AWS_ACCESS_KEY_ID"] == nil else { return }
+    guard options.credentials == nil, variables["AWS_ACCESS_KEY_ID"] == nil else { return }
     let named: [(String, ProfileFile.Kind)] = [
       (variables["AWS_SHARED_CREDENTIALS_FILE"] ?? "~/.aws/credentials", .credentials),
       (variables["AWS_CONFIG_FILE"] ?? "~/.aws/config", .config),
@@ -141,24 +144,39 @@ struct KeyChain {
       ?? options.region
     guard region.allSatisfy({ $0.isASCII && ($0.isLetter || $0.isNumber || "-_".contains($0)) })
     else { throw S3SettingError("AWS_REGION must be a name such as eu-west-1") }
-    let named: String? = variables["AWS_ENDPOINT_URL_STS"] ?? variables["AWS_ENDPOINT_URL"]
-    guard named != nil || values["services"] == nil else {
-      throw S3SettingError(
-        "the profile \(profile) has services, which distlog does not read; set AWS_ENDPOINT_URL_STS"
-      )
-    }
-    let domain: String = region.hasPrefix("cn-") ? "amazonaws.com.cn" : "amazonaws.com"
-    let endpoint = try Endpoint(
-      named ?? values["endpoint_url"] ?? "https://sts.\(region).\(domain)",
-      from: "AWS_ENDPOINT_URL_STS")
+    // The SDKs also take names such as us-east-1-fips and aws-global for a region.
+    let plain: String = region.replacing(/^fips-|-fips$/, with: "")
+    let signed: String = plain == "aws-global" ? "us-east-1" : plain
+    let host: String = AWSPartition.hostOfSTS(
+      in: signed, usesFIPS: wantsFIPS || plain != region,
+      usesDualStack: variables.isOn("use_dualstack_endpoint", in: values))
+    let named: String? = try namedSTS(values)
+    let endpoint = try Endpoint(named ?? "https://" + host, from: "AWS_ENDPOINT_URL_STS")
+    var route: Route = options.route
+    route.timeoutSeconds = Self.stsTimeoutSeconds
     // MinIO and Ceph are their own STS.
-    let own: String? = endpoint.hostName == options.address.hostName ? options.authority : nil
-    let route = Route(
-      authority: own ?? variables["AWS_CA_BUNDLE"] ?? values["ca_bundle"], proxy: options.proxy,
-      timeoutSeconds: Self.stsTimeoutSeconds)
+    if endpoint.hostName != options.address.hostName || route.authority == nil {
+      route.authority = variables["AWS_CA_BUNDLE"] ?? values["ca_bundle"]
+      route.trustAdvice = "check AWS_CA_BUNDLE"
+    }
     return RoleKey(
       role: role, proof: proof,
       parameters: parameters.merging(["RoleSessionName": "distlog"]) { given, _ in given },
-      endpoint: endpoint, region: region, route: route)
+      endpoint: endpoint, region: signed, route: route)
+  }
+
+  /// The URL that a variable or the profile with these settings gives STS.
+  private func namedSTS(_ values: [String: String]) throws(S3SettingError) -> String? {
+    if variables.isOn("ignore_configured_endpoint_urls", in: values) { return nil }
+    if let url: String = variables["AWS_ENDPOINT_URL_STS"] ?? variables["AWS_ENDPOINT_URL"] {
+      return url
+    }
+    guard let name: String = values["services"] else { return values["endpoint_url"] }
+    guard let services: [String: String] = files.compactMap({ $0.services[name] }).first else {
+      throw S3SettingError(
+        "there is no [services \(name)] in \(places), which the profile \(profile) names; add it, or set AWS_ENDPOINT_URL_STS"
+      )
+    }
+    return services["sts.endpoint_url"] ?? values["endpoint_url"]
   }
 }

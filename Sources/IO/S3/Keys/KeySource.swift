@@ -47,31 +47,38 @@ extension IssuedKey {
 }
 
 extension KeySource {
-  private static var maxAttempts: Int { 3 }
-  private static var pauseMilliseconds: Int { 200 }
-
-  /// Returns a response with the status 200. Repeats the request after transient errors.
-  /// - Parameter advice: the remedy for a status, or for no response.
-  func ask(
+  /// Parses a response with the status 200. Repeats the request after transient errors, and after an answer that cannot be
+  /// parsed: it may have been cut off.
+  /// - Parameter advice: the remedy for the status of a lasting refusal, or with nil for a timeout.
+  func ask<Value>(
     _ request: HTTPRequest, _ runtime: S3Runtime, hiding secrets: [String],
-    advice: (Int?) -> String? = { _ in nil }
-  ) throws(ObjectStoreError) -> S3Response {
-    var (kind, why): (ObjectStoreError.Kind, String) = (.unavailable, "")
-    var status: Int?
-    for attempt in 0..<Self.maxAttempts {
-      runtime.pause(milliseconds: attempt * Self.pauseMilliseconds)
-      do throws(TransportFailure) {
-        let response: S3Response = try runtime.transport.perform(request)
-        if response.status == 200 { return response }
-        kind = response.isTransient ? .unavailable : .denied
-        (status, why) = (response.status, "it answers " + response.summary(hiding: secrets))
-        if !response.isTransient { break }
+    parse: (S3Response) throws(ObjectStoreError) -> Value, advice: (Int?) -> String?
+  ) throws(ObjectStoreError) -> Value {
+    func advised(_ status: Int?) -> String { advice(status).map { "; " + $0 } ?? "" }
+    var retries: Retries = .init(runtime)
+    while true {
+      let response: S3Response
+      do {
+        response = try runtime.transport.perform(request)
       } catch {
-        (kind, status, why) = (error.isUntrusted ? .denied : .unavailable, nil, error.text)
-        if !error.isBroken { break }
+        if retries.pause(after: error) { continue }
+        let why: String = error.explanation(for: request.route)
+        throw ObjectStoreError(error.kind, why + (error.cause == .timedOut ? advised(nil) : ""))
+      }
+      guard response.status == 200 else {
+        let why: String = "it answers " + response.summary(hiding: secrets)
+        guard response.isTransient else {
+          throw ObjectStoreError(.denied, why + advised(response.status))
+        }
+        if retries.pause(after: response) { continue }
+        throw ObjectStoreError(.unavailable, why)
+      }
+      do {
+        return try parse(response)
+      } catch {
+        guard retries.pause(after: response) else { throw error }
       }
     }
-    throw ObjectStoreError(kind, why + (advice(status).map { "; " + $0 } ?? ""))
   }
 
   /// Reads a token, which its platform replaces from time to time.

@@ -1,4 +1,5 @@
 internal import Foundation
+internal import SavedText
 
 /// The profiles in `~/.aws/credentials` or `~/.aws/config`.
 struct ProfileFile: Sendable {
@@ -15,53 +16,42 @@ struct ProfileFile: Sendable {
   let kind: Kind
   /// The settings of each profile, by name in lower case. None is empty.
   private(set) var profiles: [String: [String: String]] = [:]
+  /// The sections such as `[services local]`. Their settings have names such as `sts.endpoint_url`.
+  private(set) var services: [String: [String: String]] = [:]
 
-  /// A file that does not exist has no profiles.
+  /// A file that does not exist has no profiles. Nor has a folder, which Docker mounts in the place of a missing file.
   init(_ path: String, _ kind: Kind) throws(S3SettingError) {
     (self.path, self.kind) = (path, kind)
-    guard access(path, F_OK) == 0 else { return }
+    var status: stat = .init()
+    guard stat(path, &status) == 0, status.st_mode & S_IFMT != S_IFDIR else { return }
+    let sections: ProfileParser.Sections
     do {
-      try parse(SmallFile.text(at: path, maxBytes: Self.maxBytes))
+      // Only comments and descriptions have more than ASCII, so their encoding does not matter.
+      let bytes: [UInt8] = SavedText.utf8(try SmallFile.bytes(at: path, maxBytes: Self.maxBytes))
+      sections = try Self.sections(in: String(decoding: bytes, as: UTF8.self), kind)
     } catch {
       throw S3SettingError("\(path) \(error)")
     }
-  }
-
-  private mutating func parse(_ text: String) throws(S3SettingError) {
-    var profile: String? = "default"
-    // After a setting without a value, such as `s3 =`, lines that are indented further belong to that setting.
-    var parentIndent: Int = .max
-    let lines: [Substring] = text.split(
-      omittingEmptySubsequences: false, whereSeparator: \.isNewline)
-    for (index, whole) in lines.enumerated() {
-      let line: Substring = whole.drop(while: \.isWhitespace)
-      let indent: Int = whole.count - line.count
-      guard let first: Character = line.first, !"#;".contains(first), indent <= parentIndent
-      else { continue }
-      parentIndent = .max
-      if first == "[", let end: String.Index = line.firstIndex(of: "]") {
-        profile = profileName(inHeading: line[..<end].dropFirst())
-        if let profile { profiles[profile] = profiles[profile] ?? [:] }
-        continue
-      }
-      guard let sign: String.Index = line.firstIndex(where: "=:".contains) else {
-        throw S3SettingError("line \(index + 1): expected [profile] or name = value")
-      }
-      let name: String = line[..<sign].trimmingCharacters(in: .whitespaces).lowercased()
-      let value: String = S3Credentials.unquoted(line[sign...].dropFirst())
-      if value.isEmpty { parentIndent = indent }
-      guard let profile, !value.isEmpty else { continue }
-      let earlier: String? = profiles[profile, default: [:]].updateValue(value, forKey: name)
-      guard earlier == nil || earlier == value else {
-        throw S3SettingError("line \(index + 1): its profile has this setting already")
+    for (section, own) in sections {
+      let values: [String: String] = own.merging(sections[.defaults] ?? [:]) { own, _ in own }
+        .filter { !$0.value.isEmpty }
+      switch section {
+      case .profile(let name): profiles[name] = values
+      case .services(let name): services[name] = values
+      case .defaults where kind == .credentials: profiles["DEFAULT"] = values
+      case .defaults: break
       }
     }
   }
 
-  private func profileName(inHeading heading: Substring) -> String? {
-    let name: String = heading.trimmingCharacters(in: .whitespaces)
-    if kind == .credentials || name == "default" { return name }
-    guard name.prefix(while: { !$0.isWhitespace }) == "profile" else { return nil }
-    return S3Credentials.unquoted(name.dropFirst("profile".count))
+  /// Reads the text as the SDKs do. If it is also valid as written by hand, that reading adds what theirs lacks or garbles.
+  private static func sections(in text: String, _ kind: Kind) throws(S3SettingError)
+    -> ProfileParser.Sections
+  {
+    guard let loose = try? ProfileParser(text, kind, .byHand).sections else {
+      return try ProfileParser(text, kind, .sdk).sections
+    }
+    let strict: ProfileParser.Sections = (try? ProfileParser(text, kind, .sdk).sections) ?? [:]
+    return strict.merging(loose) { $0.merging($1) { $0.isEmpty || $0.contains("\n") ? $1 : $0 } }
   }
 }

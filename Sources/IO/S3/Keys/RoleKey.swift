@@ -43,11 +43,13 @@ struct RoleKey: KeySource {
         .signed(by: credentials, for: scope, time: runtime.now())
       secrets = credentials.secrets
     }
-    let response: S3Response = try ask(
-      request.sent(to: endpoint.origin, by: route), runtime, hiding: secrets
-    ) { $0 == 403 ? "check the role's name and its trust policy" : nil }
-    let fields: XMLText? = response.xml.elements("Credentials").first
-    return try IssuedKey(response, now: runtime.now()) { fields?[$0] }
+    return try ask(request.sent(to: endpoint.origin, by: route), runtime, hiding: secrets) {
+      (response: S3Response) throws(ObjectStoreError) in
+      let fields: XMLText? = response.xml.elements("Credentials").first
+      return try IssuedKey(response, now: runtime.now()) { fields?[$0] }
+    } advice: {
+      $0 == 403 ? "check the role's name and its trust policy" : nil
+    }
   }
 
   private func form(_ own: [String: String]) -> S3Request {
