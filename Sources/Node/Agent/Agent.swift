@@ -121,7 +121,7 @@ package final class Agent: Sendable {
     } catch {
       await agent.tearDown(drain: .zero)
       try? await agent.group.shutdownGracefully()
-      throw error
+      throw configuration.explained(error)
     }
   }
 
@@ -197,6 +197,7 @@ package final class Agent: Sendable {
     guard let bucket = configuration.bucket else { return nil }
     let store: S3Store = try bucket.openStore()
     logger.info("using a bucket", metadata: ["url": "\(bucket.url)"])
+    for warning in store.warnings { logger.warning("\(warning)") }
     var uploads = UploadOptions(
       interval: bucket.interval.nanoseconds, keep: bucket.keep.nanoseconds)
     uploads.checkedBytesPerDay = bucket.checkedBytesPerDay

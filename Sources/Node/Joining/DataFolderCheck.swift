@@ -14,7 +14,7 @@ extension AgentConfiguration {
         throw DataFolderError("node.dataDir: \(path) is a file, not a folder")
       }
       guard access(path, R_OK | W_OK | X_OK) == 0 else {
-        throw DataFolderError("node.dataDir: \(path) is not writable for this user")
+        throw unwritable(path, otherwise: "is not writable for this user")
       }
       _ = try LogIdentity(ofDataFolder: path, disk: LinuxDisk())
       return
@@ -24,9 +24,38 @@ extension AgentConfiguration {
       parent.deleteLastPathComponent()
     }
     guard access(parent.path, W_OK | X_OK) == 0 else {
-      throw DataFolderError(
-        "node.dataDir: \(path) does not exist and cannot be created in \(parent.path)")
+      throw unwritable(
+        parent.path, otherwise: "does not exist and cannot be created in \(parent.path)")
     }
+  }
+
+  /// The error of a start, or the fault of the data folder if that is why a file could not be written.
+  package func explained(_ error: any Error) -> any Error {
+    guard case CommitLogError.io(_, _, let code) = error, code == EROFS || code == EACCES else {
+      return error
+    }
+    do { try checkDataFolder() } catch let fault as DataFolderError { return fault } catch {}
+    return error
+  }
+
+  /// The systemd unit makes all but /var/lib/distlog read-only, and hides the home folders.
+  private func unwritable(_ existing: String, otherwise fault: String) -> DataFolderError {
+    let whole: String = URL(fileURLWithPath: dataFolder).standardizedFileURL.path
+    if ["/home/", "/root/", "/run/user/"].contains(where: (whole + "/").hasPrefix) {
+      return DataFolderError(
+        "node.dataDir: \(dataFolder) \(fault); the systemd unit hides home folders (ProtectHome), so under it "
+          + "choose a folder in /var/lib/distlog")
+    }
+    // `access` reports a lacking right before a read-only mount.
+    var mount: statvfs = .init()
+    guard statvfs(existing, &mount) == 0, mount.f_flag & UInt(ST_RDONLY) != 0 else {
+      return DataFolderError("node.dataDir: \(dataFolder) \(fault)")
+    }
+    let word: String = whole.contains(" ") ? "\"\(whole)\"" : whole
+    return DataFolderError(
+      "node.dataDir: \(dataFolder) is on a read-only file system; under systemd, create the folder for the server's "
+        + "user, and add the lines [Service] and ReadWritePaths=\(word) with `systemctl edit distlogd`"
+    )
   }
 }
 

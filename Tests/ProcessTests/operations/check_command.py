@@ -8,6 +8,7 @@ import sys
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
 
 import checks
+import ext4
 import servers
 from checks import equal, true
 from sites import Site
@@ -64,6 +65,28 @@ def a_running_server_passes_and_a_broken_folder_does_not(workspace):
     both_refuse(site, 74, "formation")
     (site.data / "unfinished-repair").touch()
     both_refuse(site, 74, "a repair is not finished")
+
+
+@check
+def a_folder_that_systemd_protects_names_the_line_that_opens_it(workspace):
+    if not ext4.namespace_possible(workspace.path):
+        print("NOT TRIED: a read-only data folder, because there are no mount namespaces")
+        return
+    disk = workspace.path / "disk"
+    disk.mkdir()
+    site = Site(workspace, {"node.dataDir": disk / "data"})
+
+    def unit(*steps):
+        """Mounts as ProtectSystem=strict does, and then takes `steps`."""
+        script = " && ".join(['mount --bind "$0" "$0"', 'mount -o remount,bind,ro "$0"', *steps, 'exec "$@"'])
+        return [*ext4.namespace(), "sh", "-c", script, disk]
+    both_refuse(site, 74, f"ReadWritePaths={disk}/data ", unit())
+    (disk / "data").mkdir()
+    both_refuse(site, 74, f"ReadWritePaths={disk}/data ", unit())
+    site.wrapper = unit('mount --bind "$0/data" "$0/data"', 'mount -o remount,bind,rw "$0/data"')
+    site.start().client("produce", "one")
+    at_home = Site(workspace, {"node.dataDir": "/run/user/distlog"}, "node2")
+    both_refuse(at_home, 74, "ProtectHome", unit("mount -t tmpfs -o ro none /run"))
 
 
 @check
