@@ -18,6 +18,16 @@ import Testing
     #expect(kept > 0 && memory.calloc(.max, 2, memory.mem_user_data) == nil)
   }
 
+  @Test func `a block that is too large to be used again is not kept`() {
+    let blocks = SmallBlocks()
+    let memory = blocks.functions
+    for bytes in 513...600 {
+      memory.free(memory.malloc(bytes, memory.mem_user_data), memory.mem_user_data)
+    }
+    let kept = blocks.keptBytes
+    #expect(kept == 0)
+  }
+
   @Test func `at most 512 KiB are kept`() {
     let blocks = SmallBlocks()
     let memory = blocks.functions

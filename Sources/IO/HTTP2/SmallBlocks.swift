@@ -38,7 +38,9 @@ struct SmallBlocks: ~Copyable {
   private static func take(_ bytes: Int, _ user: UnsafeMutableRawPointer?)
     -> UnsafeMutableRawPointer?
   {
-    guard (1...sizes * step).contains(bytes), let slots = user?.assumingMemoryBound(to: Int.self)
+    // `give` must not take a larger block for one of the last list, where no request of its size would fetch it.
+    guard bytes <= sizes * step else { return malloc(max(bytes, (sizes + 1) * step)) }
+    guard bytes > 0, let slots = user?.assumingMemoryBound(to: Int.self)
     else { return malloc(bytes) }
     let size = (bytes + step - 1) / step
     guard let block = UnsafeMutableRawPointer(bitPattern: slots[size]) else {
