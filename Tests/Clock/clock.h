@@ -15,7 +15,7 @@
 
 // From the machine's time `real` on, the clock runs from `start`, for `length` at most. Then it waits for the next period.
 struct period {
-  int64_t real, start, length, divisor;
+  int64_t real, start, length, factor, divisor;
 };
 
 // Shared by all processes of a test.
@@ -23,6 +23,7 @@ struct test_clock {
   _Atomic int64_t latest;       // the highest reading, so that no process sees the clock go back
   _Atomic int64_t date_offset;  // if not 0, the wall clock is the test clock plus this
   _Atomic int idle_users;       // while above 0, only idle time counts
+  _Atomic int haste;            // if above 0, idle time passes so many times faster
   _Atomic unsigned current;
   struct period periods[PERIODS];
 };

@@ -87,7 +87,8 @@ static void *keep(void *unused) {
     int64_t tick = (counts_idle ? 25 : 50) * MILLISECOND;
     // In this order, a pause between the two readings does not count.
     int64_t start = test_clock_now(), real = test_clock_real(CLOCK_MONOTONIC);
-    test_clock->periods[(test_clock->current + 1) % PERIODS] = (struct period){real, start, tick * 3 / 2, is_held ? HELD : 1};
+    int haste = test_clock->haste, factor = is_held || haste == 0 ? 1 : haste;
+    test_clock->periods[(test_clock->current + 1) % PERIODS] = (struct period){real, start, tick * 3 / 2, factor, is_held ? HELD : 1};
     test_clock->current++;
     before = now;
     usleep(tick / 1000);
@@ -97,12 +98,14 @@ static void *keep(void *unused) {
 
 int test_clock_start(void) {
   int64_t now = test_clock_real(CLOCK_MONOTONIC);
-  test_clock->periods[0] = (struct period){now, now, 0, 1};
+  test_clock->periods[0] = (struct period){now, now, 0, 1, 1};
   pthread_t thread;
   return pthread_create(&thread, NULL, keep, NULL) == 0;
 }
 
 void test_clock_add_idle_users(int count) { test_clock->idle_users += count; }
+
+void test_clock_set_haste(int factor) { test_clock->haste = factor; }
 
 int64_t test_clock_date(void) {
   return test_clock->date_offset ? test_clock_now() + test_clock->date_offset : test_clock_real(CLOCK_REALTIME);

@@ -67,7 +67,7 @@ int64_t test_clock_real(clockid_t id) {
 int64_t test_clock_now(void) {
   struct period period = test_clock->periods[test_clock->current % PERIODS];
   int64_t passed = test_clock_real(CLOCK_MONOTONIC) - period.real;
-  int64_t now = period.start + least(passed, period.length) / period.divisor + most(0, passed - ABANDONED);
+  int64_t now = period.start + least(passed, period.length) * period.factor / period.divisor + most(0, passed - ABANDONED);
   int64_t latest = test_clock->latest;
   while (!atomic_compare_exchange_weak(&test_clock->latest, &latest, most(now, latest + 1))) {}
   return most(now, latest + 1);
@@ -92,6 +92,7 @@ time_t time(time_t *result) {
 // How long to sleep before looking again. While the clock is held, ever shorter sleeps would keep it held.
 static int64_t real_wait(int64_t left) {
   struct period period = test_clock->periods[test_clock->current % PERIODS];
+  left /= most(1, test_clock->haste);
   return most(1, most(left, least(least(most(0, left), SECOND) * period.divisor, 20 * MILLISECOND)));
 }
 

@@ -11,6 +11,7 @@ import threading
 import time
 import traceback
 
+import crashes
 import testclock
 
 # A script may import those of other areas.
@@ -142,6 +143,7 @@ def give_up_after(seconds):
         for thread, frame in sys._current_frames().items():
             print(f"thread {thread}", file=sys.stderr)
             traceback.print_stack(frame, file=sys.stderr)
+        crashes.report()
         sys.stderr.flush()
         os._exit(3)
 

@@ -13,14 +13,16 @@ import subprocess
 import sys
 import time
 
+import crashes
+
 TESTS = pathlib.Path(__file__).resolve().parents[1]
 _library = None
 
 
-def _build():
-    sources = sorted((TESTS / "Clock").glob("*.[ch]"))
+def _build(folder: str) -> str:
+    sources = sorted((TESTS / folder).glob("*.[ch]"))
     digest = hashlib.sha256(b"".join(path.read_bytes() for path in sources)).hexdigest()
-    library = TESTS.parent / ".build" / f"test-clock-{digest[:16]}.so"
+    library = TESTS.parent / ".build" / f"test-{folder.lower()}-{digest[:16]}.so"
     if not library.exists():
         library.parent.mkdir(exist_ok=True)
         own = library.with_suffix(f".{os.getpid()}")
@@ -31,17 +33,20 @@ def _build():
 
 
 def start():
-    """Gives the clock to all programs that this process starts from now on. A script that a test has started shares its clock."""
+    """Gives the clock, and the report of crashes, to all programs that this process starts from now on.
+    A script that a test has started shares both."""
     global _library
     if _library or os.environ.get("DISTLOG_REAL_TIME"):
         return
-    path, inherited = _build(), os.environ.get("TEST_CLOCK")
+    path, inherited = _build("Clock"), os.environ.get("TEST_CLOCK")
     library = ctypes.CDLL(path)
     library.test_clock_now.restype = library.test_clock_date.restype = ctypes.c_int64
     memory = inherited or f"/proc/{os.getpid()}/fd/{os.memfd_create('test-clock')}"
     if not library.test_clock_attach(memory.encode()) or not (inherited or library.test_clock_start()):
         raise OSError(f"the test clock at {memory} cannot be used; DISTLOG_REAL_TIME=1 does without it")
-    os.environ.update(TEST_CLOCK=memory, LD_PRELOAD=":".join(filter(None, [os.environ.get("LD_PRELOAD"), path])))
+    preloaded = [os.environ.get("LD_PRELOAD"), path, _build("Crashes")]
+    os.environ.update(TEST_CLOCK=memory, LD_PRELOAD=":".join(filter(None, preloaded)))
+    crashes.collect()
     _library = library
 
 
@@ -76,6 +81,16 @@ def idle_time():
         if _library:
             _library.test_clock_add_idle_users(1)
             ends.callback(_library.test_clock_add_idle_users, -1)
+        yield
+
+
+@contextlib.contextmanager
+def hurried(factor: int):
+    """Like `idle_time`, but that time passes `factor` times faster. So do the limits of `checks.within`."""
+    with idle_time(), contextlib.ExitStack() as ends:
+        if _library:
+            _library.test_clock_set_haste(factor)
+            ends.callback(_library.test_clock_set_haste, 0)
         yield
 
 
