@@ -19,7 +19,8 @@ HANDS_OVER = "much slower than a majority"
 
 @check
 def a_slow_leader_hands_over_only_to_a_server_that_can_do_without_it(workspace):
-    cluster = clusters.Cluster(workspace, flags=["--raft-election-timeout", "1500ms"], places=[network.Place(n) for n in (1, 2, 3)])
+    places = [network.Place(number) for number in (1, 2, 3)]
+    cluster = clusters.Cluster(workspace, flags=["--raft-election-timeout", "1500ms"], places=places)
     disks = {node: faults.Faults(workspace, node) for node in cluster.nodes}
     slow = cluster.start().await_followers().leader()
     one, other = (node.place for node in cluster.nodes if node is not slow)
@@ -29,7 +30,8 @@ def a_slow_leader_hands_over_only_to_a_server_that_can_do_without_it(workspace):
     other.cut_off_from(one)
     disks[slow]["delay"] = 300_000_000
     # The alarm takes three times as long as a hand-over.
-    within(HANG, lambda: producer.produce() and f"the disk of {slow.id} is slow" in slow.log() or HANDS_OVER in slow.log(), "the alarm")
+    alarm = f"the disk of {slow.id} is slow"
+    within(HANG, lambda: producer.produce() and alarm in slow.log() or HANDS_OVER in slow.log(), "the alarm")
     true(HANDS_OVER not in slow.log(), "the leader stays")
     one.heal()
     other.heal()

@@ -45,6 +45,10 @@ def http(node, path, method="GET"):
     return web.ask(node.http_port, method, path, tls=web.context(node.cluster.root), timeout=HANG)
 
 
+def refuses(leader, reason, *words):
+    leader.cluster.client("cluster", *words, code=12, says=reason, servers_at=leader.address)
+
+
 def refuses_reads(node):
     """Waits until `node` is not ready, and refuses a read. Then tries all other ways to read."""
     within(HANG, lambda: http(node, "/readyz").status == 503 and http(node, "/v1/logs").status == 503, f"{node.id} is not ready")
@@ -70,10 +74,10 @@ def a_follower_whose_disk_hangs_counts_as_down_and_serves_no_reads(workspace):
     cluster.client("cluster", "health", "--wait", "--lag", "0")
     disks[sick]["delay"] = FOR_GOOD
     # Nothing is being written, so nobody knows of the hang yet.
-    cluster.client("cluster", "remove", healthy.id, "--yes", code=12, says=f"start or repair {sick.id} first", servers_at=leader.address)
+    refuses(leader, f"start or repair {sick.id} first", "remove", healthy.id, "--yes")
     within(HANG, lambda: b"SLOW_DISK" in cluster.client("cluster", "status"), "the alarm")
     for words in ["remove", healthy.id, "--yes"], ["transfer", sick.id]:
-        cluster.client("cluster", *words, code=12, says=f"{sick.id} waits for a disk that hangs", servers_at=leader.address)
+        refuses(leader, f"{sick.id} waits for a disk that hangs", *words)
     Client(leader).produce("orders", b"goes on")
     refuses_reads(sick)
     equal(stubs.failure(lambda: list(tail)).info.reason, "NOT_READY", "the end of an open stream")
@@ -120,15 +124,15 @@ def a_stopping_server_is_never_chosen_and_never_campaigns(workspace):
     key = workspace.path / "credentials"
     key.write_text(buckets.credentials_text())
     with socket.create_server(("127.0.0.1", 0)) as silent:
-        cluster, _, (leader, stopping, third) = start(workspace, [
-            *clusters.CALM, "--bucket-url", f"http://127.0.0.1:{silent.getsockname()[1]}/logs/a", "--bucket-credentials", str(key)])
+        bucket = ["--bucket-url", f"http://127.0.0.1:{silent.getsockname()[1]}/logs/a", "--bucket-credentials", str(key)]
+        cluster, _, (leader, stopping, third) = start(workspace, clusters.CALM + bucket)
         Client(leader).produce("orders", b"not in the bucket")
         before = len(stopping.log())
         with testclock.idle_time():
             stopping.signal()
             within(HANG, lambda: http(stopping, "/readyz").status == 503, "the stop begins")
-            cluster.client("cluster", "transfer", stopping.id, code=12, says=f"{stopping.id} is stopping", servers_at=leader.address)
-            cluster.client("cluster", "remove", third.id, "--yes", code=12, says=f"{stopping.id} is stopping", servers_at=leader.address)
+            refuses(leader, f"{stopping.id} is stopping", "transfer", stopping.id)
+            refuses(leader, f"{stopping.id} is stopping", "remove", third.id, "--yes")
             cluster.client("cluster", "transfer", servers_at=leader.address)
         true(cluster.leader(among=[leader, third]) is third, "the fit follower leads")
         Client(third).produce("orders", b"goes on")
