@@ -175,9 +175,11 @@ let node: [Target] = [
     products: nio + logging),
   layer(
     "Node", "Agent",
-    uses: "Protobuf", "GRPCWire", "Raft", "ClusterProtocol", "CommitLog", "TLS", "S3", "RPC",
+    uses: "Protobuf", "GRPCWire", "ProtobufJSON", "Raft", "ClusterProtocol", "CommitLog", "TLS",
+    "S3", "RPC",
     "LogState", "LogGroup", "Bucket", "GroupAccess", "GroupRunner", "LogOperations", "GRPCFrontend",
-    "Settings", "AccessGate", "Users", "Observability", "HTTPFrontend", "Ports", "Administration",
+    "Settings", "AccessGate", "Users", "Observability", "APIDescription", "HTTPFrontend", "Ports",
+    "Administration",
     "Joining",
     products: nio + logging),
 ]

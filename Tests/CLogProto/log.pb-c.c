@@ -11321,7 +11321,7 @@ const ProtobufCMessageDescriptor log__v1__change_rules_request__descriptor =
   (ProtobufCMessageInit) log__v1__change_rules_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor log__v1__change_access_response__field_descriptors[4] =
+static const ProtobufCFieldDescriptor log__v1__change_access_response__field_descriptors[5] =
 {
   {
     "unconfirmed",
@@ -11371,17 +11371,30 @@ static const ProtobufCFieldDescriptor log__v1__change_access_response__field_des
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "user_unchanged",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__ChangeAccessResponse, user_unchanged),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned log__v1__change_access_response__field_indices_by_name[] = {
   2,   /* field[2] = granted */
   3,   /* field[3] = revoked */
   0,   /* field[0] = unconfirmed */
+  4,   /* field[4] = user_unchanged */
   1,   /* field[1] = warnings */
 };
 static const ProtobufCIntRange log__v1__change_access_response__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 4 }
+  { 0, 5 }
 };
 const ProtobufCMessageDescriptor log__v1__change_access_response__descriptor =
 {
@@ -11391,7 +11404,7 @@ const ProtobufCMessageDescriptor log__v1__change_access_response__descriptor =
   "Log__V1__ChangeAccessResponse",
   "log.v1",
   sizeof(Log__V1__ChangeAccessResponse),
-  4,
+  5,
   log__v1__change_access_response__field_descriptors,
   log__v1__change_access_response__field_indices_by_name,
   1,  log__v1__change_access_response__number_ranges,
@@ -11628,7 +11641,7 @@ const ProtobufCMessageDescriptor log__v1__list_rules_request__descriptor =
   (ProtobufCMessageInit) log__v1__list_rules_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor log__v1__list_rules_response__field_descriptors[2] =
+static const ProtobufCFieldDescriptor log__v1__list_rules_response__field_descriptors[3] =
 {
   {
     "rules",
@@ -11654,15 +11667,28 @@ static const ProtobufCFieldDescriptor log__v1__list_rules_response__field_descri
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "warnings",
+    3,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_STRING,
+    offsetof(Log__V1__ListRulesResponse, n_warnings),
+    offsetof(Log__V1__ListRulesResponse, warnings),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned log__v1__list_rules_response__field_indices_by_name[] = {
   1,   /* field[1] = more */
   0,   /* field[0] = rules */
+  2,   /* field[2] = warnings */
 };
 static const ProtobufCIntRange log__v1__list_rules_response__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 2 }
+  { 0, 3 }
 };
 const ProtobufCMessageDescriptor log__v1__list_rules_response__descriptor =
 {
@@ -11672,7 +11698,7 @@ const ProtobufCMessageDescriptor log__v1__list_rules_response__descriptor =
   "Log__V1__ListRulesResponse",
   "log.v1",
   sizeof(Log__V1__ListRulesResponse),
-  2,
+  3,
   log__v1__list_rules_response__field_descriptors,
   log__v1__list_rules_response__field_indices_by_name,
   1,  log__v1__list_rules_response__number_ranges,

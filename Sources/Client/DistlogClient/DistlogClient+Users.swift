@@ -66,7 +66,12 @@ extension DistlogClient {
   }
 
   /// Returns the stored rules of a subject, or of all. Those of the policy file are not among them.
+  /// `ClientConfiguration.onWarning` is told of rules that cannot match what they seem to.
   public func rules(of subject: String? = nil) async throws(DistlogError) -> [ACLRule] {
+    try await rules(of: subject, warns: true)
+  }
+
+  package func rules(of subject: String?, warns: Bool) async throws(DistlogError) -> [ACLRule] {
     // A server would take it for all, whose rules the caller may go on to revoke.
     guard subject != "" else {
       throw DistlogError(.configuration, code: "INVALID_ARGUMENT", "the subject is empty")
@@ -78,6 +83,7 @@ extension DistlogClient {
       let page: ListRulesResponse = try await callLeader(
         path: UserMethod.listRules.path, request.serialized(), isRepeatable: true)
       all += page.rules.map { ACLRule($0.subject, $0.action, on: $0.object, denies: $0.denies) }
+      if warns { page.warnings.forEach(warnings.say) }
       guard page.more, let last = page.rules.last else { return all }
       request.after = last.subject
     }

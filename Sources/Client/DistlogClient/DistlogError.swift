@@ -96,6 +96,9 @@ extension DistlogError {
     case "OFFSET_OUT_OF_RANGE": "read from an earlier offset, or wait for new records"
     case "OFFSET_TRUNCATED":
       "skip the deleted records (--on-lost skip), or read from the earliest record; move a cursor there with `cursor set`"
+    case "ACL_DENIED"
+    where error.metadata["subject"] == nil && error.metadata["action"] == "produce":
+      "the client's name has changed since the producer began: create a new producer"
     case "ACL_DENIED":
       error.ruleAdvice
         ?? "the server's access policy has no rule that allows this client to do that"

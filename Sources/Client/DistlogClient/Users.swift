@@ -52,9 +52,13 @@ public struct AccessUpdate: Sendable, Equatable {
   public var granted: Int
   /// Number of rules that were removed, counted like `granted`.
   public var revoked: Int
+  /// The user had this password already, perhaps from an attempt whose response was lost. For a deletion: there were only
+  /// rules for its name.
+  public var isUserUnchanged: Bool
 
   init(_ response: ChangeAccessResponse) {
     (unconfirmed, warnings) = (response.unconfirmed, response.warnings)
     (granted, revoked) = (Int(response.granted), Int(response.revoked))
+    isUserUnchanged = response.userUnchanged
   }
 }

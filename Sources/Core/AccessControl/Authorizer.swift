@@ -64,6 +64,25 @@ package struct Authorizer: Sendable {
 
   package func isInFile(_ subject: String) -> Bool { !subjectAndGroups(of: subject).isEmpty }
 
+  /// The groups of the file.
+  var groupNames: [String] { Set(parents.joined()).sorted().map { named[$0].name.text } }
+
+  /// The names that the file or a stored rule allows something, or that belong to a group.
+  var entitledNames: [String] {
+    named.indices.filter { named[$0].rules.hasPermissions || !parents[$0].isEmpty }
+      .map { named[$0].name.text } + stored.filter(\.value.hasPermissions).map(\.key.text)
+  }
+
+  /// The denial that a permission for this action and object could not overcome.
+  /// - Parameter object: "*" for all, which a denial of any one prevents.
+  package func denial(subject: String, action: Action, object: String) -> PolicyRule? {
+    let decision: Decision = decide(subject: subject, action: action, object: object)
+    guard decision.allowed else { return decision.rule }
+    guard object == "*" else { return nil }
+    return rules(of: subject, action).filter { $0.effect == .deny }
+      .min { ($0.line, $0.text) < ($1.line, $1.text) }
+  }
+
   /// Whether a stored rule applies to a subject.
   package func hasStoredRules(_ subject: String) -> Bool {
     !storedRules(of: subject, subjectAndGroups(of: subject)).isEmpty

@@ -82,7 +82,8 @@ package struct PolicyReview {
     return ("\(quoted(subject)) \(oddity)", isDenied || !subject.utf8.starts(with: "*.".utf8))
   }
 
-  private static func oddity(of name: String) -> String? {
+  /// Why a name is hardly that of a client, as the end of a sentence.
+  static func oddity(of name: String) -> String? {
     let scalars = name.unicodeScalars
     if scalars.contains("*") {
       return "matches only itself: a star is a pattern only in an object; use a group"
@@ -108,7 +109,7 @@ package struct PolicyReview {
   }
 
   /// A name without the differences that readers overlook: case, spaces, and the prefix of its kind.
-  private static func folded(_ name: String) -> ExactName {
+  static func folded(_ name: String) -> ExactName {
     let bytes = name.lowercased().utf8.filter { $0 != UInt8(ascii: " ") }
     let prefix = ["token:", "cn=", "user:", "group:", "role:"].first { bytes.starts(with: $0.utf8) }
     return ExactName(String(decoding: bytes.dropFirst(prefix?.utf8.count ?? 0), as: UTF8.self))

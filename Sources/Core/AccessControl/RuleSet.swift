@@ -5,6 +5,8 @@ struct RuleSet: Sendable {
   /// The denials of parts again, by their action.
   private var deniedParts: [Action: RuleTable] = [:]
 
+  var hasPermissions: Bool { !permissions.isEmpty }
+
   mutating func insert(_ rule: PolicyRule, part: ActionPart? = nil) {
     let right = Grant.Right(action: rule.action, part: part)
     guard rule.effect == .deny else { return permissions[right, default: RuleTable()].insert(rule) }

@@ -26,11 +26,16 @@ extension Status {
   }
 
   private func markingUnanswered(_ value: String) -> Status {
-    guard var info = errorInfo(), !["OUTCOME_UNKNOWN", "SEQUENCE_TOO_OLD"].contains(info.reason),
-      var all = try? StatusDetails(serialized: details),
+    ["OUTCOME_UNKNOWN", "SEQUENCE_TOO_OLD"].contains(errorInfo()?.reason)
+      ? self : setting(Self.notWritten.key, to: value)
+  }
+
+  /// This status with another entry in the metadata of its reason, if it has one.
+  package func setting(_ key: String, to value: String) -> Status {
+    guard var info = errorInfo(), var all = try? StatusDetails(serialized: details),
       let place = all.details.firstIndex(where: { $0.isA(ErrorInfo.self) })
     else { return self }
-    info.metadata[Self.notWritten.key] = value
+    info.metadata[key] = value
     all.details[place] = AnyMessage(packing: info)
     return Status(code, message, details: all.serialized())
   }

@@ -87,6 +87,8 @@ package struct ChangeAccessResponse: TableDrivenMessage {
   /// The numbers of rules that were added and removed.
   package var granted: UInt32 = 0
   package var revoked: UInt32 = 0
+  /// The user had this password already or, for a deletion, there were only rules for its name.
+  package var userUnchanged: Bool = false
 
   package init() {}
 
@@ -94,6 +96,7 @@ package struct ChangeAccessResponse: TableDrivenMessage {
   package static let table: [TableField<Self>] = [
     .strings(1, "unconfirmed", \.unconfirmed), .strings(2, "warnings", \.warnings),
     .uint32(3, "granted", \.granted), .uint32(4, "revoked", \.revoked),
+    .bool(5, "user_unchanged", \.userUnchanged),
   ]
 }
 
@@ -159,11 +162,13 @@ package struct ListRulesResponse: TableDrivenMessage {
   package var rules: [AccessRule] = []
   /// Whether there is another page.
   package var more: Bool = false
+  package var warnings: [String] = []
 
   package init() {}
 
   package static let descriptorName: String = "log.v1.ListRulesResponse"
   package static let table: [TableField<Self>] = [
     .messages(1, "rules", \.rules), .bool(2, "more", \.more),
+    .strings(3, "warnings", \.warnings),
   ]
 }

@@ -16,6 +16,13 @@ package protocol CallAuthorization: AnyObject {
 
   /// What the current rules allow for the method at `path`. Later rules do not change the result.
   func rights(of path: String) -> ObjectRights
+
+  /// Adds to a denial what its client needs to overcome it.
+  func explaining(_ denial: Status) -> Status
+}
+
+extension CallAuthorization {
+  package func explaining(_ denial: Status) -> Status { denial }
 }
 
 extension ServerCall {

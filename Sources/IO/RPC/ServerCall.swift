@@ -19,7 +19,7 @@ package final class ServerCall {
   @exclusivity(unchecked) package var managesFlowControl = false
   /// Whether request messages are discarded. The handler is then notified only of the end of the request.
   @exclusivity(unchecked) package var dropsRequest = false
-  /// Whether the client asked the server to wait for new records. Such a call is not logged as slow.
+  /// Whether the call is meant to take long, as one that waits for new records. It is not logged as slow.
   @exclusivity(unchecked) package var waitsOnPurpose = false
 
   /// The caller that the access token or password of this call identifies; nil if the call has none.
@@ -191,6 +191,11 @@ package final class ServerCall {
 
   /// Ends the call with `status`. Messages sent before still reach the client.
   package func finish(_ status: Status = .ok) {
+    guard status.code == .permissionDenied, let authorization else { return end(status) }
+    end(authorization.explaining(status))
+  }
+
+  private func end(_ status: Status) {
     guard state.isOpen, let stream, let owner else {
       self.owner?.bridge?.finish(status)
       return

@@ -139,6 +139,18 @@ final class CallerRights: CallAuthorization {
     refusal ?? refusal(of: action, on: objects) ?? status
   }
 
+  /// Names the rule that denies the request, if there is one: then no further permission would help.
+  func explaining(_ denial: Status) -> Status {
+    guard let details = denial.errorInfo()?.metadata, let object = details["object"],
+      details["subject"]?.isExactly(subject) == true,
+      let action = details["action"].flatMap({ Action(exactly: $0) }),
+      case let rules = gate.currentRules,
+      let rule = rules.denial(
+        subject: subject, action: action, object: action.isAboutCluster ? AccessGate.log : object)
+    else { return denial }
+    return denial.setting("rule", to: rules.citation(of: rule))
+  }
+
   func permittedObjects(of path: String) -> @Sendable (String) -> Bool {
     let action = LogMethod(rawValue: path).flatMap { RequiredAction(of: $0) }
     return { [gate, subject] log in action.map { gate.permits(subject, $0, on: log) } ?? true }

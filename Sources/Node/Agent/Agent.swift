@@ -264,7 +264,7 @@ package final class Agent: Sendable {
       onLimit: { [logger] limit, subject in
         logger.info(
           "a client has reached a limit", metadata: ["limit": "\(limit)", "subject": "\(subject)"])
-      })
+      }, onChange: ChangeLog(logger: logger).write)
     startEviction(runner.log.engine.cache, core.bucketThreads)
     let service = LogService(core, on: eventLoops)
     endpoint.introduce(by: runner.answer)

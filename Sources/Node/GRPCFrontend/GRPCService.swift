@@ -131,6 +131,7 @@ package final class GRPCService: Sendable {
     if method.shape != .unary, loop.operations.isDraining {
       return RejectedCall(method.refusing(.stopping), call)
     }
+    if method.isLengthy { call.waitsOnPurpose = true }
     switch method {
     case .produce: return ProduceCall.start(loop, call)
     case .produceAll: return ProduceAllCall(loop, call)
@@ -176,7 +177,9 @@ package final class GRPCService: Sendable {
     let check = call.authorization?.laterCheck(of: method.path)
     let mayDelete =
       method == .updateLog ? call.authorization?.laterCheck(of: LogMethod.deleteLog.path) : check
-    let requester = Requester(call.subject, mayForward: call.mayForward) { asked, log in
+    let requester = Requester(
+      call.subject, at: call.connection.remoteAddress, mayForward: call.mayForward
+    ) { asked, log in
       (asked == method.action ? check : mayDelete)?(log) ?? true
     }
     return AsyncCall(
@@ -303,6 +306,14 @@ extension LogMethod {
       .getStatus, .transferLeadership:
       false
     default: true
+    }
+  }
+
+  /// Whether it waits for a scan of the log, or for the uploader.
+  fileprivate var isLengthy: Bool {
+    switch self {
+    case .checksum, .verifyBucket, .saveBucket, .takeOverBucket, .discardRestorePoint: true
+    default: false
     }
   }
 

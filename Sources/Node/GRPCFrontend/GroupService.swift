@@ -21,7 +21,7 @@ package struct GroupService: Sendable {
   package func run(_ call: ForwardedCall, on core: LogServiceCore) async -> Result<[UInt8], Status>?
   {
     if let method = TransactionMethod(rawValue: call.method) {
-      let caller: Requester = requester(call.subject, mayForward: false)
+      let caller: Requester = requester(call.subject, at: nil, mayForward: false)
       return await result { () throws(OperationError) in
         try await TransactionAdministration(on: core, by: caller).run(method, call.request)
       }
@@ -30,16 +30,17 @@ package struct GroupService: Sendable {
     if method != .heartbeat { await core.runner.awaitAnswered() }
     return await result { () throws(OperationError) in
       try await core.groups.run(
-        method, call.request, by: requester(call.subject, mayForward: false))
+        method, call.request, by: requester(call.subject, at: nil, mayForward: false))
     }
   }
 
   /// - Parameter isValid: whether the caller's access token is still accepted.
   private func requester(
-    _ subject: String, mayForward: Bool, isValid: (@Sendable (String?) -> Bool)? = nil
+    _ subject: String, at peer: String?, mayForward: Bool,
+    isValid: (@Sendable (String?) -> Bool)? = nil
   ) -> Requester {
     Requester(
-      subject, mayForward: mayForward,
+      subject, at: peer, mayForward: mayForward,
       permits: { [permits = rules.permits] in isValid?(nil) != false && permits(subject, $0, $1) },
       rules: rules)
   }
@@ -50,7 +51,9 @@ package struct GroupService: Sendable {
     // Other calls end with their token. A change goes on, as it may be stored already. WhoAmI needs only the token.
     let isValid = changes ? call.authorization?.laterCheck(of: LogMethod.whoAmI.path) : nil
     let groups = loop.core.groups
-    let caller = requester(call.subject, mayForward: call.mayForward, isValid: isValid)
+    let caller = requester(
+      call.subject, at: call.connection.remoteAddress, mayForward: call.mayForward, isValid: isValid
+    )
     if method == .heartbeat {
       return AsyncCall(nil, ending: { await Self.heartbeat($0, groups, caller) })
     }
@@ -67,7 +70,7 @@ package struct GroupService: Sendable {
     -> any ServerCallHandler
   {
     let caller: Requester = requester(
-      call.subject, mayForward: call.mayForward,
+      call.subject, at: call.connection.remoteAddress, mayForward: call.mayForward,
       isValid: call.authorization?.laterCheck(of: LogMethod.whoAmI.path))
     let transactions: TransactionAdministration = TransactionAdministration(
       on: loop.core, by: caller)
@@ -91,7 +94,8 @@ package struct GroupService: Sendable {
         try await groups.heartbeat(request, original: bytes, by: caller)
       }.get()
       return { call in
-        pending.deliver(on: call.eventLoop) { call.finish(with: $0.mapError { Status($0) }) }
+        call.waitsOnPurpose = request.waitMs > 0
+        return pending.deliver(on: call.eventLoop) { call.finish(with: $0.mapError { Status($0) }) }
       }
     } catch {
       return AsyncCall.ending(with: .failure(error))

@@ -109,9 +109,9 @@ extension AccessGate {
     return { refusal().map { OperationError($0) } }
   }
 
-  func requester(_ caller: Caller) -> Requester {
+  func requester(_ caller: Caller, at peer: String) -> Requester {
     Requester(
-      caller.subject,
+      caller.subject, at: peer,
       permits: { [self] in recheck(caller) == nil && permits(caller.subject, action: $0, on: $1) },
       rules: SubjectRules(permits: permits(_:action:on:), denials: denials, subjects: subjects))
   }

@@ -168,9 +168,13 @@ class AnyKafkaCall {
     }
   }
 
-  var requester: Requester { Requester(subject, mayForward: false, permits: callerPermits) }
+  var requester: Requester {
+    Requester(subject, at: connection.address, mayForward: false, permits: callerPermits)
+  }
   /// For commands that clients send to any server.
-  var forwardingRequester: Requester { Requester(subject, permits: callerPermits) }
+  var forwardingRequester: Requester {
+    Requester(subject, at: connection.address, permits: callerPermits)
+  }
 
   // MARK: Memory and time
 

@@ -28,6 +28,7 @@ package final class LogServiceCore: Sendable {
   /// Nil if tracing is off.
   package let tracer: Tracer?
   package let limitReports: LimitReports
+  package let changeReports: ChangeReports
   let cursorRate: CursorRateLimit
   /// For changes of groups without records.
   let groupRate: CursorRateLimit
@@ -46,8 +47,10 @@ package final class LogServiceCore: Sendable {
     cluster: any ClusterOperations, coldReads: DiskThread, scans: DiskThread,
     clock: @escaping @Sendable () -> UInt64,
     onWrite: @escaping @Sendable (WriteTimes) -> Void = { _ in },
-    onLimit: @escaping LimitReports.Report = { _, _ in }
+    onLimit: @escaping LimitReports.Report = { _, _ in },
+    onChange: @escaping @Sendable (ChangeReports.Entry) -> Void = { _ in }
   ) {
+    changeReports = ChangeReports(report: onChange)
     limitReports = LimitReports(onLimit)
     cursorRate = CursorRateLimit(of: "cursor commits", limitReports)
     groupRate = CursorRateLimit(of: "changes of groups", limitReports)

@@ -7,6 +7,8 @@ package struct Requester: Sendable {
   package typealias Right = (action: String, object: String)
 
   package let subject: String
+  /// The client's `address:port`; nil if its changes are reported elsewhere, as by the server that has forwarded the call.
+  var peer: String?
   let mayForward: Bool
   package let permits: @Sendable (_ action: String, _ object: String?) -> Bool
   let rules: SubjectRules?
@@ -18,11 +20,12 @@ package struct Requester: Sendable {
   ///   - rules: without them, `permits` is asked about each log of a group's source, and dead letters go only to a log
   ///     that this client has named.
   package init(
-    _ subject: String, mayForward: Bool = true,
+    _ subject: String, at peer: String? = "", mayForward: Bool = true,
     permits: @escaping @Sendable (_ action: String, _ object: String?) -> Bool,
     rules: SubjectRules? = nil
   ) {
     self.subject = subject
+    self.peer = peer
     self.mayForward = mayForward
     self.permits = permits
     self.rules = rules

@@ -5,6 +5,9 @@ package import Logging
 
 /// Writes one line to stderr per log event: readable text, or a JSON object with its keys in a fixed order.
 package struct LineLogHandler: LogHandler {
+  /// The message of the lines that say who has changed what. No flood displaces them.
+  package static let changeMessage: String = "an administrative change"
+
   package var metadata: Logger.Metadata = [:]
   private var level: Logger.Level
   private let label: String
@@ -37,13 +40,14 @@ package struct LineLogHandler: LogHandler {
   }
 
   package func log(event: LogEvent) {
+    let message: String = "\(event.message)"
+    let isEssential: Bool = message == Self.changeMessage
     // Whoever turns on debug messages wants to see every line.
-    guard logLevel <= .debug || repeated.admit("\(event.message)") else { return }
+    guard isEssential || logLevel <= .debug || repeated.admit(message) else { return }
     let details = metadata.merging(event.metadata ?? [:]) { _, new in new }
       .sorted { $0.key < $1.key }.map { ($0.key, $0.value) }
-    let line = Self.line(
-      "\(event.message)", event.level, details, label, node, isJSON: isJSON)
-    LogSink.standardError.write(line + "\n")
+    let line = Self.line(message, event.level, details, label, node, isJSON: isJSON)
+    LogSink.standardError.write(line + "\n", isEssential: isEssential)
   }
 
   typealias Details = [(String, Logger.MetadataValue)]
@@ -54,7 +58,7 @@ package struct LineLogHandler: LogHandler {
   ) -> String {
     guard isJSON else {
       return details.reduce("\(now()) \(level.rawValue) \(plain(message))") {
-        "\($0) \($1.0)=\(plain("\($1.1)"))"
+        "\($0) \($1.0)=\(plain(value: "\($1.1)"))"
       }
     }
     var line = "{\"ts\":\"\(now())\",\"level\":\"\(level.rawValue)\""
@@ -73,7 +77,7 @@ package struct LineLogHandler: LogHandler {
     if case .stringConvertible(let number) = value, number is any BinaryInteger {
       return "\(number)"
     }
-    return JSONText.quoted("\(value)")
+    return quoted("\(value)")
   }
 
   /// Keys of every JSON line. Metadata with such a key is renamed, as keys must be unique (RFC 8259 section 4).
@@ -81,8 +85,31 @@ package struct LineLogHandler: LogHandler {
 
   /// Quotes a text if it has control characters. Otherwise a client's name could forge a log line or move the cursor.
   private static func plain(_ text: String) -> String {
-    let isPlain = text.unicodeScalars.allSatisfy { $0.value >= 0x20 && $0.value != 0x7f }
-    return isPlain ? text : JSONText.quoted(text)
+    text.unicodeScalars.contains(where: isHidden) ? quoted(text) : text
+  }
+
+  /// Also quotes a value that could pass for further fields, or for a quoted one.
+  private static func plain(value text: String) -> String {
+    let hasField: Bool = text.unicodeScalars.drop { !$0.properties.isWhitespace }.contains("=")
+    return hasField || text.unicodeScalars.first == "\"" ? quoted(text) : plain(text)
+  }
+
+  /// A JSON string, in which all hidden characters are escaped.
+  private static func quoted(_ text: String) -> String {
+    let json: String = JSONText.quoted(text)
+    guard json.utf8.contains(where: { $0 >= 0x80 }) else { return json }
+    return json.unicodeScalars.map { (scalar: Unicode.Scalar) -> String in
+      isHidden(scalar)
+        ? scalar.utf16.map { "\\u\(String(0x10000 + Int($0), radix: 16).dropFirst())" }.joined()
+        : String(scalar)
+    }.joined()
+  }
+
+  /// Whether a character can end a line, control a terminal or reorder text.
+  private static func isHidden(_ scalar: Unicode.Scalar) -> Bool {
+    guard !scalar.isASCII else { return scalar.value < 0x20 || scalar.value == 0x7f }
+    return [.control, .format, .lineSeparator, .paragraphSeparator].contains(
+      scalar.properties.generalCategory)
   }
 
   /// The current time in the format of RFC 3339: UTC, with nanoseconds.

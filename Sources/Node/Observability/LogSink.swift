@@ -7,6 +7,8 @@ package final class LogSink: Sendable {
   package static let standardError = LogSink(descriptor: STDERR_FILENO)
 
   private static let maxBytes = 1 << 20
+  /// Up to here, essential lines are still queued. One request can change the rules of 10,000 subjects.
+  private static let maxEssentialBytes: Int = 32 << 20
 
   private struct Queue {
     var lines: [String] = []
@@ -28,9 +30,10 @@ package final class LogSink: Sendable {
   }
 
   /// Queues a line, which must end with a newline. Never blocks.
-  package func write(_ line: String) {
+  package func write(_ line: String, isEssential: Bool = false) {
+    let limit: Int = isEssential ? Self.maxEssentialBytes : Self.maxBytes
     let isFirst = queue.withLock { queue in
-      guard queue.bytes + line.utf8.count <= Self.maxBytes else {
+      guard queue.bytes + line.utf8.count <= limit else {
         queue.dropped += 1
         return false
       }

@@ -55,8 +55,7 @@ package struct UserOperations: Sendable {
   }
 
   /// Stores valid changes, all or none. Returns when they are in force on each server that confirms that in time.
-  package func change(_ changes: [AccessChange], mayForward: Bool = true)
-    async throws(OperationError)
+  package func change(_ changes: [AccessChange]) async throws(OperationError)
     -> ChangeAccessResponse
   {
     let rights: CallRights = try rights()
@@ -74,9 +73,9 @@ package struct UserOperations: Sendable {
       throw lacksLevel
     }
     return try await core.commands.anywhere(
-      Self.forwardedMethod, bytes, mayForward: mayForward, rights
-    ) {
-      () async throws(OperationError) in
+      Self.forwardedMethod, bytes, making: AdministrativeChange.all(in: changes), by: caller,
+      rights
+    ) { _ async throws(OperationError) in
       try await changeHere(request, rights)
     } decode: { (response: [UInt8]) throws(OperationError) in
       try core.commands.decode(response: response)
@@ -100,16 +99,17 @@ package struct UserOperations: Sendable {
       (response.granted, response.revoked) = (UInt32(granted), UInt32(revoked))
       response.unconfirmed =
         await gate.users.source?.servers(lacking: revision) ?? core.runner.members(nil).map(\.name)
-      response.warnings = ChangeReview(gate.currentRules, gate.users.table).warnings(
-        after: request.changes)
+      var review = RuleReview(gate.currentRules, gate.users.table)
+      response.warnings = review.warnings(after: request.changes)
       return response
     case .userExists(let subject)?:
       throw OperationError(.alreadyExists, "\(subject) exists already", reason: "USER_EXISTS")
     case .userNotFound(let subject)?:
       throw OperationError(.notFound, "\(subject) does not exist", reason: "USER_NOT_FOUND")
     case .tooMany(let what, let limit)?:
+      let other: String = what == "users" ? "" : ", or use prefixes"
       throw OperationError(
-        .failedPrecondition, "there can be at most \(limit) \(what): delete some, or use prefixes",
+        .failedPrecondition, "there can be at most \(limit) \(what): delete some\(other)",
         reason: "ACCESS_LIMIT", metadata: [("limit", "\(limit)")])
     case nil:
       if outcome == .refused(.featureLevel) { throw lacksLevel }

@@ -43,14 +43,25 @@ package struct UserRequests: Sendable {
       let request: ChangeRulesRequest = try core.commands.decode(bytes)
       changes = try Array(granting: request.grant, revoking: request.revoke)
     }
-    return try await operations.change(changes).serialized()
+    let isUnchanged: Bool = method != .changeRules && keepsUser(changes[0])
+    var response: ChangeAccessResponse = try await operations.change(changes)
+    response.userUnchanged = isUnchanged
+    return response.serialized()
+  }
+
+  /// Whether the user has this password already or, for a deletion, does not exist.
+  private func keepsUser(_ change: AccessChange) -> Bool {
+    let old: SubjectAccess? = operations.gate.users.table[change.subject]
+    guard change.kind != .delete else { return old?.isUser == false }
+    let current: [PasswordVerifier] = old?.verifiers.filter(\.isCurrent) ?? []
+    return !current.isEmpty && current.allSatisfy(change.verifiers.contains)
   }
 
   /// Runs a change that another server has forwarded for its client. Returns nil for other calls.
   package func run(_ call: ForwardedCall) async throws(OperationError) -> [UInt8]? {
     guard call.method == UserOperations.forwardedMethod else { return nil }
     let request: AccessChanges = try core.commands.decode(call.request)
-    return try await operations.change(request.changes, mayForward: false).serialized()
+    return try await operations.change(request.changes).serialized()
   }
 
   private func setting(_ password: String, of name: String, _ kind: AccessChange.Kind)
@@ -77,8 +88,8 @@ package struct UserRequests: Sendable {
 
   private func users(_ request: ListUsersRequest) async throws(OperationError) -> ListUsersResponse
   {
-    let found: [SubjectAccess] = try await subjects(after: UserName.prefix + request.after).filter(
-      \.isUser)
+    let found: [SubjectAccess] = try await operations.current()
+      .subjects(after: UserName.prefix + request.after).filter(\.isUser)
     var response = ListUsersResponse()
     response.users = found.prefix(Self.itemsPerPage).map { (user: SubjectAccess) -> UserInfo in
       var info = UserInfo()
@@ -96,12 +107,15 @@ package struct UserRequests: Sendable {
   private func rules(_ request: ListRulesRequest) async throws(OperationError) -> ListRulesResponse
   {
     var response = ListRulesResponse()
-    for access in try await subjects(after: request.after)
+    let table: AccessTable = try await operations.current()
+    var review = RuleReview(operations.gate.currentRules, table)
+    for access in table.subjects(after: request.after)
     where !access.rules.isEmpty
       && (request.subject.isEmpty || request.subject.isExactly(access.subject))
     {
       response.more = response.rules.count >= Self.itemsPerPage
       if response.more { break }
+      response.warnings += review.warnings(about: access.rules, of: access.subject)
       response.rules += access.rules.map { (stored: StoredRule) -> AccessRule in
         var rule = AccessRule()
         (rule.subject, rule.object) = (access.subject, stored.object)
@@ -111,12 +125,10 @@ package struct UserRequests: Sendable {
     }
     return response
   }
+}
 
-  private func subjects(after last: String) async throws(OperationError) -> ArraySlice<
-    SubjectAccess
-  > {
-    try await operations.current().all.drop {
-      !last.utf8.lexicographicallyPrecedes($0.subject.utf8)
-    }
+extension AccessTable {
+  fileprivate func subjects(after last: String) -> ArraySlice<SubjectAccess> {
+    all.drop { !last.utf8.lexicographicallyPrecedes($0.subject.utf8) }
   }
 }

@@ -26,7 +26,7 @@ package struct UserService: Sendable {
           return RejectedCall(refusal, call)
         }
         let requests: UserRequests = requests(
-          of: call.subject, service.core,
+          of: call.subject, at: call.connection.remoteAddress, service.core,
           isValid: call.authorization?.laterCheck(of: LogMethod.whoAmI.path))
         return AsyncCall(
           method.isChange ? .ofChange : nil,
@@ -42,18 +42,21 @@ package struct UserService: Sendable {
   /// Runs a call that another server has forwarded for its client. Returns nil if it is for another service.
   package func run(_ call: ForwardedCall, on core: LogServiceCore) async -> Result<[UInt8], Status>?
   {
-    do { return try await requests(of: call.subject, core).run(call).map { .success($0) } } catch {
+    do {
+      return try await requests(of: call.subject, at: nil, core).run(call).map { .success($0) }
+    } catch {
       return .failure(Status(error))
     }
   }
 
   /// - Parameter isValid: whether the caller's token or password is still accepted.
   private func requests(
-    of subject: String, _ core: LogServiceCore, isValid: (@Sendable (String?) -> Bool)? = nil
+    of subject: String, at peer: String?, _ core: LogServiceCore,
+    isValid: (@Sendable (String?) -> Bool)? = nil
   )
     -> UserRequests
   {
-    let caller = Requester(subject) { [gate] in
+    let caller = Requester(subject, at: peer, mayForward: peer != nil) { [gate] in
       isValid?(nil) != false && gate.permits(subject, action: $0, on: $1)
     }
     return UserRequests(on: core, gate, by: caller)

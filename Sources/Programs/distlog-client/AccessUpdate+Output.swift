@@ -8,6 +8,7 @@ extension AccessUpdate {
     object.set("granted", granted)
     object.set("revoked", revoked)
     object.set("unconfirmed", unconfirmed)
+    if isUserUnchanged { object.set("userUnchanged", true) }
     return object
   }
 

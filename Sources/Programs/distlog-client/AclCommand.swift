@@ -61,11 +61,7 @@ struct AclCheckCommand: Verb {
     let decision = try await context.client().checkAccess(
       question.action, to: question.log, by: question.subject)
     try context.show(json: decision.json.text, table: decision.text + "\n")
-    if !decision.isAllowed, case let name = question.subject, !name.isEmpty, !name.contains(":"),
-      (try? await context.client().rules(of: "user:" + name))?.isEmpty == false
-    {
-      context.notes.warn("\(name) means a certificate; for the user, write user:\(name)")
-    }
+    if !decision.isAllowed { await context.warnOfUser(named: question.subject) }
     // Print no error: the decision printed above is the answer.
     if !decision.isAllowed { throw ProgramFailure.alreadyReported(.unhealthy) }
   }

@@ -83,7 +83,9 @@ struct AclRevokeCommand: Verb {
     let named: [ACLRule] = try options.rules(of: subject.text)
     let client: DistlogClient = try context.client()
     let stored: [ACLRule]
-    do throws(DistlogError) { stored = try await client.rules(of: subject.text) } catch var error {
+    do throws(DistlogError) {
+      stored = try await client.rules(of: subject.text, warns: false)
+    } catch var error {
       // The right to list would not be enough.
       if error.reason == "ACL_DENIED" { error.metadata["action"] = "access" }
       throw error
@@ -95,6 +97,7 @@ struct AclRevokeCommand: Verb {
       context.notes.warn(
         "\(subject.text) has no stored \(what); `distlog-client acl list` shows what is stored")
     }
+    if all, stored.isEmpty { await context.warnOfUser(named: subject.text) }
     var object: JSONObject = update.json
     object.set("notStored", missing.map(\.json))
     try context.show(
@@ -123,9 +126,7 @@ struct AclListCommand: Verb {
   @MainActor
   func run(_ context: VerbContext) async throws {
     let rules: [ACLRule] = try await context.client().rules(of: subject?.text)
-    if rules.isEmpty, let name = subject?.text, !name.contains(":") {
-      context.notes.warn("\(name) has no stored rules; for a user, write user:\(name)")
-    }
+    if rules.isEmpty, let subject { await context.warnOfUser(named: subject.text) }
     var object = JSONObject()
     object.set("rules", rules.map(\.json))
     var table = Table([("SUBJECT", .left), ("EFFECT", .left), ("ACTION", .left), ("OBJECT", .left)])
@@ -133,5 +134,16 @@ struct AclListCommand: Verb {
       table.add([rule.subject, rule.denies ? "deny" : "allow", rule.action, rule.object])
     }
     try context.show(json: object.text, table: table.text)
+  }
+}
+
+extension VerbContext {
+  /// For a subject that has led to nothing, while a user of that name has rules.
+  @MainActor
+  func warnOfUser(named name: String) async {
+    guard !name.isEmpty, !name.contains(":"),
+      (try? await client().rules(of: "user:" + name, warns: false))?.isEmpty == false
+    else { return }
+    notes.warn("\(name) means a certificate; for the user, write user:\(name)")
   }
 }

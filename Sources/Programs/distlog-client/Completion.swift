@@ -11,7 +11,10 @@ enum Completion {
   static let transactions: CompletionKind = live { try await $0.transactions().map(\.id) }
   static let users: CompletionKind = live { try await $0.users().map(\.name) }
   static let subjects: CompletionKind = live {
-    Set(try await $0.users().map { UserName.prefix + $0.name } + $0.rules().map(\.subject)).sorted()
+    Set(
+      try await $0.users().map { UserName.prefix + $0.name }
+        + $0.rules(of: nil, warns: false).map(\.subject)
+    ).sorted()
   }
   static let servers = live { try await $0.servers().servers.map(\.id) }
   static let contexts = CompletionKind.custom { _, _, _ in (try? Contexts().names()) ?? [] }

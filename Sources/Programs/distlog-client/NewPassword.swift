@@ -15,7 +15,7 @@ struct NewPassword: ParsableArguments {
   /// Prints a random password whenever `store` may have stored it.
   @MainActor
   func set(
-    for user: String, _ context: VerbContext, saying summary: String,
+    for user: String, _ context: VerbContext, saying summary: (AccessUpdate) -> String,
     by store: (DistlogClient, _ password: String) async throws -> AccessUpdate
   ) async throws {
     let client: DistlogClient = try context.client()
@@ -32,7 +32,7 @@ struct NewPassword: ParsableArguments {
     }
     try show(user, password, in: update.json, context)
     context.notes.prompt(
-      summary + (newPasswordFile == nil ? "; the password is shown only once" : ""))
+      summary(update) + (newPasswordFile == nil ? "; the password is shown only once" : ""))
     try update.requireConfirmation()
   }
 

@@ -69,7 +69,7 @@ struct RuleOptions: ParsableArguments {
     }
     if grant.objects == .cluster {
       guard objects.allSatisfy({ $0 == "*" }) else {
-        throw usage("\(action) is about the whole cluster", "leave out --on")
+        throw usage("\(action) is about the whole cluster", "name it in a command without --on")
       }
       return ["*"]
     }

@@ -52,8 +52,11 @@ struct UserCreateCommand: Verb {
   func run(_ context: VerbContext) async throws {
     let subject: String = UserName.prefix + name.text
     let rules: [ACLRule] = try options.rules(of: subject)
-    let summary: String =
-      "\(subject) is created" + (rules.isEmpty ? "" : " with \(ACLRule.counted(rules.count))")
+    func summary(_ update: AccessUpdate) -> String {
+      update.isUserUnchanged
+        ? "\(subject) exists already with this password; \(ACLRule.counted(update.granted)) added"
+        : "\(subject) is created" + (rules.isEmpty ? "" : " with \(ACLRule.counted(rules.count))")
+    }
     try await password.set(for: name.text, context, saying: summary) {
       try await $0.createUser(name.text, password: $1, granting: rules)
     }
@@ -112,10 +115,12 @@ struct UserRotateCommand: Verb {
   func run(_ context: VerbContext) async throws {
     let kept: Duration = keepOld?.duration ?? .zero
     let old: String = kept > .zero ? "works for \(DurationText.exact(kept))" : "has ended"
-    try await password.set(
-      for: name.text, context,
-      saying: "user:\(name.text) has a new password, and the old one \(old)"
-    ) {
+    func summary(_ update: AccessUpdate) -> String {
+      update.isUserUnchanged
+        ? "user:\(name.text) has this password already; any earlier one \(old)\(kept > .zero ? " at most" : "")"
+        : "user:\(name.text) has a new password, and the old one \(old)"
+    }
+    try await password.set(for: name.text, context, saying: summary) {
       try await $0.rotatePassword(of: name.text, to: $1, keepOld: kept)
     }
   }
@@ -136,8 +141,11 @@ struct UserDeleteCommand: Verb {
     let update: AccessUpdate = try await context.client().deleteUser(name.text)
     var object: JSONObject = update.json
     object.set("deleted", name.text)
-    try context.show(
-      json: object.text, table: "user:\(name.text) is deleted with its stored rules\n")
+    let summary: String =
+      update.isUserUnchanged
+      ? "there is no user \(name.text); \(ACLRule.counted(update.revoked)) for its name removed"
+      : "user:\(name.text) is deleted with its stored rules"
+    try context.show(json: object.text, table: summary + "\n")
     try update.requireConfirmation()
   }
 }

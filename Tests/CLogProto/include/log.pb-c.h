@@ -1948,10 +1948,14 @@ struct  Log__V1__ChangeAccessResponse
    * rules that were removed
    */
   uint32_t revoked;
+  /*
+   * the user had this password already; for DeleteUser: there were only rules for its name
+   */
+  protobuf_c_boolean user_unchanged;
 };
 #define LOG__V1__CHANGE_ACCESS_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&log__v1__change_access_response__descriptor) \
-    , 0,NULL, 0,NULL, 0, 0 }
+    , 0,NULL, 0,NULL, 0, 0, 0 }
 
 
 struct  Log__V1__ListUsersRequest
@@ -2026,10 +2030,15 @@ struct  Log__V1__ListRulesResponse
   size_t n_rules;
   Log__V1__AccessRule **rules;
   protobuf_c_boolean more;
+  /*
+   * about those of these rules that cannot match what they seem to
+   */
+  size_t n_warnings;
+  char **warnings;
 };
 #define LOG__V1__LIST_RULES_RESPONSE__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&log__v1__list_rules_response__descriptor) \
-    , 0,NULL, 0 }
+    , 0,NULL, 0, 0,NULL }
 
 
 /*

@@ -9,6 +9,7 @@ import sys
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
 
 import buckets
+import changelines
 import checks
 import clusters
 import servers
@@ -34,6 +35,7 @@ def a_server_starts_and_takes_writes_without_its_store(cluster):
         node.start()
         cluster.client("produce", "one")
         cluster.client("bucket", "take-over", "--yes", code=75, says="a request to the bucket failed")
+        changelines.expect(cluster, ("TakeOverBucket", "", "unknown"))
         checks.within(20, lambda: b"BUCKET_BEHIND" in cluster.client("cluster", "status"), "there is an alarm")
 
 

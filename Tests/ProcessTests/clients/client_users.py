@@ -32,6 +32,7 @@ from stubs import log_pb2 as pb
 from stubs import log_pb2_grpc as rpc
 
 check = checks.Checks()
+RULES = "g, member, team\ng, member, star-*\np, team, y, describe\np, star-*, y, describe\np, user:held, secret, produce, deny"
 
 
 def start(line, **variables):
@@ -106,6 +107,71 @@ def rules_are_listed_and_revoked_as_they_were_granted(_):
     for line in "revoke '' --all", "revoke x", "grant x --on a", "grant x --action consume", "grant x --read a,b":
         run(f"acl {line}", 64)
     has(run("acl revoke user:later --all"), "3 rules removed")
+
+
+@check
+def a_rule_that_cannot_match_what_it_seems_to_is_named_when_granted_and_when_listed(cluster):
+    create(cluster, "real")
+    cases = [
+        ("temp-*", "read", True, "matches only itself"), ("token:*", "read", False, "matches only itself"),
+        ("token:", "read", True, "matches no token"), ("token: a", "read", True, "invisible"), ("a\u00a0", "read", True, "invisible"),
+        ("\u201ca\u201d", "read", True, "has quotes"), ("a,b", "read", True, "not a list"), ("user:unreal", "read", True, "no user unreal"),
+        ("real", "read", True, "write user:real"), ("User:real", "read", False, "write user:real"),
+        ("Token:a", "read", True, 'did you mean "token:a"'), ("group:team", "read", False, 'did you mean "team"'),
+        ("Team", "read", False, 'do not apply to "team"'), ("CN=root", "read", True, 'do not apply to "root"'),
+        ("token:member", "read", True, 'do not apply to "member"'), ("a", "backup", False, r"grant it on \*"),
+        ("a", "kafka:Cluster:IdempotentWrite", True, "has no effect"), ("root", "access", True, "access is still allowed by"),
+        *((subject, "read", denies, None) for subject in ("team", "star-*", "user:real", "token:a", "CN=a,O=b", "spiffe://a/b", "member")
+          for denies in (False, True))]
+    with connect(cluster) as client, warnings() as lines:
+        for subject, action, denies, warning in cases:
+            rule = distlog.Rule(subject, action, "x" if action in ("read", "backup") else "*", denies)
+            granted = client.grant(rule).warnings
+            lines.clear()
+            equal((client.rules(subject), lines), ([rule], granted), f"the list of {subject}")
+            equal(len(granted), int(bool(warning)), f"warnings of {rule}: {granted}")
+            has("".join(granted), warning or "")
+            client.revoke(rule)
+    run("acl grant 'temp-*' --deny --read x", says="matches only itself.*use a group")
+    for line in "acl list", "acl list 'temp-*' -o json":
+        run(line, says="matches only itself")
+    equal(start("acl revoke 'temp-*' --all").communicate(timeout=HANG), ("temp-*: 1 rule removed\n", ""))
+    run("acl grant team --deny --read x")
+    has(run("acl check member consume x", 10), "denied by stored")
+    run("acl revoke team --all")
+
+
+@check
+def no_command_reports_a_change_that_has_not_happened(_):
+    create = "user create same --read a --new-password-file -"
+    run(create, says="is created with 1 rule", text="s3cret")
+    run(create, says="exists already with this password; 0 rules added", text="s3cret")
+    run("user rotate same --new-password-file -", says="has this password already", text="s3cret")
+    run("user rotate same --new-password-file -", says="has a new password, and the old one has ended", text="other")
+    for line in "acl list same", "acl revoke same --all", "acl revoke same --read a":
+        run(line, says="write user:same")
+    equal(start("acl list unknown").communicate(timeout=HANG)[1], "", "a hint at a user that does not exist")
+    has(run("user delete same"), "is deleted")
+    run("acl grant user:same --read a")
+    has(run("user delete same"), "there is no user same; 1 rule for its name removed")
+    run("acl grant same --action cluster.read --action consume --on a", 64, "in a command without --on")
+
+
+@check
+def a_denial_by_a_rule_says_how_to_remove_that(cluster):
+    file, me = create(cluster, "held", "--admin")
+    run("log create held")
+    for denial, line in [("--read 'he*'", "consume held"), ("--write '*'", "produce --log held x"), ("--admin", "cluster status"),
+                         ("--group '*'", "group list"), ("--action backup --on held", f"backup {file}.backup")]:
+        run(f"acl grant user:held --deny {denial}")
+        run(re.search(r"`distlog-client (acl revoke .*)`", run(f"{me} {line}", 77))[1])
+        run(f"{me} {line}")
+    run("acl grant user:held --deny --write held")
+    with distlog.Client(user="held", password_file=str(file)) as client:
+        run(re.search(r"`distlog-client (acl revoke .*)`", raised(lambda: client.produce("x", log="held")))[1])
+        client.produce("x", log="held")
+        has(raised(lambda: client.produce("x", log="secret")), "until this line is removed: .*csv:.*p, user:held, secret, produce, deny")
+    run(f"{me} produce --log secret x", 77, "until this line is removed: .*csv:.*p, user:held, secret, produce, deny")
 
 
 @check
@@ -266,7 +332,7 @@ def a_password_is_printed_whenever_it_may_be_stored(cluster):
 if __name__ == "__main__":
     checks.give_up_after(240)
     with servers.Workspace() as workspace:
-        made = kafkas.cluster(workspace)
+        made = kafkas.cluster(workspace, rules=RULES)
         os.environ["XDG_CONFIG_HOME"] = str(workspace.path)
         run(f"context save root --servers {made.addresses()} --ca {made.root.ca} --cert {made.root.certificate} "
             f"--key {made.root.key} --timeout {servers.CLIENT_TIMEOUT}")

@@ -307,6 +307,8 @@ def a_viewer_learns_which_right_is_lacking_and_is_signed_out_when_deleted(site, 
     page.keyboard.press("Enter")
     until(page, "#check-result", "Allowed by stored")
     site.shell(page.inner_text("#check-result code"))
+    site.shell("distlog-client acl grant 'temp-*' --deny --read orders")
+    until(page, "#rules-warnings", "matches only itself")
     looks_right(page, "users")
     page.click("#sign-out")
     sign_in(page, "user:reader", password)

@@ -11,10 +11,12 @@ _OF_CLUSTER: tuple[str, ...] = ("cluster.read", "cluster.admin", "metrics", "acc
 
 
 def advice(details: Mapping[str, str]) -> str:
-    """How to add the narrowest rule that allows the request, as the end of a message. Empty if no rule would."""
+    """How to remove the rule that denies the request, or else add the narrowest one that allows it, as the end of a message."""
     subject, action, name = (details.get(key, "") for key in ("subject", "action", "object"))
     if not (subject and action and name):
         return ""
+    if rule := details.get("rule"):
+        return _removal(rule)
     if action in _OF_CLUSTER:
         name = "*"
     elif name == "*" and action != "backup":  # the request has named nothing
@@ -22,10 +24,22 @@ def advice(details: Mapping[str, str]) -> str:
     elif action not in ("group", "transaction"):  # the rules of a topic apply to its partitions
         name = name.partition("@")[0]
     if re.fullmatch(f"user:{USER_NAME}", subject):
-        on: list[str] = [f"--on={name}"] if name.startswith("-") else ["--on", name]
-        return f"; an administrator can allow it with `distlog-client acl grant {shlex.join([subject, '--action', action, *on])}`"
+        return f"; an administrator can allow it with `distlog-client acl grant {shlex.join([subject, *_flags(action, name)])}`"
     if subject.startswith("user:"):
         subject = subject.removesuffix(" (certificate)")
     if re.search('[,"]', subject):  # RFC 4180
         subject = '"' + subject.replace('"', '""') + '"'
     return f"; the server's policy needs the rule `p, {subject}, {name}, {action}`"
+
+
+def _removal(rule: str) -> str:
+    """`rule` is as `acl check` cites it. Only its subject can have commas."""
+    if not (stored := re.fullmatch(r"stored: p, (.*), (\S+), (\S+), deny", rule)):
+        return f"; the server's policy denies it, until this line is removed: {rule}"
+    subject, flags = stored[1], ["--deny", *_flags(stored[3], stored[2])]
+    words: list[str] = [*flags, "--", subject] if subject.startswith("-") else [subject, *flags]
+    return f"; a stored rule denies it; an administrator can remove that with `distlog-client acl revoke {shlex.join(words)}`"
+
+
+def _flags(action: str, name: str) -> list[str]:
+    return ["--action", action, *([f"--on={name}"] if name.startswith("-") else ["--on", name])]

@@ -49,6 +49,8 @@ class AccessUpdate:
     warnings: list[str]
     granted: int
     revoked: int
+    user_unchanged: bool = False
+    """The user had this password already. For a deletion: there were only rules for its name."""
 
 
 def random_password() -> str:
@@ -103,6 +105,8 @@ class UserCalls:
             after: str = found[-1].subject if found else ""
             page: Any = await self._cluster.call(_SERVICE + "ListRules", subject=subject, after=after)
             found += (copy_of(Rule, each) for each in page.rules)
+            for warning in page.warnings:
+                _log.warning("%s", warning)
             if not page.more:
                 return found
 

@@ -7,12 +7,15 @@ import { $, number, putAll, settle, timeText } from "./view.js";
 
 const ACTIONS = "consume produce describe create delete configure truncate cursor group transaction backup cluster.read cluster.admin access metrics";
 
+const MAX_WARNINGS = 20;
+
 /** All pages of a list, which is sorted by `key`. */
 async function whole(method, field, key, signal) {
-  for (let items = []; ; ) {
+  for (let items = [], warnings = []; ; ) {
     const page = await call(method, { after: items.at(-1)?.[key] }, signal);
     items = items.concat(page[field] ?? []);
-    if (!page.more) return items;
+    warnings = warnings.concat(page.warnings ?? []);
+    if (!page.more) return { items, warnings };
   }
 }
 
@@ -27,9 +30,15 @@ function userRow({ name, rules = 0, passwordSetUnixNano, oldPasswordEndUnixNano,
 
 const ruleRow = ({ subject, denies, action, object }) => [subject, denies ? { text: "denies", kind: "bad" } : "allows", action, object];
 
+function showWarnings(all) {
+  const rest = all.length > MAX_WARNINGS ? [`${number(all.length - MAX_WARNINGS)} more, which acl list shows`] : [];
+  putAll($("rules-warnings"), [...all.slice(0, MAX_WARNINGS), ...rest].map((text) => ({ text: `Warning: ${text}.`, kind: "bad" })), () => "p");
+}
+
 export function openUsers(signal) {
-  const watch = (name, method, key, verb, show, remark) => poll({ get: (signal) => whole(method, name, key, signal), every: 5000, signal }, (items) => {
+  const watch = (name, method, key, verb, show, remark) => poll({ get: (signal) => whole(method, name, key, signal), every: 5000, signal }, ({ items, warnings }) => {
     show(items, remark);
+    if (name === "rules") showWarnings(warnings);
     settle($(name));
   }, (error) => settle($(name), error, command(verb)));
   watch("users", "Users/ListUsers", "name", "user list", localTable("users", userRow, (user, text) => user.name.startsWith(text)));

@@ -263,8 +263,10 @@ extension HTTPFrontend {
     then done: @escaping (Request.Response) -> Void
   ) {
     reply.run(
-      { [gate] () throws(OperationError) in
-        try await core.commands.run(command, by: gate.requester(caller))
+      {
+        [requester = gate.requester(caller, at: reply.exchange.client.address)] ()
+          throws(OperationError) in
+        try await core.commands.run(command, by: requester)
       }, then: done)
   }
 }

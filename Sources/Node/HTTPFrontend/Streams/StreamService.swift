@@ -209,6 +209,9 @@ extension HTTPFrontend {
       request, values, of: reply.request.body, by: reply.subject, span: reply.span?.span
     ) { result in
       timer.cancel()
+      let failure: OperationError? = if case .failure(let error) = result { error } else { nil }
+      service.core.changeReports.note(
+        request.changes, by: reply.subject, at: reply.exchange.client.address, failure: failure)
       switch result {
       case .success(let next):
         service.withHistory(next, of: request.log, on: reply.eventLoop) { place in
@@ -285,11 +288,12 @@ extension HTTPFrontend {
   private func create(
     _ name: String, _ config: LogConfig, _ service: LogService, _ reply: Reply, _ caller: Caller
   ) {
-    reply.run { [gate] () throws(OperationError) -> Bool in
+    let requester: Requester = gate.requester(caller, at: reply.exchange.client.address)
+    reply.run { () throws(OperationError) -> Bool in
       var request = CreateLogRequest()
       (request.name, request.config) = (name, config)
       do throws(OperationError) {
-        _ = try await service.core.commands.run(request, by: gate.requester(caller))
+        _ = try await service.core.commands.run(request, by: requester)
         return true
       } catch {
         guard error.reason == "LOG_EXISTS" else { throw error }
@@ -328,10 +332,11 @@ extension HTTPFrontend {
     guard !LogName.isPermanent(name) else {
       throw .notImplemented("the log \"default\" cannot be deleted: truncate it")
     }
-    reply.run { [gate] () throws(OperationError) in
+    let requester: Requester = gate.requester(caller, at: reply.exchange.client.address)
+    reply.run { () throws(OperationError) in
       var request = DeleteLogRequest()
       request.name = name
-      _ = try await service.core.commands.run(request, by: gate.requester(caller))
+      _ = try await service.core.commands.run(request, by: requester)
     } then: {
       reply.send(HTTPResponse(204))
     }

@@ -36,7 +36,8 @@ extension HTTPFrontend {
       defer { timer.cancel() }
       do throws(OperationError) {
         var response: WorkResponse = try await WorkTurn.run(
-          body.completed(on: loop.core), by: gate.requester(caller), on: loop, address: address)
+          body.completed(on: loop.core), by: gate.requester(caller, at: address), on: loop,
+          address: address)
         for log in body.plainLogs.sorted()
         where LogName.isValid(log) && loop.core.partitionCount(of: log) ?? 0 > 1
           && gate.permits(caller.subject, action: "produce", on: log)

@@ -11,8 +11,8 @@ extension LogCommands {
   /// An id that no producer of this cluster has had, also before a restore. Needs the rights of `InitProducer`.
   package func newProducerID(by requester: Requester) async throws(OperationError) -> UInt64 {
     let rights = requester.rights(.initProducer, on: nil)
-    return try await anywhere(Self.producerIDMethod, [], mayForward: requester.mayForward, rights) {
-      () throws(OperationError) in
+    return try await anywhere(Self.producerIDMethod, [], making: [], by: requester, rights) {
+      _ throws(OperationError) in
       try await newProducerHere(by: rights)
     } decode: { response throws(OperationError) in
       try decode(response: response)

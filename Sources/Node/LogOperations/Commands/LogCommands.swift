@@ -17,10 +17,11 @@ package struct LogCommands: Sendable {
     let rights = requester.rights(Request.method, on: command.object)
     try rights.check()
     try checkImplied(command, requester)
+    let request: [UInt8] = command.serialized()
     return try await anywhere(
-      Request.method.path, command.serialized(), mayForward: requester.mayForward, rights
-    ) {
-      () throws(OperationError) in
+      Request.method.path, request, making: Request.method.changes(by: request), by: requester,
+      rights
+    ) { _ throws(OperationError) in
       try await command.run(on: core, by: rights)
     } decode: { response throws(OperationError) in
       try decode(response: response)
@@ -34,8 +35,9 @@ package struct LogCommands: Sendable {
   ) async throws(OperationError) -> [UInt8] {
     if method == .updateLog { try checkImplied(decode(request) as UpdateLogRequest, requester) }
     let rights = requester.rights(method, on: request.withUnsafeBytes(method.log))
-    return try await anywhere(method.path, request, mayForward: requester.mayForward, rights) {
-      () throws(OperationError) in
+    return try await anywhere(
+      method.path, request, making: method.changes(by: request), by: requester, rights
+    ) { _ throws(OperationError) in
       try await runHere(method, request, by: rights)
     } decode: {
       $0
@@ -68,16 +70,29 @@ package struct LogCommands: Sendable {
     try requester.rights(method, on: command.object).check()
   }
 
+  /// Runs a request here or on the leader, and reports its administrative changes.
   package func anywhere<Response>(
-    _ path: String, _ request: @autoclosure () -> [UInt8], mayForward: Bool,
-    _ rights: CallRights, here: () async throws(OperationError) -> Response,
+    _ path: String, _ request: @autoclosure () -> [UInt8], making changes: [AdministrativeChange],
+    by caller: Requester, _ rights: CallRights,
+    here: (Requester) async throws(OperationError) -> Response,
+    decode: ([UInt8]) throws(OperationError) -> Response
+  ) async throws(OperationError) -> Response {
+    try await core.changeReports.run(changes, by: caller) {
+      (caller: Requester) async throws(OperationError) -> Response in
+      try await hereOrForwarded(path, request, by: caller, rights, here: here, decode: decode)
+    }
+  }
+
+  private func hereOrForwarded<Response>(
+    _ path: String, _ request: () -> [UInt8], by caller: Requester,
+    _ rights: CallRights, here: (Requester) async throws(OperationError) -> Response,
     decode: ([UInt8]) throws(OperationError) -> Response
   ) async throws(OperationError) -> Response {
     let end = ContinuousClock.now + core.runner.longestElection
     while true {
       let refusal: OperationError
-      do { return try await here() } catch { refusal = error }
-      guard mayForward, refusal.report.isFromNonLeader, .now < end, !Task.isCancelled
+      do { return try await here(caller) } catch { refusal = error }
+      guard caller.mayForward, refusal.report.isFromNonLeader, .now < end, !Task.isCancelled
       else { throw refusal }
       let rest = ContinuousClock.now.duration(to: end)
       await core.runner.wait(within: TimeAmount(rest)) { $0.leader != nil }

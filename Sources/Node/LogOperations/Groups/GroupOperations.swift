@@ -74,8 +74,9 @@ package struct GroupOperations: Sendable {
       try await requireLevel(FeatureLevel.groups, for: "consumer groups")
     }
     return try await core.commands.anywhere(
-      Command.method.path, original ?? command.serialized(), mayForward: caller.mayForward, rights,
-      here: { () throws(OperationError) in
+      Command.method.path, original ?? command.serialized(), making: command.changes, by: caller,
+      rights,
+      here: { (caller: Requester) throws(OperationError) in
         guard core.runner.isLeader else { throw OperationError(core.runner.changeRefusal) }
         return try await own(
           command.run(GroupChanges(core: core, name: command.group, caller: caller)))

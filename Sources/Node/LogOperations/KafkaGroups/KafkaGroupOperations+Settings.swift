@@ -22,8 +22,11 @@ extension KafkaGroupOperations {
       name, edit.sessionMs, edit.heartbeatMs
     )
     try await core.commands.anywhere(
-      Self.configureMethod, request.serialized(), mayForward: caller.mayForward, rights,
-      here: { () throws(OperationError) in try await configureHere(name, edit, by: caller) },
+      Self.configureMethod, request.serialized(),
+      making: KafkaGroupRequest.Action.configure(edit).changes(of: name), by: caller, rights,
+      here: { (caller: Requester) throws(OperationError) in
+        try await configureHere(name, edit, by: caller)
+      },
       decode: { _ in })
   }
 
@@ -36,7 +39,7 @@ extension KafkaGroupOperations {
     do throws(OperationError) {
       let request: KafkaGroupChange = try core.commands.decode(call.request)
       try GroupOperations.check(request.name, mayBeKafka: true)
-      let caller = Requester(call.subject, mayForward: false) { _, _ in
+      let caller = Requester(call.subject, at: nil, mayForward: false) { _, _ in
         mayConfigure(call.subject, request.name)
       }
       try await configure(request.name, KafkaGroupSettings(in: request), by: caller)

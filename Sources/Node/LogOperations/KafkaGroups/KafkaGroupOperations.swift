@@ -28,6 +28,22 @@ package struct KafkaGroupOperations: Sendable {
       beat.heldTopics = held((beat.topics ?? []) + (beat.matched ?? []), by: caller)
       return try await request(.consumerHeartbeat(beat), in: name, as: claim, by: caller)
     }
+    return try await core.changeReports.run(
+      action.changes(of: name), by: caller, isDone: Self.hasEffect
+    ) { (caller: Requester) async throws(OperationError) -> KafkaGroupOutcome in
+      try await requestInPieces(action, in: name, as: claim, by: caller)
+    }
+  }
+
+  private static func hasEffect(_ outcome: KafkaGroupOutcome) -> Bool {
+    guard case .each(let refusals) = outcome else { return outcome == .done }
+    return refusals.contains(nil)
+  }
+
+  private func requestInPieces(
+    _ action: KafkaGroupRequest.Action, in name: String, as claim: KafkaMemberClaim,
+    by caller: Requester
+  ) async throws(OperationError) -> KafkaGroupOutcome {
     let pieces: [KafkaGroupRequest.Action] = action.pieces(
       bytesOfEach: name.utf8.count + caller.subject.utf8.count)
     var results: [KafkaGroupRefusal?] = []

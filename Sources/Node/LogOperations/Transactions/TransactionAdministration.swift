@@ -1,4 +1,5 @@
 import ClusterProtocol
+import Coordinators
 import GroupAccess
 package import LogAPI
 import LogGroup
@@ -68,8 +69,9 @@ package struct TransactionAdministration: Sendable {
     // A leader of an earlier version has no transactions, and does not know the method.
     _ = try await find(request.id)
     return try await core.commands.anywhere(
-      TransactionMethod.abort.path, original, mayForward: caller.mayForward, rights,
-      here: { () async throws(OperationError) -> [UInt8] in
+      TransactionMethod.abort.path, original,
+      making: TransactionRequest.Action.abort.changes(of: request.id), by: caller, rights,
+      here: { (caller: Requester) async throws(OperationError) -> [UInt8] in
         guard core.runner.isLeader else { throw OperationError(core.runner.changeRefusal) }
         guard try await core.transactions.abort(request.id, by: caller) else {
           throw Self.notOpen(request.id)

@@ -35,7 +35,9 @@ package struct TransactionOperations: Sendable {
     if !caller.permits("produce", nil), !request.ends(core.runner.logs.named.transactions[name]) {
       try await core.kafkaGroups.limit(name.utf8.count + request.stateBytes, of: caller)
     }
-    return try await submit(request, rights)
+    return try await core.changeReports.run(
+      action.changes(of: name), by: caller, isDone: { $0 == .done },
+      { _ async throws(OperationError) -> TransactionOutcome in try await submit(request, rights) })
   }
 
   /// Aborts the open transaction and fences its producer, if this server leads. Returns whether one was open.
