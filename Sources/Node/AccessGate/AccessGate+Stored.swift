@@ -36,8 +36,9 @@ extension AccessGate {
   /// Why the stored state refuses a caller whatever it asks for; nil if it does not.
   func storedRefusal(of caller: Caller) -> Status? {
     switch caller.credential {
-    case .password(let user, let storedKey):
-      guard users.verifiers(of: user).contains(where: { $0.storedKey == storedKey }) else {
+    case .password(let user, let storedKey, let scram):
+      guard users.verifiers(of: user, for: scram).contains(where: { $0.storedKey == storedKey })
+      else {
         return .unauthenticated(
           "the user was deleted, or its password was replaced", reason: "PASSWORD_INVALID")
       }

@@ -1,5 +1,6 @@
 import AccessControl
 import ClusterProtocol
+import Passwords
 
 /// Who makes a call: a client with a certificate, an access token or a password, or an anonymous one.
 package struct Caller: Sendable {
@@ -8,7 +9,8 @@ package struct Caller: Sendable {
     case none
     case certificate(name: String)
     case token(String)
-    case password(user: String, storedKey: [UInt8])
+    /// `scram` is the hash of a login by SCRAM; nil if the password was sent as it is.
+    case password(user: String, storedKey: [UInt8], scram: ScramHash?)
   }
 
   /// The caller's name in the access rules. Empty if its certificate has no such name: then no rule allows it anything.
@@ -30,9 +32,9 @@ package struct Caller: Sendable {
 }
 
 extension Caller {
-  init(user: String, _ verifier: PasswordVerifier) {
+  init(user: String, _ verifier: PasswordVerifier, scram: ScramHash? = nil) {
     self.init(
       subject: UserName.prefix + user, issuer: "", notAfter: .max,
-      credential: .password(user: user, storedKey: verifier.storedKey))
+      credential: .password(user: user, storedKey: verifier.storedKey, scram: scram))
   }
 }

@@ -5,6 +5,7 @@
 import asyncio
 import concurrent.futures
 import contextlib
+import http.client
 import pathlib
 import sys
 from collections.abc import Callable
@@ -18,6 +19,7 @@ import kafka
 import checks
 import clusters
 import kafkas
+import passwords
 import servers
 import stubs
 from checks import HANG, equal, true
@@ -138,6 +140,33 @@ def kafkas_requests_manage_one_password_for_each_mechanism(cluster: kafkas.Clust
         closes(own.ask, "Metadata", topics=[])
         equal((logins(cluster, "ops", "new"), described()["ops"]), ([None, None, WRONG], [(1, 4096)]))
         equal((alter(root, deletions=[{"name": "ops", "mechanism": 1}]), "ops" in described()), ([None], False))
+
+
+@check
+def a_password_that_kafka_replaces_ends_what_can_no_longer_log_in(cluster: kafkas.Cluster) -> None:
+    node = next(node for node in cluster.nodes if node is not cluster.leader())
+    cluster.create("live")
+    change(cluster, "CreateUser", name="eva", password="old", grant=[passwords.rule("user:eva", "read", "live")])
+    write(cluster, "live", [{"value": b"before"}])
+    user, web = passwords.User(node, "eva", "old"), http.client.HTTPSConnection(node.host, node.http_port, timeout=HANG,
+                                                                                context=cluster.tls(None))
+    stream = user.stream(timeout=HANG, log="live", start=pb.START_EARLIEST)
+    next(stream)
+    with contextlib.ExitStack() as stack:
+        stack.callback(web.close)
+        web.request("GET", "/v1/stream/live?offset=-1&live=sse", headers={"authorization": user.header})
+        events = web.getresponse()
+        equal(events.status, 200)
+        plain, kept, replaced, root = (stack.enter_context(cluster.raw(node, who)) for who in (None, None, None, "root"))
+        equal([log_in(each, "eva", "old", how) for each, how in zip((plain, kept, replaced), MECHANISMS, strict=True)], [None] * 3)
+        equal(alter(root, upsertions=[credential("eva", 2, "new")]), [None])
+        equal(logins(cluster, "eva", "old"), [WRONG, None, WRONG])
+        with contextlib.suppress(http.client.IncompleteRead, ConnectionError):
+            events.read()
+        equal([passwords.reason(lambda: list(stream)), passwords.reason(user.whoami)], ["PASSWORD_INVALID"] * 2)
+        closes(plain.frame)
+        closes(replaced.frame)
+        equal(len(kept.ask("Metadata", topics=[]).brokers), 3)
 
 
 @check

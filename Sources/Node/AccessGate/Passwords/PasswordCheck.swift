@@ -86,10 +86,8 @@ package final class PasswordCheck: Sendable {
     }
   }
 
-  /// The password that was set last, and the one before a rotation. Kafka's tools can set one for each hash.
   private func verifiers(for login: PasswordLogin) -> [PasswordVerifier] {
-    let all: [PasswordVerifier] = users.verifiers(of: login.name)
-    return Array(all.prefix(1)) + all.filter { !$0.isCurrent }.prefix(1)
+    users.verifiers(of: login.name, for: nil)
   }
 
   // MARK: SCRAM
@@ -114,7 +112,7 @@ package final class PasswordCheck: Sendable {
   {
     for verifier in verifiers(of: challenge.name, challenge.hash) {
       guard let signature = verifier.signature(of: message, proof: proof) else { continue }
-      return .success((Caller(user: challenge.name, verifier), signature))
+      return .success((Caller(user: challenge.name, verifier, scram: challenge.hash), signature))
     }
     return .failure(
       await refusal(of: challenge.name, began: .now) {
@@ -123,7 +121,7 @@ package final class PasswordCheck: Sendable {
   }
 
   private func verifiers(of name: String, _ hash: ScramHash) -> [PasswordVerifier] {
-    users.verifiers(of: name).filter { $0.hash == hash }
+    users.verifiers(of: name, for: hash)
   }
 
   // MARK: New passwords

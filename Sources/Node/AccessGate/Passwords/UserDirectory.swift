@@ -2,6 +2,7 @@ import AccessControl
 package import ClusterProtocol
 import Glibc
 package import LogState
+import Passwords
 import Synchronization
 
 /// The cluster, as the origin of a server's users and stored rules.
@@ -40,6 +41,14 @@ package final class UserDirectory: Sendable {
   func replace(_ table: AccessTable, isConfirmed: Bool) {
     state.withLock { $0.table = table }
     confirmed.store(isConfirmed, ordering: .releasing)
+  }
+
+  /// The verifiers by which a user can log in, and stay logged in. Kafka's tools can set one password for each hash.
+  /// - Parameter scram: nil for a password as it is: the one that was set last, and the one before a rotation.
+  func verifiers(of name: String, for scram: ScramHash?) -> [PasswordVerifier] {
+    let all: [PasswordVerifier] = verifiers(of: name)
+    if let scram { return all.filter { $0.hash == scram } }
+    return Array(all.prefix(1)) + all.filter { !$0.isCurrent }.prefix(1)
   }
 
   /// The verifiers of a user that are valid now, the newest first.
