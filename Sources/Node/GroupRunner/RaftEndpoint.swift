@@ -111,7 +111,9 @@ package final class RaftEndpoint: Sendable {
         }
       },
       method(.call, maxBytes: 5 << 20) { [self] call in
-        services.withLock { $0 }.map { services in
+        // The other server times its client's call, and knows whether that is meant to wait.
+        call.waitsOnPurpose = true
+        return services.withLock { $0 }.map { services in
           admit(call) { runner, _ in
             AsyncCall(
               UnknownOutcomeStatuses(atDeadline: .lostLeader, whenStopping: .lostLeader),

@@ -18,6 +18,7 @@ extension HTTPFrontend {
       .success(await gate.passwords.check(login, from: host))
     } then: { [self] (result: Result<Caller, Status>) in
       guard reply.exchange.isOpen else { return }
+      if case .failure = result { reply.waitsOnPurpose = true }
       let refusal: Status? = (try? result.get()).flatMap(gate.recheck)
       accept(refusal.map { .failure($0) } ?? result, reply, offersPasswords: true, done)
     }

@@ -20,6 +20,8 @@ final class Reply {
   var warnings: [String] = []
   /// Whether a gRPC handler has taken the request, and so logs its end.
   var isLogged: Bool = false
+  /// Whether the response is delayed on purpose, and so not logged as slow.
+  var waitsOnPurpose: Bool = false
   /// The plain name by which the request means partition 0, if that log has several.
   private var plainName: (name: String, core: LogServiceCore)?
   /// Nil unless the request is traced.
@@ -69,7 +71,9 @@ final class Reply {
     let took = exchange.isLive ? .zero : NIODeadline.now() - began
     statistics.count(request.method, route, response.status, took: took)
     if !isLogged {
-      log.ended(exchange, subject, response.status, failure, took: took, trace: trace)
+      log.ended(
+        exchange, subject, response.status, failure, took: took, waitsOnPurpose: waitsOnPurpose,
+        trace: trace)
     }
     var response = response
     response.headers += headers

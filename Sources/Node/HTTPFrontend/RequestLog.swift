@@ -17,10 +17,9 @@ package struct RequestLog: Sendable {
 
   func ended(
     _ exchange: HTTPExchange, _ subject: String, _ status: Int, _ failure: OperationError?,
-    took: TimeAmount, trace: TraceContext?
+    took: TimeAmount, waitsOnPurpose: Bool, trace: TraceContext?
   ) {
-    // A wrong password is delayed on purpose.
-    let isSlow = status != 401 && slow.map { took > $0 } ?? false
+    let isSlow = !waitsOnPurpose && slow.map { took > $0 } ?? false
     // What an operator should see: callers without the necessary rights, and defects of the server.
     let isNotable = [401, 403, 500].contains(status)
     let isLimit: Bool = [413, 429, 507].contains(status) || failure?.reason == "RATE_LIMITED"

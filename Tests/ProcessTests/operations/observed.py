@@ -5,6 +5,7 @@
 
 # test:
 
+import contextlib
 import json
 import os
 import pathlib
@@ -15,10 +16,12 @@ import threading
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
 
 import grpc
+from google.protobuf import json_format
 from prometheus_client.parser import text_string_to_metric_families
 
 import checks
 import clusters
+import connectcalls
 import servers
 import stubs
 import testclock
@@ -122,6 +125,31 @@ def slow_calls_are_logged_with_their_stages(workspace):
     write = within(5, lambda: [line for line in lines(one) if line["msg"] == "a write was slow"], "a slow write is logged")[0]
     true(int(write["queued_ms"]) + int(write["committed_ms"]) >= 1, f"{write}")
     one.kill()
+
+
+@check
+@testclock.idle_time()
+def calls_that_are_meant_to_wait_are_not_slow(workspace):
+    one = workspace.server("--log-slow-request", "1ms", "--listen-http", "127.0.0.1:0", data="idle").start()
+    root = workspace.certificate("root")
+    with stubs.channel(one.address, root) as channel:
+        groups, log = log_pb2_grpc.GroupsStub(channel), log_pb2_grpc.LogStub(channel)
+        member = groups.JoinGroup(log_pb2.JoinGroupRequest(group="g", config={"logs": ["default"], "session_ms": 600_000}), timeout=30)
+        beat = log_pb2.HeartbeatGroupRequest(group="g", member_id=member.member_id, generation=member.generation, wait_ms=50)
+        groups.HeartbeatGroup(beat, timeout=30)
+        connectcalls.Caller(one).call("Groups/HeartbeatGroup", json_format.MessageToJson(beat))
+        groups.ReadGroup(log_pb2.ReadGroupRequest(group="g", slots=[0], positions=[0], wait_ms=50), timeout=30)
+        with contextlib.suppress(grpc.RpcError):
+            log.Consume(log_pb2.ConsumeRequest(wait_ms=50), timeout=30)
+        equal(web.ask(web.port(one), path="/v1/stream/default?offset=now&live=long-poll&timeout=1", tls=web.context(root)).status, 204)
+        wrong = {"authorization": "Basic YTpi"}
+        equal(web.ask(web.port(one), path="/v1/whoami", headers=wrong, tls=web.context(root)).status, 401)
+        stubs.failure(lambda: log.GetServers(log_pb2.GetServersRequest(), timeout=30, metadata=list(wrong.items())))
+        log.Produce(log_pb2.ProduceRequest(records=[log_pb2.Record(value=b"x" * 900_000)] * 4), timeout=30)
+        log_pb2_grpc.ClusterStub(channel).Checksum(log_pb2.ChecksumRequest(), timeout=30)
+    equal(one.terminate(), 0, "exit code")
+    slow = {line["method"] for line in lines(one) if line["msg"] == "a call was slow"}
+    equal(slow - {"/log.v1.Groups/JoinGroup"}, {"/log.v1.Log/Produce"})
 
 
 @check
