@@ -114,15 +114,16 @@ def a_rule_that_cannot_match_what_it_seems_to_is_named_when_granted_and_when_lis
     create(cluster, "real")
     cases = [
         ("temp-*", "read", True, "matches only itself"), ("token:*", "read", False, "matches only itself"),
-        ("token:", "read", True, "matches no token"), ("token: a", "read", True, "invisible"), ("a\u00a0", "read", True, "invisible"),
-        ("\u201ca\u201d", "read", True, "has quotes"), ("a,b", "read", True, "not a list"), ("user:unreal", "read", True, "no user unreal"),
+        ("token:", "read", True, "matches no token"), ("token: a", "read", True, "invisible"),
+        ("a\u00a0", "read", True, "invisible"), ("\u201ca\u201d", "read", True, "has quotes"),
+        ("a,b", "read", True, "not a list"), ("user:unreal", "read", True, "no user unreal"),
         ("real", "read", True, "write user:real"), ("User:real", "read", False, "write user:real"),
         ("Token:a", "read", True, 'did you mean "token:a"'), ("group:team", "read", False, 'did you mean "team"'),
         ("Team", "read", False, 'do not apply to "team"'), ("CN=root", "read", True, 'do not apply to "root"'),
         ("token:member", "read", True, 'do not apply to "member"'), ("a", "backup", False, r"grant it on \*"),
         ("a", "kafka:Cluster:IdempotentWrite", True, "has no effect"), ("root", "access", True, "access is still allowed by"),
-        *((subject, "read", denies, None) for subject in ("team", "star-*", "user:real", "token:a", "CN=a,O=b", "spiffe://a/b", "member")
-          for denies in (False, True))]
+        *((subject, "read", denies, None) for denies in (False, True)
+          for subject in ("team", "star-*", "user:real", "token:a", "CN=a,O=b", "spiffe://a/b", "member"))]
     with connect(cluster) as client, warnings() as lines:
         for subject, action, denies, warning in cases:
             rule = distlog.Rule(subject, action, "x" if action in ("read", "backup") else "*", denies)
@@ -161,6 +162,7 @@ def no_command_reports_a_change_that_has_not_happened(_):
 def a_denial_by_a_rule_says_how_to_remove_that(cluster):
     file, me = create(cluster, "held", "--admin")
     run("log create held")
+    in_file = "until this line is removed: .*csv:.*p, user:held, secret, produce, deny"
     for denial, line in [("--read 'he*'", "consume held"), ("--write '*'", "produce --log held x"), ("--admin", "cluster status"),
                          ("--group '*'", "group list"), ("--action backup --on held", f"backup {file}.backup")]:
         run(f"acl grant user:held --deny {denial}")
@@ -170,8 +172,8 @@ def a_denial_by_a_rule_says_how_to_remove_that(cluster):
     with distlog.Client(user="held", password_file=str(file)) as client:
         run(re.search(r"`distlog-client (acl revoke .*)`", raised(lambda: client.produce("x", log="held")))[1])
         client.produce("x", log="held")
-        has(raised(lambda: client.produce("x", log="secret")), "until this line is removed: .*csv:.*p, user:held, secret, produce, deny")
-    run(f"{me} produce --log secret x", 77, "until this line is removed: .*csv:.*p, user:held, secret, produce, deny")
+        has(raised(lambda: client.produce("x", log="secret")), in_file)
+    run(f"{me} produce --log secret x", 77, in_file)
 
 
 @check

@@ -158,7 +158,8 @@ def a_password_that_kafka_replaces_ends_what_can_no_longer_log_in(cluster: kafka
         events = web.getresponse()
         equal(events.status, 200)
         plain, kept, replaced, root = (stack.enter_context(cluster.raw(node, who)) for who in (None, None, None, "root"))
-        equal([log_in(each, "eva", "old", how) for each, how in zip((plain, kept, replaced), MECHANISMS, strict=True)], [None] * 3)
+        equal([log_in(each, "eva", "old", how) for each, how in zip((plain, kept, replaced), MECHANISMS, strict=True)],
+              [None] * 3)
         equal(alter(root, upsertions=[credential("eva", 2, "new")]), [None])
         equal(logins(cluster, "eva", "old"), [WRONG, None, WRONG])
         with contextlib.suppress(http.client.IncompleteRead, ConnectionError):

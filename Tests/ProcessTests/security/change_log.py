@@ -35,12 +35,13 @@ from stubs import log_pb2 as pb
 check = checks.Checks()
 METHODS = {method.name: method for service in pb.DESCRIPTOR.services_by_name.values() for method in service.methods}
 # A new method or request fails a check until it is listed here, or has its line.
-CHANGE_NOTHING = """Produce ProduceStream ProduceAll InitProducer Consume ConsumeStream GetLatest GetServers WatchServers DescribeLog
-    ListLogs FindOffset GetCursor ListCursors GetStatus Checksum Backup VerifyBucket ListTransactions WhoAmI CheckAccess ListUsers
-    ListRules JoinGroup HeartbeatGroup ReadGroup CommitGroup LeaveGroup DescribeGroup ListGroups ReadRedriven""".split()
+CHANGE_NOTHING = """Produce ProduceStream ProduceAll InitProducer Consume ConsumeStream GetLatest GetServers WatchServers
+    DescribeLog ListLogs FindOffset GetCursor ListCursors GetStatus Checksum Backup VerifyBucket ListTransactions WhoAmI
+    CheckAccess ListUsers ListRules JoinGroup HeartbeatGroup ReadGroup CommitGroup LeaveGroup DescribeGroup ListGroups
+    ReadRedriven""".split()
 TESTED_WITH_A_BUCKET = ["SaveBucket", "TakeOverBucket", "DiscardRestorePoint"]
-KAFKA_CHANGES_NOTHING = """ApiVersions Fetch FindCoordinator Heartbeat InitProducerId JoinGroup LeaveGroup OffsetCommit OffsetFetch
-    OffsetForLeaderEpoch Produce SaslAuthenticate SaslHandshake SyncGroup AddOffsetsToTxn AddPartitionsToTxn EndTxn
+KAFKA_CHANGES_NOTHING = """ApiVersions Fetch FindCoordinator Heartbeat InitProducerId JoinGroup LeaveGroup OffsetCommit
+    OffsetFetch OffsetForLeaderEpoch Produce SaslAuthenticate SaslHandshake SyncGroup AddOffsetsToTxn AddPartitionsToTxn EndTxn
     TxnOffsetCommit""".split()
 
 
@@ -195,7 +196,8 @@ def each_request_of_kafka_has_its_line(cluster):
             ask(node, api, "UpdateLog", "k", resources=[
                 {"resource_type": 2, "resource_name": "k", "configs": [{"name": "retention.ms", "value": "3600000"}]}])
         equal(ask(node, "IncrementalAlterConfigs", "UpdateGroup", "app%3A1", resources=[
-            {"resource_type": 32, "resource_name": "app:1", "configs": [{"name": "consumer.session.timeout.ms", "value": "50000"}]}]),
+            {"resource_type": 32, "resource_name": "app:1",
+             "configs": [{"name": "consumer.session.timeout.ms", "value": "50000"}]}]),
             "session 50000 ms")
         with cluster.raw() as kafka:
             producer = rawtransactions.Producer(kafka, "k").write(b"aborted by its producer")
@@ -206,7 +208,8 @@ def each_request_of_kafka_has_its_line(cluster):
              "topics": [{"name": "k", "partition_indexes": [0]}]}])
         equal(ask(leader, "OffsetDelete", "OffsetDelete", "app%3A1", group_id="app:1", topics=partition), "k")
         ask(leader, "DeleteGroups", "DeleteGroup", "app%3A1", groups_names=["app:1"])
-        ask(node, "DeleteRecords", "TruncateLog", "k", topics=[{"name": "k", "partitions": [{"partition_index": 0, "offset": 1}]}])
+        ask(node, "DeleteRecords", "TruncateLog", "k",
+            topics=[{"name": "k", "partitions": [{"partition_index": 0, "offset": 1}]}])
         ask(node, "DeleteTopics", "DeleteLog", "k", topic_names=["k"])
         equal(ask(node, "AlterUserScramCredentials", "AlterUserScramCredentials", "user:kim", upsertions=[credential]),
               "set SCRAM-SHA-512")
@@ -216,7 +219,8 @@ def each_request_of_kafka_has_its_line(cluster):
             {"resource_type_filter": 1, "resource_name_filter": None, "pattern_type_filter": 1, "principal_filter": "User:kim",
              "host_filter": None, "operation": 1, "permission_type": 1}]), "revoke kafka:Topic:Read on k")
     equal(asked, {api for api in rawkafka.NEWEST if not api.startswith(("Describe", "List"))} - set(KAFKA_CHANGES_NOTHING))
-    secrets = [form for key in ("salt", "salted_password") for form in (credential[key].hex(), base64.b64encode(credential[key]).decode())]
+    secrets = [form for key in ("salt", "salted_password")
+               for form in (credential[key].hex(), base64.b64encode(credential[key]).decode())]
     equal([text for text in secrets if text in node.log()], [])
 
 
@@ -230,20 +234,6 @@ def no_limit_drops_a_line(cluster):
 
 
 @check
-@testclock.idle_time()
-def a_change_whose_outcome_is_unknown_has_its_line(cluster):
-    leader, node = cluster.leader(), follower(cluster)
-    with Lines(cluster) as lines:
-        lines.call(node, "CreateLog", "doubt", name="doubt")
-        try:
-            leader.freeze()
-            stubs.failure(lambda: lines.clients[node.id].logs.DeleteLog(pb.DeleteLogRequest(name="doubt"), timeout=3))
-            lines.next(node, ("DeleteLog", "doubt"), outcome="unknown")
-        finally:
-            leader.signal(signal.SIGCONT)
-
-
-@check
 def a_name_cannot_forge_a_field_or_a_line(cluster):
     node, names = follower(cluster), ["x subject=other", "a\u2028b", '"quoted"']
     with Lines(cluster) as lines:
@@ -253,8 +243,26 @@ def a_name_cannot_forge_a_field_or_a_line(cluster):
     plain = cluster.workspace.server("--log-format", "text", data="text").start()
     Administrator(plain).grant(*(rule(name, "read") for name in names))
     equal(plain.terminate(), 0)
-    equal([line.partition(" object=")[2].partition(" outcome=")[0] for line in plain.log().splitlines() if changelines.MESSAGE in line],
+    logged = [line for line in plain.log().splitlines() if changelines.MESSAGE in line]
+    equal([line.partition(" object=")[2].partition(" outcome=")[0] for line in logged],
           [json.dumps(name) for name in sorted(names)])
+
+
+@check
+@testclock.idle_time()
+def a_change_whose_outcome_is_unknown_has_its_line(cluster):
+    leader, node = cluster.leader(), follower(cluster)
+    client = Client(node)
+
+    def outcomes():
+        """On a slow machine, a call may end before it is forwarded."""
+        stubs.failure(lambda: client.logs.CreateLog(pb.CreateLogRequest(name="doubt"), timeout=1))
+        return {line["outcome"] for line in changelines.of(node) if line["object"] == "doubt"}
+    try:
+        leader.freeze()
+        equal(within(HANG, outcomes, "the change is logged"), {"unknown"})
+    finally:
+        leader.signal(signal.SIGCONT)
 
 
 if __name__ == "__main__":
