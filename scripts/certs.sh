@@ -49,6 +49,8 @@ publish() {
   chmod 644 "$work/$1.pem"
   mv -f "$work/$1-key.pem" "$1-key.pem"
   mv -f "$work/$1.pem" "$1.pem"
+  mkdir -p issued
+  cp "$1.pem" "issued/$1-$(openssl x509 -in "$1.pem" -noout -serial | cut -d= -f2).pem"
   echo "certs: made $1.pem and $1-key.pem"
 }
 

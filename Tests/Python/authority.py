@@ -48,13 +48,13 @@ class Leaf:
 class Authority:
     """A certificate authority with a new key."""
 
-    def __init__(self, common_name):
+    def __init__(self, common_name, lasts=30 * DAY):
         self.key = ec.generate_private_key(ec.SECP256R1())
         self.name = name(common_name)
         self.certificate = (
             x509.CertificateBuilder().subject_name(self.name).issuer_name(self.name)
             .public_key(self.key.public_key()).serial_number(x509.random_serial_number())
-            .not_valid_before(now() - DAY).not_valid_after(now() + 30 * DAY)
+            .not_valid_before(now() - DAY).not_valid_after(now() + lasts)
             .add_extension(x509.BasicConstraints(ca=True, path_length=None), critical=True)
             .add_extension(x509.SubjectKeyIdentifier.from_public_key(self.key.public_key()), critical=False)
             .sign(self.key, hashes.SHA256()))

@@ -18,7 +18,8 @@ import Testing
   private func run() throws -> String { try Subprocess.check([script, folder.path]) }
 
   private func sums() throws -> String {
-    try Subprocess.check(["sh", "-c", "sha256sum *; stat -c '%n %a %Y' *"], in: folder.path)
+    try Subprocess.check(
+      ["sh", "-c", "sha256sum *.* issued/*; stat -c '%n %a %Y' *"], in: folder.path)
   }
 
   private func context(_ name: String) throws -> TLSContext {

@@ -21,7 +21,7 @@ package struct CertificateDetails: Sendable {
 /// A certificate file, which can be checked without a connection.
 package final class CertificateFile {
   package let path: String
-  private let certificates: [OpaquePointer]
+  let certificates: [OpaquePointer]
   var certificate: OpaquePointer { certificates[0] }
 
   package init(_ path: String) throws(TLSError) {
@@ -59,6 +59,9 @@ package final class CertificateFile {
       isAuthority: X509_check_ca(certificate) > 0, fingerprint: fingerprint,
       chainLength: certificates.count - 1)
   }
+
+  /// The identities in all certificates of the file.
+  package var identities: [PeerIdentity] { certificates.map { PeerIdentity(x509: $0) } }
 
   private var fingerprint: String {
     var bytes = [UInt8](repeating: 0, count: 32)

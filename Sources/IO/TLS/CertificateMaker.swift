@@ -172,7 +172,7 @@ final class Signer {
       // Fail for an encrypted key instead of asking for a password.
       PEM_read_bio_PrivateKey($0, nil, { _, _, _, _ in -1 }, nil)
     }
-    guard let certificate, let key else {
+    guard let certificate, let key, X509_check_private_key(certificate, key) == 1 else {
       X509_free(certificate)
       EVP_PKEY_free(key)
       throw .setup(OpenSSLError.takeText())

@@ -11,25 +11,32 @@ package final class Revoker {
   /// - Parameter file: a file with the lists so far; nil if there are none.
   package init(authority: CertificateMaker.Pair, continuing file: String?) throws(TLSError) {
     signer = try Signer(authority)
-    guard X509_check_private_key(signer.certificate, signer.key) == 1, let new = X509_CRL_new()
-    else { throw .setup(OpenSSLError.takeText()) }
+    guard let new = X509_CRL_new() else { throw .setup(OpenSSLError.takeText()) }
     list = RevocationList(owning: new)
     guard X509_get_key_usage(signer.certificate) & UInt32(KU_CRL_SIGN) != 0 else {
       throw .file(
         path: "the CA", problem: "may not sign revocation lists (its key usage lacks cRLSign)",
         remedy: "remove the subject from the access rules instead")
     }
-    guard let file else { return }
-    defer { ERR_clear_error() }
-    for earlier in try TLSFiles.revocationLists(file) {
-      // By the signature, because two CAs may have the same name.
-      guard X509_CRL_verify(earlier.pointer, signer.key) == 1 else {
-        others.append(earlier)
-        continue
-      }
+    if let file { others = try adoptEntries(in: file) }
+  }
+
+  /// Adds the entries of this CA's lists in a further file.
+  package func include(_ file: String) throws(TLSError) { _ = try adoptEntries(in: file) }
+
+  /// Returns the lists of other CAs.
+  private func adoptEntries(in file: String) throws(TLSError) -> [RevocationList] {
+    let lists: [RevocationList] = try TLSFiles.revocationLists(file)
+    // By the signature, because two CAs may have the same name.
+    let own: [RevocationList] = lists.filter { $0.isSigned(by: signer.certificate) }
+    for earlier in own {
       lastNumber = max(lastNumber, earlier.number)
-      for entry in earlier.entries { try add(X509_REVOKED_dup(entry)) }
+      let new: [OpaquePointer] = earlier.entries.filter {
+        !list.has(X509_REVOKED_get0_serialNumber($0))
+      }
+      for entry in new { try add(X509_REVOKED_dup(entry)) }
     }
+    return lists.filter { one in !own.contains { $0 === one } }
   }
 
   /// Number of revoked certificates.
@@ -40,16 +47,19 @@ package final class Revoker {
     return X509_verify(file.certificate, signer.key) == 1
   }
 
-  /// Adds a serial number in hexadecimal, unless it is in the list.
-  package func revoke(serial: String, at now: Int64) throws(TLSError) {
+  package func hasRevoked(_ file: CertificateFile) -> Bool {
+    list.has(X509_get0_serialNumber(file.certificate))
+  }
+
+  /// Adds a serial number in hexadecimal. Returns false if it was in the list.
+  package func revoke(serial: String, at now: Int64) throws(TLSError) -> Bool {
     var parsed: OpaquePointer?
     defer { BN_free(parsed) }
     guard BN_hex2bn(&parsed, serial) == serial.utf8.count, parsed != nil,
       let number = BN_to_ASN1_INTEGER(parsed, nil)
     else { throw .setup("\"\(serial)\" is not a serial number") }
     defer { ASN1_INTEGER_free(number) }
-    var known: OpaquePointer?
-    guard X509_CRL_get0_by_serial(list.pointer, &known, number) == 0 else { return }
+    guard !list.has(number) else { return false }
     let entry = X509_REVOKED_new()
     guard X509_REVOKED_set_serialNumber(entry, number) == 1,
       Self.set(now, { X509_REVOKED_set_revocationDate(entry, $0) })
@@ -58,6 +68,7 @@ package final class Revoker {
       throw .setup(OpenSSLError.takeText())
     }
     try add(entry)
+    return true
   }
 
   /// Returns the new contents of the file, in PEM form. Times are in seconds since 1970.
@@ -81,11 +92,7 @@ package final class Revoker {
       X509_CRL_add_ext(pointer, keyID, -1) == 1, X509_CRL_sort(pointer) == 1,
       X509_CRL_sign(pointer, signer.key, nil) > 0  // with the default hash of the key's type
     else { throw .setup(OpenSSLError.takeText()) }
-    var text = ""
-    for one in others + [list] {
-      text += try CertificateMaker.text { PEM_write_bio_X509_CRL($0, one.pointer) }
-    }
-    return text
+    return try RevocationList.text(of: others + [list])
   }
 
   private func add(_ entry: OpaquePointer?) throws(TLSError) {

@@ -5,7 +5,9 @@ enum VerifyCallback {
   static let function: @convention(c) (Int32, OpaquePointer?) -> Int32 = { accepted, store in
     guard let store else { return accepted }
     let raw = X509_STORE_CTX_get_ex_data(store, SSL_get_ex_data_X509_STORE_CTX_idx())
-    if accepted == 1 || VerifyCallback.concernsListOfAnchor(store) {
+    if accepted == 1, RevocationLists.revokeCurrent(of: store) {
+      X509_STORE_CTX_set_error(store, X509_V_ERR_CERT_REVOKED)
+    } else if accepted == 1 || VerifyCallback.concernsListOfAnchor(store) {
       if accepted != 1 { X509_STORE_CTX_set_error(store, X509_V_OK) }
       // The key exchange group is already negotiated, so a client cannot select a slow curve for it.
       if let raw { _ = cossl_set_session_groups(OpaquePointer(raw), TLSContext.certificateCurves) }

@@ -45,12 +45,12 @@ package final class TLSContext: @unchecked Sendable {  // SSL_CTX has a thread-s
 
   /// Creates the context of a server. Files are in PEM form; the certificate file may hold a chain.
   ///
-  /// `crl` is a file with the revocation lists (RFC 5280 section 5) of every CA in `ca`. A client is rejected if its
+  /// `crl` has the revocation lists (RFC 5280 section 5) of every CA in `ca`. A client is rejected if its
   /// CA's list is missing or expired, because its certificate might have been revoked.
   ///
   /// With `allowsPartialChain`, an intermediate CA in `ca` is trusted without its root.
   package static func server(
-    certificate: String, key: String, ca: String, crl: String? = nil,
+    certificate: String, key: String, ca: String, crl: RevocationLists? = nil,
     allowsPartialChain: Bool = false,
     minimumVersion: MinimumVersion = .tls12, clientAuth: ClientAuthentication = .require,
     protocols: [String] = ["h2"], external: ExternalCertificate? = nil
@@ -77,7 +77,7 @@ package final class TLSContext: @unchecked Sendable {  // SSL_CTX has a thread-s
 
   /// Creates the context of a client, which trusts the CAs in `ca`, or those of the system if that is nil. The certificate is optional.
   package static func client(
-    ca: String?, certificate: String? = nil, key: String? = nil, crl: String? = nil,
+    ca: String?, certificate: String? = nil, key: String? = nil, crl: RevocationLists? = nil,
     allowsPartialChain: Bool = true,
     minimumVersion: MinimumVersion = .tls12, protocols: [String] = ["h2"]
   ) throws(TLSError) -> TLSContext {
@@ -97,7 +97,7 @@ package final class TLSContext: @unchecked Sendable {  // SSL_CTX has a thread-s
   }
 
   private init(
-    _ method: OpaquePointer?, ca: String?, crl: String?, allowsPartialChain: Bool,
+    _ method: OpaquePointer?, ca: String?, crl: RevocationLists?, allowsPartialChain: Bool,
     certificate: String?, key: String?,
     minimumVersion: MinimumVersion, protocols: [String]
   ) throws(TLSError) {
@@ -115,7 +115,8 @@ package final class TLSContext: @unchecked Sendable {  // SSL_CTX has a thread-s
         X509_STORE_set_flags(SSL_CTX_get_cert_store(pointer), UInt(X509_V_FLAG_PARTIAL_CHAIN))
       }
       self.certificate = try TLSFiles.loadCertificate(certificate, key: key, into: pointer)
-      revocationLists = try TLSFiles.loadRevocations(crl, into: pointer)
+      crl?.load(into: pointer)
+      revocationLists = crl?.validities ?? [:]
     } catch {
       SSL_CTX_free(pointer)
       throw error

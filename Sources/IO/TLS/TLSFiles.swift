@@ -32,18 +32,6 @@ enum TLSFiles {
     }
   }
 
-  /// Loads every revocation list in the file and turns on revocation checks. Returns the validity of the newest list of
-  /// each CA.
-  static func loadRevocations(
-    _ path: String?, into context: OpaquePointer
-  ) throws(TLSError) -> [String: Validity] {
-    guard let path else { return [:] }
-    let (lists, store) = (try revocationLists(path), SSL_CTX_get_cert_store(context))
-    for list in lists { X509_STORE_add_crl(store, list.pointer) }
-    X509_STORE_set_flags(store, UInt(X509_V_FLAG_CRL_CHECK | X509_V_FLAG_CRL_CHECK_ALL))
-    return Dictionary(lists.map { ($0.issuer, $0.validity) }) { $0.end > $1.end ? $0 : $1 }
-  }
-
   static func revocationLists(_ path: String) throws(TLSError) -> [RevocationList] {
     try requireReadable(
       path, what: "CRL file", option: "--tls-crl (tls.crl)",

@@ -6,7 +6,7 @@ import TLS
 
 /// The alarms about a server's certificates and access rules.
 enum FileAlarms {
-  static func ofExpiry(_ certificates: Certificates) -> [ServerAlarm] {
+  static func ofCertificates(_ certificates: Certificates) -> [ServerAlarm] {
     let now = Int64(time(nil))
     func end(_ validity: Validity) -> String {
       let date = Date(timeIntervalSince1970: Double(validity.end)).ISO8601Format()
@@ -17,21 +17,36 @@ enum FileAlarms {
       ("certificate", "tls", certificates.rpc.certificate),
       ("external certificate", "external", certificates.rpc.external?.identity),
     ]
-    let expiring: [String] = own.compactMap { name, group, identity in
+    var expiring: [String] = own.compactMap { name, group, identity in
       guard let validity = identity?.validity, validity.endsSoon(at: now) else { return nil }
       return
         "this server's \(name) \(end(validity)): replace the files \(group).cert and \(group).key"
     }
+    // New certificates and lists of this CA would not help.
+    let authority: PeerIdentity? = certificates.authority.flatMap {
+      $0.validity.endsSoon(at: now) ? $0 : nil
+    }
+    if let authority {
+      expiring.append(
+        "its CA \(authority.subject) \(end(authority.validity)), and with it all that it has signed: "
+          + "change the CA (docs/access.md#certificates)")
+    }
     if !expiring.isEmpty {
       alarms.append(ServerAlarm("CERTIFICATE_EXPIRES", expiring.joined(separator: "; ")))
     }
-    let lists = certificates.rpc.revocationLists.filter { $0.value.endsSoon(at: now) }
+    let lists = certificates.rpc.revocationLists.filter {
+      $0.value.endsSoon(at: now)
+        && ($0.key != authority?.subject || $0.value.end < authority?.notAfter ?? 0)
+    }
     if let (issuer, list) = lists.min(by: { ($0.value.end, $0.key) < ($1.value.end, $1.key) }) {
       alarms.append(
         ServerAlarm(
           "CRL_EXPIRES",
           "the revocation list of \(issuer) \(end(list)); without it, all clients and servers of that CA "
             + "are refused: put a new list into tls.crl"))
+    }
+    if let text = certificates.revocations.outdated {
+      alarms.append(ServerAlarm("CRL_OUTDATED", text))
     }
     return alarms
   }

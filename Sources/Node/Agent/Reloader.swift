@@ -60,6 +60,7 @@ actor Reloader {
   /// Fetches the keys if they are at a URL, and checks the files periodically until `stop` is called.
   func start() async {
     warn(gate.ruleWarnings + gate.keyWarnings)
+    keepRevocations()
     await fetchKeys(always: true)
     raiseAlarms()
     watchFiles()
@@ -74,6 +75,7 @@ actor Reloader {
     }
     let checking = Task {
       while (try? await Task.sleep(for: Self.checkInterval)) != nil {
+        try? certificates.revocations.save()  // A failure was logged at the first attempt.
         raiseAlarms()
         if needsKeys(after: Self.maxKeyAge) { gate.keyDemand.request() }
       }
@@ -183,13 +185,25 @@ actor Reloader {
   }
 
   private func reloadTLS() async throws -> Logger.Metadata {
-    certificates = try Certificates(configuration)
+    certificates = try Certificates(configuration, after: certificates)
     await ports.replace(certificates)
     runner.replaceTLS(certificates.peers)
+    keepRevocations()
     let peers = PeerCheck(configuration, certificates, peerNames)
     // Revocation lists that refuse this server's certificate may refuse those of its clients, too.
     if peers.hasPeers || configuration.revocations != nil { warn(peers.obstacles) }
     return certificates.metadata.merging(["crl": "\(configuration.revocations ?? "none")"]) { $1 }
+  }
+
+  private func keepRevocations() {
+    if let warning = certificates.revocations.warning { warn([warning]) }
+    do {
+      try certificates.revocations.save()
+    } catch {
+      logger.warning(
+        "cannot store the revocation lists yet: after a restart, only tls.crl would have them",
+        metadata: ["error": "\(error)"])
+    }
   }
 
   private func reloadRules() async throws -> Logger.Metadata {
@@ -238,6 +252,6 @@ actor Reloader {
       return ServerAlarm("RELOAD_FAILED", "\(part.rawValue) cannot be loaded: \(error.prefix(500))")
     }
     alarms.replace(
-      .files, with: FileAlarms.ofExpiry(certificates) + FileAlarms.ofRules(gate) + failed)
+      .files, with: FileAlarms.ofCertificates(certificates) + FileAlarms.ofRules(gate) + failed)
   }
 }

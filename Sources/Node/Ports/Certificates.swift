@@ -16,28 +16,37 @@ package struct Certificates: Sendable {
   /// For connections to the collector of traces; nil if there is none, or if it is reached without TLS.
   let collector: TLSContext?
   package let peerNames: PeerNames
+  package var revocations: Revocations
+  /// The CA that has signed the server's certificate; nil if `tls.ca` has only one above it.
+  package let authority: PeerIdentity?
   var isPeer: @Sendable (ServerConnectionInfo) -> Bool { peerNames.isPeer }
 
   /// - Throws: `TLSError` or `ConfigurationError`. The error names the file.
-  package init(_ configuration: AgentConfiguration) throws {
+  package init(_ configuration: AgentConfiguration, after previous: Certificates? = nil) throws {
+    revocations = try Revocations(configuration, after: previous?.revocations)
+    let lists: RevocationLists? = revocations.lists
     let external: ExternalCertificate? = try configuration.external.map {
       try ExternalCertificate(certificate: $0.certificate, key: $0.key, hosts: $0.hosts)
     }
-    rpc = try Self.server(configuration, configuration.rpcClientAuth, external, protocols: ["h2"])
+    rpc = try Self.server(
+      configuration, configuration.rpcClientAuth, external, lists, protocols: ["h2"])
     try Self.checkExternal(configuration, rpc)
     http =
       configuration.listenHTTP != nil && configuration.usesHTTPS
       ? try Self.server(
-        configuration, configuration.httpClientAuth, external, protocols: ["http/1.1"]) : nil
+        configuration, configuration.httpClientAuth, external, lists, protocols: ["http/1.1"]) : nil
     kafka = try configuration.kafka.flatMap {
       $0.usesTLS
-        ? try Self.server(configuration, $0.clientAuth, external, protocols: ["kafka"]) : nil
+        ? try Self.server(configuration, $0.clientAuth, external, lists, protocols: ["kafka"]) : nil
     }
     peers = try TLSContext.client(
       ca: configuration.authority, certificate: configuration.certificate, key: configuration.key,
-      crl: configuration.revocations, allowsPartialChain: configuration.allowsPartialChain)
+      crl: lists, allowsPartialChain: configuration.allowsPartialChain)
     collector = configuration.collector?.usesTLS == true ? try Self.collector(configuration) : nil
     peerNames = PeerNames(configuration, own: rpc.certificate)
+    let issuer: String? = rpc.certificate?.issuer
+    authority = try CertificateFile(configuration.authority).identities
+      .filter { $0.subject == issuer }.max { $0.notAfter < $1.notAfter }
   }
 
   private static func checkExternal(_ configuration: AgentConfiguration, _ server: TLSContext)
@@ -77,11 +86,11 @@ package struct Certificates: Sendable {
   /// - Parameter protocols: names of the protocols that the port speaks, for ALPN.
   private static func server(
     _ configuration: AgentConfiguration, _ clientAuth: TLSContext.ClientAuthentication,
-    _ external: ExternalCertificate?, protocols: [String]
+    _ external: ExternalCertificate?, _ lists: RevocationLists?, protocols: [String]
   ) throws -> TLSContext {
     let tls = try TLSContext.server(
       certificate: configuration.certificate, key: configuration.key,
-      ca: configuration.authority, crl: configuration.revocations,
+      ca: configuration.authority, crl: lists,
       allowsPartialChain: configuration.allowsPartialChain,
       minimumVersion: configuration.minimumTLS, clientAuth: clientAuth,
       protocols: protocols, external: external)

@@ -1,4 +1,5 @@
 import ClientProgram
+import Glibc
 import TLS
 
 /// The files of a CA whose key lies beside its certificate.
@@ -11,6 +12,7 @@ struct AuthorityFiles {
   var folder: String { certificate.lastIndex(of: "/").map { String(certificate[...$0]) } ?? "" }
   var key: String { "\(stem)-key.pem" }
   var revocations: String { "\(stem).crl" }
+  var issued: IssuedCertificates { IssuedCertificates(of: certificate) }
   private var stem: Substring { certificate.dropLast(certificate.hasSuffix(".pem") ? 4 : 0) }
 
   func read() throws(ProgramFailure) -> CertificateMaker.Pair {
@@ -18,6 +20,13 @@ struct AuthorityFiles {
       throw ProgramFailure(
         .configuration, code: "BAD_CERTIFICATE_FILE", "\(certificate) is not a CA certificate",
         hint: "name the CA certificate with --ca")
+    }
+    guard access(key, F_OK) == 0 else {
+      throw ProgramFailure(
+        .localIO, code: "LOCAL_IO", "the CA's key \(key) does not exist",
+        hint:
+          "use --ca with the certificate that has the key beside it; `distlogd init --servers` writes both to the folder ca"
+      )
     }
     return CertificateMaker.Pair(
       certificate: try CertCreateCommand.read(certificate), key: try CertCreateCommand.read(key))

@@ -30,7 +30,7 @@ struct CertCreateCommand: Verb {
       "Name or IP address of the server; can be repeated.", valueName: "host"))
   var host: [String] = []
 
-  @Flag(help: "Replace the files if they exist.")
+  @Flag(help: "Replace the files if they exist. The earlier certificate stays valid.")
   var force = false
 
   func validate() throws {
@@ -53,6 +53,11 @@ struct CertCreateCommand: Verb {
     let authority = AuthorityFiles(connection.ca ?? context.environment["CA"])
     let folder = authority.folder
     let (certificate, key) = ("\(folder)\(name).pem", "\(folder)\(name)-key.pem")
+    guard ![certificate, key].contains(where: [authority.certificate, authority.key].contains)
+    else {
+      throw ProgramFailure(
+        .usage, code: "USAGE", "\(certificate) is a file of the CA", hint: "choose another name")
+    }
     for file in [certificate, key] where !force && access(file, F_OK) == 0 {
       throw ProgramFailure(
         .localIO, code: "LOCAL_IO", "\(file) already exists",
@@ -64,6 +69,13 @@ struct CertCreateCommand: Verb {
         .usage, code: "USAGE", "a server certificate of this CA needs --host",
         hint: "for a client, use --client")
     }
+    let end: Int64 = try CertificateText.read(authority.certificate).details.identity.notAfter
+    guard end > time(nil) else {
+      throw ProgramFailure(
+        .configuration, code: "BAD_CERTIFICATE_FILE",
+        "the CA \(authority.certificate) has expired on \(end.asTime), so nobody would accept its certificates"
+      )
+    }
     let pair: CertificateMaker.Pair
     do {
       pair = try maker.make(name, client ? .client : .node, hosts: host)
@@ -73,14 +85,32 @@ struct CertCreateCommand: Verb {
         "cannot sign with \(authority.certificate): \(error)",
         hint: "check that \(authority.key) is the CA's key")
     }
+    let earlier: String? = try record(certificate, authority)
     // Write the key first, so that no certificate is ever left without its key.
     try Self.write(pair.key, to: key, mode: 0o600)
     try Self.write(pair.certificate, to: certificate, mode: 0o644)
+    _ = try record(certificate, authority)
+    if let earlier {
+      context.notes.warn(
+        "replacing a certificate does not revoke it; to do so, run `cert revoke` with this CA and the file \(earlier)"
+      )
+    }
     if let nameWarning { context.notes.warn(nameWarning) }
     var object = JSONObject()
     object.set("certificate", certificate)
     object.set("key", key)
     try context.show(json: object.text, table: "created \(certificate) and \(key)\n")
+  }
+
+  /// Keeps a copy of the certificate in `path`, if there is one. Returns the path of the copy.
+  private func record(_ path: String, _ authority: AuthorityFiles) throws(ProgramFailure) -> String?
+  {
+    guard let file = try? CertificateFile(path) else { return nil }
+    do {
+      return try authority.issued.record(file, as: name)
+    } catch {
+      throw ProgramFailure(.localIO, code: "LOCAL_IO", "\(error)")
+    }
   }
 
   /// What else the holder of a certificate with this name could pass for.

@@ -17,7 +17,8 @@ struct CertRevokeCommand: Verb {
 
   @OptionGroup(visibility: ConnectionOptions.visibility) var connection: ConnectionOptions
 
-  @Argument(help: "A name that was given to `cert create`, or a PEM file.")
+  @Argument(
+    help: "A name, for all certificates that the CA has issued to it; or a PEM file, for one.")
   var certificate: [String] = []
 
   @Option(
@@ -64,20 +65,32 @@ struct CertRevokeCommand: Verb {
     let end = lifetime.map { now + $0.duration.components.seconds } ?? authorityEnd
     do {
       let revoker = try Revoker(authority: pair, continuing: access(file, F_OK) == 0 ? file : nil)
-      let serials =
-        try certificate.map { try Self.serial(of: $0, authority, revoker) }
-        + serial.compactMap(Self.digits)
-      for number in serials { try revoker.revoke(serial: number, at: now) }
-      try CertCreateCommand.write(revoker.sign(at: now, until: end), to: file, mode: 0o644)
+      for earlier in [authority.revocations, authority.issued.revocations]
+      where access(earlier, F_OK) == 0 {
+        try revoker.include(earlier)
+      }
+      let choice: RevocationChoice = try .init(
+        certificate, serials: serial.compactMap(Self.digits), authority, revoker)
+      var text: String = ""
+      for number in choice.serials {
+        text +=
+          try revoker.revoke(serial: number, at: now)
+          ? "revoked serial number \(number)\n" : "serial number \(number) was revoked before\n"
+      }
+      let lists: String = try revoker.sign(at: now, until: end)
+      try CertCreateCommand.write(lists, to: file, mode: 0o644)
+      for warning in choice.warnings() + keep(lists, authority) { context.notes.warn(warning) }
       var object = JSONObject()
       object.set("crl", file)
       object.set("revoked", revoker.count)
       object.set("notAfter", end.asTime)
-      let text = serials.map { "revoked serial number \($0)\n" }.joined()
       try context.show(
         json: object.text,
         table: text + "wrote \(file) (entries: \(revoker.count)), valid until \(end.asTime)\n"
-          + "it takes effect on each server that has it as tls.crl\n")
+          + "it takes effect on each server that has it as tls.crl\n"
+          + (CertificateMaker(authority: pair).isForProduction
+            ? "`distlogd init --renew` puts it into the servers' folders, with new certificates for them and root; then copy those\n"
+            : ""))
     } catch let error as TLSError {
       throw ProgramFailure(
         .configuration, code: "BAD_CERTIFICATE_FILE",
@@ -85,25 +98,15 @@ struct CertRevokeCommand: Verb {
     }
   }
 
-  private static func serial(
-    of name: String, _ authority: AuthorityFiles, _ revoker: Revoker
-  ) throws(ProgramFailure) -> String {
-    let named = "\(authority.folder)\(name).pem"
-    let found = try CertificateText.read(
-      access(named, F_OK) != 0 && (name.contains("/") || access(name, F_OK) == 0) ? name : named)
-    let details = found.details
-    let own = try CertificateText.read(authority.certificate).details
-    guard details.fingerprint != own.fingerprint else {
-      throw ProgramFailure(
-        .configuration, code: "BAD_CERTIFICATE_FILE", "\(found.path) is the CA itself",
-        hint: "to end the trust in a CA, remove it from tls.ca")
+  /// Stores the CA's own copy of the list. Returns a warning if that fails, as in a folder that is read-only.
+  private func keep(_ lists: String, _ authority: AuthorityFiles) -> [String] {
+    mkdir(authority.issued.folder, 0o700)
+    do {
+      try CertCreateCommand.write(lists, to: authority.issued.revocations, mode: 0o644)
+      return []
+    } catch {
+      return ["the CA has no copy of this list, so always continue this file: \(error.message)"]
     }
-    guard revoker.hasIssued(found) else {
-      throw ProgramFailure(
-        .configuration, code: "BAD_CERTIFICATE_FILE",
-        "\(found.path) was not signed by \(authority.certificate)", hint: "name its CA with --ca")
-    }
-    return details.identity.serialNumber
   }
 
   /// A serial number without 0x and separators; nil if it is none. It has 20 bytes at most (RFC 5280 section 4.1.2.2),

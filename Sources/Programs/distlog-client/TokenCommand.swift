@@ -3,6 +3,7 @@ import ArgumentParser
 import ClientProgram
 import Glibc
 import JSON
+import TLS
 
 struct TokenCommand: ParsableCommand {
   static let configuration = CommandConfiguration(
@@ -64,7 +65,18 @@ struct TokenMintCommand: Verb {
   func run(_ context: VerbContext) async throws {
     let authority = connection.ca ?? context.environment["CA"] ?? "certs/ca.pem"
     let folder = authority.lastIndex(of: "/").map { String(authority[...$0]) } ?? ""
-    let signer = try Self.signer(signingKey ?? "\(folder)tokens-key.pem")
+    let own: String = "\(folder)tokens-key.pem"
+    if signingKey == nil, access(own, F_OK) != 0, let ca = try? CertificateFile(authority),
+      CertificateMaker.isForProduction(ca.details.identity)
+    {
+      throw ProgramFailure(
+        .localIO, code: "LOCAL_IO",
+        "there is no signing key \(own): `distlogd init --servers` makes none",
+        hint:
+          "give the client a password with `user create`, or a token of the identity provider in auth.jwt.jwks"
+      )
+    }
+    let signer = try Self.signer(signingKey ?? own)
     let start = Int64(time(nil))
     let end = start + duration.components.seconds
     let token: String

@@ -48,7 +48,7 @@ final class DevFolder {
     guard flock(lock, LOCK_EX | LOCK_NB) == 0 else {
       throw DevFolderError(
         description:
-          "a cluster already runs in \(self.path); use it with its context.sh, or choose another folder with --data"
+          "a cluster already runs in \(self.path); use it with its context.sh, or name another folder"
       )
     }
     let held = (1...Self.maxNodes).filter { there.contains("node\($0)") }.count
@@ -58,7 +58,7 @@ final class DevFolder {
     }
     throw DevFolderError(
       description:
-        "\(self.path) holds a cluster of \(held) servers, not \(count); use it with its context.sh, or choose another folder with --data"
+        "\(self.path) holds a cluster of \(held) servers, not \(count); use it with its context.sh, or name another folder"
     )
   }
 
@@ -195,6 +195,8 @@ final class DevFolder {
   private func publish(_ name: String, _ pair: CertificateMaker.Pair) throws {
     try replace(key(name), with: pair.key, mode: 0o600)
     try replace(certificate(name), with: pair.certificate, mode: 0o644)
+    try IssuedCertificates(of: certificate("ca")).record(
+      CertificateFile(certificate(name)), as: name)
   }
 
   func replace(_ path: String, with text: String, mode: mode_t) throws {
