@@ -42,5 +42,6 @@ struct AcceptLoss: ParsableCommand {
       try recovery.close()
     }
     note("Done. Start the server; it votes again.")
+    noteEarlierAccess(asOf: "at the last entry that a remaining server has")
   }
 }

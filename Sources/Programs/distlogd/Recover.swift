@@ -17,7 +17,7 @@ struct Recover: ParsableCommand {
       changes nothing before you type the cluster id. Type the id only on the server whose last entry has the highest term; \
       if several have it, on the one with the highest index.
 
-      Records that only the lost servers had are gone, even if they were acknowledged. The new cluster has a new id, so servers \
+      Records that only the lost servers had are gone, even if they were acknowledged. So are changes of users and rules. The new cluster has a new id, so servers \
       of the old cluster cannot interfere. To add them, move their data folders aside, start them, and run \
       `distlog-client cluster add`. Keep those folders until you have checked the records of each log.
 
@@ -80,5 +80,6 @@ struct Recover: ParsableCommand {
     note(
       "Start this server. Move the data folders of the others aside, start them, and add them again."
     )
+    noteEarlierAccess(asOf: "at this server's last entry")
   }
 }

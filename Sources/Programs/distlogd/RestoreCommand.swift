@@ -108,9 +108,7 @@ struct RestoreCommand: ParsableCommand {
     note(
       "This folder is for one server. Do not restore on the others: each would be a cluster of its own. "
         + "Start them with empty data folders and --join.")
-    note(
-      "Users and stored rules are as they were then: passwords and rights that were revoked since work again. "
-        + "Check `distlog-client user list` and `acl list` before clients connect.")
+    noteEarlierAccess(asOf: "then")
   }
 
   private func restore(_ file: String) {

@@ -146,6 +146,7 @@ struct Verify: ParsableCommand {
     if !needsRecovery {
       for missed in try recovery.finishRepair() { note("\(missed)") }
       try recovery.reviewBucket()
+      noteEarlierAccess(asOf: "at the last entry that is left")
     }
     try recovery.close()
     return !needsRecovery

@@ -17,6 +17,7 @@ import ext4
 import faults
 import passwords
 import servers
+import testclock
 from checks import HANG, equal, true, within
 from passwords import Administrator, User, reason, rule
 from smalldisks import MIB, small_disks
@@ -41,6 +42,25 @@ def a_restore_brings_back_a_deleted_user_and_says_so():
         true("revoked since work again" in done.stderr, done.stderr)
         node.start()
         equal(User(node, "shop").produce("default", b"restored").offset, 1)
+
+
+@check
+def a_recovery_brings_back_a_deleted_user_and_says_so():
+    with passwords.running(3) as cluster:
+        leader = cluster.leader()
+        behind = next(node for node in cluster.nodes if node is not leader)
+        Administrator(leader).create("shop", write="default")
+        cluster_id = clusters.servers_of(behind).cluster_id
+        behind.kill()
+        with testclock.idle_time():
+            Administrator(leader).delete("shop")
+        for node in cluster.nodes:
+            node.kill()
+        done = subprocess.run([servers.program("distlogd"), "recover", behind.data, "--confirm", cluster_id],
+                              capture_output=True, text=True, timeout=HANG, check=True)
+        true("revoked since work again" in done.stderr, done.stderr)
+        behind.start()
+        true(b"shop" in cluster.client("user", "list", servers_at=behind.address), "the list shows the user")
 
 
 @check
