@@ -84,14 +84,30 @@ package struct ClusterAdministrator: ClusterOperations {
         "replaced by a server with an empty data folder: run `cluster remove \(member.name)`, and it joins again by itself",
         since: 0)
     }
-    response.alarms += elsewhere.map {
-      Alarm(
-        $0.name, "OTHER_CLUSTER",
-        "the server at \($0.address) belongs to another cluster than \(about.nodeID): after `distlogd recover`, stop the "
-          + "servers of the old cluster, move their data folders aside, and add them to the new one",
-        since: 0)
+    for member in elsewhere {
+      let text: String = await adviceForOtherCluster(at: member, hasLeader: status.leader != nil)
+      response.alarms.append(Alarm(member.name, "OTHER_CLUSTER", text, since: 0))
     }
     return response
+  }
+
+  /// `distlogd recover` keeps a data folder's id. Under another id, a server has none of this cluster's history, or a backup's.
+  private func adviceForOtherCluster(at member: Member, hasLeader: Bool) async -> String {
+    let fact: String =
+      "the server at \(member.address) belongs to another cluster than \(about.nodeID)"
+    guard let address = PeerAddress(member.address),
+      let server = try? await runner.meet(at: address)?.sender
+    else { return fact }
+    guard server.id == member.id else {
+      return fact
+        + ", with a new data folder. This cluster has the history: keep it, unless that server was restored to replace it. "
+        + "Copy that server's records (docs/operations.md#the-cluster-is-split), stop it, and move its data folder aside. Run "
+        + "`cluster remove \(member.name)`, and start it with this cluster's servers in join.seeds and join.bootstrapExpect: 0"
+    }
+    return fact + ", after `distlogd recover`"
+      + (hasLeader
+        ? ". This cluster still has a majority, so each may have records that the other lacks: see docs/operations.md#the-cluster-is-split"
+        : ": if that has the latest entries, stop the servers of the old cluster, move their data folders aside, and add them to the new one")
   }
 
   /// Returns those of `members` at whose address a server with another id responds. Its data folder was replaced, so

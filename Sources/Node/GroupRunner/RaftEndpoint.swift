@@ -15,7 +15,7 @@ package final class RaftEndpoint: Sendable {
   private let greeter: Mutex<Greeter?> = .init(nil)
   /// The runner that reports this server's status. Unlike `runner`, it stays set while the server is stopping.
   private let reporter = Mutex<GroupRunner?>(nil)
-  /// Addresses of servers that called before `runner` was set, and when each did so last.
+  /// Addresses of servers that called before `runner` was set, or that seek a member of another cluster here, and when each did so last.
   private let callers = Mutex<[PeerAddress: NIODeadline]>([:])
   /// Open streams of Raft messages from other servers.
   private let calls = Mutex<[ObjectIdentifier: UncheckedBox<ServerCall>]>([:])
@@ -229,6 +229,11 @@ package final class RaftEndpoint: Sendable {
     }
     let level = runner.status.featureLevel
     if let refusal = hello.refusal(by: runner.identity, featureLevel: level) {
+      if refusal.errorInfo()?.reason == "CLUSTER_MISMATCH", hello.to != runner.id,
+        let address = PeerAddress(hello.address)
+      {
+        note(address)
+      }
       return RejectedCall(refusal, call)
     }
     if let refusal = nameRefusal(peerName(call.connection), of: hello.from) {

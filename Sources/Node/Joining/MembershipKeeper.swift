@@ -20,6 +20,7 @@ package struct MembershipKeeper: Sendable {
   private let runner: GroupRunner
   private let own: Member
   private let seeds: [PeerAddress]
+  private let bootstrapsAlone: Bool
   private let folder: ClusterFolder<LinuxDisk>
   private let endpoint: RaftEndpoint
   private let logger: Logger
@@ -37,11 +38,17 @@ package struct MembershipKeeper: Sendable {
     own.kafkaAddress = kafka.map { "\($0)" } ?? ""
     self.own = own
     seeds = configuration.seeds
+    bootstrapsAlone = configuration.expected == 1
     folder = ClusterFolder(configuration.dataFolder)
   }
 
   /// Runs until the task is cancelled.
   package func keep() async {
+    if bootstrapsAlone, runner.status.members.count > 1 {
+      logger.warning(
+        "with an empty data folder, this server could form a second cluster: list all servers in join.seeds, and set join.bootstrapExpect to 0"
+      )
+    }
     async let kafka: Void = keepKafkaAddress()
     await keepMembership()
     await kafka

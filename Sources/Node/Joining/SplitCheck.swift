@@ -13,6 +13,8 @@ package final class SplitCheck: Sendable {
     let text: String
     /// Nil if only its calls are known.
     let seed: PeerAddress?
+    /// Whether its cluster has a member at this server's address, with another data folder.
+    let isPredecessor: Bool
     let firstRound: Int
     let lastRound: Int
   }
@@ -55,6 +57,14 @@ package final class SplitCheck: Sendable {
         for seed in seeds where !members.contains("\(seed)") {
           group.addTask { await self.ask(seed) }
         }
+        for caller in endpoint.presentCallers where isAlone && !seeds.contains(caller) {
+          group.addTask { [self] in
+            guard let answer = try? await runner.meet(at: caller), isPredecessor(answer) else {
+              return
+            }
+            note(answer, at: nil)
+          }
+        }
       }
       try? await Task.sleep(for: Self.interval)
       update { state in
@@ -66,6 +76,11 @@ package final class SplitCheck: Sendable {
   }
 
   private var isAlone: Bool { runner.status.members.map(\.id) == [runner.id] }
+
+  private func isPredecessor(_ other: Introduction) -> Bool {
+    let address: String? = runner.introduction.sender?.address
+    return other.members.contains { $0.address == address && $0.id != runner.id }
+  }
 
   private func ask(_ seed: PeerAddress) async {
     do throws(RPCError) {
@@ -83,15 +98,20 @@ package final class SplitCheck: Sendable {
       cluster != runner.introduction.initialCluster?.clusterID
     else { return update { $0.sightings[server.address] = nil } }
     note(
-      "\(server.name) at \(server.address) is in cluster \(cluster)", of: server.address, at: seed)
+      "\(server.name) at \(server.address) is in cluster \(cluster)", of: server.address, at: seed,
+      isPredecessor: isPredecessor(other))
   }
 
-  private func note(_ text: String, of address: String, at seed: PeerAddress?) {
+  private func note(
+    _ text: String, of address: String, at seed: PeerAddress?, isPredecessor: Bool = false
+  ) {
     update { state in
       let earlier: Sighting? = state.sightings[address]
       guard earlier != nil || state.sightings.count < Self.maxSightings else { return }
       state.sightings[address] = Sighting(
-        text: text, seed: seed ?? earlier?.seed, firstRound: earlier?.firstRound ?? state.round,
+        text: text, seed: seed ?? earlier?.seed,
+        isPredecessor: isPredecessor || earlier?.isPredecessor == true,
+        firstRound: earlier?.firstRound ?? state.round,
         lastRound: state.round)
     }
   }
@@ -110,17 +130,17 @@ package final class SplitCheck: Sendable {
     let found: [Sighting] = sightings.filter { !members.contains($0.key) }.values.filter {
       // The first server may have no seeds itself. A single call is a refused `cluster add`, and another cluster's wrong seeds
       // must not fail the health of a complete cluster.
-      $0.seed != nil || isAlone && $0.lastRound > $0.firstRound
+      $0.seed != nil || $0.isPredecessor || isAlone && $0.lastRound > $0.firstRound
     }
     guard !found.isEmpty else { return [] }
-    return [
-      ServerAlarm(
-        "CLUSTER_SPLIT",
-        "join.seeds connects separate clusters, and each takes its own records: "
-          + found.map(\.text).sorted().joined(separator: ", ")
-          + ". Keep one cluster, and copy the others' records to it. Then stop all their servers, move their data folders aside, "
-          + "and start them (docs/operations.md#the-cluster-is-split). If they are meant to be separate, correct join.seeds"
-      )
-    ]
+    let others: String = found.map(\.text).sorted().joined(separator: ", ")
+    let text: String =
+      found.contains(where: \.isPredecessor)
+      ? "this server has a new data folder, and runs a second cluster beside the one that it was a member of: \(others). "
+        + "That one has the history: keep it, unless this server was restored to replace it. Ask it for `cluster status`, and do what its alarm says"
+      : "join.seeds connects separate clusters, and each takes its own records: \(others). "
+        + "Keep the cluster that has the history, and copy the others' records to it. Then stop all their servers, move their data folders aside, "
+        + "and start them. If they are meant to be separate, correct join.seeds"
+    return [ServerAlarm("CLUSTER_SPLIT", text + " (docs/operations.md#the-cluster-is-split)")]
   }
 }

@@ -15,18 +15,24 @@ struct ConfigurationFile {
   }
 
   let path: String
+  let text: String
   /// By dotted key.
   private(set) var entries: [String: Entry] = [:]
   private(set) var warnings: [String] = []
 
   init(_ path: String) throws(ConfigurationError) {
-    self.path = path
     guard let content = FileManager.default.contents(atPath: path) else {
       throw ConfigurationError("\(path): the configuration file does not exist or cannot be read")
     }
     guard let text = TypedText.decoded(Array(content)) else {
       throw ConfigurationError("\(path): the configuration file is not UTF-8 text")
     }
+    try self.init(path, text: text)
+  }
+
+  init(_ path: String, text: String) throws(ConfigurationError) {
+    self.path = path
+    self.text = text
     let node: Node?
     do {
       node = try Yams.compose(yaml: text)

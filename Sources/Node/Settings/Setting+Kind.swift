@@ -6,7 +6,7 @@ extension Setting {
   package var isDeprecated: Bool { help.hasPrefix("Deprecated") }
 
   /// Whether the value names a file or folder.
-  var isPath: Bool {
+  package var isPath: Bool {
     [
       "node.dataDir", "tls.cert", "tls.key", "tls.ca", "tls.crl", "auth.jwt.jwks", "acl.policy",
       "trace.ca", "auth.jwt.ca", "bucket.ca", "bucket.credentials", "external.cert", "external.key",

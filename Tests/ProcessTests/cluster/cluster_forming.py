@@ -148,6 +148,7 @@ def check_clusters_stay_separate(cluster, last, lost, id):
     alarms = leader.call(lambda channel: log_pb2_grpc.ClusterStub(channel).GetStatus(
         log_pb2.GetStatusRequest(), timeout=clusters.LONG)).alarms
     equal([(alarm.server_id, alarm.kind) for alarm in alarms], [(last.id, "OTHER_CLUSTER")])
+    true("after `distlogd recover`. This cluster still has a majority" in alarms[0].message, alarms[0].message)
 
     def refused():
         time.sleep(0.1)

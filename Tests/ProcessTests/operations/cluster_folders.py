@@ -1,5 +1,6 @@
 """What `distlogd init --servers` and `cert create` write, and what they refuse. No server runs."""
 
+import json
 import pathlib
 import subprocess
 import sys
@@ -63,15 +64,71 @@ def additions_and_renewals_keep_names_settings_and_rules(folder: pathlib.Path) -
     prod = folder / "prod"
     before = files(prod / "node1")
     run(folder, "mkdir prod/node1/data; distlogd init prod --add 127.0.0.2; test ! -e prod/node2/data")
-    equal(files(prod / "node1"), before)
+    equal({path.name for path, text in files(prod / "node1").items() if text != before[path]}, {"distlogd.yaml"})
+    before = files(prod / "node1")
     equal([settings(prod / "node2")[key] for key in ("log.level", "node.dataDir", "listen.kafka", "join.bootstrapExpect")],
-          ["debug", "it's: #1", "127.0.0.2:9000", "0"])
+          ["debug", "it's: #1", "127.0.0.2:9000", "2"])
     run(folder, "distlogd init prod --renew --host new.example --days 3650", says="The CA expires")
     equal({path.name for path, text in files(prod / "node1").items() if text != before[path]}, {"server.pem", "server-key.pem"})
     for name, host in ("node1", "::1"), ("node2", "127.0.0.2"):
         equal(hosts(prod / name), {host, "all.example", "new.example"})
         equal((prod / name / "policy.csv").read_text(), "p, root, *, consume\n")
         equal(run(folder, f"cd prod/{name}; distlogd check --config distlogd.yaml >/dev/null"), "", "warnings")
+
+
+@check
+def an_added_server_gets_all_that_the_others_have(folder: pathlib.Path) -> None:
+    run(folder, """distlogd init prod --servers a,b; cd prod; mkdir node1/s3 node1/old; touch node1/{s3/keys,public-key.pem}
+        cp node1/server-key.pem node1/old; cp node1/server-key.pem node1/server-key.pem.bak
+        printf '%s\\n' 'bucket.credentials: /etc/distlog/s3/keys' 'external.key: /etc/distlog/public-key.pem' \\
+            'external.hosts: <id>.example' 'advertise.kafka: a:1' >>node1/distlogd.yaml
+        cp -r ca ../backup; distlog-client cert revoke root --ca ca/ca.pem; cp ca/ca.crl node2; rm -r ca; mv ../backup ca""")
+    prod = folder / "prod"
+    said = run(folder, "distlogd init prod --add c,d")
+    for words in "node1/old", "key.pem.bak", "give node3 its own", "a name for node4", "again: prod/node1, prod/node2.":
+        true(words in said, said)
+    equal({str(path.relative_to(prod / "node3")) for path in files(prod / "node3")},
+          {"distlogd.yaml", "policy.csv", "ca.pem", "ca.crl", "server.pem", "server-key.pem", "s3/keys", "public-key.pem"})
+    true("advertise.kafka" not in settings(prod / "node3"), "the address of another server")
+    for server in prod.glob("node*"):
+        equal([settings(server)[key] for key in ("join.seeds", "join.bootstrapExpect")], ["a:8400,b:8400,c:8400,d:8400", "4"])
+        equal(len(x509.load_pem_x509_crl((server / "ca.crl").read_bytes())), 1, f"revocations of {server.name}")
+
+
+@check
+def additions_read_any_form_of_configuration(folder: pathlib.Path) -> None:
+    run(folder, "distlogd init clean --servers a")
+    flat = {**settings(folder / "clean/node1"), "join.voters": "3", "join.seeds": ["a:8400"]}
+    nested: dict[str, dict] = {}
+    for key, value in flat.items():
+        nested.setdefault(key.split(".")[0], {})[key.split(".")[1]] = value
+    text = "# ours\n" + yaml.safe_dump(nested)
+    for form in text.encode(), text.replace("\n", "\r\n").encode("utf-8-sig"), text.encode("utf-16"), json.dumps(nested).encode():
+        run(folder, "rm -rf prod; cp -r clean prod")
+        (folder / "prod/node1/distlogd.yaml").write_bytes(form)
+        run(folder, "distlogd init prod --add b")
+        for name in "node1", "node2":
+            said = run(folder, f"distlogd check --config prod/{name}/distlogd.yaml", 78, "does not exist")
+            true("set twice" not in said and {name, "a:8400,b:8400", "3"} <= set(said.split()), said)
+            equal("# ours" in (folder / "prod" / name / "distlogd.yaml").read_text(), not form.startswith(b"{"), "a comment")
+
+
+@check
+def a_renewal_completes_the_seeds_of_an_earlier_version(folder: pathlib.Path) -> None:
+    run(folder, """distlogd init prod --servers a; cp prod/node1/distlogd.yaml first; distlogd init prod --add b
+        cp first prod/node1/distlogd.yaml; distlogd init prod --renew""")
+    equal([settings(folder / "prod/node1")[key] for key in ("join.seeds", "join.bootstrapExpect")], ["a:8400,b:8400", "2"])
+
+
+@check
+def hints_name_steps_that_help(folder: pathlib.Path) -> None:
+    true("--add" not in run(folder, "distlogd init . --servers a", 74, "not empty"), "--add cannot help here")
+    run(folder, "distlogd init prod --servers a; distlogd init prod --renew")
+    run(folder, "source prod/admin/context.sh; distlog-client cert revoke root", 74, "to the folder ca")
+    run(folder, "source prod/admin/context.sh; distlog-client token mint --dev alice", 74, "user create")
+    said = run(folder, "distlog-client cert revoke root --ca prod/ca/ca.pem", says="init --renew")
+    true("entries: 2" in said and "warning" not in said, said)
+    run(folder, "distlogd init prod --renew; cmp prod/ca/ca.crl prod/node1/ca.crl")
 
 
 @check

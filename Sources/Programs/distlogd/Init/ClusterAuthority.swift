@@ -12,9 +12,16 @@ struct ClusterAuthority {
   /// The lifetime of new certificates.
   private let days: Int
 
+  private var issued: IssuedCertificates { IssuedCertificates(of: folder.file("ca.pem")) }
   private static var now: Int64 { Int64(time(nil)) }
 
   init(in folder: PrivateFolder, days: Int?) throws {
+    guard folder.has("ca.pem"), folder.has("ca-key.pem") else {
+      throw DevFolderError(
+        description:
+          "\(folder.file("ca.pem")) and its key are needed: put the folder ca back from where you keep it"
+      )
+    }
     let pair = try CertificateMaker.Pair(
       certificate: folder.read("ca.pem"), key: folder.read("ca-key.pem"))
     let file = try CertificateFile(folder.file("ca.pem"))
@@ -24,7 +31,9 @@ struct ClusterAuthority {
     }
     end = file.details.identity.notAfter
     guard end > Self.now else {
-      throw ConfigurationError("the CA \(file.path) has expired on \(end.asTime)")
+      throw ConfigurationError(
+        "the CA \(file.path) has expired on \(end.asTime); `distlogd init --servers` makes a new one in another folder"
+      )
     }
     self.folder = folder
     self.days = days ?? 365
@@ -37,6 +46,7 @@ struct ClusterAuthority {
     try folder.create()
     try folder.write(CertificateMaker.production().authority, as: "ca")
     let authority = try ClusterAuthority(in: folder, days: days)
+    try authority.issued.record(CertificateFile(folder.file("ca.pem")), as: "ca")
     try folder.write(authority.revoker.sign(at: now, until: authority.end), to: "ca.crl")
     return authority
   }
@@ -66,8 +76,18 @@ struct ClusterAuthority {
     }
   }
 
-  func issue(to server: ServerFolder, hosts: [String]) throws {
-    try server.files.write(folder.read("ca.crl"), to: "ca.crl")
+  /// The text of ca.crl for servers. Takes from none of these a list that is newer than the CA's file.
+  func revocations(for servers: [ServerFolder]) throws -> String {
+    let authorities: [String] = [folder.file("ca.pem")]
+    let copies: [String] = servers.map { $0.files.file("ca.crl") } + [issued.revocations]
+    let lists = try RevocationLists(
+      folder.file("ca.crl"), after: copies.compactMap { try? RevocationLists($0) },
+      authorities: authorities)
+    return try lists.outdated.isEmpty ? folder.read("ca.crl") : lists.text()
+  }
+
+  func issue(to server: ServerFolder, hosts: [String], revocations: String) throws {
+    try server.files.write(revocations, to: "ca.crl")
     try issue(server.name, .node, hosts: Set(hosts).sorted(), to: server.files, as: "server")
   }
 
@@ -81,9 +101,6 @@ struct ClusterAuthority {
   ) throws {
     let pair = try maker.make(name, use, hosts: hosts, days: days)
     try files.write(pair, as: stem)
-    // A replaced certificate stays valid. With this copy, it can still be revoked.
-    let serial = try CertificateFile(files.file("\(stem).pem")).details.identity.serialNumber
-    try folder.folder("issued").create()
-    try folder.write(pair.certificate, to: "issued/\(name)-\(serial).pem")
+    try issued.record(CertificateFile(files.file("\(stem).pem")), as: name)
   }
 }

@@ -31,15 +31,16 @@ struct ClusterSetup {
     let given = try options.ca.map(readGivenAuthority)
     try root.create()
     guard try Set(root.names()).isSubset(of: DataFolder.volumeNames) else {
-      throw DevFolderError(
-        description: "\(root.path) is not empty; name another folder, or use --add or --renew")
+      let other: String = hasServers ? ", or use --add or --renew" : ""
+      throw DevFolderError(description: "\(root.path) is not empty; name another folder\(other)")
     }
     let authority =
       given == nil ? try ClusterAuthority.create(in: root.folder("ca"), days: options.days) : nil
     let ca = authority?.certificate ?? given ?? ""
+    let lists: String = try authority?.revocations(for: []) ?? ""
     for server in servers {
       try server.create(among: addresses, ca: ca, options)
-      try authority?.issue(to: server, hosts: [server.address.host] + hosts)
+      try authority?.issue(to: server, hosts: [server.address.host] + hosts, revocations: lists)
     }
     try writeContext(servers, ca: ca)
     try authority?.issue(toAdministrator: administrator)
@@ -76,13 +77,26 @@ struct ClusterSetup {
     if authority == nil { try refuseCertificateOptions() }
     try authority?.requireOwn(model)
     let further = authority == nil ? [] : try model.furtherHosts() + hosts
+    let lists: String = try authority?.revocations(for: existing) ?? ""
+    let seeds: ClusterSeeds = try .init(of: existing, adding: addresses)
+    var notes: [String] = []
     for server in servers {
-      try server.create(among: existing.map(\.address), like: model)
-      try authority?.issue(to: server, hosts: [server.address.host] + further)
+      notes += try server.create(like: model, seeds)
+      try authority?.issue(to: server, hosts: [server.address.host] + further, revocations: lists)
+    }
+    for server in existing {
+      try seeds.complete(in: server)
+      if (try? authority?.requireOwn(server)) != nil { try server.files.write(lists, to: "ca.crl") }
     }
     if root.has("admin") { try writeContext(existing + servers, ca: model.files.read("ca.pem")) }
     return list(servers, areComplete: authority != nil) + "\n\(authority?.expiry ?? "")"
-      + "Settings and rules are those of \(model.name), except advertise.*. Once copied and started, a server joins by itself.\n"
+      + "Settings, rules and files are those of \(model.name). Once copied and started, a server joins by itself.\n"
+      + notes.map { "\($0)\n" }.joined() + """
+
+        Also copy again: \(existing.map(\.files.path).joined(separator: ", ")). No restart is needed.
+        Each now lists all servers in join.seeds. Until it is copied, a server that loses its disk may form a second cluster.
+
+        """
   }
 
   private func renew() throws -> String {
@@ -92,8 +106,13 @@ struct ClusterSetup {
         "the certificates in \(root.path) are from your own CA: renew them there")
     }
     for server in servers { try authority.requireOwn(server) }
+    let lists: String = try authority.revocations(for: servers)
+    let seeds: ClusterSeeds = try .init(of: servers)
     for server in servers {
-      try authority.issue(to: server, hosts: [server.address.host] + server.furtherHosts() + hosts)
+      try authority.issue(
+        to: server, hosts: [server.address.host] + server.furtherHosts() + hosts, revocations: lists
+      )
+      try seeds.complete(in: server)
     }
     try writeContext(servers, ca: servers[0].files.read("ca.pem"))
     try authority.issue(toAdministrator: administrator)
@@ -119,13 +138,16 @@ struct ClusterSetup {
     }
   }
 
+  private var hasServers: Bool {
+    ServerFolder.names.contains { root.folder($0).has(ServerFolder.configuration) }
+  }
+
   /// Returns at least one server.
   private func existingServers() throws -> [ServerFolder] {
-    let names = ServerFolder.names.filter(root.has)
-    guard names.contains(where: { root.folder($0).has(ServerFolder.configuration) }) else {
+    guard hasServers else {
       throw DevFolderError(description: "\(root.path) is not a folder of `distlogd init --servers`")
     }
-    return try names.map { try ServerFolder.read($0, in: root) }
+    return try ServerFolder.names.filter(root.has).map { try ServerFolder.read($0, in: root) }
   }
 
   /// Nil if the cluster was made with `--ca`. A folder `ca` that was only moved away is an error.

@@ -6,8 +6,8 @@ import TLS
 
 /// The files that one machine of a cluster gets. They have the names that the Debian package uses.
 struct ServerFolder {
-  /// The servers' `node.id`s and common names. Each server lists them all as its peers: a further server then changes no
-  /// other's files, and no pattern matches a client by accident.
+  /// The servers' `node.id`s and common names. Each server lists them all as its peers: a further server then needs no
+  /// other's restart, and no pattern matches a client by accident.
   static let names: [String] = (1...9).map { "node\($0)" }
   static let configuration: String = "distlogd.yaml"
 
@@ -20,7 +20,7 @@ struct ServerFolder {
   /// Reads an existing folder.
   static func read(_ name: String, in root: PrivateFolder) throws -> ServerFolder {
     let files = root.folder(name)
-    let values = try SettingValues(flags: [:], environment: [:], file: files.file(configuration))
+    let values = try settings(in: files)
     guard let address = PeerAddress(values["advertise.rpc"].text) else {
       throw ConfigurationError("\(files.file(configuration)): advertise.rpc must be host:port")
     }
@@ -31,6 +31,10 @@ struct ServerFolder {
       }
     }
     return ServerFolder(name: name, files: files, address: address, ports: ports)
+  }
+
+  static func settings(in files: PrivateFolder) throws -> SettingValues {
+    try SettingValues(flags: [:], environment: [:], file: files.file(configuration))
   }
 
   /// The names in the server's certificate besides its own.
@@ -59,46 +63,73 @@ struct ServerFolder {
 
       """, to: "policy.csv")
     try files.write(
-      "# `distlogd serve --help` explains all settings.\n" + Self.lines(common)
-        + Self.lines(ownSettings(seeds, expected: seeds.count)), to: Self.configuration)
+      "# `distlogd serve --help` explains all settings.\n" + ConfigurationEditor.lines(common)
+        + ConfigurationEditor.lines(ownSettings(ClusterSeeds(seeds))), to: Self.configuration)
   }
 
-  /// Writes the files of a server that only joins. It gets what was added to `model`, such as a bucket and its key.
-  func create(among seeds: [PeerAddress], like model: ServerFolder) throws {
-    let own = ownSettings(seeds, expected: 0)
-    var isOwn = false
-    let common = try TypedText.lines(model.files.read(Self.configuration)).filter { line in
-      // An indented line or a list's item belongs to the key above it.
-      if line.first?.isLetter == true {
-        isOwn = line.hasPrefix("advertise") || own[String(line.prefix { $0 != ":" })] != nil
-      }
-      return !isOwn && !line.isEmpty
+  /// Writes the files of a further server. It gets what was added to `model`, such as a bucket and its key.
+  /// - Returns: a sentence for each thing that is left to the operator.
+  func create(like model: ServerFolder, _ seeds: ClusterSeeds) throws -> [String] {
+    let values: SettingValues = try Self.settings(in: model.files)
+    var own: [String: String] = ownSettings(seeds)
+    own["advertise.kafka"] = ""
+    for (key, file) in ["tls.cert": "server.pem", "tls.key": "server-key.pem"] {
+      let path: String = values[key].text
+      let new: String = (path.lastIndex(of: "/").map { String(path[...$0]) } ?? "") + file
+      if new != path { own[key] = new }
     }
+    let text: String = try ConfigurationEditor.text(
+      of: model.files.file(Self.configuration), setting: own)
     try files.create()
-    for name in try model.files.names()
-    where !name.hasPrefix("server.pem") && !name.contains("-key.pem") {
-      // A folder may be the data of a server that was started in place.
-      if model.files.has("\(name)/") { continue }
-      try FileManager.default.copyItem(atPath: model.files.file(name), toPath: files.file(name))
+    var notes: [String] = try copyFiles(of: model, values).map {
+      "Not copied to \(name), because no shared setting names it: \(model.files.file($0))"
     }
-    try files.write(common.map { "\($0)\n" }.joined() + Self.lines(own), to: Self.configuration)
+    try files.write(text, to: Self.configuration)
+    if !values["advertise.kafka"].text.isEmpty {
+      notes.append("\(model.name) has an advertise.kafka: give \(name) its own.")
+    }
+    if !values["external.hosts"].text.isEmpty {
+      notes.append(
+        "external.hosts, on all servers, and \(name)'s external.cert need a name for \(name).")
+    }
+    return notes
   }
 
-  private func ownSettings(_ seeds: [PeerAddress], expected: Int) -> [String: String] {
+  /// Leaves out what is the model's own: its certificate, its key and its data. Returns the names of further folders and
+  /// keys that no setting needs, and that may be its own, too.
+  private func copyFiles(of model: ServerFolder, _ values: SettingValues) throws -> [String] {
+    func parts(_ key: String) -> [String] {
+      values[key].text.split(separator: "/").map(String.init)
+    }
+    let ownKeys: [String] = ["tls.cert", "tls.key", "node.dataDir"]
+    let shared: [String] = Setting.all.filter { $0.isPath && !ownKeys.contains($0.key) }.flatMap {
+      parts($0.key)
+    }
+    let own: [String] = ownKeys.compactMap { parts($0).last } + [Self.configuration]
+    var left: [String] = []
+    for name in try model.files.names().sorted() where !own.contains(name) {
+      let mayBeOwn: Bool =
+        name.hasPrefix("server.pem") || name.contains("-key.pem") || model.files.has("\(name)/")
+      if mayBeOwn, !shared.contains(name) {
+        left.append(name)
+        continue
+      }
+      try FileManager.default.copyItem(atPath: model.files.file(name), toPath: files.file(name))
+      // The model's key may be in a folder that also has shared files.
+      for key in ["tls.cert", "tls.key"] where parts(key).dropLast().contains(name) {
+        unlink(files.file(parts(key).drop { $0 != name }.joined(separator: "/")))
+      }
+    }
+    return left
+  }
+
+  private func ownSettings(_ seeds: ClusterSeeds) -> [String: String] {
     // All addresses, because behind NAT the advertised one is not the machine's own.
     let host = Loopback.contains(address.host) ? address.host : "::"
     var settings = ports.mapValues { "\(PeerAddress(host: host, port: $0))" }
     settings["listen.rpc"] = "\(PeerAddress(host: host, port: address.port))"
     settings["node.id"] = name
     settings["advertise.rpc"] = "\(address)"
-    settings["join.seeds"] = seeds.map(\.description).joined(separator: ",")
-    settings["join.bootstrapExpect"] = "\(expected)"
-    return settings
-  }
-
-  private static func lines(_ settings: [String: String]) -> String {
-    Setting.all.compactMap { setting in
-      settings[setting.key].map { "\(setting.key): '\($0.replacing("'", with: "''"))'\n" }
-    }.joined()
+    return settings.merging(seeds.settings) { $1 }
   }
 }
