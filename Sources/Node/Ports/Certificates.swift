@@ -45,7 +45,7 @@ package struct Certificates: Sendable {
     collector = configuration.collector?.usesTLS == true ? try Self.collector(configuration) : nil
     peerNames = PeerNames(configuration, own: rpc.certificate)
     let issuer: String? = rpc.certificate?.issuer
-    authority = try CertificateFile(configuration.authority).identities
+    authority = try? CertificateFile(configuration.authority).identities
       .filter { $0.subject == issuer }.max { $0.notAfter < $1.notAfter }
   }
 
