@@ -109,7 +109,7 @@ def servers_that_come_back_empty_lose_nothing_by_a_take_over(store):
         with distlog.Client(restored.addresses(), ca=root.ca, cert=root.certificate, key=root.key) as library:
             equal([point.name for point in library.save_bucket().bucket.kept], [second_name])
             equal(library.discard_restore_point(second_name).bucket.kept, [])
-        changelines.expect(restored, ("TakeOverBucket", "", "done"), ("SaveBucket", "", "done"),
+        changelines.expect(restored, ("TakeOverBucket", "", "done"), *[("SaveBucket", "", "done")] * 3,
                            ("DiscardRestorePoint", last, "done"), ("DiscardRestorePoint", second_name, "done"))
         await_tidy(restored.leader(), bucket)
         true(Client(restored.leader()).read("orders") == OLD, "the records that the owner needs stay")
