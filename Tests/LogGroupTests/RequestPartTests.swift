@@ -37,11 +37,22 @@ import Testing
     expect(write.batches[0].failure(of: 0)?.isNotWritten, false)
   }
 
-  @Test func `a late answer of an earlier leader is ignored`() {
+  @Test func `an earlier leader's answer counts until a deadline, which no later change extends`() {
     var forwarder = Forwarder(ReplicaSettings())
-    let number = forwarder.send(write(), at: .zero).number
+    let (answered, late, next) = (write(), write(), write())
+    let numbers = [answered, late].map { forwarder.send($0, at: .zero).number }
+    forwarder.leaderChanged(waitsUntil: ms(400))
+    _ = forwarder.send(next, at: ms(10))
+    forwarder.leaderChanged(waitsUntil: ms(500))
+    expect(forwarder.abandon(through: ms(399)).count, 0)
+    expect(
+      forwarder.settle(numbers[0], .notWritten, refusal: .noLeader, at: ms(399)), .retry(answered))
+    expect(forwarder.deadline, ms(400))
+    expect([forwarder.abandon(through: ms(400)).count, forwarder.held], [1, next.cost])
+    expect(late.batches[0].failure(of: 0)?.isNotWritten, false)
+    expect(forwarder.settle(numbers[1], .notWritten, refusal: .noLeader, at: ms(401)), nil)
+    expect(forwarder.deadline, ms(500))
     expect([forwarder.abandon().count, forwarder.held], [1, 0])
-    expect(forwarder.settle(number, .notWritten, refusal: .noLeader, at: .zero), nil)
   }
 
   @Test func `requests wait for a leader for eight election timeouts`() {
@@ -53,11 +64,14 @@ import Testing
 
   @Test func `a command is answered once, as done, refused or unknown`() {
     var waiters = CommandWaiters()
-    for id: UInt64 in 1...3 { waiters.add(id, .done, index: 10 + id) }
+    for id: UInt64 in 1...4 { waiters.add(id, .done, after: LogPosition(term: 3, index: 10 + id)) }
     expect(waiters.committed(through: 11), [.resolved(id: 1, .done)])
-    expect(waiters.withdrawn(from: 13), [.resolved(id: 3, .refused(.diskFull))])
-    expect(waiters.lostLeadership(term: 4), [.resolved(id: 2, .unknown(term: 4, index: 12))])
-    expect(waiters.committed(through: 20), [])
+    expect(waiters.withdrawn(from: 14), [.resolved(id: 4, .refused(.diskFull))])
+    expect(
+      waiters.lostLeadership(term: 4) { $0.index <= 12 },
+      [.resolved(id: 3, .unknown(term: 4, index: 13))])
+    expect(waiters.committed(through: 20), [.resolved(id: 2, .done)])
+    expect(waiters.committed(through: 21), [])
   }
 
   @Test func `reads are limited in number and in time`() {

@@ -89,4 +89,27 @@ import Testing
     lab.deliver()
     #expect(lab[2].role == .leader)
   }
+
+  @Test func `rule 61: after a slow commit the successor still has a whole election timeout`() {
+    var lab = elected()
+    let timeout = lab[1].settings.electionTimeout.lowerBound
+    for slow in [1, 3] { lab.hold(slow, true) }
+    lab.propose(1)
+    lab.handle(1, .transfer(to: n2))
+    lab.run(nanoseconds: timeout * 3 / 4)
+    lab.cutOff = [n2]
+    lab.hold(1, false)
+    lab.run(nanoseconds: timeout * 3 / 4)
+    #expect(lab[1].role == .leader && !lab[1].canPropose)
+    lab.run(nanoseconds: timeout / 2)
+    #expect(lab[1].canPropose)
+  }
+
+  @Test func `rule 61: a leader that removes itself appends nothing more`() throws {
+    var lab = elected()
+    try lab.change(1, to: Membership(voters: [n2, n3]))
+    #expect(lab[1].role == .leader && !lab[1].canPropose)
+    lab.deliver()
+    #expect(lab[1].role == .follower && lab[1].commit == lab[1].log.lastIndex)
+  }
 }

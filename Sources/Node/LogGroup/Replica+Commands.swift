@@ -93,7 +93,20 @@ extension Replica {
 
   /// Reports these outcomes when all entries that are now in the log are committed.
   package func answerWhenCommitted(_ outcomes: [(id: UInt64, outcome: CommandOutcome)]) {
-    for (id, outcome) in outcomes { waiters.add(id, outcome, index: latest.tail.nextIndex - 1) }
+    let last: LogPosition = .init(term: core.hard.term, index: latest.tail.nextIndex - 1)
+    for (id, outcome) in outcomes { waiters.add(id, outcome, after: last) }
     effects += waiters.committed(through: committedIndex)
+  }
+
+  /// Whether a command waits for its entry.
+  package var hasWrittenCommands: Bool { !waiters.isEmpty }
+
+  /// After a loss of leadership, only committed commands wait on, and only while this disk can still store them (rule 23).
+  func failUncertainCommands() {
+    let commit: UInt64 = diskQueue.isHealthy ? core.commit : 0
+    // The message that ends a leadership may also replace entries, and commit the new ones.
+    effects += waiters.lostLeadership(term: core.hard.term) {
+      $0.index <= commit && core.log.contains($0)
+    }
   }
 }

@@ -42,7 +42,17 @@ extension Replica {
     }
   }
 
-  func failForwarded() { for write in forwarder.abandon() { answer(write) } }
+  /// The answers of a leader that has handed over may arrive after the new term does. Nobody waits for one that has been
+  /// silent for an election timeout: it may be frozen.
+  func awaitEarlierLeader() {
+    forwarder.leaderChanged(
+      waitsUntil: core.lastLeaderContact + settings.raft.electionTimeout.lowerBound)
+    failForwarded(through: now)
+  }
+
+  func failForwarded(through time: Instant = .never) {
+    for write in forwarder.abandon(through: time) { answer(write) }
+  }
 
   /// Rejects the queued requests of other servers and of Kafka's clients when this one does not lead. They find the next leader.
   func refuseFromOthers() {

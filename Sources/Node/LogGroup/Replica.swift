@@ -161,7 +161,8 @@ package final class Replica<D: Disk> {
     let requests: Instant = min(min(appendsDue, answersDue), min(reads.deadline, coordinatorsDue))
     let storage: Instant = min(
       min(diskQueue.deadline, retention.due), min(packing.due, compactionDue))
-    return min(min(core.deadline, leaderSearch.due), min(requests, storage))
+    let others: Instant = min(leaderSearch.due, forwarder.deadline)
+    return min(min(core.deadline, others), min(requests, storage))
   }
   /// The error of the last write that found the disk full; nil once a write has succeeded.
   package var diskFullError: CommitLogError? { diskQueue.diskFullError }
@@ -212,6 +213,7 @@ package final class Replica<D: Disk> {
         finishUpgrade()
       }
       if diskQueue.tick(at: self.now) { perform(core.handle(.diskStalled(true), at: self.now)) }
+      if forwarder.deadline <= self.now { failForwarded(through: self.now) }
       for id in reads.takeExpired(at: self.now) { effects.append(.read(id: id, end: nil)) }
     }
   }
@@ -232,6 +234,7 @@ package final class Replica<D: Disk> {
       startDisk()
       answerCommitted()
       if isLagging { answerAhead() }
+      if !waiters.isEmpty, core.role != .leader { failUncertainCommands() }
       commitWatch.note(
         commit: core.commit, lastIndex: core.log.lastIndex, isLeader: core.role == .leader,
         at: self.now)
@@ -297,10 +300,10 @@ package final class Replica<D: Disk> {
       compaction.stop()
       stopCoordinators()
       if core.role != .leader {
-        effects += waiters.lostLeadership(term: core.hard.term)
+        failUncertainCommands()
         failWrittenAppends()
       }
-      failForwarded()
+      awaitEarlierLeader()
       effects.append(.roleChanged)
     case .membershipChanged(let membership):
       clock.votersChanged(to: core.membership.voters, at: now)

@@ -64,10 +64,14 @@ extension RaftCore {
 
   func beginTransfer(to node: NodeID) {
     guard role == .leader, mayLead(node) else { return }
+    awaitTakeOver(by: node)
+    finishTransfer()
+  }
+
+  private func awaitTakeOver(by node: NodeID) {
     transfer = (node, now + settings.electionTimeout.lowerBound)
     // Requests wait during a transfer, so one that fails must leave them time.
     nextHandOver = now + 2 * settings.electionTimeout.lowerBound
-    finishTransfer()
   }
 
   /// A stopping leader keeps trying: it may have won an election after its stop began, or have had no fit successor.
@@ -82,6 +86,8 @@ extension RaftCore {
       commit == log.lastIndex || mutant == .handsOverBeforeCommit
     else { return }
     send(.timeoutNow(term: hard.term), to: transfer.to)
+    // The commit may have used up the time, and the election would leave new entries in doubt.
+    awaitTakeOver(by: transfer.to)
   }
 
   /// Sends TimeoutNow at once. For a leader that must step down.

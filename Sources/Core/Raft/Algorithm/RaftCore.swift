@@ -167,8 +167,12 @@ package final class RaftCore {
   /// Index of the log entry that contains the membership in force.
   package var membershipIndex: UInt64 { memberships.current.index }
   package var isHandingOver: Bool { transfer != nil }
-  /// Whether the caller may append entries and report `Event.proposed`.
-  package var canPropose: Bool { role == .leader && transfer == nil && !isFenced }
+  /// Whether the caller may append entries and report `Event.proposed`. A leader that removes itself steps down with the
+  /// commit of that entry, which would leave later ones in doubt.
+  package var canPropose: Bool {
+    role == .leader && transfer == nil && !isFenced
+      && (membershipIndex <= commit || membership.isVoter(id))
+  }
   /// Whether an entry of the current term is committed. All entries before it are then committed as well.
   package var hasCommittedInTerm: Bool { log.term(at: commit) == hard.term }
   /// Whether reads of this follower wait for a read index.

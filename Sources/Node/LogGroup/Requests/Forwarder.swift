@@ -32,14 +32,22 @@ struct Forwarder {
     case retry(AppendQueue.Write)
   }
 
+  private struct Unanswered {
+    let number: UInt64
+    let requests: Int
+    let write: AppendQueue.Write
+    /// When the wait for the answer ends; never while its receiver leads.
+    var deadline: Instant = .never
+  }
+
   private static let lostLeader = LogFailure.outcomeUnknown(
     reason: "the connection to the leader was lost, or another server leads now")
 
   private let maxBytes: Int
   private let longestElection: UInt64
   private let mutant: RaftMutant?
-  /// The unanswered messages to the leader, with the number of requests in each.
-  private var sent: [(number: UInt64, requests: Int, write: AppendQueue.Write)] = []
+  /// The messages to the leader, or to an earlier one. Invariant: their deadlines ascend.
+  private var sent: [Unanswered] = []
   private var lastNumber: UInt64 = 0
   /// When the leader last answered requests of this server.
   private var lastAnswer = Instant.zero
@@ -56,6 +64,8 @@ struct Forwarder {
   }
 
   var isEmpty: Bool { sent.isEmpty }
+  /// Time at which `abandon` has something to do.
+  var deadline: Instant { sent.isEmpty ? .never : sent[0].deadline }
 
   /// Where requests go, the first of which arrived at `oldest`; nil if they have waited too long.
   func path(since oldest: Instant, leader: NodeID?, at now: Instant) -> AppendPath? {
@@ -79,11 +89,11 @@ struct Forwarder {
     }
     lastNumber += 1
     held += write.cost
-    sent.append((lastNumber, message.requests.count, write))
+    sent.append(Unanswered(number: lastNumber, requests: message.requests.count, write: write))
     return (message, lastNumber)
   }
 
-  /// Takes the result of a message. Returns nil if the leader has changed since: the requests were answered then.
+  /// Takes the result of a message. Returns nil if it was abandoned.
   /// - Parameter refusal: the failure of requests that the leader does not take from other servers.
   mutating func settle(
     _ number: UInt64, _ result: ForwardResult, refusal: @autoclosure () -> LogFailure,
@@ -109,10 +119,17 @@ struct Forwarder {
     }
   }
 
-  /// Fails and returns the requests that were passed on to an earlier leader: nobody waits for a server that may be frozen.
-  mutating func abandon() -> [AppendQueue.Write] {
-    defer { (sent, held) = ([], 0) }
-    return sent.map { Self.failed($0.write, Self.lostLeader) }
+  /// Limits the wait for the answers to all messages so far, whose receiver no longer leads.
+  mutating func leaderChanged(waitsUntil end: Instant) {
+    for place in sent.indices { sent[place].deadline = min(sent[place].deadline, end) }
+  }
+
+  /// Fails and returns the requests whose deadline is not after `time`.
+  mutating func abandon(through time: Instant = .never) -> [AppendQueue.Write] {
+    let writes: [AppendQueue.Write] = sent.prefix { $0.deadline <= time }.map(\.write)
+    sent.removeFirst(writes.count)
+    for write in writes { held -= write.cost }
+    return writes.map { Self.failed($0, Self.lostLeader) }
   }
 
   /// The pause is longer each time, because each attempt copies the requests.
