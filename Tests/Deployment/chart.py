@@ -174,7 +174,7 @@ def a_value_without_effect_gets_a_warning():
     for values, expected in (
             (EVERYTHING, []), ({"settings": {"node": {"eventLoops": 2}, "shutdown": {"drain": "30000ms"}}}, []),
             ({"settings": {"log.level": "debug", "log": {"level": "error"}}}, ["settings.log.level"]),
-            ({"settings": {"shutdown.drain": "0.5min 11s"}}, ["settings.shutdown.drain"]),
+            ({"settings": {"shutdown.drain": "0.5min 1s"}}, ["settings.shutdown.drain"]),
             ({"settings": {"join.bootstrapExpect": 3}, "bootstrap": False}, ["bootstrap"]),
             ({"settings": {"listen.http": "[::]:8080"}, "http": {"enabled": False}}, ["settings.listen.http"]),
             ({"settings": {"advertise.rpc": "$(POD).a:1"}, "rpc": {"advertise": "$(POD).b:1"}}, ["settings.advertise.rpc"]),

@@ -41,9 +41,9 @@ private final class EndpointSlot: Sendable {
       on: MultiThreadedEventLoopGroup.singleton.next())
     let hello = PeerHello(
       cluster: cluster.cluster, log: cluster.log, from: NodeID(.random()), to: cluster.nodes[0].id)
-    for path in [RaftMethod.deliver.path, RaftMethod.append.path] {
+    for (method, expected) in [(RaftMethod.deliver, "DRAINING"), (.append, "NOT_READY")] {
       endpoint.attach(cluster.nodes[0].runner)
-      let call = channel.bidirectional(path, metadata: hello.metadata, timeout: .seconds(60))
+      let call = channel.bidirectional(method.path, metadata: hello.metadata, timeout: .seconds(60))
       var responses = call.responses.makeAsyncIterator()
       var reason: String?
       do {
@@ -51,7 +51,7 @@ private final class EndpointSlot: Sendable {
       } catch {
         if case .status(let status) = error { reason = status.errorInfo()?.reason }
       }
-      #expect(reason == "DRAINING")
+      #expect(reason == expected)
     }
     slot.endpoint.withLock { $0 = nil }
     await channel.close()

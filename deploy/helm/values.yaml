@@ -62,7 +62,7 @@ podServices:
 settings:
   node.eventLoops: 1
   shutdown.drain: 20s
-# Longer than shutdown.drain.
+# Longer than shutdown.drain plus 10 s, after which the server ends by itself.
 terminationGracePeriodSeconds: 40
 
 # Changes take effect without a restart. The subject is the common name of a client's certificate. This default lacks

@@ -17,7 +17,7 @@ spec:
       automountServiceAccountToken: false
       # The Service would add variables such as DISTLOG_PORT, which look like settings.
       enableServiceLinks: false
-      # Longer than shutdown.drain.
+      # Longer than shutdown.drain plus 10 s, after which the server ends by itself.
       terminationGracePeriodSeconds: 40
       securityContext:
         runAsNonRoot: true

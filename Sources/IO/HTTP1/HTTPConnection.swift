@@ -31,6 +31,8 @@ final class HTTPConnection: ChannelInboundHandler {
   private var encoder: ChannelHandlerContext?
   /// When the client must have sent its request, or read its response.
   private(set) var deadline = NIODeadline.now() + HTTPLimits.firstRequest
+  /// When the client connected, or got its last response.
+  private var idleSince: NIODeadline = .now()
   /// When the request must be complete, however steadily it arrives.
   private var requestEnd = NIODeadline.distantFuture
   /// Counts the response that the client has not read yet.
@@ -375,9 +377,11 @@ final class HTTPConnection: ChannelInboundHandler {
   private func sent(closes: Bool) {
     guard case .sending = phase else { return }
     unread = nil
-    guard closes || (hasInputEnded || loop.isDraining) && early.isEmpty else {
+    guard closes || hasInputEnded && early.isEmpty else {
       phase = .waiting
-      deadline = .now() + HTTPLimits.idle
+      idleSince = .now()
+      deadline = idleSince + HTTPLimits.idle
+      if loop.isDraining { closeWhenUnused() }
       if early.isEmpty { resumeInput() } else { receiveEarly() }
       return
     }
@@ -410,6 +414,14 @@ final class HTTPConnection: ChannelInboundHandler {
       if early.isEmpty, let context { read(true, context) }
       closeIfUnneeded()
       resumeInput()
+    }
+  }
+
+  /// A busy client's next request may be on its way. Without a response, it could not know that nothing was written.
+  func closeWhenUnused() {
+    let end: NIODeadline = idleSince + HTTPLimits.idleWhenStopping
+    loop.eventLoop.assumeIsolated().scheduleTask(deadline: end) {
+      if self.isIdle { self.close(nil) }
     }
   }
 

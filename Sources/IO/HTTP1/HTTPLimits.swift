@@ -15,4 +15,6 @@ enum HTTPLimits {
   static let response = TimeAmount.seconds(60)
   /// Maximum time that a connection stays open without a new request.
   static let idle = TimeAmount.seconds(60)
+  /// The same when the server stops.
+  static let idleWhenStopping: TimeAmount = .milliseconds(500)
 }

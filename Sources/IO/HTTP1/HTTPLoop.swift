@@ -107,12 +107,14 @@ final class HTTPLoop {
 
   // MARK: - Stopping
 
-  /// Closes idle connections now, and the others after their response.
+  /// Closes idle connections, and the others after their response.
   func drain() -> EventLoopFuture<Void> {
     isDraining = true
     let promise = eventLoop.makePromise(of: Void.self)
     whenEmpty.append(promise)
-    for connection in Array(connections.values) where connection.isIdle { connection.close(nil) }
+    for connection in Array(connections.values) where connection.isIdle {
+      connection.closeWhenUnused()
+    }
     if connections.isEmpty { succeedWhenEmpty() }
     return promise.futureResult
   }

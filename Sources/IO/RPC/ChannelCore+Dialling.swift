@@ -1,5 +1,6 @@
 internal import GRPCWire
 internal import NIOCore
+internal import TLS
 
 /// Opening and replacing a channel's connection.
 extension ChannelCore {
@@ -38,6 +39,22 @@ extension ChannelCore {
       state = .backingOff(until: .now() + wait, error)
       failWaiting(error)
       finishConnecting(error)
+    }
+  }
+
+  func replaceTLS(_ context: TLSContext) {
+    renewedTLS = context
+    switch state {
+    case .ready(let connection): connection.startDraining()
+    case .dialling(let dial):
+      dial.abandon()
+      startDial()
+    case .idle, .backingOff, .closed: break
+    }
+    for connection in draining {
+      if let reason = connection.tls?.recheckPeer(by: context) {
+        connection.fail(.tls, connection.lostText("\(reason)"))
+      }
     }
   }
 

@@ -1,6 +1,7 @@
 internal import GRPCWire
 internal import NIOCore
 internal import Synchronization
+internal import TLS
 
 /// A channel's state on its event loop: the connection, and the calls that wait for one. No code may hold a weak
 /// reference to this class, because Swift would then retain and release it more slowly.
@@ -27,6 +28,8 @@ final class ChannelCore: @unchecked Sendable {  // used on `eventLoop` only
   private var connections = 0
   /// Identifies the current connection; 0 if there is none. Safe to read from any thread.
   let currentConnection = Atomic(0)
+  /// Replaces `configuration.tls`.
+  var renewedTLS: TLSContext?
   var backoff: Backoff
   var unfinishedLookUps = 0
   /// Timer that starts the next connection attempt after the backoff. Set only if tasks wait in `connect`.

@@ -49,7 +49,7 @@ final class ClientConnection: ChannelInboundHandler {
     settings.streamWindow = configuration.streamWindow
     session = try HTTP2Session(
       role: .client, settings: settings, pool: memory.pool, windows: memory.windows)
-    if let context = configuration.currentTLS?() ?? configuration.tls {
+    if let context = configuration.currentTLS?() ?? owner.renewedTLS ?? configuration.tls {
       tls = try TLSSession(
         context, role: .client(serverName: configuration.serverName ?? configuration.host),
         peer: configuration.authority)

@@ -1,6 +1,7 @@
 package import GRPCWire
 package import NIOCore
 internal import Synchronization
+package import TLS
 
 /// A gRPC client for one server. It has one connection, opened when needed and reopened after a loss.
 ///
@@ -50,6 +51,13 @@ package final class RPCChannel: Sendable {
       _ = run { waiter.finish(.cancelled) }
     }
     if let error { throw error }
+  }
+
+  /// Has later calls use a new connection with `context`. Open calls go on, unless `context` rejects their server's
+  /// certificate. Only allowed on the channel's event loop.
+  package func replaceTLS(_ context: TLSContext) {
+    eventLoop.preconditionInEventLoop()
+    core.replaceTLS(context)
   }
 
   /// Ends all calls, sends pending output and closes the connection. Then the event loop may be shut down.

@@ -55,7 +55,7 @@ package final class Agent: Sendable {
   private let coldReads = DiskThread()
   private let scans = DiskThread()
   private let running = Mutex(Running())
-  private let stopProgress: StopProgress = .init()
+  private let stopProgress: StopProgress
   private var groupService: GroupService {
     GroupService(
       refusal: gate.groupRefusal,
@@ -106,7 +106,9 @@ package final class Agent: Sendable {
 
   /// Starts a server: opens its log or, if it has none, first joins or forms a cluster. Returns when the server accepts
   /// client calls. Throws `CancellationError` if the task is cancelled before.
-  package static func start(_ settings: LiveSettings, logger: Logger) async throws -> Agent {
+  package static func start(_ settings: LiveSettings, logger: Logger, progress: StopProgress)
+    async throws -> Agent
+  {
     let configuration = settings.configuration
     let prepared = try prepare(configuration)
     let peers = PeerCheck(configuration, prepared.certificates, prepared.certificates.peerNames)
@@ -114,7 +116,7 @@ package final class Agent: Sendable {
     for problem in obstacles + peers.risks + (peers.hasPeers ? peers.doubts : []) {
       logger.warning("\(problem)")
     }
-    let agent = Agent(configuration, prepared, logger)
+    let agent = Agent(configuration, prepared, logger, progress)
     do {
       try await agent.start(prepared, settings)
       return agent
@@ -126,8 +128,10 @@ package final class Agent: Sendable {
   }
 
   private init(
-    _ configuration: AgentConfiguration, _ prepared: Prepared, _ logger: Logger
+    _ configuration: AgentConfiguration, _ prepared: Prepared, _ logger: Logger,
+    _ progress: StopProgress
   ) {
+    stopProgress = progress
     self.configuration = configuration
     slowNanoseconds = configuration.slowRequest?.nanoseconds ?? .max
     self.logger = logger
@@ -154,6 +158,7 @@ package final class Agent: Sendable {
     try await ports.openForProbes(frontend.forProbes)
     let peers = prepared.certificates.peers
     let bucket: (store: MeteredStore, uploads: UploadOptions)? = try openBucket()
+    stopProgress.waits(for: "the disk to open the log")
     let replica = try await ReplicaOpener(
       configuration, endpoint, PeerClient(tls: peers, on: eventLoops[0]), logger,
       store: bucket?.store, mayCreate: gate.mayCreate, onDamage: metrics.foundDamage
@@ -189,6 +194,7 @@ package final class Agent: Sendable {
       $0.membership = membership
       $0.keepingMembership = Task { await membership.keep() }
     }
+    stopProgress.waits(for: "the keys for access tokens")
     await watchFiles(prepared, live, runner)
   }
 
@@ -364,10 +370,6 @@ package final class Agent: Sendable {
     logger.info(
       "draining: waiting for open calls before the server stops",
       metadata: ["longest": "\(configuration.drain)"])
-    let reporting: Task<Void, Never> = Task { [stopProgress, logger] in
-      await stopProgress.report(to: logger)
-    }
-    defer { reporting.cancel() }
     let closed = await tearDown(drain: TimeAmount(configuration.drain))
     stopProgress.waits(for: "the event loops")
     try await group.shutdownGracefully()
@@ -401,7 +403,7 @@ package final class Agent: Sendable {
     if configuration.leavesOnStop { await parts.membership?.leave() }
     parts.service?.drain()
     let end: NIODeadline = .now() + drain
-    let accepted: Task<Void, Never> = Task { await parts.runner?.drain() }
+    parts.runner?.refuseAppends()
     let applied: UInt64 = parts.runner?.status.appliedIndex ?? 0
     stopProgress.waits(for: "the bucket")
     // This also ends calls that wait for a hanging store, which would use up the time to drain.
@@ -409,7 +411,7 @@ package final class Agent: Sendable {
       within: min(Duration(drain) / 2, Self.longestLastUpload))
     // Accepted records still need acknowledgements from other servers, so the streams from those servers end last.
     let ending = Task { [endpoint] in
-      await accepted.value
+      await parts.runner?.drain()
       endpoint.drain()
     }
     stopProgress.waits(for: "open calls")
@@ -432,7 +434,7 @@ package final class Agent: Sendable {
     // That check may wait for a read, which no other server can confirm any more.
     parts.runner?.abandonRequests()
     await access.stop()
-    stopProgress.waits(for: "the log to close")
+    stopProgress.waits(for: "the disk to close the log")
     let closed: Result<Void, any Error>
     do {
       try await parts.runner?.stop()

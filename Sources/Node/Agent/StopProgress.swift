@@ -1,20 +1,12 @@
-import Logging
 import Synchronization
 
-/// Names what a slow stop waits for. Ending the process is left to the supervisor or a second signal, because no limit
-/// suits every disk.
-final class StopProgress: Sendable {
-  private static let interval: Duration = .seconds(5)
+/// What a stop waits for: a step of its own, or one of the start that cannot be cancelled. Any thread.
+package final class StopProgress: Sendable {
+  private let step: Mutex<String> = .init("the files with settings and certificates")
 
-  private let awaited: Mutex<String> = .init("")
+  package init() {}
 
-  func waits(for what: String) { awaited.withLock { $0 = what } }
+  package var awaited: String { step.withLock { $0 } }
 
-  /// Logs until the task is cancelled.
-  func report(to logger: Logger) async {
-    while (try? await Task.sleep(for: Self.interval)) != nil {
-      let what: String = awaited.withLock { $0 }
-      logger.notice("still stopping", metadata: ["waits_for": "\(what)"])
-    }
-  }
+  func waits(for what: String) { step.withLock { $0 = what } }
 }

@@ -15,7 +15,7 @@ final class DeliverCall: ServerCallHandler {
     self.runner = runner
     self.hello = hello
     self.endpoint = endpoint
-    endpoint.opened(call)
+    endpoint.opened(call) { call.finish(.stopping) }
     runner.note(.opened(hello.incarnation), of: hello.from)
     if let address = PeerAddress(hello.address) { runner.storeAddress(address, of: hello.from) }
   }

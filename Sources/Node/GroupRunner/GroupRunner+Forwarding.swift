@@ -40,7 +40,7 @@ extension GroupRunner {
           RaftMethod.call.path, call.serialized(), metadata: link.metadata, timeout: .seconds(60))
         return (try? ForwardedResponse(serialized: answer)).map { .success($0.response) }
           ?? .failure(.lostLeader)
-      } catch .status(let status) where !status.isFromNonLeader {
+      } catch .status(let status) where !status.isForNextLeader {
         // An older version does not know the method, and has changed nothing. Any other status without details was made by
         // this server, because it has lost the connection.
         return .failure(
@@ -66,6 +66,11 @@ extension Status {
   /// Whether nothing was changed because the server does not lead, or does not lead any more.
   package var isFromNonLeader: Bool { ErrorReport(self).isFromNonLeader }
 
+  /// The same, or because the server is stopping. That is no reason to refuse the clients of another server.
+  fileprivate var isForNextLeader: Bool {
+    isFromNonLeader || errorInfo()?.reason == Self.stopping.errorInfo()?.reason
+  }
+
   static let lostLeader = Status(
     .aborted,
     "the connection to the leader was lost before it answered: the change may take effect",
@@ -77,6 +82,7 @@ extension Status {
 final class ForwardStream: ClientCallHandler {
   private var call: ClientCall?
   private var waiting: [UInt64: (ForwardResult) -> Void] = [:]
+  private var isClosing: Bool = false
 
   /// - Parameter stream: uses the connection of this stream. It is free, because only the leader sends entries.
   init(on stream: PeerStream) {
@@ -91,9 +97,16 @@ final class ForwardStream: ClientCallHandler {
     message.serialized().withUnsafeBytes { call?.send($0) }
   }
 
+  /// Not earlier, because the leader sends no answer after the end of the requests.
+  func closeWhenAnswered() {
+    isClosing = true
+    if waiting.isEmpty { call?.halfClose() }
+  }
+
   func receive(_ message: UnsafeRawBufferPointer, on call: ClientCall) {
     guard let outcomes = try? ForwardedOutcomes(reading: message) else { return call.cancel() }
     waiting.removeValue(forKey: outcomes.number)?(.answered(outcomes))
+    if isClosing { closeWhenAnswered() }
   }
 
   func readyToSend(on call: ClientCall) {}
@@ -119,6 +132,8 @@ final class ForwardedAppendsCall: ServerCallHandler {
   private let runner: GroupRunner
   private let endpoint: RaftEndpoint
   private let permits: @Sendable (_ subject: String, _ action: String, _ log: String) -> Bool
+  private var unanswered: Int = 0
+  private var isDraining: Bool = false
 
   init(
     _ runner: GroupRunner, _ call: ServerCall, _ endpoint: RaftEndpoint,
@@ -127,26 +142,44 @@ final class ForwardedAppendsCall: ServerCallHandler {
     self.runner = runner
     self.endpoint = endpoint
     self.permits = permits
-    endpoint.opened(call)
+    endpoint.opened(call) { self.drain(call) }
+  }
+
+  /// Ends the stream after the last answer, with a status which says that the further requests were not written.
+  private func drain(_ call: ServerCall) {
+    isDraining = true
+    if unanswered == 0 { call.finish(.notReady) }
+  }
+
+  private func answer(_ outcomes: ForwardedOutcomes, on call: ServerCall) {
+    call.send(outcomes)
+    unanswered -= 1
+    if isDraining { drain(call) }
   }
 
   func receive(_ message: UnsafeRawBufferPointer, on call: ServerCall) {
+    guard !isDraining else { return }
     let requests: ForwardedAppends
     switch ForwardedAppends.decoded(message) {
     case .failure(let status): return call.fail(status)
     case .success(let decoded): requests = decoded
     }
-    let bound = NIOLoopBound(call, eventLoop: call.eventLoop)
+    let bound = NIOLoopBound((handler: self, call: call), eventLoop: call.eventLoop)
     let batch = AppendBatch(requests, permits: permits) { [number = requests.number] in
       var outcomes = $0
       outcomes.number = number
-      if bound.eventLoop.inEventLoop { return bound.value.send(outcomes) }
-      bound.eventLoop.execute { [outcomes] in bound.value.send(outcomes) }
+      guard bound.eventLoop.inEventLoop else {
+        return bound.eventLoop.execute { [outcomes] in
+          bound.value.handler.answer(outcomes, on: bound.value.call)
+        }
+      }
+      bound.value.handler.answer(outcomes, on: bound.value.call)
     }
     guard let batch else {
       return call.fail(Status(.invalidArgument, "the forwarded requests are inconsistent"))
     }
     batch.receivedAt = GroupRunner.now().nanoseconds
+    unanswered += 1
     runner.append(batch)
   }
 
@@ -157,5 +190,7 @@ final class ForwardedAppendsCall: ServerCallHandler {
 
   func ended(_ reason: CallEnd, on call: ServerCall) { endpoint.closed(call) }
 
-  func statusWhenStopping(on call: ServerCall) -> Status { .lostLeader }
+  func statusWhenStopping(on call: ServerCall) -> Status {
+    unanswered == 0 ? .notReady : .lostLeader
+  }
 }

@@ -87,7 +87,7 @@ package final class GroupRunner: @unchecked Sendable {
   /// Hash of the access rules in force, which should be the same on all servers.
   package let rulesHash = Atomic<UInt64>(0)
 
-  /// Completed when all accepted append requests are answered; nil until `drain` is called.
+  /// What `drain` waits for; nil until it is called.
   private var drained: EventLoopPromise<Void>?
   private var stallCheck: RepeatedTask?
   private(set) lazy var tickQueue: TickQueue = TickQueue.of(eventLoop)
@@ -204,13 +204,10 @@ package final class GroupRunner: @unchecked Sendable {
     try? await done.get()
   }
 
-  /// Replaces the certificate for connections to other servers, and reconnects. Any thread.
+  /// Replaces the certificate for connections to other servers, as `PeerLink.replaceTLS` does. Any thread.
   package func replaceTLS(_ tls: TLSContext) {
     certificate.withLock { $0 = tls }
-    eventLoop.execute { [self] in
-      links.closeAll()
-      connect()
-    }
+    eventLoop.execute { [self] in links.replaceTLS(tls) }
   }
 
   /// Replaces the alarms about matters outside the log. Any thread.
@@ -241,13 +238,21 @@ package final class GroupRunner: @unchecked Sendable {
     }
   }
 
-  /// Rejects new append requests. Returns when all accepted ones are answered or this server has stopped. Any thread.
+  /// Rejects new append requests. Any thread.
+  package func refuseAppends() {
+    eventLoop.execute { [self] in
+      replica.close()
+      endTurnSoon()
+    }
+  }
+
+  /// Rejects new append requests. Returns when the accepted ones and the commands in the log are answered, or this server
+  /// has stopped. Any thread.
   package func drain() async {
+    refuseAppends()
     let done = eventLoop.flatSubmit { [self] in
       let promise = drained ?? eventLoop.makePromise(of: Void.self)
       drained = promise
-      replica.close()
-      endTurnSoon()
       settleDrain()
       return promise.futureResult
     }
@@ -256,7 +261,10 @@ package final class GroupRunner: @unchecked Sendable {
   }
 
   private func settleDrain() {
-    if let drained, !replica.hasAppends { drained.succeed() }
+    guard let drained, isStopping || !replica.hasAppends && !replica.hasWrittenCommands else {
+      return
+    }
+    drained.succeed()
   }
 
   /// Ends pending commands and linearizable reads as `stop` does, and refuses later ones. Any thread.

@@ -100,6 +100,16 @@ final class PeerLink {
 
   var isConnected: Bool { urgent.isConnected }
 
+  /// Moves to new connections. The old ones finish what was sent on them, unless `context` rejects the other server.
+  func replaceTLS(_ context: TLSContext) {
+    forwards.take()?.closeWhenAnswered()
+    for stream in [urgent, bulk] {
+      stream.renew()
+      stream.channel.replaceTLS(context)
+    }
+    calls.replaceTLS(context)
+  }
+
   func close() {
     urgent.close()
     bulk.close()

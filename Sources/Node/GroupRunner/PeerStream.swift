@@ -54,12 +54,14 @@ final class PeerStream: ClientCallHandler {
   }
 
   /// Sets the feature level to announce. The next message opens a new stream, which a server that does not support the
-  /// level refuses. Messages already sent still arrive.
+  /// level refuses.
   func set(groupLevel: UInt32) {
     hello.groupLevel = groupLevel
-    call?.halfClose()
-    call = nil
+    renew()
   }
+
+  /// Has the next message open a new stream. Messages already sent still arrive.
+  func renew() { call.take()?.halfClose() }
 
   /// Opens the stream if it is closed, so that `isConnected` is accurate.
   func keepOpen() {
@@ -90,7 +92,7 @@ final class PeerStream: ClientCallHandler {
   func ended(_ status: Status, trailers: Metadata, on call: ClientCall) {
     guard !isClosed else { return }
     guard call === self.call else {
-      // This older stream was replaced in `set(groupLevel:)`. If it has failed, messages may be lost.
+      // This older stream was replaced in `renew`. If it has failed, messages may be lost.
       if status.code != .ok { onEnd(nil) }
       return
     }

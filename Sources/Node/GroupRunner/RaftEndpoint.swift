@@ -17,8 +17,7 @@ package final class RaftEndpoint: Sendable {
   private let reporter = Mutex<GroupRunner?>(nil)
   /// Addresses of servers that called before `runner` was set, or that seek a member of another cluster here, and when each did so last.
   private let callers = Mutex<[PeerAddress: NIODeadline]>([:])
-  /// Open streams of Raft messages from other servers.
-  private let calls = Mutex<[ObjectIdentifier: UncheckedBox<ServerCall>]>([:])
+  private let calls: Mutex<[ObjectIdentifier: OpenStream]> = .init([:])
   private let isPeer: @Sendable (ServerConnectionInfo) -> Bool
   private let peerName: @Sendable (ServerConnectionInfo) -> String?
   private let permits: @Sendable (_ subject: String, _ action: String, _ log: String) -> Bool
@@ -26,6 +25,13 @@ package final class RaftEndpoint: Sendable {
 
   /// A bare function would grow with each `withLock`: see scripts/check/thunks.py.
   private struct Greeter { let answer: @Sendable (Introduction) -> Introduction }
+
+  /// A stream of Raft messages or append requests from another server.
+  private struct OpenStream: @unchecked Sendable {
+    let eventLoop: any EventLoop
+    /// Called on `eventLoop` only.
+    let drain: () -> Void
+  }
 
   /// What only the leader can do for other servers.
   package struct Services: Sendable {
@@ -82,12 +88,13 @@ package final class RaftEndpoint: Sendable {
       defer { calls.removeAll() }
       return calls.values
     }
-    for call in open { call.value.eventLoop.execute { call.value.finish(.stopping) } }
+    for stream in open { stream.eventLoop.execute { stream.drain() } }
   }
 
-  func opened(_ call: ServerCall) {
-    let box = UncheckedBox(call)
-    calls.withLock { $0[ObjectIdentifier(call)] = box }
+  /// - Parameter drain: ends the call when this server stops.
+  func opened(_ call: ServerCall, drain: @escaping () -> Void) {
+    let (id, stream) = (ObjectIdentifier(call), OpenStream(eventLoop: call.eventLoop, drain: drain))
+    calls.withLock { $0[id] = stream }
     // Another thread may have run `drain` since this call was admitted.
     if runner.withLock({ $0 == nil }) { endStreams() }
   }

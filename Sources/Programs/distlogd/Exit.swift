@@ -13,7 +13,7 @@ import TLS
 enum Exit {
   private static let unavailable: Int32 = 69
   private static let software: Int32 = 70
-  private static let input: Int32 = 74
+  static let input: Int32 = 74
   private static let configuration: Int32 = 78
 
   static func orLeave<Value, Failure: Error>(_ body: () throws(Failure) -> Value) -> Value {
@@ -43,6 +43,12 @@ enum Exit {
       (error as? ProgramFailure)?.text(asJSON: false) ?? "distlogd: \(error)\n")
     LogSink.standardError.flush(seconds: 1)
     exit(code(of: error))
+  }
+
+  /// Runs no exit handlers, which could wait for a thread that hangs.
+  static func atOnce(_ code: Int32) -> Never {
+    LogSink.standardError.flush(seconds: 1)
+    _exit(code)
   }
 
   private static func code(of error: any Error) -> Int32 {

@@ -23,17 +23,26 @@ struct Serve: AsyncParsableCommand {
   var stopWithStdin = false
 
   func run() async throws {
-    let signals = Exit.orLeave { try Signals(endsWithInput: stopWithStdin) }
+    let deadline = StopDeadline(Self.logger(nil))
+    let signals = Exit.orLeave {
+      try Signals(endsWithInput: stopWithStdin) { deadline.stopRequested() }
+    }
     let values = Exit.orLeave { try options.values() }
     let configuration = Exit.orLeave { try AgentConfiguration(values) }
     let logger = Self.logger(configuration)
+    deadline.use(drain: configuration.drain, logger)
     for warning in configuration.warnings { logger.warning("\(warning)") }
     let file = options.config ?? ProcessInfo.processInfo.environment["DISTLOG_CONFIG"]
     let settings = Exit.orLeave {
       try LiveSettings(configuration, values, file: file) { [options] in try options.values() }
     }
-    let starting = Task { try await Agent.start(settings, logger: logger) }
-    let stopRequests = Self.stopSignal(signals, starting, logger)
+    let starting = Task {
+      try await Agent.start(settings, logger: logger, progress: deadline.progress)
+    }
+    let stopRequest = Task {
+      await signals.next()
+      starting.cancel()
+    }
     let agent: Agent
     do {
       agent = try await starting.value
@@ -60,7 +69,7 @@ struct Serve: AsyncParsableCommand {
             : "SIGUSR1 turned debug messages off")
       }
     }
-    for await _ in stopRequests {}
+    await stopRequest.value
     reloading.cancel()
     verbosity.cancel()
     do {
@@ -71,33 +80,17 @@ struct Serve: AsyncParsableCommand {
     LogSink.standardError.flush(seconds: 1)
   }
 
-  /// Returns a stream that ends at the first stop signal, which also cancels `starting`. A second one ends the program.
-  private static func stopSignal(
-    _ signals: Signals, _ starting: Task<Agent, any Error>, _ logger: Logger
-  ) -> AsyncStream<Void> {
-    let (stopRequests, continuation) = AsyncStream.makeStream(of: Void.self)
-    Task {
-      await signals.next()
-      starting.cancel()
-      continuation.finish()
-      await signals.next()
-      logger.warning("stopped immediately by a second signal")
-      LogSink.standardError.flush(seconds: 1)
-      Foundation.exit(130)
-    }
-    return stopRequests
-  }
-
-  private static func logger(_ configuration: AgentConfiguration) -> Logger {
+  private static func logger(_ configuration: AgentConfiguration?) -> Logger {
     let isJSON =
-      switch configuration.logFormat {
+      switch configuration?.logFormat ?? .automatic {
       case .json: true
       case .text: false
       case .automatic: isatty(STDERR_FILENO) == 0
       }
     return Logger(label: "distlogd") { label in
       LineLogHandler(
-        label: label, node: configuration.nodeID, level: configuration.logLevel, isJSON: isJSON)
+        label: label, node: configuration?.nodeID ?? "", level: configuration?.logLevel ?? .info,
+        isJSON: isJSON)
     }
   }
 }

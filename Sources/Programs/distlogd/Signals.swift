@@ -12,8 +12,12 @@ final class Signals: Sendable {
   let verbosity: AsyncStream<Void>
   private static let stopSignalled = Mutex(false)
 
-  /// - Parameter endsWithInput: whether the end of standard input is a request to stop, too.
-  init(endsWithInput: Bool = false) throws(ProgramFailure) {
+  /// - Parameters:
+  ///   - endsWithInput: whether the end of standard input is a request to stop, too.
+  ///   - onStop: called for each request to stop, even if no task can run.
+  init(endsWithInput: Bool = false, onStop: @escaping @Sendable () -> Void = {})
+    throws(ProgramFailure)
+  {
     signal(SIGPIPE, SIG_IGN)
     // Open each standard stream that is closed: otherwise the next socket or data file would be used as that stream.
     for descriptor in STDIN_FILENO...STDERR_FILENO
@@ -34,6 +38,7 @@ final class Signals: Sendable {
         switch pipe.next() {
         case SIGTERM, SIGINT:
           Self.stopSignalled.withLock { $0 = true }
+          onStop()
           continuation.yield()
         case SIGHUP: hangup.yield()
         case SIGUSR1: changeVerbosity.yield()
@@ -51,7 +56,9 @@ final class Signals: Sendable {
         count = read(STDIN_FILENO, &scrap, scrap.count)
       }
       // After a signal, ignore the end of the input: a second request to stop ends the program immediately.
-      if Self.stopSignalled.withLock({ !$0 }) { continuation.yield() }
+      guard Self.stopSignalled.withLock({ !$0 }) else { return }
+      onStop()
+      continuation.yield()
     }
     thread.name = "stdin"
     thread.start()

@@ -6,6 +6,8 @@ Prints `ok <name>` or `FAIL <name>: <why>` for each check. Usage: stopping.py [N
 # long:
 
 import errno
+import json
+import os
 import pathlib
 import signal
 import subprocess
@@ -219,7 +221,8 @@ def a_long_poll_does_not_delay_a_stop(workspace):
 
 def ends_if_it_begins_during_the_stop(workspace, method, request):
     server = workspace.server(data=method.rpartition("/")[2]).start()
-    with Connection(server.address, workspace.certificate("root")) as connection:
+    # A WINDOW_UPDATE for the last response could find the connection closed.
+    with Connection(server.address, workspace.certificate("root"), gives_back=False) as connection:
         late = connection.open(method)
         connection.settle()
         server.signal()
@@ -264,21 +267,59 @@ def a_second_sigterm_stops_the_server_at_once(workspace):
         true(connection.until(lambda: connection.closed), "the connection has ended")
 
 
-@check
-def a_sigterm_during_the_start_is_not_lost(workspace):
-    """It comes as soon as it would no longer kill the process."""
+def begin(server):
+    """Starts the server. Returns as soon as SIGTERM would no longer kill the process."""
     def survives_sigterm():
         status = dict(line.split(":", 1) for line in pathlib.Path(f"/proc/{server.pid}/status").read_text().splitlines())
         return (int(status["SigIgn"], 16) | int(status["SigCgt"], 16)) >> (signal.SIGTERM - 1) & 1
 
+    with open(server.log_path, "ab") as log:
+        server.process = subprocess.Popen(server.command(), stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=log)
+    limit = time.monotonic() + servers.READY_WITHIN
+    while not survives_sigterm():  # without a pause, or the moment would be missed
+        true(time.monotonic() < limit, "the server does not handle SIGTERM")
+
+
+@check
+def a_sigterm_during_the_start_is_not_lost(workspace):
     server = workspace.server(data="early")
     for _ in range(checks.scaled(10, 50)):
-        with open(server.log_path, "ab") as log:
-            server.process = subprocess.Popen(server.command(), stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=log)
-        limit = time.monotonic() + servers.READY_WITHIN
-        while not survives_sigterm():  # without a pause, or the moment would be missed
-            true(time.monotonic() < limit, "the server does not handle SIGTERM")
+        begin(server)
         equal(server.terminate(), 0, "exit code")
+
+
+@check
+def a_server_whose_disk_hangs_ends_ten_seconds_after_the_drain_and_says_why(workspace):
+    """With one processor, the thread that hangs is the only one for Swift's tasks."""
+    def hanging(name, is_ready):
+        server = workspace.server("--shutdown-drain", "1s", data=f"hangs-{name}")
+        server.wrapper = ["taskset", "--cpu-list", str(min(os.sched_getaffinity(0)))]
+        disk = faults.Faults(workspace, server)
+        if is_ready:
+            fill(server.start(), workspace, batches=1)
+        disk["delay"] = 1 << 60
+        if not is_ready:
+            begin(server)
+        return server, disk
+
+    (writing, disk), (idle, _) = hanging("writing", True), hanging("idle", True)
+    (new, _), (twice, _) = hanging("new", False), hanging("twice", False)
+    write = Call(lambda _: fill(writing, workspace, batches=1, size=1))
+    within(20, lambda: "SLOW_DISK" in writing.log() and new.data.exists() and twice.data.exists(), "the disks hang")
+    for server in (writing, idle, new, twice):
+        server.signal()
+    within(20, lambda: "still stopping" in twice.log(), "the first signal has arrived")
+    equal(twice.terminate(), 130, "exit code after a second signal")
+    for server, step in ((writing, "close"), (idle, "close"), (new, "open")):
+        equal(server.wait(), 74, f"exit code of {server.data.name}")
+        last = json.loads(server.log().splitlines()[-1])
+        true("the stop has taken too long" in last["msg"], f"the last line is {last}")
+        equal((last["waits_for"], last["longest"]), (f"the disk to {step} the log", "11.0 seconds"))
+    write.join(checks.HANG)
+    equal(write.ended.info.reason, "OUTCOME_UNKNOWN")
+    disk["delay"] = 0
+    true(fill(writing.start(), workspace, batches=1) >= 10, "the acknowledged records are there")
+    equal(writing.terminate(), 0, "exit code")
 
 
 @check

@@ -147,7 +147,7 @@ bucket.credentials: /etc/distlog/bucket/credentials
   {{- $seconds := regexFind "ms|mic|mil|[a-z]" . | get (dict "ms" 0.001 "mil" 0.001 "s" 1 "m" 60 "h" 3600 "d" 86400 "w" 604800) }}
   {{- $drain = regexFind "[0-9.]+" . | mulf (default 0 $seconds) | addf $drain }}
 {{- end }}
-{{- if gt $drain (float64 $values.terminationGracePeriodSeconds) }}
+{{- if gt (addf $drain 10) (float64 $values.terminationGracePeriodSeconds) }}
   {{- $_ := set .warnings "settings.shutdown.drain" "Kubernetes kills the server earlier: raise terminationGracePeriodSeconds" }}
 {{- end }}
 {{- end }}

@@ -1,5 +1,6 @@
 import ClusterProtocol
 import Raft
+import TLS
 
 /// The links to other servers. A class, because a link that ends makes the replica send on the others. Confined to one event loop.
 final class PeerLinks {
@@ -74,6 +75,10 @@ final class PeerLinks {
 
   func shouldReport(_ refusal: MessageRejection, from node: NodeID) -> Bool {
     directory.shouldReport(refusal, from: node)
+  }
+
+  func replaceTLS(_ context: TLSContext) {
+    for link in links.values { link.replaceTLS(context) }
   }
 
   func closeAll() {

@@ -48,6 +48,8 @@ final class KafkaConnection: ChannelDuplexHandler {
   private var clientID: String?
   /// Whether the client has only asked about the cluster, as librdkafka does when it connects.
   private var isSpare: Bool = true
+  /// Whether the client has sent records or offsets.
+  private var isWriter: Bool = false
   /// Checks a password. No request starts meanwhile.
   private var login: Task<Void, Never>?
 
@@ -127,6 +129,7 @@ final class KafkaConnection: ChannelDuplexHandler {
   func opened(_ call: AnyKafkaCall) {
     calls.append(call)
     if call.api != .metadata, call.api != .findCoordinator { isSpare = false }
+    if call.api == .produce || call.api == .offsetCommit { isWriter = true }
   }
 
   /// Call before the answer to AddOffsetsToTxn.
@@ -363,9 +366,15 @@ final class KafkaConnection: ChannelDuplexHandler {
     }
   }
 
-  func drain() {
+  /// A busy writer's next request may be on its way. Without a response, it could not know that nothing was written.
+  func drain(by end: NIODeadline = .now() + PortLimits.lastWrites) {
     guard phase == .serving else { return }
-    phase = .finishing
+    let quiet: NIODeadline = (calls.isEmpty ? lastActive : .now()) + PortLimits.quiet
+    if isWriter || isSpare, case let next = min(quiet, end), next > .now() {
+      port.eventLoop.assumeIsolated().scheduleTask(deadline: next) { self.drain(by: end) }
+    } else {
+      phase = .finishing
+    }
     for call in calls { call.onDrain.take()?() }
     advance()
   }

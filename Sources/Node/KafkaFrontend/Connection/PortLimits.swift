@@ -24,6 +24,9 @@ enum PortLimits {
   /// For how long input is discarded after the last response. Unread input would cause a TCP reset, and the client could
   /// lose that response.
   static let linger = TimeAmount.milliseconds(200)
+  /// A stopping server answers a writer until it has been quiet for so long, but for `lastWrites` at most.
+  static let quiet: TimeAmount = .milliseconds(500)
+  static let lastWrites: TimeAmount = .seconds(2)
   /// For how long a connection works before it asks for another turn.
   static let turn = TimeAmount.milliseconds(1)
 }
