@@ -166,6 +166,8 @@ final class FuzzFile: DiskFile, @unchecked Sendable {
     ensure(length)
     isMapped = true
     guard let base = memory.baseAddress else { throw .io(file: path, call: "mmap", code: 12) }
-    return FileMapping(base: base, length: length) { [self] _, _ in _ = self }
+    return FileMapping(base: base, length: length, isResident: { _ in true }) { [self] _, _ in
+      _ = self
+    }
   }
 }

@@ -70,6 +70,8 @@ final class Group {
   var holdsEndAfter: UInt64? = 60_000_000_000
   /// `storage.full`, for disks that have a `volume`.
   static let fullBytes = 128 << 10
+  var entryReads: [(number: Int, read: EntryRead)] = []
+  var holdsEntryReads = false
   /// Whether requests for packed records stay unanswered.
   var holdsFetches = false
   /// The server whose answers to fetches are invalid.
@@ -321,6 +323,9 @@ final class Group {
         reading.append((number, reader, session, due))
       case .send(let packet, let target):
         letters.append(Letter(from: number, to: Int(target.low), packet: packet))
+      case .readEntries(let read):
+        entryReads.append((number, read))
+        if !holdsEntryReads { finishEntryReads() }
       case .pack(let run): packing[number] = run
       case .compact(let run):
         compacting[number] = CompactionRun(
@@ -343,6 +348,12 @@ final class Group {
         carryOut(number, self[number].heard(of: answer, at: now))
       default: break
       }
+    }
+  }
+
+  func finishEntryReads() {
+    for (number, read) in exchange(&entryReads, with: []) {
+      carryOut(number, self[number].finish(read, read.perform(self[number].engine), at: now))
     }
   }
 

@@ -72,9 +72,9 @@ import Testing
     for number: UInt64 in [2, 3, 2] { sender.schedule(node(number)) }
     for number: UInt64 in [3, 2] {
       expect(sender.nextFollower(), node(number))
-      expect(try sender.frames(1...1, durable: 0, engine)?.last, nil)
+      expect(try sender.frames(1...1, for: node(number), durable: 0, engine) { _, _ in }?.last, nil)
       for mayContinue in [true, false] {
-        expect(try sender.frames(1...5, durable: 1, engine)?.last, 1)
+        expect(try sender.frames(1...5, for: node(number), durable: 1, engine) { _, _ in }?.last, 1)
         expect(sender.mayContinue, mayContinue)
       }
     }

@@ -155,6 +155,15 @@ extension DiskFile {
     return [UInt8](UnsafeRawBufferPointer(buffer))
   }
 
+  /// Like `readBytes`; nil unless the page cache has them all.
+  func cachedBytes(_ count: Int, at position: UInt64) -> [UInt8]? {
+    let bytes: [UInt8] = .init(unsafeUninitializedCapacity: count) { buffer, filled in
+      let target: UnsafeMutableRawBufferPointer = .init(start: buffer.baseAddress, count: count)
+      filled = (try? read(into: target, at: position, reach: .memory)) ?? 0
+    }
+    return bytes.count == count ? bytes : nil
+  }
+
   /// Reads the whole file; throws if any part is unreadable.
   func checkReadable() throws(CommitLogError) {
     let region = ReadRegion(capacity: 64 << 10)
@@ -197,14 +206,18 @@ package final class FileMapping: @unchecked Sendable {
   // Sendable: this class only owns the mapping. `SegmentIndex` synchronizes access to its bytes.
   package let base: UnsafeMutableRawPointer
   package let length: Int
+  /// Whether an access to this address needs no disk.
+  let isResident: @Sendable (UnsafeRawPointer) -> Bool
   private let unmap: @Sendable (UnsafeMutableRawPointer, Int) -> Void
 
   package init(
     base: UnsafeMutableRawPointer, length: Int,
+    isResident: @escaping @Sendable (UnsafeRawPointer) -> Bool,
     unmap: @escaping @Sendable (UnsafeMutableRawPointer, Int) -> Void
   ) {
     self.base = base
     self.length = length
+    self.isResident = isResident
     self.unmap = unmap
   }
 

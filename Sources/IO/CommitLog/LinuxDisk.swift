@@ -200,13 +200,7 @@ package final class LinuxFile: DiskFile {
     self.readCounter = readCounter
   }
 
-  deinit {
-    if wasMapped.load(ordering: .relaxed) {
-      close(descriptor)
-    } else {
-      cplatform_close_gently(descriptor)
-    }
-  }
+  deinit { cplatform_close_gently(descriptor, wasMapped.load(ordering: .relaxed)) }
 
   package var sharing: FileSharing {
     var status = stat()
@@ -339,7 +333,10 @@ package final class LinuxFile: DiskFile {
     let writing = fcntl(descriptor, F_GETFL) & O_ACCMODE == O_RDONLY ? 0 : PROT_WRITE
     let base = mmap(nil, length, PROT_READ | writing, MAP_SHARED, descriptor, 0)
     guard let base, base != MAP_FAILED else { throw failure(path, "mmap", errno) }
-    return FileMapping(base: base, length: length) { munmap($0, $1) }
+    let pages: ResidentPages = .init()
+    return FileMapping(base: base, length: length, isResident: { pages.contains($0) }) {
+      cplatform_unmap($0, $1)
+    }
   }
 }
 

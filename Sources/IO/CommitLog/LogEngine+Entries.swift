@@ -65,15 +65,27 @@ extension LogEngine {
   package func frames(
     from first: UInt64, through last: UInt64, maxBytes: Int
   ) throws(CommitLogError) -> StoredFrames {
-    try consistently { (view) throws(CommitLogError) in
+    try frames(from: first, through: last, maxBytes: maxBytes, reach: .disk) ?? StoredFrames()
+  }
+
+  /// The same up to the first frame for which reading would block; nil if that is `first`.
+  package func frames(
+    from first: UInt64, through last: UInt64, maxBytes: Int, reach: Reach
+  ) throws(CommitLogError) -> StoredFrames? {
+    try consistently { (view) throws(CommitLogError) -> StoredFrames? in
       var found = StoredFrames()
       var index = first
       while index <= last, index >= view.firstIndex, index < view.tail.nextIndex {
         let segment = view.segments[view.segment(ofIndex: index)]
-        let place = try segment.frame(at: Int(index - segment.firstIndex))
+        guard let place = try segment.frame(at: Int(index - segment.firstIndex), reach: reach)
+        else { return found.isEmpty ? nil : found }
         let size = place.header.frameBytes
         guard found.headers.isEmpty || found.bytes.count + size <= maxBytes else { break }
-        let bytes = try segment.store.readBytes(size, at: place.position)
+        guard
+          let bytes = reach == .memory
+            ? segment.store.cachedBytes(size, at: place.position)
+            : try segment.store.readBytes(size, at: place.position)
+        else { return found.isEmpty ? nil : found }
         do throws(FrameFault) {
           try found.append(bytes)
         } catch {

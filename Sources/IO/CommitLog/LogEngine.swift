@@ -13,7 +13,9 @@ package final class LogEngine<D: Disk>: Sendable {
   private let writer: Mutex<LogWriter<D>>
   private let box: LogViewBox<D.File>
   private let home: DataFolder
-  private let level: Mutex<UInt32>
+  private let level: Atomic<UInt32>
+  /// Held while the file with `level` is written.
+  private let raising: Mutex<Void> = .init(())
   private let savedMark = Atomic<UInt64>(0)
   private let live: Mutex<LiveLogs?> = Mutex(nil)
 
@@ -73,7 +75,7 @@ package final class LogEngine<D: Disk>: Sendable {
       reads: after.reads - before.reads, bytes: after.bytes - before.bytes)
     self.identity = identity
     home = folder
-    level = Mutex(identity.featureLevel)
+    level = Atomic(identity.featureLevel)
     self.options = options
     self.disk = disk
     self.reserve = reserve
@@ -115,12 +117,12 @@ package final class LogEngine<D: Disk>: Sendable {
   }
 
   /// The feature level that a version of distlog needs to open the data folder.
-  package var featureLevel: UInt32 { level.withLock { $0 } }
+  package var featureLevel: UInt32 { level.load(ordering: .acquiring) }
 
   /// Raises the data folder's feature level, so that older versions refuse to open it; durable on return.
   package func raiseFeatureLevel(to new: UInt32) throws(CommitLogError) {
-    try level.withLock { (level) throws(CommitLogError) in
-      guard new > level else { return }
+    try raising.withLock { (_) throws(CommitLogError) in
+      guard new > featureLevel else { return }
       var raised = identity
       raised.featureLevel = new
       do throws(CommitLogError) {
@@ -131,7 +133,7 @@ package final class LogEngine<D: Disk>: Sendable {
           new, bytes: UInt64(DataFolder.identityText(raised).utf8.count))
         try home.writeIdentity(raised, through: file, disk)
       }
-      level = new
+      level.store(new, ordering: .releasing)
     }
   }
 

@@ -106,5 +106,6 @@ final class LogViewBox<File: DiskFile>: Sendable {
   init(_ view: LogView<File>) { self.view = Mutex(view) }
 
   var current: LogView<File> { view.withLock { $0 } }
-  func publish(_ new: LogView<File>) { view.withLock { $0 = new } }
+  /// The old view may close files, so it ends outside the lock.
+  func publish(_ new: LogView<File>) { _ = view.withLock { exchange(&$0, with: new) } }
 }

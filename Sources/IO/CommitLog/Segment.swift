@@ -87,7 +87,9 @@ final class Segment<File: DiskFile>: Sendable {
 
   func publish(end: UInt64) { durableEnd.store(end, ordering: .releasing) }
   func publish(reserved: UInt64) { reservedEnd.store(reserved, ordering: .relaxed) }
-  func replaceIndex(_ index: SegmentIndex<File>) { currentIndex.withLock { $0 = index } }
+  func replaceIndex(_ index: SegmentIndex<File>) {
+    _ = currentIndex.withLock { exchange(&$0, with: index) }
+  }
 
   /// Truncates both files after the last frame, and syncs them.
   func seal() throws(CommitLogError) {
@@ -154,6 +156,36 @@ extension Segment {
       if let place, place.header.offsets.contains(offset) { return place }
     }
     return try walk { $0.offsets.contains(offset) }
+  }
+
+  /// Like `frame(at:)`; nil if reading would block.
+  func frame(at ordinal: Int, reach: Reach) throws(CommitLogError) -> FramePlace? {
+    guard reach == .memory else { return try frame(at: ordinal) }
+    return cachedFrame(ordinal).flatMap {
+      $0.header.index == firstIndex + UInt64(ordinal) ? $0 : nil
+    }
+  }
+
+  /// Like `frame(holding:)`; nil if reading would block.
+  func frame(holding offset: UInt64, reach: Reach) throws(CommitLogError) -> FramePlace? {
+    guard reach == .memory else { return try frame(holding: offset) }
+    return index.ordinal(ofOffset: offset - baseOffset, reach: .memory).flatMap(cachedFrame)
+      .flatMap { $0.header.offsets.contains(offset) ? $0 : nil }
+  }
+
+  /// The frame to which the index leads, if that takes only the page cache. Damage is left to a thread that may search.
+  private func cachedFrame(_ ordinal: Int) -> FramePlace? {
+    guard let position = index[ordinal, reach: .memory]?.position, position < end else {
+      return nil
+    }
+    return withUnsafeTemporaryAllocation(byteCount: FrameHeader.size, alignment: 8) {
+      (buffer) -> FramePlace? in
+      guard (try? store.read(into: buffer, at: position, reach: .memory)) == buffer.count,
+        let base = buffer.baseAddress, let header = try? FrameHeader(checking: base),
+        position + UInt64(header.frameBytes) <= end
+      else { return nil }
+      return FramePlace(position: position, header: header)
+    }
   }
 
   private func place(

@@ -22,6 +22,7 @@ extension IndexEntry {
 /// file is truncated only under the lock that readers hold.
 final class SegmentIndex<File: DiskFile>: Sendable {
   static var entryBytes: Int { 12 }
+  private static var maxLockAttempts: Int { 256 }
 
   /// The open index file; nil after `release`, to save file descriptors. The mapping does not need the open file.
   private let file: Mutex<File?>
@@ -93,11 +94,23 @@ final class SegmentIndex<File: DiskFile>: Sendable {
     }
   }
 
-  /// The entry number `ordinal`; nil if there is none, or if the file is unreadable.
-  subscript(ordinal: Int) -> IndexEntry? {
-    readability.withLock { isReadable in
-      ordinal >= 0 && ordinal < count && check(&isReadable) ? load(ordinal) : nil
+  /// The entry number `ordinal`; nil if there is none, if the file is unreadable, or if reading would block.
+  subscript(ordinal: Int, reach reach: Reach = .disk) -> IndexEntry? {
+    reading(reach) { ordinal >= 0 && ordinal < count ? load(ordinal, reach) : nil }
+  }
+
+  /// Runs `body` under the lock; nil if the file is unreadable, or if that would block.
+  @inline(__always)
+  private func reading<Value: Sendable>(_ reach: Reach, _ body: () -> Value?) -> Value? {
+    guard reach == .memory else { return readability.withLock { check(&$0) ? body() : nil } }
+    // Another event loop holds the lock for nanoseconds. Any other thread may be waiting for the disk.
+    for _ in 0..<Self.maxLockAttempts {
+      let result: Value?? = readability.withLockIfAvailable { (isReadable) -> Value? in
+        isReadable == true ? body() : nil
+      }
+      if let result { return result }
     }
+    return nil
   }
 
   /// Whether the file is readable. Reads it before the first use of its mapping, where a read error kills the process.
@@ -116,6 +129,16 @@ final class SegmentIndex<File: DiskFile>: Sendable {
       if !error.isRetryable { isReadable = false }
       return false
     }
+  }
+
+  /// Nil if a page fault would wait for the disk.
+  private func load(_ ordinal: Int, _ reach: Reach) -> IndexEntry? {
+    guard reach == .memory else { return load(ordinal) }
+    let first: UnsafeRawPointer = .init(mapping.base) + ordinal * Self.entryBytes
+    let last: UnsafeRawPointer = first + Self.entryBytes - 1
+    let isInOnePage: Bool = UInt(bitPattern: first) ^ UInt(bitPattern: last) < 4096
+    return mapping.isResident(first) && (isInOnePage || mapping.isResident(last))
+      ? load(ordinal) : nil
   }
 
   private func load(_ ordinal: Int) -> IndexEntry {
@@ -150,16 +173,15 @@ final class SegmentIndex<File: DiskFile>: Sendable {
     readability.withLock { _ in published.store(min(count, self.count), ordering: .releasing) }
   }
 
-  /// Number of the last entry whose relative offset is at most `relativeOffset`; nil if there is none or the file is
-  /// unreadable.
-  func ordinal(ofOffset relativeOffset: UInt64) -> Int? {
-    readability.withLock { isReadable in
-      guard check(&isReadable) else { return nil }
+  /// Number of the last entry whose relative offset is at most `relativeOffset`; nil as for the subscript.
+  func ordinal(ofOffset relativeOffset: UInt64, reach: Reach = .disk) -> Int? {
+    reading(reach) { () -> Int? in
       var low = 0
       var high = count
       while low < high {
         let middle = (low + high) / 2
-        if UInt64(load(middle).relativeOffset) <= relativeOffset {
+        guard let entry = load(middle, reach) else { return nil }
+        if UInt64(entry.relativeOffset) <= relativeOffset {
           low = middle + 1
         } else {
           high = middle

@@ -140,6 +140,7 @@ package final class Agent: Sendable {
       ? max(1, System.coreCount / 2) : configuration.eventLoops
     group = MultiThreadedEventLoopGroup(numberOfThreads: threads)
     eventLoops = Array(group.makeIterator())
+    for eventLoop in eventLoops { eventLoop.execute { Reach.limitThisThread() } }
     readiness = Readiness(electionTimeout: configuration.electionTimeout)
     gate = prepared.gate
     gate.passwords.onWrongPassword {

@@ -239,7 +239,7 @@ extension GroupRunner {
     }
   }
 
-  /// Returns committed entries to a server with a damaged log. Reads on the disk thread, as they may not be in memory.
+  /// Returns committed entries to a server with a damaged log.
   func frames(_ request: FetchRequest) async -> Result<FetchResponse, Status> {
     let status = status
     let last = status.appliedIndex
@@ -255,7 +255,7 @@ extension GroupRunner {
         response.packedIndex = min(log.engine.lastPacked, log.engine.firstIndex - 1)
       }
       if isHere {
-        response.frames = try await attempt(on: diskThread) { (disk) throws(CommitLogError) in
+        response.frames = try await attempt(on: readerThread) { (disk) throws(CommitLogError) in
           try disk.engine.frames(
             from: request.index, through: max(request.index, end), maxBytes: 1 << 20
           ).bytes.withUnsafeBytes { [UInt8]($0) }

@@ -32,7 +32,7 @@ extension GroupRunner {
           "writes have stopped: too few servers store this leader's entries; check the disks of the other servers"
         ))
     }
-    add(damagedFiles.alarm { replica.disk.engine.disk.exists($0) })
+    add(damagedFiles.alarm { file in log.segmentFiles.contains { $0.path == file } })
     return raisedAlarms.update(found, at: wallClock())
   }
 

@@ -39,6 +39,7 @@ extension GroupRunner {
       diskThread.run { self.performJobs() }
       if isLeader { links.flushEntries() }
     case .readSnapshot(let node, let session): readSnapshot(for: node, session)
+    case .readEntries(let read): perform(read)
     case .proposed(let batch, let index):
       writeTracer?.proposed(
         batch, through: index, to: replica.latest.members.filter { $0.id != id })
@@ -177,6 +178,13 @@ extension GroupRunner {
     } else if let results = handOver.results.take() {
       step { replica.done(results, at: $0) }
       writeTracer?.synced(through: replica.core.durable, during: time)
+    }
+  }
+
+  private func perform(_ read: EntryRead) {
+    readerThread.run { [engine = log.engine, eventLoop, self] in
+      let outcome: EntryRead.Outcome = read.perform(engine)
+      eventLoop.execute { self.step { self.replica.finish(read, outcome, at: $0) } }
     }
   }
 

@@ -37,11 +37,12 @@ extension GroupRunner {
     // This server lacks the oldest records, usually because it has installed a snapshot, but not yet the entry that deletes them.
     do throws(CommitLogError) {
       let reader = LogReader(log.engine, reach: .disk)
-      let first = try reader.first(of: named.parts, from: offsets.lowerBound) { _, _ in true }
-      let stored: UInt64 = first?.header.baseOffset ?? offsets.upperBound
+      let stored: UInt64 =
+        try reader.firstStored(of: named.parts, from: offsets.lowerBound, reach: .ofThisThread)
+        ?? offsets.upperBound
       return max(offsets.lowerBound, named.start(deletingBefore: stored))..<offsets.upperBound
     } catch {
-      // A read of these records reports the error.
+      // A read of these records reports the error, or brings into memory what an event loop has missed here.
       return offsets
     }
   }

@@ -15,12 +15,15 @@ extension GroupRunner {
 
   /// Asks until this server has applied all of them, or stops.
   func repeatSavedDeletions() {
-    let file = MissedDeletionsFile(replica.engine)
-    guard file.exists else { return }
-    do throws(CommitLogError) {
-      requestDeletions(try file.read())
-    } catch {
-      step { _ in [.retentionFailed(error)] }
+    guard !isStopping else { return }
+    maintenanceThread.run { [file = MissedDeletionsFile(replica.engine), self] in
+      guard file.exists else { return }
+      do throws(CommitLogError) {
+        let saved: [LogChange] = try file.read()
+        eventLoop.execute { self.requestDeletions(saved) }
+      } catch {
+        eventLoop.execute { self.step { _ in [.retentionFailed(error)] } }
+      }
     }
   }
 

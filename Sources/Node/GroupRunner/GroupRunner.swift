@@ -60,6 +60,8 @@ package final class GroupRunner: @unchecked Sendable {
   let handOver: DiskHandOver = DiskHandOver()
   /// Thread for checkpoints and retention, so that votes and appends do not wait for them. `stop` ends it.
   package let maintenanceThread = DiskThread()
+  /// Reads entries that the page cache lacks. On the other two, a slow read would delay writes, or wait for a checkpoint.
+  let readerThread: DiskThread = .init()
   /// Those for which a repair or another server waits. Packing makes no pauses then.
   let awaitedJobs: Atomic<Int> = Atomic<Int>(0)
   /// Nil until this server first compacts a log.
@@ -99,7 +101,7 @@ package final class GroupRunner: @unchecked Sendable {
   private(set) var stopped: EventLoopPromise<Void>?
 
   /// - Parameters:
-  ///   - diskThread: writes the log, and reads entries for servers with a damaged log. Stopped by the caller.
+  ///   - diskThread: writes the log. Stopped by the caller.
   ///   - notice: called on the event loop with each event that an operator should know of.
   package init(
     _ replica: sending Replica<LinuxDisk>, settings: Settings, diskThread: DiskThread,
@@ -291,6 +293,7 @@ package final class GroupRunner: @unchecked Sendable {
       await task.value
     }
     maintenanceThread.stop()
+    readerThread.stop()
     compactionThread?.stop()
     let failure = replica.diskFailure == nil ? writeFinalCheckpoint() : nil
     try replica.engine.close()

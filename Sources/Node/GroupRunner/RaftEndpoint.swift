@@ -153,10 +153,7 @@ package final class RaftEndpoint: Sendable {
       },
       method(.report) { [self] _ in
         reporter.withLock { $0 }.map { (runner) -> any ServerCallHandler in
-          guard runner.bucket != nil else {
-            return UnaryCall<ReportRequest, ServerReport> { _ in .success(runner.report) }
-          }
-          return AsyncCall { (_: ReportRequest) -> Result<ServerReport, Status> in
+          AsyncCall { (_: ReportRequest) -> Result<ServerReport, Status> in
             .success(await runner.reportWithBucket())
           }
         }

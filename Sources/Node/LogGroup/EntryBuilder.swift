@@ -51,7 +51,7 @@ package struct EntryBuilder {
   package let mayCreate: (_ subject: String, _ log: String) -> Bool
   private let limits: SubjectLimits
   /// Finds an entry before this batch.
-  private let earlierEntry: (_ index: UInt64) -> PendingEntry?
+  private let earlierEntry: (_ index: UInt64) -> RepeatedEntries.Lookup
   /// A deliberate bug, set only by the simulator.
   package let mutant: RaftMutant?
 
@@ -63,7 +63,7 @@ package struct EntryBuilder {
     _ settings: LogSettings, term: UInt64, committed: UInt64, clock: UInt64,
     answered: UInt64? = nil, limits: SubjectLimits = SubjectLimits(), mutant: RaftMutant? = nil,
     mayCreate: @escaping (String, String) -> Bool = { _, _ in false },
-    earlierEntry: @escaping (UInt64) -> PendingEntry? = { _ in nil }
+    earlierEntry: @escaping (UInt64) -> RepeatedEntries.Lookup = { _ in .known(nil) }
   ) {
     defaultRefusal = settings.appendRefusal("default")
     require(batch.isEmpty, "EntryBuilder needs an empty frame batch, but got one with entries")
@@ -260,17 +260,10 @@ package struct EntryBuilder {
     let index = producers[stamp.id]?.appended.last {
       $0.sequence == stamp.sequence && $0.count == count
     }?.index
-    let entry = index.flatMap { at in entries.last { $0.header.index == at } ?? earlierEntry(at) }
-    if index != nil, entry == nil, requests.allSatisfy({ $0.route != nil }) {
-      for request in requests { request.route?.forgetPlaces() }
-      return requests.map { _ in .duplicate(firstOffset: 0) }
-    }
-    let found = zip(requests, targets).compactMap { request, target -> AppendBatch.Placement? in
-      entry.flatMap { request.firstOffset(in: $0, of: target.log, logs) }
-        .map { .duplicate(firstOffset: $0) }
-    }
-    return found.count == requests.count
-      ? found : requests.map { _ in .refused(.producer(.tooOld)) }
+    guard let index else { return requests.map { _ in .refused(.producer(.tooOld)) } }
+    let entry: RepeatedEntries.Lookup =
+      entries.last { $0.header.index == index }.map { .known($0) } ?? earlierEntry(index)
+    return entry.placements(of: requests, in: targets.map(\.log), logs)
   }
 
   // MARK: Consumer groups

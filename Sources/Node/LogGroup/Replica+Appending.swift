@@ -145,14 +145,15 @@ extension Replica {
     sequenced?.flush(to: &builder)
   }
 
-  /// The entry with this index; nil if it was removed or cannot be read.
-  private func entry(_ index: UInt64) -> PendingEntry? {
-    guard index <= committedIndex else { return states.pending.first { $0.header.index == index } }
-    var found: PendingEntry?
-    if index >= engine.firstIndex {
-      try? engine.entries(from: index, through: index) { found = $0 }
+  private func entry(_ index: UInt64) -> RepeatedEntries.Lookup {
+    guard index <= committedIndex else {
+      return .known(states.pending.first { $0.header.index == index })
     }
-    return found
+    return repeatedEntries.find(index, in: engine) {
+      let read: EntryRead = .init(
+        indexes: index...index, maxBytes: 0, term: core.hard.term, follower: nil)
+      effects.append(.readEntries(read))
+    }
   }
 
   func refuseQueued(_ failure: LogFailure) {

@@ -83,7 +83,12 @@ extension Replica {
       return core.isProbing(plan.to) ? EntrySender.Frames(last: plan.previous.index) : nil
     }
     do throws(CommitLogError) {
-      return try sender.frames(plan.first...plan.last, durable: core.durable, engine)
+      return try sender.frames(plan.first...plan.last, for: plan.to, durable: core.durable, engine)
+      {
+        let read: EntryRead = .init(
+          indexes: $0, maxBytes: $1, term: core.hard.term, follower: plan.to)
+        effects.append(.readEntries(read))
+      }
     } catch {
       effects.append(.damaged(error))
       return nil

@@ -33,6 +33,7 @@ package final class Replica<D: Disk> {
   // Clients' requests that are not answered yet.
   var appends = AppendQueue()
   var unwritten: UnwrittenAnswers = .init()
+  var repeatedEntries: RepeatedEntries = .init()
   var forwarder: Forwarder
   let coordinators: [any Coordinator]
   var work: CoordinatorWork = CoordinatorWork()

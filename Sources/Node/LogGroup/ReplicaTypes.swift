@@ -158,6 +158,8 @@ package enum ReplicaEffect {
   case disk([DiskJob])
   /// Read a snapshot for a follower with `ReplicaDisk.readSnapshot`, in parallel to the disk thread.
   case readSnapshot(for: NodeID, session: UInt64)
+  /// Run `EntryRead.perform` on a thread for which no write waits. `Replica.finish` takes the outcome.
+  indirect case readEntries(EntryRead)
   /// Run `ReplicaDisk.applyRetention` in parallel to the disk thread. `Replica.retentionDone` takes the result.
   indirect case applyRetention(RetentionRun)
   /// Retention removed the oldest segment.

@@ -88,8 +88,21 @@ package final class SimulatedDisk: Disk {
 
   let state = Mutex(State())
   package let readCounter = ReadCounter()
+  /// Every so many looks into the page cache find nothing; 0 for none.
+  package var missesEvery: Int {
+    get { missInterval.load(ordering: .relaxed) }
+    set { missInterval.store(newValue, ordering: .relaxed) }
+  }
+  private let missInterval: Atomic<Int> = .init(0)
+  private let looks: Atomic<Int> = .init(0)
 
   package init() {}
+
+  /// For a reader that must not wait.
+  func isCached() -> Bool {
+    let every: Int = missesEvery
+    return every == 0 || looks.add(1, ordering: .relaxed).newValue % every != 0
+  }
 
   package var faults: Faults {
     get { state.withLock { $0.faults } }

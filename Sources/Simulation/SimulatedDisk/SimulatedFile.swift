@@ -305,6 +305,7 @@ package final class SimulatedFile: DiskFile {
   package func read(
     into buffer: UnsafeMutableRawBufferPointer, at position: UInt64, reach: Reach
   ) throws(CommitLogError) -> Int? {
+    guard reach != .memory || disk.isCached() else { return nil }
     let wanted = Int(position)..<Int(position) + buffer.count
     guard !wanted.overlaps(inode.unreadable) else {
       throw .io(file: path, call: "pread", code: 5)
@@ -350,6 +351,8 @@ package final class SimulatedFile: DiskFile {
     try disk.countOpen(path)
     guard let base = inode.map(length) else { throw .io(file: path, call: "mmap", code: 12) }
     let inode = inode
-    return FileMapping(base: base, length: length) { _, _ in inode.unmap() }
+    return FileMapping(base: base, length: length, isResident: { [disk] _ in disk.isCached() }) {
+      _, _ in inode.unmap()
+    }
   }
 }

@@ -11,6 +11,7 @@ struct EventQueue {
     /// The Raft timer of a node expires. Ignored if the node's process has restarted since (another `incarnation`).
     case timer(node: Int, incarnation: Int)
     case diskDone(node: Int, incarnation: Int)
+    indirect case readEntries(node: Int, incarnation: Int, EntryRead)
     case nemesis(Int)
     case producer(Int)
     case reader(Int)

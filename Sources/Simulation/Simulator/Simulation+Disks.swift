@@ -68,6 +68,27 @@ extension Simulation {
     }
   }
 
+  /// In a quarter of the runs, the page cache lacks some of what a leader looks for, or all of it.
+  var missesEvery: Int { options.seed % 4 == 3 ? [1, 7, 31][Int(options.seed / 4 % 3)] : 0 }
+
+  /// Such reads have a thread of their own. A few take as long as an election.
+  mutating func begin(_ read: EntryRead, _ node: Int) {
+    let longest: UInt64 = !isHealed && diskRandom.oneIn(64) ? 300_000_000 : 600_000
+    queue.add(
+      .readEntries(node: node, incarnation: nodes[node].incarnation, read),
+      at: max(now, nodes[node].stalledUntil) + 80_000 + diskRandom.below(longest))
+  }
+
+  mutating func finish(_ read: EntryRead, _ node: Int, _ incarnation: Int) {
+    guard nodes[node].incarnation == incarnation, let replica = nodes[node].replica,
+      !postpone(.readEntries(node: node, incarnation: incarnation, read), node)
+    else { return }
+    clock.set(now)
+    note("n\(node + 1) has read \(read)")
+    carryOut(node, replica.finish(read, read.perform(replica.engine), at: instant))
+    endTurn(node)
+  }
+
   /// Notes a failed write. The node takes no further part in Raft, and restarts after 0.7 s.
   mutating func failed(_ node: Int, _ error: CommitLogError) {
     mix(99)

@@ -23,6 +23,7 @@ extension Simulation {
         ambush(.installing, node)
       case .readSnapshot(let other, let session):
         addDiskWork(.snapshot(for: other, session: session), node)
+      case .readEntries(let read): begin(read, node)
       case .answer(let batch, let term): deliver(batch, term: term, from: node)
       case .forward(let message, let number, let leader):
         forward(node, message, number, to: leader)

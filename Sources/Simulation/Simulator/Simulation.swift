@@ -220,6 +220,7 @@ package struct Simulation {
     case .transactions: useTransactions()
     case .bucketTick: tickBucket()
     case .bucket(let node, let incarnation, let event): handle(event, node, incarnation)
+    case .readEntries(let node, let incarnation, let read): finish(read, node, incarnation)
     case .compact(let node, let incarnation, let run): compact(node, incarnation, run)
     case .compacted(let node, let incarnation, let result): compacted(node, incarnation, result)
     case .kafkaConsumers: useKafkaConsumers()
@@ -308,6 +309,7 @@ package struct Simulation {
     progress.healthy.removeAll { $0 == node }
     chooseVersion(node)
     nodes[node].disk.faults.ignoresSync = options.ignoresSync
+    nodes[node].disk.missesEvery = missesEvery
     nodes[node].disk.clock = settings(node).log.clock
     do throws(CommitLogError) {
       // A node that is not an initial member learns the membership from its log.

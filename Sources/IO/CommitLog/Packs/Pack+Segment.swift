@@ -83,7 +83,9 @@ extension Pack {
     _ ordinal: Int?, reach: Reach, fits: (FrameHeader) -> Bool,
     search: () throws(CommitLogError) -> FramePlace
   ) throws(CommitLogError) -> FramePlace? {
-    if let ordinal, let position = segment?.index[ordinal]?.position, position < header.end {
+    if let ordinal, let position = segment?.index[ordinal, reach: reach]?.position,
+      position < header.end
+    {
       let region = ReadRegion(capacity: 0)
       defer { withExtendedLifetime(region) {} }
       guard let bytes = try load(FrameHeader.size, at: position, into: region, reach: reach)
@@ -94,7 +96,7 @@ extension Pack {
         return FramePlace(position: position, header: found)
       }
     }
-    return try watching(search)
+    return reach == .memory ? nil : try watching(search)
   }
 
   private func frame(ofEntry index: UInt64, in segment: Segment<File>, reach: Reach)
@@ -111,11 +113,13 @@ extension Pack {
     throws(CommitLogError) -> Piece?
   {
     let found = try frame(
-      segment.index.ordinal(ofOffset: offset - segment.baseOffset), reach: reach,
+      segment.index.ordinal(ofOffset: offset - segment.baseOffset, reach: reach), reach: reach,
       fits: { $0.offsets.contains(offset) },
       search: { () throws(CommitLogError) in try segment.frame(holding: offset) })
     guard let found else { return nil }
-    return Piece(defaultRecordsOf: found.header, written: try segment.store.modificationTime())
+    // A read needs only the piece's place.
+    let written: UInt64 = reach == .memory ? 0 : try segment.store.modificationTime()
+    return Piece(defaultRecordsOf: found.header, written: written)
   }
 
   /// As `first(of:where:)`. The rows stand for the entries, and those of the default log for its offsets.

@@ -16,7 +16,7 @@ extension EngineReader {
     else { return nil }
     let offset = cursor.nextOffset
     let segment = view.segments[view.segment(ofOffset: offset)]
-    guard let (map, position) = knownMap(cursor, segment, view) else { return nil }
+    guard let (map, position) = knownMap(cursor, segment, view, reach: reach) else { return nil }
     let record = UInt32(offset - map.header.baseOffset)
     let most = Int(min(UInt64(max(1, maxRecords)), min(limit, map.header.nextOffset) - offset))
     guard
@@ -57,14 +57,16 @@ extension EngineReader {
   /// The cached record map of the frame that contains the cursor's offset. Nil if there is none, or if the frame's
   /// bytes are cached, so that no map is needed.
   private func knownMap(
-    _ cursor: LogCursor, _ segment: Segment<D.File>, _ view: LogView<D.File>
+    _ cursor: LogCursor, _ segment: Segment<D.File>, _ view: LogView<D.File>, reach: Reach
   ) -> (FrameMap, position: UInt64)? {
     let offset = cursor.nextOffset
     var position: UInt64?
     if let place = cursor.place {
       if place.epoch == view.epoch, place.segment == segment.firstIndex { position = place.frame }
-    } else if let ordinal = segment.index.ordinal(ofOffset: offset - segment.baseOffset) {
-      position = segment.index[ordinal]?.position
+    } else if let ordinal = segment.index.ordinal(
+      ofOffset: offset - segment.baseOffset, reach: reach)
+    {
+      position = segment.index[ordinal, reach: reach]?.position
     }
     guard let position,
       let map = maps[FrameMaps.Key(segment: segment.firstIndex, position: position)],

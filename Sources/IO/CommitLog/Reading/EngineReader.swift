@@ -157,7 +157,11 @@ final class EngineReader<D: Disk> {
       if place.segment != segment.firstIndex { cursor.move(to: offset, nil) }
     } else {
       cursor.move(to: offset, nil)
-      position = offset == segment.baseOffset ? 64 : try segment.frame(holding: offset).position
+      position = 64
+      if offset != segment.baseOffset {
+        guard let frame = try segment.frame(holding: offset, reach: reach) else { return nil }
+        position = frame.position
+      }
     }
     while true {
       if position >= segment.end, number + 1 < view.segments.count {
@@ -186,7 +190,8 @@ final class EngineReader<D: Disk> {
       position += UInt64(frame.header.frameBytes)
       // The records of named logs may fill the rest of the segment. The index leads past them.
       if frame.header.kind == .parts, position < segment.end {
-        position = max(position, try segment.frame(holding: offset).position)
+        guard let next = try segment.frame(holding: offset, reach: reach) else { return nil }
+        position = max(position, next.position)
       }
     }
   }

@@ -45,7 +45,7 @@ package enum ReadOutcome: Sendable, Equatable {
   case run
   /// The cursor is at the log's end, or at the `limit` of the `read` call. It may have passed removed offsets.
   case atEnd
-  /// The data is not in the page cache, or takes long to decode. Call `prepare` on a thread that may block, and retry.
+  /// The data is not in the page cache, or takes long to decode. Call `prepare` on a thread that may block, and retry with its result.
   case wouldBlock
 }
 

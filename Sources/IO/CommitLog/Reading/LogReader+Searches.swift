@@ -142,6 +142,15 @@ extension LogReader {
     try PartSearch(log, parts).first(from: start, where: fits)
   }
 
+  /// The offset at which the first run from `start` on that this disk has begins. Throws if reading would block.
+  package func firstStored(of log: PartTree, from start: UInt64, reach: Reach)
+    throws(CommitLogError) -> UInt64?
+  {
+    let usual: Reach = exchange(&parts.loader.reach, with: min(reach, self.reach))
+    defer { parts.loader.reach = usual }
+    return try first(of: log, from: start) { _, _ in true }?.header.baseOffset
+  }
+
   /// As in `PartSearch`: the offsets from `start` on that are in entries which this server lacks.
   package func offsets(of log: PartTree, from start: UInt64, inGap entries: ClosedRange<UInt64>)
     throws(CommitLogError) -> Range<UInt64>

@@ -37,13 +37,28 @@ package final class LogReader<D: Disk> {
 
   /// Passes the next records to `body` and advances the cursor: at least one record, otherwise at most `maxRecords` and
   /// `maxBytes`, all of them below the offset `limit`. Skips removed offsets.
-  /// - Parameter reach: if it is less than the reader's.
+  /// - Parameters:
+  ///   - reach: if it is less than the reader's.
+  ///   - prepared: from `prepare`, after the same read would have blocked.
   @_specialize(where D == LinuxDisk)
   package func read(
     _ cursor: inout LogCursor, of log: PartTree = .default, limit: UInt64, maxRecords: Int,
-    maxBytes: Int, reach: Reach? = nil,
+    maxBytes: Int, reach: Reach? = nil, prepared: PreparedRead? = nil,
     _ body: (RecordRun) throws(CommitLogError) -> Void
   ) throws(CommitLogError) -> ReadOutcome {
+    if let prepared, prepared.isFor(cursor, of: log) {
+      if try prepared.pass(
+        &cursor, without: log.removed, limit: limit, maxRecords: maxRecords, maxBytes: maxBytes,
+        willPass: { parts.lastPart = $0 }, body)
+      {
+        return .run
+      }
+      let outcome: ReadOutcome = try read(
+        &cursor, of: log, limit: limit, maxRecords: maxRecords, maxBytes: maxBytes, reach: reach,
+        body)
+      if outcome == .wouldBlock { try prepared.checkFailure() }
+      return outcome
+    }
     let reach: Reach = limited(to: reach)
     guard log.log != 0 else {
       return try frames.read(
@@ -58,21 +73,29 @@ package final class LogReader<D: Disk> {
   @_specialize(where D == LinuxDisk)
   package func read(
     _ cursor: inout LogCursor, of log: PartTree, limit: UInt64, maxBytes: Int,
-    taking filter: BatchFilter?, reach: Reach? = nil,
+    taking filter: BatchFilter?, reach: Reach? = nil, prepared: PreparedRead? = nil,
     _ body: (StoredRun) -> Void
   ) throws(CommitLogError) -> ReadOutcome {
-    if let filter,
-      let outcome = try parts.readBatch(
+    let prepared: PreparedRead? = prepared?.isFor(cursor, of: log) == true ? prepared : nil
+    if let filter, prepared?.mayBeBatch != false {
+      if prepared?.pass(&cursor, without: log.removed, limit: limit, filter, body) == true {
+        return .run
+      }
+      if let outcome = try parts.readBatch(
         &cursor, of: log, limit: limit, filter, reach: limited(to: reach), body)
-    {
-      return outcome
+      {
+        if outcome == .wouldBlock { try prepared?.checkFailure() }
+        return outcome
+      }
     }
     return try read(
-      &cursor, of: log, limit: limit, maxRecords: .max, maxBytes: maxBytes, reach: reach
+      &cursor, of: log, limit: limit, maxRecords: .max, maxBytes: maxBytes, reach: reach,
+      prepared: prepared
     ) { body(.records($0)) }
   }
 
-  /// Loads and decodes what a read on another thread would have blocked for. That read reports any error but the bucket's.
+  /// Loads and decodes what a read on another thread would have blocked for. That read takes the result's `prepared`, and
+  /// reports any error but the bucket's.
   package func prepare(
     _ cursor: LogCursor, of log: PartTree, limit: UInt64, maxBytes: Int, taking filter: BatchFilter?
   ) -> HeldValues {
@@ -82,16 +105,19 @@ package final class LogReader<D: Disk> {
     let most: Int =
       goesOn ? Self.preparedPackBytes : log.log == 0 ? 0 : min(maxBytes, Self.preparedBytes)
     parts.loader.held = HeldValues()
-    func readNext(_ reach: Reach) throws(CommitLogError) -> Bool {
+    let first: PreparedRead = .init(at: cursor, of: log)
+    func readNext(_ reach: Reach, into result: PreparedRead? = nil) throws(CommitLogError) -> Bool {
       var bytes: Int = 0
       let outcome: ReadOutcome = try read(
         &state.cursor, of: log, limit: limit, maxBytes: maxBytes, taking: filter, reach: reach
       ) {
         bytes += $0.byteCount
+        if let result { return result.copy($0, of: parts.lastPart) }
         guard case .batch(let batch) = $0 else { return }
         _ = withUnsafeTemporaryAllocation(byteCount: batch.byteCount, alignment: 1, batch.load)
       }
       state.bytes += bytes
+      result?.finish(at: state.cursor)
       guard outcome == .run else { return false }
       if state.cursor.entry > 0, state.bytes < most, state.cursor.nextOffset < limit,
         exchange(&state.mayGather, with: false),
@@ -104,13 +130,14 @@ package final class LogReader<D: Disk> {
       return state.bytes < most && parts.loader.held?.bytes ?? 0 < Self.maxHeldBytes
     }
     do throws(CommitLogError) {
-      if try readNext(reach) {
+      if try readNext(reach, into: first) {
         // These only save later calls. The read that gets there reports what has stopped them.
         while (try? readNext(.disk)) == true {}
       }
     } catch {
-      if error.isRemote { parts.loader.held?.failure = error }
+      if error.isRemote { parts.loader.held?.failure = error } else { first.fail(error) }
     }
+    if parts.loader.held?.failure == nil { parts.loader.held?.prepared = first }
     return parts.loader.held.take() ?? HeldValues()
   }
 

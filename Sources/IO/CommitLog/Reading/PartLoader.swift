@@ -54,12 +54,15 @@ final class PartLoader<D: Disk> {
   /// The next part goes to the same memory, which is in the processor's cache. Eight large parts would not fit there.
   func finish(_ slot: Slot) { if slot.header.length > Self.largeBytes { slot.lastUse = 0 } }
 
-  /// The slot with a part's header and links; nil if the part is not on this disk.
+  /// The slot with a part's header and links; nil if the part is not on this disk. Throws if reading would block.
   func loadIfKept(
-    _ link: PartLink, of log: UInt64, _ view: LogView<D.File>
+    _ link: PartLink, of log: UInt64, _ view: LogView<D.File>, reach: Reach = .disk
   ) throws(CommitLogError) -> Slot? {
     do throws(CommitLogError) {
-      return try load(link, of: log, for: 0, view, reach: .disk)
+      guard let slot = try load(link, of: log, for: 0, view, reach: reach) else {
+        throw .wouldBlock
+      }
+      return slot
     } catch {
       guard case .offsetTruncated = error else { throw error }
       return nil
@@ -111,7 +114,10 @@ final class PartLoader<D: Disk> {
     // The index file is only a cache. If it does not lead to the part, the frame's header is verified first.
     for isTrusted in [true, false] {
       let frame =
-        isTrusted ? segment.index[ordinal]?.position : try segment.frame(at: ordinal).position
+        isTrusted
+        ? segment.index[ordinal, reach: reach]?.position
+        : try segment.frame(at: ordinal, reach: reach)?.position
+      if frame == nil, reach == .memory { return nil }
       guard let frame, frame < segment.end else { continue }
       oldest.region.forget()
       guard
@@ -177,7 +183,8 @@ final class PartLoader<D: Disk> {
     let segment = view.segments[view.segment(ofIndex: link.index)]
     return .corrupt(
       file: segment.store.path,
-      position: segment.index[Int(link.index - segment.firstIndex)]?.position ?? 0,
+      position: segment.index[Int(link.index - segment.firstIndex), reach: .ofThisThread]?.position
+        ?? 0,
       offset: link.endOffset - 1, what: what)
   }
 }

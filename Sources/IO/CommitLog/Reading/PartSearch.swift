@@ -14,7 +14,7 @@ struct PartSearch<D: Disk> {
 
   /// The header and links of a part that is not `isUnlinked`; nil if it is not on this disk.
   func load(_ link: PartLink) throws(CommitLogError) -> PartLoader<D>.Slot? {
-    try reader.slots.loadIfKept(link, of: tree.log, view)
+    try reader.slots.loadIfKept(link, of: tree.log, view, reach: min(reader.loader.reach, .disk))
   }
 
   /// As in `PackSearch`, among the parts up to `last`, which `isUnlinked`. Throws if an unreadable one may match earlier.

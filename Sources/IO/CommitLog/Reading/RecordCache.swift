@@ -11,6 +11,8 @@ package struct HeldValues: Sendable {
   private(set) var bytes: Int = 0
   /// Why `prepare` got nothing from the bucket. A read that must not wait cannot find that out.
   package var failure: CommitLogError?
+  /// For the read that `prepare` was called for.
+  package var prepared: PreparedRead?
 
   mutating func add(_ value: CachedValue) {
     if values.updateValue(value, forKey: ObjectIdentifier(value)) == nil {

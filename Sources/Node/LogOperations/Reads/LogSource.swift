@@ -60,7 +60,7 @@ package final class LogSource: ReadSource {
   private lazy var successor = core.runner.logs.deletions.successors.contains(log.id) ? log.id : nil
   /// The result of a filtered scan, until it is delivered.
   private var scanned: (part: FilteredScan.Part, delivery: DeliveryTracer?)?
-  private var coldReads = 0
+  private var prepared: PreparedRead?
   /// A stable end up to which the storage had no record to read. A wait lasts until the log grows past it.
   private var emptyUpTo: UInt64 = 0
 
@@ -317,14 +317,13 @@ package final class LogSource: ReadSource {
     var reported: UInt64 = next
     let outcome: ReadOutcome
     do throws(CommitLogError) {
-      outcome = try ReaderThread.readOnLoop(after: coldReads) {
-        (reach: Reach) throws(CommitLogError) -> ReadOutcome in
-        try context.loop.reader.read(&cursor, limits, reach: reach) { run in
-          let isLast: Bool = limits.log.removed.firstKept(from: run.endOffset) >= limits.offset
-          reported = isLast ? limits.offset : run.endOffset
-          deliver(Batch(records: .stored(run), position: position, next: reported))
-          delivery?.sent(run)
-        }
+      outcome = try context.loop.reader.read(
+        &cursor, limits, reach: .memory, prepared: prepared.take()
+      ) { run in
+        let isLast: Bool = limits.log.removed.firstKept(from: run.endOffset) >= limits.offset
+        reported = isLast ? limits.offset : run.endOffset
+        deliver(Batch(records: .stored(run), position: position, next: reported))
+        delivery?.sent(run)
       }
     } catch {
       throw core.failure(of: error)
@@ -333,17 +332,18 @@ package final class LogSource: ReadSource {
     switch outcome {
     case .run:
       if next < reported { cursor = LogCursor(nextOffset: reported) }
-      (coldReads, lost, followsRetention, hasPassedGap) = (0, 0, false, false)
+      (lost, followsRetention, hasPassedGap) = (0, false, false)
       return .more
     case .atEnd:
       if let stopOffset, next >= stopOffset { return .finished }
       emptyUpTo = log.stableEnd
       return log.isClosed && log.isStable ? .finished : .atEnd
     case .wouldBlock:
-      coldReads += 1
       let isSingle: Bool = limits.records == 1 && request.extent != .stream
       let limit: UInt64 = isSingle ? min(limits.offset, next + 1) : limits.offset
-      return context.prepare(context.loading(cursor, of: log, limit: limit, maxBytes: limits.bytes))
+      return context.prepare(
+        context.loading(cursor, of: log, limit: limit, maxBytes: limits.bytes),
+        keep: { self.prepared = $0 })
     }
   }
 

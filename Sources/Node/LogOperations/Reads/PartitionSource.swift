@@ -69,7 +69,7 @@ package final class PartitionSource: ReadSource {
   package let maxBytes: Int
   package let maxCodec: UInt8
   private var deliveredBytes: Int = 0
-  private var coldReads: Int = 0
+  private var prepared: PreparedRead?
   /// Whether a log has failed or reached a limit. The read then ends with the current pass over the logs.
   private var isLastPass = false
   private var hasCaughtUp = false
@@ -236,42 +236,41 @@ package final class PartitionSource: ReadSource {
     var (size, isTraced, smallerStep): (Int, Bool, Int?) = (0, false, nil)
     let outcome: ReadOutcome
     do throws(CommitLogError) {
-      outcome = try ReaderThread.readOnLoop(after: coldReads) {
-        (reach: Reach) throws(CommitLogError) -> ReadOutcome in
-        try context.loop.logReader.read(
-          &cursor, of: log.parts, limit: end, maxBytes: stepBytes, taking: filter,
-          reach: reach
-        ) { run in
-          let bytes: Int = sizeInResponse(run, place)
-          if bytes > room, case .records(let records) = run, records.count > 1 {
-            return smallerStep = run.byteCount * room / bytes
-          }
-          guard bytes <= mostBytes else { return }
-          size = bytes
-          let estimate: Int = (size / Self.recordCount(of: run) + 1) * min(waiting, room)
-          deliver(
-            Batch(
-              place: place, content: .run(run), bytes: size,
-              expectedBytes: max(
-                size, min(room, estimate, size + min(room, enoughBytes - deliveredBytes))),
-              codec: codec(for: run, of: log)))
-          switch run {
-          case .records(let records): delivery?.sent(records)
-          case .batch(let batch): isTraced = batch.isTraced
-          }
+      outcome = try context.loop.logReader.read(
+        &cursor, of: log.parts, limit: end, maxBytes: stepBytes, taking: filter,
+        reach: .memory, prepared: prepared
+      ) { run in
+        let bytes: Int = sizeInResponse(run, place)
+        if bytes > room, case .records(let records) = run, records.count > 1 {
+          return smallerStep = run.byteCount * room / bytes
+        }
+        guard bytes <= mostBytes else { return }
+        size = bytes
+        let estimate: Int = (size / Self.recordCount(of: run) + 1) * min(waiting, room)
+        deliver(
+          Batch(
+            place: place, content: .run(run), bytes: size,
+            expectedBytes: max(
+              size, min(room, estimate, size + min(room, enoughBytes - deliveredBytes))),
+            codec: codec(for: run, of: log)))
+        switch run {
+        case .records(let records): delivery?.sent(records)
+        case .batch(let batch): isTraced = batch.isTraced
         }
       }
     } catch {
       throw context.loop.core.failure(of: error)
     }
     if let smallerStep { return try readRun(place, of: log, upTo: smallerStep, deliver) }
+    prepared = nil
     // A response that is nearly full does not wait for records that may not fit.
     let waits: Bool = outcome == .wouldBlock && (misses == 0 || room >= Self.stepBytes)
-    coldReads = waits ? coldReads + 1 : 0
     guard !waits else {
+      // `cursor` may have passed removed offsets, but the next read begins where this one did.
+      let start: LogCursor = partitions[place].cursor
       return try prepare(
         place, of: log,
-        context.loading(cursor, of: log, limit: end, maxBytes: stepBytes, taking: filter))
+        context.loading(start, of: log, limit: end, maxBytes: stepBytes, taking: filter))
     }
     if outcome == .atEnd, cursor.nextOffset == end, gapBytes <= mostBytes {
       size = gapBytes
@@ -323,13 +322,14 @@ package final class PartitionSource: ReadSource {
     let start: BucketLoads.Place = BucketLoads.Place(log: log.id, offset: partitions[place].next)
     let known: BucketLoads.Load? = loads.load(at: start, of: context.subject)
     if let failure = known?.result?.failure {
-      coldReads = 0
       loads.remove(at: start, of: context.subject)
       throw context.loop.core.failure(of: failure)
     }
     if known == nil || known?.result != nil {
       guard partitions[place].needsLoad else {
-        return context.prepare(work, ifEvicted: { self.partitions[place].needsLoad = true })
+        return context.prepare(
+          work, ifEvicted: { self.partitions[place].needsLoad = true }, keep: { self.prepared = $0 }
+        )
       }
       if !(lacksLoads && partitions[place].isServed), loads.start(at: start, context, work) {
         partitions[place].needsLoad = false
@@ -337,7 +337,7 @@ package final class PartitionSource: ReadSource {
         lacksLoads = true
       }
     }
-    (coldReads, loadsVersion) = (0, loadsVersion ?? loads.version)
+    loadsVersion = loadsVersion ?? loads.version
     return nil
   }
 

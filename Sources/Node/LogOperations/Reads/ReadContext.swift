@@ -45,10 +45,13 @@ package struct ReadContext {
   }
 
   /// The step after a read that would have blocked. Decoded records stay in the cache while the session resumes.
-  /// - Parameter ifEvicted: is called instead of waiting for the bucket.
-  func prepare(_ load: @escaping @Sendable (Reach) -> HeldValues, ifEvicted: (() -> Void)? = nil)
-    -> ReadStep
-  {
+  /// - Parameters:
+  ///   - ifEvicted: is called instead of waiting for the bucket.
+  ///   - keep: gets the argument for the next read.
+  func prepare(
+    _ load: @escaping @Sendable (Reach) -> HeldValues, ifEvicted: (() -> Void)? = nil,
+    keep: @escaping (PreparedRead?) -> Void
+  ) -> ReadStep {
     let waits: Bool = ifEvicted == nil
     return .later { resume in
       loop.core.coldReads.run(for: subject, on: loop.eventLoop) { attempt -> HeldValues in
@@ -57,6 +60,7 @@ package struct ReadContext {
       } then: { (decoded: HeldValues) in
         withExtendedLifetime(decoded) {
           resume { () throws(OperationError) -> ReadStep in
+            keep(decoded.prepared)
             guard let failure = decoded.failure else { return .more }
             guard let ifEvicted else { throw loop.core.failure(of: failure) }
             ifEvicted()

@@ -6,6 +6,7 @@ import Synchronization
 
 /// A thread for reads that may wait for the disk or take long. Clients take turns: however many reads one client has
 /// queued, another client waits for only one of them. A long read should check `Job.isCancelled` now and then.
+/// While one read holds up the thread, a few of `BucketThreads` stand in for it.
 ///
 /// It never waits for the bucket. Work that needs it fails here, and runs again on `BucketThreads`. So work must be repeatable.
 package final class ReaderThread: Sendable {
@@ -60,13 +61,28 @@ package final class ReaderThread: Sendable {
     }
   }
 
+  private struct State {
+    /// Queued reads, by the client's name in UTF-8.
+    let waiting: FairQueue<[UInt8], Job> = .init()
+    /// How many reads have begun on any thread, and how many have ended on `thread`.
+    var begun: Int = 0
+    var ended: Int = 0
+    var standIns: Int = 0
+    var isWatched: Bool = false
+  }
+
+  /// A stand-in starts if no queued read has begun for so long.
+  private static let patience: Duration = .milliseconds(250)
+  private static let maxStandIns: Int = 3
+
+  private let log: CommitLog
   private let thread: DiskThread
   private let readers: ThreadReaders
   private let bucket: BucketThreads
-  /// Queued reads, by the client's name in UTF-8.
-  private let waiting = Mutex(FairQueue<[UInt8], Job>())
+  private let state: Mutex<State> = .init(State())
 
   init(_ thread: DiskThread, reading log: CommitLog, _ bucket: BucketThreads) {
+    self.log = log
     self.thread = thread
     self.bucket = bucket
     readers = ThreadReaders(log, reach: .disk)
@@ -138,29 +154,50 @@ package final class ReaderThread: Sendable {
   }
 
   private func enqueue(_ job: Job, for client: String) {
-    waiting.withLock { $0.append(job, of: Array(client.utf8)) }
-    thread.run { [self] in waiting.withLock { $0.popFirst() }?.run(readers) }
-  }
-}
-
-extension ReaderThread {
-  /// If an event loop misses records in the page cache although this thread has read them so many times in a row, the cache is
-  /// too small, and the event loop reads from disk itself. It never reads from the bucket.
-  private static let maxWarmUps: Int = 5
-
-  /// Runs a read on an event loop, for which this thread has loaded the records `warmUps` times.
-  @inline(__always)
-  static func readOnLoop(
-    after warmUps: Int, _ read: (Reach) throws(CommitLogError) -> ReadOutcome
-  )
-    throws(CommitLogError) -> ReadOutcome
-  {
-    guard warmUps >= maxWarmUps else { return try read(.memory) }
-    do throws(CommitLogError) {
-      return try read(.disk)
-    } catch {
-      guard error == .needsStore else { throw error }
-      return .wouldBlock
+    let (begun, wasWatched): (Int, Bool) = state.withLock {
+      $0.waiting.append(job, of: Array(client.utf8))
+      return ($0.begun, exchange(&$0.isWatched, with: true))
     }
+    thread.run { [self] in
+      next()?.run(readers)
+      state.withLock { $0.ended += 1 }
+    }
+    if !wasWatched { Task.detached { await self.watch(since: begun) } }
+  }
+
+  private func next() -> Job? {
+    state.withLock { state in
+      guard let job = state.waiting.popFirst() else { return nil }
+      state.begun += 1
+      return job
+    }
+  }
+
+  /// Starts stand-ins as they are needed, until no read is queued.
+  private func watch(since first: Int) async {
+    var begun: Int? = first
+    while let before = begun {
+      try? await Task.sleep(for: Self.patience)
+      begun = state.withLock { state in
+        state.isWatched = !state.waiting.isEmpty
+        guard state.isWatched else { return nil }
+        if state.begun == before, state.standIns < Self.maxStandIns {
+          state.standIns += 1
+          standIn(while: state.ended)
+        }
+        return state.begun
+      }
+    }
+  }
+
+  /// Runs queued reads until `thread` has ended its own.
+  private func standIn(while ended: Int) {
+    let job: Job = .init()
+    job.put { [self] _ in
+      let readers: ThreadReaders = .init(log, reach: .disk)
+      while state.withLock({ $0.ended == ended }), let job = next() { job.run(readers) }
+      state.withLock { $0.standIns -= 1 }
+    }
+    bucket.enqueue(job, for: "")
   }
 }

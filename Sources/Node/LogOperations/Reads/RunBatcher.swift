@@ -34,7 +34,8 @@ package final class RunBatcher {
 
   /// Passes the next run to `body`, and moves the cursor to its end. Without a run, the cursor may have passed removed offsets.
   func read(
-    _ cursor: inout LogCursor, _ limits: Limits, reach: Reach? = nil, _ body: (RecordRun) -> Void
+    _ cursor: inout LogCursor, _ limits: Limits, reach: Reach? = nil, prepared: PreparedRead? = nil,
+    _ body: (RecordRun) -> Void
   ) throws(CommitLogError) -> ReadOutcome {
     precondition(!isReading, "a read was started during another one")
     isReading = true
@@ -44,7 +45,7 @@ package final class RunBatcher {
     let outcome = try reader.read(
       &cursor, of: limits.log, limit: limits.offset, maxRecords: limits.records,
       maxBytes: limits.bytes,
-      reach: reach
+      reach: reach, prepared: prepared
     ) { run throws(CommitLogError) in
       if isEnough(run, limits) { body(run) } else { copy(run) }
     }

@@ -182,6 +182,8 @@ final class HistoryCluster {
       case .readSnapshot(let id, let session):
         let snapshot = node.disk.readSnapshot(session: session, nil)
         add(node, node.read(snapshot, for: id, at: instant))
+      case .readEntries(let read):
+        add(node, node.finish(read, read.perform(node.engine), at: instant))
       case .answer(let batch, let term): batch.answer(term: term)
       case .resolved(_, let resolved): outcome = resolved
       case .applyRetention(let run) where store != nil:

@@ -1,5 +1,5 @@
 extension CommitLogError {
-  /// Thrown by a `PackLoader` that must not block. It never leaves this module.
+  /// Thrown by a search that must not block. A read returns `ReadOutcome.wouldBlock` instead.
   static let wouldBlock: CommitLogError = .io(file: "", call: "read", code: 0)
 }
 
