@@ -12,6 +12,7 @@ from the bucket is compared with what clients were told. --local-bytes is bucket
 With --old, restarted servers change between that version and this one during the first quarter of the run; then the
 feature level is raised, if this one has a higher. Versions before 0.13 can miss a SIGTERM, which fails the run.
 A restart would hide a leak, so node1 has all faults but slow syncs and those that end its process.
+The page cache of this version seems to lack some data, or all of it, and no event loop may wait for the disk.
 
 With --control, syncs do nothing, and the script must find a loss. Needs root or a user namespace.
 """
@@ -86,6 +87,7 @@ class Nemesis:
         machine.node.flags = machine.flags if version in self.with_bucket else FLAGS
         if version == self.new:
             machine.node.flags = [*machine.node.flags, "--kafka-session-timeout", "6s"]
+        machine.guard_loops(None if version != self.new else 20 if machine is self.machines[0] else self.chance.choice([0, 1, 3, 20]))
         machine.node.begin()
         os.environ["DISTLOG_BIN_DIR"] = self.new
         machine.must_run = True
@@ -409,6 +411,13 @@ def nothing_is_lost_repeated_or_reordered(run):
     equal(run.errors, [], "errors of clients")
     print(f"  acknowledged: {len(run.kept.acknowledged)} records that are kept, {len(run.busy.acknowledged)} that expire; MiB on the disks: "
           f"{[(DISK - ext4.free_bytes(machine.mount.folder)) // MIB for machine in run.machines]}", flush=True)
+
+
+@check
+def no_event_loop_has_waited_for_the_disk(run):
+    for machine in run.machines:
+        machine.guard.check()
+    true(run.machines[0].guard["misses"], "the page cache has had everything")
 
 
 @check

@@ -8,6 +8,7 @@ import subprocess
 import ext4
 import faults
 import powercut
+from loopguard import LoopGuard
 
 MIB = 1 << 20
 DISK = 1024 * MIB
@@ -39,6 +40,14 @@ class Machine:
             node.wrapper = [*node.wrapper, "env", f"DISTLOG_HEAP_FILE={workspace.path / 'heap'}"]
             libraries.append(library(workspace, "heap"))
         node.wrapper += [f"DISTLOG_CLOCK_FILE={self.clock}", "LD_PRELOAD=" + ":".join(map(str, libraries))]
+        self._plain = node.wrapper
+        self.guard = LoopGuard(node)
+        self._guarded = node.wrapper
+
+    def guard_loops(self, misses_every):
+        """From the next start on. None is for a version whose event loops may wait for the disk."""
+        self.node.wrapper = self._plain if misses_every is None else self._guarded
+        self.guard["misses_every"] = misses_every or 0
 
     def set_clock_error(self, seconds):
         with open(self.clock, "r+b") as file:

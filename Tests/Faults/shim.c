@@ -157,7 +157,8 @@ int fallocate(int fd, int mode, off_t position, off_t length) {
 }
 
 void *mmap(void *address, size_t length, int protection, int flags, int fd, off_t position) {
-  struct file *file = fd >= 0 ? file_of(fd) : NULL;
+  // Without access, a mapping only serves to ask what the page cache has.
+  struct file *file = fd >= 0 && protection != PROT_NONE ? file_of(fd) : NULL;
   int error = file != NULL ? fault(KIND_MAP, "mmap", file->path) : 0;
   if (error != 0) {
     errno = error;
