@@ -56,7 +56,8 @@ class Cluster(kafkas.Cluster):
             node.disk["delay"] = nanoseconds
 
     def lead(self, node):
-        node.call(lambda channel: rpc.ClusterStub(channel).TransferLeadership(pb.TransferLeadershipRequest(to_id=node.id), timeout=HANG))
+        request = pb.TransferLeadershipRequest(to_id=node.id)
+        node.call(lambda channel: rpc.ClusterStub(channel).TransferLeadership(request, timeout=HANG))
 
     def revoke(self, *serials):
         ca = authority.Authority("replaced")
@@ -149,7 +150,7 @@ def a_forwarded_write_outlasts_a_reload_unless_the_leader_is_revoked(workspace):
         call = held(b"before a revocation")
         reload(follower)  # The write stays on an old connection.
         cluster.revoke(serial(leader))
-        reload(follower)
+        follower.signal(signal.SIGHUP)  # This reload does not end: its disk hangs, and is to store the list.
         equal(stubs.failure(call.result).info.reason, "OUTCOME_UNKNOWN")
 
 
