@@ -5,11 +5,12 @@ import json
 from checks import HANG, equal, within
 
 MESSAGE = "an administrative change"
+OMITTED = "further lines for the same change were omitted in the last second"
 
 
-def of(node):
+def of(node, message=MESSAGE):
     complete = node.log().split("\n")[:-1]
-    return [line for line in (json.loads(text) for text in complete if text.startswith("{")) if line["msg"] == MESSAGE]
+    return [line for line in (json.loads(text) for text in complete if text.startswith("{")) if line["msg"] == message]
 
 
 def expect(cluster, *wanted):

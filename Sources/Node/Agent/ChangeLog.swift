@@ -6,9 +6,28 @@ import ProtobufJSON
 
 /// Writes the log line of an administrative change.
 struct ChangeLog: Sendable {
-  let logger: Logger
+  /// An application may call these for each record, also without changing anything. So many lines would make a journal drop
+  /// those that matter.
+  private static let routine: Set<String> = ["CommitCursor", "CreateLog", "CreateGroup"]
+
+  private let logger: Logger
+  private let repeated: RepeatedMessages
+
+  init(logger: Logger) {
+    self.logger = logger
+    repeated = RepeatedMessages { call, count in
+      logger.notice(
+        "further lines for the same change were omitted in the last second",
+        metadata: ["change": "\(call)", "count": "\(count)"])
+    }
+  }
 
   @Sendable func write(_ entry: ChangeReports.Entry) {
+    if Self.routine.contains(entry.change.action),
+      !repeated.admit("\(entry.change.action) of \(entry.change.object) by \(entry.subject)")
+    {
+      return
+    }
     var fields: Logger.Metadata = [
       "subject": "\(entry.subject)", "peer": "\(entry.peer)", "action": "\(entry.change.action)",
       "object": "\(entry.change.object)", "outcome": entry.isCertain ? "done" : "unknown",

@@ -3,7 +3,7 @@ internal import Synchronization
 
 /// Limits how often the same message is logged, so that a flood of one kind of event neither fills the disk nor hides the
 /// others: ten lines a second, then one that counts the rest.
-final class RepeatedMessages: Sendable {
+package final class RepeatedMessages: Sendable {
   private static let maxPerSecond = 10
 
   private struct Counts {
@@ -15,10 +15,10 @@ final class RepeatedMessages: Sendable {
   /// Called with a message and how many of its lines were omitted in the last second.
   private let report: @Sendable (String, Int) -> Void
 
-  init(report: @escaping @Sendable (String, Int) -> Void) { self.report = report }
+  package init(report: @escaping @Sendable (String, Int) -> Void) { self.report = report }
 
   /// Whether to log another line with this message now.
-  func admit(_ message: String) -> Bool {
+  package func admit(_ message: String) -> Bool {
     let (count, starts) = counts.withLock { counts in
       let count = (counts.ofMessage[message] ?? 0) + 1
       counts.ofMessage[message] = count

@@ -233,6 +233,31 @@ def no_limit_drops_a_line(cluster):
         lines.next(cluster.leader(), *(("ChangeRules", subject) for subject in subjects))
 
 
+def repeat_until_lines_are_omitted(node, method, about, request):
+    call, answers = Client(node).channel.unary_unary(connectcalls.path_of(METHODS[method])), []
+
+    def omitted():
+        return sum(int(line["count"]) for line in changelines.of(node, changelines.OMITTED)
+                   if line["change"] == f"{method} of {about} by root")
+
+    def repeat():
+        answers.extend(each.result() for each in [call.future(request.SerializeToString(), timeout=HANG) for _ in range(40)])
+        return omitted()
+    within(HANG, repeat, f"lines of {method} are omitted")
+    within(HANG, lambda: sum(line["action"] == method for line in changelines.of(node)) + omitted() == len(answers),
+           "each call has a line or is counted")
+
+
+@check
+def the_routine_calls_of_an_application_do_not_flood_the_log(cluster):
+    node = cluster.workspace.server(data="routine").start()
+    repeat_until_lines_are_omitted(node, "CreateLog", "app", pb.CreateLogRequest(name="app", if_not_exists=True))
+    repeat_until_lines_are_omitted(node, "CreateGroup", "g",
+                                   pb.CreateGroupRequest(group="g", config={"logs": ["app"]}, if_not_exists=True))
+    repeat_until_lines_are_omitted(node, "CommitCursor", "app", pb.CommitCursorRequest(log="app", name="c", allow_rewind=True))
+    equal(node.terminate(), 0)
+
+
 @check
 def a_name_cannot_forge_a_field_or_a_line(cluster):
     node, names = follower(cluster), ["x subject=other", "a\u2028b", '"quoted"']
