@@ -64,6 +64,7 @@ final class Group {
   var mayPack = true
   /// The same for `storage.packAfter`.
   var packAfter: UInt64?
+  var ownWriteGrace: UInt64?
   /// The same for the highest feature level that they support.
   var level: UInt32
   var sequenceLimits = SequenceLimits()
@@ -126,6 +127,7 @@ final class Group {
     settings.upgradeDelay = upgradeDelay
     settings.packs = mayPack
     settings.packAfter = packAfter
+    settings.ownWriteGrace = ownWriteGrace
     if packAfter != nil { settings.log.codec = ZstdBlockCodec() }
     settings.compaction.stepRecords = 4
     settings.sequenceLimits = sequenceLimits

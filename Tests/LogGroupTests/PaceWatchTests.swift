@@ -17,7 +17,7 @@ struct PaceWatchTests {
     for beat in seconds.lowerBound * 20..<seconds.upperBound * 20 {
       let now = Instant(nanoseconds: beat * 50_000_000)
       _ = watch.beat(lateness: late * 1_000_000, interval: 50_000_000, at: now)
-      if let found = watch.judge(membership, hasEchoes: true, at: now, canLead: { _ in true }) {
+      if let found = watch.judge(membership, at: now, canLead: { _ in true }) {
         watch.roleChanged()
         return [beat / 20, found.successor.low - 1]
       }
@@ -41,6 +41,10 @@ struct PaceWatchTests {
     #expect(handOver(seconds: 10..<30) { _ in [45, 3, 4] } == [16, 1])
   }
 
+  @Test func `rule 59: a slow leader hands over to a follower of version 1.3`() {
+    #expect(handOver(apart: 0) { _ in [45, 4, 3] } == [3, 2])
+  }
+
   @Test func `rule 59: a leader with a slow link hands over`() {
     #expect(handOver(trip: 30) { _ in [2, 32, 33] } == [4, 1])
   }
@@ -60,7 +64,7 @@ struct PaceWatchTests {
 
   @Test
   func `rule 59: a slow leader stays if its followers reach each other slowly, or not at all`() {
-    #expect(handOver(apart: 0) { _ in [45, 4, 3] } == nil)
+    #expect(handOver(apart: Echo.unreachable / 1_000_000) { _ in [45, 4, 3] } == nil)
     #expect(handOver(seconds: 30..<60, apart: 40) { _ in [45, 4, 3] } == nil)
   }
 

@@ -3,6 +3,7 @@ import LogGroup
 import LogState
 import Raft
 import SimulatedDisk
+import TestSupport
 import Testing
 
 @Suite struct SickServerTests {
@@ -35,6 +36,25 @@ import Testing
     group.hold(others[0], true)
     #expect(try storing() == [id(others[1])])
     #expect(group[leader].fitness(of: id(others[0])).obstacle(to: .acknowledge) == .diskHangs)
+  }
+
+  @Test func `rule 23: a committed append is done, although the leader's own write fails`() throws {
+    group.ownWriteGrace = 1_000_000_000
+    for number in 1...3 {
+      group.cutPower(number)
+      try group.start(number)
+    }
+    group.run(milliseconds: 3_000) { group.leader != nil }
+    let leader = try #require(group.leader)
+    group.hold(leader, true)
+    let call = group.propose(leader, [1])
+    #expect(call.outcomes.isEmpty)
+    group.disks[leader - 1].faults.failingCall = group.disks[leader - 1].calls + 1
+    group.hold(leader, false)
+    group.deliver()
+    #expect(group[leader].diskFailure != nil && group[leader].fitness.has(.stale))
+    let term = group[leader].core.log.last.term
+    #expect(call.outcomes == [.appended(offset: 0, count: 1, term: term, isDuplicate: false)])
   }
 
   @Test func `rule 60: a learner whose disk hangs is not promoted, however short the log`() {

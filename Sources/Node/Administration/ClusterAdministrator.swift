@@ -273,7 +273,7 @@ package struct ClusterAdministrator: ClusterOperations {
     if request.leaves {
       // Not by the name in the request: the server may have been started with that of another member.
       guard let member else { return nil }
-      return await remove(member.name, isForced: false, nil)
+      return await remove(member.name, isForced: false, leaves: true, nil)
     }
     guard member != nil || request.isNew else {
       return OperationError(
@@ -327,7 +327,8 @@ package struct ClusterAdministrator: ClusterOperations {
     return await remove(request.id, isForced: request.force, rights)
   }
 
-  private func remove(_ id: String, isForced: Bool, _ rights: CallRights?) async -> OperationError?
+  private func remove(_ id: String, isForced: Bool, leaves: Bool = false, _ rights: CallRights?)
+    async -> OperationError?
   {
     var responding: Set<NodeID>?
     let voters = runner.status.members.filter { !$0.isLearner }
@@ -340,7 +341,7 @@ package struct ClusterAdministrator: ClusterOperations {
       }
     }
     func remove(evenLeader: Bool) -> MembershipChange {
-      .remove(name: id, responding: responding, evenLeader: evenLeader)
+      .remove(name: id, responding: responding, evenLeader: evenLeader, leaves: leaves)
     }
     let outcome = await runner.request(.changeMembers(remove(evenLeader: false)), by: rights)
     guard case .refused(.membership(.leads)) = outcome else { return refusal(outcome, id) }
@@ -383,6 +384,8 @@ package struct ClusterAdministrator: ClusterOperations {
             reason: "TRANSFER_FAILED", metadata: [("id", request.toID)])
       }
       target = member.id
+    } else {
+      await runner.awaitSuccessor(within: .seconds(1))
     }
     if let refusal = await runner.transferLeadership(to: target, within: .seconds(2), by: rights) {
       return OperationError(.caller(refusal))

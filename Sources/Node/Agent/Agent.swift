@@ -392,15 +392,14 @@ package final class Agent: Sendable {
   @discardableResult
   private func tearDown(drain: TimeAmount) async -> Result<Void, any Error> {
     let parts = running.withLock { $0 }
-    await parts.runner?.retire()
     parts.surroundings?.cancel()
     parts.eviction?.cancel()
-    stopProgress.waits(for: "a reload")
-    await parts.reloader?.stop()
     readiness.drain()
     parts.keepingMembership?.cancel()
     stopProgress.waits(for: "other servers to take over")
-    await parts.runner?.transferLeadership(within: .seconds(1), by: nil)
+    await parts.runner?.retire(within: .seconds(1))
+    stopProgress.waits(for: "a reload")
+    await parts.reloader?.stop()
     if configuration.leavesOnStop { await parts.membership?.leave() }
     parts.service?.drain()
     let end: NIODeadline = .now() + drain

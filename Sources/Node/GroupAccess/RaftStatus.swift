@@ -43,6 +43,8 @@ package struct RaftStatus: Sendable, Equatable {
   package var membershipIndex: UInt64 = 0
   /// Servers to which this one has a connection. A lost one counts for up to 250 ms more.
   package var reachable: Set<NodeID> = []
+  /// On the leader: the followers whose disks hang or have failed.
+  package var sick: Set<NodeID> = []
   package var alarms: [ServerAlarm] = []
 
   package init() {}

@@ -1,29 +1,42 @@
+import GroupAccess
 package import LogGroup
-import NIOCore
+package import NIOCore
 package import Raft
 
-/// Asks the replica what the servers are fit for. Any thread.
+/// Asks the replica what the servers are fit for.
 extension GroupRunner {
-  /// As in `Replica`. The first step of a stop.
-  package func retire() async {
-    await onLoop { [self] in
+  /// As in `Replica`; the first step of a stop. A leader that hands over waits for its successor, but not longer than `limit`.
+  package func retire(within limit: TimeAmount) async {
+    let handsOver: Bool = await onLoop { [self] in
       step { replica.retire(at: $0) }
       if !isStopping { publish() }
+      return replica.core.isHandingOver
     }
+    if handsOver { await wait(within: limit) { $0.role != .leader && $0.leader != nil } }
   }
 
   /// Why a member is not fit for `duty`, as far as this leader knows; nil if it is.
   /// - Parameter patience: how long it may take to become so, as after its start.
   package func obstacle(
-    of node: NodeID, to duty: Fitness.Duty, patience: Duration = .zero
+    of node: NodeID, to duty: Fitness.Duty, patience: Duration
   ) async -> Fitness.Condition? {
-    let end: ContinuousClock.Instant = .now + patience
-    while true {
-      let found: Fitness.Condition? = await onLoop { [self] in
-        replica.fitness(of: node).obstacle(to: duty)
-      }
-      guard found != nil, isLeader, .now < end, await pause() else { return found }
+    await poll(for: patience) { [self] in replica.fitness(of: node).allows(duty) }
+    return await onLoop { [self] in replica.fitness(of: node).obstacle(to: duty) }
+  }
+
+  /// A new leader knows no fit voter until they have answered a heartbeat.
+  package func awaitSuccessor(within limit: Duration) async {
+    await poll(for: limit) { [self] in replica.core.successor != nil || replica.core.voters == [id]
     }
+  }
+
+  /// On the leader: the followers whose disks hang or have failed. Call on the event loop.
+  var sickFollowers: Set<NodeID> {
+    guard replica.core.role == .leader else { return [] }
+    return Set(
+      replica.core.voters.lazy.filter { [core = replica.core] in
+        core.fitness(of: $0).has(.diskFailed) || core.fitness(of: $0).has(.diskHangs)
+      })
   }
 
   /// Those of `nodes` that pass a `WriteTest`.
@@ -42,6 +55,11 @@ extension GroupRunner {
       if let passed { return passed }
     }
     return []
+  }
+
+  private func poll(for limit: Duration, until isDone: @escaping @Sendable () -> Bool) async {
+    let end: ContinuousClock.Instant = .now + limit
+    while await !onLoop(isDone), isLeader, .now < end, await pause() {}
   }
 
   /// Returns false if the task is cancelled.

@@ -408,7 +408,7 @@ package final class GroupRunner: @unchecked Sendable {
     now.fitness = replica.fitness
     now.isReady = replica.core.role == .leader && replica.core.hasCommittedInTerm
     now.membershipIndex = replica.core.membershipIndex
-    now.reachable = links.reachable()
+    (now.reachable, now.sick) = (links.reachable(), sickFollowers)
     now.alarms = alarms()
     if case .cutOffFromLeader(let members) = replica.leaderAbsence {
       now.isCutOffFromLeader = true

@@ -13,7 +13,7 @@ package final class Readiness: Sendable {
     var isDraining = false
     /// When a leader was last known; nil if none was since the start.
     var lastLeader: ContinuousClock.Instant?
-    /// Whether this server has got all records that were committed at its start.
+    /// Whether this server has got all records that were committed at its start, or while its disk hung.
     var hasCaughtUp = false
     var isAskingLeader = false
   }
@@ -97,7 +97,11 @@ package final class Readiness: Sendable {
   /// Reports the current health over gRPC.
   func update() {
     let runner = state.withLock { $0.runner }
-    if let runner, runner.status.leader != nil { catchUp(runner) }
+    if let runner, runner.fitness.has(.diskHangs) || runner.fitness.has(.stale) {
+      state.withLock { $0.hasCaughtUp = false }
+    } else if let runner, runner.status.leader != nil {
+      catchUp(runner)
+    }
     let checks = checks()
     set("log.v1.Log", checks.allSatisfy(\.isPassed))
     set("distlog.quorum", runner != nil && checks.contains { $0.name == "leader" && $0.isPassed })

@@ -26,7 +26,14 @@ struct ClusterVerifyCommand: Verb {
   @MainActor
   func run(_ context: VerbContext) async throws {
     let view = try await settledView(context.client())
-    let replicas = view.status.replicas
+    // These refuse reads, and so count as missing.
+    let sick: [String] = view.status.alarms.filter {
+      ["STORAGE_FAILED", "OLD_VERSION", "SLOW_DISK"].contains($0.kind)
+    }
+    .map(\.server)
+    let replicas = view.status.replicas.filter {
+      !sick.contains($0.id) || view.status.replicas.count == 1
+    }
     let servers = view.servers.servers.filter { server in replicas.contains { $0.id == server.id } }
     let missing = view.servers.servers.map(\.id).filter { id in !servers.contains { $0.id == id } }
     var clients: [String: DistlogClient] = [:]
@@ -73,7 +80,7 @@ struct ClusterVerifyCommand: Verb {
     guard isSame, missing.isEmpty else {
       let what =
         isSame
-        ? "\(missing.joined(separator: ", ")) did not answer"
+        ? "\(missing.joined(separator: ", ")) did not answer\(sick.isEmpty ? "" : ", or cannot store records: see `cluster status`")"
         : "the servers hold different records"
       throw ProgramFailure(.unhealthy, code: isSame ? "UNREACHABLE" : "DIVERGED", what)
     }

@@ -173,8 +173,9 @@ struct DoctorCommand: Verb {
         let list = try await client.servers()
         report.ok("TLS, HTTP/2 and gRPC", "\(server): cluster \(list.clusterID)")
         answers.append(await Self.answer(of: server, client, list))
-        // Prefer the server list of a member: that of a non-member is empty.
-        if found?.list.servers.isEmpty ?? true { found = (client, list) }
+        // Prefer a member, and one that knows the leader: others refuse the questions that follow.
+        let isBetter: Bool = found?.list.leaderID.isEmpty == true && !list.leaderID.isEmpty
+        if isBetter || found?.list.servers.isEmpty ?? true { found = (client, list) }
       } catch {
         var failure = Self.explained(error, configuration)
         if error.code == "DEADLINE_EXCEEDED" {

@@ -104,7 +104,7 @@ typedef enum _Raft__V1__MessageKind {
   RAFT__V1__MESSAGE_KIND__MESSAGE_KIND_IMAGE_ANSWER = 13,
   /*
    * From feature level 8 on; measures a round trip. The reply is_positive, and repeats the number. Its index is the round
-   * trip from its sender to a majority in nanoseconds, or 0. `asked` is the same for a majority without the receiver.
+   * trip from its sender to a majority in nanoseconds, or 0. `asked` is the same for a majority without the receiver, or 2^60.
    */
   RAFT__V1__MESSAGE_KIND__MESSAGE_KIND_ECHO = 14
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(RAFT__V1__MESSAGE_KIND)

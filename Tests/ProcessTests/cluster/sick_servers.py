@@ -60,6 +60,7 @@ def refuses_reads(node):
     equal([http(node, "/v1/stream/orders", "HEAD").status, http(node, "/v1/cluster").status], [503, 200])
     with node.cluster.raw(node) as kafka:
         true(kafka.fetch("orders").error_code and kafka.list_offset("orders").error_code, "Kafka's reads are refused")
+        true(kafka.ask("DescribeLogDirs", topics=None).error_code, "and the sizes of its partitions")
         kafka.send("Metadata", 9, topics=None)
         with contextlib.suppress(ConnectionError):
             true(not kafka.frame(), "the connection is closed, so that the client asks another server")
@@ -113,10 +114,27 @@ def a_server_with_a_failed_disk_has_answered_what_is_committed_and_serves_no_rea
 
 @check
 def a_failed_follower_serves_no_reads_beside_a_leader(workspace):
-    _, disks, (leader, sick, _) = start(workspace, clusters.CALM)
+    cluster, disks, (leader, sick, _) = start(workspace, clusters.CALM)
     disks[sick].arm(faults.SYNC, 1, errno.EIO, lasting=True)
     Client(leader).produce("orders", b"x")
     refuses_reads(sick)
+    cluster.client("cluster", "verify", code=10, says=f"{sick.id} did not answer, or cannot store records")
+
+    def brokers():
+        with cluster.raw(leader) as kafka:
+            return len(kafka.ask("Metadata", 9, topics=[]).brokers)
+    within(HANG, lambda: brokers() == 2, "the leader does not send Kafka's clients to it")
+
+
+@check
+def followers_that_stop_together_both_leave(workspace):
+    cluster, _, (leader, *followers) = start(workspace, [*clusters.CALM, "--shutdown-leave", "on"])
+    with testclock.idle_time():
+        for node in followers:
+            node.signal()
+        equal([node.wait() for node in followers], [0, 0])
+    equal([server.id for server in clusters.servers_of(leader).servers], [leader.id])
+    cluster.client("produce", "goes on", servers_at=leader.address)
 
 
 @check

@@ -37,7 +37,8 @@ struct BrokerList: Sendable {
     for member in status.members where member.brokerNumber > 0 {
       let number = Int32(clamping: member.brokerNumber)
       let isUp =
-        member.id == own || member.id == status.leader || status.reachable.contains(member.id)
+        member.id == own || member.id == status.leader
+        || status.reachable.contains(member.id) && !status.sick.contains(member.id)
       replicas.append(number)
       if isUp { online.append(number) } else { offline.append(number) }
       guard let (host, port) = member.id == own ? advertised : Self.split(member.kafkaAddress)

@@ -17,6 +17,9 @@ enum FolderListing {
     guard call.authorize(.getStatus, on: LogName.default) else {
       return call.respond(.init { $0.errorCode = .clusterAuthorizationFailed })
     }
+    guard call.loop.core.memberRefusal == nil else {
+      return call.respond(.init { $0.errorCode = .kafkaStorageError })
+    }
     let (core, folder): (LogServiceCore, String) = (
       call.loop.core, call.loop.configuration.dataFolder
     )

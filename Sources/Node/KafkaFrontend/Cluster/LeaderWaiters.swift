@@ -2,6 +2,7 @@ import ClusterProtocol
 import GroupAccess
 import LogOperations
 import NIOCore
+import Raft
 
 /// Holds the requests of one event loop until a linearizable read succeeds, which only a live leader allows.
 ///
@@ -29,7 +30,8 @@ final class LeaderWaiters {
   /// - Parameter done: `isCurrent` says whether this server knows all that was committed before. Not called after a cancel.
   func hold(_ call: AnyKafkaCall, then done: @escaping (_ isCurrent: Bool) -> Void) {
     let status = loop.core.runner.status
-    let cannotCatchUp = status.leader != nil && !status.isReady && status.isStalled
+    let cannotCatchUp =
+      status.leader != nil && !status.isReady && status.isStalled || status.fitness.has(.stale)
     guard !loop.service.isDraining, !cannotCatchUp else { return done(false) }
     lastNumber += 1
     let number = lastNumber

@@ -11,8 +11,9 @@ package enum MembershipChange: Sendable {
   /// Turn a learner into a voter, if it has caught up with the leader's log.
   case promote(name: String)
   /// Remove a member. `responding` are the voters that have passed a `WriteTest`; the fit ones must be a majority of the
-  /// remaining voters (nil: no check). `evenLeader` permits removing the leader.
-  case remove(name: String, responding: Set<NodeID>?, evenLeader: Bool)
+  /// remaining voters (nil: no check). `evenLeader` permits removing the leader. For a server that `leaves` as it stops, other
+  /// stopping ones count: it goes in any case, and servers that leave together would keep each other members for good.
+  case remove(name: String, responding: Set<NodeID>?, evenLeader: Bool, leaves: Bool = false)
   /// Store a member's Kafka address, and give a broker number to each member that has none.
   case kafkaAddress(String, of: NodeID)
 }
@@ -78,14 +79,15 @@ extension MembershipChange {
       guard member.isLearner else { throw .isAlready }
       guard hasCaughtUp(member.id) else { throw .notCaughtUp }
       members = members.promoting(member.id)
-    case .remove(let name, let responding, let evenLeader):
+    case .remove(let name, let responding, let evenLeader, let leaves):
       let member = members.remove(at: try place(of: name))
       let voters = members.filter { !$0.isLearner }
       guard !voters.isEmpty else { throw .lastVoter }
       if !member.isLearner, let responding {
         let down: [MembershipRefusal.Down] = voters.compactMap { voter in
           let hasPassed: Bool = voter.id == leader || responding.contains(voter.id)
-          let why: String? = fitness(voter.id).obstacle(to: .acknowledge)?.text
+          let counted: Fitness = leaves ? fitness(voter.id).without(.stopping) : fitness(voter.id)
+          let why: String? = counted.obstacle(to: .acknowledge)?.text
           return (why ?? (hasPassed ? nil : "stores no entries")).map {
             MembershipRefusal.Down(name: voter.name, why: $0)
           }

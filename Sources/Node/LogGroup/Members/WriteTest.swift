@@ -27,7 +27,7 @@ package struct WriteTest: Sendable {
       } else if follower.match >= index {
         passed.insert(follower.node)
       } else {
-        isOpen = isOpen || fitness(follower.node).allows(.acknowledge)
+        isOpen = isOpen || fitness(follower.node).without(.stopping).allows(.acknowledge)
       }
     }
     return isOpen && waited < timeout + slowDisk ? nil : passed

@@ -15,7 +15,8 @@ final class PaceWatch {
     var storeTime: UInt64 = .max
     /// Its own report in this period, as in `RoundTrips.reach`.
     var reach: UInt64?
-    var reachWithoutLeader: UInt64?
+    /// As in `Echo`.
+    var reachWithoutLeader: UInt64 = 0
     /// How many of the periods with samples in a row have found it slow, and the last finding.
     var streak: Int = 0
     var finding: SlowServer?
@@ -92,9 +93,9 @@ final class PaceWatch {
   }
 
   func heard(reach: UInt64, withoutLeader: UInt64, from node: NodeID) {
-    guard reach > 0, let place = place(of: node) else { return }
-    voters[place].reach = reach
-    voters[place].reachWithoutLeader = withoutLeader > 0 ? withoutLeader : nil
+    guard let place = place(of: node) else { return }
+    if reach > 0 { voters[place].reach = reach }
+    voters[place].reachWithoutLeader = withoutLeader
   }
 
   private func place(of node: NodeID) -> Int? { voters.indices.first { voters[$0].node == node } }
@@ -102,8 +103,7 @@ final class PaceWatch {
   // MARK: Judging
 
   /// Ends the period if it is over. Returns the server that should lead in this one's place, and why.
-  /// - Parameter hasEchoes: whether the feature level lets the voters measure round trips.
-  func judge(_ membership: Membership, hasEchoes: Bool, at now: Instant, canLead: (NodeID) -> Bool)
+  func judge(_ membership: Membership, at now: Instant, canLead: (NodeID) -> Bool)
     -> (successor: NodeID, reason: SlowServer)?
   {
     guard now >= periodEnd else { return nil }
@@ -113,7 +113,7 @@ final class PaceWatch {
     defer {
       for place in voters.indices {
         (voters[place].samples, voters[place].reach) = ([], nil)
-        voters[place].reachWithoutLeader = nil
+        voters[place].reachWithoutLeader = 0
       }
       lateness = []
     }
@@ -123,7 +123,7 @@ final class PaceWatch {
     if now.since(handOvers.last) / period > Self.handOverMemory { handOvers.count = 0 }
     guard let reason = voters[own].finding, !voters[own].samples.isEmpty,
       voters[own].streak >= Self.patience << min(handOvers.count, Self.maxDoublings),
-      let successor = successor(for: reason, hasEchoes: hasEchoes, at: now, canLead),
+      let successor = successor(for: reason, at: now, canLead),
       mutant != .slowLeaderStays
     else { return nil }
     (handOvers, voters[own].streak) = ((handOvers.count + 1, now), 0)
@@ -182,14 +182,14 @@ final class PaceWatch {
 
   /// The fastest voter, of those that have not been slow themselves of late, and whose commits would not wait for this one.
   private func successor(
-    for reason: SlowServer, hasEchoes: Bool, at now: Instant, _ canLead: (NodeID) -> Bool
+    for reason: SlowServer, at now: Instant, _ canLead: (NodeID) -> Bool
   )
     -> NodeID?
   {
     voters.filter {
       $0.node != id && ($0.lastSlow == nil && $0.finding == nil || mutant == .handsOverAmongEquals)
         && isSlow(reason.time, against: time(of: $0, reason.cause, at: now)) && canLead($0.node)
-        && (isSlow(reason.time, against: $0.reachWithoutLeader ?? .max) || !hasEchoes
+        && (isSlow(reason.time, against: $0.reachWithoutLeader)
           || mutant == .handsOverAcrossCut)
     }.min { time(of: $0, .disk, at: now) < time(of: $1, .disk, at: now) }?.node
   }

@@ -12,9 +12,8 @@ extension Replica {
     guard let pace, core.role == .leader,
       pace.beat(lateness: lateness, interval: settings.raft.heartbeatInterval, at: now)
     else { return }
-    let hasEchoes: Bool = applied.featureLevel >= FeatureLevel.echoes
-    if pace.wantsEchoes, hasEchoes { sendEchoes() }
-    let verdict = pace.judge(core.membership, hasEchoes: hasEchoes, at: now) {
+    if pace.wantsEchoes, applied.featureLevel >= FeatureLevel.echoes { sendEchoes() }
+    let verdict = pace.judge(core.membership, at: now) {
       core.canPropose && core.mayLead($0)
         && space.successors(nextBytes: appends.nextBytes).contains($0)
     }
@@ -37,7 +36,8 @@ extension Replica {
     }
     let reply = Echo(
       sent: echo.sent, reach: pace.roundTrips.reach(core.membership, at: now) ?? 0,
-      reachWithoutAsker: pace.roundTrips.reach(core.membership, without: node, at: now) ?? 0)
+      reachWithoutAsker: pace.roundTrips.reach(core.membership, without: node, at: now)
+        ?? Echo.unreachable)
     effects.append(.send(Packet(.echo(reply)), to: node))
     // At most once a beat: two servers may take each other for the leader.
     if core.leader == node,
