@@ -27,7 +27,7 @@ NO_REASONS = {
     "DELETE", "HEAD", "OPTIONS", "POST",  # HTTP methods
     "OAUTHBEARER", "PLAIN",  # SASL mechanisms
     "ANONYMOUS",  # a principal of Kafka
-    "AWS_", "AWS_DEFAULT_REGION", "AWS_REGION", "CONFIG", "DISTLOG_", "HOME",  # variables
+    "AWS_", "AWS_DEFAULT_REGION", "AWS_REGION", "CONFIG", "DISTLOG_", "HOME", "SYSTEMD_EXEC_PID",  # variables
     "DLCP", "DLHS",  # magic numbers of files
     "ACCESS_CHANGED", "LOG_DELETED",  # gaps in a read
     "NOT_ACKNOWLEDGED",  # the status of a span

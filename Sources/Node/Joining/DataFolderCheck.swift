@@ -7,6 +7,7 @@ extension AgentConfiguration {
   /// readable, and not of a later version of distlog. Changes nothing.
   /// - Throws: `DataFolderError`, which names the path and the problem, or a `CommitLogError` about `identity`.
   package func checkDataFolder() throws {
+    try PrivateTmp.refuse(dataFolder)
     let path = dataFolder
     var isFolder: ObjCBool = false
     if FileManager.default.fileExists(atPath: path, isDirectory: &isFolder) {

@@ -54,6 +54,7 @@ package struct ReplicaOpener: Sendable {
 
   /// Returns when this server is part of a cluster and accepts connections.
   package func open() async throws -> sending Replica<LinuxDisk> {
+    try PrivateTmp.refuse(configuration.dataFolder)
     var state = try folder.state { configuration.member($0, at: configuration.advertised) }
     if state.phase == .forming || state.phase == .joining { state = try folder.complete(state) }
     let replica: Replica<LinuxDisk>

@@ -90,6 +90,32 @@ def a_folder_that_systemd_protects_names_the_line_that_opens_it(workspace):
 
 
 @check
+def a_folder_that_systemd_deletes_at_each_stop_is_refused(workspace):
+    if not ext4.namespace_possible(workspace.path):
+        print("NOT TRIED: a private /tmp, because there are no mount namespaces")
+        return
+    tmp, link = workspace.path / "tmp", workspace.path / "link"
+    tmp.mkdir()
+    link.symlink_to(tmp)
+
+    def unit(name, *steps):
+        """Mounts as PrivateTmp=yes does, and then takes `steps`."""
+        source = workspace.path / f"systemd-private-{'0f' * 16}-{name}.service-Ab12Cd/tmp"
+        source.mkdir(parents=True, exist_ok=True)
+        return [*ext4.namespace(), "sh", "-c", " && ".join([f'mount --bind "$0" "{tmp}"', *steps, 'exec "$@"']), source]
+    for folder in (tmp, link / "new/data"):
+        both_refuse(Site(workspace, {"node.dataDir": folder}), 74, "PrivateTmp", unit("distlogd"))
+    site = Site(workspace, {"node.dataDir": tmp / "data"})
+    both_refuse(site, 74, "PrivateTmp", unit("renamed", "export SYSTEMD_EXEC_PID=$$"))
+    equal(run(site, "check", unit("test-runner", "export SYSTEMD_EXEC_PID=1")).returncode, 0, "in another program's unit")
+    kept = workspace.path / "kept"
+    kept.mkdir()
+    site.wrapper = unit("distlogd", f'mkdir "{tmp}/data"', f'mount --bind "{kept}" "{tmp}/data"')  # BindPaths=
+    site.start().client("produce", "one")
+    true((kept / "identity").exists(), "the records are outside the unit's folder")
+
+
+@check
 def a_pipe_gets_whole_lines_in_their_order(workspace):
     for settings, last in (({}, "ok"), ({"node.dataDir": sys.executable}, "distlogd: .*")):
         printed = run(Site(workspace, {"tls.peerNames": "node*", **settings}), "check").stdout
