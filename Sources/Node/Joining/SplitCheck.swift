@@ -139,8 +139,8 @@ package final class SplitCheck: Sendable {
       ? "this server has a new data folder, and runs a second cluster beside the one that it was a member of: \(others). "
         + "That one has the history: keep it, unless this server was restored to replace it. Ask it for `cluster status`, and do what its alarm says"
       : "join.seeds connects separate clusters, and each takes its own records: \(others). "
-        + "Keep the cluster that has the history, and copy the others' records to it. Then stop all their servers, move their data folders aside, "
-        + "and start them. If they are meant to be separate, correct join.seeds"
+        + "Keep the cluster that has the history (after `distlogd recover`, the recovered one), and copy the others' records to it. "
+        + "Then stop all their servers, move their data folders aside, and start them. If they are meant to be separate, correct join.seeds"
     return [ServerAlarm("CLUSTER_SPLIT", text + " (docs/operations.md#the-cluster-is-split)")]
   }
 }

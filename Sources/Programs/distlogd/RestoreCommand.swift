@@ -107,7 +107,8 @@ struct RestoreCommand: ParsableCommand {
     guard !dryRun, !list else { return }
     note(
       "This folder is for one server. Do not restore on the others: each would be a cluster of its own. "
-        + "Start them with empty data folders and --join.")
+        + "Start them with empty data folders, and with this server's address in join.seeds (--join)."
+    )
     noteEarlierAccess(asOf: "then")
   }
 

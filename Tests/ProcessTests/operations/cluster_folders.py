@@ -146,7 +146,7 @@ def wrong_input_writes_nothing(folder: pathlib.Path) -> None:
     run(folder, "distlogd init prod --servers a,b; distlogd init dev; cp dev/certs/node1.pem prod/node2/server.pem")
     before = files(folder / "prod")
     run(folder, "distlogd init prod --servers c", 74, "not empty")
-    run(folder, "distlogd init prod --add b", 64, "two servers")
+    true("copy prod/node2 there again" in run(folder, "distlogd init prod --add b", 64, "two servers"), "the hint")
     run(folder, "distlogd init prod --renew", 78, "node2/server.pem is not from the CA")
     run(folder, "mv prod/ca safe; trap 'mv safe prod/ca' EXIT; distlogd init prod --add c", 74, "prod/ca/ca.pem")
     equal(files(folder / "prod"), before)

@@ -39,7 +39,7 @@ def a_restore_brings_back_a_deleted_user_and_says_so():
         shutil.rmtree(node.data)
         done = subprocess.run([servers.program("distlogd"), "restore", backup, "--data-dir", node.data],
                               capture_output=True, text=True, timeout=HANG, check=True)
-        true("revoked since work again" in done.stderr, done.stderr)
+        true("revoked since work again" in done.stderr and "address in join.seeds" in done.stderr, done.stderr)
         node.start()
         equal(User(node, "shop").produce("default", b"restored").offset, 1)
 
@@ -61,6 +61,9 @@ def a_recovery_brings_back_a_deleted_user_and_says_so():
         true("revoked since work again" in done.stderr, done.stderr)
         behind.start()
         true(b"shop" in cluster.client("user", "list", servers_at=behind.address), "the list shows the user")
+        leader.begin()
+        with testclock.idle_time():
+            within(HANG, lambda: "after `distlogd recover`, the recovered one" in behind.log(), "the alarm's advice")
 
 
 @check

@@ -125,6 +125,14 @@ struct ClusterSetup {
   private func plan(
     _ addresses: [PeerAddress], ports: [String: Int], beside existing: [ServerFolder]
   ) throws -> [ServerFolder] {
+    if let known = existing.first(where: { addresses.map(\.host).contains($0.address.host) }) {
+      throw ProgramFailure(
+        .usage, code: "USAGE",
+        "two servers would have the host \(known.address.host): \(known.name) has it already",
+        hint:
+          "to replace its machine or disk, copy \(known.files.path) there again: docs/cluster.md#replace-a-server-that-lost-its-disk"
+      )
+    }
     try MachineAddress.check(existing.map(\.address) + addresses, ports: Array(ports.values))
     let free = ServerFolder.names.filter { !existing.map(\.name).contains($0) }
     guard addresses.count <= free.count else {
