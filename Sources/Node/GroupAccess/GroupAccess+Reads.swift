@@ -1,12 +1,21 @@
 package import CommitLog
 package import LogGroup
-import LogState
+package import LogState
 
 /// What readers ask about any log. Hides that the default log is stored differently.
 extension GroupAccess {
   /// What a scan may read of `logs` on this server.
   package func readable(_ logs: CommittedLogs) -> OrderReader<LinuxDisk>.Logs {
     .init(logs, firstStored: log.offsets.lowerBound)
+  }
+
+  /// Whether `available` has to search for the log's first record. An event loop may then get the log's nominal start.
+  package func mayLackOldest(of named: NamedLog) -> Bool {
+    guard !named.offsets.isEmpty, named.start.index < log.engine.firstKeptIndex else {
+      return false
+    }
+    // Packs leave out removed records. A missing pack counts for `firstKeptIndex`.
+    return !named.removed.contains(named.offsets.lowerBound) || log.engine.lastPacked == 0
   }
 
   /// The names of the logs whose oldest records this server lacks. May wait for the disk.

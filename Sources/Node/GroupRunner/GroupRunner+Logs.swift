@@ -31,9 +31,7 @@ extension GroupRunner {
   /// The offsets that may be read of a named log. Any thread.
   package func available(_ named: NamedLog) -> Range<UInt64> {
     let offsets = named.offsets
-    guard !offsets.isEmpty, named.start.index < log.engine.firstKeptIndex else { return offsets }
-    // Packs leave out removed records. A missing pack counts for `firstKeptIndex`.
-    if named.removed.contains(offsets.lowerBound), log.engine.lastPacked > 0 { return offsets }
+    guard mayLackOldest(of: named) else { return offsets }
     // This server lacks the oldest records, usually because it has installed a snapshot, but not yet the entry that deletes them.
     do throws(CommitLogError) {
       let reader = LogReader(log.engine, reach: .disk)
@@ -42,7 +40,7 @@ extension GroupRunner {
         ?? offsets.upperBound
       return max(offsets.lowerBound, named.start(deletingBefore: stored))..<offsets.upperBound
     } catch {
-      // A read of these records reports the error, or brings into memory what an event loop has missed here.
+      // A read of these records reports the error.
       return offsets
     }
   }

@@ -115,6 +115,11 @@ final class KeySearch: @unchecked Sendable {
         continue
       }
       guard updates < Self.maxUpdates else { break }
+      if reach == .memory, let named = table[id: index.logs[partition]],
+        core.runner.mayLackOldest(of: named)
+      {
+        break
+      }
       let log: IndexedLog = try complete(index.logs[partition], in: table)
       if index.cursor(of: partition, log).nextOffset < log.offsets.upperBound { updates += 1 }
       core.runner.keyIndexBudget.countUpdate()

@@ -195,7 +195,15 @@ package final class LogSource: ReadSource {
     log = try core.log(named: request.log)
     guard request.logID == 0 || request.logID == log.id else { throw .logDeleted(request.log) }
     histories = core.runner.histories
-    return try begin(at: request.start)
+    guard let named = core.runner.log(id: log.id), core.runner.mayLackOldest(of: named) else {
+      return try begin(at: request.start)
+    }
+    return context.step(on: core.coldReads) { [runner = core.runner] _ in
+      Result<LogHandle, OperationError>.success(LogHandle(named, in: runner))
+    } then: { [self] found throws(OperationError) in
+      log = try found.get()
+      return try begin(at: request.start)
+    }
   }
 
   private func begin(at start: ReadRequest.Start) throws(OperationError) -> ReadStep {

@@ -68,6 +68,8 @@ package final class ReaderThread: Sendable {
     var begun: Int = 0
     var ended: Int = 0
     var standIns: Int = 0
+    /// The value of `ended` when `thread` was last found to be held up.
+    var stuckAt: Int?
     var isWatched: Bool = false
   }
 
@@ -156,6 +158,7 @@ package final class ReaderThread: Sendable {
   private func enqueue(_ job: Job, for client: String) {
     let (begun, wasWatched): (Int, Bool) = state.withLock {
       $0.waiting.append(job, of: Array(client.utf8))
+      if $0.stuckAt == $0.ended, $0.standIns == 0 { addStandIn(&$0) }
       return ($0.begun, exchange(&$0.isWatched, with: true))
     }
     thread.run { [self] in
@@ -181,17 +184,16 @@ package final class ReaderThread: Sendable {
       begun = state.withLock { state in
         state.isWatched = !state.waiting.isEmpty
         guard state.isWatched else { return nil }
-        if state.begun == before, state.standIns < Self.maxStandIns {
-          state.standIns += 1
-          standIn(while: state.ended)
-        }
+        if state.begun == before, state.standIns < Self.maxStandIns { addStandIn(&state) }
         return state.begun
       }
     }
   }
 
   /// Runs queued reads until `thread` has ended its own.
-  private func standIn(while ended: Int) {
+  private func addStandIn(_ known: inout State) {
+    let ended: Int = known.ended
+    (known.standIns, known.stuckAt) = (known.standIns + 1, ended)
     let job: Job = .init()
     job.put { [self] _ in
       let readers: ThreadReaders = .init(log, reach: .disk)
