@@ -105,6 +105,20 @@ import Testing
     #expect(lab[1].canPropose)
   }
 
+  @Test func `rule 61: responses of other servers do not prolong a transfer`() {
+    var lab = elected()
+    let timeout = lab[1].settings.electionTimeout.lowerBound
+    lab.cutOff = [n2]
+    lab.handle(1, .transfer(to: n2))
+    #expect(!lab[1].canPropose)
+    for _ in 0..<3 {
+      // The leader probes, and gets a response.
+      lab.handle(1, .disconnected(n3))
+      lab.run(nanoseconds: timeout / 2)
+    }
+    #expect(lab[1].canPropose)
+  }
+
   @Test func `rule 61: a leader that removes itself appends nothing more`() throws {
     var lab = elected()
     try lab.change(1, to: Membership(voters: [n2, n3]))

@@ -64,12 +64,12 @@ extension RaftCore {
 
   func beginTransfer(to node: NodeID) {
     guard role == .leader, mayLead(node) else { return }
-    awaitTakeOver(by: node)
+    awaitTakeOver(by: node, isTold: false)
     finishTransfer()
   }
 
-  private func awaitTakeOver(by node: NodeID) {
-    transfer = (node, now + settings.electionTimeout.lowerBound)
+  private func awaitTakeOver(by node: NodeID, isTold: Bool) {
+    transfer = (node, now + settings.electionTimeout.lowerBound, isTold)
     // Requests wait during a transfer, so one that fails must leave them time.
     nextHandOver = now + 2 * settings.electionTimeout.lowerBound
   }
@@ -86,8 +86,9 @@ extension RaftCore {
       commit == log.lastIndex || mutant == .handsOverBeforeCommit
     else { return }
     send(.timeoutNow(term: hard.term), to: transfer.to)
-    // The commit may have used up the time, and the election would leave new entries in doubt.
-    awaitTakeOver(by: transfer.to)
+    // The commit may have used up the time, and the election would leave new entries in doubt. Only once, because each
+    // response of a server that catches up leads here.
+    if !transfer.isTold { awaitTakeOver(by: transfer.to, isTold: true) }
   }
 
   /// Sends TimeoutNow at once. For a leader that must step down.

@@ -127,7 +127,7 @@ package final class RaftCore {
   /// Index of the first entry of this leader's term.
   var firstOfTerm: UInt64 = 0
   var reads: [PendingRead] = []
-  var transfer: (to: NodeID, deadline: Instant)?
+  var transfer: (to: NodeID, deadline: Instant, isTold: Bool)?
   /// Before this time, a stopping leader begins no further transfer.
   var nextHandOver: Instant = .zero
 
