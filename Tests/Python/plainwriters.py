@@ -13,7 +13,7 @@ import grpc
 import clusters
 import rawkafka
 import stubs
-from checks import HANG, equal, true, within
+from checks import HANG, equal, scaled, true, within
 from logclient import Client, request
 from stubs import log_pb2 as pb
 from stubs import log_pb2_grpc as rpc
@@ -44,8 +44,14 @@ class Writer(threading.Thread):
         self.node, self.client = node, Client(node)
         self.is_done = self.may_be_refused = False
         self.count, self.problem = 0, None
+        self.pause = 0.0  # seconds before each request
         self.records = {}  # the acknowledged values with their offsets; None if the answer has none
-        self.values = (f"{self.name}:{number}".encode() for number in itertools.count())
+        self.values = self.next_values()
+
+    def next_values(self):
+        for number in itertools.count():
+            time.sleep(self.pause)
+            yield f"{self.name}:{number}".encode()
 
     def run(self):
         try:
@@ -194,7 +200,7 @@ class KafkaOffsets(Kafka):
 
 
 class Load:
-    """Writers of each kind at each server. Use it with `with`: at the end, the log must have just what was acknowledged."""
+    """Writers on all ports of the servers. Use it with `with`: at the end, the log must have just what was acknowledged."""
 
     def __init__(self, cluster):
         self.cluster, self.writers = cluster, []
@@ -204,16 +210,31 @@ class Load:
         self.client.create(LOG)
         self.client.create("tasks")
         self.client.produce("tasks", *[b"t"] * TASKS)
-        for node in self.cluster.up():
-            self.begin(node)
+        nodes = self.cluster.up()
+        # These follow the leader, wherever they begin.
+        self.start((Kafka, KafkaOffsets), nodes[:scaled(1, len(nodes))])
+        self.begin(*nodes)
         return self
 
-    def begin(self, node):
-        within(15, lambda: clusters.end_offset(node) is not None, f"{node.id} is a member")
-        for kind in (Unary, Stream, HTTP, Cursor, GroupMember, Kafka, KafkaOffsets):
+    def begin(self, *nodes):
+        for node in nodes:
+            within(15, lambda node=node: clusters.end_offset(node) is not None, f"{node.id} is a member")
+        self.start((Unary, Stream, HTTP, Cursor, GroupMember), nodes)
+        self.go_on()
+
+    def start(self, kinds, nodes):
+        for kind, node in itertools.product(kinds, nodes):
             self.writers.append(kind(node))
             self.writers[-1].start()
-        self.go_on()
+
+    @contextlib.contextmanager
+    def paced(self):
+        """For the long wait while a server starts. Call `go_on` before the next change, so that it meets writes in flight."""
+        for writer in self.writers:
+            writer.pause = scaled(0.5, 0.0)
+        yield
+        for writer in self.writers:
+            writer.pause = 0.0
 
     def go_on(self):
         """Waits until each writer has an answer to a request that it has sent from now on."""
@@ -229,7 +250,7 @@ class Load:
     @contextlib.contextmanager
     def leaving(self, node):
         """For a step in which `node` stops or is removed. Its own clients may be refused, and end."""
-        own = [writer for writer in self.writers if writer.node is node]
+        own = [writer for writer in self.writers if writer.node is node and not isinstance(writer, Kafka)]
         for writer in own:
             writer.may_be_refused = True
         yield

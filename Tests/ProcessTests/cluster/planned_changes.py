@@ -164,8 +164,9 @@ def a_rolling_restart_fails_no_write(workspace):
             load.go_on()
             with load.leaving(node):
                 equal(node.terminate(), 0, "exit code")
-            node.start()
-            cluster.client("cluster", "health", "--wait", "--servers-only")
+            with load.paced():
+                node.start()
+                cluster.client("cluster", "health", "--wait", "--servers-only")
             load.begin(node)
 
 
@@ -175,7 +176,8 @@ def adding_promoting_and_removing_servers_fails_no_write(workspace):
     first, second, third = cluster.nodes
     with Load(cluster) as load:
         cluster.lead(first)
-        new = cluster.another().start()
+        with load.paced():
+            new = cluster.another().start()
         load.begin(new)
         cluster.client("cluster", "add", new.id, new.address)
         load.go_on()
