@@ -1,3 +1,4 @@
+import ClusterProtocol
 package import CommitLog
 package import LogGroup
 package import LogState
