@@ -45,9 +45,11 @@ import Testing
       try group.start(number)
     }
     group.run(milliseconds: 3_000) { group.leader != nil }
+    group.run(milliseconds: 200)
     let leader = try #require(group.leader)
     group.hold(leader, true)
     let call = group.propose(leader, [1])
+    try #require(group[leader].core.commit == group[leader].core.log.lastIndex)
     #expect(call.outcomes.isEmpty)
     group.disks[leader - 1].faults.failingCall = group.disks[leader - 1].calls + 1
     group.hold(leader, false)
