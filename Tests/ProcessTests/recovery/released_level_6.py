@@ -179,7 +179,7 @@ def content(server, client):
             topic = f"{copy}-topic"
             (settings,) = connection.ask("DescribeConfigs", resources=[
                 {"resource_type": 2, "resource_name": topic, "configuration_keys": list(TOPIC_SETTINGS)}]).results
-            records = rawkafka.records(connection.fetch(topic, 0, 1))
+            records = rawkafka.records(connection.fetch(topic, 0, 1, wait_ms=rawkafka.TIMEOUT_MS))
             found[f"topic {topic}"] = {
                 "settings": {each.name: each.value for each in settings.configs},
                 "leaders": [each.leader_id for each in connection.ask("Metadata", topics=[{"name": topic}]).topics[0].partitions],

@@ -108,7 +108,7 @@ def content(server: servers.Server, client: Client) -> dict[str, Any]:
                 "settings": describe(connection, name, GROUP_RESOURCE), "state": group.group_state,
                 "members": [[each.member_id, each.member_assignment.hex()] for each in group.members],
                 "offset without a group": connection.committed("", name).committed_offset,
-                "timestamps": [each.timestamp for each in rawkafka.records(connection.fetch(name, 0))]}
+                "timestamps": [each.timestamp for each in level_7.fetch_all(connection, name, rawkafka.records)]}
             found[f"log {copy}-grace"] = {"spared": client.describe(f"{copy}-grace").grace_records}
             headers = map(rawkafka.header, level_7.fetch_all(connection, f"{copy}-table", rawkafka.batches))
             codecs = {each.attributes & level_7.CODEC_BITS for each in headers if each.base_offset < CUT_BATCH_END}
