@@ -1,8 +1,5 @@
 """A cluster of `init --servers A` and `--add B,C`, whose first server loses its disk. Usage: grown_cluster.py [CHECK ...]"""
 
-# ci: the_first_server_waits_for_the_others without_the_new_folder_both_sides_advise_keeping_the_history
-# long: servers_that_are_added_before_the_first_start_form_one_cluster
-
 import pathlib
 import shutil
 import sys
