@@ -87,9 +87,11 @@ extension MutantName {
       .endNeedsSpace, .delayedEndAccepted, .historyKeepsTransactions:
       .transactions
     case .uploadsWithoutReadBack, .evictsWithoutReading, .restorePointOfLaterPacks,
-      .garbageIgnoresKeptManifests, .garbageIgnoresOrder, .bucketIgnoresOwner:
+      .garbageIgnoresKeptManifests, .garbageIgnoresOrder:
       .bucket
-    case .takeOverKeepsNothing, .garbageIgnoresKeptPoints, .movedClusterOwnsAlone: .prefix
+    case .takeOverKeepsNothing, .garbageIgnoresKeptPoints, .movedClusterOwnsAlone,
+      .bucketIgnoresOwner:
+      .prefix
     case .onlyOffsetsHold: .topics
     case .offsetsIgnoreGeneration, .generationBeforeCommit, .rebalanceEndsEarly,
       .failoverEndsSessions:
