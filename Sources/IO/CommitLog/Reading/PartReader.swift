@@ -22,7 +22,7 @@ final class PartReader<D: Disk> {
   let slots: PartLoader<D>
   let loader: PackLoader<D.File>
   /// The part from which the last read took its records.
-  var lastPart: PartHeader = PartHeader()
+  var lastPart: PartHeader = .init()
   /// The block that was last used, unless it is large.
   private var block: (headers: BlockHeaders, content: RecordBuffer)?
 
