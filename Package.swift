@@ -147,9 +147,9 @@ let node: [Target] = [
     products: nio + logging,
     embedding: "Page/page.html", "Page/page.css", "Page/tables.css", "Page/action.js",
     "Page/bucket.js", "Page/charts.js", "Page/cluster.js", "Page/command.js", "Page/consumers.js",
-    "Page/group.js", "Page/group-actions.js", "Page/lists.js", "Page/logs.js", "Page/page.js",
-    "Page/record.js", "Page/records.js", "Page/reset.js", "Page/retention.js", "Page/router.js",
-    "Page/server.js", "Page/session.js", "Page/sources.js", "Page/topic.js",
+    "Page/group.js", "Page/group-actions.js", "Page/letters.js", "Page/lists.js", "Page/logs.js",
+    "Page/page.js", "Page/record.js", "Page/records.js", "Page/reset.js", "Page/retention.js",
+    "Page/router.js", "Page/server.js", "Page/session.js", "Page/sources.js", "Page/topic.js",
     "Page/topic-actions.js", "Page/users.js", "Page/view.js", "Page/waiting.js"),
   layer(
     "Node", "KafkaFrontend",

@@ -21,6 +21,13 @@ library() { pkg-config --exists --print-errors "$1"; }
 # protoc comes without google/protobuf/*.proto, which it looks for beside its own installation.
 well_known_protos() { test -f "$(dirname "$(dirname "$(command -v protoc)")")/include/google/protobuf/any.proto"; }
 python_makes_environments() { python3 -c 'import venv, ensurepip'; }
+nginx_folder=$(dirname "$0")/../.tools/nginx
+has_nginx() { has nginx || test -x "$nginx_folder/usr/sbin/nginx"; }
+# Installing it would start a web server. Older systems have the program in nginx-light.
+unpack_nginx() (
+  mkdir -p "$nginx_folder" && cd "$nginx_folder" && apt-get -qq download nginx nginx-light || exit
+  for package in *.deb; do dpkg-deb --extract "$package" . && rm "$package"; done
+)
 go_source() { test -e "/usr/share/gocode/src/$1"; }
 
 has swift >/dev/null || {
@@ -55,6 +62,8 @@ find_missing() {
     need shellcheck has shellcheck
     need chromium has chromium
     need procps has pgrep
+    has_nginx >/dev/null || unpack_nginx >/dev/null 2>&1 || true
+    need nginx has_nginx
     need gcc has cc
     need e2fsprogs has mkfs.ext4
     need iproute2 has ip
@@ -125,7 +134,10 @@ apt_get() {
     apt-get -qq -o Dpkg::Use-Pty=0 "$@"
 }
 apt_get update
-apt_get install -y --no-install-recommends "${missing[@]}" >/dev/null
+# With the new lists, the next search unpacks nginx.
+packages=()
+for package in "${missing[@]}"; do [ "$package" = nginx ] || packages+=("$package"); done
+apt_get install -y --no-install-recommends ${packages[@]+"${packages[@]}"} >/dev/null
 
 find_missing
 [ ${#missing[@]} -eq 0 ] || {

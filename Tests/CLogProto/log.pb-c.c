@@ -4801,6 +4801,51 @@ void   log__v1__group_info__free_unpacked
   assert(message->base.descriptor == &log__v1__group_info__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   log__v1__reset_preview__init
+                     (Log__V1__ResetPreview         *message)
+{
+  static const Log__V1__ResetPreview init_value = LOG__V1__RESET_PREVIEW__INIT;
+  *message = init_value;
+}
+size_t log__v1__reset_preview__get_packed_size
+                     (const Log__V1__ResetPreview *message)
+{
+  assert(message->base.descriptor == &log__v1__reset_preview__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t log__v1__reset_preview__pack
+                     (const Log__V1__ResetPreview *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &log__v1__reset_preview__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t log__v1__reset_preview__pack_to_buffer
+                     (const Log__V1__ResetPreview *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &log__v1__reset_preview__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Log__V1__ResetPreview *
+       log__v1__reset_preview__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Log__V1__ResetPreview *)
+     protobuf_c_message_unpack (&log__v1__reset_preview__descriptor,
+                                allocator, len, data);
+}
+void   log__v1__reset_preview__free_unpacked
+                     (Log__V1__ResetPreview *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &log__v1__reset_preview__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 void   log__v1__kafka_group_info__init
                      (Log__V1__KafkaGroupInfo         *message)
 {
@@ -13166,7 +13211,7 @@ const ProtobufCMessageDescriptor log__v1__create_group_request__descriptor =
   (ProtobufCMessageInit) log__v1__create_group_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor log__v1__describe_group_request__field_descriptors[2] =
+static const ProtobufCFieldDescriptor log__v1__describe_group_request__field_descriptors[3] =
 {
   {
     "group",
@@ -13192,15 +13237,28 @@ static const ProtobufCFieldDescriptor log__v1__describe_group_request__field_des
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "preview_reset",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__DescribeGroupRequest, preview_reset),
+    &log__v1__group_start__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned log__v1__describe_group_request__field_indices_by_name[] = {
   0,   /* field[0] = group */
+  2,   /* field[2] = preview_reset */
   1,   /* field[1] = with_records */
 };
 static const ProtobufCIntRange log__v1__describe_group_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 2 }
+  { 0, 3 }
 };
 const ProtobufCMessageDescriptor log__v1__describe_group_request__descriptor =
 {
@@ -13210,14 +13268,14 @@ const ProtobufCMessageDescriptor log__v1__describe_group_request__descriptor =
   "Log__V1__DescribeGroupRequest",
   "log.v1",
   sizeof(Log__V1__DescribeGroupRequest),
-  2,
+  3,
   log__v1__describe_group_request__field_descriptors,
   log__v1__describe_group_request__field_indices_by_name,
   1,  log__v1__describe_group_request__number_ranges,
   (ProtobufCMessageInit) log__v1__describe_group_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor log__v1__list_groups_request__field_descriptors[3] =
+static const ProtobufCFieldDescriptor log__v1__list_groups_request__field_descriptors[4] =
 {
   {
     "prefix",
@@ -13255,16 +13313,29 @@ static const ProtobufCFieldDescriptor log__v1__list_groups_request__field_descri
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "log",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__ListGroupsRequest, log),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned log__v1__list_groups_request__field_indices_by_name[] = {
   1,   /* field[1] = after */
   2,   /* field[2] = limit */
+  3,   /* field[3] = log */
   0,   /* field[0] = prefix */
 };
 static const ProtobufCIntRange log__v1__list_groups_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 3 }
+  { 0, 4 }
 };
 const ProtobufCMessageDescriptor log__v1__list_groups_request__descriptor =
 {
@@ -13274,7 +13345,7 @@ const ProtobufCMessageDescriptor log__v1__list_groups_request__descriptor =
   "Log__V1__ListGroupsRequest",
   "log.v1",
   sizeof(Log__V1__ListGroupsRequest),
-  3,
+  4,
   log__v1__list_groups_request__field_descriptors,
   log__v1__list_groups_request__field_indices_by_name,
   1,  log__v1__list_groups_request__number_ranges,
@@ -13747,7 +13818,7 @@ const ProtobufCMessageDescriptor log__v1__redrive_group_response__descriptor =
   (ProtobufCMessageInit) log__v1__redrive_group_response__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor log__v1__group_info__field_descriptors[22] =
+static const ProtobufCFieldDescriptor log__v1__group_info__field_descriptors[23] =
 {
   {
     "name",
@@ -14013,6 +14084,18 @@ static const ProtobufCFieldDescriptor log__v1__group_info__field_descriptors[22]
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "reset_preview",
+    23,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__GroupInfo, reset_preview),
+    &log__v1__reset_preview__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned log__v1__group_info__field_indices_by_name[] = {
   6,   /* field[6] = blocked_slots */
@@ -14034,6 +14117,7 @@ static const unsigned log__v1__group_info__field_indices_by_name[] = {
   21,   /* field[21] = open_transaction */
   15,   /* field[15] = paused */
   17,   /* field[17] = redriving */
+  22,   /* field[22] = reset_preview */
   8,   /* field[8] = skipped */
   12,   /* field[12] = slots */
   10,   /* field[10] = updated_unix_nano */
@@ -14041,7 +14125,7 @@ static const unsigned log__v1__group_info__field_indices_by_name[] = {
 static const ProtobufCIntRange log__v1__group_info__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 22 }
+  { 0, 23 }
 };
 const ProtobufCMessageDescriptor log__v1__group_info__descriptor =
 {
@@ -14051,11 +14135,88 @@ const ProtobufCMessageDescriptor log__v1__group_info__descriptor =
   "Log__V1__GroupInfo",
   "log.v1",
   sizeof(Log__V1__GroupInfo),
-  22,
+  23,
   log__v1__group_info__field_descriptors,
   log__v1__group_info__field_indices_by_name,
   1,  log__v1__group_info__number_ranges,
   (ProtobufCMessageInit) log__v1__group_info__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor log__v1__reset_preview__field_descriptors[4] =
+{
+  {
+    "skipped",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__ResetPreview, skipped),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "repeated",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__ResetPreview, repeated),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "skipped_blockers",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__ResetPreview, skipped_blockers),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "estimated",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__ResetPreview, estimated),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned log__v1__reset_preview__field_indices_by_name[] = {
+  3,   /* field[3] = estimated */
+  1,   /* field[1] = repeated */
+  0,   /* field[0] = skipped */
+  2,   /* field[2] = skipped_blockers */
+};
+static const ProtobufCIntRange log__v1__reset_preview__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 4 }
+};
+const ProtobufCMessageDescriptor log__v1__reset_preview__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "log.v1.ResetPreview",
+  "ResetPreview",
+  "Log__V1__ResetPreview",
+  "log.v1",
+  sizeof(Log__V1__ResetPreview),
+  4,
+  log__v1__reset_preview__field_descriptors,
+  log__v1__reset_preview__field_indices_by_name,
+  1,  log__v1__reset_preview__number_ranges,
+  (ProtobufCMessageInit) log__v1__reset_preview__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCFieldDescriptor log__v1__kafka_group_info__field_descriptors[5] =

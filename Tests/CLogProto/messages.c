@@ -126,6 +126,7 @@ static const ProtobufCMessageDescriptor *const messages[] = {
     &log__v1__redrive_group_request__descriptor,
     &log__v1__redrive_group_response__descriptor,
     &log__v1__group_info__descriptor,
+    &log__v1__reset_preview__descriptor,
     &log__v1__kafka_group_info__descriptor,
     &log__v1__kafka_partition_info__descriptor,
     &log__v1__group_member_info__descriptor,

@@ -75,7 +75,7 @@ package final class Notes {
   }
 
   private nonisolated func warning(_ text: String) -> String {
-    guard asJSON else { return "warning: \(text)" }
+    guard asJSON else { return "warning: \(text.escapingBidiControls)" }
     var object = JSONObject()
     object.set("warning", text)
     return object.text

@@ -74,7 +74,7 @@ package struct ProgramFailure: Error, Equatable, Sendable {
     if message.isEmpty { return "" }
     guard asJSON else {
       let label = colour ? "\u{1B}[1;31merror:\u{1B}[0m" : "error:"
-      return "\(label) \(message)\n" + (hint.map { "hint: \($0)\n" } ?? "")
+      return ("\(label) \(message)\n" + (hint.map { "hint: \($0)\n" } ?? "")).escapingBidiControls
     }
     var error = JSONObject()
     error.set("code", code)

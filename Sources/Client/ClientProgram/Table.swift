@@ -40,7 +40,7 @@ package struct Table {
       guard scalar.properties.generalCategory == .control || scalar.properties.isBidiControl else {
         return String(scalar)
       }
-      return "\\u" + String(0x10000 + scalar.value, radix: 16).dropFirst()
+      return scalar.spelledOut
     }.joined()
   }
 }

@@ -247,6 +247,30 @@ paths:
       responses:
         "200": {description: The group., content: {application/json: {schema: {$ref: "#/components/schemas/Consumer"}}}}
         <<: *errors
+  /v1/letters:
+    get:
+      operationId: showLetters
+      tags: [Overview]
+      summary: Get the offsets of a group's dead letters that wait, or are redriven and may be unhandled
+      parameters:
+        - {name: group, in: query, required: true, schema: {type: string}}
+        - {name: log, in: query, required: true, schema: {type: string}}
+        - {name: from, in: query, schema: {type: integer, minimum: 0}}
+        - {name: to, in: query, description: The offset after the last one., schema: {type: integer, minimum: 0}}
+      responses:
+        "200":
+          description: Ranges of offsets, each without its `to`.
+          content:
+            application/json:
+              schema:
+                type: object
+                required: [waiting, redriving]
+                properties:
+                  waiting: &offsetRanges
+                    type: array
+                    items: {type: object, required: [from, to], properties: {from: {type: integer}, to: {type: integer}}}
+                  redriving: *offsetRanges
+        <<: *errors
   /v1/cluster:
     get:
       operationId: showCluster

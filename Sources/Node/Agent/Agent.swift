@@ -67,7 +67,8 @@ package final class Agent: Sendable {
     let slow = configuration.slowRequest.map { TimeAmount($0) }
     return HTTPFrontend(
       gate, slot, readiness, metrics.http, RequestLog(logger, slow: slow),
-      origins: configuration.httpOrigins, plaintext: configuration.plaintext,
+      origins: configuration.httpOrigins, hosts: configuration.httpHosts,
+      plaintext: configuration.plaintext,
       methods: MethodService(configuration) { [weak ports] in ports?.rpc }
     ) {
       [weak self] in await self?.metricsText() ?? ""

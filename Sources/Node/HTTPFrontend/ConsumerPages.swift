@@ -54,6 +54,32 @@ extension HTTPFrontend {
       reply.json($0)
     }
   }
+
+  func letters(_ reply: Reply, _ caller: Caller) {
+    let group: String = reply.request.parameter("group") ?? ""
+    guard let log = reply.request.parameter("log"), LogName.isLog(log) else {
+      return reply.fail(.badRequest("log must be the name of a dead-letter log"))
+    }
+    let offsets: Range<UInt64>
+    do throws(OperationError) {
+      let first: UInt64 = try reply.request.number("from", 0...UInt64.max) ?? 0
+      let end: UInt64 = try reply.request.number("to", first...UInt64.max) ?? .max
+      offsets = first..<end
+    } catch {
+      return reply.fail(error)
+    }
+    guard let service = service(reply) else { return }
+    reply.run { [viewer = gate.viewer(caller)] () async throws(OperationError) -> String in
+      let (waiting, redriving) = try await service.core.groups.letters(
+        of: group, among: offsets, in: LogName.canonical(log), by: viewer)
+      var object: JSONObject = .init()
+      object.set("waiting", waiting.map(JSONObject.init(offsets:)))
+      object.set("redriving", redriving.map(JSONObject.init(offsets:)))
+      return object.text
+    } then: {
+      reply.json($0)
+    }
+  }
 }
 
 extension JSONObject {
@@ -97,6 +123,12 @@ extension JSONObject {
       set("isolatedSlots", group.isolatedSlots)
       set("deadLetterLog", group.config?.deadLetterLog ?? "")
     }
+  }
+
+  fileprivate init(offsets: Range<UInt64>) {
+    self.init()
+    set("from", offsets.lowerBound)
+    set("to", offsets.upperBound)
   }
 
   private init(partition: KafkaPartitionInfo) {

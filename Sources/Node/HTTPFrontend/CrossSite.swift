@@ -6,40 +6,46 @@ import RPC
 /// Refuses requests that a page of another site makes in a user's browser. The browser would add the user's client
 /// certificate to them, or reach a server on the user's own machine.
 extension HTTPExchange {
-  /// The request's origin, if it is one of these. Methods can administer the cluster, so they are only for this port's own
-  /// pages, whose origin may be a proxy's.
+  /// The request's origin, if it is one of these. Methods can administer the cluster, so they are only for this port's own pages.
   func origin(among allowed: [String]) -> String? {
-    allowed.isEmpty || request.isForMethod && request.values("sec-fetch-site") != ["same-origin"]
+    allowed.isEmpty || request.isForMethod
       ? nil
       : request.values("origin").first.flatMap { allowed.contains($0.lowercased()) ? $0 : nil }
   }
 
   /// The status that refuses a request made by a page of another site; nil for all others.
   /// - Parameter isAllowed: whether the site may make this request.
-  /// - Parameter names: those of this server, if the port has no TLS and listens beyond loopback.
-  func crossSiteRefusal(isAllowed: Bool, names: [String]?) -> OperationError? {
+  /// - Parameter names: those of this server, or of a proxy in front of it.
+  /// - Parameter isExposed: whether the port has no TLS and listens beyond loopback.
+  func crossSiteRefusal(isAllowed: Bool, names: [String], isExposed: Bool) -> OperationError? {
     let hosts = request.values("host")
     guard hosts.count == 1 else { return .badRequest("the request needs one Host header") }
     // Without TLS, nothing proves that a name is this server's. An attacker may have set the address of their own name to
     // this machine (DNS rebinding). That is impossible with an IP address.
-    if !client.usesTLS, case let name = Self.name(in: hosts[0]), !Loopback.contains(name) {
-      guard let names else { return .foreign("the host \(hosts[0]) is not this machine") }
-      guard names.contains(name) || IPNetwork.isAddress(name) else {
-        return .foreign("the host \(name) is not in http.hosts")
-      }
+    if !client.usesTLS, case let name = Self.name(in: hosts[0]), !Loopback.contains(name),
+      !names.contains(name), !(isExposed && IPNetwork.isAddress(name))
+    {
+      return .foreign("the host \(name) is not in http.hosts")
     }
     if isAllowed { return nil }
     let rule: String = request.isForMethod ? "may not call methods" : "is not in http.origins"
-    if let site = request.values("sec-fetch-site").first, site != "same-origin", site != "none" {
+    // Only the browser knows the origin under which a proxy serves this port. No page can set this header.
+    let site: String? = request.values("sec-fetch-site").first
+    if site == "same-origin" { return nil }
+    if let site, site != "none" {
       return .foreign("it comes from a page of another site, which \(rule)")
     }
-    let own = (client.usesTLS ? "https://" : "http://") + hosts[0]
-    if let origin = request.values("origin").first, origin.lowercased() != own.lowercased() {
-      return .foreign("it comes from a page of \(origin), which \(rule)")
+    // For browsers without that header. A proxy may have ended TLS.
+    let own: [String] = (client.usesTLS ? ["https://"] : ["https://", "http://"]).map {
+      $0 + hosts[0].lowercased()
+    }
+    if let origin = request.values("origin").first, !own.contains(origin.lowercased()) {
+      return .foreign(
+        "it comes from a page of \(origin), which \(rule); a proxy must pass on the header Host")
     }
     // Beyond loopback, browsers send Sec-Fetch-Site only with TLS, and a GET for an image or script has no Origin.
-    if names != nil, let page = request.values("referer").first,
-      !page.lowercased().hasPrefix(own.lowercased() + "/")
+    if isExposed, let page = request.values("referer").first?.lowercased(),
+      !own.contains(where: { page.hasPrefix($0 + "/") })
     {
       return .foreign("it comes from a page of another site, which \(rule)")
     }

@@ -19,6 +19,7 @@ package final class HTTPFrontend: Sendable {
   private let log: RequestLog
   private let methods: MethodService
   private let origins: [String]
+  private let hosts: [String]
   private let metricsText: @Sendable () async -> String
   /// However many clients ask, without any right, the metrics are collected once at a time.
   private let scrapes = SharedAnswer<String>()
@@ -26,10 +27,11 @@ package final class HTTPFrontend: Sendable {
   /// - Parameters:
   ///   - statistics: counts the requests.
   ///   - origins: those of other sites whose pages may make requests, in lower case.
+  ///   - hosts: those of `http.hosts`, in lower case.
   ///   - metricsText: returns all metrics in the text format of Prometheus.
   package init(
     _ gate: AccessGate, _ slot: LogServiceSlot, _ readiness: Readiness,
-    _ statistics: HTTPStatistics, _ log: RequestLog, origins: [String],
+    _ statistics: HTTPStatistics, _ log: RequestLog, origins: [String], hosts: [String],
     plaintext: PlaintextSettings?, methods: MethodService,
     metricsText: @escaping @Sendable () async -> String
   ) {
@@ -39,6 +41,7 @@ package final class HTTPFrontend: Sendable {
     self.statistics = statistics
     self.log = log
     self.origins = origins
+    self.hosts = hosts + (plaintext?.httpHosts ?? [])
     self.methods = methods
     self.plaintext = plaintext
     self.metricsText = metricsText
@@ -109,7 +112,9 @@ package final class HTTPFrontend: Sendable {
     }
     // Any site may link to the page, which has no data of its own.
     let isAllowed = origin != nil || StaticFile(exchange.request) != nil
-    if let refusal = exchange.crossSiteRefusal(isAllowed: isAllowed, names: plaintext?.httpHosts) {
+    if let refusal = exchange.crossSiteRefusal(
+      isAllowed: isAllowed, names: hosts, isExposed: plaintext?.httpHosts != nil)
+    {
       reply.fail(refusal)
     } else if origin != nil, exchange.request.method == "OPTIONS" {
       reply.send(CORS.preflight)
@@ -168,13 +173,14 @@ package final class HTTPFrontend: Sendable {
     case ("GET", "/v1/logs"): logs(reply, caller)
     case ("GET", "/v1/consumers"): consumers(reply, caller)
     case ("GET", "/v1/group"): group(reply, caller)
+    case ("GET", "/v1/letters"): letters(reply, caller)
     case ("GET", "/v1/openapi.json"):
       reply.later({ .success(OpenAPIDocument.text) }, then: reply.json)
     default:
       refuse(
         reply, pages: "/", "/ui", "/v1/stream/<log>", "/v1/records/<log>", "/v1/cursors/<log>",
         "/v1/keys/<log>", "/v1/groups/<name>/work", "/log.v1.<Service>/<Method>", "/v1/logs",
-        "/v1/consumers", "/v1/group", "/v1/cluster", "/v1/whoami",
+        "/v1/consumers", "/v1/group", "/v1/letters", "/v1/cluster", "/v1/whoami",
         "/v1/openapi.json", "/livez", "/readyz", "/leader", "/version", "/metrics")
     }
   }

@@ -59,6 +59,7 @@ struct IgnoredInput {
     case "/v1/logs": return ["prefix", "after", "sort", "skip", "limit", "partitions"]
     case "/v1/consumers": return ["prefix", "topic", "skip", "limit", "partitions"]
     case "/v1/group": return ["name"]
+    case "/v1/letters": return ["group", "log", "from", "to"]
     case "/readyz": return ["verbose"]
     case "/ui", "/ui/": return ["log", "view", "topic", "group", "cursor"]
     default: return []

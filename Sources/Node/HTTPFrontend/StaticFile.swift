@@ -19,6 +19,7 @@ struct StaticFile {
     "/ui/consumers.js": PackageResources.consumers_js,
     "/ui/group.js": PackageResources.group_js,
     "/ui/group-actions.js": PackageResources.group_actions_js,
+    "/ui/letters.js": PackageResources.letters_js,
     "/ui/lists.js": PackageResources.lists_js,
     "/ui/logs.js": PackageResources.logs_js,
     "/ui/page.js": PackageResources.page_js,

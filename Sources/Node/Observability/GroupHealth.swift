@@ -50,17 +50,16 @@ package enum GroupHealth {
   }
 
   static func alarms(_ state: CommittedLogs) -> [ServerAlarm] {
-    [blocked(state.groups) ?? deserted(state), failing(state.groups)].compactMap { $0 }
+    [blocked(state) ?? deserted(state), failing(state.groups)].compactMap { $0 }
   }
 
   private static func failing(_ groups: GroupTable) -> ServerAlarm? {
     let failing: [ConsumerGroup] = groups.all.filter(\.isFailing)
-    guard let name = failing.first?.name else { return nil }
+    guard let group = failing.first, let failure = group.failure else { return nil }
     return ServerAlarm(
       "GROUP_FAILING",
-      "records of the group \"\(name)\" keep failing and none succeeds on their worker, so it backs off"
-        + (failing.count > 1 ? "; \(failing.count) groups fail in all" : "")
-        + ": see \"distlog-client group show \(name)\", then repair what its workers depend on")
+      failure.cause + (failing.count > 1 ? "; \(failing.count) groups fail in all" : "")
+        + ": see \"distlog-client group show \(group.name)\", then \(failure.remedy)")
   }
 
   /// Names the first group whose workers have all died or hung over records that still wait.
@@ -85,20 +84,20 @@ package enum GroupHealth {
     return nil
   }
 
-  /// Names the first record that has had all its attempts and cannot become a dead letter. Its error is left out: it may
-  /// quote the record, which not all readers of alarms may see.
-  private static func blocked(_ groups: GroupTable) -> ServerAlarm? {
-    let blocked = groups.all.flatMap { group in
+  /// Names the first record that has had all its attempts and cannot become a dead letter.
+  private static func blocked(_ state: CommittedLogs) -> ServerAlarm? {
+    let blocked = state.groups.all.flatMap { group in
       group.slots.filter { $0.isExhausted(group.settings) }.map { (group, $0) }
     }
     guard let (group, slot) = blocked.first else { return nil }
-    let record =
-      group.suspects[slot.slot].map { "offset \($0.offset) of the log \"\($0.log)\"" }
-      ?? "position \(slot.position)"
-    let remedy: String =
-      group.settings.deadLetterLog.isEmpty
-      ? ""
-      : "; if access rules keep it from the dead-letter log, run \"distlog-client group set \(group.name) --dead-letter-log \(group.settings.deadLetterLog)\" as a subject that may consume it"
+    let record: String = group.place(ofRecordIn: slot)
+    var remedy: String = ""
+    if let log = group.unusableLetterLog(in: state.named) {
+      remedy = "; it is no dead letter because the \(log.cause): \(log.remedy)"
+    } else if !group.settings.deadLetterLog.isEmpty {
+      remedy =
+        "; if access rules keep it from the dead-letter log, run \"distlog-client group set \(group.name) --dead-letter-log \(group.settings.deadLetterLog)\" as a subject that may consume it"
+    }
     return ServerAlarm(
       "GROUP_BLOCKED",
       "the record at \(record) has failed \(slot.attempts) times, and blocks slot \(slot.slot) of the group \"\(group.name)\""

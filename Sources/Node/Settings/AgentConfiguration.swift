@@ -102,6 +102,8 @@ package struct AgentConfiguration: Sendable {
   package var connections: Int
   package var httpConnections: Int
   package var subjectLimits = SubjectLimits()
+  /// Further names that requests without TLS may have as their host, in lower case.
+  package var httpHosts: [String] = []
   /// The origins of other sites whose pages may use the HTTP port, in lower case.
   package var httpOrigins: [String]
   package var httpMethods: HTTPMethodAccess
@@ -139,6 +141,14 @@ package struct AgentConfiguration: Sendable {
     listenHTTP = try read.optionalAddress("listen.http")
     usesHTTPS = try read.choice("http.tls", Switch.self) == .on
     httpMethods = try read.choice("http.methods", HTTPMethodAccess.self)
+    httpHosts = TypedText.words(values["http.hosts"].text).map { $0.lowercased() }
+    for name in TypedText.words(values["http.hosts"].text) {
+      try read.check(
+        "http.hosts", HostName.isValid(name), "\"\(name)\" is not a host name without a port or *")
+    }
+    if usesHTTPS, !httpHosts.isEmpty {
+      read.warn("http.hosts", "has no effect unless http.tls is off")
+    }
     httpOrigins = TypedText.words(values["http.origins"].text).map { $0.lowercased() }
     try read.check(
       "http.origins",

@@ -5,7 +5,7 @@ package import RPC
 /// Who may use the ports that listen beyond loopback without TLS.
 package struct PlaintextSettings: Sendable {
   package let networks: [IPNetwork]
-  /// The host names that requests to such an HTTP port may have, in lower case; nil if there is no such port.
+  /// The server's own host names at such an HTTP port, in lower case; nil if there is no such port.
   package let httpHosts: [String]?
   /// Tells operators that plain text is on.
   package let notice: String
@@ -13,22 +13,13 @@ package struct PlaintextSettings: Sendable {
   /// Nil if there is no such port.
   init?(reading read: SettingReader, for server: AgentConfiguration) throws(ConfigurationError) {
     networks = try Self.networks(read)
-    let names: [String] = TypedText.words(read.values["http.hosts"].text)
-    for name in names {
-      try read.check(
-        "http.hosts", HostName.isValid(name), "\"\(name)\" is not a host name without a port or *")
-    }
     var ports: [String] = []
     if !server.usesHTTPS, server.listenHTTP?.isLoopback == false {
       ports.append("http")
       let own: [PeerAddress?] = [server.advertised, server.listenHTTP, server.kafka?.advertised]
-      httpHosts = (names + own.compactMap { $0?.host }).map { $0.lowercased() }
+      httpHosts = own.compactMap { $0?.host.lowercased() }
     } else {
       httpHosts = nil
-      if !names.isEmpty {
-        read.warn(
-          "http.hosts", "has no effect unless listen.http is beyond loopback, with http.tls off")
-      }
     }
     if let kafka = server.kafka, !kafka.usesTLS, !kafka.listen.isLoopback { ports.append("kafka") }
     guard let first = ports.first else {

@@ -57,7 +57,7 @@ extension Setting {
     plaintext.networks          |                | Networks whose clients may use a port with http.tls or kafka.tls off, such as 10.1.0.0/16, separated by commas (default: only loopback).
     http.tls                    | on             | TLS on listen.http, on or off; off only on a loopback address or with plaintext.networks; clients are then called anonymous.
     http.clientAuth             |                | Certificates of clients on listen.http: require or optional (default: tls.clientAuth).
-    http.hosts                  |                | Names of this server for HTTP without TLS beyond loopback, besides the advertised ones, separated by commas.
+    http.hosts                  |                | Names of this server or its proxy for HTTP without TLS, besides the advertised ones, separated by commas.
     http.methods                | auto           | The methods of log.proto on listen.http: on, off, or auto for the clients that listen.rpc would admit, too.
     http.origins                |                | Origins of the web pages that may use listen.http, such as https://app.example.com, separated by commas (default: none).
     kafka.tls                   | on             | TLS on listen.kafka, on or off; off only on a loopback address or with plaintext.networks; clients are then called anonymous.

@@ -154,6 +154,12 @@ struct CursorSetCommand: Verb {
   func run(_ context: VerbContext) async throws {
     let client = try context.client()
     let log = try log.name(context)
+    // Servers refuse it, so a preview must not promise it.
+    if name.hasPrefix("kafka:"), confirmation.dryRun || !confirmation.yes {
+      throw ProgramFailure(
+        .usage, code: "USAGE", "\(name) holds the offsets of a group of Kafka clients",
+        hint: "move them with a Kafka client, such as `kafka-consumer-groups --reset-offsets`")
+    }
     if self.log.allPartitions, let to {
       return try await move(to: to, inTopic: log, client, context)
     }
@@ -207,7 +213,11 @@ struct CursorSetCommand: Verb {
       effect.state = "this would create the cursor \(name) in all partitions"
       if let cursor = try await client.cursor(name, inTopic: topic) {
         effect.state = "\(name) has a lag of \(DecimalText.grouped(cursor.lag))"
-        effect.text = "move \(name) in all partitions, so that it skips or repeats records"
+        let preview: MovePreview = try await .init(
+          moving: cursor, inTopic: LogName.meant(by: topic),
+          to: position.resolved(by: client, in: topic), client)
+        effect.text = "move \(name) in all partitions, and make it \(preview.text)"
+        preview.add(to: &effect.json)
         effect.json.set("previousLag", cursor.lag)
       }
       return effect

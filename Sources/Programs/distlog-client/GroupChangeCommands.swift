@@ -40,10 +40,15 @@ struct GroupResetCommand: Verb {
         case .offset(let offset): "offset \(offset)"
         case .time(let time): CalendarTime.format(time)
         }
-      return Confirmation.Effect(
-        text:
-          "move the group \(name), whose lag is \(DecimalText.grouped(before.lag)), to \(target)",
-        json: before.json)
+      let (group, preview) = try await client.previewReset(name, to: start)
+      var effect: Confirmation.Effect = .init(json: group.json)
+      preview?.add(to: &effect.json)
+      effect.text =
+        "move the group \(name), whose lag is \(DecimalText.grouped(group.lag)), to \(target)"
+        + (preview.map { ", and make it \($0.text)" }
+          ?? "; a server before 1.4 does not count the records that it skips and repeats")
+        + (group.redriving > 0 ? ". It still gets its redriven records, each once" : "")
+      return effect
     }
     guard goesOn else { return }
     let group = try await client.resetGroup(name, to: start)

@@ -70,7 +70,8 @@ extension GroupDescription {
     table.add(["dead-letter log", options.deadLetterLog ?? "none"])
     table.add(["max attempts", options.maxAttempts.map { "\($0)" } ?? "auto"])
     for each in durations { table.add([each.title, DurationText.exact(each.value)]) }
-    return table.text + memberTable + blockerTable + notes.map { "\n\($0)\n" }.joined()
+    return table.text + memberTable + blockerTable
+      + notes.map { "\n\($0.escapingBidiControls)\n" }.joined()
   }
 
   private var memberTable: String {

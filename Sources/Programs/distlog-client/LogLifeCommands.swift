@@ -238,6 +238,7 @@ struct LogDeleteCommand: Verb {
     let goesOn = try await confirmation.permits(context, on: log) {
       try LogName.refusePartition(log)
       let there = try await context.client().preview(log).log
+      let groups: GroupsOfLog = try await .init(log, context.client())
       var effect = Confirmation.Effect()
       effect.text =
         "permanently delete log \"\(there.name)\" with its cursors: \(RecordsText.format(there.offsets, gaps: there.removedRecords))"
@@ -251,12 +252,17 @@ struct LogDeleteCommand: Verb {
           + "\(DecimalText.grouped(records)) records"
       }
       effect.json.set("removedRecords", records)
+      for consequence in groups.consequences { effect.text?.append(". It is \(consequence)") }
+      groups.add(to: &effect.json)
       return effect
     }
     guard goesOn else { return }
+    let groups: GroupsOfLog = try await .init(log, context.client())
     try await context.client().deleteLog(log)
+    for consequence in groups.consequences { context.notes.warn("\(log) was \(consequence)") }
     var object = JSONObject()
     object.set("deleted", log)
+    groups.add(to: &object)
     try context.show(json: object.text, table: "log \"\(log)\" is deleted\n")
   }
 }

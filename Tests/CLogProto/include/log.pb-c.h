@@ -125,6 +125,7 @@ typedef struct Log__V1__UpdateGroupRequest Log__V1__UpdateGroupRequest;
 typedef struct Log__V1__RedriveGroupRequest Log__V1__RedriveGroupRequest;
 typedef struct Log__V1__RedriveGroupResponse Log__V1__RedriveGroupResponse;
 typedef struct Log__V1__GroupInfo Log__V1__GroupInfo;
+typedef struct Log__V1__ResetPreview Log__V1__ResetPreview;
 typedef struct Log__V1__KafkaGroupInfo Log__V1__KafkaGroupInfo;
 typedef struct Log__V1__KafkaPartitionInfo Log__V1__KafkaPartitionInfo;
 typedef struct Log__V1__GroupMemberInfo Log__V1__GroupMemberInfo;
@@ -2473,21 +2474,24 @@ struct  Log__V1__CreateGroupRequest
 
 /*
  * with_records: include the blocking records that the caller may consume, up to 2 MiB and at least one.
+ * preview_reset: count what ResetGroup with this start would do. Needs its rights, and fails where it would (1.4).
  */
 struct  Log__V1__DescribeGroupRequest
 {
   ProtobufCMessage base;
   char *group;
   protobuf_c_boolean with_records;
+  Log__V1__GroupStart *preview_reset;
 };
 #define LOG__V1__DESCRIBE_GROUP_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&log__v1__describe_group_request__descriptor) \
-    , (char *)protobuf_c_empty_string, 0 }
+    , (char *)protobuf_c_empty_string, 0, NULL }
 
 
 /*
  * The groups that the caller may see, by name, without `members` and `slots`, in pages of at most 100: if the response has
  * `more`, call again with the last name in `after`.
+ * log: only the groups that read this log or have it as their dead-letter log, and none of Kafka clients (1.4).
  */
 struct  Log__V1__ListGroupsRequest
 {
@@ -2495,10 +2499,11 @@ struct  Log__V1__ListGroupsRequest
   char *prefix;
   char *after;
   uint32_t limit;
+  char *log;
 };
 #define LOG__V1__LIST_GROUPS_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&log__v1__list_groups_request__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0 }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string }
 
 
 struct  Log__V1__ListGroupsResponse
@@ -2684,10 +2689,42 @@ struct  Log__V1__GroupInfo
    * not in lists: the id of one that has held records of the source back for a second or more
    */
   char *open_transaction;
+  /*
+   * the answer to preview_reset
+   */
+  Log__V1__ResetPreview *reset_preview;
 };
 #define LOG__V1__GROUP_INFO__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&log__v1__group_info__descriptor) \
-    , (char *)protobuf_c_empty_string, 0, NULL, 0, 0, 0, 0, 0, 0, 0, 0, 0,NULL, 0,NULL, 0, NULL, 0, 0, 0, 0, 0, 0,NULL, (char *)protobuf_c_empty_string }
+    , (char *)protobuf_c_empty_string, 0, NULL, 0, 0, 0, 0, 0, 0, 0, 0, 0,NULL, 0,NULL, 0, NULL, 0, 0, 0, 0, 0, 0,NULL, (char *)protobuf_c_empty_string, NULL }
+
+
+/*
+ * Each slot has a position of its own, so one reset can both skip and repeat records.
+ */
+struct  Log__V1__ResetPreview
+{
+  ProtobufCMessage base;
+  /*
+   * unhandled records before the new position
+   */
+  uint64_t skipped;
+  /*
+   * records from the new position on that their slots have passed
+   */
+  uint64_t repeated;
+  /*
+   * how many of `skipped` have failed or are put off
+   */
+  uint32_t skipped_blockers;
+  /*
+   * the slots are too far apart to examine each record
+   */
+  protobuf_c_boolean estimated;
+};
+#define LOG__V1__RESET_PREVIEW__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&log__v1__reset_preview__descriptor) \
+    , 0, 0, 0, 0 }
 
 
 struct  Log__V1__KafkaGroupInfo
@@ -4820,6 +4857,25 @@ Log__V1__GroupInfo *
 void   log__v1__group_info__free_unpacked
                      (Log__V1__GroupInfo *message,
                       ProtobufCAllocator *allocator);
+/* Log__V1__ResetPreview methods */
+void   log__v1__reset_preview__init
+                     (Log__V1__ResetPreview         *message);
+size_t log__v1__reset_preview__get_packed_size
+                     (const Log__V1__ResetPreview   *message);
+size_t log__v1__reset_preview__pack
+                     (const Log__V1__ResetPreview   *message,
+                      uint8_t             *out);
+size_t log__v1__reset_preview__pack_to_buffer
+                     (const Log__V1__ResetPreview   *message,
+                      ProtobufCBuffer     *buffer);
+Log__V1__ResetPreview *
+       log__v1__reset_preview__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   log__v1__reset_preview__free_unpacked
+                     (Log__V1__ResetPreview *message,
+                      ProtobufCAllocator *allocator);
 /* Log__V1__KafkaGroupInfo methods */
 void   log__v1__kafka_group_info__init
                      (Log__V1__KafkaGroupInfo         *message);
@@ -5227,6 +5283,9 @@ typedef void (*Log__V1__RedriveGroupResponse_Closure)
                   void *closure_data);
 typedef void (*Log__V1__GroupInfo_Closure)
                  (const Log__V1__GroupInfo *message,
+                  void *closure_data);
+typedef void (*Log__V1__ResetPreview_Closure)
+                 (const Log__V1__ResetPreview *message,
                   void *closure_data);
 typedef void (*Log__V1__KafkaGroupInfo_Closure)
                  (const Log__V1__KafkaGroupInfo *message,
@@ -5985,6 +6044,7 @@ extern const ProtobufCMessageDescriptor log__v1__update_group_request__descripto
 extern const ProtobufCMessageDescriptor log__v1__redrive_group_request__descriptor;
 extern const ProtobufCMessageDescriptor log__v1__redrive_group_response__descriptor;
 extern const ProtobufCMessageDescriptor log__v1__group_info__descriptor;
+extern const ProtobufCMessageDescriptor log__v1__reset_preview__descriptor;
 extern const ProtobufCMessageDescriptor log__v1__kafka_group_info__descriptor;
 extern const ProtobufCMessageDescriptor log__v1__kafka_partition_info__descriptor;
 extern const ProtobufCMessageDescriptor log__v1__group_member_info__descriptor;

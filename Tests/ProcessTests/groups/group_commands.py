@@ -22,6 +22,7 @@ import servers
 import testclock
 from checks import equal, within
 from dead_letters import Taker
+from group_operators import blocked_at_3
 from logclient import Client
 from stubs import log_pb2 as pb
 
@@ -272,6 +273,40 @@ def a_prefix_is_a_source_and_deleted_records_are_reported(cluster):
     within(20, lambda: all(Client(node).offsets("shop-b")[0] == 1 for node in cluster.up()), "all servers have truncated")
     run(cluster, "consume --group late", code=11, says="--on-lost skip")
     equal(run(cluster, "consume --group late --on-lost skip", says="already deleted: 1"), "3\n")
+
+
+@check
+def previews_count_skipped_and_repeated_records_apart(cluster):
+    def counts(line):
+        said = json.loads(run(cluster, f"{line} --dry-run -o json"))
+        return said["skippedRecords"], said["repeatedRecords"]
+
+    client = fill(cluster, "apart", range(400))
+    blocked_at_3(client, "apart", "apart")
+    equal(counts("group reset apart --to 393"), (7, 7))
+    run(cluster, "group reset apart --to 393", text=b"", code=64, says="skip 7 records (1 failed or put off) and repeat 7")
+    run(cluster, "group reset apart --to 401 --dry-run", code=11, says="ends at position 400")
+    client.create("parts", partitions=2)
+    for log in "parts@0", "parts@1":
+        client.produce(log, *[b"x"] * 10)
+    for log, offset in ("parts@0", 3), ("parts@1", 9):
+        run(cluster, f"cursor set c --log {log} --to {offset} --yes")
+    moves = {"earliest": (0, 12), "latest": (8, 0), "tail:5": (7, 4), "@2020-01-01T00:00:00Z": (0, 12)}
+    equal({to: counts(f"cursor set c --log parts --all-partitions --to {to}") for to in moves}, moves)
+    run(cluster, "cursor set kafka:app --log parts --to 1 --dry-run", code=64, says="with a Kafka client")
+
+
+@check
+def the_deletion_of_a_log_names_its_groups(cluster):
+    fill(cluster, "doomed", [1])
+    run(cluster, "group create doomed doomed --dead-letter-log doomed-dead")
+    run(cluster, "consume --group doomed --exec", 'printf "a\\342\\200\\256b" >&2; echo never-retry >"$RECORD_OUTCOME"',
+        code=1, says="a\\u202eb")
+    letters = "dead-letter log of the group doomed, whose unhandled letters (1)"
+    run(cluster, "log delete doomed-dead", text=b"", code=64, says=letters)
+    equal(json.loads(run(cluster, "log delete doomed-dead --yes -o json", says=letters))["deadLetterLogOf"], ["doomed"])
+    equal(json.loads(run(cluster, "log delete doomed --dry-run -o json"))["deletedGroups"], ["doomed"])
+    run(cluster, "log delete doomed --yes", says="the source of the group doomed, which is deleted")
 
 
 @check

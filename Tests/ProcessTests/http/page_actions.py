@@ -18,9 +18,12 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
 import browser
 import checks
 import clusters
+import nginx
 import servers
 import web
 from checks import HANG, equal, true, within
+from consumer_groups import step
+from group_operators import blocked_at_3
 from logclient import Client, request
 from loneworker import Worker
 from page import Node, check_contrast, screenshot, until, visit
@@ -217,12 +220,20 @@ def a_group_is_repaired_with_the_keyboard(site, page):
     until(page, "#action-preview", "never get the letter at offset 1")
     true("discard 1 dead letter" in site.shell(command(page, "--dry-run")), "the command discards one")
     confirm(page, "Discarded: 1")
+    until(page, "#records", r"(?s)\swaiting\s.*not waiting\s.*\swaiting\s")
+    press(page, "1")
+    equal(page.inner_text("#record-actions"), "", "buttons of a discarded letter")
+    page.keyboard.press("Escape")
     page.go_back()
     press(page, "Redrive")
     until(page, "#action-preview", "will get 2 dead letters")
     true("redrive 2 dead letters" in site.shell(command(page, "--dry-run")), "the command redrives both")
     confirm(page, "Redriven: 2")
     equal((worker.describe().dead_letters_waiting, worker.describe().redriving), (0, 2))
+    show(page, "log=dead")
+    until(page, "#records", r"(?s)redriven\s.*not waiting\s.*redriven\s")
+    looks_right(page, "letters")
+    page.go_back()
     for verb in "Pause", "Resume":
         press(page, verb)
         shown = command(page)
@@ -264,7 +275,7 @@ def lag_is_shown_by_partition_and_a_reset_says_what_it_skips(site, page):
     enter(page, time="2020-02-30")
     confirm(page, "enter a time", "#action-problem")
     enter(page, time="2020-02-28 12:00")
-    confirm(page, f"repeat about {13 - left} records", "#action-preview")
+    confirm(page, f"skip 0 records and repeat {13 - left} records", "#action-preview")
     rewind = command(page, "--yes")
     page.select_option("#action [name=to]", "latest")
     confirm(page, f"skip {left + 13} records", "#action-preview")
@@ -277,6 +288,68 @@ def lag_is_shown_by_partition_and_a_reset_says_what_it_skips(site, page):
     true("repeat 5 records" in site.shell(command(page, "--dry-run")), "the command repeats as many")
     confirm(page, "at offset 0 of orders@1")
     until(page, "#lags", r"orders@1\s+0\s+14")
+
+
+@check
+def an_alarm_leads_to_the_bad_record_which_a_reset_does_not_drop_unsaid(site, page):
+    site.client.create("many")
+    site.client.produce("many", *[b"x"] * 400)
+    group, slot, position = blocked_at_3(site.client, "many", "many")
+    for _ in range(5):
+        group.commit(step(group.own.slots[slot], position, error="no \u202eecirp for \u2067tea"))
+    press(page, "Overview")
+    page.click("#alarms a:has-text('offset 3 of the log')")
+    until(page, "#title", "^Group many$")
+    until(page, "#waiting", r"no \\u202eecirp for \\u2067tea")
+    press(page, "Reset")
+    page.select_option("#action [name=to]", "offset")
+    enter(page, offset="393")
+    confirm(page, "skip 7 records and repeat 7 records.*\nIt will never handle 1 record", "#action-preview")
+    confirm(page, "has 7 records to read")
+
+
+@check
+def bidirectional_controls_are_spelled_out_and_commands_keep_them(site, page):
+    text = "a\u202eb\u2066c"
+    site.client.create("bidi")
+    show(page, "log=bidi")
+    press(page, "Write a record")
+    enter(page, key=text, value=text, headers=f"h={text}")
+    site.shell(command(page))
+    page.keyboard.press("Escape")
+    equal(site.client.read("bidi"), [text.encode()])
+    press(page, "0")
+    until(page, "#record-value", r"^a\\u202eb\\u2066c$")
+    equal(re.findall("[\u202e\u2066]", page.content()), [], "controls in the document")
+    page.keyboard.press("Escape")
+    show(page, f"group={text}")
+    until(page, "main", "Not shown")
+    equal(re.findall("[\u202e\u2066]", page.content()), [], "controls from the address")
+
+
+@check
+def the_page_acts_behind_nginx_as_the_manual_sets_it_up(site, page):
+    for name, flags in ("tls", []), ("plain", ["--http-tls", "off", "--http-hosts", nginx.HOST]):
+        server = site.workspace.server("--listen-http", "127.0.0.1:0", *nginx.settings(), *flags, data=name).start()
+        root = site.workspace.certificate("root")
+        password = site.shell(f"distlog-client --servers {server.address} --ca {root.ca} --cert {root.certificate} "
+                              f"--key {root.key} user create operator --admin").strip()
+        with nginx.running(server, has_tls=not flags) as link, page.context.new_page() as proxied:
+            proxied.goto(f"{link}/ui?view=topics")
+            if flags:
+                proxied.click("#switch")
+            sign_in(proxied, "operator", password)
+            until(proxied, "#viewer", "user:operator")
+            press(proxied, "Create a topic")
+            enter(proxied, name="behind")
+            confirm(proxied, "behind is created")
+            show(proxied, "log=behind")
+            until(proxied, "#following", "Following behind")
+            Client(server).produce("behind", b"while it follows")
+            until(proxied, "#records", "while it follows")
+            for origin, status in (link, 200), ("https://other.example", 403):  # as a browser without Sec-Fetch-Site
+                equal(nginx.call(link, "Logs/ListLogs", f"operator:{password}", origin), status, f"{name}, from {origin}")
+        server.kill()
 
 
 @check

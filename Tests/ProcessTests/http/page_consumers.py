@@ -303,6 +303,12 @@ def a_kafka_group_shows_what_is_unread_in_partitions_without_an_offset(dev, cont
     until(page, "#consumer-facts", r"Unread\s+350 records\s+Lag in metrics\s+20\. The other 330")
     until(page, "#waiting tbody", r"^clicks@1, offset 0\s+unread")
     screenshot(page, "kafka")
+    name = page.inner_text("#title").removeprefix("Group ")
+    try:
+        said = dev.client("group", "reset", name, "--to", "earliest", "--dry-run")
+    except subprocess.CalledProcessError as refusal:
+        said = refusal.stderr
+    true(b"belongs to Kafka clients" in said, f"the preview of a reset that would fail: {said}")
     finish(page)
 
 

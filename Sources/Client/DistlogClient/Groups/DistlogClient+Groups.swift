@@ -60,6 +60,11 @@ extension DistlogClient {
   public func groups(prefix: String = "") async throws(DistlogError) -> [GroupDescription] {
     var request = ListGroupsRequest()
     request.prefix = prefix
+    return try await groups(request)
+  }
+
+  func groups(_ first: ListGroupsRequest) async throws(DistlogError) -> [GroupDescription] {
+    var request: ListGroupsRequest = first
     var groups: [GroupDescription] = []
     while true {
       let page: ListGroupsResponse = try await callGroups(.list, request, isRepeatable: true)

@@ -25,6 +25,7 @@ package struct GroupInfo: TableDrivenMessage {
   package var notes: [String] = []
   /// The escaped id of a transaction that has held records of the source back for a second or more.
   package var openTransaction: String = ""
+  package var resetPreview: ResetPreview?
 
   package init() {}
 
@@ -52,6 +53,25 @@ package struct GroupInfo: TableDrivenMessage {
     .bool(20, "failing", \.failing),
     .strings(21, "notes", \.notes),
     .string(22, "open_transaction", \.openTransaction),
+    .message(23, "reset_preview", \.resetPreview),
+  ]
+}
+
+/// What a reset of a group would do.
+package struct ResetPreview: TableDrivenMessage {
+  package var skipped: UInt64 = 0
+  package var repeated: UInt64 = 0
+  package var skippedBlockers: UInt32 = 0
+  package var estimated: Bool = false
+
+  package init() {}
+
+  package static let descriptorName: String = "log.v1.ResetPreview"
+  package static let table: [TableField<Self>] = [
+    .uint64(1, "skipped", \.skipped),
+    .uint64(2, "repeated", \.repeated),
+    .uint32(3, "skipped_blockers", \.skippedBlockers),
+    .bool(4, "estimated", \.estimated),
   ]
 }
 

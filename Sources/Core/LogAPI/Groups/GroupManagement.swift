@@ -79,6 +79,7 @@ package struct CreateGroupRequest: TableDrivenMessage {
 package struct DescribeGroupRequest: TableDrivenMessage {
   package var group = ""
   package var withRecords = false
+  package var previewReset: GroupStart?
 
   package init() {}
 
@@ -86,6 +87,7 @@ package struct DescribeGroupRequest: TableDrivenMessage {
   package static let table: [TableField<Self>] = [
     .string(1, "group", \.group),
     .bool(2, "with_records", \.withRecords),
+    .message(3, "preview_reset", \.previewReset),
   ]
 }
 
@@ -93,6 +95,7 @@ package struct ListGroupsRequest: TableDrivenMessage {
   package var prefix = ""
   package var after = ""
   package var limit: UInt32 = 0
+  package var log: String = ""
 
   package init() {}
 
@@ -101,6 +104,7 @@ package struct ListGroupsRequest: TableDrivenMessage {
     .string(1, "prefix", \.prefix),
     .string(2, "after", \.after),
     .uint32(3, "limit", \.limit),
+    .string(4, "log", \.log),
   ]
 }
 

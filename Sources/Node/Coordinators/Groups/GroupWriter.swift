@@ -72,7 +72,8 @@ struct GroupWriter {
     case .setSession(let member, let milliseconds):
       guard isMember else { throw .fenced(nil) }
       edit.setSession(of: member, milliseconds: milliseconds)
-    case .commit(let commit):
+    case .commit(var commit):
+      withholdLetters(of: &commit, by: request.subject)
       guard isMember || builder.mutant == .groupIgnoresEpoch else { throw .fenced(nil) }
       if try edit.commit(commit) { outputs = commit.outputs } else { outcome.isDuplicate = true }
     case .leave(let member): edit.remove(member)
@@ -95,9 +96,12 @@ struct GroupWriter {
       return outcome
     }
     let letters = edit.group.settings.deadLetterLog
-    let createsLog = letters == request.definition?.creatableLog && builder.find(letters) == nil
+    var createsLog = letters == request.definition?.creatableLog && builder.find(letters) == nil
     if createsLog, let refusal = builder.refusalOfNewLog(by: request.subject) {
-      throw .log(.log(refusal))
+      guard case .join = request.action, letters == old?.settings.deadLetterLog else {
+        throw .log(.log(refusal))
+      }
+      createsLog = false
     }
     if !edit.letters.isEmpty { outcome.letterSlots = edit.letters.map(\.slot) }
     try store(edit, outputs, by: request.subject)
@@ -203,6 +207,20 @@ struct GroupWriter {
     if builder.mutant == .groupRedrivesTwice { change.removed = [] }
     edit.changeLetters(change)
     return count
+  }
+
+  /// Drops the letters whose log takes no records. Their records then block their slots, and the rest of the commit is stored.
+  private mutating func withholdLetters(of commit: inout GroupCommit, by subject: String) {
+    for place in commit.steps.indices {
+      guard let name = commit.steps[place].record?.letter?.log else { continue }
+      let isWritable: Bool
+      if let log = builder.existingLog(name == GroupSource.defaultLog ? nil : name) {
+        isWritable = log.refusal == nil
+      } else {
+        isWritable = builder.mayCreate(subject, name) && builder.refusalOfNewLog(by: subject) == nil
+      }
+      if !isWritable { commit.steps[place].record?.letter = nil }
+    }
   }
 
   /// Notes the offsets that the edit's letters will get, after the outputs.

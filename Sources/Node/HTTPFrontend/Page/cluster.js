@@ -2,7 +2,7 @@
 import { drawCharts, sample } from "./charts.js";
 import { interrupt } from "./records.js";
 import { poll } from "./server.js";
-import { $, ago, bytes, fill, number, plural, put } from "./view.js";
+import { $, ago, bytes, fill, number, plural, put, putAll } from "./view.js";
 
 const POLL_MS = 500;
 /** When each server last answered. */
@@ -53,18 +53,22 @@ function bucketNote(bucket) {
   };
 }
 
+/** An alarm about a group leads to it. */
+function alarmItem({ serverId, kind, message }) {
+  const group = kind.startsWith("GROUP_") && message.match(/"distlog-client group show ([\w.-]+)"/)?.[1];
+  return { text: `${serverId}, ${kind}: ${message}`, kind: "bad", link: group && { group } };
+}
+
 function showCluster(cluster) {
   const [sentence, isWell] = summary(cluster);
   put($("summary"), { text: sentence, kind: isWell ? "good" : "bad" });
   put($("about"), `as ${cluster.serverId} sees them`);
   put($("bucket"), cluster.bucket ? bucketNote(cluster.bucket) : "");
   fill($("servers"), cluster.servers.map((server) => serverRow(server, cluster)));
-  const alarms = cluster.alarms.map((alarm) => ({ text: `${alarm.serverId}, ${alarm.kind}: ${alarm.message}`, kind: "bad" }));
+  const alarms = cluster.alarms.map(alarmItem);
   const list = alarms.length ? alarms : [{ text: "None.", kind: "soft" }];
   if (cluster.plaintext) list.push({ text: `Note: on ${cluster.serverId}, ${cluster.plaintext}.`, kind: "bad" });
-  if ($("alarms").textContent !== list.map((alarm) => alarm.text ?? alarm).join("")) {
-    $("alarms").replaceChildren(...list.map((alarm) => put(document.createElement("li"), alarm)));
-  }
+  putAll($("alarms"), list, () => "li");
   sample(cluster.servers);
   drawCharts();
 }

@@ -1,11 +1,12 @@
 // Commands of distlog-client, for a POSIX shell.
 
-/** A terminal may act on a control character that is pasted, even within quotes. */
-const spelledOut = (character) => `'"$(printf '\\${character.charCodeAt(0).toString(8).padStart(3, "0")}')"'`;
+const octal = (byte) => `\\${byte.toString(8).padStart(3, "0")}`;
+/** A terminal may act on a control character that is pasted, even within quotes. A bidirectional one would disguise the command. */
+const spelledOut = (character) => `'"$(printf '${Array.from(new TextEncoder().encode(character), octal).join("")}')"'`;
 
 function quoted(word) {
   if (/^[\w@%+:,./-][\w@%+:,./=-]*$/.test(word)) return word;
-  return `'${word.replaceAll("'", "'\\''").replace(/[\0-\t\v-\x1f\x7f]/g, spelledOut)}'`;
+  return `'${word.replaceAll("'", "'\\''").replace(/[\0-\t\v-\x1f\x7f\p{Bidi_Control}]/gu, spelledOut)}'`;
 }
 
 /** A value that begins with a dash would be read as another flag. */

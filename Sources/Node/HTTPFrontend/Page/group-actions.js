@@ -1,7 +1,6 @@
 // Pause, skip and redrive.
 import { act, requireRights } from "./action.js";
 import { command } from "./command.js";
-import { preview as textOf } from "./record.js";
 import { call, refusal } from "./server.js";
 import { plural, topicOf } from "./view.js";
 
@@ -63,15 +62,4 @@ export function redrive(group, { discard = false, log, offset } = {}) {
     about: discard ? "A discarded letter stays in its log, but can no longer be redriven." : "Only this group gets a letter, once, after the later records of its key. Repair the handler first.",
     plan: () => ({ command: command("group redrive", [group, ...offsets], { all, discard }), preview, run }),
   });
-}
-
-/** The buttons of a record that is a dead letter. */
-export function letterActions(log, { headers, offset }) {
-  const header = headers?.findLast(({ name }) => name === "distlog-group");
-  const group = header ? textOf(header) : "";
-  if (!/^[\w.-]+$/.test(group)) return [];
-  return [
-    { text: "Discard", action: () => redrive(group, { log, offset, discard: true }) },
-    { text: "Redrive", kind: "primary", action: () => redrive(group, { log, offset }) },
-  ];
 }

@@ -1,6 +1,6 @@
 // The records of a log or topic: following, reading pages, and searching.
 import { toClipboard } from "./command.js";
-import { letterActions } from "./group-actions.js";
+import { letterActions, letterState, watchLetters } from "./letters.js";
 import { bytesOf, errorText, isError, openRecord, preview } from "./record.js";
 import { ask, pause } from "./server.js";
 import { PAGE, findSource } from "./sources.js";
@@ -41,7 +41,8 @@ function draw() {
     return [
       { text: source.label(record), title: `${log}, offset ${record.offset}`, action: () => openRecord(log, record, letterActions(log, record)) },
       record.time.slice(0, 23).replace("T", " "), [record.key && decode(record.key), ...others].filter(Boolean).join(", "),
-      decode(record, $("format").value), { text: headers.filter(isError).map(errorText).join("\n").slice(0, ERROR_LENGTH), kind: "bad" },
+      decode(record, $("format").value), letterState(log, record),
+      { text: headers.filter(isError).map(errorText).join("\n").slice(0, ERROR_LENGTH), kind: "bad" },
     ];
   });
   fill($("records"), $("follow").checked ? rows.reverse() : rows);
@@ -202,6 +203,7 @@ export function openRecords(name, signal) {
     reading.abort();
     records = [];
   });
+  watchLetters(() => records.map((record) => [source.logOf(record), record]), draw, signal);
   show();
 }
 

@@ -2,9 +2,9 @@
 import { act } from "./action.js";
 import { command } from "./command.js";
 import { onSource } from "./group-actions.js";
-import { call, inTurns, json, refusal } from "./server.js";
+import { call, refusal } from "./server.js";
 import { timeOf } from "./sources.js";
-import { number, plural, sum, topicOf } from "./view.js";
+import { number, plural, topicOf } from "./view.js";
 
 const fields = (hasOffsets) => [
   { name: "to", label: "Go on at", choices: [["earliest", "the oldest record"], ["latest", "the end"], ["time", "a time"], ...(hasOffsets ? [["offset", "an offset"]] : [])] },
@@ -38,15 +38,14 @@ function effect(name, before, after, isEstimate) {
   return `${name} will ${change}: ${number(before)} unread now, ${number(after)} afterwards.`;
 }
 
-async function previewReset(name, start) {
-  const { lag, redriving, unreadByPartition: partitions, deadLettersWaiting } = await json("/v1/group", { name });
-  const places = await inTurns(partitions, ({ log }) => locate(log, start));
-  // In several logs, the time of the append counts, not a record's own.
-  const isEstimate = places.some((place) => place.isEstimate) || (places.length > 1 && start.timestampUnixNano);
-  const listed = sum(partitions, ({ unread }) => unread);
+async function previewReset(group, start) {
+  const { resetPreview, lag = 0, redriving, deadLettersWaiting } = await call("Groups/DescribeGroup", { group, previewReset: start });
+  const { skipped = 0, repeated = 0, skippedBlockers, estimated } = resetPreview;
+  const records = (count) => `${estimated ? "about " : ""}${plural(+count, "record")}`;
   const lines = [
-    places.length && effect(name, listed, sum(places, ({ unread }) => unread), isEstimate),
-    (!places.length || places.length >= 1000) && `Not all logs of the source could be counted. The whole lag is ${number(lag - redriving)}.`,
+    `${group} will skip ${records(skipped)} and repeat ${records(repeated)}. Its lag is ${number(+lag)} now.`,
+    skippedBlockers && `It will never handle ${plural(skippedBlockers, "record")} at which a slot is blocked.`,
+    redriving && "It still gets its redriven records, each once.",
     deadLettersWaiting && start.start !== "START_NEXT" && "Dead letters whose records come again stop waiting.",
   ];
   return { text: lines.filter(Boolean).join("\n"), isLoss: true };

@@ -1,11 +1,11 @@
 // Moves between views. A view's address is a query, so it also works behind a proxy's prefix.
-import { $, put } from "./view.js";
+import { $, put, visible } from "./view.js";
 
 let visit = new AbortController();
 
 export function setTitle(text) {
   put($("title"), text);
-  document.title = `${text} – distlog`;
+  document.title = `${visible(text)} – distlog`;
 }
 
 /** Empties the page, and shows the sections of a view. Returns a signal that ends when the viewer leaves it. */

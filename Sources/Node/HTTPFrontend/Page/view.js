@@ -34,6 +34,9 @@ export const sum = (items, valueOf) => items.reduce((total, item) => total + val
 export const topicOf = (log) => log.split("@")[0];
 export const make = (tag, properties = {}) => Object.assign(document.createElement(tag), properties);
 
+/** Spells out bidirectional controls, as the command line does. They would reorder the text that follows them. */
+export const visible = (text) => text.replace(/\p{Bidi_Control}/gu, (control) => `\\u${control.charCodeAt(0).toString(16).padStart(4, "0")}`);
+
 /**
  * Sets the content of an element: a string, or {text, kind, title}. With `action` it is a button, and with `link` a link
  * to the view that has these parameters. Touches only what has changed.
@@ -45,9 +48,10 @@ export function put(element, content) {
   const holder = element.firstElementChild ?? element;
   if (action) holder.onclick = action;
   if (link) holder.href = `?${new URLSearchParams(link)}`;
-  if (holder.textContent !== text) holder.textContent = text;
+  const [shown, tip] = [text ?? "", title].map((each) => visible(String(each)));
+  if (holder.textContent !== shown) holder.textContent = shown;
   if (element.className !== kind) element.className = kind;
-  if (element.title !== title) element.title = title;
+  if (element.title !== tip) element.title = tip;
   return element;
 }
 

@@ -333,11 +333,13 @@ extension HTTPFrontend {
       throw .notImplemented("the log \"default\" cannot be deleted: truncate it")
     }
     let requester: Requester = gate.requester(caller, at: reply.exchange.client.address)
-    reply.run { () throws(OperationError) in
+    reply.run { () async throws(OperationError) -> [String] in
       var request = DeleteLogRequest()
       request.name = name
       _ = try await service.core.commands.run(request, by: requester)
-    } then: {
+      return service.core.groups.names(withLetterLog: name, for: requester)
+    } then: { groups in
+      reply.warnings += groups.map { "this was the dead-letter log of the group \($0)" }
       reply.send(HTTPResponse(204))
     }
   }

@@ -92,10 +92,13 @@ package struct GroupChanges {
   // MARK: Creating and joining
 
   func create(_ request: CreateGroupRequest) async throws(OperationError) -> GroupInfo {
-    let outcome = try await define(request.config, request.start, existing: find()) {
+    let existing: ConsumerGroup? = try await find()
+    let outcome = try await define(request.config, request.start, existing: existing) {
       .create($0, ifNotExists: request.ifNotExists)
     }
-    return try await info(outcome)
+    var result: GroupInfo = try await info(outcome)
+    if let existing { result.notes += GroupNotes.notes(on: request, existing: existing) }
+    return result
   }
 
   func join(_ request: JoinGroupRequest) async throws(OperationError) -> GroupAssignment {
@@ -136,12 +139,14 @@ package struct GroupChanges {
     try caller.require(needed, in: name)
     func isMissing(_ log: String) -> Bool { logs.id(of: log) == nil }
     if let letters, isMissing(letters) {
-      guard !LogName.isReserved(letters), caller.permits("create", letters) else {
+      if !LogName.isReserved(letters), caller.permits("create", letters) {
+        try await core.requireLevel(forName: letters)
+        definition.creatableLog = letters
+        needed.append(("create", letters))
+      } else if letters != kept {
+        // If the group's own log was deleted, members still join: only records that are given up need it.
         throw .noSuchLog(letters, field: "config.dead_letter_log")
       }
-      try await core.requireLevel(forName: letters)
-      definition.creatableLog = letters
-      needed.append(("create", letters))
     }
     if existing == nil {
       if let log = source.names.sorted().first(where: isMissing) {
@@ -243,7 +248,9 @@ package struct GroupChanges {
       if request.pause || request.resume { update.isPaused = request.pause }
       return .update(update)
     }
-    return try await info(outcome)
+    var result: GroupInfo = try await info(outcome)
+    if let group = outcome.group { result.notes += GroupNotes.notes(on: request, updated: group) }
+    return result
   }
 
   func redrive(_ request: RedriveGroupRequest) async throws(OperationError) -> RedriveGroupResponse
@@ -301,6 +308,20 @@ package struct GroupChanges {
       }
     }
     throw outdated
+  }
+
+  /// Any server can answer this.
+  func previewReset(to start: GroupStart) async throws(OperationError) -> ResetPreview {
+    let group: ConsumerGroup = try await existing()
+    try caller.require(needs(toMove: group.source), in: name)
+    let (target, _): (UInt64, UInt64) = try await position(of: start, in: group.source)
+    let (preview, end): (ResetPreview, UInt64) = try await core.lookUp(
+      in: group.source, for: caller.subject
+    ) { (lookup) throws(CommitLogError) -> (ResetPreview, UInt64) in
+      (try ResetPreview(moving: group, to: min(target, lookup.end), in: lookup), lookup.end)
+    }
+    guard target <= end else { throw OperationError(GroupRefusal.beyondEnd(end), of: name) }
+    return preview
   }
 
   func skip(_ request: SkipGroupRecordRequest) async throws(OperationError) -> GroupInfo {

@@ -16,12 +16,14 @@ struct GroupLag {
   private(set) var records: UInt64
   /// The timestamp of the first record; 0 without one.
   private(set) var oldest: UInt64
+  private(set) var isEstimate: Bool = false
   private var sampled: [SourceLookup.Found] = []
   /// Which part of the records between the positions that were not sampled is taken to be unhandled.
   private var share: Double = 1
 
   /// - Parameter positions: of each slot.
-  init(of positions: [UInt64], in lookup: SourceLookup) throws(CommitLogError) {
+  /// - Parameter effort: multiplies the limits of the sample.
+  init(of positions: [UInt64], in lookup: SourceLookup, effort: Int = 1) throws(CommitLogError) {
     let (lowest, highest) = (positions.min() ?? 0, min(lookup.end, positions.max() ?? 0))
     (records, oldest) = try lookup.backlog(from: lowest)
     guard records > 0, lowest < highest else { return }
@@ -29,14 +31,15 @@ struct GroupLag {
     guard records > ahead.records else { return }
 
     let between = records - ahead.records
-    let (sample, next) = try Self.sample(lowest..<highest, of: between, in: lookup)
+    let (sample, next) = try Self.sample(lowest..<highest, of: between, in: lookup, effort)
+    isEstimate = UInt64(sample.count) < between && next < highest
     guard !sample.isEmpty else { return }
     (sampled, share) = (sample, 0)
     let waiting = sample.filter { $0.position >= positions[Int($0.slot)] }
     let unread = between - min(between, UInt64(sample.count))
     records = ahead.records + UInt64(waiting.count)
     oldest = try waiting.first.map(lookup.waitingSince) ?? (unread > 0 ? oldest : ahead.oldest)
-    guard unread > 0, next < highest else { return }
+    guard isEstimate else { return }
 
     let distances = sample.reduce(0.0) { sum, found in
       sum + Double(highest - min(highest, max(next, positions[Int(found.slot)])))
@@ -83,14 +86,14 @@ struct GroupLag {
 
   /// The first of the `count` records in a range, and the position after them.
   private static func sample(
-    _ range: Range<UInt64>, of count: UInt64, in lookup: SourceLookup
+    _ range: Range<UInt64>, of count: UInt64, in lookup: SourceLookup, _ effort: Int
   ) throws(CommitLogError) -> (records: [SourceLookup.Found], next: UInt64) {
-    let wanted = Int(min(count, UInt64(maxRecords)))
+    let wanted = Int(min(count, UInt64(effort * maxRecords)))
     var (sample, bytes) = ([SourceLookup.Found](), 0)
     var next = max(range.lowerBound, try lookup.start())
     let skip = lookup.skipping()
-    for _ in 0..<maxReads {
-      guard next < range.upperBound, sample.count < wanted, bytes < maxBytes else { break }
+    for _ in 0..<effort * maxReads {
+      guard next < range.upperBound, sample.count < wanted, bytes < effort * maxBytes else { break }
       let limit = wanted - sample.count
       let (found, after) = try lookup.records(from: next, limit: limit)
       next = found.count < limit ? try skip(after) : found[limit - 1].position + 1

@@ -4,14 +4,14 @@ import LogState
 
 /// Explains to an operator what holds a group up.
 enum GroupNotes {
-  static func notes(on group: ConsumerGroup, _ info: GroupInfo) -> [String] {
+  static func notes(on group: ConsumerGroup, _ info: GroupInfo, logs: LogTable) -> [String] {
     var notes: [String] = []
     if info.paused {
       notes.append("The group is paused: no member gets slots until it is resumed.")
     }
-    if info.failing {
+    if let failure = group.failure {
       notes.append(
-        "Records keep failing and none succeeds on their worker, as in an outage. The group backs off, and gives a record up only "
+        "\(failure.cause.prefix(1).uppercased())\(failure.cause.dropFirst()): \(failure.remedy). A record is given up only "
           + "after ten minutes of failing, or after five failures with others succeeding between them."
       )
     }
@@ -20,7 +20,12 @@ enum GroupNotes {
         "The open transaction \"\(info.openTransaction)\" holds records back until it ends.")
     }
     if info.isolatedSlots > 0 { notes.append(isolation(info)) }
-    if let note = withheldLetters(group) { notes.append(note) }
+    if let log = group.unusableLetterLog(in: logs) {
+      notes.append(
+        "The \(log.cause), so a record that is given up may block its slot: \(log.remedy).")
+    } else if let note = withheldLetters(group) {
+      notes.append(note)
+    }
     if info.redriving > 0 {
       let older: Int = group.members.count { !$0.takesRedrives }
       notes.append(
@@ -33,6 +38,36 @@ enum GroupNotes {
           + "Give the group a dead-letter log of its own.")
     }
     return notes
+  }
+
+  /// Names the fields that an existing group has ignored.
+  static func notes(on request: CreateGroupRequest, existing group: ConsumerGroup) -> [String] {
+    let given: GroupConfig = request.config ?? .init()
+    let (kept, start): (GroupSettings, GroupStart) = (group.settings, request.start ?? .init())
+    let fields: [(name: String, isIgnored: Bool)] = [
+      (
+        "start",
+        ![.offset, .earliest].contains(start.start) || start.offset > 0
+          || start.timestampUnixNano > 0
+      ),
+      ("session_ms", ![0, kept.sessionMs].contains(given.sessionMs)),
+      ("processing_limit_ms", ![0, kept.processingLimitMs].contains(given.processingLimitMs)),
+      ("dead_letter_log", !["", kept.deadLetterLog].contains(given.deadLetterLog)),
+      ("max_attempts", ![0, kept.maxAttempts].contains(given.maxAttempts)),
+      ("retry_ms", ![0, kept.retryMs].contains(given.retryMs)),
+    ]
+    let ignored: String = fields.filter(\.isIgnored).map(\.name).joined(separator: ", ")
+    return ignored.isEmpty ? [] : ["The group existed, so these had no effect: \(ignored)."]
+  }
+
+  /// Names the settings that do not reach running members.
+  static func notes(on request: UpdateGroupRequest, updated group: ConsumerGroup) -> [String] {
+    guard let session = request.config?.sessionMs, session > 0,
+      case let count = group.members.count(where: { $0.sessionMs != session }), count > 0
+    else { return [] }
+    return [
+      "The new session applies to members that join from now on. Running ones keep theirs: \(count)."
+    ]
   }
 
   private static func isolation(_ info: GroupInfo) -> String {

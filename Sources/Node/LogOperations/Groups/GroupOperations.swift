@@ -105,12 +105,18 @@ package struct GroupOperations: Sendable {
     try Self.check(request.group, mayBeKafka: true)
     try caller.require([], in: request.group)
     guard await core.runner.linearizableEnd() != nil else { throw .noLeaderToAsk }
+    var preview: ResetPreview?
+    if let start = request.previewReset {
+      preview = try await GroupChanges(core: core, name: request.group, caller: caller)
+        .previewReset(to: start)
+    }
     guard let group = core.runner.logs.groups[request.group] else {
       let kafka = try await core.kafkaGroups.known()
       guard let group = kafka.groups[request.group] else { throw .noSuchGroup(request.group) }
       return await kafka.details(of: group, for: caller)
     }
     var info = await details(of: group, for: caller)
+    info.resetPreview = preview
     var bytes = 0
     for slot in group.slots where request.withRecords && slot.attempts > 0 {
       let found = try await core.lookUp(in: group.source, for: caller.subject) {
@@ -134,17 +140,24 @@ package struct GroupOperations: Sendable {
     where !KafkaGroupName.isPrefix(text) {
       throw .invalid(field, "a group name has \(ShortName.rule)")
     }
+    guard request.log.isEmpty || LogName.isLog(request.log) else {
+      throw .invalid("log", "a log name has \(LogName.rule)")
+    }
+    let log: String? = request.log.isEmpty ? nil : LogName.canonical(request.log)
     if core.runner.status.leader != nil { _ = await core.runner.linearizableEnd() }
     let limit =
       request.limit == 0 ? Self.groupsPerPage : min(Self.groupsPerPage, Int(request.limit))
     var found: [ConsumerGroup] = []
     core.runner.logs.groups.forEach(request.prefix, after: request.after) { group in
-      if caller.permits("group", group.name) { found.append(group) }
+      let usesLog: Bool =
+        log.map { group.source.contains($0) || group.settings.deadLetterLog == $0 } ?? true
+      if usesLog, caller.permits("group", group.name) { found.append(group) }
       return found.count <= limit
     }
     let kafka = try await core.kafkaGroups.known()
     var names = Set(found.map(\.name))
     kafka.groups.forEach(request.prefix, after: request.after) { group in
+      guard log == nil else { return false }
       if caller.permits("group", group.name) { names.insert(group.name) }
       return names.count <= found.count + limit
     }
@@ -213,7 +226,7 @@ package struct GroupOperations: Sendable {
     if let oldest = core.oldestTransaction(holding: held, in: table), oldest.openMs >= 1_000 {
       info.openTransaction = oldest.id
     }
-    info.notes = GroupNotes.notes(on: group, info)
+    info.notes = GroupNotes.notes(on: group, info, logs: table)
     return info
   }
 

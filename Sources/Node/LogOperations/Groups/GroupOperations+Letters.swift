@@ -1,0 +1,29 @@
+import ClusterProtocol
+import GroupAccess
+import LogState
+
+/// Dead-letter logs, as this server knows them.
+extension GroupOperations {
+  /// The groups that the caller may see, and that have this dead-letter log.
+  package func names(withLetterLog log: String, for caller: Requester) -> [String] {
+    core.runner.logs.groups.all
+      .filter { $0.settings.deadLetterLog == log && caller.permits("group", $0.name) }.map(\.name)
+  }
+
+  /// Which of these offsets of a log are letters that a group still has. The others were handled or discarded, or never were its letters.
+  package func letters(
+    of name: String, among offsets: Range<UInt64>, in log: String, by caller: Requester
+  ) async throws(OperationError) -> (waiting: [Range<UInt64>], redriving: [Range<UInt64>]) {
+    try Self.check(name, mayBeKafka: false)
+    _ = try caller.require([("consume", log)], in: name)
+    // An operator looks right after a redrive, perhaps on another server.
+    if core.runner.status.leader != nil { _ = await core.runner.linearizableEnd() }
+    guard let group = core.runner.logs.groups[name] else { throw .noSuchGroup(name) }
+    let handle: LogHandle = try core.log(named: log)
+    func ranges(_ runs: [LetterRun]) -> [Range<UInt64>] {
+      runs.filter { $0.log == handle.id }.sorted()
+        .map { $0.offsets.clamped(to: offsets).clamped(to: handle.offsets) }.filter { !$0.isEmpty }
+    }
+    return (ranges(group.letters.waiting), ranges(group.letters.queue))
+  }
+}

@@ -1,0 +1,31 @@
+import ClusterProtocol
+import CommitLog
+import LogAPI
+import LogState
+
+extension ResetPreview {
+  /// An operator asks once, and acts on the answer, so the sample is larger than that of a lag.
+  private static let effort: Int = 16
+
+  /// Counts what a move of all slots to `target` does. Those behind it skip records, and those ahead of it repeat some.
+  init(moving group: ConsumerGroup, to target: UInt64, in lookup: SourceLookup)
+    throws(CommitLogError)
+  {
+    self.init()
+    let positions: [UInt64] = group.slots.map(\.position)
+    let afterwards: UInt64 = try lookup.backlog(from: target).records
+    // The lags if only the slots ahead of `target` moved, and if only those behind it did.
+    let behind: GroupLag = try .init(
+      of: positions.map { min($0, target) }, in: lookup, effort: Self.effort)
+    let ahead: GroupLag = try .init(
+      of: positions.map { max($0, target) }, in: lookup, effort: Self.effort)
+    skipped = behind.records - min(behind.records, afterwards)
+    repeated = afterwards - min(afterwards, ahead.records)
+    estimated = behind.isEstimate || ahead.isEstimate
+    let oldest: UInt64 = try lookup.start()
+    let blockers: Int = group.slots.count {
+      $0.hasSuspect && !$0.isRedriving && oldest <= $0.position && $0.position < target
+    }
+    skippedBlockers = UInt32(min(UInt64(blockers), skipped))
+  }
+}
