@@ -13,12 +13,23 @@ import Testing
       ])
   }
 
+  @Test(arguments: [
+    ("(?<env>prod|dev)-.*", ["dev-a"]), ("(?P<env>prod|dev)-(?<rest>.)", ["dev-a"]),
+    (#"\(?<x>"#, ["<x>"]), (#"\Q(?<x>\E|(?<y>P)"#, ["(?<x>", "P"]), (#"\Q(?<x>"#, ["(?<x>"]),
+    ("[(?<]", ["?"]), ("[](?<]", ["?"]), (#"[\](?<]"#, ["?"]), ("[[:digit:](?<]", ["?"]),
+    ("[^](?<]", ["P", "é"]), ("[?]|(?<y>P)", ["P", "?"]), (#"\é"#, ["é"]),
+  ])
+  func `the syntax is that of Kafka's library`(pattern: String, found: [String]) throws {
+    #expect(try matches(pattern, ["dev-a", "<x>", "(?<x>", "P", "?", "é"]) == found)
+  }
+
   @Test func `nested repeats cause no backtracking`() throws {
     #expect(try matches("(a*)*(a|aa)+b", [String(repeating: "a", count: 249)]) == [])
   }
 
   @Test(arguments: [
     ("(", "missing )"), (#"(a)\1"#, "invalid escape"), (#"\pL{1000}"#, "too large"),
+    ("(?<=a)b", "(?<"), ("(?<a-b>c)", "named capture"), ("a\\", "trailing"),
     (String(repeating: "a", count: 4_097), "4097 bytes"),
   ])
   func `a bad or large expression is refused with its cause`(pattern: String, cause: String) {

@@ -1,7 +1,7 @@
 import CRE2
 import Glibc
 
-/// A client's regular expression, in the syntax of RE2. A match takes linear time in the length of the text.
+/// A client's regular expression, in the syntax of RE2/J, as in Kafka. A match takes linear time in the length of the text.
 package struct RegularExpression: ~Copyable {
   package enum Failure: Error, Equatable, CustomStringConvertible {
     case tooLong(bytes: Int)
@@ -30,7 +30,8 @@ package struct RegularExpression: ~Copyable {
 
   package init(_ text: String) throws(Failure) {
     guard text.utf8.count <= Self.maxBytes else { throw .tooLong(bytes: text.utf8.count) }
-    let new: OpaquePointer = distlog_expression_new(text, text.utf8.count, Self.maxMemory)
+    let source: String = RE2Syntax.translate(text)
+    let new: OpaquePointer = distlog_expression_new(source, source.utf8.count, Self.maxMemory)
     if let reason = distlog_expression_error(new).map({ String(cString: $0) }) {
       distlog_expression_free(new)
       throw .invalid(reason)
