@@ -16,7 +16,7 @@ CODECS = ["none", "gzip", "snappy", "lz4", "zstd"]
 # The newest version of each request that the server serves.
 NEWEST = {
     "AlterConfigs": 2, "ApiVersions": 4, "CreatePartitions": 3, "CreateTopics": 7, "DeleteGroups": 2, "DeleteRecords": 2,
-    "DeleteTopics": 6, "DescribeAcls": 3, "DescribeCluster": 2, "DescribeConfigs": 4, "DescribeGroups": 5,
+    "DeleteTopics": 6, "DescribeAcls": 3, "DescribeCluster": 2, "DescribeConfigs": 4, "DescribeGroups": 6,
     "DescribeLogDirs": 4, "Fetch": 17, "FindCoordinator": 6, "Heartbeat": 4, "IncrementalAlterConfigs": 1,
     "InitProducerId": 5, "JoinGroup": 9, "LeaveGroup": 5, "ListGroups": 5, "ListOffsets": 11, "Metadata": 12,
     "OffsetCommit": 9, "OffsetDelete": 0, "OffsetFetch": 9, "OffsetForLeaderEpoch": 4, "Produce": 11, "SaslAuthenticate": 2,
@@ -24,8 +24,9 @@ NEWEST = {
     "DescribeTransactions": 0, "EndTxn": 4, "ListTransactions": 2, "TxnOffsetCommit": 4, "WriteTxnMarkers": 1,
     "CreateAcls": 3, "DeleteAcls": 3, "DescribeUserScramCredentials": 0, "AlterUserScramCredentials": 0,
     "DescribeQuorum": 2, "ListConfigResources": 1}
-# The default: the last one that names topics by name, and asks about one group. Upgrade tests also ask 1.2 for offsets.
-VERSIONS = {**NEWEST, "Fetch": 12, "DeleteTopics": 5, "OffsetFetch": 7, "FindCoordinator": 3, "ListOffsets": 9}
+# The default: the last one that names topics by name, and asks about one group. Upgrade tests also send these to 1.2.
+VERSIONS = {**NEWEST, "Fetch": 12, "DeleteTopics": 5, "OffsetFetch": 7, "FindCoordinator": 3, "ListOffsets": 9,
+            "DescribeGroups": 5}
 TIMEOUT_MS = int(checks.HANG * 1000)
 
 Record = collections.namedtuple("Record", "value key headers timestamp", defaults=[None, (), None])

@@ -99,7 +99,7 @@ package enum APIKey: Int16, CaseIterable, Sendable {
     case .heartbeat: ("Heartbeat", 4, 4)
     case .leaveGroup: ("LeaveGroup", 5, 4)
     case .syncGroup: ("SyncGroup", 5, 4)
-    case .describeGroups: ("DescribeGroups", 5, 5)
+    case .describeGroups: ("DescribeGroups", 6, 5)
     case .listGroups: ("ListGroups", 5, 3)
     case .saslHandshake: ("SaslHandshake", 1, .max)
     case .apiVersions: ("ApiVersions", 4, 3)

@@ -169,13 +169,17 @@ def offsets_are_checked_one_by_one_and_go_with_their_topic(cluster):
     equal((offsets(raw, name), name in listed(raw)), ({("orders", 0): 2}, True))
     equal(error(raw.commit(name, "brief", 5)), "OFFSET_OUT_OF_RANGE")
     member = Member(cluster, name).enter()
+    (found,) = raw.ask("DescribeGroups", 6, groups=[name]).groups
+    equal((error(found), found.error_message, found.group_state), (None, None, "Stable"))
     stale = member.connection.commit(name, "brief", 5, generation=member.generation, member=member.names["member_id"])
     equal(error(stale), "OFFSET_OUT_OF_RANGE")
     equal((delete_offset(raw, name, "orders"), delete(raw, name)), ("GROUP_SUBSCRIBED_TO_TOPIC", "NON_EMPTY_GROUP"))
     equal([member.commit(1, 1), member.leave(), delete_offset(raw, name, "orders")], [None] * 3)
     equal(offsets(raw, name), {("orders", 1): 1})
     equal((delete(raw, name), delete(raw, name), offsets(raw, name)), (None, "GROUP_ID_NOT_FOUND", {}))
-    equal(describe(raw, name).group_state, "Dead")
+    missing = [raw.ask("DescribeGroups", version, groups=[name]).groups[0] for version in (5, 6)]
+    equal([(error(each), each.group_state) for each in missing], [(None, "Dead"), ("GROUP_ID_NOT_FOUND", "Dead")])
+    equal(missing[1].error_message, "no Kafka group has this id")
 
 
 @check

@@ -18,6 +18,7 @@ package struct KafkaDescribeGroupsRequest: KafkaRequest {
 package struct KafkaDescribeGroupsResponse: KafkaResponse {
   package struct Group: KafkaStruct {
     package var errorCode: KafkaErrorCode = .none
+    package var errorMessage: String?
     package var groupId: String = ""
     package var groupState: String = ""
     package var protocolType: String = ""
@@ -29,6 +30,7 @@ package struct KafkaDescribeGroupsResponse: KafkaResponse {
 
     package mutating func fields(_ field: inout KafkaCoder) {
       field(&errorCode)
+      field(&errorMessage, 6...)
       field(&groupId)
       field(&groupState)
       field(&protocolType)

@@ -21,7 +21,8 @@ enum GroupAdministration {
       }
     }
     guard asked.contains(where: { $0.refusal == nil }) else { return call.respond(failure(.none)) }
-    call.readGroups(or: failure) { [rights = call.rights, permits = call.callerPermits] view in
+    call.readGroups(or: failure) {
+      [rights = call.rights, permits = call.callerPermits, version = call.version] view in
       var bytes = 0
       let groups = asked.map { id, refusal -> Description in
         if let refusal { return .init { ($0.groupId, $0.errorCode) = (id, refusal) } }
@@ -30,7 +31,10 @@ enum GroupAdministration {
         var found =
           group.map { description(of: $0, id, view.logs, permits) }
           ?? .init { ($0.groupId, $0.groupState) = (id, "Dead") }
-        if request.includeAuthorizedOperations, let name = KafkaGroupName.escaping(group: id) {
+        if group == nil, version >= 6 {
+          (found.errorCode, found.errorMessage) = (.groupIdNotFound, "no Kafka group has this id")
+        } else if request.includeAuthorizedOperations, let name = KafkaGroupName.escaping(group: id)
+        {
           found.authorizedOperations = KafkaOperation.bits(on: .group, name, rights)
         }
         return found
