@@ -16,6 +16,8 @@ final class LostMembership: KafkaConnectionState {
     switch action {
     case .commit: return claim.generation >= 0
     case .sync where MemberText.history(ofID: claim.id) == history: group = nil
+    // Its member has chosen its id, whatever that looks like.
+    case .consumerHeartbeat: group = nil
     default: break
     }
     return true

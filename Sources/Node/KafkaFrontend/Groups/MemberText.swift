@@ -25,9 +25,13 @@ enum MemberText {
     String(decoding: id.utf8.prefix(maxNameBytes), as: UTF8.self)
   }
 
-  /// The reverse of `newID`; nil if the id names no history.
+  /// The reverse of `newID`; nil for an id of another form, which a client has chosen.
   static func history(ofID id: String) -> UInt64? {
-    id.utf8.lastIndex(of: UInt8(ascii: "-")).flatMap { UInt64(id[$0...].dropFirst()) }
+    let parts: [Substring] = id.split(separator: "-", omittingEmptySubsequences: false).suffix(3)
+    guard parts.count == 3, parts[1].utf8.count == 32, parts[1].allSatisfy(\.isHexDigit) else {
+      return nil
+    }
+    return UInt64(parts[2])
   }
 
   /// An id in a request.
