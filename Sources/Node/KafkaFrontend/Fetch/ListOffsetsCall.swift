@@ -1,4 +1,5 @@
 import CommitLog
+import GroupAccess
 import KafkaWire
 import LogAPI
 import LogOperations
@@ -20,7 +21,7 @@ final class ListOffsetsCall {
   private let isolation: IsolationLevel
   private let call: KafkaCall<KafkaListOffsetsResponse>
   private var response = KafkaListOffsetsResponse()
-  /// The searches by time that have not begun, with their places in `response`.
+  /// The searches that have not begun, with their places in `response`.
   private var searches: [(topic: Int, partition: Int, log: String, time: Int64, end: UInt64)] = []
   /// The remaining searches then do without it, so that the response waits for one timeout at most.
   private var hasBucketFailed: Bool = false
@@ -59,7 +60,12 @@ final class ListOffsetsCall {
         }
         switch partition.timestamp {
         case Self.latest: answer.set(isolation.end(of: log))
-        case Self.earliest, Self.earliestLocal: answer.set(log.offsets.lowerBound)
+        case Self.earliest, Self.earliestLocal:
+          answer.set(log.offsets.lowerBound)
+          let runner: any GroupAccess = call.loop.core.runner
+          if let named = runner.log(id: log.id), runner.mayLackOldest(of: named) {
+            searches.append((place, answers.count, log.name, Self.earliest, 0))
+          }
         case Self.latestRemote, Self.earliestPendingUpload: break
         case Self.highestTimestamp, 0...:
           searches.append(
@@ -92,6 +98,7 @@ final class ListOffsetsCall {
     guard let (topic, partition, log, time, end) = searches.popLast() else {
       return call.respond(response, elements: response.topics.count)
     }
+    guard time != Self.earliest else { return findStart(of: log, at: topic, partition) }
     _ = call.loop.service.query(nil, for: call.subject) {
       [core = call.loop.core, hasBucketFailed] (attempt) throws(OperationError)
         -> FindOffsetResponse in
@@ -116,6 +123,21 @@ final class ListOffsetsCall {
         answer.timestamp = Int64(found.timestampUnixNano / 1_000_000)
       }
       response.topics[topic].partitions[partition] = answer
+      searchNext()
+    }
+  }
+
+  /// An event loop may get a start whose records this server lacks. A consumer would be sent back to it again and again.
+  private func findStart(of log: String, at topic: Int, _ partition: Int) {
+    _ = call.loop.service.query(nil, for: call.subject) {
+      [core = call.loop.core] (_) throws(OperationError) -> UInt64 in
+      try core.log(named: log).offsets.lowerBound
+    } then: { [self] result in
+      switch result {
+      case .failure(let error):
+        response.topics[topic].partitions[partition].errorCode = KafkaErrorCode(error)
+      case .success(let start): response.topics[topic].partitions[partition].set(start)
+      }
       searchNext()
     }
   }
