@@ -24,7 +24,9 @@ PARTITIONS = 12
 TIMEOUT = 10  # seconds, of a transaction and of a session
 STEPS = ["after-offsets", "after-debit", "during-commit"]
 HASTE = "haste"
-FENCED, REPLACED = 75, 77  # exit codes; the last is for a fenced consumer
+FENCED, STRANDED, REPLACED = 75, 76, 77  # exit codes; the last is for a fenced consumer
+# librdkafka does not repeat an OffsetFetch after these errors, and never starts to read its partitions.
+MOVED = KafkaError.NOT_COORDINATOR, KafkaError.COORDINATOR_NOT_AVAILABLE
 FENCES = KafkaError._FENCED, KafkaError.PRODUCER_FENCED, KafkaError.INVALID_PRODUCER_EPOCH
 
 
@@ -115,5 +117,7 @@ if __name__ == "__main__":
         print(f"  {sys.argv[2]}: {error}", file=sys.stderr, flush=True)
         if error.code() == KafkaError.FENCED_INSTANCE_ID or "group.instance.id" in error.str():
             os._exit(REPLACED)
+        if error.code() in MOVED and "Failed to fetch committed offset" in error.str():
+            os._exit(STRANDED)
         is_fenced = error.code() in FENCES or (error.code() == KafkaError._FATAL and "fenced" in error.str())
         os._exit(FENCED if is_fenced else 1)

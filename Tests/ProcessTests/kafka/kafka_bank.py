@@ -106,7 +106,7 @@ class Tellers:
 
     def __init__(self, cluster, stack, protocol):
         self._cluster, self._stack, self._protocol, self.current = cluster, stack, protocol, {}
-        self.exit_codes = {teller.FENCED, teller.REPLACED}
+        self.exit_codes = {teller.FENCED, teller.STRANDED, teller.REPLACED}
         for name in "ann", "bob", "cy":
             self.start(name)
 
