@@ -28,14 +28,15 @@ import Testing
           topics: (0..<3).map { _ in "\(Int.random(in: 0..<6, using: &random))" },
           partitions: topics([9, 9, 9]).values.joined().sorted().filter { _ in
             Bool.random(using: &random)
-          })
+          },
+          used: topics([9, 9]).values.joined().sorted().filter { _ in random.oneIn(4) })
       }
       let shares: [[UInt64]] = assignor.assign(all, to: members)
       #expect(
         shares.joined().sorted()
           == Set(members.flatMap(\.topics)).flatMap { all[$0] ?? [] }.sorted(), "seed \(seed)")
       for (place, share) in shares.enumerated() {
-        members[place].partitions = share
+        (members[place].partitions, members[place].used) = (share, share)
         let names: Set<String> = Set(share.map { "\($0 / 1_000)" })
         #expect(names.isSubset(of: members[place].topics), "seed \(seed)")
         let couldGive: Bool = zip(members, shares).contains {
@@ -67,6 +68,15 @@ import Testing
       KafkaAssignor.range.assign(topics([3, 3]), to: members) == [
         [0, 1, 1_000, 1_001], [2, 1_002],
       ])
+  }
+
+  @Test func `uniform leaves the remainder with the member that uses it`() {
+    let members: [Member] = [
+      Member(topics: ["0"], partitions: [2, 3], used: [2]),
+      Member(topics: ["0"], partitions: [0, 1], used: [0, 1]),
+      Member(topics: ["0"], partitions: []),
+    ]
+    #expect(KafkaAssignor.uniform.assign(topics([4]), to: members) == [[2], [0, 1], [3]])
   }
 
   @Test func `the assignor is the one that most members name`() {

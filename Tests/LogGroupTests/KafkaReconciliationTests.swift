@@ -13,11 +13,11 @@ import Testing
 /// The group "g" with the protocol of KIP-848, on three replicas. The topic "t" has the logs 1 to 4.
 /// Sessions last 9 s, and a member has 2 s to release a partition.
 @Suite final class KafkaReconciliationTests {
-  private let cluster: Group
+  let cluster: Group
   private var lastID: UInt64 = 1_000_000
   /// What each member has learned.
-  private var epochs: [String: Int32] = [:]
-  private var shares: [String: [UInt64]] = [:]
+  var epochs: [String: Int32] = [:]
+  var shares: [String: [UInt64]] = [:]
 
   init() throws {
     let cluster = try Group(3, upgradeDelay: 0)
@@ -28,17 +28,17 @@ import Testing
     create("t", partitions: 4)
   }
 
-  private var state: ReplicatedState { cluster[cluster.leader ?? 1].applied }
-  private var group: KafkaGroup? { state.kafkaGroups["g"] }
+  var state: ReplicatedState { cluster[cluster.leader ?? 1].applied }
+  var group: KafkaGroup? { state.kafkaGroups["g"] }
 
-  private func create(_ topic: String, partitions: UInt32) {
+  func create(_ topic: String, partitions: UInt32) {
     var settings = LogSettings()
     settings.partitions = partitions
     cluster.changeLog(topic, .create(settings, ifNotExists: false))
   }
 
   @discardableResult
-  private func send(_ request: KafkaGroupRequest) -> KafkaGroupOutcome? {
+  func send(_ request: KafkaGroupRequest) -> KafkaGroupOutcome? {
     let node: Int = cluster.leader ?? 1
     lastID += 1
     cluster.carryOut(node, cluster[node].request(.kafkaGroup(request), id: lastID, at: cluster.now))
@@ -49,7 +49,7 @@ import Testing
 
   /// Joins unless the member has an epoch. Returns the refusal, if any.
   @discardableResult
-  private func beat(
+  func beat(
     _ id: String, owning owned: [UInt64]? = nil, epoch: Int32? = nil, instance: String? = nil,
     topics: [String] = ["t"],
     subject: String = "s", connection: UInt64 = 1,
@@ -71,7 +71,7 @@ import Testing
     return nil
   }
 
-  private func commit(_ id: String, _ epoch: Int32?) -> KafkaGroupOutcome? {
+  func commit(_ id: String, _ epoch: Int32?) -> KafkaGroupOutcome? {
     send(
       KafkaGroupRequest(
         "g", subject: "s", as: .init(id, generation: epoch ?? 0),
@@ -79,7 +79,7 @@ import Testing
   }
 
   /// Version 2, as Java's `cooperative-sticky` sends it.
-  private func subscription(_ topics: [String], _ owned: [UInt64], _ generation: UInt8) -> [UInt8] {
+  func subscription(_ topics: [String], _ owned: [UInt64], _ generation: UInt8) -> [UInt8] {
     var bytes: [UInt8] = [0, 2]
     bytes += ConsumerSubscription(topics: topics).bytes.dropFirst(2).dropLast(4)
     bytes += [0, 0, 0, 4, 0, 0, 0, generation]
@@ -89,8 +89,10 @@ import Testing
 
   /// As a classic, cooperative member.
   @discardableResult
-  private func joinClassic(
-    _ id: String, owning owned: [UInt64] = [], topics: [String] = ["t"], rebalanceMs: UInt32 = 9_000
+  func joinClassic(
+    _ id: String, owning owned: [UInt64] = [], topics: [String] = ["t"],
+    rebalanceMs: UInt32 = 9_000,
+    instance: String? = nil
   )
     -> KafkaGroupOutcome?
   {
@@ -100,24 +102,25 @@ import Testing
     (member.id, member.sessionMs, member.rebalanceMs, member.protocols) = (
       id, 9_000, rebalanceMs, [way]
     )
-    let claim = KafkaMemberClaim(group?.members[id] == nil ? "" : id)
-    return send(
-      .init("g", subject: "s", as: claim, .join(KafkaJoin(member, protocolType: "consumer"))))
+    let claim = KafkaMemberClaim(group?.members[id] == nil ? "" : id, instance: instance)
+    var join = KafkaJoin(member, protocolType: "consumer")
+    join.mayResume = { _, _, _ in true }
+    return send(.init("g", subject: "s", as: claim, .join(join)))
   }
 
-  private func sync(_ id: String, _ generation: Int32?, _ given: [String: [UInt64]] = [:])
+  func sync(_ id: String, _ generation: Int32?, _ given: [String: [UInt64]] = [:])
     -> KafkaGroupOutcome?
   {
     let claim = KafkaMemberClaim(id, generation: generation ?? 0)
     return send(.init("g", subject: "s", as: claim, .sync(given.mapValues(assignment))))
   }
 
-  private func assignment(_ partitions: [UInt64]) -> [UInt8] {
+  func assignment(_ partitions: [UInt64]) -> [UInt8] {
     ConsumerAssignment(topics: state.logs.topics(of: partitions)).bytes
   }
 
   /// Adds a member that leaves the group less than 100 bytes.
-  private func fill() {
+  func fill() {
     let rack = String(
       repeating: "r", count: KafkaGroup.maxBytes - (group?.memberBytes ?? 0) - 350)
     #expect(
@@ -125,11 +128,11 @@ import Testing
         == nil)
   }
 
-  private func settle(_ ids: String...) {
+  func settle(_ ids: String...) {
     for _ in 0..<4 { for id in ids { #expect(beat(id, owning: shares[id]) == nil) } }
   }
 
-  private func failOver() throws {
+  func failOver() throws {
     let old: Int = cluster.leader ?? 1
     cluster.cutPower(old)
     try cluster.start(old)

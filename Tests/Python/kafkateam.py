@@ -58,7 +58,7 @@ class Team:
 
     def poll(self) -> None:
         for member in self.members.values():
-            for message in member.consume(100, 0.02):
+            for message in member.consume(100, 0.1):
                 if not message.error():
                     self.values.append(message.value())
                 elif message.topic() != self.denied:

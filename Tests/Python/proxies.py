@@ -9,6 +9,7 @@ class Proxies:
 
     def __init__(self, targets):
         self._open, self._silent = set(), set()
+        self.delay = 0  # seconds that answers take; it may only grow
         self._loop = asyncio.new_event_loop()
         threading.Thread(target=self._loop.run_forever, daemon=True).start()
         ports = [asyncio.run_coroutine_threadsafe(self._listen(*target), self._loop).result(60) for target in targets]
@@ -31,15 +32,18 @@ class Proxies:
                 writer.close()
                 return
             self._open.add(connection)
-            await asyncio.gather(self._pass(connection, reader, behind[1]), self._pass(connection, behind[0], writer))
+            await asyncio.gather(self._pass(connection, reader, behind[1]), self._pass(connection, behind[0], writer, True))
             self._open.discard(connection)
         server = await asyncio.start_server(accepted, "127.0.0.1", 0)
         return server.sockets[0].getsockname()[1]
 
-    async def _pass(self, connection, reader, writer):
+    async def _pass(self, connection, reader, writer, answers=False):
         try:
             while data := await reader.read(1 << 16):
                 if connection in self._silent:
+                    continue
+                if answers and self.delay:
+                    self._loop.call_later(self.delay, writer.write, data)
                     continue
                 writer.write(data)
                 await writer.drain()

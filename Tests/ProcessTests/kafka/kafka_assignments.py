@@ -11,16 +11,17 @@ import sys
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
 
-from confluent_kafka import ConsumerGroupType, KafkaError
+from confluent_kafka import ConsumerGroupType, KafkaError, TopicPartition
 from confluent_kafka.admin import AdminClient, ConsumerGroupDescription, NewPartitions
 
 import checks
 import kafkas
 import servers
-from checks import HANG, equal, true
+from checks import HANG, equal, true, within
 from kafka_groups import delete, delete_offset, describe, listed
 from kafkaclients import done
 from kafkateam import Team, heartbeat
+from proxies import Proxies
 from rawkafka import batch, error
 from rawtransactions import Producer
 
@@ -122,11 +123,84 @@ def switch_and_go_back(cluster: kafkas.Cluster, assignor: str) -> None:
         equal(len(team.values), 4 * len(steps), "records read")
 
 
+def leave_out_a_topic(cluster: kafkas.Cluster) -> None:
+    for topic in "some-read", "some-ignored":
+        cluster.create(topic, 4)
+    with Team(cluster, "some") as team:
+        team.start("a", "^some-.*", group_remote_assignor="range", topic_blacklist="some-ignored")
+        team.settle(a=4)
+        team.start("b", "^some-.*", group_remote_assignor="range")
+        team.settle(a=2, b=4)
+        equal(team.share("a"), [("some-read", 0), ("some-read", 1)])
+
+
+def restart_each_member(cluster: kafkas.Cluster, assignor: str) -> None:
+    name = f"restarts-{assignor}"
+    cluster.create(name, 4)
+    with Team(cluster, name) as team:
+        for member in "ab":
+            team.start(member, name, group_remote_assignor=assignor)
+        team.settle(a=2, b=2)
+        before = dict(team.owners)
+        for member in "ab":
+            team.stop(member)
+            team.start(member, name, group_remote_assignor=assignor)
+            team.settle(a=2, b=2)
+            equal(team.owners, before, f"the owners after the restart of {member}")
+
+
+def switch_static_members(cluster: kafkas.Cluster) -> None:
+    """No assignor of the server would give one member four partitions, and the other two."""
+    topics = "switch-left", "switch-right"
+    for topic in topics:
+        cluster.create(topic, 3)
+    with Team(cluster, "switch") as team:
+        for name in "ab":
+            team.start(name, *topics, classic="range", group_instance_id=name)
+        team.settle(a=4, b=2)
+        before = dict(team.owners)
+        steps = [("a", "", "CONSUMER"), ("b", "", "CONSUMER"), ("a", "range", "CONSUMER"), ("b", "range", "CLASSIC"),
+                 ("a", "range", "CLASSIC")]
+        for name, classic, kind in steps:
+            team.stop(name)
+            team.revoked.clear()
+            team.start(name, *topics, classic=classic, group_instance_id=name)
+            team.settle(a=4, b=2)
+            for member in team.members.values():
+                offsets = [TopicPartition(each.topic, each.partition, 0) for each in member.assignment()]
+                member.commit(offsets=offsets, asynchronous=False)
+            found = description(team)
+            equal((team.owners, team.revoked, found.type.name, found.state.name), (before, [], kind, "STABLE"),
+                  f"the group after {name} has started with {classic or 'the new protocol'}")
+        team.start("c", *topics, classic="range")
+        team.settle(a=2, b=2, c=2)
+
+
+def join_over_a_slow_link(_: kafkas.Cluster) -> None:
+    with servers.Workspace() as workspace:
+        cluster = kafkas.Cluster(workspace, 1)
+        (node,) = cluster.nodes
+        link = Proxies([(node.host, node.kafka_port)])
+        node.flags += ["--advertise-kafka", link.addresses[0]]
+        cluster.start().await_brokers().create("far", 4)
+        with Team(cluster, "far") as team, cluster.raw() as raw:
+            team.start("a", "far")
+            team.settle(a=4)
+            team.start("b", "far")
+            # Without a poll, the first member releases nothing.
+            within(30, lambda: len(describe(raw, "far").members) == 2, "the second member joins")
+            link.delay = 2.5
+            team.settle(a=2, b=2)
+
+
 @check
 def teams_share_restart_match_and_switch(cluster: kafkas.Cluster) -> None:
     """They run together, because they mostly wait for heartbeats."""
-    with concurrent.futures.ThreadPoolExecutor(5) as pool:
-        jobs = [pool.submit(job, cluster) for job in (share_and_show, restart_a_static_member, match_with_rights)]
+    with concurrent.futures.ThreadPoolExecutor(10) as pool:
+        jobs = [pool.submit(job, cluster) for job in (
+            share_and_show, restart_a_static_member, match_with_rights, leave_out_a_topic, switch_static_members,
+            join_over_a_slow_link)]
+        jobs += [pool.submit(restart_each_member, cluster, assignor) for assignor in ("uniform", "range")]
         jobs += [pool.submit(switch_and_go_back, cluster, assignor) for assignor in ("range", "cooperative-sticky")]
         for job in jobs:
             job.result()
@@ -148,6 +222,27 @@ def bad_heartbeats_are_refused_and_a_lost_group_is_not_fatal(cluster: kafkas.Clu
     with cluster.raw(next(node for node in cluster.nodes if node is not leader)) as follower:
         equal(heartbeat(follower, "g", "m", 0), KafkaError.NOT_COORDINATOR)
     true("assignor" in (text := Team(cluster, "g").refusal("default", group_remote_assignor="own")), text)
+
+
+@check
+def an_expression_may_name_its_groups_as_in_java(cluster: kafkas.Cluster) -> None:
+    """librdkafka refuses this syntax by itself."""
+    for topic in "dev-orders", "test-orders":
+        cluster.create(topic)
+    with cluster.raw() as raw:
+        equal(heartbeat(raw, "named", "m", 0, pattern="(?<env>prod|dev)-.*"), 0)
+        equal(bytes(describe(raw, "named").members[0].member_assignment), struct.pack(">hih10s3i", 0, 1, 10, b"dev-orders", 1, 0, 0))
+
+
+@check
+def a_connection_commits_without_a_member_whatever_id_its_member_had(cluster: kafkas.Cluster) -> None:
+    for member in "worker-1", f"worker-{'a' * 32}-1":
+        with cluster.raw() as raw:
+            equal([heartbeat(raw, "ids", member, epoch) for epoch in (0, -1)], [0, 0])
+            equal(error(raw.commit("ids", "default", 0)), None, f"the error of a commit after {member}")
+    with cluster.raw() as raw:
+        equal([error(raw.commit("ids", "default", 0, generation=1, member="worker-1")), error(raw.commit("ids", "default", 0))],
+              ["UNKNOWN_MEMBER_ID", None])
 
 
 @check

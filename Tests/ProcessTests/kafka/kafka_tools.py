@@ -171,14 +171,14 @@ def the_settings_of_a_group_are_changed_through_any_server(cluster: kafkas.Clust
             equal(edit(alice, "billing", *bad, kind), "INVALID_CONFIG", f"the error of {bad}")
         equal(edit(root, "native", session, SET, "6000", kind), "POLICY_VIOLATION")
         equal(edit(alice, "billing", session, SET, "6000", kind, validate_only=True), None)
-        equal(describe(root, "billing", kind), {beat: "3000", session: "45000"})
-        for change, times in [((session, SET, "6000"), ("2000", "6000")), ((beat, SET, "5000"), ("5000", "6000")),
-                              ((session, 1, None), ("5000", "45000"))]:
+        equal(describe(root, "billing", kind), {beat: "5000", session: "45000"})
+        for change, times in [((session, SET, "6000"), ("2000", "6000")), ((beat, SET, "4000"), ("4000", "6000")),
+                              ((session, 1, None), ("4000", "45000"))]:
             equal((edit(alice, "billing", *change, kind), tuple(describe(root, "billing", kind).values())), (None, times))
         equal(replace(alice, "billing", {session: "60000"}, kind), None)
         resource = {"resource_type": kind, "resource_name": "billing", "configuration_keys": None}
         equal([(each.value, each.config_source) for each in root.ask("DescribeConfigs", resources=[resource]).results[0].configs],
-              [("3000", 5), ("60000", 8)])
+              [("5000", 5), ("60000", 8)])
         equal([[each.resource_name for each in kafka.ask("ListConfigResources", resource_types=[kind]).config_resources]
                for kafka in (root, watcher)], [["billing"], []])
     with cluster.raw() as root:

@@ -145,21 +145,17 @@ struct KafkaRebalance: KafkaStep {
     round.topics = SortedMap()
     for var member in group.members {
       round.unsynced[member.id] = ()
-      if member.consumer.take() != nil { group.put(member) }
+      guard member.consumer.take() != nil else { continue }
+      group.put(member)
+      round.mayMixGenerations = true
     }
     round.setDeadline(of: group, at: now)
     for member in joined { answer(member, generation(for: member)) }
   }
 
   private func generation(for member: String) -> KafkaGroupOutcome {
-    var members: [KafkaMemberState] = member == group.leader ? Array(group.members) : []
-    if !members.isEmpty, round.mayMixGenerations, let owners = CooperativeOwners(in: group) {
-      members = members.map { owners.restate($0, inGeneration: group.generation - 1) }
-    }
-    return .joined(
-      KafkaGeneration(
-        number: group.generation, protocolName: group.protocolName, leader: group.leader,
-        member: member, members: members))
+    let mayBeMixed: Bool = round.mayMixGenerations || group.members[member]?.consumer != nil
+    return .joined(group.answer(toJoinOf: member, mayBeMixed: mayBeMixed))
   }
 
   private mutating func wait(_ member: String, _ id: UInt64) {
@@ -176,8 +172,20 @@ struct KafkaRebalance: KafkaStep {
 }
 
 extension KafkaGroup {
+  /// The answer to a classic member's join.
+  /// - Parameter mayBeMixed: whether members may still have their assignments from the server.
+  func answer(toJoinOf member: String, mayBeMixed: Bool) -> KafkaGeneration {
+    var shown: [KafkaMemberState] = member == leader ? Array(members) : []
+    if !shown.isEmpty, mayBeMixed, let owners = CooperativeOwners(in: self) {
+      shown = shown.map { owners.restate($0, inGeneration: generation - 1) }
+    }
+    return KafkaGeneration(
+      number: members[member].map { Int32(clamping: epoch(of: $0)) } ?? generation,
+      protocolName: protocolName, leader: leader, member: member, members: shown)
+  }
+
   /// Of the protocols that all members support, the one that most of them prefer.
-  fileprivate var preferredProtocol: String? {
+  var preferredProtocol: String? {
     let common = (Array(members).first?.protocols ?? []).map(\.name).filter(members.allSupport)
     var votes = common.map { _ in 0 }
     for member in members {

@@ -19,6 +19,8 @@ struct KafkaRound {
   var lastWarning: Instant?
   /// By when members must have released partitions. Their sessions end then at the latest.
   private var releases: SortedMap<String, Instant> = .init()
+  /// By when members have reported all partitions of their epochs, unless they ignore them.
+  private var reports: SortedMap<String, Instant> = .init()
   /// While the server assigns: the number of the connection on which each member has last joined or reported.
   private var connections: SortedMap<String, UInt64> = .init()
   /// Their ends, for the members that do not wait: a connection sends no heartbeat behind a waiting request.
@@ -36,6 +38,7 @@ struct KafkaRound {
     if group.serverAssigns { targets.schedule(at: now) }
     for member in group.members where waiting[member.id] == nil {
       renew(member, at: now)
+      if !member.isClassic { awaitReport(by: member, at: now) }
       if group.phase == .syncing { unsynced[member.id] = () }
     }
     if group.phase == .joining || !unsynced.isEmpty { setDeadline(of: group, at: now) }
@@ -62,6 +65,15 @@ struct KafkaRound {
     renew(member, at: now)
   }
 
+  /// A client that takes longer than its rebalance timeout for an assignment leaves the group by itself.
+  mutating func awaitReport(by member: KafkaMemberState, at now: Instant) {
+    reports[member.id] = now + UInt64(member.rebalanceMs) * 1_000_000
+  }
+
+  func isReportOverdue(of member: KafkaMemberState, at now: Instant) -> Bool {
+    reports[member.id] ?? .never <= now
+  }
+
   /// A delayed request would release partitions that the member has got since, or undo its newer settings.
   mutating func admit(_ connection: ConnectionStamp?, of member: String) throws(KafkaGroupRefusal) {
     guard let connection else { return }
@@ -75,6 +87,7 @@ struct KafkaRound {
       guard let member = group.members[id], waiting[id] == nil else {
         sessions[id] = nil
         releases[id] = nil
+        reports[id] = nil
         connections[id] = nil
         continue
       }

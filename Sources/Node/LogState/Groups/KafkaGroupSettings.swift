@@ -28,6 +28,6 @@ package struct KafkaGroupSettings: Equatable, Sendable {
   package func inForce(defaultSessionMs: UInt32) -> Self {
     let session: UInt32 = sessionMs == 0 ? defaultSessionMs : sessionMs
     let fits: Bool = heartbeatMs > 0 && heartbeatMs < session
-    return Self(sessionMs: session, heartbeatMs: fits ? heartbeatMs : min(session / 3, 3_000))
+    return Self(sessionMs: session, heartbeatMs: fits ? heartbeatMs : min(session / 3, 5_000))
   }
 }

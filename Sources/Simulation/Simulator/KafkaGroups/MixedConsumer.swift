@@ -25,6 +25,8 @@ struct MixedConsumer {
   var awaited: UInt64?
   /// When it sends its next request.
   var due: UInt64 = 0
+  /// It leaves these out of its assignments, as a client does that has no metadata for them.
+  var ignored: Set<UInt64> = []
   private var stage: Stage = .joining
   /// The last assignment that it has got, and the last one that it has put into effect.
   private var given: Set<UInt64> = []
@@ -35,6 +37,7 @@ struct MixedConsumer {
   init(_ kind: Kind, number: UInt64, instance: String, of topic: MixedKafkaGroup.Topic) {
     (self.kind, self.topic, claim) = (kind, topic, KafkaMemberClaim(instance: instance))
     if !isClassic { (claim.id, claim.generation) = ("c\(number)", KafkaHeartbeat.joinEpoch) }
+    if number % 3 == 0 { ignored = Set(topic.partitions.filter { $0 % 2 == number % 2 }) }
   }
 
   var isClassic: Bool { kind == .eager || kind == .cooperative }
@@ -62,7 +65,7 @@ struct MixedConsumer {
     switch outcome {
     case .share(let share):
       (claim.generation, stage, mustReport) = (share.epoch, .working, false)
-      given = share.partitions.map(Set.init) ?? given
+      given = share.partitions.map { Set($0).subtracting(ignored) } ?? given
     case .idRequired(let id): claim.id = id
     case .joined(let new):
       (claim.id, claim.generation, stage) = (new.member, new.number, .syncing(assign(new.members)))

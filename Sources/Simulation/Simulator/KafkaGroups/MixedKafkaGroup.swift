@@ -4,8 +4,8 @@ import KafkaWire
 import LogState
 import Raft
 
-/// Consumers of both of Kafka's group protocols in one group. They leave, die, freeze, lose answers, and come back with
-/// another protocol. No two members may use one partition, and a commit must fail once another has used its partition.
+/// Consumers of both of Kafka's group protocols in one group. They leave, die, freeze, lose answers, ignore partitions, and
+/// come back with another protocol. No two members may use one partition, and a commit must fail once another has used its partition.
 struct MixedKafkaGroup {
   /// It must not change during the run.
   struct Topic {
@@ -64,6 +64,7 @@ struct MixedKafkaGroup {
     for place in consumers.indices {
       lastNumber += 1
       var consumer: MixedConsumer = consumers[place]
+      if !hasFaults { consumer.ignored = [] }
       if hasFaults, random.oneIn(60) {
         let fault: Int = random.below(4)
         if fault < 2 { add(consumer.leave(), as: consumer.claim) }

@@ -50,6 +50,8 @@ extension KafkaGroup {
       member.consumer = state
       put(member)
     }
-    (serverAssigns, phase, protocolType, leader) = (true, .assigning, Self.consumerType, "")
+    // The assignments of a stable group stay until something else changes.
+    phase = phase == .stable ? .reconciling : .assigning
+    (serverAssigns, protocolType, leader) = (true, Self.consumerType, "")
   }
 }

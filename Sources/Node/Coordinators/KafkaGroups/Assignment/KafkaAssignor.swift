@@ -10,6 +10,9 @@ package enum KafkaAssignor: String, CaseIterable, Sendable {
     var topics: [String]
     /// Its previous target.
     var partitions: [UInt64]
+    /// What it has now. It may be on its way to `partitions`, or not have heard of them.
+    var used: [UInt64] = []
+    var isStatic: Bool = false
   }
 
   /// A topic's partitions by number, and the places of its subscribers among the members.
@@ -33,22 +36,9 @@ package enum KafkaAssignor: String, CaseIterable, Sendable {
     let topics: [Topic] = subscribers.sorted { $0.key < $1.key }.map { (partitions[$0] ?? [], $1) }
     let shares: [[UInt64]] =
       switch self {
-      case .uniform: UniformAssignment(of: topics, after: members.map(\.partitions)).shares
-      case .range: Self.ranges(of: topics, memberCount: members.count)
+      case .uniform: UniformAssignment(of: topics, among: members).shares
+      case .range: RangeAssignment(of: topics, among: members).shares
       }
     return shares.map { $0.sorted() }
-  }
-
-  private static func ranges(of topics: [Topic], memberCount: Int) -> [[UInt64]] {
-    var shares: [[UInt64]] = Array(repeating: [], count: memberCount)
-    for (partitions, members) in topics {
-      let (each, extra): (Int, Int) = partitions.count.quotientAndRemainder(
-        dividingBy: members.count)
-      for (rank, member) in members.enumerated() {
-        let start: Int = rank * each + min(rank, extra)
-        shares[member] += partitions[start..<start + each + (rank < extra ? 1 : 0)]
-      }
-    }
-    return shares
   }
 }

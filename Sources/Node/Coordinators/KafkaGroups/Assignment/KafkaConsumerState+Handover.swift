@@ -3,8 +3,10 @@ import LogState
 
 /// How one member moves towards its target. It first releases what it must, and then gets what no other member holds.
 extension KafkaConsumerState {
+  /// Whether it is known to use a partition that it must release.
   var holdsSurplus: Bool {
-    mustRejoin || !revoking.isEmpty || assigned != target && !assigned.without(target).isEmpty
+    mustRejoin || !revoking.isEmpty
+      || assigned != target && !assigned.without(target).without(unconfirmed).isEmpty
   }
 
   /// Takes a member's report of all its partitions. Returns whether it has released those that it was told to.
@@ -14,6 +16,14 @@ extension KafkaConsumerState {
     guard isCurrent, !revoking.isEmpty, revoking.without(owned) == revoking else { return false }
     revoking = []
     return true
+  }
+
+  /// Takes back the surplus that the member has never reported, as of a topic that its client leaves out. Such a client
+  /// would not report the release either. Returns whether there was any.
+  mutating func withdrawUnconfirmed() -> Bool {
+    let ignored: [UInt64] = revoking.isEmpty ? unconfirmed.without(target) : []
+    (assigned, unconfirmed) = (assigned.without(ignored), unconfirmed.without(ignored))
+    return !ignored.isEmpty
   }
 
   /// Releases all but `owned`, as a member does before it joins. Returns whether it may have held more.
@@ -33,9 +43,12 @@ extension KafkaConsumerState {
     revoking = revoking.filter(logs.contains)
     guard revoking.isEmpty, assigned != target else { return }
     let surplus: [UInt64] = assigned.without(target)
-    // A member that is still taking a partition leaves it out of its reports, as if it had released it. But a client may
-    // never take one of a topic that it has dropped.
-    guard unconfirmed.without(target).within(topics(), logs).isEmpty else { return }
+    // A member that is still taking a partition leaves it out of its reports, as if it had released it. Only the release of a
+    // confirmed one proves that it has caught up. But a client may never take one of a topic that it has dropped.
+    guard
+      surplus.without(unconfirmed).contains(where: logs.contains)
+        || surplus.within(topics(), logs).isEmpty
+    else { return }
     revoking = surplus.filter(logs.contains)
     let gained: [UInt64] = revoking.isEmpty ? target.without(assigned).filter(isFree) : []
     assigned = (assigned.without(surplus) + gained).sorted()

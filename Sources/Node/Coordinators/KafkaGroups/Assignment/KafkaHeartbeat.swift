@@ -66,10 +66,6 @@ package struct KafkaShare: Equatable, Sendable {
   package var epoch: Int32
   /// Ids of logs; nil if the member knows them.
   package var partitions: [UInt64]?
-  /// When to send the next heartbeat.
+  /// When to send the next heartbeat. librdkafka also takes it as that request's timeout, and so would never learn of a longer one.
   package var intervalMs: UInt32
-
-  /// The longest interval while a member's partitions change. librdkafka also takes the interval as the timeout of its next
-  /// heartbeat, so it must not be much shorter.
-  static let reconcilingIntervalMs: UInt32 = 1_000
 }

@@ -48,21 +48,24 @@ struct KafkaReconciliation: KafkaStep {
     var state: KafkaConsumerState = member.consumer ?? .init()
     let joins: Bool = claim.generation == KafkaHeartbeat.joinEpoch
     let isCurrent: Bool = joins || claim.generation == state.epoch
-    let hasReleased: Bool =
+    var hasReleased: Bool =
       joins || beat.owned.map { state.report($0, isCurrent: isCurrent) } == true
+    if isCurrent, round.isReportOverdue(of: member, at: now), state.withdrawUnconfirmed() {
+      hasReleased = true
+    }
     // A member that has missed an answer gets it again, so it is never more than one epoch behind.
     if isCurrent { advance(&state, of: member) }
     if hasReleased || state.assigned != member.consumer?.assigned {
       state.beginEpoch(in: &group, fences: hasReleased)
     }
     if joins { state.previousEpoch = state.epoch }
+    if claim.generation != state.epoch { round.awaitReport(by: member, at: now) }
     store(member, with: state, hasReleased: hasReleased)
     let isKnown: Bool =
       claim.generation == state.epoch && beat.owned == nil && state.unconfirmed.isEmpty
-    let isSettled: Bool = state.isAtTarget && group.phase != .assigning
     let share = KafkaShare(
       epoch: Int32(clamping: state.epoch), partitions: isKnown ? nil : state.assigned,
-      intervalMs: min(times.heartbeatMs, isSettled ? .max : KafkaShare.reconcilingIntervalMs))
+      intervalMs: times.heartbeatMs)
     answers.append((id, .share(share)))
   }
 
@@ -123,12 +126,8 @@ struct KafkaReconciliation: KafkaStep {
 
   mutating func finish() {
     guard !group.members.isEmpty else { return group.clear() }
-    guard group.members.classicCount < group.members.count else {
-      // The members keep their epochs until this rebalance ends, so that they can commit what they give up.
-      (group.serverAssigns, group.phase, group.protocolName) = (false, .joining, "")
-      round = KafkaRound()
-      return round.restartTimers(of: group, at: now)
-    }
+    guard group.serverAssigns else { return }
+    guard group.members.classicCount < group.members.count else { return goBack(to: .joining) }
     if group.phase != .assigning {
       group.phase = group.members.reconcilingCount > 0 ? .reconciling : .stable
     }
@@ -178,6 +177,21 @@ struct KafkaReconciliation: KafkaStep {
     }
   }
 
+  /// The members keep their epochs until the next rebalance ends, so that they can commit what they give up.
+  private mutating func goBack(to phase: KafkaGroup.Phase) {
+    (group.serverAssigns, group.phase) = (false, phase)
+    group.protocolName = phase == .stable ? group.preferredProtocol ?? "" : ""
+    round = KafkaRound()
+    round.restartTimers(of: group, at: now)
+  }
+
+  /// Whether all members are classic, and have what a new computation would give them.
+  private var needsNoServer: Bool {
+    group.members.classicCount == group.members.count && group.members.reconcilingCount == 0
+      && group.phase != .assigning && round.targets.due == .never
+      && !round.targets.areOutdated(by: logs)
+  }
+
   /// Returns the member with its new target.
   private mutating func put(
     _ new: KafkaMemberState, replacing old: KafkaMemberState?, matched: [String]? = nil
@@ -190,9 +204,10 @@ struct KafkaReconciliation: KafkaStep {
     group.put(member)
     if let matched { group.setMatches(of: member, to: matched) }
     let topics: [String] = group.topics(of: member)
-    if let state = new.consumer,
-      changesMatches || topics != before || state.assignor != old?.consumer?.assignor
-    {
+    // A classic member cannot name an assignor, so a change of the protocol is no new vote.
+    let votes: Bool =
+      new.isClassic == old?.isClassic && new.consumer?.assignor != old?.consumer?.assignor
+    if let state = new.consumer, changesMatches || topics != before || votes {
       member.consumer?.target = state.target.within(topics, logs)
       group.put(member)
       group.phase = .assigning
@@ -258,6 +273,12 @@ struct KafkaReconciliation: KafkaStep {
     // The classic protocol needs it after going back, when no limit may refuse its bytes.
     member.assignment = ConsumerAssignment(topics: logs.topics(of: state.assigned)).bytes
     store(member, with: state, hasReleased: hasReleased)
+    guard !needsNoServer else {
+      // A static member has replaced the last one of the new protocol. As the leader, it looks for new partitions.
+      goBack(to: .stable)
+      group.leader = member.id
+      return answers.append((id, .joined(group.answer(toJoinOf: member.id, mayBeMixed: true))))
+    }
     let generation = KafkaGeneration(
       number: group.generation, protocolName: member.protocols.first?.name ?? "", leader: "",
       member: member.id, members: [])

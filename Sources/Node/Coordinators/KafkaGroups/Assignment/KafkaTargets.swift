@@ -25,6 +25,8 @@ struct KafkaTargets {
   /// The partitions of each subscribed topic, as of the last update.
   private(set) var topics: [String: [UInt64]] = [:]
   private var pauseEnd: Instant?
+  /// The partitions of the members that had left before the last computation. A member that returns gets these first.
+  private var inherited: Set<UInt64> = []
 
   mutating func schedule(at now: Instant) { due = max(now, pauseEnd ?? now) }
 
@@ -54,16 +56,20 @@ struct KafkaTargets {
         $0.instance.utf8.lexicographicallyPrecedes($1.instance.utf8)
       }
       + all.filter(\.instance.isEmpty)
-    let inputs: [KafkaAssignor.Member] = members.map {
-      .init(topics: group.topics(of: $0), partitions: $0.consumer?.target ?? [])
+    let inputs: [KafkaAssignor.Member] = members.map { [inherited] member in
+      .init(
+        topics: group.topics(of: member), partitions: member.consumer?.target ?? [],
+        used: member.consumer?.assigned.filter { !inherited.contains($0) } ?? [],
+        isStatic: !member.instance.isEmpty)
     }
+    let targets: [UInt64] = inputs.flatMap(\.partitions)
     let known: [String: [UInt64]] = exchange(&topics, with: [:])
     for topic in inputs.lazy.flatMap(\.topics) where topics[topic] == nil {
       let old: [UInt64] = known[topic] ?? []
       topics[topic] = logs.topic(topic, stillHas: old) ? old : logs.ids(ofTopic: topic)
     }
     if !addsPartitions {
-      let previous: Set<UInt64> = Set(known.values.joined()).union(inputs.flatMap(\.partitions))
+      let previous: Set<UInt64> = Set(known.values.joined()).union(targets)
       topics = topics.mapValues { $0.filter(previous.contains) }
     }
     let partitions: [UInt64] = topics.values.flatMap { $0 }
@@ -71,17 +77,20 @@ struct KafkaTargets {
     (due, pauseEnd) = (
       .never, items > Self.fewItems ? now + UInt64(items) * Self.pausePerItem : nil
     )
-    // A new leader keeps the targets that it finds.
-    guard group.phase == .assigning || Set(partitions) != Set(inputs.flatMap(\.partitions)) else {
-      return items
-    }
     let assignor = KafkaAssignor(preferredBy: members.compactMap(\.consumer?.assignor))
+    group.protocolName = assignor.rawValue
+    // A new leader keeps the targets that it finds, and so does a takeover.
+    guard
+      group.phase == .assigning || partitions.count != targets.count
+        || Set(partitions) != Set(targets)
+    else { return items }
+    inherited = Set(known.values.joined()).subtracting(targets)
     for (var member, target) in zip(members, assignor.assign(topics, to: inputs))
     where member.consumer?.target != target {
       member.consumer?.target = target
       group.put(member)
     }
-    (group.phase, group.protocolName) = (.reconciling, assignor.rawValue)
+    group.phase = .reconciling
     return items
   }
 }

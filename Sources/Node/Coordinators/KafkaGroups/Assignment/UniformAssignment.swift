@@ -5,8 +5,9 @@ struct UniformAssignment {
   /// The partitions of all topics that have the same subscribers.
   private struct Pool {
     let members: [Int]
-    /// What each of `members` has had before, and how many it gets.
+    /// What each of `members` was to get before, what it uses, and how many it gets.
     var previous: [[UInt64]]
+    var used: [[UInt64]]
     var quotas: [Int] = []
     var free: [UInt64] = []
   }
@@ -18,10 +19,9 @@ struct UniformAssignment {
   /// The sum of each member's quotas.
   private var totals: [Int]
 
-  /// - Parameter previous: the partitions of each member.
-  init(of topics: [KafkaAssignor.Topic], after previous: [[UInt64]]) {
-    pools = Self.pools(of: topics, previous)
-    totals = previous.map { _ in 0 }
+  init(of topics: [KafkaAssignor.Topic], among members: [KafkaAssignor.Member]) {
+    pools = Self.pools(of: topics, members)
+    totals = members.map { _ in 0 }
     for pool in pools {
       for (member, quota) in zip(pool.members, pool.quotas) { totals[member] += quota }
     }
@@ -35,22 +35,35 @@ struct UniformAssignment {
   var shares: [[UInt64]] {
     var shares: [[UInt64]] = totals.map { _ in [] }
     for pool in pools {
-      let surplus: [UInt64] = zip(pool.previous, pool.quotas).flatMap { $0.dropFirst($1) }
-      var free: ArraySlice<UInt64> = (pool.free + surplus)[...]
-      for (rank, member) in pool.members.enumerated() {
-        let missing: Int = max(0, pool.quotas[rank] - pool.previous[rank].count)
-        shares[member] += pool.previous[rank].prefix(pool.quotas[rank]) + free.prefix(missing)
-        free = free.dropFirst(missing)
+      var (missing, taken): ([Int], Set<UInt64>) = (pool.quotas, [])
+      let undisputed: [[UInt64]] = zip(pool.used, pool.previous).map { $0.without($0.without($1)) }
+      for claims in [undisputed, pool.used, pool.previous] {
+        for (rank, member) in pool.members.enumerated() {
+          for partition in claims[rank] where missing[rank] > 0 && taken.insert(partition).inserted
+          {
+            shares[member].append(partition)
+            missing[rank] -= 1
+          }
+        }
+      }
+      let all: [UInt64] = pool.free + pool.previous.flatMap { $0 }
+      var free: ArraySlice<UInt64> = all.filter { !taken.contains($0) }[...]
+      for (member, count) in zip(pool.members, missing) {
+        shares[member] += free.prefix(count)
+        free = free.dropFirst(count)
       }
     }
     return shares
   }
 
   /// Those with the fewest subscribers come first, because they leave the least choice.
-  private static func pools(of topics: [KafkaAssignor.Topic], _ previous: [[UInt64]]) -> [Pool] {
-    var owners: [UInt64: Int] = [:]
-    for (member, partitions) in previous.enumerated() {
-      for partition in partitions { owners[partition] = member }
+  private static func pools(of topics: [KafkaAssignor.Topic], _ all: [KafkaAssignor.Member])
+    -> [Pool]
+  {
+    var (owners, users): ([UInt64: Int], [UInt64: Int]) = ([:], [:])
+    for (place, member) in all.enumerated() {
+      for partition in member.partitions { owners[partition] = place }
+      for partition in member.used { users[partition] = place }
     }
     let groups: [(key: [Int], value: [KafkaAssignor.Topic])] = Dictionary(
       grouping: topics, by: \.members
@@ -59,9 +72,11 @@ struct UniformAssignment {
         ? $0.key.lexicographicallyPrecedes($1.key) : $0.key.count < $1.key.count
     }
     return groups.map { members, topics in
-      var pool = Pool(members: members, previous: members.map { _ in [] })
+      let empty: [[UInt64]] = members.map { _ in [] }
+      var pool = Pool(members: members, previous: empty, used: empty)
       let ranks: [Int: Int] = Dictionary(uniqueKeysWithValues: zip(members, members.indices))
       for partition in interleaved(topics.map(\.partitions)) {
+        if let user = users[partition], let rank = ranks[user] { pool.used[rank].append(partition) }
         if let owner = owners[partition], let rank = ranks[owner] {
           pool.previous[rank].append(partition)
         } else {
@@ -97,10 +112,11 @@ struct UniformAssignment {
     }
     var quotas: [Int] = others.map { max(0, level - $0) }
     let atLevel: [Int] = others.indices.filter { others[$0] <= level }
-    // The remainder stays with members that have it already.
-    let takers: [Int] =
-      atLevel.filter { pool.quotas[$0] > quotas[$0] }
-      + atLevel.filter { pool.quotas[$0] <= quotas[$0] }
+    // The remainder stays with members that use it, or else were to get it.
+    func claim(_ rank: Int) -> Int {
+      (pool.used[rank].count > quotas[rank] ? 2 : 0) + (pool.quotas[rank] > quotas[rank] ? 1 : 0)
+    }
+    let takers: [Int] = atLevel.sorted { claim($0) > claim($1) }
     for rank in takers.prefix(size - quotas.reduce(0, +)) { quotas[rank] += 1 }
     for (rank, member) in pool.members.enumerated() { totals[member] = others[rank] + quotas[rank] }
     pools[place].quotas = quotas

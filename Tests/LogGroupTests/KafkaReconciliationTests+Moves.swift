@@ -1,0 +1,97 @@
+import ClusterProtocol
+import LogState
+import Testing
+
+@testable import Coordinators
+
+/// Which partitions move when members leave some out, restart, or change their protocol.
+extension KafkaReconciliationTests {
+  @Test func `a member that leaves out some of its partitions releases them with the others`() {
+    beat("a")
+    beat("a", owning: [1, 3])
+    for id in ["b", "a"] { beat(id) }
+    #expect(shares == ["a": [1, 2], "b": []])
+    #expect(beat("a", owning: [1, 3]) == nil && beat("b") == nil && shares["b"] == [])
+    #expect(beat("a", owning: [1]) == nil && beat("b") == nil && shares["b"] == [3, 4])
+  }
+
+  @Test(arguments: [false, true])
+  func `a member that has never taken its surplus loses it after its rebalance timeout, and stays`(
+    failsOver: Bool
+  ) throws {
+    beat("a")
+    let first: Int32? = epochs["a"]
+    beat("a", owning: [1, 2])
+    if failsOver { try failOver() }
+    for id in ["b", "a", "b"] { beat(id) }
+    #expect(shares == ["a": [1, 2, 3, 4], "b": []])
+    cluster.run(milliseconds: 2_500)
+    #expect(beat("a") == nil && beat("b") == nil && shares == ["a": [1, 2], "b": [3, 4]])
+    #expect(commit("a", first) == .failed(.staleEpoch) && group?.phase == .stable)
+  }
+
+  @Test func `the heartbeat interval is the same while partitions move`() {
+    settle("a")
+    var join = KafkaHeartbeat()
+    (join.topics, join.newMember.sessionMs) = (["t"], 45_000)
+    let answer = send(
+      .init("g", subject: "s", as: .init("b", generation: 0), .consumerHeartbeat(join)))
+    #expect(answer == .share(KafkaShare(epoch: 2, partitions: [], intervalMs: 5_000)))
+  }
+
+  @Test(arguments: KafkaAssignor.allCases, [false, true])
+  func `a member keeps its partitions when the other restarts`(
+    assignor: KafkaAssignor, takesAllMeanwhile: Bool
+  ) {
+    for id in ["0", "1"] { beat(id, with: { $0.assignor = assignor.rawValue }) }
+    settle("0", "1")
+    for number in 2...3 {
+      let (leaver, other, next) = ("\(number - 2)", "\(number - 1)", "\(number)")
+      let kept: [UInt64]? = shares[other]
+      beat(leaver, epoch: -1)
+      cluster.run(milliseconds: 100)
+      if takesAllMeanwhile { settle(other) }
+      beat(next, with: { $0.assignor = assignor.rawValue })
+      settle(other, next)
+      #expect(shares[other] == kept && shares[next]?.count == 2)
+    }
+  }
+
+  @Test func `a member keeps its partitions when the other's successor joins first`() {
+    settle("a", "b")
+    let kept: [UInt64]? = shares["b"]
+    for id in ["c", "d"] { beat(id) }
+    for id in ["a", "d"] { beat(id, epoch: -1) }
+    cluster.run(milliseconds: 100)
+    settle("b", "c")
+    #expect(shares["b"] == kept && shares["c"]?.count == 2)
+  }
+
+  @Test func `a static member changes its protocol and goes back, and no partition moves`() {
+    joinClassic("c", instance: "c")
+    joinClassic("d", instance: "d")
+    joinClassic("c", instance: "c")
+    #expect(sync("c", 2, ["c": [2], "d": [1, 3, 4]]) == .assigned(assignment([2])))
+    func isUndisturbed(_ id: String) -> Bool {
+      cluster.run(milliseconds: 100)
+      return send(.init("g", subject: "s", as: .init(id, generation: 2), .heartbeat)) == .done
+        && sync(id, 2) == .assigned(assignment([1, 3, 4])) && commit(id, 2) == .each([nil])
+    }
+    beat("a", instance: "c", with: { $0.assignor = "range" })
+    #expect(shares["a"] == [2] && isUndisturbed("d") && group?.protocolName == "range")
+    beat("a", epoch: -2, instance: "c")
+    joinClassic("e", instance: "c")
+    #expect(sync("e", group?.generation) == .assigned(assignment([2])) && isUndisturbed("d"))
+    #expect(group?.serverAssigns == false && group?.phase == .stable && group?.leader == "e")
+    let resumed = KafkaGeneration(
+      number: 2, protocolName: "cooperative-sticky", leader: "e", member: "f", members: [])
+    #expect(joinClassic("f", instance: "d") == .joined(resumed) && isUndisturbed("f"))
+  }
+
+  @Test func `going back needs a rebalance if a topic has just been created`() {
+    beat("a", instance: "i", topics: ["later", "t"])
+    create("later", partitions: 1)
+    joinClassic("c", topics: ["later", "t"], instance: "i")
+    #expect(group?.serverAssigns == false && group?.phase == .joining)
+  }
+}
