@@ -231,7 +231,8 @@ def an_expression_may_name_its_groups_as_in_java(cluster: kafkas.Cluster) -> Non
         cluster.create(topic)
     with cluster.raw() as raw:
         equal(heartbeat(raw, "named", "m", 0, pattern="(?<env>prod|dev)-.*"), 0)
-        equal(bytes(describe(raw, "named").members[0].member_assignment), struct.pack(">hih10s3i", 0, 1, 10, b"dev-orders", 1, 0, 0))
+        equal(bytes(describe(raw, "named").members[0].member_assignment),
+              struct.pack(">hih10s3i", 0, 1, 10, b"dev-orders", 1, 0, 0))
 
 
 @check
