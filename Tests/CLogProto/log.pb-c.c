@@ -11943,7 +11943,7 @@ const ProtobufCMessageDescriptor log__v1__group_start__descriptor =
   (ProtobufCMessageInit) log__v1__group_start__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor log__v1__join_group_request__field_descriptors[8] =
+static const ProtobufCFieldDescriptor log__v1__join_group_request__field_descriptors[10] =
 {
   {
     "group",
@@ -12041,13 +12041,39 @@ static const ProtobufCFieldDescriptor log__v1__join_group_request__field_descrip
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "instance",
+    9,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__JoinGroupRequest, instance),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "reports_held",
+    10,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__JoinGroupRequest, reports_held),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned log__v1__join_group_request__field_indices_by_name[] = {
   1,   /* field[1] = config */
   0,   /* field[0] = group */
   4,   /* field[4] = group_id */
+  8,   /* field[8] = instance */
   5,   /* field[5] = max_uncommitted */
   3,   /* field[3] = member_name */
+  9,   /* field[9] = reports_held */
   7,   /* field[7] = session_ms */
   2,   /* field[2] = start */
   6,   /* field[6] = takes_redrives */
@@ -12055,7 +12081,7 @@ static const unsigned log__v1__join_group_request__field_indices_by_name[] = {
 static const ProtobufCIntRange log__v1__join_group_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 8 }
+  { 0, 10 }
 };
 const ProtobufCMessageDescriptor log__v1__join_group_request__descriptor =
 {
@@ -12065,7 +12091,7 @@ const ProtobufCMessageDescriptor log__v1__join_group_request__descriptor =
   "Log__V1__JoinGroupRequest",
   "log.v1",
   sizeof(Log__V1__JoinGroupRequest),
-  8,
+  10,
   log__v1__join_group_request__field_descriptors,
   log__v1__join_group_request__field_indices_by_name,
   1,  log__v1__join_group_request__number_ranges,
@@ -12227,7 +12253,7 @@ const ProtobufCMessageDescriptor log__v1__group_assignment__descriptor =
   (ProtobufCMessageInit) log__v1__group_assignment__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor log__v1__group_slot__field_descriptors[8] =
+static const ProtobufCFieldDescriptor log__v1__group_slot__field_descriptors[10] =
 {
   {
     "slot",
@@ -12325,13 +12351,39 @@ static const ProtobufCFieldDescriptor log__v1__group_slot__field_descriptors[8] 
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "put_off",
+    9,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__GroupSlot, put_off),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "lost_owner",
+    10,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__GroupSlot, lost_owner),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned log__v1__group_slot__field_indices_by_name[] = {
   3,   /* field[3] = attempts */
   1,   /* field[1] = epoch */
   6,   /* field[6] = isolated */
+  9,   /* field[9] = lost_owner */
   5,   /* field[5] = paused */
   2,   /* field[2] = position */
+  8,   /* field[8] = put_off */
   7,   /* field[7] = redrive_end */
   4,   /* field[4] = release */
   0,   /* field[0] = slot */
@@ -12339,7 +12391,7 @@ static const unsigned log__v1__group_slot__field_indices_by_name[] = {
 static const ProtobufCIntRange log__v1__group_slot__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 8 }
+  { 0, 10 }
 };
 const ProtobufCMessageDescriptor log__v1__group_slot__descriptor =
 {
@@ -12349,14 +12401,14 @@ const ProtobufCMessageDescriptor log__v1__group_slot__descriptor =
   "Log__V1__GroupSlot",
   "log.v1",
   sizeof(Log__V1__GroupSlot),
-  8,
+  10,
   log__v1__group_slot__field_descriptors,
   log__v1__group_slot__field_indices_by_name,
   1,  log__v1__group_slot__number_ranges,
   (ProtobufCMessageInit) log__v1__group_slot__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor log__v1__heartbeat_group_request__field_descriptors[8] =
+static const ProtobufCFieldDescriptor log__v1__heartbeat_group_request__field_descriptors[9] =
 {
   {
     "group",
@@ -12454,11 +12506,24 @@ static const ProtobufCFieldDescriptor log__v1__heartbeat_group_request__field_de
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "held_slots",
+    9,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_UINT32,
+    offsetof(Log__V1__HeartbeatGroupRequest, n_held_slots),
+    offsetof(Log__V1__HeartbeatGroupRequest, held_slots),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned log__v1__heartbeat_group_request__field_indices_by_name[] = {
   4,   /* field[4] = busy_ms */
   2,   /* field[2] = generation */
   0,   /* field[0] = group */
+  8,   /* field[8] = held_slots */
   6,   /* field[6] = leaving */
   1,   /* field[1] = member_id */
   7,   /* field[7] = session_ms */
@@ -12468,7 +12533,7 @@ static const unsigned log__v1__heartbeat_group_request__field_indices_by_name[] 
 static const ProtobufCIntRange log__v1__heartbeat_group_request__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 8 }
+  { 0, 9 }
 };
 const ProtobufCMessageDescriptor log__v1__heartbeat_group_request__descriptor =
 {
@@ -12478,7 +12543,7 @@ const ProtobufCMessageDescriptor log__v1__heartbeat_group_request__descriptor =
   "Log__V1__HeartbeatGroupRequest",
   "log.v1",
   sizeof(Log__V1__HeartbeatGroupRequest),
-  8,
+  9,
   log__v1__heartbeat_group_request__field_descriptors,
   log__v1__heartbeat_group_request__field_indices_by_name,
   1,  log__v1__heartbeat_group_request__number_ranges,

@@ -163,7 +163,9 @@ import Testing
     #expect(slots[0].isPaused && group.suspects[0]?.error == "busy")
     try wait(seconds: 2)
     #expect(!slots[0].isPaused && slots[0].attempts == 0 && group.deadLetters == 0)
-    #expect(group.suspects.isEmpty)
+    #expect(slots[0].retryAt != 0, "its owner must learn that the record was put off")
+    try commit(0) { $0.to += 1 }
+    #expect(slots[0].retryAt == 0 && group.suspects.isEmpty)
   }
 
   @Test func `a rejected record waits until the group has a dead-letter log`() throws {

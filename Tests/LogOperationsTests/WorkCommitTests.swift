@@ -71,6 +71,26 @@ import Testing
     }
   }
 
+  @Test
+  func `a receipt that names an idle slot has the format of earlier servers, and commits nothing`()
+    throws
+  {
+    var state = GroupSlot()
+    (state.slot, state.epoch, state.position) = (3, 9, 20)
+    // Version, member, time and two flags; then slot, epoch, position, no records, and no gap.
+    let body: [UInt8] = [1, 7, 100, 0, 0, 3, 9, 20, 0, 0]
+    let checksum = body.withUnsafeBytes { CRC32C.checksum($0) }
+    let bytes = withUnsafeBytes(of: checksum.littleEndian) { Array($0) } + body
+    let receipt = try #require(WorkReceipt(bytes))
+    #expect(receipt.bytes == bytes)
+    #expect(receipt.slots == [WorkReceipt.Slot(idle: state)])
+    let validator = RequestValidator(limits: ServiceLimits(), clock: { 0 }, featureLevel: { 8 })
+    #expect(WorkCommit([], receipt, owned: nil, validator).progress.isEmpty)
+    #expect(IdleSlots(namedIn: receipt).contains(state))
+    state.position += 1
+    #expect(!IdleSlots(namedIn: receipt).contains(state))
+  }
+
   @Test func `a damaged receipt is refused, and a forged one keeps its invariants`() {
     var random = SeededRandom(seed: 1)
     let original = receipt(from: [.max - 30, .max - 20], to: .max - 1)

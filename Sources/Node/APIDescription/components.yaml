@@ -84,7 +84,7 @@ schemas:
       value: {description: "A string is stored as its text, other JSON as it is written. Required without hasNullValue."}
       encoding: &anyEncoding {enum: [json, text, base64, null]}
       key: &key {description: "A string, a number, or an object with encoding and value."}
-      headers: &headers {type: [object, array, "null"], description: "Values like the key by name, or a list as in Record."}
+      headers: &headers {type: [object, array, "null"], items: {}, description: "Values like the key by name, or a list as in Record."}
       time: &anyTime {type: [string, "null"], description: RFC 3339; by default the time of the append.}
       hasEmptyKey: &optionalFlag {type: [boolean, "null"]}
       hasNullValue: *optionalFlag
@@ -117,10 +117,12 @@ schemas:
     additionalProperties: false
     properties:
       worker: {type: string, minLength: 1}
+      instance: {type: [string, "null"], minLength: 1, maxLength: 128, description: Random for each start of the worker.}
       logs: {type: [array, "null"], maxItems: 100, items: *text, description: Logs or topics. Creates the group if it is missing.}
       max: {type: [integer, "null"], minimum: 1, maximum: 1000, default: 100}
       wait: {type: [number, "null"], minimum: 0, maximum: 60, default: 20, description: Seconds to wait for a record.}
       lease: {type: [number, "null"], minimum: 0.1, maximum: 3000, default: 30, description: Seconds until the records go to another worker.}
+      encoding: {<<: *anyEncoding, description: Of the records' values. As text large numbers stay exact.}
       receipt: {type: [string, "null"], description: That of the last response.}
       results: {type: [array, "null"], items: {$ref: "#/components/schemas/WorkResult"}}
       extend: {<<: *optionalFlag, description: Only prolong the lease.}
@@ -145,7 +147,7 @@ schemas:
       {log: *text, value: {description: "As in NewRecord, but in a JSON log a string keeps its quotes."}, encoding: *anyEncoding,
        key: *key, headers: *headers, time: *anyTime, hasEmptyKey: *optionalFlag, hasNullValue: *optionalFlag,
        partitioner: {<<: *optionalText, description: "Write by key: murmur2 or crc32."},
-       id: *ignored, attempt: *ignored, offset: *ignored}
+       id: *ignored, attempt: *ignored, offset: *ignored, slot: *ignored, epoch: *ignored}
   Work:
     type: object
     required: [receipt, records, notAccepted, notes]
@@ -156,7 +158,7 @@ schemas:
         items:
           type: object
           required: [id, log, attempt, offset, time, encoding, value]
-          properties: {<<: *record, id: *text, log: *text, attempt: *count}
+          properties: {<<: *record, id: *text, log: *text, attempt: *count, slot: *count, epoch: *count}
       notAccepted: {type: array, items: {type: object, required: [id, reason], properties: {id: *text, reason: *text}}}
       notes: &texts {type: array, items: *text}
 

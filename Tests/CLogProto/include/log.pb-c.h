@@ -2139,10 +2139,19 @@ struct  Log__V1__JoinGroupRequest
    * for this member alone; 0 = the group's. From feature level 8
    */
   uint32_t session_ms;
+  /*
+   * A random number for each start of a worker. A member of this name and instance is returned, not replaced, so a late copy
+   * of the request does no harm (1.4).
+   */
+  uint32_t instance;
+  /*
+   * the member sends HeartbeatGroupRequest.held_slots, in place of max_uncommitted (1.4)
+   */
+  protobuf_c_boolean reports_held;
 };
 #define LOG__V1__JOIN_GROUP_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&log__v1__join_group_request__descriptor) \
-    , (char *)protobuf_c_empty_string, NULL, NULL, (char *)protobuf_c_empty_string, 0, 0, 0, 0 }
+    , (char *)protobuf_c_empty_string, NULL, NULL, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, 0 }
 
 
 struct  Log__V1__GroupAssignment
@@ -2223,10 +2232,18 @@ struct  Log__V1__GroupSlot
    * The commit that reaches this position takes the slot back to the source, with a new epoch.
    */
   uint64_t redrive_end;
+  /*
+   * the last outcome of the record at `position` was a retry after a time (1.4)
+   */
+  protobuf_c_boolean put_off;
+  /*
+   * an owner has died, and the slot has not advanced since: the next death isolates it (1.4)
+   */
+  protobuf_c_boolean lost_owner;
 };
 #define LOG__V1__GROUP_SLOT__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&log__v1__group_slot__descriptor) \
-    , 0, 0, 0, 0, 0, 0, 0, 0 }
+    , 0, 0, 0, 0, 0, 0, 0, 0, 0, 0 }
 
 
 struct  Log__V1__HeartbeatGroupRequest
@@ -2258,10 +2275,16 @@ struct  Log__V1__HeartbeatGroupRequest
    * changes this member's session; 0 = as it is. From feature level 8
    */
   uint32_t session_ms;
+  /*
+   * With reports_held: the slot of each record that the member has. Send it before a batch while a slot has `lost_owner`, and
+   * with a busy_ms above the processing limit. If the member is then lost, only these records are isolated (1.4).
+   */
+  size_t n_held_slots;
+  uint32_t *held_slots;
 };
 #define LOG__V1__HEARTBEAT_GROUP_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&log__v1__heartbeat_group_request__descriptor) \
-    , (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, 0, 0 }
+    , (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, 0, 0, 0,NULL }
 
 
 struct  Log__V1__ReadGroupRequest

@@ -26,11 +26,15 @@ check = checks.Checks()
 turns = itertools.count()
 
 
-def post(cluster, path, body, status=200, who="root"):
+def ask(cluster, path, body, status=200, who="root"):
     node = cluster.nodes[next(turns) % 3]
     answer = web.ask(web.port(node), "POST", f"/v1/{path}", body, None, web.context(node.workspace.certificate(who)))
     equal(answer.status, status, f"the status of {path} ({answer.body[:400]})")
-    return answer.json()
+    return answer
+
+
+def post(*request):
+    return ask(*request).json()
 
 
 class Job:
@@ -55,9 +59,22 @@ class Job:
     def group(self, verb, *words):
         return json.loads(self.cluster.client("group", verb, self.name, *words, "-o", "json"))
 
-    def work(self, last=None, results=None, status=200, who="root", **more):
+    def ask(self, last=None, results=None, status=200, who="root", **more):
         body = {"worker": "w", "logs": [self.name], "lease": 600, "receipt": last and last["receipt"], "results": results}
-        return post(self.cluster, f"groups/{self.name}/work", json.dumps(body | more), status, who)
+        return ask(self.cluster, f"groups/{self.name}/work", json.dumps(body | more), status, who)
+
+    def work(self, *request, **more):
+        return self.ask(*request, **more).json()
+
+    def batch(self, last=None, results=None, **more):
+        """Asks until there are records."""
+        while not (last := self.work(last, results, **more))["records"]:
+            results = None
+        return last
+
+    def state(self):
+        """The members and their slots."""
+        return {name: part for name, part in self.group("show").items() if name in ("members", "slots")}
 
     def done(self, records):
         return [{"id": each["id"], "outputs": [{"log": self.out.name, "value": each["value"]}]} for each in records]
@@ -150,6 +167,189 @@ def a_record_that_kills_its_workers_is_given_up(cluster):
 
 
 @check
+def a_record_that_was_put_off_comes_again_without_the_later_ones_of_its_slot(cluster):
+    job = Job(cluster, "ab", "--slots", "1")
+    last = job.work()
+    for _ in range(3):
+        last = job.batch(last, [{"id": "0", "retryAfter": 0.01}])
+        equal([(each["value"], each["attempt"]) for each in last["records"]], [(0, 1)])
+    job.work(last, [{"id": "0", "retryAfter": 600}], leave=True)
+    says(job.group("show"), "asked for a retry after 600 s")
+    job.group("resume")
+    last = job.batch(worker="other")
+    equal(values(last), [0], "the records of the next owner")
+    job.finish(last, worker="other")
+    equal(job.outputs(), [0, 1])
+
+
+@check
+def redriven_letters_pass_a_record_that_is_put_off_again_and_again(cluster):
+    job = Job(cluster, "ab", "--slots", "1")
+    last = job.batch(job.work(), [{"id": "0", "reject": "malformed"}])
+    job.group("redrive", "--all", "--yes")
+    while values(last) == [1]:
+        last = job.batch(last, [{"id": "1", "retryAfter": 0.01}])
+    job.finish(last)
+    equal(job.outputs(), [0, 1])
+
+
+@check
+def idle_slots_move_while_a_worker_extends(cluster):
+    job = Job(cluster, "a", "--slots", "8")
+    first = job.work()
+    job.add([f"customer-{number}" for number in range(50)])
+    other = job.work(worker="other", wait=0)
+    equal(job.work(first, extend=True), first | {"records": []})
+    other = job.work(other, worker="other", wait=0)
+    slots = {each["slot"] for each in other["records"]}
+    true(len(slots) >= 3 and first["records"][0]["slot"] not in slots, f"the other worker has idle slots only: {slots}")
+    job.work(other, job.done(other["records"]), worker="other", leave=True)
+    last = job.work(first, job.done(first["records"]))
+    equal(refused(last), [])
+    job.finish(last)
+    equal(sorted(job.outputs()), list(range(51)))
+
+
+def suspects(job, last):
+    """Handles all records, and returns those that came alone before the first larger batch."""
+    alone = []
+    while len(last["records"]) < 2:
+        alone += values(last)
+        last = job.work(last, job.done(last["records"]), wait=0.05)
+    job.finish(last)
+    equal(sorted(job.outputs()), list(range(job.count)))
+    return sorted(alone)
+
+
+@check
+def after_two_deaths_only_the_records_in_hand_are_isolated(cluster):
+    backlog = [f"customer-{number}" for number in range(80)]
+    for partitions, most in (None, 5), (None, 100), (3, 5):
+        job = Job(cluster, "abcab", partitions=partitions)
+        if most == 5:
+            job.add(backlog)
+        job.work(max=most)
+        held = sorted(values(job.work(max=most)))
+        job.add(backlog)
+        job.work()  # a further death, without records, adds no suspect
+        equal((len(held), suspects(job, job.work())), (5, held))
+
+
+@check
+def a_hanging_worker_has_only_its_batch_isolated(cluster):
+    job = Job(cluster, "abcab" * 10, "--processing-limit", "100ms")
+    held = job.batch(max=5, lease=1)
+    checks.within(checks.HANG, lambda: not job.work(held, extend=True, lease=1)["receipt"], "the extensions end")
+    if job.group("show")["isolatedSlots"] == 0:  # on a slow machine the lease has ended first, which takes two times
+        held = job.batch(max=5)
+    equal(suspects(job, job.work()), sorted(values(held)))
+
+
+@check
+def a_late_copy_takes_nothing_from_a_busy_worker(cluster):
+    keys = [f"customer-{number}" for number in range(20)]
+    for earlier in "", "abc":
+        job = Job(cluster, earlier, "--slots", "8")
+        first = job.work(wait=0)
+        job.add(keys)
+        running = job.batch(first, job.done(first["records"]))
+        other = job.work(worker="other", wait=0)
+        job.work(running, extend=True, lease=900)
+        before = job.state()
+        says(job.work(first, job.done(first["records"]), wait=0, lease=0.1)["notes"], '"lease" has no effect')
+        job.work(first, extend=True)
+        equal(job.state(), before, "the group after the copies")
+        equal(values(other := job.work(other, worker="other", wait=0)), [], "the records of the other worker")
+        equal((len(running["records"]), refused(job.work(running, job.done(running["records"]), wait=0))), (20, []))
+        equal([each["slotCount"] for each in job.group("show")["members"]], [4, 4])
+
+
+@check
+def a_worker_that_returns_no_results_still_hands_over(cluster):
+    job = Job(cluster, [f"customer-{number}" for number in range(20)], "--slots", "8")
+    last = job.work(max=1)
+    other = job.work(worker="other", wait=0)
+    for _ in range(2):
+        last = job.work(last, max=1)
+    true(values(job.work(other, worker="other", wait=0)), "the other worker has records")
+
+
+@check
+def a_late_copy_neither_begins_nor_ends_an_attempt(cluster):
+    job = Job(cluster, "aab", "--max-attempts", "1")
+    job.work()
+    job.work()
+    first = job.batch()
+    second = job.batch(first, job.done(first["records"]))
+    equal((values(first), values(second), values(job.work(first, job.done(first["records"])))), ([0], [1], []))
+    job.finish(job.work(), count=2)
+    equal([each["value"] for each in job.dead.get("view=records&encoding=json").json()], [1], "dead letters")
+
+
+@check
+def a_copy_of_the_first_request_is_no_restart_if_it_names_an_instance(cluster):
+    job = Job(cluster, "ab")
+    first = job.work(instance="one")
+    before = job.state()
+    for _ in cluster.nodes:
+        equal(job.work(instance="one")["records"], first["records"])
+    job.work(instance="earlier", leave=True)
+    equal((job.state(), [each["name"] for each in before["members"]]), (before, ["w"]))
+    last = job.work(first, job.done(first["records"]), instance="one", wait=0)
+    equal((refused(last), job.outputs()), ([], [0, 1]))
+    job.work(last, instance="one", leave=True)
+    job.work(instance="one", wait=0)
+    equal(job.work(last, instance="one")["receipt"], "", "the receipt of a former member, after a copy has joined")
+    for old, new in ("one", "two"), ("two", None), (None, "three"):
+        last = job.work(instance=old, wait=0)
+        job.work(instance=new, wait=0)
+        says(job.work(last, instance=old, status=409), "a name of its own")
+
+
+@check
+def a_record_has_its_slot_and_an_epoch_that_grows_with_each_owner(cluster):
+    job = Job(cluster, "aba")
+    first = job.work()["records"]
+    last = job.work()
+    equal([each["slot"] for each in last["records"]], [48, 4, 48], "the CRC-32C of the keys, modulo 64")
+    true(all(old["epoch"] < new["epoch"] for old, new in zip(first, last["records"], strict=True)), "the epochs have grown")
+    job.work(last, [{"id": each["id"], "outputs": [each | {"log": job.out.name}]} for each in last["records"]], wait=0)
+    equal(job.outputs(), [0, 1, 2], "records that are passed on as outputs")
+
+
+@check
+def values_come_in_the_encoding_that_the_request_names(cluster):
+    for encoding, value in ("text", "9007199254740993"), ("base64", "OTAwNzE5OTI1NDc0MDk5Mw=="), (None, 2**53 + 1):
+        job = Job(cluster)
+        job.source.post(b"9007199254740993")
+        last = job.work(encoding=encoding)
+        equal([(each["encoding"], each["value"]) for each in last["records"]], [(encoding or "json", value)])
+        job.work(last, [{"id": "0", "outputs": [{"log": job.out.name, "encoding": encoding, "value": value}]}], leave=True)
+        equal(job.outputs(), [2**53 + 1])
+
+
+@check
+def members_without_effect_are_named(cluster):
+    job = Job(cluster, "abc")
+
+    def warning(*request, **more):
+        return job.ask(*request, **more).headers.get("distlog-warning", "")
+
+    first = job.work()
+    equal(warning(first, extend=True), "")
+    for name, value in ("max", 5), ("wait", 1), ("encoding", "text"):
+        says(warning(first, extend=True, **{name: value}), f"{name} has no effect")
+    says(job.work(first, extend=True, logs=["other"])["notes"], f"the group reads {job.name}")
+    results = [{"id": "0", "retryAfter": 1e9}, {"id": "1"}]
+    says(warning(first, results), "at most 7 days")
+    says(job.work(first, results, lease=900)["notes"], '"lease" has no effect')
+    says(job.work(first, extend=True)["notes"], "newest receipt")
+    says(warning(first, [{"id": "0", "error": "x" * 70_000}], wait=5), "wait counts as 1")
+    says(warning(first, leave=True), "lease has no effect")
+    says(warning(leave=True), "logs has no effect")
+
+
+@check
 def a_silent_worker_loses_its_records(cluster):
     job = Job(cluster, "ab")
     first = job.work()
@@ -162,6 +362,13 @@ def a_silent_worker_loses_its_records(cluster):
     equal((late["receipt"], refused(late), sorted(job.outputs())), ("", ["0", "1"], [0, 1]))
     says(late["notes"], "no longer a member")
     equal([shown["sessionMs"] for shown in (before, job.group("show"))], [10_000, 10_000])
+
+
+@check
+def an_idle_worker_can_shorten_its_lease(cluster):
+    job = Job(cluster)
+    equal(job.work(job.work(wait=0), wait=0, lease=0.1)["notes"], [])
+    checks.within(checks.HANG, lambda: not job.group("show")["members"], "the shorter lease ends")
 
 
 @check
@@ -224,7 +431,9 @@ def outputs_fit_their_logs_or_fail_their_record(cluster):
     text, topic = Stream(cluster.nodes[0], TEXT).having(), Stream(cluster.nodes[0])
     topic.put(distlog_partitions=4)
     first = job.work()
-    says(job.work(first, [{"id": "0", "outputs": [{"log": "missing", "value": 1}]}], status=404), "missing")
+    error = job.work(first, [{"id": "0"}, {"id": "1", "outputs": [{"log": "missing", "value": 1}]}], status=404)
+    says(error["detail"], f'offset 1 of "{job.name}"')
+    equal(error["metadata"], {"log": "missing", "record_log": job.name, "record_offset": "1"})
     equal(job.group("show")["members"], [], "members after an error that ends the worker")
     first = job.work()
     keyed = [{"log": topic.name, "partitioner": "murmur2", "key": key, "value": key} for key in "abcdef"]
@@ -241,13 +450,14 @@ def outputs_fit_their_logs_or_fail_their_record(cluster):
 
 @check
 def the_data_of_one_record_does_not_refuse_the_batch(cluster):
-    job = Job(cluster, "abcdef", "--max-attempts", "1")
+    job = Job(cluster, "abcdefg", "--max-attempts", "1")
     first = job.work()
     last = job.work(first, [{"id": "0", "error": "cut \ud83d"},
                             {"id": "1", "outputs": [{"log": job.out.name, "value": "\ud83d"}]},
                             {"id": "2", "retryAfter": -0.1}, *job.done(first["records"][3:4]),
-                            {"id": "4", "retryAfter": 1e9}, {"id": "5", "outputs": [{"log": job.out.name}]}])
-    equal((refused(last), values(last), job.outputs()), (["1", "5"], [2], [3]))
+                            {"id": "4", "retryAfter": 1e9}, {"id": "5", "outputs": [{"log": job.out.name}]},
+                            {"id": "6", "outputs": [{"log": "out/ä b", "value": 1}]}])
+    equal((refused(last), values(last), job.outputs()), (["1", "5", "6"], [2], [3]))
     for words in "cut ", "not valid Unicode":
         says(job.dead.get("view=records").json(), words)
 
@@ -262,6 +472,7 @@ def bad_requests_are_named_and_store_nothing(cluster):
         ("worker", {"worker": None}), ("worker", {"worker": "a b"}), ("max", {"max": 1001}), ("wait", {"wait": -1}),
         ("lease", {"lease": 1e99}), ("reciept", {"reciept": ""}), ("damaged", {"receipt": receipt[:-8]}),
         ("no outputs", {"results": [good[0] | {"error": "e"}]}), ("1000", {"results": good * 1001}), ("id", {"results": [{}]}),
+        ("instance", {"instance": ""}), ("instance", {"instance": "x" * 129}), ("encoding", {"encoding": "utf8"}),
         ("extend", {"extend": True}), ("log", {"results": [{"id": "0", "outputs": [{"value": 1}]}]}),
     ]:
         says(job.work(first, status=400, **{"results": good} | wrong)["detail"], words)
@@ -280,7 +491,8 @@ def a_worker_has_the_rights_of_a_member(cluster):
     equal((stolen["receipt"], refused(stolen)), ("", ["0"]))
     job.work(first, leave=True)
     own = job.work(who="nobody")
-    says(job.work(own, job.done(own["records"]), who="nobody", status=403), "produce")
+    error = job.work(own, job.done(own["records"]), who="nobody", status=403)["metadata"]
+    equal((error["action"], error["record_offset"]), ("produce", "0"))
     equal((values(own), job.outputs()), ([0], []))
 
 

@@ -10,6 +10,8 @@ package struct JoinGroupRequest: TableDrivenMessage {
   package var maxUncommitted: UInt32 = 0
   package var takesRedrives: Bool = false
   package var sessionMs: UInt32 = 0
+  package var instance: UInt32 = 0
+  package var reportsHeld: Bool = false
 
   package init() {}
 
@@ -23,6 +25,8 @@ package struct JoinGroupRequest: TableDrivenMessage {
     .uint32(6, "max_uncommitted", \.maxUncommitted),
     .bool(7, "takes_redrives", \.takesRedrives),
     .uint32(8, "session_ms", \.sessionMs),
+    .uint32(9, "instance", \.instance),
+    .bool(10, "reports_held", \.reportsHeld),
   ]
 }
 
@@ -66,6 +70,8 @@ package struct GroupSlot: ProtobufMessage {
   package var paused = false
   package var isolated = false
   package var redriveEnd: UInt64 = 0
+  package var putOff: Bool = false
+  package var lostOwner: Bool = false
 
   package init() {}
 
@@ -79,6 +85,8 @@ package struct GroupSlot: ProtobufMessage {
     FieldDescription(6, "paused", .bool),
     FieldDescription(7, "isolated", .bool),
     FieldDescription(8, "redrive_end", .uint64),
+    FieldDescription(9, "put_off", .bool),
+    FieldDescription(10, "lost_owner", .bool),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -92,6 +100,8 @@ package struct GroupSlot: ProtobufMessage {
       case .varint(6): paused = try reader.bool()
       case .varint(7): isolated = try reader.bool()
       case .varint(8): redriveEnd = try reader.varint()
+      case .varint(9): putOff = try reader.bool()
+      case .varint(10): lostOwner = try reader.bool()
       default: try reader.skip(tag)
       }
     }
@@ -106,6 +116,8 @@ package struct GroupSlot: ProtobufMessage {
     writer.bool(6, paused)
     writer.bool(7, isolated)
     writer.varint(8, redriveEnd)
+    writer.bool(9, putOff)
+    writer.bool(10, lostOwner)
   }
 }
 
@@ -119,6 +131,7 @@ package struct HeartbeatGroupRequest: TableDrivenMessage {
   package var takesRedrives: Bool = false
   package var leaving: Bool = false
   package var sessionMs: UInt32 = 0
+  package var heldSlots: [UInt32] = []
 
   package init() {}
 
@@ -132,6 +145,7 @@ package struct HeartbeatGroupRequest: TableDrivenMessage {
     .bool(6, "takes_redrives", \.takesRedrives),
     .bool(7, "leaving", \.leaving),
     .uint32(8, "session_ms", \.sessionMs),
+    .packed(9, "held_slots", \.heldSlots),
   ]
 }
 

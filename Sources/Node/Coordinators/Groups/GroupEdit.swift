@@ -94,14 +94,15 @@ struct GroupEdit {
     if supportsRedrive { group.settings.deadLetterSubject = subject }
   }
 
-  /// Returns the new member's id.
+  /// Returns the member's id.
   mutating func add(_ join: GroupJoin, of subject: String) -> UInt64 {
     for old in group.members
-    where !old.name.isEmpty && old.name == join.memberName && old.belongs(to: subject) {
+    where !old.name.isEmpty && old.givenName == join.memberName && old.belongs(to: subject) {
+      if join.instance != 0, old.instance == join.instance { return old.id }
       lose(old.id)
     }
     var member = GroupMemberState()
-    (member.id, member.name, member.subject) = (number, join.memberName, subject)
+    (member.id, member.name, member.subject) = (number, join.storedName, subject)
     (member.sessionMs, member.maxUncommitted) = (group.settings.sessionMs, join.maxUncommitted)
     if join.sessionMs > 0 { member.sessionMs = join.sessionMs }
     member.takesRedrives = join.takesRedrives && supportsRedrive
@@ -119,6 +120,14 @@ struct GroupEdit {
   mutating func setSession(of member: UInt64, milliseconds: UInt32) {
     guard let place = group.members.firstIndex(where: { $0.id == member }) else { return }
     group.members[place].sessionMs = milliseconds
+  }
+
+  /// - Parameter records: how many the member has, by slot.
+  mutating func hold(_ records: [UInt32: UInt32], by member: UInt64, hangs: Bool) {
+    guard group.member(member)?.reportsHeld == true else { return }
+    for slot in group.slots where slot.owner == member && !slot.isIsolated {
+      group.slots[Int(slot.slot)].hold(records[slot.slot] ?? 0, hangs: hangs)
+    }
   }
 
   mutating func remove(_ member: UInt64) {
@@ -143,8 +152,7 @@ struct GroupEdit {
       group.suspects[slot.slot]?.error = Self.deathError
     } else {
       for var slot in own where !slot.isIsolated {
-        if slot.held > 0 || hangs { slot.isolatedUntil = end(of: slot) }
-        slot.held = max(slot.held, member.maxUncommitted, 1)
+        slot.lose(member, hangs: hangs, end: end(of: slot))
         if mutant == .groupSkipsOnTakeover { slot.position = end }
         group.slots[Int(slot.slot)] = slot
       }
@@ -271,11 +279,8 @@ struct GroupEdit {
     slot.advance(to: slot.workPosition + 1, pastRecord: true)
   }
 
-  /// Ends the back-off of a slot.
-  mutating func resume(_ slot: UInt32) {
-    group.slots[Int(slot)].isPaused = false
-    group.slots[Int(slot)].retryAt = 0
-  }
+  /// Ends the back-off of a slot. `retryAt` stays, so that its owner knows that the record was put off.
+  mutating func resume(_ slot: UInt32) { group.slots[Int(slot)].isPaused = false }
 
   /// For a slot whose failing record is removed. Position and epoch stay, because its owner may be handling the record.
   mutating func endAttempts(in number: UInt32) {

@@ -12,6 +12,8 @@ package struct GroupRequest: Sendable {
     /// Sets those of a member's flags that are true.
     case announce(member: UInt64, takesRedrives: Bool, isLeaving: Bool)
     case setSession(member: UInt64, milliseconds: UInt32)
+    /// Notes how many records of each slot a member has.
+    case hold(member: UInt64, records: [UInt32: UInt32], busyMs: UInt32)
     case commit(GroupCommit)
     case leave(member: UInt64)
     /// - Parameter asOf: as in `GroupDefinition`.
@@ -40,7 +42,7 @@ package struct GroupRequest: Sendable {
   var member: UInt64? {
     switch action {
     case .heartbeat(let member, _), .announce(let member, _, _), .leave(let member),
-      .setSession(let member, _):
+      .setSession(let member, _), .hold(let member, _, _):
       member
     case .commit(let commit): commit.member
     case .create, .join, .reset, .skip, .update, .redrive, .delete: nil
@@ -53,7 +55,9 @@ package struct GroupRequest: Sendable {
     case .create(let definition, _): definition
     case .join(let join): join.definition
     case .update(let update): update.definition
-    case .heartbeat, .announce, .setSession, .commit, .leave, .reset, .skip, .redrive, .delete: nil
+    case .heartbeat, .announce, .setSession, .hold, .commit, .leave, .reset, .skip, .redrive,
+      .delete:
+      nil
     }
   }
 
@@ -119,6 +123,9 @@ package struct GroupJoin: Sendable {
   package var definition: GroupDefinition
   /// Unless it is empty, the new member replaces the subject's member of this name.
   package var memberName: String
+  /// Unless it is 0, a member of this name and instance stays.
+  package var instance: UInt32 = 0
+  /// 0 for a member that reports the records that it has.
   package var maxUncommitted: UInt32 = 1_000
   package var takesRedrives: Bool = false
   /// 0 stands for the group's.

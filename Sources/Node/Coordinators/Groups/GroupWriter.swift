@@ -66,6 +66,9 @@ struct GroupWriter {
         try store(edit, nil, by: "")
         throw .fenced(nil)
       }
+    case .hold(let member, let records, let busyMs):
+      guard isMember else { throw .fenced(nil) }
+      edit.hold(records, by: member, hangs: busyMs > edit.group.settings.processingLimitMs)
     case .announce(let member, let takesRedrives, let isLeaving):
       guard isMember else { throw .fenced(nil) }
       edit.announce(member, takesRedrives: takesRedrives, isLeaving: isLeaving)

@@ -16,9 +16,11 @@ enum SlotRedrive {
         (slot.redriveEnd, slot.held, slot.isolatedUntil, slot.epoch) = (0, 0, 0, epoch)
       }
       let next: UInt64 = max(slot.redriven, group.letters.places.lowerBound)
-      if isTaken, !slot.isRedriving, next < end, !slot.hasSuspect, !slot.isIsolated {
+      // Letters pass a record that was put off, once its time has come.
+      let isHeldUp: Bool = slot.attempts > 0 || slot.isPaused || slot.isAttempting
+      if isTaken, !slot.isRedriving, next < end, !isHeldUp, !slot.isIsolated {
         if slot.epoch == epoch {
-          (slot.redriven, slot.redriveEnd, slot.held) = (next, end, 0)
+          (slot.redriven, slot.redriveEnd, slot.held, slot.retryAt) = (next, end, 0, 0)
         } else {
           // A new epoch would make the owner drop what it has handled.
           slot.mustRelease = true

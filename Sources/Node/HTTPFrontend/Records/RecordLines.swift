@@ -12,7 +12,7 @@ enum RecordLines {
   private static let byteOrderMark: [UInt8] = [0xEF, 0xBB, 0xBF]
   /// These say where a record was read, not where it goes.
   private static let placeNames: [String] = [
-    "offset", "log", "partition", "position", "id", "attempt",
+    "offset", "log", "partition", "position", "id", "attempt", "slot", "epoch",
   ]
 
   static func records(in body: UnsafeRawBufferPointer, for core: LogServiceCore)

@@ -11,6 +11,7 @@ struct WorkBody: Sendable {
   /// A request holds its memory while it waits, so one of more bytes waits no longer than this.
   private static let large: (bytes: Int, waitMs: UInt32) = (64 << 10, 1_000)
   private static let maxIDBytes: Int = 64
+  private static let maxInstanceBytes: Int = 128
   private static let maxRetryAfterMs: UInt32 = 7 * 86_400_000
 
   private var request: WorkRequest
@@ -18,10 +19,15 @@ struct WorkBody: Sendable {
   private var strings: [(result: Int, output: Int, quoted: [UInt8])] = []
   /// The logs that outputs name without a partitioner.
   private(set) var plainLogs: Set<String> = []
+  /// That of the records in the response; nil for that of their log.
+  private(set) var encoding: RecordText.Encoding?
   /// The names of members that have no effect.
-  private(set) var ignored: Set<String> = []
+  private var ignored: Set<String> = []
+  /// Warnings about members that count with another value.
+  private var adjustments: Set<String> = []
 
   var waitMs: UInt32 { request.waitMs }
+  var warnings: [String] { adjustments.sorted() + RecordLines.warnings(about: ignored) }
 
   init(_ bytes: UnsafeRawBufferPointer, group: String, _ limits: ServiceLimits)
     throws(OperationError)
@@ -29,7 +35,8 @@ struct WorkBody: Sendable {
     try RecordLines.refuseWideText(bytes)
     let body = JSONPart(bytes: bytes, name: "the body")
     let members: [String: JSONPart] = try body.members(
-      "worker", "logs", "max", "wait", "lease", "receipt", "results", "extend", "leave"
+      "worker", "instance", "logs", "max", "wait", "lease", "encoding", "receipt", "results",
+      "extend", "leave"
     ).compactMapValues(\.unlessNull)
     guard let worker = members["worker"] else {
       throw body.wrong("has no \"worker\": give each worker a name of its own")
@@ -38,16 +45,14 @@ struct WorkBody: Sendable {
     for log in try members["logs"]?.elements(atMost: Self.maxLogs) ?? [] {
       request.logs.append(try log.string())
     }
-    if let most = members["max"] {
-      guard let count = most.decimal.flatMap(Int.init(exactly:)),
-        (1...WorkRequest.maxRecords).contains(count)
-      else {
-        throw most.wrong("must be a whole number from 1 to \(WorkRequest.maxRecords)")
+    if let instance = members["instance"] {
+      let text: [UInt8] = Array(try instance.string().utf8)
+      guard (1...Self.maxInstanceBytes).contains(text.count) else {
+        throw instance.wrong("must have 1 to \(Self.maxInstanceBytes) bytes")
       }
-      request.records = count
+      request.instance = text
     }
-    request.waitMs = try members["wait"]?.milliseconds(0...WorkRequest.maxWaitMs) ?? request.waitMs
-    if bytes.count > Self.large.bytes { request.waitMs = min(request.waitMs, Self.large.waitMs) }
+    try readWishes(members, isLarge: bytes.count > Self.large.bytes)
     request.leaseMs = try members["lease"]?.milliseconds(WorkRequest.leasesMs)
     request.receipt = try members["receipt"]?.receipt()
     var outputs: Int = 0
@@ -60,12 +65,7 @@ struct WorkBody: Sendable {
           "has more than \(Self.maxOutputs) outputs: send fewer results, and lower \"max\"")
       }
     }
-    if try members["leave"]?.bool() == true { request.purpose = .leave }
-    guard try members["extend"]?.bool() == true else { return }
-    guard request.purpose == .next, request.results.isEmpty else {
-      throw .badRequest("\"extend\" only prolongs the lease: send it without results and \"leave\"")
-    }
-    request.purpose = .extend
+    try readPurpose(members)
   }
 
   /// The request, in which strings for a JSON log have their quotes.
@@ -80,6 +80,47 @@ struct WorkBody: Sendable {
       request.results[result].outputs[output].record.value = quoted
     }
     return request
+  }
+
+  /// Reads how the worker wants its next batch.
+  private mutating func readWishes(_ members: [String: JSONPart], isLarge: Bool)
+    throws(OperationError)
+  {
+    if let most = members["max"] {
+      guard let count = most.decimal.flatMap(Int.init(exactly:)),
+        (1...WorkRequest.maxRecords).contains(count)
+      else {
+        throw most.wrong("must be a whole number from 1 to \(WorkRequest.maxRecords)")
+      }
+      request.records = count
+    }
+    if let name = members["encoding"] {
+      encoding = RecordText.Encoding(rawValue: try name.string())
+      guard encoding != nil else { throw name.wrong("must be json, text or base64") }
+    }
+    request.waitMs = try members["wait"]?.milliseconds(0...WorkRequest.maxWaitMs) ?? request.waitMs
+    guard isLarge, request.waitMs > Self.large.waitMs else { return }
+    request.waitMs = Self.large.waitMs
+    if members["wait"] != nil {
+      adjustments.insert("the member wait counts as 1 in a request of over 64 KiB")
+    }
+  }
+
+  private mutating func readPurpose(_ members: [String: JSONPart]) throws(OperationError) {
+    if try members["leave"]?.bool() == true { request.purpose = .leave }
+    if try members["extend"]?.bool() == true {
+      guard request.purpose == .next, request.results.isEmpty else {
+        throw .badRequest(
+          "\"extend\" only prolongs the lease: send it without results and \"leave\"")
+      }
+      request.purpose = .extend
+    }
+    guard request.purpose != .next else { return }
+    var unused: [String] = ["max", "wait", "encoding"]
+    if request.purpose == .leave {
+      unused += request.receipt == nil ? ["lease", "logs"] : ["lease"]
+    }
+    ignored.formUnion(unused.filter { members[$0] != nil })
   }
 
   private mutating func result(_ part: JSONPart, _ limits: ServiceLimits) throws(OperationError)
@@ -112,6 +153,9 @@ struct WorkBody: Sendable {
         throw retryAfter.wrong("must be a number of seconds")
       }
       let delay = UInt32(min(max(0, seconds * 1_000), Double(Self.maxRetryAfterMs)))
+      if seconds < 0 || seconds * 1_000 > Double(Self.maxRetryAfterMs) {
+        adjustments.insert("the member retryAfter counts as at least 0, and at most 7 days")
+      }
       result.failure = .retryAfter(milliseconds: delay, try error?.cause() ?? "")
     } else if let error {
       result.failure = .error(try error.cause())
@@ -134,10 +178,13 @@ struct WorkBody: Sendable {
   ) throws(OperationError) {
     var members: [String: JSONPart] = try output.members(
       "log", "value", "key", "headers", "partitioner", "time", "encoding", "hasEmptyKey",
-      "hasNullValue", "id", "attempt", "offset")
-    guard let log = try members.removeValue(forKey: "log")?.string(), TopicPartition(log) != nil
-    else {
-      throw output.wrong("needs a \"log\", whose name has \(LogName.rule)")
+      "hasNullValue", "id", "attempt", "offset", "slot", "epoch")
+    let needsLog: () -> OperationError = {
+      output.wrong("needs a \"log\", whose name has \(LogName.rule)")
+    }
+    guard let named = members.removeValue(forKey: "log"), named.isString else { throw needsLog() }
+    guard let log = try? named.string(), TopicPartition(log) != nil else {
+      return try fail(&result, by: needsLog())
     }
     var partitioner: KeyPartitioner = .unspecified
     if let name = members["partitioner"]?.unlessNull {
@@ -156,10 +203,7 @@ struct WorkBody: Sendable {
       record = try RecordLines.record(
         members, of: output, maxHeaders: limits.headers, ignored: &ignored)
     } catch {
-      // A value or a time comes from one record's data, so only that record fails. Without a receipt there is none.
-      guard request.receipt != nil else { throw error }
-      result.failure = .invalidOutput(error.message)
-      return
+      return try fail(&result, by: error)
     }
     if let value = members["value"], value.isString, members["encoding"]?.unlessNull == nil,
       !record.hasNullValue
@@ -167,6 +211,12 @@ struct WorkBody: Sendable {
       strings.append((request.results.count, result.outputs.count, Array(value.bytes)))
     }
     result.outputs.append(WorkResult.Output(log: log, partitioner: partitioner, record))
+  }
+
+  /// A value, a time or a log's name comes from one record's data, so only that record fails. Without a receipt there is none.
+  private func fail(_ result: inout WorkResult, by error: OperationError) throws(OperationError) {
+    guard request.receipt != nil else { throw error }
+    result.failure = .invalidOutput(error.message)
   }
 }
 

@@ -20,7 +20,7 @@ extension HTTPFrontend {
   }
 
   private func run(_ body: WorkBody, _ loop: ServiceLoop, _ reply: Reply, _ caller: Caller) {
-    reply.warnings = RecordLines.warnings(about: body.ignored)
+    reply.warnings = body.warnings
     reply.exchange.isLive = true
     guard reply.exchange.isOpen else { return }
     let address: String = reply.exchange.client.address
@@ -46,7 +46,7 @@ extension HTTPFrontend {
             "outputs for \(log) go to its first partition: name a \"partitioner\", or write \(log)@0"
           )
         }
-        return response.json(loop.core)
+        return response.json(loop.core, preferring: body.encoding)
       } catch {
         guard error.report.kind != .aborted else {
           throw OperationError(
@@ -62,7 +62,9 @@ extension HTTPFrontend {
 }
 
 extension WorkResponse {
-  fileprivate func json(_ core: LogServiceCore) -> [UInt8] {
+  fileprivate func json(_ core: LogServiceCore, preferring encoding: RecordText.Encoding?)
+    -> [UInt8]
+  {
     var body = OutputBuffer(capacity: batch == nil ? 256 : 32 << 10)
     body.append("{\"receipt\":\"")
     receipt?.bytes.withUnsafeBytes { body.appendBase64($0) }
@@ -71,9 +73,8 @@ extension WorkResponse {
     batch?.forEachItem { item in
       body.append(log == nil ? "{\"id\":\"" : ",{\"id\":\"")
       if item.log != log {
-        (log, text) = (
-          item.log, RecordText(preferring: core.holdsJSON(item.log) ? .json : .text, in: "")
-        )
+        let usual: RecordText.Encoding = core.holdsJSON(item.log) ? .json : .text
+        (log, text) = (item.log, RecordText(preferring: encoding ?? usual, in: ""))
       }
       body.append(item.id)
       // A log's name needs no escapes.
@@ -81,6 +82,11 @@ extension WorkResponse {
       body.append(item.log)
       body.append("\",\"attempt\":")
       body.append(item.attempt == 1 ? "1," : "\(item.attempt),")
+      body.append("\"slot\":")
+      body.append(String(item.slot))
+      body.append(",\"epoch\":")
+      body.append(String(item.epoch))
+      body.append(",")
       text.writeMembers(item.record, at: item.offset, to: &body)
       body.append("}")
     }

@@ -52,7 +52,8 @@ package struct GroupChanges {
   // MARK: Sessions
 
   func heartbeat(_ request: HeartbeatGroupRequest) async throws(OperationError) -> GroupAssignment {
-    let member: GroupMemberState? = try await group(of: request.memberID).member(request.memberID)
+    let group: ConsumerGroup = try await group(of: request.memberID)
+    let member: GroupMemberState? = group.member(request.memberID)
     if request.takesRedrives && member?.takesRedrives == false
       || request.leaving && member?.isLeaving == false,
       core.runner.logs.featureLevel >= FeatureLevel.redrive
@@ -68,9 +69,22 @@ package struct GroupChanges {
       _ = try await submit(
         .setSession(member: request.memberID, milliseconds: request.sessionMs), by: nil)
     }
+    if !request.heldSlots.isEmpty { try await hold(request, in: group) }
     // Without rights to check, it does not wait behind queued commands while its session runs out.
     return try await assignment(
       submit(.heartbeat(member: request.memberID, busyMs: request.busyMs), by: nil))
+  }
+
+  private func hold(_ request: HeartbeatGroupRequest, in group: ConsumerGroup)
+    async throws(OperationError)
+  {
+    if let slot = request.heldSlots.max(), slot >= group.slots.count {
+      throw OperationError(.noSuchSlot(slot, count: group.slots.count), of: name)
+    }
+    var records: [UInt32: UInt32] = [:]
+    for slot in request.heldSlots { records[slot, default: 0] += 1 }
+    _ = try? await submit(
+      .hold(member: request.memberID, records: records, busyMs: request.busyMs), to: group, by: nil)
   }
 
   private func checkSession(_ milliseconds: UInt32) async throws(OperationError) {
@@ -105,12 +119,17 @@ package struct GroupChanges {
     guard request.memberName.isEmpty || ShortName.isValid(request.memberName) else {
       throw .invalid("member_name", "a member name has \(ShortName.rule)")
     }
+    guard request.instance == 0 || !request.memberName.isEmpty else {
+      throw .invalid("instance", "needs `member_name`")
+    }
     if request.sessionMs > 0 { try await checkSession(request.sessionMs) }
     let group = try await find()
     guard request.groupID == 0 || request.groupID == group?.id else { throw .noSuchGroup(name) }
     let outcome = try await define(request.config, request.start, existing: group) {
       var join = GroupJoin($0, memberName: request.memberName)
       if request.maxUncommitted > 0 { join.maxUncommitted = request.maxUncommitted }
+      if request.reportsHeld { join.maxUncommitted = 0 }
+      join.instance = request.instance
       (join.takesRedrives, join.sessionMs) = (request.takesRedrives, request.sessionMs)
       return .join(join)
     }
@@ -433,12 +452,13 @@ extension GroupRequest.Action {
         ofSlots: (slots ?? Int(join.definition.origin.slots)) / max(1, group?.members.count ?? 0))
     case .reset, .update, .redrive: bytes(ofSlots: slots ?? 0)
     case .skip, .setSession: bytes(ofSlots: 1)
+    case .hold(_, let records, _): bytes(ofSlots: records.count)
     }
   }
 
   fileprivate var mayBeRepeated: Bool {
     switch self {
-    case .join, .heartbeat, .announce, .setSession, .commit, .leave, .skip, .update: true
+    case .join, .heartbeat, .announce, .setSession, .hold, .commit, .leave, .skip, .update: true
     case .create(_, let ifNotExists): ifNotExists
     case .reset, .redrive, .delete: false
     }

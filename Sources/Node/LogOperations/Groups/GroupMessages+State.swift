@@ -81,5 +81,6 @@ extension GroupSlot {
     (slot, epoch, attempts) = (state.slot, state.epoch, state.attempts)
     (position, redriveEnd) = (state.workPosition, state.redriveEnd)
     (release, paused, isolated) = (state.mustRelease, state.isPaused, state.isIsolated)
+    (putOff, lostOwner) = (state.retryAt != 0, state.held > 0 && !state.isIsolated)
   }
 }

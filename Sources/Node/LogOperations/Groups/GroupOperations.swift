@@ -195,7 +195,7 @@ package struct GroupOperations: Sendable {
     let owned = Dictionary(group.slots.map { ($0.owner, UInt32(1)) }, uniquingKeysWith: +)
     info.members = group.members.map { state in
       var member = GroupMemberInfo()
-      (member.memberID, member.name, member.subject) = (state.id, state.name, state.subject)
+      (member.memberID, member.name, member.subject) = (state.id, state.givenName, state.subject)
       member.slots = owned[state.id] ?? 0
       return member
     }
@@ -205,8 +205,9 @@ package struct GroupOperations: Sendable {
       // Members that stop at the end compare it with the source's.
       slot.state?.position = state.position
       if state.isRedriving { slot.redrivePosition = state.redriven }
-      (slot.retryAtUnixNano, slot.rejected) = (state.retryAt, state.isRejected)
-      guard state.attempts > 0 || state.retryAt != 0, let suspect = group.suspects[state.slot]
+      (slot.retryAtUnixNano, slot.rejected) = (state.isPaused ? state.retryAt : 0, state.isRejected)
+      guard state.attempts > 0 || slot.retryAtUnixNano != 0,
+        let suspect = group.suspects[state.slot]
       else { return slot }
       (slot.log, slot.offset) = (suspect.log, suspect.offset)
       // Errors often quote their record.

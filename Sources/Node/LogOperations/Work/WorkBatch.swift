@@ -9,6 +9,8 @@ package struct WorkBatch: Sendable {
     package let offset: UInt64
     /// Counts from 1.
     package let attempt: UInt64
+    package let slot: UInt32
+    package let epoch: UInt64
     package let record: RecordView
   }
 
@@ -18,6 +20,8 @@ package struct WorkBatch: Sendable {
   private let page: SlotPage
   /// For each record of the page; 0 if it is held back.
   private var attempts: [UInt64]
+  /// By slot.
+  private let epochs: [UInt64]
 
   /// - Parameters:
   ///   - slots: those that were read, in ascending order.
@@ -28,6 +32,7 @@ package struct WorkBatch: Sendable {
     attempts = Array(repeating: 0, count: page.slots.count)
     var places = [Int](repeating: 0, count: Int(slots.last?.slot ?? 0) + 1)
     for (place, slot) in slots.enumerated() { places[Int(slot.slot)] = place }
+    epochs = slots.isEmpty ? [] : places.map { slots[$0].epoch }
     var shares: [WorkReceipt.Slot] = zip(slots, page.positions).map {
       WorkReceipt.Slot(number: $0.slot, epoch: $0.epoch, from: $0.position, end: $1)
     }
@@ -35,8 +40,9 @@ package struct WorkBatch: Sendable {
     for (index, position) in page.recordPositions.enumerated() {
       let place: Int = places[Int(page.slots[index])]
       let slot: GroupSlot = slots[place]
-      // A record that has failed is likely to fail again, which would void the work on those after it.
-      let followsRetry: Bool = slot.attempts > 0 && shares[place].records.first == slot.position
+      // A record that was not handled is likely to fare the same again, which would void the work on those after it.
+      let followsRetry: Bool =
+        (slot.attempts > 0 || slot.putOff) && shares[place].records.first == slot.position
       if followsRetry || index != suspect ?? index {
         shares[place].end = min(shares[place].end, position)
       } else {
@@ -63,7 +69,11 @@ package struct WorkBatch: Sendable {
           }
           guard attempts[index] > 0 else { continue }
           let id: String = receipt.id(at: page.recordPositions[index])
-          body(Item(id: id, log: run.log, offset: offset, attempt: attempts[index], record: record))
+          let slot: UInt32 = page.slots[index]
+          body(
+            Item(
+              id: id, log: run.log, offset: offset, attempt: attempts[index], slot: slot,
+              epoch: epochs[Int(slot)], record: record))
         }
       }
     }

@@ -50,9 +50,9 @@ struct WorkCommit {
     for record in records {
       take(record.result.map { results[$0] }, at: record.position, &walks[record.walk])
     }
-    progress = walks.lazy.filter(\.isOwned).map(\.step).filter {
-      $0.fromPosition < $0.toPosition || !$0.error.isEmpty || receipt.isAttempt
-    }
+    // A step that stays in its place ends an attempt. If the slot has changed, that would be a later one.
+    let endsAttempt: Bool = receipt.isAttempt && owned == nil
+    progress = walks.lazy.filter(\.isOwned).map(\.step).filter { $0.changesSlot || endsAttempt }
   }
 
   private static func walks(of receipt: WorkReceipt, owned: [GroupSlot]?) -> [Walk] {
@@ -107,13 +107,20 @@ struct WorkCommit {
   }
 }
 
+extension GroupProgress {
+  var changesSlot: Bool { fromPosition < toPosition || !error.isEmpty }
+}
+
 extension WorkResult.Failure {
   fileprivate func write(to step: inout GroupProgress) {
     switch self {
     case .error(let text): step.error = text
     case .invalidOutput(let why): step.error = "invalid output: \(why)"
     case .retryAfter(let milliseconds, let text):
-      (step.error, step.retryAfterMs) = (text, max(1, milliseconds))
+      let fraction: Double = Double(milliseconds) / 1_000
+      let seconds: String = milliseconds % 1_000 == 0 ? "\(milliseconds / 1_000)" : "\(fraction)"
+      step.error = text.isEmpty ? "the handler has asked for a retry after \(seconds) s" : text
+      step.retryAfterMs = max(1, milliseconds)
     case .rejected(let text): (step.error, step.neverRetry) = (text, true)
     }
     // A step without a text would be no failure.

@@ -1,3 +1,4 @@
+import CommitLog
 import LogAPI
 import NIOCore
 import Protobuf
@@ -21,18 +22,23 @@ struct WorkMember: Sendable {
     config.logs = request.logs
     (join.group, join.config, join.memberName) = (group, config, request.worker)
     (join.maxUncommitted, join.takesRedrives) = (UInt32(request.records), true)
+    (join.instance, join.reportsHeld) = (request.instanceNumber, true)
     join.sessionMs = Self.sessionMs(forLease: request.leaseMs ?? Self.defaultLeaseMs)
     let assignment: GroupAssignment = try await core.groups.run(join, by: caller)
     id = assignment.memberID
-    return assignment
+    // A repeated join has not renewed the session.
+    guard join.instance != 0 else { return assignment }
+    return try await heartbeat()
   }
 
-  func heartbeat(leaseMs: UInt32? = nil, busyMs: UInt32 = 0) async throws(OperationError)
+  func heartbeat(leaseMs: UInt32? = nil, busyMs: UInt32 = 0, holding receipt: WorkReceipt? = nil)
+    async throws(OperationError)
     -> GroupAssignment
   {
     var request = HeartbeatGroupRequest()
     (request.group, request.memberID, request.busyMs) = (group, id, busyMs)
     request.sessionMs = leaseMs.map(Self.sessionMs) ?? 0
+    request.heldSlots = receipt?.heldSlots ?? []
     return try await core.groups.run(request, by: caller)
   }
 
@@ -70,6 +76,17 @@ struct WorkMember: Sendable {
   }
 }
 
+extension WorkRequest {
+  /// 0 without an instance.
+  var instanceNumber: UInt32 {
+    instance.isEmpty ? 0 : max(1, instance.withUnsafeBytes { CRC32C.checksum($0) })
+  }
+}
+
 extension OperationError {
   var isFenced: Bool { reason == "FENCED" }
+  /// Whether a log or a right is missing.
+  var endsWorker: Bool {
+    !isFenced && [.notFound, .permissionDenied, .failedPrecondition].contains(report.kind)
+  }
 }

@@ -8,6 +8,15 @@ enum WorkNotes {
   static let killerGivenUp: String =
     "a record was given up because its workers died or hung: it is a dead letter"
 
+  static let outdated: String =
+    "the receipt's batch has had its results, so \"extend\" has only renewed the lease: send the newest receipt"
+  static let leaseKept: String =
+    "\"lease\" has no effect, because the request may be a copy of an earlier one: name it again in the next"
+
+  static func otherSource(than logs: [String]) -> String {
+    "\"logs\" has no effect: the group reads \(logs.joined(separator: ", ")), which cannot change"
+  }
+
   static func givenUp(id: String) -> String {
     "the record with the id \(id) was given up: it is a dead letter"
   }

@@ -1,11 +1,12 @@
 import CommitLog
+import LogAPI
 import LogState
 import Protobuf
 
 /// What any server needs to turn the results of a batch into a commit. The worker carries it from one request to the next.
 /// It has no signature: the leader checks the member, the epochs and the positions as those of any commit.
 package struct WorkReceipt: Equatable, Sendable {
-  /// Invariant: from <= each of `records`, which ascend, < end.
+  /// Invariant: from <= each of `records`, which ascend, < end. With from == end, the slot is idle (see `IdleSlots`).
   struct Slot: Equatable, Sendable {
     let number: UInt32
     let epoch: UInt64
@@ -48,6 +49,19 @@ package struct WorkReceipt: Equatable, Sendable {
       writer.rawVarint(slot.end - next)
     }
     return writer.withUnsafeBytes(Self.checksum) + writer.bytes()
+  }
+
+  /// The slot of each record.
+  var heldSlots: [UInt32] { slots.flatMap { repeatElement($0.number, count: $0.records.count) } }
+
+  /// Whether results for this receipt have certainly been committed.
+  /// - Parameter owned: the member's slots.
+  func isAnswered(_ owned: [UInt32: GroupSlot]) -> Bool {
+    slots.contains { slot in
+      guard let first = slot.records.first else { return false }
+      guard let state = owned[slot.number] else { return true }
+      return state.epoch == slot.epoch && state.position > first
+    }
   }
 
   /// The name by which the worker knows a record.

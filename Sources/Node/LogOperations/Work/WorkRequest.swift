@@ -4,7 +4,7 @@ package import LogAPI
 package struct WorkRequest: Sendable {
   package enum Purpose: Sendable {
     case next
-    /// Only renews the lease.
+    /// Renews the lease, and hands over the slots that have no record in the batch.
     case extend
     /// Commits the results, and gives up the slots.
     case leave
@@ -16,6 +16,8 @@ package struct WorkRequest: Sendable {
 
   package let group: String
   package let worker: String
+  /// Differs for each start of the worker; empty if it has named none.
+  package var instance: [UInt8] = []
   package var purpose: Purpose = .next
   package var logs: [String] = []
   package var records: Int = 100

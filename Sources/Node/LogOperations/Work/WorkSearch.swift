@@ -4,7 +4,7 @@ import LogGroup
 import LogState
 import NIOCore
 
-/// Finds a worker's next batch. The worker holds no record meanwhile, so its slots can be released and moved on.
+/// Finds a worker's next batch. Meanwhile it releases idle slots, and moves them past the records of others.
 struct WorkSearch {
   /// How long a search may go on after the worker's `wait`, through the records of other slots.
   private static let overtime: TimeAmount = .seconds(1)
@@ -13,8 +13,9 @@ struct WorkSearch {
   private let loop: ServiceLoop
   private let address: String
   private let maxRecords: Int
-  /// False in a worker's first request. Its repeat counts as a death, which must not be blamed on a record that nobody has seen.
-  private let mayAttempt: Bool
+  private let idle: IdleSlots
+  /// The slots that the next request has to prove idle.
+  private var unproven: [GroupSlot] = []
   private let deadline: NIODeadline
   private var assignment: GroupAssignment
   /// The generation whose slots are at the end of a closed source.
@@ -23,24 +24,27 @@ struct WorkSearch {
 
   init(
     _ request: WorkRequest, _ member: WorkMember, _ assignment: GroupAssignment,
-    on loop: ServiceLoop, address: String
+    idle: IdleSlots, on loop: ServiceLoop, address: String
   ) {
     (self.member, self.assignment, self.loop, self.address) = (member, assignment, loop, address)
-    mayAttempt = request.receipt != nil
+    self.idle = idle
     (maxRecords, deadline) = (request.records, .now() + .milliseconds(Int64(request.waitMs)))
   }
 
   var emptyReceipt: WorkReceipt {
-    WorkReceipt(member: member.id, issuedMs: loop.core.clock() / 1_000_000)
+    var receipt = WorkReceipt(member: member.id, issuedMs: loop.core.clock() / 1_000_000)
+    receipt.slots = unproven.map { WorkReceipt.Slot(idle: $0) }
+    return receipt
   }
 
-  /// Nil if the time has passed without a record or a loss.
+  /// Nil if the time has passed without a record or a loss, or if the next request has to come first.
   mutating func run() async throws(OperationError) -> WorkBatch? {
     // Whether the last read has left nothing to do at once.
     var isIdle: Bool = false
     repeat {
       guard !Task.isCancelled else { throw .deadlineExceeded }
       try await release()
+      guard unproven.isEmpty else { return nil }
       let before: [GroupSlot] = assignment.slots
       let (page, slots): (SlotPage, [GroupSlot]) = try await nextPage()
       let isAtEnd: Bool =
@@ -50,11 +54,17 @@ struct WorkSearch {
       // An assignment that has come during the read may have taken some of the slots.
       guard isCurrent(slots.map { ($0.slot, $0.epoch) }) else { continue }
       let batch = WorkBatch(page, of: slots, emptyReceipt)
-      guard mayAttempt || !batch.receipt.isAttempt else { return nil }
+      if batch.receipt.isAttempt,
+        !slots.contains(where: { $0.slot == batch.receipt.slots.first?.number && idle.contains($0) }
+        )
+      {
+        unproven = slots.filter(\.isolated)
+        return nil
+      }
       notes += page.losses.map(WorkNotes.loss)
       if page.isEmpty {
         try await commit(batch.receipt.slots.map { GroupProgress($0, to: $0.end) })
-      } else if try await commit(batch.announcement),
+      } else if try await announce(batch),
         isCurrent(batch.receipt.slots.map { ($0.number, $0.epoch) })
       {
         return batch
@@ -80,14 +90,30 @@ struct WorkSearch {
   private mutating func release() async throws(OperationError) {
     while case let wanted = assignment.slots.filter(\.release), !wanted.isEmpty {
       guard !Task.isCancelled else { throw .deadlineExceeded }
-      try await commit(
-        wanted.map { slot in
-          var step = GroupProgress()
-          (step.slot, step.epoch, step.release) = (slot.slot, slot.epoch, true)
-          (step.fromPosition, step.toPosition) = (slot.position, slot.position)
-          return step
-        })
+      var free: [GroupSlot] = wanted.filter(idle.contains)
+      if free.isEmpty, try await areDrained(wanted) { free = wanted }
+      guard !free.isEmpty else {
+        unproven = wanted
+        return
+      }
+      try await commit(free.map { GroupProgress(releasing: $0) })
     }
+  }
+
+  /// Whether the slots have no unhandled record, so that the worker cannot have one.
+  private mutating func areDrained(_ slots: [GroupSlot]) async throws(OperationError) -> Bool {
+    guard slots.allSatisfy({ $0.redriveEnd == 0 }), await loop.core.runner.linearizableEnd() != nil
+    else { return false }
+    let page: SlotPage = try await read(slots, records: 1, until: .distantPast)
+    return page.slots.isEmpty && page.positions.allSatisfy { $0 >= page.end }
+  }
+
+  /// Reports the batch to the leader if the worker's death would count against its records. Returns false if that is refused.
+  private mutating func announce(_ batch: WorkBatch) async throws(OperationError) -> Bool {
+    if !batch.receipt.isAttempt, assignment.slots.contains(where: { $0.lostOwner && !$0.paused }) {
+      assignment = try await member.heartbeat(holding: batch.receipt)
+    }
+    return try await commit(batch.announcement)
   }
 
   /// Records that may kill workers come first, then redriven letters, then the source.

@@ -1,5 +1,6 @@
 import ClusterProtocol
 import CommitLog
+import Coordinators
 import GroupAccess
 import LogAPI
 import LogGroup
@@ -10,6 +11,16 @@ import Protobuf
 /// One turn of a worker's loop, on any server: commits its results, and finds its next batch. Nothing outlasts the turn but
 /// the group's replicated state and the receipt.
 package struct WorkTurn {
+  /// What a request's commit shows about that request.
+  private enum Novelty {
+    /// It has stored the receipt's progress, so no copy of it has been answered.
+    case original
+    /// It had nothing to store, or only a part.
+    case unknown
+    /// Its results were stored before, or are void.
+    case repeated
+  }
+
   /// How often the results are fitted to slots that keep changing.
   private static let maxCommits: Int = 4
 
@@ -43,11 +54,7 @@ package struct WorkTurn {
       try await turn.serve()
     } catch {
       // A missing log or right ends the worker. Its records must neither wait for its lease, nor be blamed.
-      if turn.member.id != 0, !error.isFenced,
-        [.notFound, .permissionDenied, .failedPrecondition].contains(error.report.kind)
-      {
-        try? await turn.member.leave()
-      }
+      if turn.member.id != 0, error.endsWorker { try? await turn.member.leave() }
       guard error.isFenced else { throw error }
       try await turn.expire()
     }
@@ -58,13 +65,41 @@ package struct WorkTurn {
 
   private mutating func serve() async throws(OperationError) {
     guard let receipt = request.receipt else { return try await begin() }
+    compareSource()
     guard request.purpose != .extend else { return try await extend(receipt) }
-    var assignment: GroupAssignment = try await commit(receipt)
+    let (committed, novelty): (GroupAssignment, Novelty) = try await commit(receipt)
     guard request.purpose != .leave else { return try await member.leave() }
-    if let lease = request.leaseMs, WorkMember.sessionMs(forLease: lease) != assignment.sessionMs {
-      assignment = try await member.heartbeat(leaseMs: lease)
+    let idle: IdleSlots = novelty == .original ? .init(after: committed) : .init(namedIn: receipt)
+    guard request.results.isEmpty, let lease = request.leaseMs,
+      WorkMember.sessionMs(forLease: lease) < committed.sessionMs
+    else {
+      let assignment: GroupAssignment = try await setLease(
+        committed, isRepeat: novelty == .repeated)
+      return try await search(assignment, idle: idle)
     }
-    try await search(assignment)
+    // If there are records, this may be a copy whose worker has them, and has since asked for more time.
+    try await search(committed, idle: idle)
+    _ = try await setLease(committed, isRepeat: response.receipt?.slots.isEmpty == false)
+  }
+
+  private mutating func compareSource() {
+    guard !request.logs.isEmpty, let group, request.logs != group.source.origin.logs else { return }
+    var config = GroupConfig()
+    config.logs = request.logs
+    if (try? GroupDefinition(config, existing: group))?.logs != group.source.origin.logs {
+      response.notes.append(WorkNotes.otherSource(than: group.source.origin.logs))
+    }
+  }
+
+  /// - Parameter isRepeat: whether the worker may have named another lease since.
+  private mutating func setLease(_ assignment: GroupAssignment, isRepeat: Bool)
+    async throws(OperationError) -> GroupAssignment
+  {
+    guard let lease = request.leaseMs, WorkMember.sessionMs(forLease: lease) != assignment.sessionMs
+    else { return assignment }
+    guard isRepeat else { return try await member.heartbeat(leaseMs: lease) }
+    response.notes.append(WorkNotes.leaseKept)
+    return assignment
   }
 
   private mutating func begin() async throws(OperationError) {
@@ -76,37 +111,56 @@ package struct WorkTurn {
     guard await loop.core.runner.linearizableEnd() != nil else { throw .noLeaderToAsk }
     guard !Task.isCancelled else { throw .deadlineExceeded }
     guard request.purpose != .leave else {
-      member.id = namesake ?? 0
+      member.id = namesake.flatMap { isOtherInstance($0) ? nil : $0.id } ?? 0
       return try await member.leave()
     }
-    guard !request.logs.isEmpty || loop.core.runner.logs.groups[request.group] != nil else {
+    guard !request.logs.isEmpty || group != nil else {
       throw .invalid("logs", "the group does not exist yet: name the logs that it reads")
     }
-    try await search(member.join(request))
+    let joined: GroupAssignment = try await member.join(request)
+    let assignment: GroupAssignment = try await setLease(joined, isRepeat: true)
+    try await search(assignment, idle: IdleSlots(namedIn: nil))
   }
 
   /// A batch may take as long as its lease, but extensions end at the group's processing limit.
   private mutating func extend(_ receipt: WorkReceipt) async throws(OperationError) {
-    let session: UInt32 = try await member.heartbeat(leaseMs: request.leaseMs).sessionMs
+    var assignment: GroupAssignment = try await member.heartbeat()
+    let owned: [UInt32: GroupSlot] = Dictionary(assignment.slots.map { ($0.slot, $0) }) { $1 }
+    let running: [WorkReceipt.Slot] = receipt.slots.filter { !$0.records.isEmpty }
+    guard !receipt.isAnswered(owned) else {
+      response.receipt = receipt
+      return response.notes.append(WorkNotes.outdated)
+    }
+    assignment = try await setLease(assignment, isRepeat: false)
     let busyMs: UInt64 = max(loop.core.clock() / 1_000_000, receipt.issuedMs) - receipt.issuedMs
-    if busyMs > session, receipt.slots.contains(where: { !$0.records.isEmpty }) {
-      _ = try await member.heartbeat(busyMs: UInt32(clamping: busyMs))
+    if busyMs > max(assignment.sessionMs, assignment.processingLimitMs), !running.isEmpty {
+      _ = try await member.heartbeat(busyMs: UInt32(clamping: busyMs), holding: receipt)
+    }
+    // With a new epoch, the batch may have failed, and another be running. Any commit would end an attempt.
+    if !running.isEmpty, running.allSatisfy({ owned[$0.number]?.epoch == $0.epoch }),
+      !receipt.isAttempt
+    {
+      let busy = Set(running.map(\.number))
+      let wanted: [GroupSlot] = assignment.slots.filter { $0.release && !busy.contains($0.slot) }
+      // If the disks are full, the lease is still renewed. The next extension tries again.
+      if !wanted.isEmpty {
+        _ = try? await member.commit(wanted.map { GroupProgress(releasing: $0) })
+      }
     }
     response.receipt = receipt
   }
 
   private mutating func commit(_ receipt: WorkReceipt) async throws(OperationError)
-    -> GroupAssignment
+    -> (GroupAssignment, Novelty)
   {
     // The leader may keep a commit waiting, for the disk or for a rate limit.
-    let session: UInt32 =
-      loop.core.runner.logs.groups[request.group]?.member(member.id)?.sessionMs ?? .max
+    let session: UInt32 = group?.member(member.id)?.sessionMs ?? .max
     let renewals = member.keepAlive(sessionMs: session, isFresh: false, on: loop.eventLoop)
     defer { renewals.cancel() }
     var owned: [GroupSlot]?
     for _ in 0..<Self.maxCommits {
       let commit = WorkCommit(request.results, receipt, owned: owned, loop.core.validator)
-      guard let answer = try await submit(commit) else {
+      guard let answer = try await submit(commit, of: receipt) else {
         owned = try await member.heartbeat().slots
         continue
       }
@@ -117,22 +171,33 @@ package struct WorkTurn {
       for step in commit.progress where answer.deadLetterSlots.contains(step.slot) {
         response.notes.append(WorkNotes.givenUp(id: receipt.id(at: step.toPosition)))
       }
-      return answer
+      guard !answer.duplicate, commit.progress.contains(where: \.changesSlot) else {
+        return (answer, request.results.isEmpty ? .unknown : .repeated)
+      }
+      return (answer, owned == nil ? .original : .unknown)
     }
     settle(refusing: WorkCommit.inDoubt)
-    return try await member.heartbeat()
+    return (try await member.heartbeat(), .unknown)
   }
 
-  private func submit(_ commit: WorkCommit) async throws(OperationError) -> GroupAssignment? {
+  private func submit(_ commit: WorkCommit, of receipt: WorkReceipt) async throws(OperationError)
+    -> GroupAssignment?
+  {
     guard !commit.progress.isEmpty else { return try await member.heartbeat() }
-    return try await member.commit(commit.progress, appends: commit.outputs.appends)
+    do throws(OperationError) {
+      return try await member.commit(commit.progress, appends: commit.outputs.appends)
+    } catch {
+      throw await member.namingRecord(in: error, among: request.results, of: receipt)
+    }
   }
 
-  private mutating func search(_ assignment: GroupAssignment) async throws(OperationError) {
+  private mutating func search(_ assignment: GroupAssignment, idle: IdleSlots)
+    async throws(OperationError)
+  {
     let renewals = member.keepAlive(
       sessionMs: assignment.sessionMs, isFresh: true, on: loop.eventLoop)
     defer { renewals.cancel() }
-    var search = WorkSearch(request, member, assignment, on: loop, address: address)
+    var search = WorkSearch(request, member, assignment, idle: idle, on: loop, address: address)
     do {
       response.batch = try await search.run()
     } catch {
@@ -150,7 +215,8 @@ package struct WorkTurn {
   private mutating func expire() async throws(OperationError) {
     guard await loop.core.runner.linearizableEnd() != nil else { throw .noLeaderToAsk }
     // Two workers of one name would replace each other for ever, and their records would be blamed.
-    guard namesake == nil else {
+    // A late copy of this worker's own first request may have joined again.
+    if let namesake, request.instance.isEmpty || namesake.instance != request.instanceNumber {
       throw OperationError(
         .failedPrecondition,
         "another worker has begun with the name \"\(request.worker)\", and has replaced this one: give each a name of its own",
@@ -160,11 +226,18 @@ package struct WorkTurn {
     response.notes.append(WorkNotes.expired)
   }
 
-  /// The id of the caller's member with the worker's name, as far as this server knows.
-  private var namesake: UInt64? {
-    loop.core.runner.logs.groups[request.group]?.members.first {
-      $0.name == request.worker && $0.subject.isExactly(member.caller.subject)
-    }?.id
+  /// As far as this server knows.
+  private var group: ConsumerGroup? { loop.core.runner.logs.groups[request.group] }
+
+  /// The caller's member with the worker's name.
+  private var namesake: GroupMemberState? {
+    group?.members.first {
+      $0.givenName == request.worker && $0.subject.isExactly(member.caller.subject)
+    }
+  }
+
+  private func isOtherInstance(_ member: GroupMemberState) -> Bool {
+    !request.instance.isEmpty && ![0, request.instanceNumber].contains(member.instance)
   }
 
   private mutating func settle(refusing reason: String) {

@@ -1,0 +1,82 @@
+"""Workers over HTTP carry their receipts between servers of 1.3.0 and of this build, under a leader of either.
+
+    upgrade_workers.py --old FOLDER
+
+FOLDER has `distlogd` of 1.3.0; `make old VERSION=1.3.0` builds it.
+"""
+
+# no test: `make test-upgrade` runs it
+
+import argparse
+import itertools
+import json
+import os
+import pathlib
+import sys
+from unittest import mock
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
+
+import checks
+import servers
+import streams
+import web
+from checks import equal
+from streams import JSON, Stream
+
+check = checks.Checks()
+
+
+def post(node, path, body):
+    answer = web.ask(web.port(node), "POST", f"/v1/{path}", body, None, web.context(node.workspace.certificate("root")))
+    equal(answer.status, 200, f"the status of {path} ({answer.body[:400]})")
+    return answer.json()
+
+
+def share_a_group(cluster, order):
+    """Two workers ask the servers in this order. The first begins without results, and the record 7 kills its worker."""
+    source, out = (Stream(cluster.nodes[1], JSON) for _ in range(2))
+    source.put()
+    out.put()
+    cluster.client("group", "create", source.name, source.name, "--slots", "4", "--max-attempts", "1", "--retry-delay", "1ms",
+                   "--dead-letter-log", f"{source.name}-dead")
+    lines = [json.dumps({"key": f"k{number}", "value": number}) for number in range(12)]
+    post(order[0], f"records/{source.name}", "\n".join(lines))
+    nodes, last = itertools.cycle(order), {"a": {"records": []}, "b": {"records": []}}
+
+    def work(name, results):
+        request = {"worker": name, "lease": 600, "wait": 0.01, "max": 4, "receipt": last[name].get("receipt"), "results": results}
+        last[name] = post(next(nodes), f"groups/{source.name}/work", json.dumps(request))
+
+    for name in "abaa":
+        work(name, [])
+    for name in itertools.cycle("aabb"):
+        if any(each["value"] == 7 for each in last[name]["records"]):
+            last[name] = {"records": []}
+        work(name, [{"id": each["id"], "outputs": [{"log": out.name, "value": each["value"]}]} for each in last[name]["records"]])
+        if len(stored := out.get().json()) >= 11:
+            return equal(sorted(stored), [number for number in range(12) if number != 7], "the list of outputs")
+
+
+@check
+def receipts_are_understood_by_both_versions(cluster):
+    old, new, _ = cluster.nodes
+    for leader in old, new:
+        if cluster.leader() is not leader:
+            cluster.client("cluster", "transfer", leader.id)
+        cluster.await_followers()
+        for order in (old, new), (new, old):
+            share_a_group(cluster, order)
+
+
+if __name__ == "__main__":
+    parser = argparse.ArgumentParser()
+    parser.add_argument("--old", required=True)
+    folder = parser.parse_args().old
+    checks.give_up_after(300)
+    with servers.Workspace() as workspace:
+        cluster = streams.cluster(workspace)
+        cluster.nodes[0].terminate()
+        with mock.patch.dict(os.environ, DISTLOG_BIN_DIR=folder):
+            cluster.nodes[0].start()
+        sys.exit(check.run(cluster.await_followers()))
