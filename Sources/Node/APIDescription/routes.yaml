@@ -86,7 +86,7 @@ paths:
             Distlog-Partition: {schema: *count}
             Distlog-Partitions: {schema: *count}
           content:
-            application/json: {schema: {type: array}}
+            application/json: {schema: {type: array, items: {}}}
             application/vnd.distlog.records+json: {schema: {type: array, items: &record {$ref: "#/components/schemas/Record"}}}
             application/vnd.distlog.records+ndjson: {}
             text/event-stream: {}

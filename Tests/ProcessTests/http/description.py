@@ -1,11 +1,14 @@
 """The OpenAPI description, compared with the server by schemathesis.
 
-    description.py [CHECK ...]
+    description.py [--generated] [CHECK ...]
+
+With --generated, openapi-python-client is installed, and makes a client of the description.
 """
 
 # ci:
-# long:
+# long: --generated => a_generated_client_appends_and_works
 
+import importlib
 import os
 import pathlib
 import re
@@ -23,6 +26,7 @@ from connectcalls import UNARY, Caller, path_of
 
 check = checks.Checks()
 SEED = 11
+GENERATOR = "openapi-python-client==0.29.1"
 SETTINGS = """
 [generation]
 # HTTP allows unknown headers.
@@ -48,6 +52,43 @@ def the_description_is_valid_and_has_each_route_and_method(server):
     routes = re.sub(r"<(\w+)>", r"{\1}", listed).split(", ") + ["/v1/cursors/{log}/{name}"]
     routes.remove("/log.v1.{Service}/{Method}")  # the description has each of them
     equal(set(described["paths"]) ^ {*routes, *map(path_of, UNARY)}, set(), "paths on one side only")
+
+
+@check
+def each_array_says_what_its_items_are(server):
+    """JSON Schema does not demand it, but generators of clients do."""
+    def lacking(node, path):
+        if isinstance(node, dict) and node.get("type") is not None and "array" in node["type"] and "items" not in node:
+            yield path
+        for name, part in node.items() if isinstance(node, dict) else enumerate(node) if isinstance(node, list) else ():
+            yield from lacking(part, f"{path}/{name}")
+    equal(list(lacking(document(server), "#")), [], "the list of arrays without items")
+
+
+def a_generated_client_appends_and_works(server):
+    folder, url = server.workspace.path, f"http://127.0.0.1:{web.port(server)}"
+    subprocess.run([sys.executable, "-m", "pip", "install", "--quiet", "--no-compile", "--target", folder / "generator",
+                    GENERATOR], check=True)
+    (folder / "generator.yaml").write_text("post_hooks: []")
+    (folder / "openapi.json").write_bytes(web.ask(web.port(server), path="/v1/openapi.json").body)
+    run = subprocess.run([
+        sys.executable, "-B", "-m", "openapi_python_client", "generate", "--path", "openapi.json", "--config", "generator.yaml",
+        "--meta", "none", "--output-path", "generated",
+    ], cwd=folder, env=os.environ | {"PYTHONPATH": str(folder / "generator")}, capture_output=True, text=True, check=True)
+    equal(re.findall(r".*(?:not be generated|Unable to|be omitted).*", run.stdout + run.stderr), [], "the list of omissions")
+    sys.path += [str(folder), str(folder / "generator")]
+    package, models, append, work, create = (importlib.import_module("generated" + name) for name in (
+        "", ".models", ".api.records.append_records", ".api.workers.work", ".api.log_v_1_logs.create_log"))
+    with package.Client(url, timeout=HANG, httpx_args={"trust_env": False}) as client:
+        for log in "asked", "answered":
+            equal(create.sync_detailed(client=client, body=models.LogV1CreateLogRequest(name=log)).status_code, 200)
+        equal(append.sync("asked", client=client, body=models.NewRecord(value="tea", key="ada")).offset, 0)
+        batch = work.sync("clerks", client=client, body=models.WorkRequest("w", logs=["asked"], lease=300))
+        results = [models.WorkResult(each.id, outputs=[models.WorkOutput("answered", value=each.value)])
+                   for each in batch.records]
+        request = models.WorkRequest("w", receipt=batch.receipt, results=results, leave=True)
+        last = work.sync("clerks", client=client, body=request)
+    equal((last.not_accepted, web.ask(web.port(server), path="/v1/stream/answered").body), ([], b"tea"))
 
 
 @check
@@ -94,6 +135,9 @@ def generated_requests_find_no_disagreement(server):
 
 
 if __name__ == "__main__":
+    if "--generated" in sys.argv:
+        sys.argv.remove("--generated")
+        check(a_generated_client_appends_and_works)
     checks.give_up_after(checks.scaled(300, 1800))
     with servers.Workspace() as workspace:
         # With these actions, random requests could make the server dial any address, or lock the test out.
