@@ -7,10 +7,12 @@ import java.util.concurrent.*;
 import java.util.regex.*;
 
 class Worker {
+  static volatile boolean isStopping;
+
   static String bill(String text) {
     Map<String, String> record = members(text), order = members(record.getOrDefault("value", ""));
     if (!"\"json\"".equals(record.get("encoding")))
-      return "{\"id\": %s, \"reject\": \"the order is not JSON, or its log was not created as application/json\"}".formatted(record.get("id"));
+      return "{\"id\": %s, \"reject\": \"the order is not JSON\"}".formatted(record.get("id"));
     if (!order.getOrDefault("quantity", "").matches("-?\\d.*"))
       return "{\"id\": %s, \"reject\": \"the order has no quantity\"}".formatted(record.get("id"));
     return "{\"id\": %s, \"outputs\": [{\"log\": \"invoices\", \"key\": %s, \"value\": {\"order\": %s, \"cents\": %s}}]}"
@@ -29,9 +31,19 @@ class Worker {
     String user = System.getenv("DISTLOG_USER"), login = user + ":" + System.getenv("DISTLOG_PASSWORD"), receipt = "null";
     List<String> results = List.of();
     if (user != null) request.header("authorization", "Basic " + Base64.getEncoder().encodeToString(login.getBytes("UTF-8")));
+    UUID instance = UUID.randomUUID();
+    Thread main = Thread.currentThread();
+    Runtime.getRuntime().addShutdownHook(new Thread(() -> { // runs at SIGTERM
+      isStopping = true;
+      try {
+        main.join();
+      } catch (InterruptedException ignored) {}
+    }));
     for (int server = 1; ; ) {
-      String body = "{\"worker\": \"%s\", \"logs\": [\"orders\"], \"wait\": 3, \"receipt\": %s, \"results\": %s}"
-          .formatted(arguments[0], receipt, results);
+      boolean leave = isStopping;
+      String body = """
+          {"worker": "%s", "instance": "%s", "logs": ["orders"], "encoding": "json", "wait": 3, "receipt": %s, "results": %s, "leave": %s}"""
+          .formatted(arguments[0], instance, receipt, results, leave);
       request.uri(URI.create(arguments[server] + "/v1/groups/billing/work")).POST(HttpRequest.BodyPublishers.ofString(body));
       try {
         var response = client.sendAsync(request.build(), HttpResponse.BodyHandlers.ofString()).get(6, TimeUnit.SECONDS);
@@ -41,6 +53,7 @@ class Worker {
         if (response.statusCode() != 200) throw new IllegalStateException(response.body());
         Map<String, String> batch = members(response.body());
         parts(batch.get("notes")).forEach(System.err::println);
+        if (leave) return;
         receipt = batch.get("receipt");
         results = parts(batch.get("records")).stream().map(Worker::bill).toList();
       } catch (ExecutionException | TimeoutException error) { // A repeat commits nothing twice, so it goes to the next server.

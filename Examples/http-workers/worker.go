@@ -3,11 +3,15 @@ package main
 
 import (
 	"bytes"
+	"crypto/rand"
+	"encoding/hex"
 	"encoding/json"
 	"io"
 	"log"
 	"net/http"
 	"os"
+	"os/signal"
+	"syscall"
 	"time"
 )
 
@@ -15,10 +19,11 @@ type object = map[string]any
 
 func bill(record object) object {
 	if record["encoding"] != "json" {
-		return object{"id": record["id"], "reject": "the order is not JSON, or its log was not created as application/json"}
+		return object{"id": record["id"], "reject": "the order is not JSON"}
 	}
 	order, _ := record["value"].(object)
-	if quantity, ok := order["quantity"].(float64); ok {
+	number, _ := order["quantity"].(json.Number)
+	if quantity, err := number.Float64(); err == nil {
 		invoice := object{"order": order["id"], "cents": 250 * quantity}
 		return object{"id": record["id"], "outputs": []object{{"log": "invoices", "key": record["key"], "value": invoice}}}
 	}
@@ -34,11 +39,20 @@ func shrink(results []object) []object {
 }
 
 var servers, client = os.Args[2:], http.Client{Timeout: 6 * time.Second}
+var instance = make([]byte, 12)
+
+// Without UseNumber, numbers above 2^53 would be rounded.
+func parseExactly(text []byte, into any) error {
+	decoder := json.NewDecoder(bytes.NewReader(text))
+	decoder.UseNumber()
+	return decoder.Decode(into)
+}
 
 // A repeat commits nothing twice, so the request goes to one server after the other.
-func send(receipt any, results []object) (batch object) {
+func send(receipt any, results []object, leave bool) (batch object) {
 	for ; ; servers = append(servers[1:], servers[0]) {
-		body, _ := json.Marshal(object{"worker": os.Args[1], "logs": []string{"orders"}, "wait": 3, "receipt": receipt, "results": results})
+		body, _ := json.Marshal(object{"worker": os.Args[1], "instance": hex.EncodeToString(instance), "logs": []string{"orders"},
+			"encoding": "json", "wait": 3, "receipt": receipt, "results": results, "leave": leave})
 		request, err := http.NewRequest("POST", servers[0]+"/v1/groups/billing/work", bytes.NewReader(body))
 		if err != nil {
 			log.Fatal(err)
@@ -52,7 +66,7 @@ func send(receipt any, results []object) (batch object) {
 		} else {
 			text, _ := io.ReadAll(response.Body) // a part of it is not valid JSON
 			response.Body.Close()
-			if status := response.StatusCode; status == 200 && json.Unmarshal(text, &batch) == nil {
+			if status := response.StatusCode; status == 200 && parseExactly(text, &batch) == nil {
 				return batch
 			} else if log.Printf("%s: %s", servers[0], text); status == 413 && len(results) > 0 {
 				results = shrink(results)
@@ -65,7 +79,10 @@ func send(receipt any, results []object) (batch object) {
 }
 
 func main() {
-	for batch := send(nil, nil); ; {
+	rand.Read(instance)
+	stop := make(chan os.Signal, 1)
+	signal.Notify(stop, syscall.SIGTERM)
+	for batch, leave := send(nil, nil, false), false; !leave; {
 		results := []object{}
 		for _, note := range batch["notes"].([]any) {
 			log.Print(note)
@@ -73,6 +90,7 @@ func main() {
 		for _, record := range batch["records"].([]any) {
 			results = append(results, bill(record.(object)))
 		}
-		batch = send(batch["receipt"], results)
+		leave = len(stop) > 0
+		batch = send(batch["receipt"], results, leave)
 	}
 }

@@ -1,13 +1,29 @@
 // Turns orders into invoices, each once: node worker.mjs NAME URL...
+import { randomUUID } from "node:crypto";
+
 const [worker, ...servers] = process.argv.slice(2);
 const { DISTLOG_USER: user, DISTLOG_PASSWORD: password } = process.env;
 const headers = { "content-type": "application/json" };
 if (user) headers.authorization = "Basic " + Buffer.from(`${user}:${password}`).toString("base64");
+const instance = randomUUID();
+let isStopping = false;
+process.on("SIGTERM", () => (isStopping = true));
 
-function bill({ id, key, encoding, value: order }) {
-  if (encoding !== "json") return { id, reject: "the order is not JSON, or its log was not created as application/json" };
+// JSON.parse rounds numbers above 2^53. So values come as text, and this function returns their numbers as strings.
+const parseExactly = (text) =>
+  JSON.parse(text.replace(/"(?:[^"\\]|\\.)*"|(-?\d[\d.eE+-]*)/g, (token, number) => (number ? `"${number}"` : token)));
+
+function bill({ id, key, value }) {
+  let order;
+  try {
+    order = JSON.parse(value);
+  } catch {
+    return { id, reject: "the order is not JSON" };
+  }
   if (typeof order?.quantity !== "number") return { id, reject: "the order has no quantity" };
-  return { id, outputs: [{ log: "invoices", key, value: { order: order.id, cents: 250 * order.quantity } }] };
+  const number = typeof order.id === "number" ? parseExactly(value).id : JSON.stringify(order.id ?? null);
+  const invoice = `{"order":${number},"cents":${JSON.stringify(250 * order.quantity)}}`;
+  return { id, outputs: [{ log: "invoices", key, encoding: "text", value: invoice }] };
 }
 
 // After a 413, half of the results are sent, and the other records come again. A single record fails.
@@ -15,10 +31,10 @@ const shrink = (results) =>
   results.length > 1 ? results.slice(0, results.length >> 1) : [{ id: results[0].id, error: "the outputs are too large" }];
 
 // A repeat commits nothing twice, so the request goes to one server after the other.
-async function send(receipt, results) {
+async function send(receipt, results, leave) {
   for (; ; servers.push(servers.shift())) {
     const url = new URL(`${servers[0]}/v1/groups/billing/work`);
-    const body = JSON.stringify({ worker, logs: ["orders"], wait: 3, receipt, results });
+    const body = JSON.stringify({ worker, instance, logs: ["orders"], encoding: "text", wait: 3, receipt, results, leave });
     const [status, text] = await fetch(url, { method: "POST", headers, body, signal: AbortSignal.timeout(6000) })
       .then(async (response) => [response.status, await response.text()])
       .catch((error) => [503, error.cause ?? error]);
@@ -30,7 +46,8 @@ async function send(receipt, results) {
   }
 }
 
-for (let batch = { records: [] }; ; ) {
-  batch = await send(batch.receipt, batch.records.map(bill));
+for (let batch = { records: [] }, leave = false; !leave; ) {
+  leave = isStopping;
+  batch = await send(batch.receipt, batch.records.map(bill), leave);
   for (const note of batch.notes) console.error(note);
 }

@@ -3,14 +3,25 @@
 set -euo pipefail
 worker=$1 servers=("${@:2}") batch='{"records": []}' login=''
 [ -z "${DISTLOG_USER:-}" ] || login="Basic $(printf %s "$DISTLOG_USER:$DISTLOG_PASSWORD" | base64 | tr -d '\n')"
+instance=$(head -c 12 /dev/urandom | base64) is_stopping=false leave=false
+trap is_stopping=true TERM
 
-while true; do
-  request=$(jq -c --arg worker "$worker" '
+until $leave; do
+  leave=$is_stopping
+  request=$(jq -c --arg worker "$worker" --arg instance "$instance" --argjson leave "$leave" '
+    # jq rounds numbers above 2^53. So values come as text, and this function returns their numbers as strings.
+    def parse_exactly:
+      [scan("\"(?:[^\"\\\\]|\\\\.)*\"|-?[0-9][0-9.eE+-]*|[^\"0-9-]+") | if .[:1] == "-" or (.[:1] >= "0" and .[:1] <= "9") then tojson else . end]
+      | add | fromjson;
+    def invoice($order):
+      (if ($order.id | type) == "number" then parse_exactly.id else $order.id | tojson end) as $number
+      | "{\"order\":\($number),\"cents\":\(250 * $order.quantity)}";
     def bill:
-      if .encoding != "json" then {id, reject: "the order is not JSON, or its log was not created as application/json"}
-      elif (.value.quantity? // null | type) != "number" then {id, reject: "the order has no quantity"}
-      else {id, outputs: [{log: "invoices", key, value: {order: .value.id, cents: (250 * .value.quantity)}}]} end;
-    {$worker, logs: ["orders"], wait: 3, receipt, results: [.records[] | bill]}' <<<"$batch")
+      [.value | fromjson?] as $parsed
+      | if $parsed == [] then {id, reject: "the order is not JSON"}
+        elif ($parsed[0].quantity? // null | type) != "number" then {id, reject: "the order has no quantity"}
+        else {id, outputs: [{log: "invoices", key, encoding: "text", value: (.value | invoice($parsed[0]))}]} end;
+    {$worker, $instance, logs: ["orders"], encoding: "text", wait: 3, receipt, results: [.records[] | bill], $leave}' <<<"$batch")
 
   # A repeat commits nothing twice, so the request goes to one server after the other.
   while true; do

@@ -20,6 +20,7 @@ USER, PASSWORD = "billing", 'a "long" pass:word\\ ' * 4
 RULES = "".join(f"p, user:{USER}, {rule}\n" for rule in (
     "billing, group", "orders, consume", "orders, cursor", "invoices, produce", "failed-orders, produce"))
 KEYS = [b"", b"\xff\x00", 'Zoë "}], \\'.encode(), *(b"customer-%d" % number for number in range(47))]
+UNCOUNTED = b"uncounted"  # the key of orders that an audit leaves out
 
 
 def command(language: str, workspace: servers.Workspace) -> list[str | pathlib.Path]:
@@ -74,10 +75,17 @@ def order(number: int, item: str = 'tea "}], \\ \n ü') -> pb.Record:
     return pb.Record(key=KEYS[number % len(KEYS)], value=json.dumps(value).encode())
 
 
+def parsed(record: dict) -> dict:
+    """The value of a record in a worker's batch."""
+    return json.loads(record["value"]) if record["encoding"] == "text" else record["value"]
+
+
 def audit(node: clusters.Node, orders: int, redriven: Collection[int] = ()) -> None:
     """Each order below the number `orders` has one invoice, in the order of its key. A redriven one is its key's last."""
     found, expected = collections.defaultdict(list), collections.defaultdict(list)
     for record in stored(node, "invoices"):
+        if record.key == UNCOUNTED:
+            continue
         invoice = json.loads(record.value)
         checks.equal(invoice["cents"], 250 * (1 + invoice["order"] % 7), f"the amount of invoice {record.offset}")
         found[record.key].append(invoice["order"])

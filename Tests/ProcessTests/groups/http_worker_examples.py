@@ -63,7 +63,7 @@ class Shop:
         stack.callback(lambda: [worker.kill() for worker in self.workers.values()])
 
     def _harm(self, name: str, records: list[dict]) -> None:
-        items = {record["value"]["item"] for record in records} if self.faults.exists() else ()
+        items = {exampleworkers.parsed(record)["item"] for record in records} if self.faults.exists() else ()
         if "kills" in items:
             self.workers[name].process.kill()
         elif "hangs" in items:
@@ -76,7 +76,7 @@ class Shop:
 
     def set_lease(self, seconds: int) -> None:
         for proxy in self.proxies.values():
-            proxy.added = {"lease": seconds, "max": 25}  # after two deaths, so many records come one at a time
+            proxy.added = {"lease": seconds, "max": 25}
 
     def lose_responses(self, share: float) -> None:
         for proxy in self.proxies.values():
@@ -144,6 +144,22 @@ def each_worker_alone_finds_a_server_and_rejects_malformed_orders(shop: Shop) ->
             shop.workers.pop("alone").kill()
             equal(shop.read("failed-orders"), malformed * number, "the list of dead letters")
     shop.client.redrive_group("billing", discard=True)
+
+
+@check
+def each_worker_keeps_large_numbers_and_leaves_on_sigterm(shop: Shop) -> None:
+    for language, proxy in shop.proxies.items():
+        numbers, earlier = [2**53 + 1, -2**63 - 1, "9007199254740993"], shop.client.describe_log("invoices").offsets.stop
+        orders = [{"item": 'ü \\" 1', "id": number, "quantity": 1} for number in numbers]
+        shop.client.produce(*(distlog.Record(json.dumps(each, ensure_ascii=False), key=exampleworkers.UNCOUNTED)
+                              for each in orders), log="orders")
+        worker = shop.workers["alone"] = Worker(shop.workspace, [*shop.commands[language], LANGUAGES[0], *proxy.urls])
+        harm, proxy.on_records = proxy.on_records, lambda records, worker=worker: records and worker.process.terminate()
+        equal(worker.process.wait(HANG), 128 + signal.SIGTERM if language == "java" else 0, f"the exit code of {language}")
+        proxy.on_records = harm
+        del shop.workers["alone"]
+        equal([json.loads(value)["order"] for value in shop.read("invoices", earlier)], numbers, f"the orders of {language}")
+        equal(list(shop.client.describe_group("billing").members), [], f"the list of members after {language}")
 
 
 @check
