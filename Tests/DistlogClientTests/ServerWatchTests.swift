@@ -38,6 +38,31 @@ import Testing
     #expect(calls.times >= 2)
   }
 
+  @Test(arguments: [("b", 199_999), ("a", 100_000)] as [(String, UInt64)])
+  func `a restored copy with a lower term is followed once it has a leader`(
+    instance: String, term: UInt64
+  )
+    async throws
+  {
+    let method = RPCMethod(path: LogMethod.watchServers.path, shape: .serverStreaming) { _ in
+      Script { _, _, call in
+        for (instance, term, leader) in [
+          ("a", 200_000, "old"), (instance, term, ""), (instance, term, "new"),
+        ] {
+          var list = Self.list(term: term, leader: leader)
+          list.instanceId = instance
+          call.send(list)
+        }
+        call.finish(Status(.ok, ""))
+      }
+    }
+    try await ScriptedServer.with([method]) { client in
+      var leaders: [String] = []
+      for try await list in client.watchServers() { leaders.append(list.leaderID) }
+      #expect(leaders.last == "new" && !leaders.contains(""))
+    }
+  }
+
   @Test func `a server of a version without WatchServers is reported`() async throws {
     let error = try await ScriptedServer.with([]) { client in
       await #expect(throws: DistlogError.self) {

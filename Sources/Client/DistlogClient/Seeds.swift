@@ -42,8 +42,8 @@ actor Seeds {
   private var picker = Picker()
   /// Follows changes of the servers.
   private var watch: Task<Void, Never>?
-  /// Term and version of the latest list that `watch` has got.
-  private var newest: (term: UInt64, version: UInt64) = (0, 0)
+  /// Of the lists that `watch` gets.
+  private var order: ServerListOrder = .init()
   /// The latest error that says why servers that answer cannot be used. It is thrown instead of a mere timeout.
   private var refusal: (failure: DistlogError, at: ContinuousClock.Instant)?
 
@@ -110,11 +110,14 @@ actor Seeds {
 
   /// Returns a connected channel, preferably to the server that answered last.
   ///
-  /// - Parameter retries: whether to retry until `limit` while no server answers.
+  /// - Parameters:
+  ///   - retries: whether to retry until `limit` while no server answers.
+  ///   - endsAtOtherCluster: whether not to retry if only servers of another cluster answer.
   func any(
-    before limit: ContinuousClock.Instant, retries: Bool = false
+    before limit: ContinuousClock.Instant, retries: Bool = false, endsAtOtherCluster: Bool = false
   ) async throws(DistlogError) -> RPCChannel {
-    try await retrying(before: limit, retries: retries) { seeds throws(DistlogError) in
+    try await retrying(before: limit, retries: retries, endsAtOtherCluster: endsAtOtherCluster) {
+      seeds throws(DistlogError) in
       try await seeds.firstConnected(before: limit)
     }
   }
@@ -171,7 +174,7 @@ actor Seeds {
   /// Repeats the search `find` until it returns a server that has not just failed, or until `limit`. An error of
   /// `find` ends the search, unless `retries` is true and a server may answer later.
   private func retrying(
-    before limit: ContinuousClock.Instant, retries: Bool = false,
+    before limit: ContinuousClock.Instant, retries: Bool = false, endsAtOtherCluster: Bool = false,
     _ find: (isolated Seeds) async throws(DistlogError) -> RPCChannel
   ) async throws(DistlogError) -> RPCChannel {
     var pause = Self.firstPause
@@ -196,7 +199,10 @@ actor Seeds {
         wait = min(pause, backoff.until - .now)
       } catch {
         guard !isClosed else { throw .closed }
-        if error.origin == .configuration, error.reason == "CLUSTER_MISMATCH" { throw error }
+        if error.reason == "CLUSTER_MISMATCH", endsAtOtherCluster || error.origin == .configuration
+        {
+          throw error
+        }
         let isRetryable = error.isTransient && error.reason != "UNKNOWN_HOST"
         let mayRecover: Bool = try credentials.mayRecover(from: error)
         guard mayRecover || retries && (hasAnswered || isRetryable) else { throw error }
@@ -226,6 +232,7 @@ actor Seeds {
       guard !Task.isCancelled else { throw .cancelled }
       try ClusterSurvey.check(answers + [(address, list)])
     }
+    if isCopy { leaderTerm = 0 }
     surveyed = identity
   }
 
@@ -472,9 +479,7 @@ extension Seeds {
   private func stopFollowing() { watch = nil }
 
   private func adopt(_ list: GetServersResponse) {
-    // The server may know less than the one before.
-    guard list.clusterId == cluster, (list.term, list.version) >= newest else { return }
-    newest = (list.term, list.version)
+    guard list.clusterId == cluster, order.admits(list) else { return }
     var reported: ServerAddress?
     picker.unreachable = []
     // Forget servers that are no longer members, unless the user has named them.

@@ -11,7 +11,7 @@ extension DistlogClient {
   /// ```
   ///
   /// If the server that reports the changes fails, another one continues. The sequence ends with a `DistlogError` if
-  /// none does within the configured timeout.
+  /// none does within the configured timeout, and at once if only servers of another cluster answer.
   public func watchServers() -> AsyncThrowingStream<ServerList, any Error> {
     AsyncThrowingStream(bufferingPolicy: .bufferingNewest(1)) { lists in
       let watch = Task {
@@ -29,19 +29,18 @@ extension DistlogClient {
   /// Calls `report` with each new list of servers.
   private func reportServers(to report: (ServerList) -> Void) async throws {
     let request = WatchServersRequest(includeLearners: true).serialized()
-    var newest: (term: UInt64, version: UInt64) = (0, 0)
+    var order = ServerListOrder()
     var reported: ServerList?
     var limit = ContinuousClock.now + configuration.timeout
     while true {
-      let channel = try await seeds.any(before: limit, retries: reported != nil)
+      let channel = try await seeds.any(
+        before: limit, retries: reported != nil, endsAtOtherCluster: true)
       var hasAnswered = false
       do {
         for try await message in channel.serverStream(LogMethod.watchServers.path, request) {
           hasAnswered = true
           let response = try GetServersResponse(serialized: message)
-          // This server may know less than the one before.
-          guard (response.term, response.version) >= newest else { continue }
-          newest = (response.term, response.version)
+          guard order.admits(response) else { continue }
           let list = ServerList(response)
           if list != reported { report(list) }
           reported = list

@@ -18,6 +18,15 @@ from .types import DistlogError, Server
 
 # For how many seconds a server may wait for its store.
 _STORE_WAIT: float = 60
+# No server that knows a leader lags by so many terms. A restore from a bucket may keep both ids, and picks a random term.
+_MAX_TERM_LAG: int = 100
+
+
+def _replaces(new: Any, old: Any) -> bool:
+    """Terms compare only within one copy of a cluster. A server that is left over from a former copy knows no leader."""
+    if new.instance_id and old.instance_id and new.instance_id != old.instance_id or old.term - new.term > _MAX_TERM_LAG:
+        return bool(new.leader_id)
+    return (new.term, new.version) >= (old.term, old.version)
 
 
 class AdministrationCalls:
@@ -32,16 +41,17 @@ class AdministrationCalls:
     async def watch_servers(self) -> AsyncGenerator[list[Server], None]:
         """The servers now, and again after each change of members, roles, leader, addresses or reachability."""
         request, timeout = message("log.v1.WatchServersRequest")(include_learners=True), self._cluster.settings.timeout
-        server, newest, reported, limit = "", (0, 0), None, time.monotonic() + timeout
+        server, newest, reported, limit = "", None, None, time.monotonic() + timeout
+        foreign: set[str] = set()  # servers of another cluster, found since the last answer
         while True:
             server = await self._cluster.reader(failed=server)
             call, has_answered = self._cluster.start(server, "/log.v1.Cluster/WatchServers", request), False
             try:
                 # The stream has no heartbeats, so a silent server may hang: the next one is asked then.
                 while response := await next_message(call, server, timeout / 3):
-                    has_answered = True
-                    if (response.term, response.version) >= newest:
-                        newest = (response.term, response.version)
+                    has_answered, foreign = True, set()
+                    if newest is None or _replaces(response, newest):
+                        newest = response
                         if _servers(response) != reported:
                             reported = _servers(response)
                             yield list(reported)
@@ -50,6 +60,10 @@ class AdministrationCalls:
                     limit = time.monotonic() + timeout
                 if not is_temporary(error) or time.monotonic() > limit:
                     raise
+                if error.reason == "CLUSTER_MISMATCH":
+                    if server in foreign:  # all others were asked in between
+                        raise
+                    foreign.add(server)
             finally:
                 call.cancel()
             await asyncio.sleep(0.05)
