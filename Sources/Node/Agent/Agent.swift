@@ -56,6 +56,7 @@ package final class Agent: Sendable {
   private let scans = DiskThread()
   private let running = Mutex(Running())
   private let stopProgress: StopProgress
+  private let stopHold: StopHold = .init()
   private var groupService: GroupService {
     GroupService(
       refusal: gate.groupRefusal,
@@ -85,6 +86,7 @@ package final class Agent: Sendable {
     var scrub: ScrubTask?
     var eviction: RepeatedTask?
     var reloader: Reloader?
+    var alarms: OutsideAlarms?
     var surroundings: Task<Void, Never>?
     var membership: MembershipKeeper?
     var keepingMembership: Task<Void, Never>?
@@ -142,7 +144,8 @@ package final class Agent: Sendable {
     group = MultiThreadedEventLoopGroup(numberOfThreads: threads)
     eventLoops = Array(group.makeIterator())
     for eventLoop in eventLoops { eventLoop.execute { Reach.limitThisThread() } }
-    readiness = Readiness(electionTimeout: configuration.electionTimeout)
+    readiness = Readiness(
+      electionTimeout: configuration.electionTimeout, maxVoters: configuration.maxVoters)
     gate = prepared.gate
     gate.passwords.onWrongPassword {
       logger.info("a user's password was wrong", metadata: ["user": "\($0)"])
@@ -174,7 +177,9 @@ package final class Agent: Sendable {
     settings.address = "\(ports.advertised)"
     settings.onAppend = metrics.appended
     settings.tls = peers
-    settings.completeReport = { [metrics, ports, access, version = configuration.version] report in
+    settings.completeReport = {
+      [metrics, ports, access, stopHold, version = configuration.version] report in
+      stopHold.complete(&report)
       report.version = version
       report.accessRevision = access.revision
       report.certificateNotAfter = UInt64(clamping: ports.rpc?.certificateEnd ?? 0)
@@ -351,6 +356,7 @@ package final class Agent: Sendable {
     }
     running.withLock {
       $0.reloader = reloader
+      $0.alarms = alarms
       $0.surroundings = surroundings
     }
     await reloader.start()
@@ -369,6 +375,10 @@ package final class Agent: Sendable {
   /// Transfers leadership, refuses new calls, finishes accepted ones, and closes the log. Open calls have
   /// `shutdown.drain` to finish. Clients that do not read their last responses get one more second.
   package func stop() async throws {
+    if case (let runner?, let alarms?) = running.withLock({ ($0.runner, $0.alarms) }) {
+      stopProgress.waits(for: "the state of the other servers")
+      await stopHold.wait(upTo: configuration.stopHold, runner, alarms, stopProgress)
+    }
     logger.info(
       "draining: waiting for open calls before the server stops",
       metadata: ["longest": "\(configuration.drain)"])

@@ -80,6 +80,7 @@ package struct MembershipKeeper: Sendable {
   private func keepMembership() async {
     var wantsToJoin = folder.wantsToJoin
     var lastRefusal: Status?
+    var unreached = UnreachedReport(own.address, logger)
     // The log of a server that has left may still list it.
     let wasListed: Bool = runner.status.members.contains { $0.id == own.id }
     func noteJoined() {
@@ -92,11 +93,17 @@ package struct MembershipKeeper: Sendable {
       if wantsToJoin || status.leader == nil || hasMoved(status) {
         let refusal = await ask(JoinRequest(own, isNew: wantsToJoin), status)
         if refusal == nil { noteJoined() }
-        if let refusal, refusal != lastRefusal, !refusal.mayPass {
+        if let refusal, refusal.errorInfo()?.reason == "SERVER_UNREACHABLE" {
+          unreached.note(why: refusal.message)
+        } else if let refusal, refusal != lastRefusal, !refusal.mayPass {
           lastRefusal = refusal
           logger.warning(
             "the cluster refuses this server; retrying", metadata: ["why": "\(refusal.message)"])
         }
+      } else if !status.isCutOffFromLeader {
+        unreached.end()
+      } else if status.members.contains(where: { $0.id == own.id }) {
+        unreached.note(why: nil)
       }
       let next: ContinuousClock.Instant = .now + Self.pause
       // An operator may add this server meanwhile. Another request to join would then undo its removal.

@@ -48,12 +48,18 @@ package final class ClusterReporter: Sendable {
         ])
     case .writesResumed: logger.notice("writes have resumed: the cluster has a leader")
     case .cutOffFromLeader(let leader, let isMember):
-      logger.error(
+      // After a restart this can be normal. `MembershipKeeper` gives advice if it lasts.
+      logger.log(
+        level: isMember ? .warning : .error,
         isMember
-          ? "this server has no contact with the cluster's leader and refuses reads: check the network"
+          ? "this server has no contact with the cluster's leader, and refuses reads until it has"
           : "this server was removed from the cluster: stop it, or add it again",
         metadata: ["leader": "\(leader.name) at \(leader.address)"])
-    case .linkLost(let node, let reason):
+    case .linkLost(let node, var reason):
+      // Questions such as "; is it spelled right?" are for addresses that a user has typed. A member's has worked.
+      if reason.hasSuffix("?"), let end = reason.lastIndex(of: ";") {
+        reason = String(reason[..<end])
+      }
       logger.warning(
         "the connection to another server is lost: trying to reconnect",
         metadata: ["server": "\(name(node))", "why": "\(reason)"])

@@ -4,7 +4,7 @@ import Synchronization
 
 /// Collects a server's alarms about matters outside the log. Safe to use from any thread.
 package final class OutsideAlarms: Sendable {
-  package enum Source: CaseIterable, Sendable { case files, otherServers, seeds, groups }
+  package enum Source: CaseIterable, Sendable { case files, otherServers, seeds, groups, stop }
 
   private let runner: GroupRunner
   private let alarms = Mutex<[Source: [ServerAlarm]]>([:])

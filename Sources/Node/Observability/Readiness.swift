@@ -1,3 +1,4 @@
+package import ClusterProtocol
 import GroupAccess
 package import GroupRunner
 import NIOCore
@@ -22,10 +23,12 @@ package final class Readiness: Sendable {
   /// "distlog.quorum" (records can be written), "distlog.leader" (this server leads).
   private let health = HealthService()
   private let electionTimeout: Duration
+  private let maxVoters: Int
   private let state = Mutex(State())
 
-  package init(electionTimeout: Duration) {
+  package init(electionTimeout: Duration, maxVoters: Int = 5) {
     self.electionTimeout = electionTimeout
+    self.maxVoters = maxVoters
     update()
   }
 
@@ -78,10 +81,22 @@ package final class Readiness: Sendable {
         "log",
         problem: status.diskFailure.map { "\($0)" } ?? obstacle.map { "this server \($0.text)" }),
       ServerCheck(
-        "member", problem: runner.isMember ? nil : "not a member, or cut off from the leader"),
+        "member",
+        problem: !runner.isMember
+          ? "not a member, or cut off from the leader"
+          : awaitsVote(runner.id, among: status.members)
+            ? "a learner: no voter can be spared until it votes" : nil),
       ServerCheck("leader", problem: hasLeader ? nil : "no server leads the cluster"),
       ServerCheck("draining", problem: state.isDraining ? "this server is stopping" : nil),
     ]
+  }
+
+  /// Whether this server is about to become one of the first three voters. If it were ready, a rolling restart or a
+  /// disruption budget would let a voter go, and writes would stop.
+  private func awaitsVote(_ own: NodeID, among members: [Member]) -> Bool {
+    maxVoters >= 3 && members.count { !$0.isLearner } < 3
+      && members.count(where: \.isOrBecomesVoter) >= 3
+      && members.contains { $0.id == own && $0.isLearner && $0.isOrBecomesVoter }
   }
 
   /// Whether a leader is known, or was within the last two election timeouts. So a server stays ready during a normal
@@ -130,4 +145,9 @@ package final class Readiness: Sendable {
   private func set(_ service: String, _ isServing: Bool) {
     health.set(service, isServing ? .serving : .notServing)
   }
+}
+
+extension Member {
+  /// False for a learner that an operator has added to stay one.
+  package var isOrBecomesVoter: Bool { !isLearner || wantsVote || mayVote }
 }

@@ -122,6 +122,7 @@ package struct AgentConfiguration: Sendable {
   /// The share (0...1) of requests without a trace context that are traced.
   package var traceRatio: Double
   package var drain: Duration
+  package var stopHold: Duration
   /// What is accepted, but may not do what was meant. Each names its line, flag or variable.
   package var warnings: [String] = []
 
@@ -241,6 +242,7 @@ package struct AgentConfiguration: Sendable {
       "has no effect, because trace.otlp begins with http://, not https://")
     traceRatio = try read.share("trace.ratio")
     drain = try read.duration("shutdown.drain", .zero)
+    stopHold = try read.duration("shutdown.hold", .zero)
     kafka = try kafkaSettings(read)
     external = try ExternalSettings(reading: read, nodeID: nodeID)
     plaintext = try PlaintextSettings(reading: read, for: self)

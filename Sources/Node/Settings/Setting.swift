@@ -123,6 +123,7 @@ extension Setting {
     trace.ratio                 | 0              | Share of the requests without a trace context that are traced, from 0 to 1.
     trace.ca                    |                | PEM file: the CA that signs the certificate of the collector (default: tls.ca).
     shutdown.drain              | 20s            | Maximum wait for open calls when stopping.
+    shutdown.hold               | 0s             | Maximum time to go on serving after a request to stop, while the other servers would have no majority.
     shutdown.leave              | off            | Leave the cluster when stopping, on or off; the next start joins it again.
     """
 

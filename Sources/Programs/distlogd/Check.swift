@@ -25,6 +25,9 @@ struct Check: AsyncParsableCommand {
   private static let checkedBytes: UInt64 = 64 << 20
 
   @OptionGroup var options: ServerOptions
+  // The Helm chart sets the variable: earlier versions would refuse the flag.
+  @Flag(help: "Make no request to the bucket. (DISTLOG_CHECK_SKIP_BUCKET=1)")
+  var skipBucket: Bool = false
 
   func run() async throws {
     let values = Exit.orLeave { try options.values() }
@@ -43,7 +46,12 @@ struct Check: AsyncParsableCommand {
       let configuration = try AgentConfiguration(values)
       try await Agent.check(configuration, warn: warn)
       if let bucket: BucketConfiguration = configuration.bucket {
-        try check(bucket.openStore(), folder: configuration.dataFolder)
+        if !skipBucket, ProcessInfo.processInfo.environment["DISTLOG_CHECK_SKIP_BUCKET"] != "1" {
+          try check(bucket.openStore(), folder: configuration.dataFolder)
+        } else if !values["bucket.credentials"].text.isEmpty {
+          // Other keys depend on where the server runs.
+          _ = try bucket.openStore()
+        }
       }
     } catch {
       Exit.leave(error)

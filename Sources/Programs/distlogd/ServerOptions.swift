@@ -198,6 +198,8 @@ struct ServerOptions: ParsableCommand {
   var traceCa: String?
   @Option(name: .long, help: help("shutdown.drain"))
   var shutdownDrain: String?
+  @Option(name: .long, help: help("shutdown.hold"))
+  var shutdownHold: String?
   @Option(name: .long, help: help("shutdown.leave"))
   var shutdownLeave: String?
 
@@ -247,7 +249,7 @@ struct ServerOptions: ParsableCommand {
       "auth.jwt.audience": authJwtAudience,
       "log.slowRequest": logSlowRequest, "log.format": logFormat, "shutdown.drain": shutdownDrain,
       "join.voters": joinVoters, "join.promoteAfter": joinPromoteAfter,
-      "shutdown.leave": shutdownLeave,
+      "shutdown.hold": shutdownHold, "shutdown.leave": shutdownLeave,
       "trace.otlp": traceOtlp, "trace.ratio": traceRatio, "trace.ca": traceCa,
       "listen.kafka": listenKafka, "advertise.kafka": advertiseKafka, "kafka.tls": kafkaTls,
       "kafka.partitions": kafkaPartitions, "kafka.offsetRetention": kafkaOffsetRetention,

@@ -32,7 +32,7 @@ final class StopDeadline: Sendable {
     var nextReport: Duration = Self.reportInterval
     while requests.wait(timeout: .now() + .milliseconds(100)) == .timedOut {
       let (drain, logger) = settings.withLock { $0 }
-      let passed: Duration = began.duration(to: .now)
+      let passed: Duration = (progress.lastHeld ?? began).duration(to: .now)
       if passed >= drain + Self.margin {
         logger.error(
           "the stop has taken too long, and the server ends as in a crash",
