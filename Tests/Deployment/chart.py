@@ -67,7 +67,9 @@ def the_chart_passes_lint_and_its_objects_fit_their_schemas():
         result = helm("lint", "--strict", values=values)
         equal(result.returncode, 0, f"exit code of helm lint: {result.stdout}")
     manifests.validate([*render({}).values(), *render(EVERYTHING, "shop").values(), *render(PLATFORM).values(),
-                        *render(RESTORE).values(), *render(KEYLESS).values(), *render({**RESTORE, **FOLDERS}).values()])
+                        *render(RESTORE).values(), *render(KEYLESS).values(), *render({**RESTORE, **FOLDERS}).values(),
+                        *(found for values in (PLATFORM, KEYLESS, FOLDERS)
+                          for found in render(values, "distlog", "--is-upgrade").values())])
 
 
 @check
@@ -113,6 +115,28 @@ def files_arrive_unchanged_and_only_settings_restart_the_pods():
     true({"limits.memoryBytes: 268435456", "join.bootstrapExpect: 0"} <= set(files["distlogd.yaml"].splitlines()), "settings")
     equal(pod({"policy": EVERYTHING["policy"]}), pod({}), "the pod after a change of rules")
     true(pod({"settings": EVERYTHING["settings"]}) != pod({}), "a change of settings changes the pod")
+    equal(pod({"bootstrap": False}), pod({}), "the pod after the bootstrap")
+
+
+@check
+def the_grace_period_allows_for_the_hold():
+    for hold, seconds in ("1h 0.5s", 3641), (0, 40):
+        objects = render({"settings": {"shutdown": {"hold": hold}}})
+        spec = objects["StatefulSet", "distlog"]["spec"]["template"]["spec"]
+        equal(spec["terminationGracePeriodSeconds"], seconds, f"the grace period with {hold}")
+        true({"name": "DISTLOG_SHUTDOWN_HOLD", "value": str(hold)} in spec["containers"][0]["env"], "the server gets the hold")
+        true("hold" not in objects["ConfigMap", "distlog"]["data"]["distlogd.yaml"], "1.3 would refuse the file")
+
+
+@check
+def an_upgrade_is_checked_by_a_pod_that_needs_nothing_of_the_upgrade():
+    objects = render(KEYLESS, "distlog", "--is-upgrade")
+    template = objects["Job", "distlog-check"]["spec"]["template"]
+    equal(objects["ConfigMap", "distlog-check"]["data"], objects["ConfigMap", "distlog"]["data"], "the files")
+    true("serviceAccountName" not in template["spec"], "the account does not exist yet")
+    true("app.kubernetes.io/name" not in template["metadata"]["labels"], "Services would lead to the pod")
+    for values, words in (({}, []), (CERT_MANAGER, ["--is-upgrade"])):
+        true(("Job", "distlog-check") not in render(values, "distlog", *words), "the Secret does not exist yet")
 
 
 @check

@@ -62,7 +62,8 @@ podServices:
 settings:
   node.eventLoops: 1
   shutdown.drain: 20s
-# Longer than shutdown.drain plus 10 s, after which the server ends by itself.
+# Longer than shutdown.drain plus 10 s, after which the server ends by itself. The chart adds shutdown.hold, which is 24h
+# unless `settings` has it.
 terminationGracePeriodSeconds: 40
 
 # Changes take effect without a restart. The subject is the common name of a client's certificate. This default lacks
@@ -117,9 +118,9 @@ storage:
   size: 20Gi
   # Default: the cluster's default class.
   className: ""
-# No limit on CPU: a throttled leader misses its heartbeats.
+# Request a whole CPU or more for a busy cluster. No limit on CPU: a throttled leader misses its heartbeats.
 resources:
-  requests: {cpu: "1", memory: 1Gi}
+  requests: {cpu: 250m, memory: 1Gi}
   limits: {memory: 1Gi}
 
 # Two servers on one machine would fail together. Turn this off to try distlog on a single machine.

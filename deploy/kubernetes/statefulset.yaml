@@ -17,8 +17,8 @@ spec:
       automountServiceAccountToken: false
       # The Service would add variables such as DISTLOG_PORT, which look like settings.
       enableServiceLinks: false
-      # Longer than shutdown.drain plus 10 s, after which the server ends by itself.
-      terminationGracePeriodSeconds: 40
+      # Longer than shutdown.hold, shutdown.drain and 10 s together, after which the server ends by itself.
+      terminationGracePeriodSeconds: 86440
       securityContext:
         runAsNonRoot: true
         runAsUser: 65532
@@ -55,6 +55,8 @@ spec:
               value: $(DISTLOG_NODE_ID).$(PEERS)
             - name: DISTLOG_JOIN_SEEDS
               value: distlog-0.$(PEERS),distlog-1.$(PEERS),distlog-2.$(PEERS)
+            # A rollout stops the next pod even if another one is down. Its server goes on until the others have a majority.
+            - {name: DISTLOG_SHUTDOWN_HOLD, value: 24h}
           ports:
             - {name: rpc, containerPort: 8400}
             - {name: health, containerPort: 8081}
@@ -63,19 +65,21 @@ spec:
             httpGet: {path: /livez, port: health}
             periodSeconds: 1
             failureThreshold: 60
+            terminationGracePeriodSeconds: 40
           livenessProbe:
             httpGet: {path: /livez, port: health}
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
+            terminationGracePeriodSeconds: 40
           readinessProbe:
             httpGet: {path: /readyz, port: health}
             periodSeconds: 2
             timeoutSeconds: 2
             failureThreshold: 2
-          # No limit on CPU: a throttled leader misses its heartbeats.
+          # Request a whole CPU or more for a busy cluster. No limit on CPU: a throttled leader misses its heartbeats.
           resources:
-            requests: {cpu: "1", memory: 1Gi}
+            requests: {cpu: 250m, memory: 1Gi}
             limits: {memory: 1Gi}
           securityContext:
             allowPrivilegeEscalation: false

@@ -1,4 +1,4 @@
-{{/* What the pods of the servers and of a restore have in common. */}}
+{{/* What the pods of the servers, of a restore and of the check before an upgrade have in common. */}}
 
 {{- define "distlog.pod" -}}
 {{- with include "distlog.serviceAccount" . -}}
@@ -7,7 +7,6 @@ serviceAccountName: {{ quote . }}
 automountServiceAccountToken: false
 # The Service would add variables such as DISTLOG_PORT, which look like settings.
 enableServiceLinks: false
-terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds }}
 {{- with .Values.image.pullSecrets }}
 imagePullSecrets:
   {{- range . }}
@@ -48,12 +47,34 @@ volumeMounts:
   {{- end }}
 {{- end }}
 
+{{/* Takes the result of distlog.server. The variable POD must come before these. */}}
+{{- define "distlog.settingsEnv" -}}
+- {name: DISTLOG_SHUTDOWN_HOLD, value: {{ quote .hold -}} }
+{{- range $key, $value := .ofPod }}
+- name: DISTLOG_{{ upper $key | replace "." "_" }}
+  value: {{ quote $value }}
+{{- end }}
+{{- end }}
+
 {{- define "distlog.extraEnv" -}}
 {{- range .Values.extraEnv }}
 - {{ merge (pick . "valueFrom") (include "distlog.strings" (list "extraEnv" (omit . "valueFrom")) | fromJson) | toJson }}
 {{- end }}
 {{- end }}
 
+{{/* The data of the ConfigMap. */}}
+{{- define "distlog.files" -}}
+{{- $files := include "distlog.strings" (list "files" .Values.files) | fromJson -}}
+distlogd.yaml: |
+  {{- get $files "distlogd.yaml" | default (include "distlog.server" . | fromJson).file | nindent 2 }}
+# A server does not reload rules whose last line has no end.
+policy.csv: {{ printf "%s\n" (get $files "policy.csv" | default .Values.policy | trimSuffix "\n") | quote }}
+{{- range $name, $text := omit $files "distlogd.yaml" "policy.csv" }}
+{{ $name | quote }}: {{ $text | quote }}
+{{- end }}
+{{- end }}
+
+{{/* The first one is that of the ConfigMap. */}}
 {{- define "distlog.volumes" -}}
 - name: config
   configMap:

@@ -1,7 +1,9 @@
 {{/*
 What the values mean for a server, as JSON. All objects take ports and addresses from here, so that they agree with `settings`.
   file      the text of distlogd.yaml
+  checksum  of the settings whose change needs a restart
   ofPod     the settings that differ between the pods, with $(POD); they become environment variables
+  hold      shutdown.hold
   ports     the ports that Services lead to, by name
   warnings  values that have no effect, because another one wins
 */}}
@@ -16,9 +18,14 @@ What the values mean for a server, as JSON. All objects take ports and addresses
 {{- include "distlog.findConflicts" $server }}
 {{- if .Values.folders }}{{ include "distlog.resolveFolders" $server }}{{ end }}
 {{- include "distlog.checkBucket" $server }}
+{{- /* Not in the file, where images before 1.4 would refuse it. */}}
+{{- $_ := dig "shutdown.hold" "24h" $server.settings | toString | set $server "hold" }}
+{{- $_ := unset $server.settings "shutdown.hold" }}
 {{- $file := include "distlog.defaultSettings" $server | fromYaml }}
 {{- range $key, $value := $server.settings }}{{ $_ := set $file $key $value }}{{ end }}
-{{- set (pick $server "ofPod" "ports" "warnings") "file" (toYaml $file) | toJson }}
+{{- /* Only an empty server reads join.bootstrapExpect. */}}
+{{- $_ := omit $file "join.bootstrapExpect" | toYaml | sha256sum | set $server "checksum" }}
+{{- set (pick $server "checksum" "ofPod" "hold" "ports" "warnings") "file" (toYaml $file) | toJson }}
 {{- end }}
 
 {{/* What the chart sets in distlogd.yaml, unless `settings` has the same key. */}}
@@ -142,11 +149,7 @@ bucket.credentials: /etc/distlog/bucket/credentials
 {{- range $file, $name := dict "distlogd.yaml" "settings" "policy.csv" "policy" }}
   {{- if get (default dict $values.files) $file }}{{ $_ := set $.warnings $name (print "has no effect: files has " $file) }}{{ end }}
 {{- end }}
-{{- $drain := 0.0 }}
-{{- range regexFindAll "[0-9.]+[a-z]+" (get .settings "shutdown.drain" | default "20s" | toString | lower | nospace) -1 }}
-  {{- $seconds := regexFind "ms|mic|mil|[a-z]" . | get (dict "ms" 0.001 "mil" 0.001 "s" 1 "m" 60 "h" 3600 "d" 86400 "w" 604800) }}
-  {{- $drain = regexFind "[0-9.]+" . | mulf (default 0 $seconds) | addf $drain }}
-{{- end }}
+{{- $drain := include "distlog.seconds" (get .settings "shutdown.drain" | default "20s") }}
 {{- if gt (addf $drain 10) (float64 $values.terminationGracePeriodSeconds) }}
   {{- $_ := set .warnings "settings.shutdown.drain" "Kubernetes kills the server earlier: raise terminationGracePeriodSeconds" }}
 {{- end }}

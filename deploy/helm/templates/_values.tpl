@@ -9,6 +9,16 @@
 {{- if kindIs "string" $value }}{{ $value }}{{ else }}{{ toJson $value }}{{ end }}
 {{- end }}
 
+{{/* Takes a duration, such as 1min 30s, and returns its seconds. */}}
+{{- define "distlog.seconds" -}}
+{{- $sum := 0.0 }}
+{{- range regexFindAll "[0-9.]+[a-z]+" (toString . | lower | nospace) -1 }}
+  {{- $seconds := regexFind "ms|mic|mil|[a-z]" . | get (dict "ms" 0.001 "mil" 0.001 "s" 1 "m" 60 "h" 3600 "d" 86400 "w" 604800) }}
+  {{- $sum = regexFind "[0-9.]+" . | mulf (default 0 $seconds) | addf $sum }}
+{{- end }}
+{{- $sum }}
+{{- end }}
+
 {{/* Takes a name and a map, and returns the map as JSON with only strings, as Kubernetes wants labels and annotations. */}}
 {{- define "distlog.strings" -}}
 {{- $strings := dict }}

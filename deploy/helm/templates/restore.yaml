@@ -23,6 +23,7 @@ spec:
       annotations: {{ include "distlog.strings" (list "podAnnotations" .Values.podAnnotations) }}
     spec:
       restartPolicy: Never
+      terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds }}
       {{- include "distlog.pod" . | nindent 6 }}
       containers:
         - name: distlogd

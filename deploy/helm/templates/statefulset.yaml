@@ -16,10 +16,12 @@ spec:
     metadata:
       labels: {{ include "distlog.stringsBeside" (list "podLabels" .Values.podLabels (include "distlog.selector" . | fromYaml)) }}
       # Most settings are read only at the start.
-      {{- $checksum := dict "checksum/settings" (sha256sum $server.file) }}
+      {{- $checksum := dict "checksum/settings" $server.checksum }}
       annotations: {{ include "distlog.stringsBeside" (list "podAnnotations" .Values.podAnnotations $checksum) }}
     spec:
       {{- include "distlog.pod" . | nindent 6 }}
+      # A rollout stops the next pod even if another one is down. Its server goes on until the others have a majority.
+      terminationGracePeriodSeconds: {{ include "distlog.seconds" $server.hold | ceil | int | add .Values.terminationGracePeriodSeconds }}
       {{- if .Values.oneServerPerNode }}
       affinity:
         podAntiAffinity:
@@ -42,10 +44,7 @@ spec:
           env:
             - name: POD
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
-            {{- range $key, $value := $server.ofPod }}
-            - name: DISTLOG_{{ upper $key | replace "." "_" }}
-              value: {{ quote $value }}
-            {{- end }}
+            {{- include "distlog.settingsEnv" $server | nindent 12 }}
             {{- with include "distlog.extraEnv" . }}{{ trim . | nindent 12 }}{{ end }}
           ports:
             {{- range include "distlog.clientPorts" . | fromYamlArray }}
@@ -57,11 +56,13 @@ spec:
             httpGet: {path: /livez, port: health}
             periodSeconds: 1
             failureThreshold: 60
+            terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds | int | max 1 }}
           livenessProbe:
             httpGet: {path: /livez, port: health}
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
+            terminationGracePeriodSeconds: {{ .Values.terminationGracePeriodSeconds | int | max 1 }}
           readinessProbe:
             httpGet: {path: /readyz, port: health}
             periodSeconds: 2
