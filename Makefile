@@ -18,7 +18,7 @@ OPTIMIZED := DISTLOG_BIN_DIR="$(CURDIR)/.build/release"
 RUN_TESTS = $(PYTHON) Tests/Python/run.py $(if $(AREA),--area '$(AREA)') $(if $(ONLY),'$(ONLY)')
 
 .PHONY: help deps deps-run deps-test deps-bucket test-bucket build release run up down test test-release test-long test-go test-kafka test-kafka-java check fix ci simulator simulations test-sim release-check certs protos docs bench bench-cold bench-bucket bench-kafka bench-zones bench-passwords bench-workers bench-stalls bench-counts bench-logs old dist install \
-	uninstall test-dist test-deploy soak chaos test-upgrade fuzz sim test-tsan test-asan clean
+	uninstall test-dist test-deploy test-kubernetes soak chaos test-upgrade fuzz sim test-tsan test-asan clean
 
 # Where the simulator is built.
 SIM_BUILD := .build/simulations
@@ -225,13 +225,17 @@ uninstall: ## remove what `make install` put below PREFIX
 test-dist: ## run the archive and the package of `make dist` in a bare Debian 12 root (needs root and debootstrap)
 	@scripts/test/dist.sh
 
-test-deploy: deps-bucket deps-test dist ## test-dist, plus the Kubernetes manifests, the Helm chart, the alerts and the runbooks with real servers (needs root); OLD=<folder> to upgrade from
+test-deploy: deps-bucket deps-test dist ## test-dist, plus what the Helm chart renders, the alerts and the runbooks with real servers (needs root); OLD=<folder> to upgrade from
 	@scripts/deps.sh deploy
 	@scripts/test/dist.sh
 	promtool test rules Tests/Deployment/rules-test.yaml
 	HELM=$$(scripts/test/conda-program.sh helm kubernetes-helm); export HELM; \
-	for test in chart.py pods.py "pods.py --helm" "pods.py --folders" alerts.py "runbooks.py $(if $(OLD),--old $(OLD))"; do \
+	for test in chart.py alerts.py "runbooks.py $(if $(OLD),--old $(OLD))"; do \
 	  DISTLOG_BIN_DIR=$$PWD/dist/image/usr/bin $(PYTHON) Tests/Deployment/$$test; done
+
+test-kubernetes: deps-bucket deps-test dist ## the manual's commands, rollouts and an upgrade of the chart on a real Kubernetes (needs root); CHECK: only these
+	$(PYTHON) Tests/Deployment/on_kubernetes.py --programs dist/image/usr/bin --previous $(PREVIOUS) \
+	  --old "$(or $(OLD),$$(scripts/build/old.sh $(PREVIOUS)))" $(CHECK)
 
 soak: deps-test release ## mixed load for MINUTES (60) with a leader killed each minute: nothing lost, nothing leaked, no false alarm
 	@scripts/deps.sh deploy
