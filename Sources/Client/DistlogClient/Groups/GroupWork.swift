@@ -41,7 +41,7 @@ public struct GroupWork: Sendable {
 
   /// Drops the outputs, and gets the record again after `delay`, without using an attempt. Its slot waits meanwhile.
   ///
-  /// A delay below zero or above 7 days is a failed attempt. Below feature level 7, the member ends with an error.
+  /// The delay is limited to 7 days. Below feature level 7, the member ends with an error.
   public func retry(after delay: Duration) { fail(RetryAfter(delay)) }
 
   /// Like `fail`, but the record becomes a dead letter at once. Without a dead-letter log it blocks its slot, and raises an alarm.

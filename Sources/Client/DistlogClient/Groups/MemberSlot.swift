@@ -82,6 +82,9 @@ struct MemberSlot {
     return narrowed.size
   }
 
+  /// How many of its records a batch may have. One that was put off may be so again, which would void the work on later ones.
+  var shareLimit: Int { state.putOff && state.position == handled.position ? 1 : credit }
+
   private var nextRecord: RecordName? {
     queue.first.flatMap { $0.batch.name(of: $0.batch.entries[$0.indices[$0.indices.startIndex]]) }
   }

@@ -154,7 +154,7 @@ struct OwnedSlots {
     for slot in ready.sorted(by: { $0.handled.position < $1.handled.position })
     where indices.count < size {
       taken.append(slot)
-      indices += slot.queue[0].indices.prefix(min(slot.credit, size - indices.count))
+      indices += slot.queue[0].indices.prefix(min(slot.shareLimit, size - indices.count))
     }
     return (taken, indices.sorted()[...])
   }

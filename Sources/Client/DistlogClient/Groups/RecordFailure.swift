@@ -2,15 +2,13 @@ internal import LogAPI
 
 /// Thrown by a group's handler, has the effect of `GroupWork.retry(after:)`.
 public struct RetryAfter: Error, Equatable, CustomStringConvertible {
-  /// From zero to 7 days.
+  /// One below zero counts as zero, and one above 7 days as 7 days.
   public var delay: Duration
 
   /// Creates the request to get the record again after `delay`.
   public init(_ delay: Duration) { self.delay = delay }
 
   public var description: String { "the handler has asked for a retry after \(delay)" }
-
-  fileprivate var isValid: Bool { delay >= .zero && delay <= .seconds(7 * 86_400) }
 }
 
 /// Thrown by a group's handler, has the effect of `GroupWork.reject(_:)`.
@@ -33,25 +31,26 @@ struct RecordFailure: Sendable {
   }
 
   private static let maxBytes: Int = 1024
+  private static let maxDelay: Duration = .seconds(7 * 86_400)
 
   let text: String
   private(set) var retry: Retry = .afterBackOff
 
   init(_ cause: String) {
+    var end: String.Index = cause.utf8.prefix(Self.maxBytes).endIndex
+    while end < cause.endIndex, UTF8.isContinuation(cause.utf8[end]) {
+      cause.utf8.formIndex(before: &end)
+    }
     // In a commit, an empty error means none.
-    text =
-      cause.isEmpty ? "failed" : String(decoding: cause.utf8.prefix(Self.maxBytes), as: UTF8.self)
+    text = cause.isEmpty ? "failed" : String(decoding: cause.utf8[..<end], as: UTF8.self)
   }
 
   init(_ error: any Error) {
-    switch error {
-    case let request as RetryAfter where request.isValid:
-      self.init(request.description)
-      retry = .after(milliseconds: max(1, UInt32((request.delay / .milliseconds(1)).rounded(.up))))
-    case is RetryAfter: self.init("\(error), but the delay must be from zero to 7 days")
-    default:
-      self.init("\(error)")
-      if error is NeverRetry { retry = .never }
+    self.init("\(error)")
+    if error is NeverRetry { retry = .never }
+    if let request = error as? RetryAfter {
+      let delay: Duration = min(max(request.delay, .milliseconds(1)), Self.maxDelay)
+      retry = .after(milliseconds: UInt32((delay / .milliseconds(1)).rounded(.up)))
     }
   }
 

@@ -52,6 +52,11 @@ class Slot:
     def is_active(self) -> bool:
         return not (self.failed or self.state.paused or self.state.release)
 
+    @property
+    def share_limit(self) -> int:
+        """How many of its records a batch may have. One that was put off may be so again, and void the work on later ones."""
+        return 1 if self.state.put_off and self.state.position == self.handled else MAX_UNCOMMITTED - self.uncommitted
+
 
 class Step(NamedTuple):
     """A record that a handler has, or has handled."""
@@ -189,7 +194,7 @@ class Ledger:
         steps: list[Step] = []
         while self._ready and len(steps) < limit:
             slot, count = self.slots[self._ready[0][1]], len(steps)
-            for queued in itertools.islice(slot.queue, min(limit, MAX_UNCOMMITTED - slot.uncommitted)):
+            for queued in itertools.islice(slot.queue, min(limit, slot.share_limit)):
                 has_failed = slot.state.attempts and queued.position == slot.state.position
                 limit = min(limit, 1 if has_failed else slot.batch_limits.get(queued.position, limit))
                 if len(steps) >= limit:

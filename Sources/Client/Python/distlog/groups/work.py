@@ -22,10 +22,10 @@ class RetryAfter(Exception):
     """Raised by a handler, it acts like `Work.retry_after`."""
 
     def __init__(self, seconds: float, reason: str = "") -> None:
-        if not 0 <= seconds <= _MAX_DELAY:
-            raise ValueError(f"a record can be put off for 0 to {_MAX_DELAY} seconds, not for {seconds}")
+        if math.isnan(seconds):
+            raise ValueError(f"a record can be put off for a number of seconds, not for {seconds}")
         super().__init__(seconds, reason)
-        self.seconds: float = seconds
+        self.seconds: float = min(max(seconds, 0), _MAX_DELAY)
         self.reason: str = reason
 
     def __str__(self) -> str:
@@ -85,7 +85,7 @@ class Work(Record):
         self._fail(error)
 
     def retry_after(self, seconds: float, reason: str = "") -> None:
-        """Like `fail`, but uses no attempt. The record comes again after this time, and its slot waits with it."""
+        """Like `fail`, but uses no attempt. The record and its slot wait for this time, at most 7 days."""
         self.fail(RetryAfter(seconds, reason))
 
     def reject(self, error: BaseException | str) -> None:
