@@ -80,7 +80,7 @@ test: deps-test certs ## run the quick tests; AREA=kafka or ONLY=<regex> runs al
 	@$(RUN_TESTS) --build $(if $(AREA)$(ONLY),,--tier test)
 
 test-release: deps-test release certs ## each script once, with the optimized programs; also with AREA or ONLY
-	scripts/build/release.sh distlog-bench
+	scripts/build/release.sh distlog-bench scripted-worker
 	scripts/check/closures.sh .build/release/distlogd .build/release/distlog-client
 	scripts/check/literals.sh .build/release/distlogd .build/release/distlog-client
 	@$(OPTIMIZED) $(RUN_TESTS) $(if $(ONLY),,'\.py')

@@ -223,6 +223,9 @@ let tests: [Target] = [
     "LocalServer",
     uses: "Raft", "ClusterProtocol", "LogAPI", "CommitLog", "LogGroup", "Coordinators",
     "GroupAccess", "GroupRunner", "LogOperations", "Administration", "TestSupport", products: nio),
+  .executableTarget(
+    name: "scripted-worker", dependencies: ["DistlogClient"], path: "Tests/ScriptedWorker",
+    swiftSettings: settings()),
   test("FuzzTests", uses: "FuzzTargets"),
   test("ProtobufTests", uses: "Protobuf"),
   test(

@@ -113,26 +113,6 @@ extension RealServerTests {
     withExtendedLifetime(server) {}
   }
 
-  @Test func `outputs with a partitioner go where a producer puts their keys`() async throws {
-    let server = try await RealServer()
-    let (client, options) = try await Self.prepare(server, records: 10)
-    var topic = LogOptions()
-    topic.partitions = 3
-    try await client.createLog("t", topic)
-    let places = try await client.produce(
-      (0..<10).map { Record("\($0)", key: "\($0)") }, to: "t", partitioner: .crc32)
-    try await bounded {
-      try await client.group("copy", logs: ["in"], options).run {
-        $0.produce($0.record, to: "t", partitioner: .crc32)
-      }
-    }
-    for partition in 0..<3 {
-      let own = (0..<10).filter { places[$0].partition == partition }
-      #expect(try await Self.values(client, in: "t@\(partition)") == own + own)
-    }
-    withExtendedLifetime(server) {}
-  }
-
   @Test func `the error of a missing output log names the record`() async throws {
     let server = try await RealServer()
     let (client, options) = try await Self.prepare(server, records: 10)

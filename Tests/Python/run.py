@@ -107,8 +107,8 @@ def build(runs):
         return 0
     script = discovery.TESTS.parent / "scripts/build/quick.sh"
     programs = ["distlogd", "distlog-client"]
-    if any(not run.is_swift and '"distlog-bench"' in run.script.read_text() for run in runs):
-        programs.append("distlog-bench")
+    scripts = [run.script.read_text() for run in runs if not run.is_swift]
+    programs += [name for name in ("distlog-bench", "scripted-worker") if any(f'"{name}"' in text for text in scripts)]
     return subprocess.call([script, *programs, *tests, *(["--build-tests"] if tests else [])])
 
 

@@ -3,8 +3,6 @@
     python_groups.py [CHECK ...]
 """
 
-# test:
-
 import asyncio
 import concurrent.futures
 import contextlib

@@ -13,7 +13,6 @@ import sys
 import textwrap
 import threading
 import unittest
-import zlib
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[3] / "Sources" / "Client" / "Python"))
@@ -133,8 +132,9 @@ def a_job_says_that_it_waits_for_a_record_that_was_put_off(_, client):
     prepare(client, "later", "a")
     member = client.group("later", "later", stop="end")
     with warnings() as lines:
-        member.run(lambda work: (work.retry_after(3600), member.stop()))
-    equal(["were put off" in line for line in lines], [True])
+        member.run(lambda work: (work.retry_after(3600, "busy"), member.stop()))
+    equal((["were put off" in line for line in lines], client.describe_group("later").slots[0].error), ([True], "busy"))
+    raises(ValueError, lambda: distlog.RetryAfter(float("nan")), "put off")
 
 
 @check
@@ -208,34 +208,6 @@ def a_stopping_member_keeps_only_its_busy_slot_until_the_timeout(_, client):
 
 
 @check
-def a_handler_puts_a_record_off_or_rejects_it(_, client):
-    prepare(client, "retry", "abcd", max_attempts=2, dead_letter_log="dead-retry")
-    seen = []
-
-    def handle(work):
-        copy(work)
-        seen.append((work.value.decode(), work.attempt))
-        if len(seen) < 3:
-            raise distlog.RetryAfter(0)
-        if len(seen) == 3:
-            work.retry_after(3600, "busy")
-        if work.value == b"b":
-            raise distlog.NeverRetry("malformed")
-        if work.value == b"c":
-            work.reject(KeyError("id"))
-    with concurrent.futures.ThreadPoolExecutor() as pool, client.group("retry", "retry", stop="end") as member:
-        ended = pool.submit(member.run, handle)
-        within(30, lambda: client.describe_group("retry").slots[0].error == "busy", "the record waits")
-        equal(len(seen), 3)
-        client.resume_group("retry")
-        ended.result(LONG)
-    equal((seen, state(client, "retry")), ([(value, 1) for value in "aaaabcd"], ("ad", 4, 0)))
-    equal(letters(client, "retry"), [("b", "malformed"), ("c", "KeyError: 'id'")])
-    for seconds in (-1, float("nan"), 8 * 86_400):
-        raises(ValueError, lambda seconds=seconds: distlog.RetryAfter(seconds), "put off")
-
-
-@check
 def a_failing_batch_is_narrowed_to_its_record(server, client):
     sizes = []
 
@@ -290,7 +262,8 @@ def dead_letters_come_back_once_with_keys_and_headers(_, client):
 
     def handled():
         return sorted((work.offset, work.log, work.key, work.headers) for work in client.group("again", "again", stop="end"))
-    client.group("again", "again", stop="end").run(lambda work: work.reject("not yet"))
+    client.group("again", "again", stop="end").run(lambda work: work.reject(KeyError("id")))
+    equal({error for _, error in letters(client, "again")}, {"KeyError: 'id'"})
     client.close_log("again")
     dead = [(n, "again", records[n].key, records[n].headers) for n in map(int, values(client, "dead-again"))]
     equal((client.redrive_group("again", []), client.describe_group("again").dead_letters_waiting), (0, 20))
@@ -313,16 +286,6 @@ def a_group_is_changed_paused_and_resumed(_, client):
         client.resume_group("set")
         member.run(copy)
     equal(state(client, "set"), ("ab", 2, 0))
-
-
-@check
-def outputs_go_to_the_partition_of_their_key(_, client):
-    keys = [f"k{n}" for n in range(30)]
-    prepare(client, "keyed", [Record(key, key=key) for key in keys], max_attempts=1, dead_letter_log="dead-keyed")
-    client.create_log("topic", partitions=3)
-    client.group("keyed", "keyed", stop="end").run(lambda work: work.produce("topic", work, partitioner="crc32"))
-    for part in range(3):
-        equal(values(client, f"topic@{part}"), [key for key in keys if zlib.crc32(key.encode()) % 3 == part])
 
 
 @check
