@@ -134,10 +134,12 @@ final class SegmentIndex<File: DiskFile>: Sendable {
   /// Nil if a page fault would wait for the disk.
   private func load(_ ordinal: Int, _ reach: Reach) -> IndexEntry? {
     guard reach == .memory else { return load(ordinal) }
-    let first: UnsafeRawPointer = .init(mapping.base) + ordinal * Self.entryBytes
-    let last: UnsafeRawPointer = first + Self.entryBytes - 1
-    let isInOnePage: Bool = UInt(bitPattern: first) ^ UInt(bitPattern: last) < 4096
-    return mapping.isResident(first) && (isInOnePage || mapping.isResident(last))
+    let first: Int = ordinal * Self.entryBytes
+    let last: Int = first + Self.entryBytes - 1
+    // By positions in the file: a simulated run must not depend on addresses.
+    let isInOnePage: Bool = first / 4096 == last / 4096
+    return mapping.isResident(mapping.base + first)
+      && (isInOnePage || mapping.isResident(mapping.base + last))
       ? load(ordinal) : nil
   }
 
