@@ -3,6 +3,7 @@ import CommitLog
 import LogState
 import Protobuf
 import Raft
+import SimulatedDisk
 import Testing
 
 @testable import Coordinators
@@ -52,6 +53,43 @@ import Testing
     cluster.run(milliseconds: 4_000)
     let found = [old, new, ask(.end(commits: true))]
     #expect(found == [.failed(.staleConnection), .done, .failed(.fenced)])
+  }
+
+  @Test func `a reader that starts at an open transaction has not lost what was deleted before`()
+    throws
+  {
+    let node = try #require(cluster.leader)
+    func change(_ name: String, _ action: LogRequest.Action) {
+      _ = cluster.request(.changeLog(LogRequest(name, action)), of: node)
+    }
+    for name in ["open", "cut"] { change(name, .create(LogSettings(), ifNotExists: false)) }
+    cluster.propose(node, [0], to: "cut")
+    ask(.addLogs(["open"]))
+    let (batch, claim) = (AppendBatch { _, _ in }, try #require(producer))
+    batch.isSequenced = true
+    var condition = AppendBatch.Condition(
+      producer: ProducerStamp(id: claim.id, epoch: claim.epoch, sequence: 0))
+    condition.transaction = batch.place(ofTransactionalID: "t")
+    let call = NotingCall(as: "s")
+    batch.add([Record(value: [9])], log: "open", condition: condition, for: call)
+    cluster.carryOut(node, cluster[node].append(batch, at: cluster.now))
+    for value: UInt8 in [1, 2] { cluster.propose(node, [value], to: "cut") }
+    change("cut", .truncate(before: 2))
+    try #require(
+      state.logs["cut"]?.start.lacksPart == true && state.logs["open"]?.firstOpenIndex != nil)
+
+    let reader = OrderReader(cluster[node].engine, reach: .disk)
+    func logs() -> OrderReader<SimulatedDisk>.Logs {
+      .init(state.logs, index: state.position.index, default: 0..<0)
+    }
+    var position = try reader.stableEnd(logs()) { $0.id != 0 }
+    ask(.end(commits: true))
+    var found: [String] = []
+    try reader.read(&position, through: .max, logs(), { $0.id != 0 }) {
+      found.append("\($0.log.name) \($0.run.firstOffset), \($0.lost) lost")
+      return $0.run.count
+    }
+    #expect(found == ["open 0, 0 lost", "cut 2, 0 lost"])
   }
 
   @Test func `a pending offset keeps its group, and counts towards the limit of cursors`() throws {

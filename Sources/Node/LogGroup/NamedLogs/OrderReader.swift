@@ -154,10 +154,9 @@ package final class OrderReader<D: Disk> {
     in position: inout OrderPosition, _ logs: Logs, _ isWanted: (LogLabel) -> Bool
   ) throws(CommitLogError) {
     var trimmed: [(start: OrderPosition.Start, index: UInt64)] = []
-    try forEachStart(logs, trimmedFrom: position.index, isWanted) { log, offsets, index in
-      // A start that is not looked up yet may be in any later entry.
-      let last = log?.start.lacksPart == true ? log?.parts.lastEntry : nil
-      trimmed.append((.init(log: log?.id ?? 0, offset: offsets.lowerBound), last ?? index))
+    try forEachStart(logs, trimmedFrom: position.index, assumesLatest: true, isWanted) {
+      log, offsets, index in
+      trimmed.append((.init(log: log?.id ?? 0, offset: offsets.lowerBound), index))
     }
     trimmed.sort { $0.index > $1.index }
     position.starts = trimmed.prefix(OrderPosition.maxStarts).map(\.start)
@@ -167,8 +166,10 @@ package final class OrderReader<D: Disk> {
 
   /// Passes each wanted log and its offsets to `body`, and an entry after which it has no deleted records.
   /// - Parameter first: unless nil, only the logs that may have deleted records in this entry or a later one.
+  /// - Parameter assumesLatest: a start that is not looked up yet may be in any later entry; take the log's last one for it.
   private func forEachStart(
-    _ logs: Logs, trimmedFrom first: UInt64? = nil, _ isWanted: (LogLabel) -> Bool,
+    _ logs: Logs, trimmedFrom first: UInt64? = nil, assumesLatest: Bool = false,
+    _ isWanted: (LogLabel) -> Bool,
     _ body: (NamedLog?, Range<UInt64>, _ index: UInt64) throws(CommitLogError) -> Void
   ) throws(CommitLogError) {
     func counts(_ offsets: Range<UInt64>, _ index: UInt64) -> Bool {
@@ -180,11 +181,9 @@ package final class OrderReader<D: Disk> {
       let index: UInt64 = min(logs.index, last) + 1
       if counts(logs.offsets, index) { try body(nil, logs.offsets, index) }
     }
-    let isPartial = reader.hasPartialEntries
     for log in first.map({ [logs.named.trimmed(fromEntry: $0)].joined() }) ?? logs.named.all {
       let isEmptied = log.offsets.isEmpty && log.parts.lastEntry != nil
-      // A start that is not looked up yet may be in any later entry. Only whole entries still have the records before it.
-      let isVague = isEmptied || log.start.lacksPart && first != nil && isPartial
+      let isVague = isEmptied || log.start.lacksPart && assumesLatest
       let index = isVague ? log.parts.lastEntry ?? 0 : log.start.index
       if counts(log.offsets, index), isWanted(LogLabel(log)) { try body(log, log.offsets, index) }
     }
@@ -222,7 +221,8 @@ package final class OrderReader<D: Disk> {
         if !offsets.isEmpty, index < first, try !hasFirstRecord(of: log) { mayHaveLost = true }
       }
     }
-    try forEachStart(logs, trimmedFrom: position.index, isWanted) {
+    // Whole entries still have the records before a start, so `read` counts those.
+    try forEachStart(logs, trimmedFrom: position.index, assumesLatest: isPartial, isWanted) {
       [position] (log, offsets, index) throws(CommitLogError) in
       let known = position.starts.first { $0.log == log?.id ?? 0 }
       guard !mayHaveLost, offsets.lowerBound > known?.offset ?? 0,
