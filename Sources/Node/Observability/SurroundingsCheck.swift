@@ -6,13 +6,14 @@ import Synchronization
 /// Raises an alarm if the access rules differ between servers, or a record blocks a group. Checks at the start and every 10 s.
 package struct SurroundingsCheck {
   private static let interval = Duration.seconds(10)
+  /// How long a changed file may take to reach all servers. Kubernetes needs up to 90 s for a Secret.
+  package static let timeToSpread: Duration = .seconds(120)
 
   private let runner: GroupRunner
   private let alarms: OutsideAlarms
   private let rulesHash: @Sendable () -> UInt64
-  /// Servers whose rules differed at the last check. Only two checks in a row raise the alarm: when an operator changes
-  /// the rules, the files are replaced one after the other.
-  private var differing: Set<String> = []
+  /// Since when the rules of other servers have differed from the current ones, by their names.
+  private var differing: [String: ContinuousClock.Instant] = [:]
 
   /// - Parameter rulesHash: returns the hash of the access rules in force.
   package init(
@@ -27,10 +28,10 @@ package struct SurroundingsCheck {
   package mutating func run() async {
     while !Task.isCancelled {
       let hash = rulesHash()
-      runner.rulesHash.store(hash, ordering: .relaxed)
-      let now = await serversWithOtherRules(than: hash)
-      let alarm = rulesAlarm(now.intersection(differing))
-      differing = now
+      if runner.rulesHash.exchange(hash, ordering: .relaxed) != hash { differing = [:] }
+      let names: Set<String> = await serversWithOtherRules(than: hash)
+      differing = Dictionary(uniqueKeysWithValues: names.map { ($0, differing[$0] ?? .now) })
+      let alarm = rulesAlarm(Set(differing.filter { $0.value + Self.timeToSpread <= .now }.keys))
       alarms.replace(.otherServers, with: alarm.map { [$0] } ?? [])
       alarms.replace(.groups, with: runner.isLeader ? GroupHealth.alarms(runner.logs) : [])
       try? await Task.sleep(for: Self.interval)

@@ -90,11 +90,18 @@ def alarms_of_certificates_and_rules_are_raised(workspace):
     other = workspace.path / "other.csv"
     other.write_bytes((servers.REPOSITORY / "certs" / "policy.csv").read_bytes() + b"p, guest, *, consume\n")
     cluster.nodes[1].flags = [*cluster.nodes[1].flags, "--acl-policy", str(other)]
+    began = testclock.now()
     cluster.start()
     # Certificates of this test last two days, except those that scripts/certs.sh makes.
-    within(60, lambda: all(value(samples(node), "distlog_alarm", kind="RULES_DIFFER") == 1 for node in cluster.nodes)
-           if all(("distlog_alarm", (("kind", "RULES_DIFFER"),)) in samples(node) for node in cluster.nodes) else False,
-           "all servers raise the alarm")
+
+    def alarmed():
+        return [samples(node).get(("distlog_alarm", (("kind", "RULES_DIFFER"),))) == 1 for node in cluster.nodes]
+    with testclock.hurried(20):
+        within(120, lambda: testclock.now() > began + 90, "the time in which a changed file reaches all servers")
+    early = alarmed()
+    true(not any(early) or testclock.now() > began + 120, "an ordinary change raises the alarm")
+    with testclock.hurried(20):
+        within(120, lambda: all(alarmed()), "all servers raise the alarm")
     told = json.loads(cluster.client("-o", "json", "cluster", "status"))
     true("RULES_DIFFER" in json.dumps(told), f"{told}")
     # After a suspension, a server first handles messages of that time. Its clock is right all the same.
