@@ -3384,9 +3384,29 @@ const ProtobufCMessageDescriptor raft__v1__peer_message__descriptor =
   (ProtobufCMessageInit) raft__v1__peer_message__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-#define raft__v1__report_request__field_descriptors NULL
-#define raft__v1__report_request__field_indices_by_name NULL
-#define raft__v1__report_request__number_ranges NULL
+static const ProtobufCFieldDescriptor raft__v1__report_request__field_descriptors[1] =
+{
+  {
+    "seen_revocations",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_FIXED64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__ReportRequest, seen_revocations),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raft__v1__report_request__field_indices_by_name[] = {
+  0,   /* field[0] = seen_revocations */
+};
+static const ProtobufCIntRange raft__v1__report_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
 const ProtobufCMessageDescriptor raft__v1__report_request__descriptor =
 {
   PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
@@ -3395,10 +3415,10 @@ const ProtobufCMessageDescriptor raft__v1__report_request__descriptor =
   "Raft__V1__ReportRequest",
   "raft.v1",
   sizeof(Raft__V1__ReportRequest),
-  0,
+  1,
   raft__v1__report_request__field_descriptors,
   raft__v1__report_request__field_indices_by_name,
-  0,  raft__v1__report_request__number_ranges,
+  1,  raft__v1__report_request__number_ranges,
   (ProtobufCMessageInit) raft__v1__report_request__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
@@ -3453,7 +3473,7 @@ const ProtobufCMessageDescriptor raft__v1__server_report__write_durations_entry_
   (ProtobufCMessageInit) raft__v1__server_report__write_durations_entry__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raft__v1__server_report__field_descriptors[25] =
+static const ProtobufCFieldDescriptor raft__v1__server_report__field_descriptors[26] =
 {
   {
     "name",
@@ -3755,6 +3775,18 @@ static const ProtobufCFieldDescriptor raft__v1__server_report__field_descriptors
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "revocations",
+    26,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__ServerReport, revocations),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raft__v1__server_report__field_indices_by_name[] = {
   23,   /* field[23] = access_revision */
@@ -3776,6 +3808,7 @@ static const unsigned raft__v1__server_report__field_indices_by_name[] = {
   18,   /* field[18] = named_records */
   8,   /* field[8] = newest_log_time */
   20,   /* field[20] = records */
+  25,   /* field[25] = revocations */
   14,   /* field[14] = rules_hash */
   6,   /* field[6] = start_offset */
   1,   /* field[1] = state */
@@ -3786,7 +3819,7 @@ static const unsigned raft__v1__server_report__field_indices_by_name[] = {
 static const ProtobufCIntRange raft__v1__server_report__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 25 }
+  { 0, 26 }
 };
 const ProtobufCMessageDescriptor raft__v1__server_report__descriptor =
 {
@@ -3796,7 +3829,7 @@ const ProtobufCMessageDescriptor raft__v1__server_report__descriptor =
   "Raft__V1__ServerReport",
   "raft.v1",
   sizeof(Raft__V1__ServerReport),
-  25,
+  26,
   raft__v1__server_report__field_descriptors,
   raft__v1__server_report__field_indices_by_name,
   1,  raft__v1__server_report__number_ranges,

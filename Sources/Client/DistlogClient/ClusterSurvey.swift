@@ -55,7 +55,7 @@ enum ClusterSurvey {
       "the servers belong to different clusters: " + places.joined(separator: ", "),
       hint:
         "list servers of one cluster only. Each `distlogd restore`, and a first start without join.seeds, makes a cluster of its own: "
-        + "keep the one that has the history, move the others' data folders aside, and start them with --join. "
+        + "keep the one that has the history, move the others' data folders aside, and start them with its servers in join.seeds. "
         + "If they have records of their own, copy those first: docs/operations.md#the-cluster-is-split"
     )
   }

@@ -36,6 +36,22 @@ final class RevocationList {
     }
   }
 
+  /// The lists of a text in PEM form, up to its first damage.
+  static func all(in text: [UInt8]) -> [RevocationList] {
+    text.withUnsafeBytes { bytes in
+      defer { ERR_clear_error() }
+      guard let memory = BIO_new_mem_buf(bytes.baseAddress, Int32(clamping: bytes.count)) else {
+        return []
+      }
+      defer { BIO_free_all(memory) }
+      var lists: [RevocationList] = []
+      while let list = PEM_read_bio_X509_CRL(memory, nil, nil, nil) {
+        lists.append(RevocationList(owning: list))
+      }
+      return lists
+    }
+  }
+
   func isSigned(by certificate: OpaquePointer) -> Bool {
     ERR_set_mark()
     defer { ERR_pop_to_mark() }

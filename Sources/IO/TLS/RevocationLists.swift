@@ -11,6 +11,7 @@ package final class RevocationLists: @unchecked Sendable {  // OpenSSL locks a l
   private let newest: [RevocationList]
   /// The names of the CAs whose list in the file is not the newest.
   package let outdated: [String]
+  private let signers: [CertificateFile]
 
   /// - Parameters:
   ///   - earlier: the lists that were seen before.
@@ -20,6 +21,7 @@ package final class RevocationLists: @unchecked Sendable {  // OpenSSL locks a l
   ) throws(TLSError) {
     TLSContext.startLibrary()
     let signers: [CertificateFile] = authorities.compactMap { try? CertificateFile($0) }
+    self.signers = signers
     func entry(_ list: RevocationList) -> Entry { (list, list.series(among: signers)) }
     func isReplaced(_ old: Entry, by others: [Entry]) -> Bool {
       others.contains { $0.series == old.series && $0.list.replaces(old.list) }
@@ -33,6 +35,23 @@ package final class RevocationLists: @unchecked Sendable {  // OpenSSL locks a l
     inForce = (given + missed).map(\.list)
     newest = (kept + given.filter { !isReplaced($0, by: kept) }).map(\.list)
     outdated = Set(missed.map(\.list.issuer)).sorted()
+  }
+
+  private init(only lists: [RevocationList]) {
+    (inForce, newest, outdated, signers) = (lists, lists, [], [])
+  }
+
+  /// Those of another server's lists that are newer than the ones in force from the same CAs; nil if there are none.
+  /// - Parameter text: the lists in PEM form.
+  package func newer(in text: [UInt8]) -> RevocationLists? {
+    let own: [Entry] = newest.map { ($0, $0.series(among: signers)) }
+    let used: [String] = inForce.map { $0.series(among: signers) }
+    let found: [RevocationList] = RevocationList.all(in: text).filter { list in
+      let series: String = list.series(among: signers)
+      return used.contains(series)
+        && !own.contains { $0.series == series && $0.list.replaces(list) }
+    }
+    return found.isEmpty ? nil : RevocationLists(only: found)
   }
 
   package var revokesAny: Bool { newest.contains { !$0.entries.isEmpty } }

@@ -6,7 +6,10 @@ import TLS
 
 /// The alarms about a server's certificates and access rules.
 enum FileAlarms {
-  static func ofCertificates(_ certificates: Certificates) -> [ServerAlarm] {
+  /// - Parameter awaitsLists: a newer `tls.crl` may still be on its way to this server.
+  static func ofCertificates(_ certificates: Certificates, awaitsLists: Bool = false)
+    -> [ServerAlarm]
+  {
     let now = Int64(time(nil))
     func end(_ validity: Validity) -> String {
       let date = Date(timeIntervalSince1970: Double(validity.end)).ISO8601Format()
@@ -45,7 +48,7 @@ enum FileAlarms {
           "the revocation list of \(issuer) \(end(list)); without it, all clients and servers of that CA "
             + "are refused: put a new list into tls.crl"))
     }
-    if let text = certificates.revocations.outdated {
+    if let text = certificates.revocations.outdated, !awaitsLists {
       alarms.append(ServerAlarm("CRL_OUTDATED", text))
     }
     return alarms

@@ -6,6 +6,8 @@ import Observability
 import Ports
 import Raft
 import Settings
+import Synchronization
+import TLS
 
 /// Reloads certificates, access rules and keys for access tokens: all of them on SIGHUP, after the settings, and those whose
 /// files have changed every `tls.reload`. If a file is invalid, the previous version stays in force, the error is logged
@@ -40,6 +42,8 @@ actor Reloader {
   private var watch: Task<Void, Never>?
   private var tasks: [Task<Void, Never>] = []
   private var isStopped = false
+  /// Until then, `tls.crl` may be behind another server's lists without an alarm.
+  private var awaitsListsUntil: ContinuousClock.Instant = .now
 
   init(
     _ settings: LiveSettings, _ prepared: Agent.Prepared, _ ports: Ports, _ runner: GroupRunner,
@@ -80,7 +84,11 @@ actor Reloader {
         if needsKeys(after: Self.maxKeyAge) { gate.keyDemand.request() }
       }
     }
-    tasks = [fetching, checking]
+    let exchanging: Task<Void, Never> = Task {
+      var exchange: RevocationExchange = .init(runner) { await self.learn(revocations: $0) }
+      await exchange.run()
+    }
+    tasks = [fetching, checking, exchanging]
   }
 
   func stop() async {
@@ -92,14 +100,36 @@ actor Reloader {
 
   /// Reloads the files that have changed since the last check or, if `always` is true, the settings and all files.
   func look(always: Bool = false) async {
-    // One after the other: otherwise a port could get older certificates after newer ones.
+    await inTurn { await self.reloadFiles(always) }
+    if always { await fetchKeys(always: true) }
+  }
+
+  /// One reload after the other: otherwise a port could get older certificates after newer ones.
+  private func inTurn(_ work: @escaping @Sendable () async -> Void) async {
     let look = Task { [previous = latestLook] in
       await previous?.value
-      if !isStopped { await reloadFiles(always) }
+      if !isStopped { await work() }
     }
     latestLook = look
     await look.value
-    if always { await fetchKeys(always: true) }
+  }
+
+  /// Puts those of another server's lists in force that are newer. Returns false if it could not.
+  private func learn(revocations text: [UInt8]) async -> Bool {
+    await inTurn { await self.reload(revocations: text) }
+    return certificates.revocations.lists?.newer(in: text) == nil
+  }
+
+  private func reload(revocations text: [UInt8]) async {
+    guard let newer = certificates.revocations.lists?.newer(in: text) else { return }
+    if certificates.revocations.outdated == nil {
+      awaitsListsUntil = .now + SurroundingsCheck.timeToSpread
+    }
+    await reload(.certificates, false) {
+      try await reloadTLS(learned: newer).merging([
+        "why": "another server has a newer revocation list"
+      ]) { $1 }
+    }
   }
 
   private func watchFiles() {
@@ -127,7 +157,7 @@ actor Reloader {
     // Recorded before the files are read, so that the next check notices a change in between.
     files = WatchedFiles(configuration)
     if always || files.tls != before.tls || failures[.certificates] != nil {
-      await reload(.certificates, always, reloadTLS)
+      await reload(.certificates, always) { try await reloadTLS() }
     }
     if always || files.rules != before.rules || failures[.rules] != nil {
       await reload(.rules, always, reloadRules)
@@ -184,8 +214,8 @@ actor Reloader {
     return ["file": "\(settings.file ?? "")"]
   }
 
-  private func reloadTLS() async throws -> Logger.Metadata {
-    certificates = try Certificates(configuration, after: certificates)
+  private func reloadTLS(learned: RevocationLists? = nil) async throws -> Logger.Metadata {
+    certificates = try Certificates(configuration, after: certificates, learned: learned)
     await ports.replace(certificates)
     runner.replaceTLS(certificates.peers)
     keepRevocations()
@@ -196,6 +226,8 @@ actor Reloader {
   }
 
   private func keepRevocations() {
+    let shared: SharedRevocations = .init(Array(certificates.revocations.text.utf8))
+    runner.revocations.withLock { $0 = shared }
     if let warning = certificates.revocations.warning { warn([warning]) }
     do {
       try certificates.revocations.save()
@@ -251,7 +283,8 @@ actor Reloader {
       guard let (error, isLasting) = failures[part], isLasting else { return nil }
       return ServerAlarm("RELOAD_FAILED", "\(part.rawValue) cannot be loaded: \(error.prefix(500))")
     }
-    alarms.replace(
-      .files, with: FileAlarms.ofCertificates(certificates) + FileAlarms.ofRules(gate) + failed)
+    let ofCertificates: [ServerAlarm] = FileAlarms.ofCertificates(
+      certificates, awaitsLists: .now < awaitsListsUntil)
+    alarms.replace(.files, with: ofCertificates + FileAlarms.ofRules(gate) + failed)
   }
 }

@@ -88,6 +88,7 @@ package final class GroupRunner: @unchecked Sendable {
 
   /// Hash of the access rules in force, which should be the same on all servers.
   package let rulesHash = Atomic<UInt64>(0)
+  package let revocations: Mutex<SharedRevocations> = .init(SharedRevocations([]))
 
   /// What `drain` waits for; nil until it is called.
   private var drained: EventLoopPromise<Void>?

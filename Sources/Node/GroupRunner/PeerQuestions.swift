@@ -53,8 +53,10 @@ extension GroupRunner {
 
   /// Asks another member for its status; nil if it does not respond. Uses the existing connection, because clients may
   /// cause many such requests. If that connection is broken, asks again on a new one.
-  package func report(of member: Member) async -> ServerReport? {
-    let request = ReportRequest().serialized()
+  package func report(of member: Member, _ request: ReportRequest = .init()) async
+    -> ServerReport?
+  {
+    let request = request.serialized()
     let asked = ContinuousClock.now
     let link = try? await eventLoop.submit { self.links[member.id]?.requestChannel }.get()
     var answer = try? await (link ?? nil)?.unary(

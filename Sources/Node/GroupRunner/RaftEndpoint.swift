@@ -153,8 +153,10 @@ package final class RaftEndpoint: Sendable {
       },
       method(.report) { [self] _ in
         reporter.withLock { $0 }.map { (runner) -> any ServerCallHandler in
-          AsyncCall { (_: ReportRequest) -> Result<ServerReport, Status> in
-            .success(await runner.reportWithBucket())
+          AsyncCall { (request: ReportRequest) -> Result<ServerReport, Status> in
+            var report: ServerReport = await runner.reportWithBucket()
+            report.revocations = runner.revocations.withLock { $0.text(for: request) }
+            return .success(report)
           }
         }
       },

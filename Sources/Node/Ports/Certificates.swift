@@ -22,8 +22,11 @@ package struct Certificates: Sendable {
   var isPeer: @Sendable (ServerConnectionInfo) -> Bool { peerNames.isPeer }
 
   /// - Throws: `TLSError` or `ConfigurationError`. The error names the file.
-  package init(_ configuration: AgentConfiguration, after previous: Certificates? = nil) throws {
-    revocations = try Revocations(configuration, after: previous?.revocations)
+  package init(
+    _ configuration: AgentConfiguration, after previous: Certificates? = nil,
+    learned: RevocationLists? = nil
+  ) throws {
+    revocations = try Revocations(configuration, after: previous?.revocations, learned: learned)
     let lists: RevocationLists? = revocations.lists
     let external: ExternalCertificate? = try configuration.external.map {
       try ExternalCertificate(certificate: $0.certificate, key: $0.key, hosts: $0.hosts)

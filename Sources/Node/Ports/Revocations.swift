@@ -1,12 +1,14 @@
 import CommitLog
 import Foundation
 import Settings
-import TLS
+package import TLS
 
 /// A server's revocation lists: those of `tls.crl`, and the newest of each CA, which it keeps in its data folder.
 package struct Revocations: Sendable {
   /// Nil if `tls.crl` is not set.
-  let lists: RevocationLists?
+  package let lists: RevocationLists?
+  /// The newest lists in PEM form; empty if `tls.crl` is not set.
+  package private(set) var text: String = ""
   /// Why the lists in `tls.crl` are not the newest, and what to do; nil if they are.
   package private(set) var outdated: String?
   /// Nil unless known revocations have no effect.
@@ -18,7 +20,10 @@ package struct Revocations: Sendable {
   private static let fileName: String = "revocations.pem"
 
   /// - Parameter previous: those in force, which a full disk may have kept from being saved.
-  init(_ configuration: AgentConfiguration, after previous: Revocations?) throws {
+  /// - Parameter learned: newer lists from another server.
+  init(
+    _ configuration: AgentConfiguration, after previous: Revocations?, learned: RevocationLists?
+  ) throws {
     folder = configuration.dataFolder
     let file: String = "\(folder)/\(Self.fileName)"
     guard let path = configuration.revocations else {
@@ -31,14 +36,15 @@ package struct Revocations: Sendable {
     }
     let saved: RevocationLists? = try Self.read(file)
     let lists: RevocationLists = try .init(
-      path, after: [previous?.unsaved == nil ? nil : previous?.lists, saved].compactMap(\.self),
+      path,
+      after: [learned, previous?.unsaved == nil ? nil : previous?.lists, saved].compactMap(\.self),
       authorities: [configuration.authority, configuration.certificate])
     self.lists = lists
-    let text: String = try lists.text()
+    text = try lists.text()
     unsaved = try text == saved?.text() ? nil : text
     guard !lists.outdated.isEmpty else { return }
     outdated =
-      "\(path) is behind a revocation list of \(lists.outdated.joined(separator: " and ")) that this server has had, and still "
+      "\(path) is behind a revocation list of \(lists.outdated.joined(separator: " and ")) that this or another server has had, and that still "
       + "applies: put the CA's newest list there. If the CA has lost it, append \(file) to the CA's file, and run "
       + "`distlog-client cert revoke --renew`"
   }

@@ -261,10 +261,14 @@ struct  Raft__V1__PeerMessage
 struct  Raft__V1__ReportRequest
 {
   ProtobufCMessage base;
+  /*
+   * asks for the revocation lists, unless they have this fingerprint; 0: does not ask
+   */
+  uint64_t seen_revocations;
 };
 #define RAFT__V1__REPORT_REQUEST__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__report_request__descriptor) \
-     }
+    , 0 }
 
 
 struct  Raft__V1__ServerReport__WriteDurationsEntry
@@ -338,10 +342,14 @@ struct  Raft__V1__ServerReport
    * as in PeerMessage
    */
   uint32_t conditions;
+  /*
+   * the newest lists in PEM form, if the request asks; not before version 1.4
+   */
+  ProtobufCBinaryData revocations;
 };
 #define RAFT__V1__SERVER_REPORT__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__server_report__descriptor) \
-    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0,NULL, 0, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0, 0,NULL, 0, 0, 0, 0, {0,NULL}, 0, 0 }
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0,NULL, 0, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, 0, 0,NULL, 0, 0, 0, 0, {0,NULL}, 0, 0, {0,NULL} }
 
 
 struct  Raft__V1__ServerAlarm

@@ -14,10 +14,12 @@ from cryptography.hazmat.primitives import hashes
 
 import authority
 import checks
+import clusters
 import servers
 import sites
+import testclock
 from authority import DAY, Authority, replace
-from checks import equal, true
+from checks import equal, true, within
 from sites import RULES, Site
 
 check = checks.Checks()
@@ -89,6 +91,31 @@ def an_older_list_revives_no_certificate_even_after_a_restart(workspace: servers
     true("delete the copy" in site.check(code=78), "a damaged copy is not ignored")
     (site.data / "revocations.pem").unlink()
     equal(site.check(), "", "warnings")
+
+
+@check
+def a_server_with_an_empty_disk_and_an_older_list_gets_the_newest_from_the_others(workspace: servers.Workspace) -> None:
+    cert(workspace, "create", "alice", "--client")
+    old, new = workspace.path / "old.crl", workspace.path / "new.crl"
+    old.write_bytes(revoke(workspace, "--renew"))
+    new.write_bytes(revoke(workspace, "alice"))
+    cluster = clusters.Cluster(workspace, count=1, expected=1, seeds=1, flags=[*clusters.CALM, "--tls-crl", str(new)]).start()
+    added = cluster.another()
+    added.flags = [*clusters.CALM, "--tls-crl", str(old)]
+    cluster.start([added])
+    within(30, lambda: "another server has a newer revocation list" in added.log(), "it learns the list")
+    alice = workspace.certificate("alice")
+
+    def refuses_alice() -> bool:
+        return "revoked" in sites.run("distlog-client", "--servers", added.address, "--ca", alice.ca, "--cert", alice.certificate,
+                                      "--key", alice.key, "status", code=None)
+    true(refuses_alice(), "alice is back")
+    with testclock.hurried(20):
+        within(300, lambda: "old.crl is behind" in added.log(), "the alarm names the file")
+    for node in cluster.nodes:
+        node.kill()
+    cluster.start([added])
+    true(refuses_alice(), "alice is back while no other server runs")
 
 
 @check

@@ -1,17 +1,27 @@
 package import Protobuf
 
 package struct ReportRequest: ProtobufMessage {
+  /// Asks for the revocation lists, unless they have this fingerprint; 0 does not ask.
+  package var seenRevocations: UInt64 = 0
 
   package init() {}
 
   package static let descriptorName = "raft.v1.ReportRequest"
-  package static let fields: [FieldDescription] = []
+  package static let fields: [FieldDescription] = [
+    FieldDescription(1, "seen_revocations", .fixed64)
+  ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
-    while let tag = try reader.next() { try reader.skip(tag) }
+    while let tag = try reader.next() {
+      switch tag {
+      case .fixed64(1): seenRevocations = try reader.fixed64()
+      default: try reader.skip(tag)
+      }
+    }
   }
 
   package func write(to writer: inout WireWriter) {
+    writer.fixed64(1, seenRevocations)
   }
 }
 
@@ -52,6 +62,8 @@ package struct ServerReport: ProtobufMessage {
   package var accessRevision: UInt64 = 0
   /// `Fitness.bits` of the server.
   package var conditions: UInt32 = 0
+  /// The newest revocation lists in PEM form, if the request asks for them.
+  package var revocations: [UInt8] = []
 
   package init() {}
 
@@ -79,6 +91,7 @@ package struct ServerReport: ProtobufMessage {
     FieldDescription(20, "logs", .uint64), FieldDescription(21, "records", .uint64),
     FieldDescription(22, "may_be_incomplete", .bool), FieldDescription(23, "bucket", .bytes),
     FieldDescription(24, "access_revision", .uint64), FieldDescription(25, "conditions", .uint32),
+    FieldDescription(26, "revocations", .bytes),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -109,6 +122,7 @@ package struct ServerReport: ProtobufMessage {
       case .length(23): bucket = try reader.byteArray()
       case .varint(24): accessRevision = try reader.varint()
       case .varint(25): conditions = try reader.uint32()
+      case .length(26): revocations = try reader.byteArray()
       default: try reader.skip(tag)
       }
     }
@@ -140,5 +154,6 @@ package struct ServerReport: ProtobufMessage {
     writer.bytes(23, bucket)
     writer.varint(24, accessRevision)
     writer.varint(25, conditions)
+    writer.bytes(26, revocations)
   }
 }

@@ -1,0 +1,45 @@
+import ClusterProtocol
+import GroupAccess
+import GroupRunner
+import Raft
+
+/// Fetches the other servers' revocation lists. So a server that starts with an empty disk and an old `tls.crl` does not
+/// bring a revoked certificate back.
+struct RevocationExchange {
+  private static let interval: Duration = .seconds(10)
+  private static let firstInterval: Duration = .milliseconds(20)
+
+  private let runner: GroupRunner
+  /// Returns false if it has to get the same lists again.
+  private let learn: @Sendable ([UInt8]) async -> Bool
+  /// For each server that has answered, the fingerprint of its lists.
+  private var seen: [NodeID: UInt64] = [:]
+
+  init(_ runner: GroupRunner, learn: @escaping @Sendable ([UInt8]) async -> Bool) {
+    self.runner = runner
+    self.learn = learn
+  }
+
+  /// Runs until its task is cancelled.
+  mutating func run() async {
+    var pause: Duration = Self.firstInterval
+    repeat {
+      let others: [Member] = runner.status.members.filter { $0.id != runner.id }
+      seen = seen.filter { known in others.contains { $0.id == known.key } }
+      for member in others { await ask(member) }
+      // A new server first has to learn who the others are.
+      pause = seen.isEmpty ? min(pause * 5 / 4, Self.interval) : Self.interval
+    } while (try? await Task.sleep(for: pause)) != nil
+  }
+
+  private mutating func ask(_ member: Member) async {
+    var request: ReportRequest = .init()
+    request.seenRevocations = seen[member.id] ?? SharedRevocations([]).fingerprint
+    guard let text = await runner.report(of: member, request)?.revocations else { return }
+    if text.isEmpty {
+      seen[member.id] = request.seenRevocations
+    } else if await learn(text) {
+      seen[member.id] = SharedRevocations(text).fingerprint
+    }
+  }
+}
