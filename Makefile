@@ -258,6 +258,8 @@ test-upgrade: deps-test release ## upgrade from the previous release, or from VE
 	  --old "$$(scripts/build/old.sh 1.1.0)"
 	$(OPTIMIZED) $(PYTHON) Tests/ProcessTests/recovery/upgrade_kafka.py \
 	  --old "$$(scripts/build/old.sh 1.1.0)"
+	$(OPTIMIZED) $(PYTHON) Tests/ProcessTests/recovery/upgrade_workers.py \
+	  --old "$$(scripts/build/old.sh 1.3.0)"
 	$(OPTIMIZED) $(PYTHON) Tests/ProcessTests/kafka/kafka_backup.py \
 	  --old "$$(scripts/build/old.sh 1.0.0)"
 

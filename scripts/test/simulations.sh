@@ -67,3 +67,4 @@ each_seed --profile space <<<'1799224004 1799232014' # a snapshot leaves no room
 each_seed --profile space <<<'1799310288' # waiting entries take the space of a reserve that shrinks
 each_seed --profile compaction --seconds 20 <<<'1798890038' # a backup without a state begins after the first entries
 each_seed --profile prefix --seconds 20 <<<'1798890047' # an object is damaged twice
+each_seed --seconds 20 <<<'1902000492' # a reader starts at an open transaction before a log's start is looked up
