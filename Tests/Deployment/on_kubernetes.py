@@ -178,6 +178,15 @@ def a_second_upgrade_during_a_rollout_waits(site, node):
 
 
 @check("chart")
+def the_wait_ends_when_the_other_pod_is_deleted_too(site, node):
+    with site.writing(keeps_majority=False) as logs, node.without_volume("distlog-0"):
+        node.kubectl("delete pod distlog-0")
+        node.kubectl("delete pod distlog-2 --wait=false")
+        within(60, lambda: HELD in logs.text("distlog-2"), "the third server waits")
+        node.kubectl("delete pod distlog-1 distlog-2 --timeout=5m")
+
+
+@check("chart")
 def changed_rules_reach_the_pods_without_a_restart_or_an_alarm(site, node):
     before = uids(node)
     for policy in site.work.glob("prod/node*/policy.csv"):
