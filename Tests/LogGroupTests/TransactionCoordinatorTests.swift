@@ -4,6 +4,7 @@ import LogState
 import Protobuf
 import Raft
 import SimulatedDisk
+import TestSupport
 import Testing
 
 @testable import Coordinators
