@@ -69,6 +69,40 @@ def receipts_are_understood_by_both_versions(cluster):
             share_a_group(cluster, order)
 
 
+@check
+def a_downgrade_keeps_members_suspects_and_records_that_were_put_off(cluster):
+    old, new, _ = cluster.nodes
+    if cluster.leader() is not new:
+        cluster.client("cluster", "transfer", new.id)
+    cluster.await_followers()
+    source, out = (Stream(new, JSON) for _ in range(2))
+    source.put()
+    out.put()
+    cluster.client("group", "create", source.name, source.name, "--slots", "2")
+    post(new, f"records/{source.name}", "\n".join(json.dumps({"value": number}) for number in range(12)))
+
+    def work(node, **request):
+        request |= {"worker": "w", "lease": 600, "wait": 0.01, "max": 4}
+        return post(node, f"groups/{source.name}/work", json.dumps(request))
+
+    for instance in "abc":  # two deaths
+        last = work(new, instance=instance)
+    last = work(new, receipt=last["receipt"])
+    last = work(new, receipt=last["receipt"], results=[{"id": last["records"][0]["id"], "retryAfter": 600}])
+    cluster.client("group", "resume", source.name)
+    for node in cluster.nodes:
+        node.terminate()
+    with mock.patch.dict(os.environ, DISTLOG_BIN_DIR=folder):
+        for node in cluster.nodes:
+            node.start()
+    cluster.await_followers()
+    while len(stored := out.get().json()) < 12:
+        results = [{"id": each["id"], "outputs": [{"log": out.name, "value": each["value"]}]} for each in last["records"]]
+        last = work(old, receipt=last["receipt"], results=results)
+        equal(last["notAccepted"], [])
+    equal(sorted(stored, key=lambda number: number % 2), [*range(0, 12, 2), *range(1, 12, 2)])
+
+
 if __name__ == "__main__":
     parser = argparse.ArgumentParser()
     parser.add_argument("--old", required=True)
