@@ -23,7 +23,7 @@ import Testing
     for _ in 0..<800 {
       switch random(200) {
       case 0: world.endSession()
-      case 1...2: world.change(random(4), newEpoch: true)
+      case 1...2: world.change(random(4), newEpoch: true) { $0.lostOwner = seed % 5 < 2 }
       case 3...6: world.change(random(4)) { $0.release.toggle() }
       case 7...8: world.change(random(4)) { $0.isolated = random(3) == 0 }
       case 9...39 where world.turns.count < concurrency: world.beginTurn()

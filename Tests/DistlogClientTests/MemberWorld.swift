@@ -83,6 +83,7 @@ struct MemberWorld {
       switch action {
       case .join: call = .join
       case .heartbeat: call = .heartbeat
+      case .hold: call = .hold
       case .read, .readRedriven: call = .read
       case .commit: call = .commit
       case .describe: call = .describe
@@ -155,6 +156,8 @@ struct MemberWorld {
     case .heartbeat(let request, _):
       return request.memberID == member
         ? .assigned(assignment, .heartbeat) : .failed(.heartbeat, Self.fenced)
+    case .hold(let request):
+      return request.memberID == member ? .assigned(assignment, .hold) : .failed(.hold, Self.fenced)
     case .read(let request), .readRedriven(let request):
       return .read(try GroupBatch(read(request).serialized(), answering: request))
     case .commit(let request, let outputs):

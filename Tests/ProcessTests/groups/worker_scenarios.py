@@ -383,17 +383,21 @@ def a_record_that_kills_its_workers_is_found_and_given_up(job):
 
 
 @check
-@scenario(BATCH)
+@scenario(SINGLE, 5)
 def after_two_deaths_only_the_records_that_were_handed_out_come_alone(job):
-    job.create([""] * 5, slots=2)
-    for _ in range(2):
-        equal((worker := job.start()).take().offsets, list(range(5)))
-        job.crash(worker)
+    # For a handler of single records, all that a library has read counts as handed out.
+    size, backlog = (job.batch, 40) if job.batch else (1, 1)
+    job.create([""] * backlog, slots=2)
+    (worker := job.start()).take()
+    job.crash(worker)
+    held = (worker := job.start()).take().offsets
     job.add([""] * 20)
+    job.crash(worker)
+    job.batch = BATCH
     job.start()
-    equal(sorted(job.finish()), list(range(25)))
-    equal((job.handed()[:5], [len(each) > 1 for each in job.handed()[5:]]),
-          ([[offset] for offset in range(5)], [True] * (len(job.handed()) - 5)))
+    equal((len(held), sorted(job.finish())), (size, list(range(backlog + 20))))
+    equal((job.handed()[:size], [len(each) > 1 for each in job.handed()[size:]]),
+          ([[offset] for offset in held], [True] * (len(job.handed()) - size)))
     equal(job.attempts(0), [1])
 
 

@@ -4,7 +4,7 @@ internal import NIOCore
 /// A member of a consumer group as a state machine without I/O: its session, and the calls that it makes.
 struct MemberCore {
   /// At most one call of each kind is in flight. A cancelled one causes no event.
-  enum Call: CaseIterable { case join, heartbeat, read, commit, describe, leave, timer }
+  enum Call: CaseIterable { case join, heartbeat, hold, read, commit, describe, leave, timer }
 
   enum Event {
     /// The response to a join, a heartbeat or a commit.
@@ -22,6 +22,8 @@ struct MemberCore {
   enum Action {
     case join(JoinGroupRequest)
     case heartbeat(HeartbeatGroupRequest, timeout: TimeAmount)
+    /// A heartbeat with `heldSlots`, beside the one that waits for news.
+    case hold(HeartbeatGroupRequest)
     case read(ReadGroupRequest)
     case readRedriven(ReadGroupRequest)
     case commit(CommitGroupRequest, [GroupOutputs])
@@ -96,7 +98,7 @@ struct MemberCore {
   ) {
     self.join = join
     self.join.maxUncommitted = UInt32(MemberSlot.maxUncommitted)
-    self.join.takesRedrives = true
+    (self.join.takesRedrives, self.join.reportsHeld) = (true, true)
     self.options = options
     goal = options.follows ? .max : nil
     owned = OwnedSlots(concurrency: concurrency, batchSize: batchSize)
@@ -108,6 +110,8 @@ struct MemberCore {
   var interruptions: Int { owned.interruptions + (isStopping ? 1 : 0) }
   /// Whether the member has joined, and is not about to end.
   var isEstablished: Bool { join.groupID != 0 && !isStopping }
+
+  var heldSlots: [UInt32] { owned.heldSlots }
 
   /// The first call makes the member join.
   mutating func beginTurn(at now: NIODeadline) -> (GroupTurn?, [Action]) {
@@ -147,6 +151,7 @@ struct MemberCore {
       reportDeadLetters(assignment)
       owned.stored(exchange(&commit, with: OwnedSlots.Commit()))
     }
+    if call == .hold { owned.isReportDue = false }
     // Joining again must not undo an operator's change of the settings.
     join.config = nil
     join.groupID = assignment.groupID
@@ -254,7 +259,7 @@ struct MemberCore {
   private mutating func failed(_ call: Call, _ error: DistlogError) {
     calls[call] = nil
     switch call {
-    case .heartbeat where error.reason == "FENCED":
+    case .heartbeat where error.reason == "FENCED", .hold where error.reason == "FENCED":
       actions.append(.report(.sessionLost))
       endSession()
     case .commit where error.reason == "FENCED": dropUncommitted()
@@ -269,7 +274,7 @@ struct MemberCore {
     case .read: failure = failure ?? error
     // All work is committed, and the session ends by itself.
     case .leave: endSession()
-    case .join, .heartbeat, .describe, .timer:
+    case .join, .heartbeat, .hold, .describe, .timer:
       if call == .heartbeat { session?.isHeartbeatRefused = true }
       stop(error)
       if error.isTransient { endSession() }
@@ -288,6 +293,7 @@ struct MemberCore {
   private mutating func dropUncommitted() {
     // A heartbeat in flight may have positions from before the latest commits.
     cancel(.heartbeat)
+    cancel(.hold)
     owned.adopt([])
     session?.knowsPositions = false
   }
@@ -297,6 +303,7 @@ struct MemberCore {
     if !isStopping { cancel(.heartbeat) }
     isStopping = true
     failure = failure ?? error
+    cancel(.hold)
     cancel(.read)
     cancel(.describe)
   }
@@ -319,6 +326,7 @@ struct MemberCore {
       } else if !isDone || failure == nil, !session.isHeartbeatRefused {
         heartbeat(session, at: now)
       }
+      if !isStopping { holdIfDue(session, at: now) }
       if !isStopping, failure == nil {
         read(at: now)
         describeIfDue(at: now)
@@ -344,6 +352,13 @@ struct MemberCore {
       request.waitMs = UInt32(clamping: third.nanoseconds / 1_000_000)
     }
     begin(.heartbeat, .heartbeat(request, timeout: third + max(third, .milliseconds(500))), at: now)
+  }
+
+  private mutating func holdIfDue(_ session: Session, at now: NIODeadline) {
+    guard owned.isReportDue, calls[.hold] == nil else { return }
+    var request = HeartbeatGroupRequest()
+    (request.group, request.memberID, request.heldSlots) = (join.group, session.member, heldSlots)
+    begin(.hold, .hold(request), at: now)
   }
 
   private mutating func read(at now: NIODeadline) {

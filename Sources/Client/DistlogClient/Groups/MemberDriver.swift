@@ -202,6 +202,10 @@ final class MemberDriver: Sendable {
       begin(.heartbeat, &state) { () throws(DistlogError) in
         .assigned(try await self.heartbeat(request, timeout: timeout), .heartbeat)
       }
+    case .hold(let request):
+      begin(.hold, &state) { [client] () throws(DistlogError) in
+        .assigned(try await client.callGroups(.heartbeat, request, isRepeatable: true), .hold)
+      }
     case .read(let request):
       begin(.read, &state) { () throws(DistlogError) in .read(try await self.read(request)) }
     case .readRedriven(let request):
@@ -301,6 +305,9 @@ final class MemberDriver: Sendable {
     let oldest: UInt64 = min(now, busySince.load(ordering: .relaxed))
     var request = request
     request.busyMs = UInt32(clamping: (now - oldest) / 1_000_000)
+    if TimeAmount.milliseconds(Int64(request.busyMs)) > limits.processing {
+      request.heldSlots = state.read { $0.core.heldSlots }
+    }
     return try await client.callLeader(
       path: GroupMethod.heartbeat.path, request.serialized(), isRepeatable: true,
       longPoll: Duration(timeout))

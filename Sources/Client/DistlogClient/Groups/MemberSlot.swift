@@ -33,7 +33,7 @@ struct MemberSlot {
     case finished
   }
 
-  /// Most records that are handled ahead of the commits. After crashes, the server isolates a slot for that many.
+  /// Most records that are handled ahead of the commits. After crashes, the server isolates at most that many.
   static let maxUncommitted = 1000
 
   /// What the server has last said.
@@ -52,6 +52,8 @@ struct MemberSlot {
   private(set) var suspect: RecordName?
   /// After a failed batch: the size of batches with the slot's records up to that position.
   var narrowed: (size: Int, through: UInt64)?
+  /// While it has `lostOwner`: how many records from `committed` on are reported to the server.
+  var held: Int = 0
   /// Whether a commit that ends this epoch is in flight.
   private(set) var isClosing = false
   /// Progress beyond this position passes nothing of the source. Committing it would only cause more of it.
@@ -70,8 +72,11 @@ struct MemberSlot {
   var hasRecords: Bool { isActive && !queue.isEmpty }
   var hasMoved: Bool { handled.position > committed.position }
   var hasProgress: Bool { hasMoved && (committed.position < worthCommitting || state.isolated) }
+  var uncommitted: Int { handled.records - committed.records }
   /// Number of records that may be handled before the next commit has succeeded.
-  var credit: Int { Self.maxUncommitted - (handled.records - committed.records) }
+  var credit: Int { Self.maxUncommitted - uncommitted }
+  /// Number of waiting records for which it has credit.
+  var startable: Int { min(credit, queue.reduce(0) { $0 + $1.indices.count }) }
   /// Whether its positions are in the queue of redriven letters, and not in the source.
   var isRedriven: Bool { state.redriveEnd > 0 }
 

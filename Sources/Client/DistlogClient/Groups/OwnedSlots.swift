@@ -48,6 +48,8 @@ struct OwnedSlots {
   private var incarnations = 0
   /// Grows when running turns must end after their current record.
   private(set) var interruptions = 0
+  /// No turn begins until the server has `heldSlots`.
+  var isReportDue: Bool = false
 
   init(concurrency: Int, batchSize: Int?) {
     (self.concurrency, self.batchSize) = (concurrency, batchSize)
@@ -111,6 +113,7 @@ struct OwnedSlots {
 
   /// The slot with which the next turn begins.
   private var nextSlot: MemberSlot? {
+    guard !isReportDue else { return nil }
     if slots.contains(where: { $0.trial != nil || needsTrial($0) }) {
       return slots.first { $0.trial == .granted && isWaiting($0) }
     }
@@ -135,6 +138,10 @@ struct OwnedSlots {
       taken = slots.filter { isWaiting($0) && $0.queue[0].batch === share.batch }
       indices = Self.merged(taken, in: share.batch)[...]
     }
+    if first.trial == nil, taken.contains(where: \.state.lostOwner) {
+      hold(indices.map { share.batch.entries[$0].slot })
+      guard !isReportDue else { return nil }
+    }
     var claims: [UInt32: GroupTurn.Claim] = [:]
     for slot in taken {
       claims[slot.number] = GroupTurn.Claim(state: slot.state, incarnation: slot.incarnation)
@@ -142,6 +149,28 @@ struct OwnedSlots {
     }
     turns += 1
     return GroupTurn(batch: share.batch, indices: indices, claims: claims)
+  }
+
+  /// Makes a report due unless the server knows of a turn's records, which the next death would isolate.
+  /// - Parameter numbers: the slot of each.
+  private mutating func hold(_ numbers: [UInt32]) {
+    let counts: [UInt32: Int] = Dictionary(numbers.map { ($0, 1) }, uniquingKeysWith: +)
+    isReportDue = slots.contains { slot in
+      slot.state.lostOwner && slot.uncommitted + counts[slot.number, default: 0] > slot.held
+    }
+    for (index, slot) in slots.enumerated() where isReportDue && slot.state.lostOwner {
+      // If each record waited for a report, a commit would pass the first, and each worker would die one record further.
+      let more: Int = batchSize == nil ? slot.startable : counts[slot.number, default: 0]
+      slots[index].held = max(slot.held, slot.uncommitted + more)
+    }
+  }
+
+  /// The slot of each record that may have begun, and is not committed.
+  var heldSlots: [UInt32] {
+    slots.flatMap { (slot: MemberSlot) -> Repeated<UInt32> in
+      let begun: Int = slot.uncommitted + (isBusy[Int(slot.number)] ? slot.startable : 0)
+      return repeatElement(slot.number, count: slot.state.lostOwner ? slot.held : begun)
+    }
   }
 
   /// Fills a batch slot by slot, which leaves the other slots to other workers. Parts of a failed batch stay among themselves.

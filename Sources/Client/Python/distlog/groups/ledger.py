@@ -16,7 +16,7 @@ from .work import Outputs, Work
 
 # Of one commit. Its request may have 4 MiB, with the progress of 1,024 slots.
 MAX_LOGS, MAX_RECORDS, MAX_BYTES = 100, 10_000, 7 << 19
-MAX_UNCOMMITTED = 100  # records of one slot; after two crashes, so many are handled one at a time
+MAX_UNCOMMITTED = 100  # records of one slot; after two crashes, at most so many are handled one at a time
 _MAX_STEPS = 2000
 _LOW_RECORDS, _LOW_BYTES = 500, 2 << 20  # below these, all slots are read ahead
 _MAX_QUEUED_RECORDS, _MAX_QUEUED_BYTES = 100_000, 64 << 20
@@ -41,6 +41,7 @@ class Slot:
     queue: collections.deque[_Queued] = field(default_factory=collections.deque)
     queued_bytes: int = 0
     uncommitted: int = 0
+    held: int = 0  # while it has `lost_owner`: how many records from `committed` on are reported to the servers
     failed: Step | None = None
     batch_limits: dict[int, int] = field(default_factory=dict)  # by position, for the records of a batch that has failed
 
@@ -90,6 +91,8 @@ class Ledger:
         self.active: list[Slot] = []
         self._readable: list[Slot] = []
         self._unread: list[Slot] = []
+        self._inherited: list[Slot] = []  # the active slots with `lost_owner`
+        self.is_report_due: bool = False  # no record starts until the servers have `held_slots`
         self.is_commit_due = False
         self._steps: list[Step] = []  # handled and not committed, in that order
         self._step_limit = _MAX_STEPS  # of one commit; lower during the search for refused outputs
@@ -121,6 +124,7 @@ class Ledger:
         self._ready = sorted((slot.handled, slot.state.slot) for slot in self.active if self._may_start(slot))
         self._readable = [slot for slot in self.active if not 0 < slot.state.redrive_end <= slot.read]
         self._unread = [slot for slot in self._readable if not slot.was_read]
+        self._inherited = [slot for slot in self.active if slot.state.lost_owner]
         self._suspect = min((slot for slot in self.active if slot.queue and slot.state.isolated),
                             key=lambda slot: slot.handled, default=None)
         self._queued = sum(len(slot.queue) for slot in self.active)
@@ -185,9 +189,27 @@ class Ledger:
             if not self.running and not self._steps:
                 self._trial, self.is_commit_due = _Trial(self._suspect, self._suspect.handled), True
             return None
-        if self._ready and len(self._steps) < _MAX_STEPS and self._output_bytes < 2 * MAX_BYTES:
-            return self._start(self._gather(limit), now)
+        if self._ready and not self.is_report_due and len(self._steps) < _MAX_STEPS and self._output_bytes < 2 * MAX_BYTES:
+            steps = self._gather(limit)
+            if not (self._inherited and self._hold(steps, is_batch=limit > 1)):
+                return self._start(steps, now)
+            self._refresh()
         return None
+
+    def _hold(self, steps: list[Step], is_batch: bool) -> bool:
+        """Returns whether the servers must first learn of these records, because the next death isolates them."""
+        counts = collections.Counter(step.slot for step in steps)
+        self.is_report_due = any(slot.uncommitted + counts[slot] > slot.held for slot in self._inherited)
+        for slot in self._inherited if self.is_report_due else ():
+            # If each record waited for a report, a commit would pass the first, and each worker would die one record further.
+            more = counts[slot] if is_batch else len(slot.queue)
+            slot.held = max(slot.held, min(slot.uncommitted + more, MAX_UNCOMMITTED))
+        return self.is_report_due
+
+    def held_slots(self) -> list[int]:
+        """The slot of each record that may have started, and is not committed."""
+        return [number for number, slot in self.slots.items()
+                for _ in range(slot.held if slot.state.lost_owner else slot.uncommitted + (number in self._busy))]
 
     def _gather(self, limit: int) -> list[Step]:
         """Takes one slot after the other, which leaves as many as possible for other handlers."""

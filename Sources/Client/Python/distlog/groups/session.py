@@ -78,7 +78,7 @@ class Session:
         if not self._tasks:
             self._client._open.add(self)
             self._tasks = [self._spawn(work) for work in (
-                self._commit(), self._beat(), self._read(), self._await_end(), self._hand_over())]
+                self._commit(), self._beat(), self._read(), self._await_end(), self._hand_over(), self._report())]
         try:
             await self._until(lambda: self._group_id or self.is_stopping)
         finally:
@@ -276,7 +276,7 @@ class Session:
         while True:
             sent = time.monotonic()
             joined = await self._call("JoinGroup", group_id=self._group_id, max_uncommitted=MAX_UNCOMMITTED,
-                                      takes_redrives=True, **self._join_fields)
+                                      reports_held=True, takes_redrives=True, **self._join_fields)
             # A later join must not undo what an operator has set meanwhile.
             self._join_fields["config"] = {"logs": self._join_fields["config"]["logs"]}
             if not joined.processing_limit_ms:  # servers of version 1.1
@@ -301,14 +301,22 @@ class Session:
                 if is_temporary(error):  # the join reports all else
                     raise
 
-    async def _heartbeat(self, wait: float) -> None:
+    async def _report(self) -> None:
+        while True:
+            self._changed()
+            await self._until(lambda: self._ledger.is_report_due and self._member)
+            await self._heartbeat(wait=0, reports=True)
+            self._ledger.is_report_due = False
+
+    async def _heartbeat(self, wait: float, reports: bool = False) -> None:
         member, drops, sent = self._member, self._drops, time.monotonic()
         # The watchdog holds handlers to the processing limit, and the servers a member whose loop was left.
         busy = max((sent - turn.began for turn in self.turns if turn.is_left), default=0)
         is_leaving = self.is_stopping and not self.has_crashed
+        held = self._ledger.held_slots() if reports or busy > self.watchdog.limit else []
         try:
             assignment = await self._call("HeartbeatGroup", wait, member_id=member, generation=self._generation,
-                                          busy_ms=int(busy * 1000), takes_redrives=True, leaving=is_leaving)
+                                          busy_ms=int(busy * 1000), held_slots=held, takes_redrives=True, leaving=is_leaving)
             if drops == self._drops:  # otherwise its positions may be from before the latest commits
                 self._adopt(assignment, sent)
         except DistlogError as error:
