@@ -40,6 +40,7 @@ actor Reloader {
   private var keyReloads = 0
   private var latestLook: Task<Void, Never>?
   private var watch: Task<Void, Never>?
+  private var exchange: Task<Void, Never>?
   private var tasks: [Task<Void, Never>] = []
   private var isStopped = false
   /// Until then, `tls.crl` may be behind another server's lists without an alarm.
@@ -65,6 +66,7 @@ actor Reloader {
   func start() async {
     warn(gate.ruleWarnings + gate.keyWarnings)
     keepRevocations()
+    exchangeRevocations()
     await fetchKeys(always: true)
     raiseAlarms()
     watchFiles()
@@ -84,16 +86,13 @@ actor Reloader {
         if needsKeys(after: Self.maxKeyAge) { gate.keyDemand.request() }
       }
     }
-    let exchanging: Task<Void, Never> = Task {
-      var exchange: RevocationExchange = .init(runner) { await self.learn(revocations: $0) }
-      await exchange.run()
-    }
-    tasks = [fetching, checking, exchanging]
+    tasks = [fetching, checking]
   }
 
   func stop() async {
     isStopped = true
     watch?.cancel()
+    exchange?.cancel()
     for task in tasks { task.cancel() }
     await latestLook?.value
   }
@@ -114,10 +113,20 @@ actor Reloader {
     await look.value
   }
 
-  /// Puts those of another server's lists in force that are newer. Returns false if it could not.
+  /// Asks the other servers anew: with other files, this server may need lists that it has had no use for.
+  private func exchangeRevocations() {
+    exchange?.cancel()
+    guard certificates.revocations.lists != nil, !isStopped else { return }
+    exchange = Task {
+      var exchange: RevocationExchange = .init(runner) { await self.learn(revocations: $0) }
+      await exchange.run()
+    }
+  }
+
+  /// Puts those of another server's lists in force that are newer. Returns false if the reload has failed.
   private func learn(revocations text: [UInt8]) async -> Bool {
     await inTurn { await self.reload(revocations: text) }
-    return certificates.revocations.lists?.newer(in: text) == nil
+    return failures[.certificates] == nil || certificates.revocations.lists?.newer(in: text) == nil
   }
 
   private func reload(revocations text: [UInt8]) async {
@@ -219,6 +228,7 @@ actor Reloader {
     await ports.replace(certificates)
     runner.replaceTLS(certificates.peers)
     keepRevocations()
+    if learned == nil { exchangeRevocations() }
     let peers = PeerCheck(configuration, certificates, peerNames)
     // Revocation lists that refuse this server's certificate may refuse those of its clients, too.
     if peers.hasPeers || configuration.revocations != nil { warn(peers.obstacles) }

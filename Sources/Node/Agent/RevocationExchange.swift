@@ -2,6 +2,7 @@ import ClusterProtocol
 import GroupAccess
 import GroupRunner
 import Raft
+import Synchronization
 
 /// Fetches the other servers' revocation lists. So a server that starts with an empty disk and an old `tls.crl` does not
 /// bring a revoked certificate back.
@@ -12,7 +13,7 @@ struct RevocationExchange {
   private let runner: GroupRunner
   /// Returns false if it has to get the same lists again.
   private let learn: @Sendable ([UInt8]) async -> Bool
-  /// For each server that has answered, the fingerprint of its lists.
+  /// For each server that has answered, the fingerprint of lists that need not be sent again.
   private var seen: [NodeID: UInt64] = [:]
 
   init(_ runner: GroupRunner, learn: @escaping @Sendable ([UInt8]) async -> Bool) {
@@ -34,7 +35,7 @@ struct RevocationExchange {
 
   private mutating func ask(_ member: Member) async {
     var request: ReportRequest = .init()
-    request.seenRevocations = seen[member.id] ?? SharedRevocations([]).fingerprint
+    request.seenRevocations = seen[member.id] ?? runner.revocations.withLock { $0.fingerprint }
     guard let text = await runner.report(of: member, request)?.revocations else { return }
     if text.isEmpty {
       seen[member.id] = request.seenRevocations

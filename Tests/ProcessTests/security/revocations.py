@@ -5,12 +5,14 @@ import os
 import pathlib
 import re
 import shutil
+import signal
 import sys
+import types
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
 
 from cryptography import x509
-from cryptography.hazmat.primitives import hashes
+from cryptography.hazmat.primitives import hashes, serialization
 
 import authority
 import checks
@@ -23,6 +25,7 @@ from checks import equal, true, within
 from sites import RULES, Site
 
 check = checks.Checks()
+LEARNED = "another server has a newer revocation list"
 
 
 def site_with(workspace: servers.Workspace, lists: bytes) -> Site:
@@ -93,29 +96,78 @@ def an_older_list_revives_no_certificate_even_after_a_restart(workspace: servers
     equal(site.check(), "", "warnings")
 
 
+def pair(workspace: servers.Workspace, first: list[object], second: list[object]) -> clusters.Cluster:
+    """A server with the flags `first`, and one that has joined it."""
+    cluster = clusters.Cluster(workspace, count=1, expected=1, seeds=1, flags=[*clusters.CALM, *map(str, first)]).start()
+    added = cluster.another()
+    added.flags = [*clusters.CALM, *map(str, second)]
+    return cluster.start([added])
+
+
+def await_learning(node: clusters.Node) -> None:
+    within(30, lambda: LEARNED in node.log(), "it learns the list")
+
+
+def refuses_alice(node: clusters.Node) -> bool:
+    alice = node.workspace.certificate("alice")
+    return "revoked" in sites.run("distlog-client", "--servers", node.address, "--ca", alice.ca, "--cert", alice.certificate,
+                                  "--key", alice.key, "servers", code=None)
+
+
 @check
 def a_server_with_an_empty_disk_and_an_older_list_gets_the_newest_from_the_others(workspace: servers.Workspace) -> None:
     cert(workspace, "create", "alice", "--client")
     old, new = workspace.path / "old.crl", workspace.path / "new.crl"
     old.write_bytes(revoke(workspace, "--renew"))
     new.write_bytes(revoke(workspace, "alice"))
-    cluster = clusters.Cluster(workspace, count=1, expected=1, seeds=1, flags=[*clusters.CALM, "--tls-crl", str(new)]).start()
-    added = cluster.another()
-    added.flags = [*clusters.CALM, "--tls-crl", str(old)]
-    cluster.start([added])
-    within(30, lambda: "another server has a newer revocation list" in added.log(), "it learns the list")
-    alice = workspace.certificate("alice")
-
-    def refuses_alice() -> bool:
-        return "revoked" in sites.run("distlog-client", "--servers", added.address, "--ca", alice.ca, "--cert", alice.certificate,
-                                      "--key", alice.key, "status", code=None)
-    true(refuses_alice(), "alice is back")
+    cluster = pair(workspace, ["--tls-crl", new], ["--tls-crl", old])
+    added = cluster.nodes[1]
+    await_learning(added)
+    true(refuses_alice(added), "alice is back")
     with testclock.hurried(20):
         within(300, lambda: "old.crl is behind" in added.log(), "the alarm names the file")
     for node in cluster.nodes:
         node.kill()
     cluster.start([added])
-    true(refuses_alice(), "alice is back while no other server runs")
+    true(refuses_alice(added), "alice is back while no other server runs")
+
+
+@check
+def a_server_that_gets_an_older_list_as_its_first_one_asks_the_others_again(workspace: servers.Workspace) -> None:
+    cert(workspace, "create", "alice", "--client")
+    old, new, settings = workspace.path / "old.crl", workspace.path / "new.crl", workspace.path / "added.yaml"
+    old.write_bytes(revoke(workspace, "--renew"))
+    new.write_bytes(revoke(workspace, "alice"))
+    settings.write_text("tls.reload: 2s\n")
+    added = pair(workspace, ["--tls-crl", new], ["--config", settings]).await_followers().nodes[1]
+    with testclock.hurried(4):
+        testclock.sleep(11)  # the time between two questions
+    true(not refuses_alice(added), "alice is refused without a list")
+    settings.write_text(f"tls.crl: {old}\n")
+    added.signal(signal.SIGHUP)
+    await_learning(added)
+    true(refuses_alice(added), "alice is back")
+
+
+@check
+def a_list_that_the_own_file_replaces_causes_no_endless_reloads(workspace: servers.Workspace) -> None:
+    ca = types.SimpleNamespace(
+        name=x509.load_pem_x509_certificate((workspace.certificates / "ca.pem").read_bytes()).subject,
+        key=serialization.load_pem_private_key((workspace.certificates / "ca-key.pem").read_bytes(), None))
+    # The CA's clock was ahead at first. Each list replaces the one before, but the third does not replace the first.
+    first, second, third = signed(ca, 1, 1, 77), signed(ca, 2, 5, 77), signed(ca, 3, 4)
+    files = [workspace.path / "own.crl", workspace.path / "other.crl"]
+    for file in files:
+        file.write_bytes(third)
+    cluster = pair(workspace, ["--tls-crl", files[0]], ["--tls-crl", files[1]])
+    node = cluster.nodes[0]
+    replace(files[0], second)
+    within(30, lambda: "own.crl is behind" in node.log(), "it reads the file")
+    replace(files[1], first)
+    with testclock.hurried(4):
+        await_learning(node)
+        testclock.sleep(22)  # two more questions
+    equal(node.log().count(LEARNED), 1, "reloads")
 
 
 @check
