@@ -372,13 +372,18 @@ package final class Agent: Sendable {
 
   // MARK: - Stopping
 
+  /// Serves on, for up to `shutdown.hold`, while the other servers would have no majority. Call it before `stop`.
+  package func holdStop() async {
+    guard case (let runner?, let alarms?) = running.withLock({ ($0.runner, $0.alarms) }) else {
+      return
+    }
+    stopProgress.waits(for: "the state of the other servers")
+    await stopHold.wait(upTo: configuration.stopHold, runner, alarms, stopProgress)
+  }
+
   /// Transfers leadership, refuses new calls, finishes accepted ones, and closes the log. Open calls have
   /// `shutdown.drain` to finish. Clients that do not read their last responses get one more second.
   package func stop() async throws {
-    if case (let runner?, let alarms?) = running.withLock({ ($0.runner, $0.alarms) }) {
-      stopProgress.waits(for: "the state of the other servers")
-      await stopHold.wait(upTo: configuration.stopHold, runner, alarms, stopProgress)
-    }
     logger.info(
       "draining: waiting for open calls before the server stops",
       metadata: ["longest": "\(configuration.drain)"])
@@ -411,6 +416,7 @@ package final class Agent: Sendable {
     await parts.runner?.retire(within: .seconds(1))
     stopProgress.waits(for: "a reload")
     await parts.reloader?.stop()
+    stopProgress.waits(for: "the leader to remove this server")
     if configuration.leavesOnStop { await parts.membership?.leave() }
     parts.service?.drain()
     let end: NIODeadline = .now() + drain

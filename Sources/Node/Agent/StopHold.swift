@@ -31,6 +31,7 @@ final class StopHold: Sendable {
     var committed: (index: UInt64, at: ContinuousClock.Instant) = (runner.status.commitIndex, began)
     while began.duration(to: .now) < limit {
       progress.noteHeld()
+      defer { progress.noteHeld() }
       var obstacle: String? = await Self.obstacle(runner, committed: committed.index)
       if obstacle == nil {
         // Of two servers that decide at the same time, at least one sees the other's decision in its second look.

@@ -135,18 +135,31 @@ package struct MembershipKeeper: Sendable {
     } catch {
       return logger.error("cannot leave the cluster", metadata: ["error": "\(error)"])
     }
-    let end = ContinuousClock.now + Self.maxLeave
-    var refusal = await ask(JoinRequest(own, leaves: true), runner.status)
-    // Another change may be in progress, or the leader may be stopping, too.
-    while let last = refusal, last.mayPass, .now < end {
-      try? await Task.sleep(for: .milliseconds(100))
-      refusal = await ask(JoinRequest(own, leaves: true), runner.status)
+    let asking: Task<Status?, Never> = Task { await askToLeave() }
+    let limit: Task<Void, Never> = Task {
+      try? await Task.sleep(for: Self.maxLeave)
+      asking.cancel()
     }
-    guard let refusal else { return logger.notice("this server has left the cluster") }
+    defer { limit.cancel() }
+    guard let refusal = await asking.value else {
+      return logger.notice("this server has left the cluster")
+    }
     // If the outcome is unknown, the next start asks, and learns whether this server is still a member.
     if !refusal.mayPass { forgetJoin() }
     logger.warning(
       "this server stays a member of the cluster", metadata: ["why": "\(refusal.message)"])
+  }
+
+  /// Asks until the leader agrees or refuses for good, or the task is cancelled. Returns the reason unless it agrees.
+  private func askToLeave() async -> Status? {
+    var last: Status = .init(.unavailable, "no leader has answered in time", reason: "NO_LEADER")
+    // Another change may be in progress, or the leader may be stopping, too.
+    repeat {
+      let refusal: Status? = await ask(JoinRequest(own, leaves: true), runner.status)
+      guard let refusal, refusal.mayPass else { return refusal }
+      if !Task.isCancelled { last = refusal }
+    } while (try? await Task.sleep(for: .milliseconds(100))) != nil
+    return last
   }
 
   /// Notes that a later start must not join the cluster by itself.

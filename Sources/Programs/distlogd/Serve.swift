@@ -70,6 +70,7 @@ struct Serve: AsyncParsableCommand {
       }
     }
     await stopRequest.value
+    await agent.holdStop()
     reloading.cancel()
     verbosity.cancel()
     do {

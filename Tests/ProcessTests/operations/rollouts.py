@@ -3,9 +3,12 @@
     rollouts.py [CHECK ...]
 """
 
+import contextlib
 import os
 import pathlib
 import shutil
+import signal
+import socket
 import subprocess
 import sys
 
@@ -52,6 +55,8 @@ def a_server_serves_on_until_the_one_that_is_down_is_back(workspace):
     cluster.leader()
     cluster.client("produce", "during the hold")
     true(b"STOP_HELD" in cluster.read_past_faults("cluster", "health", code=10), "health names the held server")
+    held.signal(signal.SIGHUP)
+    within(HANG, lambda: "certificates were reloaded" in held.log(), "a held server reloads")
     true("draining" not in held.log(), "it has begun to stop")
     down.start()
     equal(exit_code(held), 0, "exit code")
@@ -88,6 +93,23 @@ def a_hold_ends_at_its_limit_and_without_a_majority_to_keep(workspace):
     equal(exit_code(brief), 0, "exit code after the limit")
     last.signal()
     equal(exit_code(last), 0, "exit code of the last server")
+
+
+@check
+def a_server_that_finds_no_leader_to_remove_it_stops_in_time(workspace):
+    cluster = clusters.Cluster(workspace).start()
+    node = cluster.leader()
+    for each in cluster.nodes:
+        each.kill()
+    with contextlib.ExitStack() as stack:
+        # Each takes a second of a search for the leader.
+        silent = [stack.enter_context(socket.create_server(("127.0.0.1", 0))) for _ in range(25)]
+        cluster.seeds += [f"127.0.0.1:{each.getsockname()[1]}" for each in silent]
+        node.expect, node.flags = 0, [*node.flags, "--shutdown-leave", "on", "--shutdown-drain", "10s"]
+        node.start()
+        node.signal()
+        equal(exit_code(node), 0, "exit code")
+    true("no leader has answered in time" in node.log(), node.log())
 
 
 @check
