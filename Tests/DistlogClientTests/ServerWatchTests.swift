@@ -48,6 +48,7 @@ import Testing
       Script { _, _, call in
         for (instance, term, leader) in [
           ("a", 200_000, "old"), (instance, term, ""), (instance, term, "new"),
+          ("a", 200_001, ""),  // a server that is left over
         ] {
           var list = Self.list(term: term, leader: leader)
           list.instanceId = instance

@@ -13,7 +13,7 @@ struct ServerListOrder {
       // Terms compare only within a cluster. A server that is left over from a former one knows no leader.
       let isOther: Bool =
         ClusterSurvey.Identity(list).differs(from: ClusterSurvey.Identity(newest))
-        || newest.term > list.term && newest.term - list.term > Self.maxTermLag
+        || max(newest.term, list.term) - min(newest.term, list.term) > Self.maxTermLag
       let isNewer: Bool = (list.term, list.version) >= (newest.term, newest.version)
       guard isOther ? !list.leaderId.isEmpty : isNewer else { return false }
     }

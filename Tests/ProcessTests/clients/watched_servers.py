@@ -10,6 +10,7 @@ import pathlib
 import shutil
 import subprocess
 import sys
+import types
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[3] / "Sources" / "Client" / "Python"))
@@ -19,6 +20,7 @@ import clusters
 import distlog
 import servers
 from checks import HANG, equal, true
+from distlog.administration import _replaces
 from packing import distlogd
 
 check = checks.Checks()
@@ -67,6 +69,13 @@ def a_watch_follows_a_copy_with_a_lower_term(workspace):
         while json.loads(checks.next_line(program.stdout, "the copy's list"))["leaderId"] != node.id:
             pass
         next_list(lambda found: found[0].id == node.id).result(HANG)
+
+
+@check
+def the_library_does_not_go_back_to_a_server_that_is_left_over_from_the_same_instance(_):
+    copy, left_over = (types.SimpleNamespace(instance_id="a", term=term, version=1, leader_id=leader)
+                       for term, leader in ((1_000, "node1"), (2_000, "")))
+    equal([_replaces(copy, left_over), _replaces(left_over, copy)], [True, False])
 
 
 @check

@@ -24,7 +24,7 @@ _MAX_TERM_LAG: int = 100
 
 def _replaces(new: Any, old: Any) -> bool:
     """Terms compare only within one copy of a cluster. A server that is left over from a former copy knows no leader."""
-    if new.instance_id and old.instance_id and new.instance_id != old.instance_id or old.term - new.term > _MAX_TERM_LAG:
+    if new.instance_id and old.instance_id and new.instance_id != old.instance_id or abs(old.term - new.term) > _MAX_TERM_LAG:
         return bool(new.leader_id)
     return (new.term, new.version) >= (old.term, old.version)
 
