@@ -22,9 +22,9 @@ extension HTTPExchange {
     guard hosts.count == 1 else { return .badRequest("the request needs one Host header") }
     // Without TLS, nothing proves that a name is this server's. An attacker may have set the address of their own name to
     // this machine (DNS rebinding). That is impossible with an IP address.
-    if !client.usesTLS, case let name = Self.name(in: hosts[0]), !Loopback.contains(name),
-      !names.contains(name), !(isExposed && IPNetwork.isAddress(name))
-    {
+    let name: String = Self.name(in: hosts[0])
+    let isUnproven: Bool = !client.usesTLS && !Loopback.contains(name)
+    if isUnproven, !names.contains(name), !(isExposed && IPNetwork.isAddress(name)) {
       return .foreign("the host \(name) is not in http.hosts")
     }
     if isAllowed { return nil }
@@ -43,8 +43,8 @@ extension HTTPExchange {
       return .foreign(
         "it comes from a page of \(origin), which \(rule); a proxy must pass on the header Host")
     }
-    // Beyond loopback, browsers send Sec-Fetch-Site only with TLS, and a GET for an image or script has no Origin.
-    if isExposed, let page = request.values("referer").first?.lowercased(),
+    // To other names than loopback's, browsers send Sec-Fetch-Site only with TLS. A GET for an image or script has no Origin.
+    if isExposed || isUnproven, let page = request.values("referer").first?.lowercased(),
       !own.contains(where: { page.hasPrefix($0 + "/") })
     {
       return .foreign("it comes from a page of another site, which \(rule)")

@@ -84,7 +84,9 @@ package final class HTTPFrontend: Sendable {
     if reply.request.streamPath != nil { return admitToStream(reply, caller) }
     if let route = LogRoute(reply.request.path) { return admit(to: route, reply, caller) }
     if reply.request.isForMethod { return methods.admit(reply, caller, gate) }
-    guard reply.request.path == "/" else { return reply.fail(.noBody) }
+    guard reply.request.path == "/" else {
+      return reply.fail(.badRequest("\(reply.request.path) takes no body: check the path"))
+    }
     let method: LogMethod = reply.request.method == "GET" ? .consume : .produce
     if let refusal = gate.denial(of: method, to: caller) { reply.fail(refusal) }
   }
@@ -107,7 +109,7 @@ package final class HTTPFrontend: Sendable {
     let origin = exchange.origin(among: origins)
     if let origin { reply.headers = CORS.headers(for: origin) }
     // Streams always have this header.
-    if plaintext?.httpHosts != nil, reply.request.streamPath == nil {
+    if !hosts.isEmpty, reply.request.streamPath == nil {
       reply.headers.append(CORS.noEmbedding)
     }
     // Any site may link to the page, which has no data of its own.

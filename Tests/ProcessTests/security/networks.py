@@ -177,6 +177,21 @@ def plain_text_is_for_the_named_networks_and_hosts(workspace):
         page.locator("#logs").get_by_text("orders").wait_for()
 
 
+@check
+def no_other_site_embeds_a_named_host_on_loopback(workspace):
+    http, = clusters.free_ports(1)
+    Site(workspace, {"listen.http": f"127.0.0.1:{http}", "http.tls": "off", "http.hosts": "logs.test"},
+         rules=RULES.replace("p, root,", "p, anonymous,")).start()
+    # As a browser asks for an image or script without TLS: with neither Origin nor Sec-Fetch-Site.
+    for host, page, status in (("logs.test", "http://logs.test/ui", 200), ("logs.test", "https://logs.test/ui", 200),
+                               ("logs.test", "http://other.test/", 403), ("logs.test", "http://logs.test.other.test/", 403),
+                               ("other.test", "http://other.test/", 403)):
+        answer = web.ask(http, path="/v1/logs", headers={"host": host, "referer": page})
+        equal((answer.status, answer.headers.get("cross-origin-resource-policy")), (status, "same-origin"), f"{host} from {page}")
+    answer = web.ask(http, "POST", "/v1/group/billing/work", b"{}")
+    true(b"/v1/group/billing/work takes no body" in answer.body, "a wrong path is named")
+
+
 if __name__ == "__main__":
     checks.give_up_after(600)
     if not network.inside_own_network():
