@@ -48,6 +48,9 @@ struct GroupResetCommand: Verb {
         + (preview.map { ", and make it \($0.text)" }
           ?? "; a server before 1.4 does not count the records that it skips and repeats")
         + (group.redriving > 0 ? ". It still gets its redriven records, each once" : "")
+      if group.deadLettersWaiting > 0, start != .next {
+        effect.text?.append(". Dead letters whose records come again stop waiting")
+      }
       return effect
     }
     guard goesOn else { return }

@@ -16,7 +16,7 @@ struct GroupsOfLog {
     deleted.map { "the source of the group \($0.name), which is deleted with it" }
       + withLetters.map {
         "the dead-letter log of the group \($0.name), whose unhandled letters (\(DecimalText.grouped($0.deadLettersWaiting + $0.redriving))) go with it; "
-          + "until it is created again, a record that is given up blocks its slot"
+          + "a record that is given up then blocks its slot, unless its worker may create the log again"
       }
   }
 

@@ -302,6 +302,7 @@ def the_deletion_of_a_log_names_its_groups(cluster):
     run(cluster, "group create doomed doomed --dead-letter-log doomed-dead")
     run(cluster, "consume --group doomed --exec", 'printf "a\\342\\200\\256b" >&2; echo never-retry >"$RECORD_OUTCOME"',
         code=1, says="a\\u202eb")
+    run(cluster, "group reset doomed --to earliest", text=b"", code=64, says="Dead letters whose records come again stop waiting")
     letters = "dead-letter log of the group doomed, whose unhandled letters (1)"
     run(cluster, "log delete doomed-dead", text=b"", code=64, says=letters)
     equal(json.loads(run(cluster, "log delete doomed-dead --yes -o json", says=letters))["deadLetterLogOf"], ["doomed"])
