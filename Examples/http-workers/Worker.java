@@ -39,7 +39,7 @@ class Worker {
         main.join();
       } catch (InterruptedException ignored) {}
     }));
-    for (int server = 1; ; ) {
+    for (int server = 1, lateFailures = 0; ; ) {
       boolean leave = isStopping;
       String body = """
           {"worker": "%s", "instance": "%s", "logs": ["orders"], "encoding": "json", "wait": 3, "receipt": %s, "results": %s, "leave": %s}"""
@@ -58,6 +58,7 @@ class Worker {
         results = parts(batch.get("records")).stream().map(Worker::bill).toList();
       } catch (ExecutionException | TimeoutException error) { // A repeat commits nothing twice, so it goes to the next server.
         System.err.println(arguments[server] + ": " + error);
+        if (isStopping && ++lateFailures > 20) return; // its records move when its lease ends
         server = server % (arguments.length - 1) + 1;
         Thread.sleep(200);
       }

@@ -39,7 +39,7 @@ func shrink(results []object) []object {
 }
 
 var servers, client = os.Args[2:], http.Client{Timeout: 6 * time.Second}
-var instance = make([]byte, 12)
+var instance, stop = make([]byte, 12), make(chan os.Signal, 1)
 
 // Without UseNumber, numbers above 2^53 would be rounded.
 func parseExactly(text []byte, into any) error {
@@ -50,7 +50,7 @@ func parseExactly(text []byte, into any) error {
 
 // A repeat commits nothing twice, so the request goes to one server after the other.
 func send(receipt any, results []object, leave bool) (batch object) {
-	for ; ; servers = append(servers[1:], servers[0]) {
+	for lateFailures := 0; ; servers = append(servers[1:], servers[0]) {
 		body, _ := json.Marshal(object{"worker": os.Args[1], "instance": hex.EncodeToString(instance), "logs": []string{"orders"},
 			"encoding": "json", "wait": 3, "receipt": receipt, "results": results, "leave": leave})
 		request, err := http.NewRequest("POST", servers[0]+"/v1/groups/billing/work", bytes.NewReader(body))
@@ -74,13 +74,15 @@ func send(receipt any, results []object, leave bool) (batch object) {
 				os.Exit(1)
 			}
 		}
+		if lateFailures += len(stop); lateFailures > 20 {
+			os.Exit(1) // its records move when its lease ends
+		}
 		time.Sleep(200 * time.Millisecond)
 	}
 }
 
 func main() {
 	rand.Read(instance)
-	stop := make(chan os.Signal, 1)
 	signal.Notify(stop, syscall.SIGTERM)
 	for batch, leave := send(nil, nil, false), false; !leave; {
 		results := []object{}

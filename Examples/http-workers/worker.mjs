@@ -8,6 +8,7 @@ if (user) headers.authorization = "Basic " + Buffer.from(`${user}:${password}`).
 const instance = randomUUID();
 let isStopping = false;
 process.on("SIGTERM", () => (isStopping = true));
+const keepAlive = setInterval(() => {}, 60_000); // or Node can exit while fetch waits on a closed connection
 
 // JSON.parse rounds numbers above 2^53. So values come as text, and this function returns their numbers as strings.
 const parseExactly = (text) =>
@@ -32,7 +33,7 @@ const shrink = (results) =>
 
 // A repeat commits nothing twice, so the request goes to one server after the other.
 async function send(receipt, results, leave) {
-  for (; ; servers.push(servers.shift())) {
+  for (let lateFailures = 0; ; servers.push(servers.shift())) {
     const url = new URL(`${servers[0]}/v1/groups/billing/work`);
     const body = JSON.stringify({ worker, instance, logs: ["orders"], encoding: "text", wait: 3, receipt, results, leave });
     const [status, text] = await fetch(url, { method: "POST", headers, body, signal: AbortSignal.timeout(6000) })
@@ -42,6 +43,7 @@ async function send(receipt, results, leave) {
     console.error(`${servers[0]}: ${text}`);
     if (status === 413 && results.length) results = shrink(results);
     else if (status < 500 && status !== 429) process.exit(1);
+    if (isStopping && ++lateFailures > 20) process.exit(1); // its records move when its lease ends
     await new Promise((resume) => setTimeout(resume, 200));
   }
 }
@@ -51,3 +53,4 @@ for (let batch = { records: [] }, leave = false; !leave; ) {
   batch = await send(batch.receipt, batch.records.map(bill), leave);
   for (const note of batch.notes) console.error(note);
 }
+clearInterval(keepAlive);

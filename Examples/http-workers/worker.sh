@@ -3,7 +3,7 @@
 set -euo pipefail
 worker=$1 servers=("${@:2}") batch='{"records": []}' login=''
 [ -z "${DISTLOG_USER:-}" ] || login="Basic $(printf %s "$DISTLOG_USER:$DISTLOG_PASSWORD" | base64 | tr -d '\n')"
-instance=$(head -c 12 /dev/urandom | base64) is_stopping=false leave=false
+instance=$(head -c 12 /dev/urandom | base64) is_stopping=false leave=false late_failures=0
 trap is_stopping=true TERM
 
 until $leave; do
@@ -38,6 +38,7 @@ until $leave; do
     elif ((status < 500 && status != 429)); then
       exit 1
     fi
+    if $is_stopping && ((++late_failures > 20)); then exit 1; fi # its records move when its lease ends
     servers=("${servers[@]:1}" "${servers[0]}")
     sleep 0.2
   done

@@ -163,6 +163,25 @@ def each_worker_keeps_large_numbers_and_leaves_on_sigterm(shop: Shop) -> None:
 
 
 @check
+def each_worker_ends_on_sigterm_although_no_server_answers(shop: Shop) -> None:
+    for language, command in shop.commands.items():
+        with socket.create_server(("127.0.0.1", 0)) as listener:
+            worker = Worker(shop.workspace, [*command, language, f"http://127.0.0.1:{listener.getsockname()[1]}"])
+            listener.settimeout(HANG)
+            listener.accept()[0].close()
+            worker.process.terminate()
+            listener.settimeout(0.1)
+
+            def has_ended(listener: socket.socket = listener, worker: Worker = worker) -> bool:
+                with contextlib.suppress(TimeoutError):
+                    listener.accept()[0].close()
+                return worker.process.poll() is not None
+
+            within(HANG, has_ended, f"{language} ends")
+            equal(worker.process.returncode, 128 + signal.SIGTERM if language == "java" else 1, f"the exit code of {language}")
+
+
+@check
 def after_a_413_each_worker_sends_fewer_results_and_fails_a_single_one(shop: Shop) -> None:
     shop.client.update_group("billing", max_attempts=1)
     for language, proxy in shop.proxies.items():
