@@ -19,7 +19,7 @@ OK, INVALID_ARGUMENT, NOT_FOUND, PERMISSION_DENIED = 0, 3, 5, 7
 SEED, POLICIES = 20261126, 60 if attack.LONG else 6
 UPDATE, TRUNCATE = "/log.v1.Logs/UpdateLog", "/log.v1.Logs/TruncateLog"
 DESCRIBE, LIST, FIND = "/log.v1.Logs/DescribeLog", "/log.v1.Logs/ListLogs", "/log.v1.Logs/FindOffset"
-# The rules for each method, as in docs/access.md.
+# The rules for each method, as in docs/reference/rights.md.
 BACKUP, INIT = "/log.v1.Cluster/Backup", "/log.v1.Producers/InitProducer"
 STATUS, CHECKSUM = "/log.v1.Cluster/GetStatus", "/log.v1.Cluster/Checksum"
 WATCH = "/log.v1.Cluster/WatchServers"

@@ -34,7 +34,7 @@ page distlogd 8
 page distlog-client 1
 documents=share/doc/distlog
 for file in LICENSE README.md CHANGELOG.md SECURITY.md; do put 644 "$file" "$documents/$file"; done
-for file in docs/*.md docs/internals/*.md docs/*.svg; do put 644 "$file" "$documents/$file"; done
+for file in docs/*.md docs/*/*.md docs/*.svg; do put 644 "$file" "$documents/$file"; done
 for file in log health status reflection; do put 644 "Protos/$file.proto" "$documents/Protos/$file.proto"; done
 # The server contains RE2 (see Package.swift), whose licence asks for this notice.
 [ ! -e /usr/share/doc/libre2-dev/copyright ] || put 644 /usr/share/doc/libre2-dev/copyright "$documents/copyright.re2"
