@@ -3,6 +3,7 @@
 import concurrent.futures
 import contextlib
 import pathlib
+import struct
 import sys
 from collections.abc import Iterator
 
@@ -24,6 +25,8 @@ from checks import HANG, equal, true, within
 from kafkaclients import stored
 from logclient import Client, request
 from loopguard import LoopGuard
+from packfiles import await_cleaning, sole_packs
+from packing import crc32c
 from stubs import log_pb2 as pb, log_pb2_grpc as rpc
 
 check = checks.Checks()
@@ -204,6 +207,29 @@ def a_file_system_without_nowait_reads_is_asked_what_it_has_cached(workspace):
         guard["holds_reads"] = 0
         equal(consume(node, 15), VALUES[15], "a record that is not cached")
         true(guard["misses"], "the page cache has had everything")
+
+
+@check
+def a_server_that_lacks_the_oldest_records_names_the_first_one_that_it_has(workspace):
+    cluster = kafkas.Cluster(workspace, count=1, flags=[*clusters.CALM, *SMALL_FILES])
+    node = cluster.start().leader()
+    client = Client(node)
+    client.create("holed")
+    client.create("busy", retention_records=1)
+    client.produce("holed", b"lost")
+    for _ in range(20):
+        client.produce("busy", bytes(1 << 18))
+    await_cleaning([node])
+    for value in VALUES[:100]:
+        client.produce("holed", value)
+    equal(node.terminate(), 0, "exit code")
+    # The first pack says that it is empty.
+    path = sole_packs(node)[0]
+    header = path.read_bytes()[8:56] + struct.pack("<QQ", 0, 128) + bytes(56)
+    path.write_bytes(b"DLPK" + struct.pack("<I", crc32c(header)) + header)
+    with guarded(cluster, misses_every=1), cluster.start().await_brokers().raw() as raw:
+        equal(raw.list_offset("holed", -2).offset, 1, "the earliest offset on the Kafka port")
+        equal(Client(node).read("holed"), VALUES[:100], "the records from the start")
 
 
 @check
