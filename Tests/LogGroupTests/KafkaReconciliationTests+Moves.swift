@@ -30,6 +30,41 @@ extension KafkaReconciliationTests {
     #expect(commit("a", first) == .failed(.staleEpoch) && group?.phase == .stable)
   }
 
+  @Test(arguments: [false, true])
+  func `a member that takes a partition after it has lost it is fenced`(missesAnswer: Bool) {
+    for id in ["a", "b"] { beat(id) }
+    let first: Int32? = epochs["a"]
+    cluster.run(milliseconds: 2_500)
+    #expect(beat("a") == nil && beat("b") == nil && shares == ["a": [1, 2], "b": [3, 4]])
+    let epoch: Int32? = missesAnswer ? first : epochs["a"]
+    for _ in 0..<2 { #expect(beat("a", owning: [1, 2, 3, 4], epoch: epoch) == .fencedEpoch) }
+    #expect(commit("a", epoch) == .failed(.staleEpoch))
+    #expect(
+      beat("b") == nil && beat("a", epoch: 0) == nil && shares == ["a": [1, 2], "b": [3, 4]])
+  }
+
+  @Test func `a member that is still taking its assignments loses nothing`() {
+    for id in ["a", "b"] { beat(id) }
+    cluster.run(milliseconds: 1_400)
+    beat("a", owning: [1])
+    cluster.run(milliseconds: 1_400)
+    #expect(beat("a") == nil && beat("b") == nil && shares == ["a": [1, 2, 3, 4], "b": []])
+  }
+
+  @Test func `a member that gets no answers is removed if it holds another's partitions`() {
+    settle("a", "b")
+    let last: Int32? = epochs["a"]
+    beat("b", epoch: -1)
+    cluster.run(milliseconds: 100)
+    for id in ["a", "c"] { beat(id) }
+    for _ in 0..<4 {
+      #expect(beat("a", epoch: last) == nil && beat("c") == nil && shares["c"] == [])
+      cluster.run(milliseconds: 600)
+    }
+    #expect(beat("a", epoch: last) == .unknownMember)
+    #expect(beat("c") == nil && shares["c"] == [1, 2, 3, 4])
+  }
+
   @Test func `the heartbeat interval is the same while partitions move`() {
     settle("a")
     var join = KafkaHeartbeat()

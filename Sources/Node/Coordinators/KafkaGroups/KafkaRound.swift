@@ -56,8 +56,14 @@ struct KafkaRound {
   }
 
   /// Renews a session, but for no longer than the rebalance timeout while the member holds more than its target.
-  mutating func awaitRelease(by member: KafkaMemberState, anew: Bool, at now: Instant) {
-    if member.consumer?.holdsSurplus != true {
+  /// - Parameter isBehind: whether it has missed its last answer. Nothing can then be withdrawn from it, so all surplus counts.
+  mutating func awaitRelease(
+    by member: KafkaMemberState, anew: Bool, isBehind: Bool = false, at now: Instant
+  ) {
+    let mustRelease: Bool? = member.consumer.map {
+      $0.holdsSurplus || isBehind && !$0.assigned.without($0.target).isEmpty
+    }
+    if mustRelease != true {
       releases[member.id] = nil
     } else if anew || releases[member.id] == nil {
       releases[member.id] = now + UInt64(member.rebalanceMs) * 1_000_000
@@ -65,7 +71,7 @@ struct KafkaRound {
     renew(member, at: now)
   }
 
-  /// A client that takes longer than its rebalance timeout for an assignment leaves the group by itself.
+  /// A client takes its assignments one after the other, so each new epoch and each confirmation restarts this time.
   mutating func awaitReport(by member: KafkaMemberState, at now: Instant) {
     reports[member.id] = now + UInt64(member.rebalanceMs) * 1_000_000
   }
