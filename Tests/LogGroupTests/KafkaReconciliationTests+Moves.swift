@@ -15,40 +15,16 @@ extension KafkaReconciliationTests {
     #expect(beat("a", owning: [1]) == nil && beat("b") == nil && shares["b"] == [3, 4])
   }
 
-  @Test(arguments: [false, true])
-  func `a member that has never taken its surplus loses it after its rebalance timeout, and stays`(
-    failsOver: Bool
-  ) throws {
+  /// It may be stuck in its callback for them, and commit from there.
+  @Test func `a member that never takes its surplus is removed, and can commit nothing`() {
     beat("a")
-    let first: Int32? = epochs["a"]
     beat("a", owning: [1, 2])
-    if failsOver { try failOver() }
     for id in ["b", "a", "b"] { beat(id) }
     #expect(shares == ["a": [1, 2, 3, 4], "b": []])
+    let last: Int32? = epochs["a"]
     cluster.run(milliseconds: 2_500)
-    #expect(beat("a") == nil && beat("b") == nil && shares == ["a": [1, 2], "b": [3, 4]])
-    #expect(commit("a", first) == .failed(.staleEpoch) && group?.phase == .stable)
-  }
-
-  @Test(arguments: [false, true])
-  func `a member that takes a partition after it has lost it is fenced`(missesAnswer: Bool) {
-    for id in ["a", "b"] { beat(id) }
-    let first: Int32? = epochs["a"]
-    cluster.run(milliseconds: 2_500)
-    #expect(beat("a") == nil && beat("b") == nil && shares == ["a": [1, 2], "b": [3, 4]])
-    let epoch: Int32? = missesAnswer ? first : epochs["a"]
-    for _ in 0..<2 { #expect(beat("a", owning: [1, 2, 3, 4], epoch: epoch) == .fencedEpoch) }
-    #expect(commit("a", epoch) == .failed(.staleEpoch))
-    #expect(
-      beat("b") == nil && beat("a", epoch: 0) == nil && shares == ["a": [1, 2], "b": [3, 4]])
-  }
-
-  @Test func `a member that is still taking its assignments loses nothing`() {
-    for id in ["a", "b"] { beat(id) }
-    cluster.run(milliseconds: 1_400)
-    beat("a", owning: [1])
-    cluster.run(milliseconds: 1_400)
-    #expect(beat("a") == nil && beat("b") == nil && shares == ["a": [1, 2, 3, 4], "b": []])
+    #expect(beat("a") == .unknownMember && commit("a", last) == .failed(.unknownMember))
+    #expect(beat("b") == nil && shares["b"] == [1, 2, 3, 4])
   }
 
   @Test func `a member that gets no answers is removed if it holds another's partitions`() {

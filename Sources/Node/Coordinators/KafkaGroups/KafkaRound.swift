@@ -19,8 +19,6 @@ struct KafkaRound {
   var lastWarning: Instant?
   /// By when members must have released partitions. Their sessions end then at the latest.
   private var releases: SortedMap<String, Instant> = .init()
-  /// By when members have reported all partitions of their epochs, unless they ignore them.
-  private var reports: SortedMap<String, Instant> = .init()
   /// While the server assigns: the number of the connection on which each member has last joined or reported.
   private var connections: SortedMap<String, UInt64> = .init()
   /// Their ends, for the members that do not wait: a connection sends no heartbeat behind a waiting request.
@@ -38,7 +36,6 @@ struct KafkaRound {
     if group.serverAssigns { targets.schedule(at: now) }
     for member in group.members where waiting[member.id] == nil {
       renew(member, at: now)
-      if !member.isClassic { awaitReport(by: member, at: now) }
       if group.phase == .syncing { unsynced[member.id] = () }
     }
     if group.phase == .joining || !unsynced.isEmpty { setDeadline(of: group, at: now) }
@@ -56,28 +53,13 @@ struct KafkaRound {
   }
 
   /// Renews a session, but for no longer than the rebalance timeout while the member holds more than its target.
-  /// - Parameter isBehind: whether it has missed its last answer. Nothing can then be withdrawn from it, so all surplus counts.
-  mutating func awaitRelease(
-    by member: KafkaMemberState, anew: Bool, isBehind: Bool = false, at now: Instant
-  ) {
-    let mustRelease: Bool? = member.consumer.map {
-      $0.holdsSurplus || isBehind && !$0.assigned.without($0.target).isEmpty
-    }
-    if mustRelease != true {
+  mutating func awaitRelease(by member: KafkaMemberState, anew: Bool, at now: Instant) {
+    if member.consumer?.holdsSurplus != true {
       releases[member.id] = nil
     } else if anew || releases[member.id] == nil {
       releases[member.id] = now + UInt64(member.rebalanceMs) * 1_000_000
     }
     renew(member, at: now)
-  }
-
-  /// A client takes its assignments one after the other, so each new epoch and each confirmation restarts this time.
-  mutating func awaitReport(by member: KafkaMemberState, at now: Instant) {
-    reports[member.id] = now + UInt64(member.rebalanceMs) * 1_000_000
-  }
-
-  func isReportOverdue(of member: KafkaMemberState, at now: Instant) -> Bool {
-    reports[member.id] ?? .never <= now
   }
 
   /// A delayed request would release partitions that the member has got since, or undo its newer settings.
@@ -93,7 +75,6 @@ struct KafkaRound {
       guard let member = group.members[id], waiting[id] == nil else {
         sessions[id] = nil
         releases[id] = nil
-        reports[id] = nil
         connections[id] = nil
         continue
       }

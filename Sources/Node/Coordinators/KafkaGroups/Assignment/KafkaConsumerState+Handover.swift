@@ -3,10 +3,8 @@ import LogState
 
 /// How one member moves towards its target. It first releases what it must, and then gets what no other member holds.
 extension KafkaConsumerState {
-  /// Whether it is known to use a partition that it must release.
   var holdsSurplus: Bool {
-    mustRejoin || !revoking.isEmpty
-      || assigned != target && !assigned.without(target).without(unconfirmed).isEmpty
+    mustRejoin || !revoking.isEmpty || assigned != target && !assigned.without(target).isEmpty
   }
 
   /// Takes a member's report of all its partitions. Returns whether it has released those that it was told to.
@@ -16,14 +14,6 @@ extension KafkaConsumerState {
     guard isCurrent, !revoking.isEmpty, revoking.without(owned) == revoking else { return false }
     revoking = []
     return true
-  }
-
-  /// Takes back the surplus that the member has never reported, as of a topic that its client leaves out. Such a client
-  /// would not report the release either. Returns whether there was any.
-  mutating func withdrawUnconfirmed() -> Bool {
-    let ignored: [UInt64] = revoking.isEmpty ? unconfirmed.without(target) : []
-    (assigned, unconfirmed) = (assigned.without(ignored), unconfirmed.without(ignored))
-    return !ignored.isEmpty
   }
 
   /// Releases all but `owned`, as a member does before it joins. Returns whether it may have held more.

@@ -48,24 +48,15 @@ struct KafkaReconciliation: KafkaStep {
     var state: KafkaConsumerState = member.consumer ?? .init()
     let joins: Bool = claim.generation == KafkaHeartbeat.joinEpoch
     let isCurrent: Bool = joins || claim.generation == state.epoch
-    if !joins, beat.owned?.without(state.held).contains(where: logs.contains) == true {
-      guard isCurrent else { throw .fencedEpoch }
-      return fence(member, with: state, id: id)
-    }
-    var hasReleased: Bool =
+    let hasReleased: Bool =
       joins || beat.owned.map { state.report($0, isCurrent: isCurrent) } == true
-    if state.unconfirmed != member.consumer?.unconfirmed { round.awaitReport(by: member, at: now) }
-    if isCurrent, round.isReportOverdue(of: member, at: now), state.withdrawUnconfirmed() {
-      hasReleased = true
-    }
     // A member that has missed an answer gets it again, so it is never more than one epoch behind.
     if isCurrent { advance(&state, of: member) }
     if hasReleased || state.assigned != member.consumer?.assigned {
       state.beginEpoch(in: &group, fences: hasReleased)
     }
     if joins { state.previousEpoch = state.epoch }
-    if claim.generation != state.epoch { round.awaitReport(by: member, at: now) }
-    store(member, with: state, hasReleased: hasReleased, isBehind: !isCurrent)
+    store(member, with: state, hasReleased: hasReleased)
     let isKnown: Bool =
       claim.generation == state.epoch && beat.owned == nil && state.unconfirmed.isEmpty
     let share = KafkaShare(
@@ -231,16 +222,6 @@ struct KafkaReconciliation: KafkaStep {
     store(leaver, with: state, hasReleased: true)
   }
 
-  /// For a member that has taken a partition after it was withdrawn. It can commit nothing, and keeps the others until it joins again.
-  private mutating func fence(_ member: KafkaMemberState, with old: KafkaConsumerState, id: UInt64)
-  {
-    var state: KafkaConsumerState = old
-    state.beginEpoch(in: &group, fences: true)
-    state.previousEpoch = state.epoch
-    store(member, with: state, hasReleased: false)
-    answers.append((id, .failed(.fencedEpoch)))
-  }
-
   /// Leaves the new targets to the timer, so that no limit keeps a member from leaving.
   private mutating func remove(_ ids: [String]) {
     guard !ids.isEmpty else { return }
@@ -302,13 +283,12 @@ struct KafkaReconciliation: KafkaStep {
 
   /// A member's rebalance timeout starts when it learns which partitions to revoke.
   private mutating func store(
-    _ old: KafkaMemberState, with state: KafkaConsumerState, hasReleased: Bool,
-    isBehind: Bool = false
+    _ old: KafkaMemberState, with state: KafkaConsumerState, hasReleased: Bool
   ) {
     let beginsRevoking: Bool = old.consumer?.revoking.isEmpty == true && !state.revoking.isEmpty
     var member: KafkaMemberState = old
     member.consumer = state
     group.put(member)
-    round.awaitRelease(by: member, anew: hasReleased || beginsRevoking, isBehind: isBehind, at: now)
+    round.awaitRelease(by: member, anew: hasReleased || beginsRevoking, at: now)
   }
 }
