@@ -66,6 +66,14 @@ class Job:
     def outputs(self):
         return self.out.get().json()
 
+    def await_letters(self, last):
+        """Works until there are dead letters or no record is left. Returns their values."""
+        while True:
+            is_done = not int(self.group("show")["lag"])
+            if (letters := self.dead.get("view=records&encoding=json").json()) or is_done:
+                return [each["value"] for each in letters]
+            last = self.work(last, self.done(last["records"]), wait=0.05)
+
     def finish(self, last, count=None, **more):
         while len(self.outputs()) < (count or self.count):
             last = self.work(last, self.done(last["records"]), wait=0.05, **more)

@@ -217,8 +217,8 @@ def a_late_copy_neither_begins_nor_ends_an_attempt(cluster):
     first = job.batch()
     second = job.batch(first, job.done(first["records"]))
     equal((values(first), values(second), values(job.work(first, job.done(first["records"])))), ([0], [1], []))
-    job.finish(job.work(), count=2)
-    equal([each["value"] for each in job.dead.get("view=records&encoding=json").json()], [1], "dead letters")
+    last = job.finish(job.work(), count=2)
+    equal((job.await_letters(last), sorted(job.outputs())), ([1], [0, 2]), "dead letters and outputs")
 
 
 @check
