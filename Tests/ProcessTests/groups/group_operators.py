@@ -102,7 +102,8 @@ def one_bad_record_is_named_and_an_outage_is_not_blamed_on_one(workspace):
     for _ in range(5):
         group.commit(step(group.own.slots[slot], position, error="bad"))
     cause = 'record at offset 3 of the log "in" keeps failing in the group "g", and no other does'
-    alarm(client, "GROUP_FAILING", f'{cause}: see "distlog-client group show g", then repair the worker or skip the record')
+    remedy = "repair the worker or what it depends on, or skip the record if it is bad"
+    alarm(client, "GROUP_FAILING", f'{cause}: see "distlog-client group show g", then {remedy}')
     true(cause in group.show().notes[0], group.show().notes)
     client.produce("in", *[b"x"] * 8)
     group.commit(*(step(group.own.slots[offset % 64], offset, error="down") for offset in range(400, 408)))

@@ -32,7 +32,7 @@ extension ConsumerGroup {
       failed.count == 1 ? "the record at \(places) keeps" : "the records at \(places) keep"
     return (
       "\(records) failing in the group \"\(name)\", and no other does",
-      "repair the worker or skip the record"
+      "repair the worker or what it depends on, or skip the record if it is bad"
     )
   }
 
