@@ -176,15 +176,15 @@ def a_hanging_command_is_killed_with_all_that_it_has_started(cluster):
 
 @check
 def a_member_whose_output_is_blocked_has_its_records_isolated_at_once(cluster):
-    run(cluster, "log create unread")
-    run(cluster, "produce --log unread", text=b"x" * 500_000 + b"\n")
-    run(cluster, "group create unread unread --session 1h --processing-limit 200ms")
+    run(cluster, "log create blocked-pipe")
+    run(cluster, "produce --log blocked-pipe", text=b"x" * 500_000 + b"\n")
+    run(cluster, "group create blocked-pipe blocked-pipe --session 1h --processing-limit 200ms")
     delays = iter(range(1, 10_000))
 
     def isolated():  # a change of the group causes a heartbeat
-        run(cluster, f"group set unread --retry-delay {next(delays)}ms")
-        return show(cluster, "unread")["isolatedSlots"]
-    with member(cluster, "--group unread", stdout=subprocess.PIPE):
+        run(cluster, f"group set blocked-pipe --retry-delay {next(delays)}ms")
+        return show(cluster, "blocked-pipe")["isolatedSlots"]
+    with member(cluster, "--group blocked-pipe", stdout=subprocess.PIPE):
         equal(within(20, isolated, "the session ends"), 1)
 
 
