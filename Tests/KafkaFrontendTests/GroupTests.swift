@@ -117,7 +117,7 @@ import Testing
         ($0.subscribedTopicNames, $0.topicPartitions) = (["orders"], [])
       }
       let edits: [(name: String, value: String, interval: Int32)] = [
-        ("session.timeout", "3600000", 3_000), ("heartbeat.interval", "50000", 50_000),
+        ("session.timeout", "3600000", 5_000), ("heartbeat.interval", "50000", 50_000),
       ]
       for (name, value, interval) in edits {
         let resource = KafkaIncrementalAlterConfigsRequest.Resource {

@@ -63,7 +63,8 @@ def verify_blames_no_server_for_changes_that_another_has_not_applied(workspace):
         client.create(name)
         client.produce(name, b"1", b"2")
     within(20, lambda: Client(stuck).read("shorter", consistency=pb.READ_LINEARIZABLE), "the follower has all records")
-    disks[stuck.id].arm(faults.WRITE, 1, lasting=True)
+    disks[stuck.id]["delay"] = 3600 * 10**9
+    client.create("first")  # the follower's disk stays in the sync of this entry
     for name, offset in ("empty", "2"), ("shorter", "1"):
         cluster.client("log", "truncate", name, "--before", offset, "--yes", servers_at=leader.address)
     for name in "again", "gone":
@@ -71,6 +72,12 @@ def verify_blames_no_server_for_changes_that_another_has_not_applied(workspace):
     client.create("again")
     client.produce("again", b"other")
     cluster.client("cluster", "verify", servers_at=leader.address, says=f"{stuck.id} lags")
+    # A server whose disk has failed refuses reads.
+    disks[stuck.id].arm(faults.WRITE, 1, lasting=True)
+    disks[stuck.id]["delay"] = 0
+    client.produce("again", b"more")
+    within(30, lambda: "STORAGE_FAILED" in alarms(leader), "the follower's disk fails")
+    cluster.client("cluster", "verify", servers_at=leader.address, code=10, says="cannot store records")
 
 
 if __name__ == "__main__":
