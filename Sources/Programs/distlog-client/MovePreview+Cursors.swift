@@ -17,7 +17,7 @@ extension MovePreview {
       (options.readsAllPartitions, options.isLinearizable) = (true, true)
       var unread: UInt64 = 0
       for try await record in client.consume(options) {
-        let place: Int = Int(record.partition ?? 0)
+        let place = Int(record.partition ?? 0)
         let isPassed: Bool =
           place < partitions.count && record.offset < partitions[place].nextOffset
         if isPassed { repeated += 1 } else { unread += 1 }

@@ -117,7 +117,7 @@ extension WorkResult.Failure {
     case .error(let text): step.error = text
     case .invalidOutput(let why): step.error = "invalid output: \(why)"
     case .retryAfter(let milliseconds, let text):
-      let fraction: Double = Double(milliseconds) / 1_000
+      let fraction = Double(milliseconds) / 1_000
       let seconds: String = milliseconds % 1_000 == 0 ? "\(milliseconds / 1_000)" : "\(fraction)"
       step.error = text.isEmpty ? "the handler has asked for a retry after \(seconds) s" : text
       step.retryAfterMs = max(1, milliseconds)
