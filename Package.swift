@@ -90,36 +90,37 @@ let node: [Target] = [
     "Node", "LogState",
     uses: "Protobuf", "Raft", "ClusterProtocol", "CommitLog"),
   layer(
-    "Node", "LogGroup",
+    "Node", "Replication",
     uses: "Protobuf", "GRPCWire", "Raft", "DiskPlanner", "ClusterProtocol", "CommitLog", "LogState"),
   layer(
     "Node", "Coordinators",
-    uses: "Protobuf", "KafkaWire", "Raft", "ClusterProtocol", "CommitLog", "LogState", "LogGroup"),
+    uses: "Protobuf", "KafkaWire", "Raft", "ClusterProtocol", "CommitLog", "LogState", "Replication"
+  ),
   layer(
     "Node", "Bucket",
-    uses: "Raft", "ClusterProtocol", "CommitLog", "LogState", "LogGroup"),
+    uses: "Raft", "ClusterProtocol", "CommitLog", "LogState", "Replication"),
   layer(
-    "Node", "GroupAccess",
-    uses: "Raft", "ClusterProtocol", "LogAPI", "CommitLog", "Serving", "LogState", "LogGroup",
+    "Node", "ReplicaAccess",
+    uses: "Raft", "ClusterProtocol", "LogAPI", "CommitLog", "Serving", "LogState", "Replication",
     products: [nioCore]),
   layer(
-    "Node", "GroupRunner",
+    "Node", "ReplicaRunner",
     uses: "Protobuf", "GRPCWire", "Raft", "ClusterProtocol", "LogAPI", "CommitLog", "TLS",
-    "Serving", "RPC", "LogState", "LogGroup", "Bucket", "GroupAccess",
+    "Serving", "RPC", "LogState", "Replication", "Bucket", "ReplicaAccess",
     products: nio),
   layer(
     "Node", "LogOperations",
     uses: "Protobuf", "TextFormats", "KafkaWire", "Raft", "ClusterProtocol", "LogAPI", "CommitLog",
-    "Serving", "LogState", "LogGroup", "Coordinators", "GroupAccess", products: [nioCore]),
+    "Serving", "LogState", "Replication", "Coordinators", "ReplicaAccess", products: [nioCore]),
   layer(
     "Node", "GRPCFrontend",
     uses: "Protobuf", "GRPCWire", "Raft", "ClusterProtocol", "LogAPI", "CommitLog", "TLS",
-    "Serving", "RPC", "LogGroup", "GroupAccess", "LogOperations",
+    "Serving", "RPC", "Replication", "ReplicaAccess", "LogOperations",
     products: nio),
   layer(
     "Node", "Settings",
-    uses: "AccessControl", "LogAPI", "CommitLog", "TLS", "S3", "RPC", "LogGroup", "Coordinators",
-    "GroupRunner",
+    uses: "AccessControl", "LogAPI", "CommitLog", "TLS", "S3", "RPC", "Replication", "Coordinators",
+    "ReplicaRunner",
     products: logging + [yams]),
   layer(
     "Node", "AccessGate",
@@ -128,12 +129,12 @@ let node: [Target] = [
   layer(
     "Node", "Users",
     uses: "Protobuf", "GRPCWire", "AccessControl", "Raft", "ClusterProtocol", "LogAPI", "CommitLog",
-    "Passwords", "RPC", "LogState", "LogGroup", "Coordinators", "GroupAccess", "GroupRunner",
+    "Passwords", "RPC", "LogState", "Replication", "Coordinators", "ReplicaAccess", "ReplicaRunner",
     "LogOperations", "GRPCFrontend", "AccessGate", products: [nioCore]),
   layer(
     "Node", "Observability",
     uses: "Metrics", "JSON", "Raft", "ClusterProtocol", "LogAPI", "CommitLog", "Serving", "RPC",
-    "LogState", "LogGroup", "GroupAccess", "GroupRunner",
+    "LogState", "Replication", "ReplicaAccess", "ReplicaRunner",
     products: nio + logging),
   layer(
     "Node", "APIDescription",
@@ -142,7 +143,7 @@ let node: [Target] = [
   layer(
     "Node", "HTTPFrontend",
     uses: "Protobuf", "GRPCWire", "AccessControl", "JSON", "ProtobufJSON", "ClusterProtocol",
-    "LogAPI", "TLS", "Serving", "RPC", "HTTP1", "LogState", "LogGroup", "LogOperations",
+    "LogAPI", "TLS", "Serving", "RPC", "HTTP1", "LogState", "Replication", "LogOperations",
     "GRPCFrontend", "Settings", "AccessGate", "Observability", "APIDescription",
     products: nio + logging,
     embedding: "Page/page.html", "Page/page.css", "Page/tables.css", "Page/action.js",
@@ -155,29 +156,31 @@ let node: [Target] = [
     "Node", "KafkaFrontend",
     uses: "Protobuf", "GRPCWire", "AccessControl", "Metrics", "KafkaWire", "Raft",
     "ClusterProtocol", "LogAPI", "CommitLog", "TLS", "Passwords", "Expressions", "Compression",
-    "KafkaRecords", "Serving", "RPC", "LogState", "LogGroup", "Coordinators", "GroupAccess",
+    "KafkaRecords", "Serving", "RPC", "LogState", "Replication", "Coordinators", "ReplicaAccess",
     "LogOperations", "AccessGate", "Users",
     products: nio + logging),
   layer(
     "Node", "Ports",
-    uses: "CommitLog", "TLS", "Serving", "RPC", "HTTP1", "LogGroup", "Coordinators", "GroupRunner",
+    uses: "CommitLog", "TLS", "Serving", "RPC", "HTTP1", "Replication", "Coordinators",
+    "ReplicaRunner",
     "LogOperations", "Settings", "AccessGate", "KafkaFrontend",
     products: nio + logging),
   layer(
     "Node", "Administration",
     uses: "Protobuf", "GRPCWire", "Raft", "ClusterProtocol", "LogAPI", "CommitLog", "RPC",
-    "LogGroup", "Bucket", "GroupAccess", "GroupRunner", "LogOperations",
+    "Replication", "Bucket", "ReplicaAccess", "ReplicaRunner", "LogOperations",
     products: nio),
   layer(
     "Node", "Joining",
-    uses: "GRPCWire", "Raft", "ClusterProtocol", "CommitLog", "KafkaRecords", "RPC", "LogGroup",
-    "Coordinators", "GroupAccess", "GroupRunner", "Settings",
+    uses: "GRPCWire", "Raft", "ClusterProtocol", "CommitLog", "KafkaRecords", "RPC", "Replication",
+    "Coordinators", "ReplicaAccess", "ReplicaRunner", "Settings",
     products: nio + logging),
   layer(
     "Node", "Agent",
     uses: "Protobuf", "GRPCWire", "ProtobufJSON", "Raft", "ClusterProtocol", "CommitLog", "TLS",
     "S3", "RPC",
-    "LogState", "LogGroup", "Bucket", "GroupAccess", "GroupRunner", "LogOperations", "GRPCFrontend",
+    "LogState", "Replication", "Bucket", "ReplicaAccess", "ReplicaRunner", "LogOperations",
+    "GRPCFrontend",
     "Settings", "AccessGate", "Users", "Observability", "APIDescription", "HTTPFrontend", "Ports",
     "Administration",
     "Joining",
@@ -189,15 +192,16 @@ let simulation: [Target] = [
   layer(
     "Simulation", "Simulator",
     uses: "Protobuf", "GRPCWire", "KafkaWire", "Raft", "ClusterProtocol", "CommitLog", "LogState",
-    "LogGroup", "Coordinators", "Bucket", "SimulatedDisk"),
+    "Replication", "Coordinators", "Bucket", "SimulatedDisk"),
 ]
 
 let programs: [Target] = [
   program(
     "distlogd",
     uses: "AccessControl", "JSON", "Raft", "ClusterProtocol", "LogAPI", "CommitLog", "TLS",
-    "AccessTokens", "KafkaRecords", "S3", "RPC", "HTTP1", "ClientProgram", "LogState", "LogGroup",
-    "GroupRunner", "Settings", "Observability", "Ports", "Joining", "Agent",
+    "AccessTokens", "KafkaRecords", "S3", "RPC", "HTTP1", "ClientProgram", "LogState",
+    "Replication",
+    "ReplicaRunner", "Settings", "Observability", "Ports", "Joining", "Agent",
     products: arguments + logging + nio),
   program(
     "distlog-client",
@@ -214,15 +218,16 @@ let programs: [Target] = [
 ]
 
 let tests: [Target] = [
-  testSupport("TestSupport", uses: "CommitLog", "LogGroup"),
+  testSupport("TestSupport", uses: "CommitLog", "Replication"),
   testSupport(
     "FuzzTargets",
     uses: "Protobuf", "TextFormats", "GRPCWire", "AccessControl", "JSON", "ProtobufJSON",
     "KafkaWire", "LogAPI", "CommitLog", "AccessTokens", "Passwords", "HTTP2", "KafkaRecords"),
   testSupport(
     "LocalServer",
-    uses: "Raft", "ClusterProtocol", "LogAPI", "CommitLog", "LogGroup", "Coordinators",
-    "GroupAccess", "GroupRunner", "LogOperations", "Administration", "TestSupport", products: nio),
+    uses: "Raft", "ClusterProtocol", "LogAPI", "CommitLog", "Replication", "Coordinators",
+    "ReplicaAccess", "ReplicaRunner", "LogOperations", "Administration", "TestSupport",
+    products: nio),
   .executableTarget(
     name: "scripted-worker", dependencies: ["DistlogClient"], path: "Tests/ScriptedWorker",
     swiftSettings: settings()),
@@ -246,21 +251,22 @@ let tests: [Target] = [
     uses: "TextFormats", "ProtobufJSON", "APIDescription", "TestSupport"),
   test(
     "BucketTests",
-    uses: "Raft", "ClusterProtocol", "CommitLog", "LogState", "LogGroup", "Bucket", "SimulatedDisk"),
+    uses: "Raft", "ClusterProtocol", "CommitLog", "LogState", "Replication", "Bucket",
+    "SimulatedDisk"),
   test("DiskPlannerTests", uses: "DiskPlanner"),
   test("MetricsTests", uses: "Metrics"),
   test(
     "LogStateTests",
     uses: "Protobuf", "Raft", "ClusterProtocol", "CommitLog", "LogState"),
   test(
-    "LogGroupTests",
+    "ReplicationTests",
     uses: "Protobuf", "GRPCWire", "KafkaWire", "Raft", "DiskPlanner", "ClusterProtocol",
-    "CommitLog", "KafkaRecords", "LogState", "LogGroup", "Coordinators", "SimulatedDisk",
+    "CommitLog", "KafkaRecords", "LogState", "Replication", "Coordinators", "SimulatedDisk",
     "Simulator", "TestSupport"),
   test(
-    "GroupRunnerTests",
+    "ReplicaRunnerTests",
     uses: "Protobuf", "GRPCWire", "Raft", "ClusterProtocol", "LogAPI", "CommitLog", "TLS",
-    "Serving", "RPC", "LogState", "LogGroup", "GroupAccess", "GroupRunner", "LogOperations",
+    "Serving", "RPC", "LogState", "Replication", "ReplicaAccess", "ReplicaRunner", "LogOperations",
     "GRPCFrontend", "Administration", "TestSupport",
     products: nio + [.product(name: "NIOEmbedded", package: "swift-nio")]),
   test(
@@ -290,23 +296,23 @@ let tests: [Target] = [
   test(
     "LogOperationsTests",
     uses: "Protobuf", "Raft", "ClusterProtocol", "LogAPI", "CommitLog", "Serving", "LogState",
-    "LogGroup", "Coordinators", "GroupAccess", "GroupRunner", "LogOperations", "TestSupport",
+    "Replication", "Coordinators", "ReplicaAccess", "ReplicaRunner", "LogOperations", "TestSupport",
     "LocalServer",
     products: nio),
   test(
     "GRPCFrontendTests",
-    uses: "Protobuf", "GRPCWire", "LogAPI", "RPC", "LogState", "LogGroup", "GroupRunner",
+    uses: "Protobuf", "GRPCWire", "LogAPI", "RPC", "LogState", "Replication", "ReplicaRunner",
     "LogOperations", "GRPCFrontend"),
   test(
     "KafkaFrontendTests",
     uses: "AccessControl", "KafkaWire", "CommitLog", "KafkaRecords", "RPC", "LogState",
-    "GroupRunner", "LogOperations", "AccessGate", "KafkaFrontend", "LocalServer",
+    "ReplicaRunner", "LogOperations", "AccessGate", "KafkaFrontend", "LocalServer",
     products: nio + logging),
   test("AccessGateTests", uses: "AccessControl", "LogAPI", "AccessGate"),
-  test("SettingsTests", uses: "GroupRunner", "Settings"),
+  test("SettingsTests", uses: "ReplicaRunner", "Settings"),
   test(
     "ObservabilityTests",
-    uses: "Raft", "ClusterProtocol", "GroupAccess", "GroupRunner", "Observability",
+    uses: "Raft", "ClusterProtocol", "ReplicaAccess", "ReplicaRunner", "Observability",
     products: logging),
   test("PortsTests", uses: "Settings", "Ports"),
   test("BenchTests", uses: "Metrics", "distlog-bench"),
@@ -343,7 +349,7 @@ require("Raft", reachesNoneOf: ["Protobuf", "GRPCWire"], in: package.targets)
 for name in ["CommitLog", "DistlogClient"] {
   require(name, reachesNoneOf: ["CSnappy", "CLz4", "CZstd", "CCurl", "CRE2"], in: package.targets)
 }
-for name in ["LogGroup", "LogOperations"] {
+for name in ["Replication", "LogOperations"] {
   require(
     name, reachesNoneOf: ["RPC", "HTTP1", "HTTP2", "TLS", "NIOPosix", "NIOHTTP1"],
     in: package.targets)

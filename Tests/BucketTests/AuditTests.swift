@@ -1,6 +1,6 @@
 import Bucket
 import CommitLog
-import LogGroup
+import Replication
 import LogState
 import Testing
 

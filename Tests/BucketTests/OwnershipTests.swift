@@ -1,7 +1,7 @@
 import Bucket
 import ClusterProtocol
 import CommitLog
-import LogGroup
+import Replication
 import LogState
 import Testing
 

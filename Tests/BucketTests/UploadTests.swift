@@ -1,5 +1,5 @@
 import Bucket
-import LogGroup
+import Replication
 import Testing
 
 struct UploadTests {

@@ -1,6 +1,6 @@
 import GRPCWire
-import GroupRunner
-import LogGroup
+import ReplicaRunner
+import Replication
 import LogOperations
 import Protobuf
 import RPC

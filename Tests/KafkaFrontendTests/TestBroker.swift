@@ -1,7 +1,7 @@
 import AccessControl
 import CommitLog
 import Foundation
-import GroupRunner
+import ReplicaRunner
 import KafkaRecords
 import KafkaWire
 import LocalServer
@@ -22,7 +22,7 @@ struct TestBroker: Sendable {
 
   /// Runs `body` with a new broker and a connection to it.
   static func run(_ body: (TestBroker, TestConnection) async throws -> Void) async throws {
-    let server = try await LocalServer<GroupRunner>(
+    let server = try await LocalServer<ReplicaRunner>(
       options: .withCodecs, clock: { UInt64(Date().timeIntervalSince1970 * 1e9) }, group: { $0 })
     let broker = try await TestBroker(server.service)
     do {

@@ -2,10 +2,10 @@ import Administration
 import ClusterProtocol
 package import CommitLog
 import Coordinators
-package import GroupAccess
-package import GroupRunner
+package import ReplicaAccess
+package import ReplicaRunner
 import LogAPI
-import LogGroup
+import Replication
 package import LogOperations
 import NIOCore
 import NIOPosix
@@ -13,10 +13,10 @@ import Raft
 import TestSupport
 
 /// A cluster of one server in this process, with a data folder and the current feature level, but without ports.
-package final class LocalServer<Group: GroupAccess>: Sendable {
+package final class LocalServer<Group: ReplicaAccess>: Sendable {
   package let group: Group
   package let service: LogService
-  private let runner: GroupRunner
+  private let runner: ReplicaRunner
   private let folder: TemporaryFolder
   private let threads = MultiThreadedEventLoopGroup(numberOfThreads: 1)
   private let disk = DiskThread()
@@ -25,7 +25,7 @@ package final class LocalServer<Group: GroupAccess>: Sendable {
   /// - Parameter makeGroup: returns what the operations use in place of the runner.
   package init(
     limits: ServiceLimits = .init(), options: CommitLog.Options = .init(),
-    clock: @escaping @Sendable () -> UInt64, group makeGroup: (GroupRunner) -> Group
+    clock: @escaping @Sendable () -> UInt64, group makeGroup: (ReplicaRunner) -> Group
   ) async throws {
     folder = try TemporaryFolder()
     let identity = LogIdentity(clusterID: .random(), storageID: .random(), logInstanceID: .random())
@@ -39,9 +39,9 @@ package final class LocalServer<Group: GroupAccess>: Sendable {
     settings.slowDisk = 60_000_000_000
     let replica = try Replica(
       folder.file("data"), disk: LinuxDisk(), settings: settings, initialMembers: [member],
-      isNew: true, random: SeededRandom(seed: 1), at: GroupRunner.now())
-    runner = GroupRunner(
-      replica, settings: GroupRunner.Settings(), diskThread: disk, eventLoop: threads.next()
+      isNew: true, random: SeededRandom(seed: 1), at: ReplicaRunner.now())
+    runner = ReplicaRunner(
+      replica, settings: ReplicaRunner.Settings(), diskThread: disk, eventLoop: threads.next()
     ) { _ in }
     group = makeGroup(runner)
     let about = ServerDescription(

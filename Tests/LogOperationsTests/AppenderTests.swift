@@ -1,5 +1,5 @@
 import LogAPI
-import LogGroup
+import Replication
 import NIOCore
 import Protobuf
 import Testing

@@ -2,11 +2,11 @@ import ClusterProtocol
 import CommitLog
 import Coordinators
 import Dispatch
-import LogGroup
+import Replication
 import LogOperations
 import Testing
 
-@testable import GroupRunner
+@testable import ReplicaRunner
 
 struct KafkaGroupOperationsTests {
   @Test(.timeLimit(.minutes(2)))

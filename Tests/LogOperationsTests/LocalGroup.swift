@@ -1,9 +1,9 @@
 import ClusterProtocol
 import CommitLog
-import GroupAccess
-import GroupRunner
+import ReplicaAccess
+import ReplicaRunner
 import LogAPI
-import LogGroup
+import Replication
 import LogState
 import NIOCore
 import Raft
@@ -11,7 +11,7 @@ import Serving
 import Synchronization
 
 /// A real Raft group with one voter, which needs no socket. A test can make it behave like another server of a cluster.
-final class LocalGroup: GroupAccess {
+final class LocalGroup: ReplicaAccess {
   struct Role: Sendable {
     var isMember = true
     var reachesLeader = true
@@ -19,10 +19,10 @@ final class LocalGroup: GroupAccess {
     var leader: (@Sendable (ForwardedCall) async -> Result<[UInt8], ErrorReport>?)?
   }
 
-  let runner: GroupRunner
+  let runner: ReplicaRunner
   private let current = Mutex(Role())
 
-  init(_ runner: GroupRunner) { self.runner = runner }
+  init(_ runner: ReplicaRunner) { self.runner = runner }
 
   var role: Role {
     get { current.withLock { $0 } }

@@ -1,6 +1,6 @@
-import GroupAccess
-import GroupRunner
-import LogGroup
+import ReplicaAccess
+import ReplicaRunner
+import Replication
 import LogOperations
 import Raft
 import Testing
@@ -33,7 +33,7 @@ import Testing
     try await TestServer.with { server in
       var settings = RaftSettings()
       settings.writesBeforeWaiver = 0
-      let (waiver, later) = (server.group.noticeWaiver, GroupRunner.now() + 3_600_000_000_000)
+      let (waiver, later) = (server.group.noticeWaiver, ReplicaRunner.now() + 3_600_000_000_000)
       try await server.append(["a"], to: "default")
       let index = server.group.logs.index + 1
       #expect(waiver.waives(through: index, settings, at: later))

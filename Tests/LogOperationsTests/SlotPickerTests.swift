@@ -1,6 +1,6 @@
 import ClusterProtocol
 import CommitLog
-import GroupAccess
+import ReplicaAccess
 import LogState
 import Raft
 import Testing

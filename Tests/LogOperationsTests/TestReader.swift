@@ -1,6 +1,6 @@
 import CommitLog
 import LogAPI
-import LogGroup
+import Replication
 import LogOperations
 import NIOCore
 

@@ -1,4 +1,4 @@
-import GroupAccess
+import ReplicaAccess
 import LocalServer
 import LogAPI
 import LogOperations

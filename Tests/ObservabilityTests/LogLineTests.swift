@@ -1,6 +1,6 @@
 import ClusterProtocol
-import GroupAccess
-import GroupRunner
+import ReplicaAccess
+import ReplicaRunner
 import Logging
 import Raft
 import Synchronization

@@ -1,5 +1,5 @@
 package import CommitLog
-package import LogGroup
+package import Replication
 
 /// The outcome of an append request.
 package enum AppendOutcome: Equatable, Sendable {

@@ -35,7 +35,7 @@ cores_use_no_clock_or_chance() {
   finds_nothing -rnE '\.random\(|\.shuffled\(\)|\.randomElement\(\)|Clock\(\)|Task[ .{(]' Sources/Core
 }
 
-operations_use_no_status() { finds_nothing -rnwE 'Status|StatusCode|GRPCWire' Sources/Node/LogOperations Sources/Node/GroupAccess; }
+operations_use_no_status() { finds_nothing -rnwE 'Status|StatusCode|GRPCWire' Sources/Node/LogOperations Sources/Node/ReplicaAccess; }
 
 manifest_is_usable_by_others() { finds_nothing -n 'unsafeFlags' Package.swift; }
 

@@ -10,7 +10,7 @@ kind=${1:?thread or address} pattern=${2:-.}
 case $kind in
   thread)
     scratch=.build-tsan library=hints
-    suites='GroupRunnerTests|LogOperationsTests|GRPCFrontendTests|RPCTests|HTTP2Tests|DistlogClientTests|CommitLogTests|ObservabilityTests|AccessGateTests'
+    suites='ReplicaRunnerTests|LogOperationsTests|GRPCFrontendTests|RPCTests|HTTP2Tests|DistlogClientTests|CommitLogTests|ObservabilityTests|AccessGateTests'
     ;;
   address)
     scratch=.build-asan library=plain_malloc

@@ -2,10 +2,10 @@ import Bucket
 import ClusterProtocol
 import CommitLog
 import GRPCWire
-import GroupAccess
-import GroupRunner
+import ReplicaAccess
+import ReplicaRunner
 package import LogAPI
-import LogGroup
+import Replication
 package import LogOperations
 import Protobuf
 import Raft

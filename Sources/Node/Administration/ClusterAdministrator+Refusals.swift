@@ -1,8 +1,8 @@
 import GRPCWire
-import GroupAccess
-import GroupRunner
+import ReplicaAccess
+import ReplicaRunner
 import LogAPI
-import LogGroup
+import Replication
 import LogOperations
 import Raft
 

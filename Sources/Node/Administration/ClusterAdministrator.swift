@@ -1,9 +1,9 @@
 package import ClusterProtocol
 import GRPCWire
-package import GroupAccess
-package import GroupRunner
+package import ReplicaAccess
+package import ReplicaRunner
 package import LogAPI
-import LogGroup
+import Replication
 package import LogOperations
 import NIOCore
 import RPC
@@ -11,7 +11,7 @@ import Raft
 
 /// Reports the status of the cluster's servers, and changes the membership and leadership on an operator's request.
 package struct ClusterAdministrator: ClusterOperations {
-  let runner: GroupRunner
+  let runner: ReplicaRunner
   private let about: ServerDescription
   private let started: UInt64
   private let limits: [(String, UInt64)]
@@ -21,7 +21,8 @@ package struct ClusterAdministrator: ClusterOperations {
   ///   - started: time at which this server started, in nanoseconds since 1970.
   ///   - limits: this server's configured limits, each with the key of its setting.
   package init(
-    _ runner: GroupRunner, _ about: ServerDescription, started: UInt64, limits: [(String, UInt64)],
+    _ runner: ReplicaRunner, _ about: ServerDescription, started: UInt64,
+    limits: [(String, UInt64)],
     dataFolder: String
   ) {
     self.runner = runner

@@ -6,11 +6,11 @@ import CommitLog
 import Foundation
 import GRPCFrontend
 import GRPCWire
-import GroupAccess
-import GroupRunner
+import ReplicaAccess
+import ReplicaRunner
 import HTTPFrontend
 import Joining
-import LogGroup
+import Replication
 import LogOperations
 import LogState
 package import Logging
@@ -81,7 +81,7 @@ package final class Agent: Sendable {
 
   /// The components that were started and have to be stopped.
   private struct Running {
-    var runner: GroupRunner?
+    var runner: ReplicaRunner?
     var service: LogService?
     var scrub: ScrubTask?
     var eviction: RepeatedTask?
@@ -172,7 +172,7 @@ package final class Agent: Sendable {
     }.open()
     gate.use(replica.latest.access, isConfirmed: false)
     let reporter = ClusterReporter(replica, readiness, metrics, logger)
-    var settings = GroupRunner.Settings()
+    var settings = ReplicaRunner.Settings()
     settings.name = configuration.nodeID
     settings.address = "\(ports.advertised)"
     settings.onAppend = metrics.appended
@@ -188,7 +188,7 @@ package final class Agent: Sendable {
     settings.onAccessChange = access.changed
     settings.tracer = ports.tracer
     settings.bucket = bucket
-    let runner = GroupRunner(
+    let runner = ReplicaRunner(
       replica, settings: settings, diskThread: disk, eventLoop: eventLoops[0]
     ) { reporter.report($0) }
     running.withLock { $0.runner = runner }
@@ -260,7 +260,7 @@ package final class Agent: Sendable {
     running.withLock { $0.eviction = eviction }
   }
 
-  private func serve(_ runner: GroupRunner) async {
+  private func serve(_ runner: ReplicaRunner) async {
     var limits = ServiceLimits()
     limits.recordBytes = configuration.recordBytes
     limits.consumerStall = configuration.consumerStall
@@ -342,7 +342,7 @@ package final class Agent: Sendable {
     return UInt64(status.st_mtim.tv_sec) * 1_000_000_000 + UInt64(status.st_mtim.tv_nsec)
   }
 
-  private func watchFiles(_ prepared: Prepared, _ settings: LiveSettings, _ runner: GroupRunner)
+  private func watchFiles(_ prepared: Prepared, _ settings: LiveSettings, _ runner: ReplicaRunner)
     async
   {
     let alarms = OutsideAlarms(runner)
@@ -395,7 +395,7 @@ package final class Agent: Sendable {
   }
 
   /// So that the folder of a cleanly stopped leader has all acknowledged records.
-  private func storeAnswered(_ runner: GroupRunner?, within limit: TimeAmount) async {
+  private func storeAnswered(_ runner: ReplicaRunner?, within limit: TimeAmount) async {
     guard let runner else { return }
     await runner.awaitAnswered(within: limit)
     guard runner.cannotApplyAnswered || runner.answeredAhead > runner.status.appliedIndex else {

@@ -1,6 +1,6 @@
 import AccessGate
 import ClusterProtocol
-import GroupRunner
+import ReplicaRunner
 import Logging
 import Observability
 import Ports
@@ -27,7 +27,7 @@ actor Reloader {
   private let ports: Ports
   private let gate: AccessGate
   private let peerNames: PeerNames
-  private let runner: GroupRunner
+  private let runner: ReplicaRunner
   private let alarms: OutsideAlarms
   private let logger: Logger
   private var certificates: Certificates
@@ -47,7 +47,7 @@ actor Reloader {
   private var awaitsListsUntil: ContinuousClock.Instant = .now
 
   init(
-    _ settings: LiveSettings, _ prepared: Agent.Prepared, _ ports: Ports, _ runner: GroupRunner,
+    _ settings: LiveSettings, _ prepared: Agent.Prepared, _ ports: Ports, _ runner: ReplicaRunner,
     _ alarms: OutsideAlarms, _ logger: Logger
   ) {
     self.settings = settings

@@ -1,6 +1,6 @@
 import ClusterProtocol
-import GroupAccess
-import GroupRunner
+import ReplicaAccess
+import ReplicaRunner
 import Raft
 import Synchronization
 
@@ -10,13 +10,13 @@ struct RevocationExchange {
   private static let interval: Duration = .seconds(10)
   private static let firstInterval: Duration = .milliseconds(20)
 
-  private let runner: GroupRunner
+  private let runner: ReplicaRunner
   /// Returns false if it has to get the same lists again.
   private let learn: @Sendable ([UInt8]) async -> Bool
   /// For each server that has answered, the fingerprint of lists that need not be sent again.
   private var seen: [NodeID: UInt64] = [:]
 
-  init(_ runner: GroupRunner, learn: @escaping @Sendable ([UInt8]) async -> Bool) {
+  init(_ runner: ReplicaRunner, learn: @escaping @Sendable ([UInt8]) async -> Bool) {
     self.runner = runner
     self.learn = learn
   }

@@ -1,6 +1,6 @@
 import ClusterProtocol
-import GroupAccess
-import GroupRunner
+import ReplicaAccess
+import ReplicaRunner
 import Observability
 import Raft
 import Synchronization
@@ -25,7 +25,7 @@ final class StopHold: Sendable {
 
   /// Returns when this server may stop, or after `limit`.
   func wait(
-    upTo limit: Duration, _ runner: GroupRunner, _ alarms: OutsideAlarms, _ progress: StopProgress
+    upTo limit: Duration, _ runner: ReplicaRunner, _ alarms: OutsideAlarms, _ progress: StopProgress
   ) async {
     let began: ContinuousClock.Instant = .now
     var committed: (index: UInt64, at: ContinuousClock.Instant) = (runner.status.commitIndex, began)
@@ -54,7 +54,7 @@ final class StopHold: Sendable {
   }
 
   /// Why the cluster needs this server; nil if it does not.
-  private static func obstacle(_ runner: GroupRunner, committed: UInt64) async -> String? {
+  private static func obstacle(_ runner: ReplicaRunner, committed: UInt64) async -> String? {
     let members: [Member] = runner.status.members
     let voters: [Member] = members.filter { !$0.isLearner }
     guard voters.contains(where: { $0.id == runner.id }), runner.fitness.allows(.campaign) else {
@@ -90,7 +90,7 @@ final class StopHold: Sendable {
     return follows && report.appliedIndex >= committed ? nil : Fitness.Condition.catchingUp.text
   }
 
-  private static func reports(of members: [Member], _ runner: GroupRunner) async
+  private static func reports(of members: [Member], _ runner: ReplicaRunner) async
     -> [NodeID: ServerReport]
   {
     await withTaskGroup(of: (NodeID, ServerReport?).self) { group in

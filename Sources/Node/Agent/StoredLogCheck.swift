@@ -1,7 +1,7 @@
 import CommitLog
 import Foundation
 import Joining
-import LogGroup
+import Replication
 import Ports
 import Settings
 

@@ -1,6 +1,6 @@
 import ClusterProtocol
 import CommitLog
-import LogGroup
+import Replication
 import Raft
 
 /// Checks in the background that the latest restore point could be restored. What it finds, the next round repairs.

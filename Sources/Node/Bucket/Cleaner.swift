@@ -1,5 +1,5 @@
 import CommitLog
-import LogGroup
+import Replication
 import LogState
 
 /// What cleaning remembers from one round to the next. A pass weighs all objects, and may take many rounds.

@@ -1,6 +1,6 @@
 import ClusterProtocol
 import CommitLog
-import LogGroup
+import Replication
 
 /// Keeps the last restore point of each cluster that a take-over displaces.
 ///

@@ -1,5 +1,5 @@
 import CommitLog
-import LogGroup
+import Replication
 
 /// The objects of the next manifest. Each is one of the committed manifest, or was uploaded and read back since.
 final class Draft<D: Disk> {

@@ -1,5 +1,5 @@
 import CommitLog
-import LogGroup
+import Replication
 import Raft
 
 /// Deletes expired manifests, then checks ownership, then deletes the objects that no remaining manifest lists.

@@ -1,6 +1,6 @@
 import ClusterProtocol
 import CommitLog
-import LogGroup
+import Replication
 
 /// Finds the objects that an owner can go on from: those of the committed manifest, or what is left of them.
 struct Inheritance<D: Disk> {

@@ -1,5 +1,5 @@
 import CommitLog
-import LogGroup
+import Replication
 import Raft
 
 /// Checks the session's suspects, and rewrites damaged ones from the records that any server still has.

@@ -1,6 +1,6 @@
 import ClusterProtocol
 import CommitLog
-import LogGroup
+import Replication
 import Raft
 
 /// Finds out whether this history owns the prefix, or claims it. Ends the job if it does not.

@@ -1,6 +1,6 @@
 import ClusterProtocol
 import CommitLog
-import LogGroup
+import Replication
 import Raft
 
 /// Starts the rounds, the collections of garbage and the audits of one term, and lets their steps take turns.

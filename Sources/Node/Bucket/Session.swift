@@ -1,6 +1,6 @@
 import ClusterProtocol
 import CommitLog
-import LogGroup
+import Replication
 import Raft
 
 /// What the jobs of one term share. While a step runs, only the upload thread uses it.

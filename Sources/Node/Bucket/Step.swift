@@ -1,6 +1,6 @@
 import ClusterProtocol
 import CommitLog
-import LogGroup
+import Replication
 import Raft
 
 /// What a job does next. Each step returns the one after it.

@@ -1,4 +1,4 @@
-package import LogGroup
+package import Replication
 package import Raft
 import Synchronization
 

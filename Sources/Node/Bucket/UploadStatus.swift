@@ -1,4 +1,4 @@
-package import LogGroup
+package import Replication
 
 package struct ObjectDamage: Sendable, Equatable {
   package var object: String

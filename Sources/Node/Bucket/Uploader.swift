@@ -1,6 +1,6 @@
 import ClusterProtocol
 package import CommitLog
-package import LogGroup
+package import Replication
 import LogState
 package import Raft
 

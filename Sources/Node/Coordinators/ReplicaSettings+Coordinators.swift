@@ -1,4 +1,4 @@
-package import LogGroup
+package import Replication
 
 extension ReplicaSettings {
   /// Gives the replica all coordinators of this module. In each turn, they write in this order.

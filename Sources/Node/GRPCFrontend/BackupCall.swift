@@ -1,7 +1,7 @@
 import CommitLog
 import GRPCWire
 import LogAPI
-import LogGroup
+import Replication
 import LogOperations
 import NIOCore
 import RPC

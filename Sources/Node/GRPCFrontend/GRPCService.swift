@@ -1,6 +1,6 @@
 package import ClusterProtocol
 package import GRPCWire
-import GroupAccess
+import ReplicaAccess
 package import LogAPI
 package import LogOperations
 import NIOCore

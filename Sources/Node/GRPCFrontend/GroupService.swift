@@ -1,6 +1,6 @@
 package import ClusterProtocol
 package import GRPCWire
-import GroupAccess
+import ReplicaAccess
 import LogAPI
 package import LogOperations
 import Protobuf

@@ -1,6 +1,6 @@
 import GRPCWire
 import LogAPI
-import LogGroup
+import Replication
 import LogOperations
 import Protobuf
 import RPC

@@ -1,6 +1,6 @@
 package import GRPCWire
 import LogAPI
-import LogGroup
+import Replication
 package import LogOperations
 import Protobuf
 import RPC

@@ -1,8 +1,8 @@
 import ClusterProtocol
 import CommitLog
 import GRPCWire
-import GroupRunner
-import LogGroup
+import ReplicaRunner
+import Replication
 import Logging
 import RPC
 import Raft
@@ -54,7 +54,7 @@ final class BootstrapRunner: Sendable {
   /// Called when another server has introduced itself. Returns this server's introduction. Any thread.
   func answer(_ introduction: Introduction) -> Introduction {
     bootstrap.withLock { bootstrap in
-      bootstrap.heard(introduction, at: GroupRunner.now())
+      bootstrap.heard(introduction, at: ReplicaRunner.now())
       return bootstrap.introduction
     }
   }
@@ -72,7 +72,7 @@ final class BootstrapRunner: Sendable {
       if try takeSteps(&state, file) { return state }
       let refusals = await meet(&channels)
       if try takeSteps(&state, file) { return state }
-      let found = bootstrap.withLock { $0.obstacle(at: GroupRunner.now()) }
+      let found = bootstrap.withLock { $0.obstacle(at: ReplicaRunner.now()) }
       let obstacle = ([found] + refusals.sorted()).joined(separator: "; ")
       if lastLogged.map({ $0.text != obstacle || .now - $0.at > Self.reminder }) ?? true {
         lastLogged = (obstacle, .now)
@@ -125,7 +125,7 @@ final class BootstrapRunner: Sendable {
   private func nextStep() -> ClusterBootstrap.Step? {
     bootstrap.withLock { bootstrap in
       bootstrap.isCalled = !callers().isEmpty
-      return bootstrap.next(at: GroupRunner.now()) {
+      return bootstrap.next(at: ReplicaRunner.now()) {
         ("\(UniqueID.random())", "\(UniqueID.random())", CommitLog.Options().clock())
       }
     }
@@ -164,7 +164,7 @@ final class BootstrapRunner: Sendable {
       guard let answer = try await channel.meet(own, timeout: .milliseconds(500)) else {
         return nil
       }
-      bootstrap.withLock { $0.heard(answer, atSeed: seed, at: GroupRunner.now()) }
+      bootstrap.withLock { $0.heard(answer, atSeed: seed, at: ReplicaRunner.now()) }
     } catch .status(let status) where status.code == .permissionDenied {
       return "\(address) refuses this server: \(status.message)"
     } catch .connect(_, _, _, let reason) {
@@ -180,7 +180,7 @@ extension AgentConfiguration {
   /// When this server may found a cluster. If it would be the only member, it first waits for calls for 2 s: it may have
   /// lost the disk on which it was a member of one. Nobody calls a port that was chosen just now.
   fileprivate var firstProposal: Instant {
-    GroupRunner.now() + (expected == 1 && advertised.port != 0 ? 2_000_000_000 : 0)
+    ReplicaRunner.now() + (expected == 1 && advertised.port != 0 ? 2_000_000_000 : 0)
   }
 
   /// This server's entry in the list of members.

@@ -1,9 +1,9 @@
 import ClusterProtocol
 import CommitLog
 import GRPCWire
-import GroupAccess
-package import GroupRunner
-import LogGroup
+import ReplicaAccess
+package import ReplicaRunner
+import Replication
 package import Logging
 import NIOCore
 import RPC
@@ -17,7 +17,7 @@ package struct MembershipKeeper: Sendable {
   /// Maximum time to leave the cluster when the server stops.
   private static let maxLeave = Duration.seconds(5)
 
-  private let runner: GroupRunner
+  private let runner: ReplicaRunner
   private let own: Member
   private let seeds: [PeerAddress]
   private let bootstrapsAlone: Bool
@@ -28,7 +28,7 @@ package struct MembershipKeeper: Sendable {
   /// - Parameter address: this server's advertised address. `kafka` is that for Kafka's clients.
   package init(
     _ configuration: AgentConfiguration, at address: PeerAddress, kafka: PeerAddress? = nil,
-    _ runner: GroupRunner,
+    _ runner: ReplicaRunner,
     _ endpoint: RaftEndpoint, _ logger: Logger
   ) {
     self.runner = runner

@@ -1,7 +1,7 @@
 import ClusterProtocol
 import CommitLog
-import GroupRunner
-import LogGroup
+import ReplicaRunner
+import Replication
 import Logging
 import Raft
 import Settings

@@ -1,9 +1,9 @@
 import ClusterProtocol
 package import CommitLog
 import Coordinators
-package import GroupRunner
+package import ReplicaRunner
 import KafkaRecords
-package import LogGroup
+package import Replication
 package import Logging
 import Raft
 package import Settings
@@ -116,7 +116,7 @@ package struct ReplicaOpener: Sendable {
     let replica = try Replica(
       configuration.dataFolder, disk: LinuxDisk(), settings: settings,
       initialMembers: state.initialCluster?.members ?? [], isNew: false,
-      random: SeededRandom(seed: .random(in: .min ... .max)), at: GroupRunner.now())
+      random: SeededRandom(seed: .random(in: .min ... .max)), at: ReplicaRunner.now())
     if options.store == nil, replica.engine.evictedThrough > 0 {
       try replica.engine.close()
       throw ConfigurationError(

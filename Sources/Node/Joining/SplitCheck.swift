@@ -1,7 +1,7 @@
 package import ClusterProtocol
 import GRPCWire
-import GroupAccess
-package import GroupRunner
+import ReplicaAccess
+package import ReplicaRunner
 import RPC
 import Synchronization
 
@@ -32,13 +32,14 @@ package final class SplitCheck: Sendable {
   private static let maxSightings: Int = 16
 
   private let seeds: [PeerAddress]
-  private let runner: GroupRunner
+  private let runner: ReplicaRunner
   private let raise: @Sendable ([ServerAlarm]) -> Void
   private let state: Mutex<State> = Mutex(State())
 
   /// - Parameter raise: replaces the alarms of this check.
   package init(
-    seeds: [PeerAddress], _ runner: GroupRunner, raise: @escaping @Sendable ([ServerAlarm]) -> Void
+    seeds: [PeerAddress], _ runner: ReplicaRunner,
+    raise: @escaping @Sendable ([ServerAlarm]) -> Void
   ) {
     self.seeds = seeds
     self.runner = runner

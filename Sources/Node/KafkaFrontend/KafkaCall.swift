@@ -3,7 +3,7 @@ import Coordinators
 import GRPCWire
 import KafkaWire
 import LogAPI
-import LogGroup
+import Replication
 import LogOperations
 import NIOCore
 import RPC

@@ -1,4 +1,4 @@
-import GroupAccess
+import ReplicaAccess
 import NIOCore
 
 /// Holds back requests until this server has applied the records that it has acknowledged before its own disk had them
@@ -15,10 +15,10 @@ package final class AnswerBarrier {
   private static let pause: ClosedRange<TimeAmount> = .microseconds(500) ... .milliseconds(4)
 
   private let eventLoop: any EventLoop
-  private let runner: any GroupAccess
+  private let runner: any ReplicaAccess
   private var waiting: CircularBuffer<Waiter> = .init()
 
-  init(_ eventLoop: any EventLoop, _ runner: any GroupAccess) {
+  init(_ eventLoop: any EventLoop, _ runner: any ReplicaAccess) {
     (self.eventLoop, self.runner) = (eventLoop, runner)
   }
 

@@ -1,7 +1,7 @@
 import ClusterProtocol
-import GroupAccess
+import ReplicaAccess
 package import LogAPI
-import LogGroup
+import Replication
 import LogState
 import Raft
 

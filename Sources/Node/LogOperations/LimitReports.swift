@@ -1,5 +1,5 @@
 import LogAPI
-package import LogGroup
+package import Replication
 import Synchronization
 
 /// Tells operators of limits that hold a client back without ending a call. Any thread.

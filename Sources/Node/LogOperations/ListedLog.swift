@@ -1,6 +1,6 @@
 import ClusterProtocol
 import CommitLog
-import GroupAccess
+import ReplicaAccess
 package import LogAPI
 import LogState
 

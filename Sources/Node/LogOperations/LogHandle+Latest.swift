@@ -1,5 +1,5 @@
 import CommitLog
-import GroupAccess
+import ReplicaAccess
 
 /// The search for the record with the highest timestamp. May wait for the disk.
 extension LogHandle {
@@ -11,7 +11,7 @@ extension LogHandle {
 
   /// The first record with the highest timestamp; nil if there is no record. If a deleted record's timestamp makes a search by
   /// time end early, it is the best of those that were found and of the last `maxScannedBytes`.
-  func latestRecord(in group: any GroupAccess, reach: Reach) throws(CommitLogError) -> Stamped? {
+  func latestRecord(in group: any ReplicaAccess, reach: Reach) throws(CommitLogError) -> Stamped? {
     if let found = try LogReader(log: group.log, reach: reach).latest(
       of: parts, from: offsets.lowerBound, unit: Self.unit)
     {
@@ -34,7 +34,7 @@ extension LogHandle {
   }
 
   /// Reads backwards, in steps that double.
-  private func scanEnd(of group: any GroupAccess, reach: Reach, after found: Stamped?)
+  private func scanEnd(of group: any ReplicaAccess, reach: Reach, after found: Stamped?)
     throws(CommitLogError)
     -> Stamped?
   {

@@ -1,9 +1,9 @@
 package import ClusterProtocol
 package import CommitLog
 import TextFormats
-package import GroupAccess
+package import ReplicaAccess
 import LogAPI
-import LogGroup
+import Replication
 package import LogState
 
 /// One log as of a committed entry. It hides that the default log is stored differently from the others.
@@ -13,14 +13,14 @@ package struct LogHandle: Sendable {
   package let name: String
   /// The offsets that may be read on this server.
   package private(set) var offsets: Range<UInt64>
-  private let group: any GroupAccess
+  private let group: any ReplicaAccess
   /// Nil for the default log.
   private var named: NamedLog?
   /// The group's `logsVersion` at the last refresh.
   private var version: Int?
 
   /// - Parameter named: nil for the default log.
-  package init(_ named: NamedLog?, in group: any GroupAccess) {
+  package init(_ named: NamedLog?, in group: any ReplicaAccess) {
     id = named?.id ?? 0
     name = named?.name ?? LogName.default
     if let named { offsets = group.available(named) } else { offsets = group.available }
@@ -29,7 +29,7 @@ package struct LogHandle: Sendable {
   }
 
   /// The log as of `state`; nil if it does not exist there.
-  init?(id: UInt64, asOf state: CommittedLogs, in group: any GroupAccess) {
+  init?(id: UInt64, asOf state: CommittedLogs, in group: any ReplicaAccess) {
     let named = state.named[id: id]
     guard id == 0 || named != nil else { return nil }
     self.init(named, in: group)
@@ -37,7 +37,7 @@ package struct LogHandle: Sendable {
   }
 
   /// Stands for a log that is not looked up yet. It has no records.
-  init(unresolved name: String, in group: any GroupAccess) {
+  init(unresolved name: String, in group: any ReplicaAccess) {
     (id, offsets) = (.max, 0..<0)
     self.name = name
     self.group = group

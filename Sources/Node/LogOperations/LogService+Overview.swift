@@ -1,5 +1,5 @@
 import ClusterProtocol
-import GroupAccess
+import ReplicaAccess
 package import LogAPI
 import LogState
 package import NIOCore

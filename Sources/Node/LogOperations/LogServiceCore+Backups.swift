@@ -1,5 +1,5 @@
 package import CommitLog
-import GroupAccess
+import ReplicaAccess
 import LogAPI
 import LogState
 

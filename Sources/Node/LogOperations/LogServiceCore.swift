@@ -1,13 +1,13 @@
 package import CommitLog
-package import GroupAccess
+package import ReplicaAccess
 package import LogAPI
-import LogGroup
+import Replication
 import Raft
 package import Serving
 
 /// The parts that all calls of the log service share: log, limits, clock and reader threads.
 package final class LogServiceCore: Sendable {
-  package let runner: any GroupAccess
+  package let runner: any ReplicaAccess
   package let limits: ServiceLimits
   package let about: ServerDescription
   let cluster: any ClusterOperations
@@ -43,7 +43,7 @@ package final class LogServiceCore: Sendable {
   ///   - scans: a thread for reads that decode each record.
   ///   - clock: returns the current time in nanoseconds since 1970.
   package init(
-    _ runner: any GroupAccess, limits: ServiceLimits, about: ServerDescription,
+    _ runner: any ReplicaAccess, limits: ServiceLimits, about: ServerDescription,
     cluster: any ClusterOperations, coldReads: DiskThread, scans: DiskThread,
     clock: @escaping @Sendable () -> UInt64,
     onWrite: @escaping @Sendable (WriteTimes) -> Void = { _ in },

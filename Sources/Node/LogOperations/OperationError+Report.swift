@@ -2,7 +2,7 @@ import ClusterProtocol
 import CommitLog
 import TextFormats
 package import LogAPI
-import LogGroup
+import Replication
 import LogState
 import Protobuf
 import Raft

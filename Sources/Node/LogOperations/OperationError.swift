@@ -1,6 +1,6 @@
 package import CommitLog
 package import LogAPI
-package import LogGroup
+package import Replication
 package import LogState
 package import Protobuf
 

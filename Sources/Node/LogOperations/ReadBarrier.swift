@@ -1,18 +1,18 @@
-import GroupAccess
-import LogGroup
+import ReplicaAccess
+import Replication
 import NIOCore
 import Raft
 
 /// Lets the operations of one event loop wait until this server is up to date. Confined to that event loop.
 final class ReadBarrier {
   private let eventLoop: any EventLoop
-  private let runner: any GroupAccess
+  private let runner: any ReplicaAccess
   /// Callbacks of the linearizable reads that were requested in this iteration of the event loop.
   private var linearizableReads: [(OperationError?) -> Void] = []
   /// Reads that wait for a waived commit. They share one timer: thousands of timers would keep the loop from its sockets.
   private var delayedReads: [() -> Void] = []
 
-  init(_ eventLoop: any EventLoop, _ runner: any GroupAccess) {
+  init(_ eventLoop: any EventLoop, _ runner: any ReplicaAccess) {
     self.eventLoop = eventLoop
     self.runner = runner
   }

@@ -1,6 +1,6 @@
-package import GroupAccess
+package import ReplicaAccess
 import LogAPI
-import LogGroup
+import Replication
 
 /// The client that asks for an operation.
 package struct Requester: Sendable {

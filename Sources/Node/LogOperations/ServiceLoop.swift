@@ -1,6 +1,6 @@
 import ClusterProtocol
 package import CommitLog
-import GroupAccess
+import ReplicaAccess
 package import NIOCore
 
 /// The log service's state for one event loop: produce requests, the log reader, and consumers that wait for records.
@@ -26,7 +26,7 @@ package final class ServiceLoop: @unchecked Sendable {
   /// Those of `calls` that have had to wait for their client to read.
   private var blockedCalls: [ObjectIdentifier: any OpenCall] = [:]
   private var sweep: RepeatedTask?
-  /// `GroupRunner.expiryVersion` at the last check of open calls.
+  /// `ReplicaRunner.expiryVersion` at the last check of open calls.
   private var expiryVersion = 0
   /// Whether this server got no new records at the last check of open calls, and whether at the one before, too.
   private var wasStalled = false

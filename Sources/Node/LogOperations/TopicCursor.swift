@@ -1,8 +1,8 @@
 import ClusterProtocol
 import CommitLog
-import GroupAccess
+import ReplicaAccess
 import LogAPI
-import LogGroup
+import Replication
 import LogState
 
 /// The cursors of one name in all partitions of a topic, according to this server's committed state.

@@ -1,7 +1,7 @@
 import CommitLog
-import GroupAccess
+import ReplicaAccess
 package import LogAPI
-import LogGroup
+import Replication
 import LogState
 
 extension LogName {

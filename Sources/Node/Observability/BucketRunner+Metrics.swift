@@ -1,4 +1,4 @@
-import GroupRunner
+import ReplicaRunner
 import LogAPI
 import Metrics
 

@@ -1,8 +1,8 @@
 import ClusterProtocol
 package import CommitLog
-import GroupAccess
-package import GroupRunner
-package import LogGroup
+import ReplicaAccess
+package import ReplicaRunner
+package import Replication
 package import Logging
 import Raft
 import Synchronization

@@ -1,6 +1,6 @@
 package import ClusterProtocol
-import GroupAccess
-package import GroupRunner
+import ReplicaAccess
+package import ReplicaRunner
 import NIOCore
 package import RPC
 import Raft
@@ -9,7 +9,7 @@ import Synchronization
 /// Determines whether clients should use this server, and reports it to health checks over gRPC and HTTP.
 package final class Readiness: Sendable {
   private struct State {
-    var runner: GroupRunner?
+    var runner: ReplicaRunner?
     var timer: RepeatedTask?
     var isDraining = false
     /// When a leader was last known; nil if none was since the start.
@@ -37,7 +37,7 @@ package final class Readiness: Sendable {
 
   /// Called when this server has opened its log. From now on, the health is reported twice a second, not only after
   /// changes, because it depends on how long there has been no leader.
-  package func serve(_ runner: GroupRunner) {
+  package func serve(_ runner: ReplicaRunner) {
     let timer = runner.eventLoop.scheduleRepeatedTask(
       initialDelay: .zero, delay: .milliseconds(500)
     ) { [weak self] _ in self?.update() }
@@ -124,7 +124,7 @@ package final class Readiness: Sendable {
   }
 
   /// Finds out whether this server has caught up: a linearizable read succeeds only then.
-  private func catchUp(_ runner: GroupRunner) {
+  private func catchUp(_ runner: ReplicaRunner) {
     let begins = state.withLock { state in
       guard !state.hasCaughtUp, !state.isAskingLeader, !state.isDraining else { return false }
       state.isAskingLeader = true

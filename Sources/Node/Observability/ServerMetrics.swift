@@ -1,9 +1,9 @@
 import ClusterProtocol
 import CommitLog
 import Foundation
-import GroupAccess
-package import GroupRunner
-import LogGroup
+import ReplicaAccess
+package import ReplicaRunner
+import Replication
 import LogState
 import Metrics
 package import RPC
@@ -43,7 +43,8 @@ package final class ServerMetrics: Sendable {
   package func foundDamage() { damages.add(1, ordering: .relaxed) }
 
   /// Returns all metrics in the text format of Prometheus.
-  package func text(_ server: RPCServer?, _ runner: GroupRunner?, version: String) async -> String {
+  package func text(_ server: RPCServer?, _ runner: ReplicaRunner?, version: String) async -> String
+  {
     var text = MetricsText()
     text.write(
       "distlog_build_info", .gauge, "The version of this server.",
@@ -69,7 +70,7 @@ package final class ServerMetrics: Sendable {
     return text.text
   }
 
-  private func writeLog(_ runner: GroupRunner, to text: inout MetricsText) {
+  private func writeLog(_ runner: ReplicaRunner, to text: inout MetricsText) {
     let status = runner.status
     let named = runner.logs.named
     let logs =
@@ -118,7 +119,7 @@ package final class ServerMetrics: Sendable {
     }
   }
 
-  private func writeSlowServers(_ runner: GroupRunner, to text: inout MetricsText) async {
+  private func writeSlowServers(_ runner: ReplicaRunner, to text: inout MetricsText) async {
     let name: String = "distlog_slow_server_seconds"
     text.begin(
       name, .gauge,
@@ -128,7 +129,7 @@ package final class ServerMetrics: Sendable {
     }
   }
 
-  private func writeCompaction(_ runner: GroupRunner, to text: inout MetricsText) async {
+  private func writeCompaction(_ runner: ReplicaRunner, to text: inout MetricsText) async {
     guard let status = await runner.compactionStatus() else { return }
     text.write(
       "distlog_compaction_passes_total", .counter,
@@ -151,7 +152,7 @@ package final class ServerMetrics: Sendable {
   /// Flink takes a new id for each checkpoint, so only a few old transactions get a time series.
   private static let namedTransactions: (count: Int, seconds: UInt64) = (10, 60)
 
-  private func writeTransactions(_ runner: GroupRunner, to text: inout MetricsText) {
+  private func writeTransactions(_ runner: ReplicaRunner, to text: inout MetricsText) {
     let all: [Transaction] = runner.logs.named.transactions.open.sorted {
       $0.head.started < $1.head.started
     }
@@ -179,7 +180,7 @@ package final class ServerMetrics: Sendable {
   /// Maximum number of cursors, or of named logs, with a value of their own: each is a time series in the monitoring system.
   private static let maxSeries = 1_000
 
-  private func writeCursors(_ runner: GroupRunner, to text: inout MetricsText) async {
+  private func writeCursors(_ runner: ReplicaRunner, to text: inout MetricsText) async {
     // Kafka's offsets count for their groups. Here they would crowd out the other cursors.
     let cursors = await runner.cursors().filter { !$0.isKafkaOffset }
     guard !cursors.isEmpty else { return }
@@ -209,7 +210,7 @@ package final class ServerMetrics: Sendable {
     }
   }
 
-  private func writeRaft(_ runner: GroupRunner, to text: inout MetricsText) async {
+  private func writeRaft(_ runner: ReplicaRunner, to text: inout MetricsText) async {
     let status = runner.status
     let followers = await runner.followers()
     text.write("distlog_raft_term", .gauge, "The current term.", status.term)

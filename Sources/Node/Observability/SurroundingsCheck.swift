@@ -1,6 +1,6 @@
 import ClusterProtocol
-import GroupAccess
-package import GroupRunner
+import ReplicaAccess
+package import ReplicaRunner
 import Synchronization
 
 /// Raises an alarm if the access rules differ between servers, or a record blocks a group. Checks at the start and every 10 s.
@@ -9,7 +9,7 @@ package struct SurroundingsCheck {
   /// How long a changed file may take to reach all servers. Kubernetes needs up to 90 s for a Secret.
   package static let timeToSpread: Duration = .seconds(120)
 
-  private let runner: GroupRunner
+  private let runner: ReplicaRunner
   private let alarms: OutsideAlarms
   private let rulesHash: @Sendable () -> UInt64
   /// Since when the rules of other servers have differed from the current ones, by their names.
@@ -17,7 +17,7 @@ package struct SurroundingsCheck {
 
   /// - Parameter rulesHash: returns the hash of the access rules in force.
   package init(
-    _ runner: GroupRunner, _ alarms: OutsideAlarms, rulesHash: @escaping @Sendable () -> UInt64
+    _ runner: ReplicaRunner, _ alarms: OutsideAlarms, rulesHash: @escaping @Sendable () -> UInt64
   ) {
     self.runner = runner
     self.alarms = alarms

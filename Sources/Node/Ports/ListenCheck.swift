@@ -1,5 +1,5 @@
 import Glibc
-import GroupRunner
+import ReplicaRunner
 import NIOCore
 package import Settings
 

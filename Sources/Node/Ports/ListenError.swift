@@ -1,5 +1,5 @@
 internal import Foundation
-internal import GroupRunner
+internal import ReplicaRunner
 internal import NIOCore
 
 /// The server cannot listen on its address. The message names the address, the reason and the remedy.

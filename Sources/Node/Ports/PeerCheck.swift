@@ -1,4 +1,4 @@
-import GroupRunner
+import ReplicaRunner
 package import Settings
 import TLS
 

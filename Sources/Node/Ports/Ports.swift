@@ -1,9 +1,9 @@
 package import AccessGate
 import Coordinators
-package import GroupRunner
+package import ReplicaRunner
 package import HTTP1
 import KafkaFrontend
-import LogGroup
+import Replication
 package import LogOperations
 package import Logging
 package import NIOCore

@@ -1,4 +1,4 @@
-import GroupRunner
+import ReplicaRunner
 import Logging
 import RPC
 import Serving

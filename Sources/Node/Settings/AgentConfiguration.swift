@@ -3,8 +3,8 @@ import LogAPI
 package import CommitLog
 internal import Foundation
 package import Logging
-package import GroupRunner
-package import LogGroup
+package import ReplicaRunner
+package import Replication
 package import TLS
 
 /// All settings of a server, parsed and validated.

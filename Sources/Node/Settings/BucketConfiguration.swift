@@ -1,7 +1,7 @@
 internal import Foundation
-internal import GroupRunner
+internal import ReplicaRunner
 internal import LogAPI
-package import LogGroup
+package import Replication
 package import S3
 
 /// The settings `bucket.*`, parsed and validated.

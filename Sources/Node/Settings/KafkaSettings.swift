@@ -1,4 +1,4 @@
-package import GroupRunner
+package import ReplicaRunner
 package import TLS
 
 /// The settings of the port for Kafka's clients.

@@ -1,7 +1,7 @@
 internal import Foundation
-internal import GroupRunner
+internal import ReplicaRunner
 internal import LogAPI
-internal import LogGroup
+internal import Replication
 internal import TLS
 
 /// Parses single settings. Errors name the key, where the value came from, and what is allowed.

@@ -2,8 +2,8 @@ package import AccessGate
 package import ClusterProtocol
 package import GRPCWire
 import Glibc
-import GroupAccess
-package import GroupRunner
+import ReplicaAccess
+package import ReplicaRunner
 import LogOperations
 import LogState
 import NIOCore
@@ -27,7 +27,7 @@ package final class AccessKeeper: AccessSource {
   private static let longestExpiryWait: UInt64 = 10
 
   private struct State {
-    var runner: GroupRunner?
+    var runner: ReplicaRunner?
     var tasks: [Task<Void, Never>] = []
     /// The first revision that a leader has named since the start, or a later one that has not arrived in time.
     var required: UInt64?
@@ -54,7 +54,7 @@ package final class AccessKeeper: AccessSource {
   /// Call when the replica has another revision.
   @Sendable package func changed() { wakeUps.continuation.yield() }
 
-  package func start(_ runner: GroupRunner) {
+  package func start(_ runner: ReplicaRunner) {
     state.withLock { $0.runner = runner }
     gate.users.source = self
     let following = Task { await follow(runner) }
@@ -80,7 +80,7 @@ package final class AccessKeeper: AccessSource {
 
   // MARK: Following the replica
 
-  private func follow(_ runner: GroupRunner) async {
+  private func follow(_ runner: ReplicaRunner) async {
     var expiry: Task<Void, Never>?
     defer { expiry?.cancel() }
     for await _ in wakeUps.stream {
@@ -122,7 +122,7 @@ package final class AccessKeeper: AccessSource {
     } ?? false
   }
 
-  private func reachLeader(of runner: GroupRunner) async -> Bool {
+  private func reachLeader(of runner: ReplicaRunner) async -> Bool {
     var wanted: UInt64?
     while !Task.isCancelled, state.withLock({ $0.runner != nil }) {
       if wanted == nil, let found = await revision(atLeaderOf: runner) {
@@ -141,7 +141,7 @@ package final class AccessKeeper: AccessSource {
   }
 
   /// Unlike a linearizable read, this lets a server that lacks only records go on.
-  private func revision(atLeaderOf runner: GroupRunner) async -> UInt64? {
+  private func revision(atLeaderOf runner: ReplicaRunner) async -> UInt64? {
     await runner.wait(within: .milliseconds(250)) { $0.leader != nil }
     if runner.isLeader { return await Self.committedRevision(runner) }
     switch await runner.askLeader(ForwardedCall(Self.revisionMethod, [], by: "")) {
@@ -152,14 +152,14 @@ package final class AccessKeeper: AccessSource {
     }
   }
 
-  private static func committedRevision(_ runner: GroupRunner) async -> UInt64? {
+  private static func committedRevision(_ runner: ReplicaRunner) async -> UInt64? {
     // A read cannot be cancelled, and waits for the leader's first commit, which a full disk may put off.
     guard runner.status.isReady, await runner.linearizableEnd() != nil else { return nil }
     return await runner.committedAccess()?.revision
   }
 
   /// Answers another server's question for the revision. Returns nil for other calls.
-  package static func answer(_ call: ForwardedCall, _ runner: GroupRunner) async -> Result<
+  package static func answer(_ call: ForwardedCall, _ runner: ReplicaRunner) async -> Result<
     [UInt8], Status
   >? {
     guard call.method == revisionMethod else { return nil }
@@ -183,7 +183,7 @@ package final class AccessKeeper: AccessSource {
     }
   }
 
-  private func confirms(_ member: Member, _ wanted: UInt64, _ runner: GroupRunner) async -> Bool {
+  private func confirms(_ member: Member, _ wanted: UInt64, _ runner: ReplicaRunner) async -> Bool {
     let end: ContinuousClock.Instant = .now + Self.longestConfirmation
     repeat {
       let found: UInt64? =

@@ -3,9 +3,9 @@ package import AccessGate
 package import ClusterProtocol
 import CommitLog
 import Coordinators
-import GroupAccess
+import ReplicaAccess
 package import LogAPI
-import LogGroup
+import Replication
 package import LogOperations
 package import LogState
 import Passwords

@@ -2,7 +2,7 @@ import ArgumentParser
 import ClusterProtocol
 import CommitLog
 import Foundation
-import LogGroup
+import Replication
 
 struct AcceptLoss: ParsableCommand {
   static let configuration = CommandConfiguration(

@@ -2,7 +2,7 @@ import ArgumentParser
 import CommitLog
 import Foundation
 import KafkaRecords
-import LogGroup
+import Replication
 import S3
 import Settings
 

@@ -3,7 +3,7 @@ import ArgumentParser
 import ClientProgram
 import CommitLog
 import Foundation
-import LogGroup
+import Replication
 import S3
 import Settings
 

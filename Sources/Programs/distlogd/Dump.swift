@@ -4,7 +4,7 @@ import CommitLog
 import Foundation
 import JSON
 import KafkaRecords
-import LogGroup
+import Replication
 import LogState
 
 struct Dump: ParsableCommand {

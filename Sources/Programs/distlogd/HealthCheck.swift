@@ -1,7 +1,7 @@
 import ArgumentParser
 import ClientProgram
 import Foundation
-import GroupRunner
+import ReplicaRunner
 import HTTP1
 import LogAPI
 import NIOCore

@@ -4,7 +4,7 @@ import ClusterProtocol
 import CommitLog
 import Foundation
 import KafkaRecords
-import LogGroup
+import Replication
 import Raft
 
 struct Recover: ParsableCommand {

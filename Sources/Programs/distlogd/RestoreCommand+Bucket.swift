@@ -4,7 +4,7 @@ import CommitLog
 import Foundation
 import JSON
 import LogAPI
-import LogGroup
+import Replication
 import LogState
 import Observability
 import S3

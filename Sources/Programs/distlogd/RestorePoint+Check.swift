@@ -1,7 +1,7 @@
 import ClientProgram
 import CommitLog
 import JSON
-import LogGroup
+import Replication
 
 extension RestorePoint {
   /// Opens a restore point for a command. Throws `BUCKET_DAMAGED` if it cannot be used.

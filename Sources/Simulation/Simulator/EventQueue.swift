@@ -1,7 +1,7 @@
 import LogState
 import Raft
 import CommitLog
-import LogGroup
+import Replication
 
 /// The simulation's events, ordered by time. Events at the same time keep the order in which they were added.
 struct EventQueue {

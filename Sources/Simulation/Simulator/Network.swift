@@ -1,5 +1,5 @@
 import Raft
-import LogGroup
+import Replication
 
 /// A message in flight.
 struct Parcel {

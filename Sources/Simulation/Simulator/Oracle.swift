@@ -3,7 +3,7 @@ import LogState
 import Raft
 import CommitLog
 import Protobuf
-import LogGroup
+import Replication
 
 /// Checks the safety properties of Raft and of the log after every event, with knowledge of all nodes.
 struct Oracle {

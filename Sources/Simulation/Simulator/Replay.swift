@@ -3,7 +3,7 @@ import LogState
 import Raft
 import CommitLog
 import Protobuf
-import LogGroup
+import Replication
 
 /// The expected replicated state, computed from the committed entries by code that the server does not use. All
 /// checkpoints and snapshots must agree with it.

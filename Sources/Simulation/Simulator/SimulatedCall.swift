@@ -1,6 +1,6 @@
 import LogState
 import Raft
-import LogGroup
+import Replication
 import CommitLog
 
 /// A client's append stream to one server. Responses carry no request id, as on the real stream: each one answers the

@@ -2,7 +2,7 @@ import Bucket
 import ClusterProtocol
 import Raft
 import CommitLog
-import LogGroup
+import Replication
 import SimulatedDisk
 
 /// A simulated machine with its faults: its disk, which survives restarts, and its process while one runs.

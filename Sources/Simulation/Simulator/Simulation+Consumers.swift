@@ -1,7 +1,7 @@
 import ClusterProtocol
 import Raft
 import CommitLog
-import LogGroup
+import Replication
 import SimulatedDisk
 
 /// A simulated consumer. It reads from one server until that server does not answer, then from another.

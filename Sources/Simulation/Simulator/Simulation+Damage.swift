@@ -1,6 +1,6 @@
 import CommitLog
 import Raft
-import LogGroup
+import Replication
 import SimulatedDisk
 
 extension Simulation {

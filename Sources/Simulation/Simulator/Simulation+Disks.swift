@@ -1,6 +1,6 @@
 import Raft
 import CommitLog
-import LogGroup
+import Replication
 import SimulatedDisk
 
 /// A unit of work for the disk thread of a node.

@@ -1,6 +1,6 @@
 import Raft
 import CommitLog
-import LogGroup
+import Replication
 import SimulatedDisk
 
 /// Checks of durability and backups that read the disks and do not rely on what nodes report.

@@ -1,10 +1,10 @@
 import CommitLog
-import LogGroup
+import Replication
 import LogState
 import Raft
 import SimulatedDisk
 
-/// Carries out the effects of a replica, as `GroupRunner` does in a server.
+/// Carries out the effects of a replica, as `ReplicaRunner` does in a server.
 extension Simulation {
   mutating func carryOut(_ node: Int, _ effects: [ReplicaEffect]) {
     let incarnation = nodes[node].incarnation

@@ -1,5 +1,5 @@
 import ClusterProtocol
-import LogGroup
+import Replication
 import Raft
 
 /// Append requests that a node has passed on to the leader.

@@ -1,4 +1,4 @@
-import LogGroup
+import Replication
 import Raft
 
 /// The streams between the nodes. From their end, a node concludes that the leader's process has ended (rule 45).

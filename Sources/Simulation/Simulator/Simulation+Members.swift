@@ -2,7 +2,7 @@ import ClusterProtocol
 import CommitLog
 import LogState
 import Raft
-import LogGroup
+import Replication
 
 extension Simulation {
   /// Number of nodes, including those that are not members.

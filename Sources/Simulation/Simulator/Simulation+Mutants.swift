@@ -1,4 +1,4 @@
-import LogGroup
+import Replication
 import Raft
 
 extension Simulation {

@@ -1,5 +1,5 @@
 import Raft
-import LogGroup
+import Replication
 import SimulatedDisk
 
 extension Simulation {

@@ -1,6 +1,6 @@
 import ClusterProtocol
 import Raft
-import LogGroup
+import Replication
 import SimulatedDisk
 
 /// Measures for how long the healthy voters (up, connected and without faults) have committed nothing.

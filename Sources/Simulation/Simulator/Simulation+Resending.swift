@@ -1,5 +1,5 @@
 import Raft
-import LogGroup
+import Replication
 
 /// How much of a leader's log a follower has acknowledged, and how much of that the leader has sent again.
 struct KnownMatch {

@@ -2,7 +2,7 @@ import ClusterProtocol
 import LogState
 import Raft
 import CommitLog
-import LogGroup
+import Replication
 import SimulatedDisk
 
 /// Moves the log start, for clients and for retention, and checks that nodes remove the right segments.

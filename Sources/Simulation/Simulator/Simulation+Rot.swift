@@ -2,7 +2,7 @@ import ClusterProtocol
 import LogState
 import Raft
 import CommitLog
-import LogGroup
+import Replication
 import SimulatedDisk
 
 /// Bit rot in the files of a running node, except at the end of its log, which the fault `damageTail` covers.

@@ -2,7 +2,7 @@ import ClusterProtocol
 import CommitLog
 import LogState
 import Raft
-import LogGroup
+import Replication
 import SimulatedDisk
 
 /// Checks of the replicated state and the log start of a node.

@@ -2,7 +2,7 @@ import ClusterProtocol
 import CommitLog
 import LogState
 import Raft
-import LogGroup
+import Replication
 import SimulatedDisk
 
 /// Upgrades and downgrades of single nodes while the cluster runs.

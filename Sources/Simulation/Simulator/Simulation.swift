@@ -2,7 +2,7 @@ import Coordinators
 import LogState
 import Raft
 import CommitLog
-import LogGroup
+import Replication
 import SimulatedDisk
 
 /// A simulated cluster in one thread: the server's own `Replica` on simulated disks, network and clocks. Runs are

@@ -1,6 +1,6 @@
 import Raft
 import CommitLog
-import LogGroup
+import Replication
 
 /// Clients that send linearizable reads. A read must see every record that was acknowledged before it began.
 extension Simulation {

@@ -2,7 +2,7 @@ import ClusterProtocol
 import LogState
 import Raft
 import CommitLog
-import LogGroup
+import Replication
 import SimulatedDisk
 
 /// The simulated clients, and all responses that they got from servers.

@@ -1,5 +1,5 @@
 package import CommitLog
-package import LogGroup
+package import Replication
 
 /// The records that a group's commit appends. The batch only holds them: the commit is answered as a command.
 package struct GroupOutputs: Sendable {

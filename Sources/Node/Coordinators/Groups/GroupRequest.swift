@@ -1,6 +1,6 @@
 package import ClusterProtocol
 import CommitLog
-package import LogGroup
+package import Replication
 package import LogState
 
 /// A request to the leader about one consumer group. Its form and the caller's rights have been checked.

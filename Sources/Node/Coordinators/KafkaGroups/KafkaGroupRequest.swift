@@ -1,5 +1,5 @@
 package import ClusterProtocol
-package import LogGroup
+package import Replication
 package import LogState
 
 /// A request of one of Kafka's group protocols, or about a group's offsets.

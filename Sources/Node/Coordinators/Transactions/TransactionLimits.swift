@@ -1,5 +1,5 @@
 import ClusterProtocol
-import LogGroup
+import Replication
 import LogState
 
 /// The limits of the `TransactionTable`. Ids are forgotten after the same times as the sequences of producers.

@@ -4,7 +4,7 @@ import GRPCWire
 import HTTP1
 import JSON
 import LogAPI
-import LogGroup
+import Replication
 import LogOperations
 import NIOCore
 import Protobuf

@@ -3,7 +3,7 @@ import GRPCWire
 import HTTP1
 import JSON
 import LogAPI
-import LogGroup
+import Replication
 import LogOperations
 import NIOCore
 

@@ -1,6 +1,6 @@
 import AccessControl
 import ClusterProtocol
-import GroupAccess
+import ReplicaAccess
 import KafkaWire
 import LogAPI
 import LogOperations

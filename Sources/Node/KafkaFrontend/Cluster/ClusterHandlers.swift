@@ -1,8 +1,8 @@
 import ClusterProtocol
-import GroupAccess
+import ReplicaAccess
 import KafkaWire
 import LogAPI
-import LogGroup
+import Replication
 import LogOperations
 import LogState
 import Logging

@@ -1,5 +1,5 @@
 import ClusterProtocol
-import GroupAccess
+import ReplicaAccess
 import LogOperations
 import NIOCore
 import Raft

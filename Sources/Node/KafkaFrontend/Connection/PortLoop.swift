@@ -1,4 +1,4 @@
-import GroupAccess
+import ReplicaAccess
 import LogOperations
 import LogState
 import NIOCore

@@ -1,5 +1,5 @@
 import AccessGate
-import GroupAccess
+import ReplicaAccess
 import KafkaWire
 import LogOperations
 import NIOCore

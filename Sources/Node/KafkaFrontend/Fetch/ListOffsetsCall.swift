@@ -1,5 +1,5 @@
 import CommitLog
-import GroupAccess
+import ReplicaAccess
 import KafkaWire
 import LogAPI
 import LogOperations
@@ -62,7 +62,7 @@ final class ListOffsetsCall {
         case Self.latest: answer.set(isolation.end(of: log))
         case Self.earliest, Self.earliestLocal:
           answer.set(log.offsets.lowerBound)
-          let runner: any GroupAccess = call.loop.core.runner
+          let runner: any ReplicaAccess = call.loop.core.runner
           if let named = runner.log(id: log.id), runner.mayLackOldest(of: named) {
             searches.append((place, answers.count, log.name, Self.earliest, 0))
           }

@@ -1,10 +1,10 @@
 import ClusterProtocol
 import Coordinators
 import Expressions
-import GroupAccess
+import ReplicaAccess
 import KafkaWire
 import LogAPI
-import LogGroup
+import Replication
 import LogOperations
 import LogState
 

@@ -1,6 +1,6 @@
 import ClusterProtocol
 import Coordinators
-import GroupAccess
+import ReplicaAccess
 import KafkaWire
 import LogOperations
 import LogState

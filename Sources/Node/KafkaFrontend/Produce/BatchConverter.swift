@@ -3,7 +3,7 @@ import Compression
 import GRPCWire
 import KafkaRecords
 import KafkaWire
-import LogGroup
+import Replication
 import LogState
 import Protobuf
 

@@ -1,5 +1,5 @@
 import CommitLog
-import GroupAccess
+import ReplicaAccess
 import KafkaRecords
 import KafkaWire
 import LogAPI

@@ -1,5 +1,5 @@
 import KafkaWire
-import LogGroup
+import Replication
 import LogState
 import NIOCore
 

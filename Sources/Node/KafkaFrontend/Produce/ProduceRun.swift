@@ -1,6 +1,6 @@
 import KafkaWire
 import LogAPI
-import LogGroup
+import Replication
 import LogOperations
 import LogState
 

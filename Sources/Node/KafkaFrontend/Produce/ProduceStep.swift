@@ -1,6 +1,6 @@
 import GRPCWire
 import KafkaWire
-import LogGroup
+import Replication
 
 /// Consecutive batches of a Produce request that are converted and submitted together.
 ///

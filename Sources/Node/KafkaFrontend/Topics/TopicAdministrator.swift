@@ -1,5 +1,5 @@
 import CommitLog
-import GroupAccess
+import ReplicaAccess
 import KafkaWire
 import LogAPI
 import LogOperations

@@ -1,4 +1,4 @@
-import GroupAccess
+import ReplicaAccess
 import KafkaWire
 import LogAPI
 import LogOperations

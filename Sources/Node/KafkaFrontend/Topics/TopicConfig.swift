@@ -1,9 +1,9 @@
 import ClusterProtocol
 import CommitLog
-import GroupAccess
+import ReplicaAccess
 import KafkaWire
 import LogAPI
-import LogGroup
+import Replication
 import LogOperations
 import Protobuf
 

@@ -1,6 +1,6 @@
 import ClusterProtocol
 import KafkaWire
-import LogGroup
+import Replication
 
 /// One of the 36 settings of a topic in Kafka 3.9. Those with a name of their own here have an effect.
 struct TopicSetting: Sendable {

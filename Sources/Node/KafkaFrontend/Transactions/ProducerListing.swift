@@ -1,5 +1,5 @@
 import ClusterProtocol
-import GroupAccess
+import ReplicaAccess
 import KafkaWire
 import LogAPI
 import LogOperations

@@ -1,7 +1,7 @@
 import Coordinators
-import GroupAccess
+import ReplicaAccess
 import KafkaWire
-import LogGroup
+import Replication
 import LogOperations
 import LogState
 

@@ -1,6 +1,6 @@
 import TextFormats
 import LogAPI
-import LogGroup
+import Replication
 import Serving
 
 /// Makes the span `append` for each traced produce request of an event loop, and the spans of its first and last stage.

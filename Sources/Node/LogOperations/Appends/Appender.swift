@@ -1,9 +1,9 @@
 package import ClusterProtocol
 import CommitLog
 package import TextFormats
-import GroupAccess
+import ReplicaAccess
 package import LogAPI
-package import LogGroup
+package import Replication
 import LogState
 package import NIOCore
 import Protobuf
@@ -20,7 +20,7 @@ package protocol AppendRights: AnyObject {
 package final class Appender: @unchecked Sendable {
   private let eventLoop: any EventLoop
   private let core: LogServiceCore
-  private let runner: any GroupAccess
+  private let runner: any ReplicaAccess
   private let validator: RequestValidator
   private let barrier: ReadBarrier
   /// The last valid name of a named log in a produce request.

@@ -1,7 +1,7 @@
 import ClusterProtocol
 import CommitLog
 import LogAPI
-import LogGroup
+import Replication
 import LogState
 import Protobuf
 import Raft

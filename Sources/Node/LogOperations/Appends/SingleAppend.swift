@@ -1,4 +1,4 @@
-import LogGroup
+import Replication
 
 /// Waits for the outcome of one request, and passes its first offset to `done`.
 final class SingleAppend: AppendCaller {

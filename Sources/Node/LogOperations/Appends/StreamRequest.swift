@@ -1,7 +1,7 @@
 import ClusterProtocol
 import TextFormats
 package import LogAPI
-import LogGroup
+import Replication
 import Raft
 
 /// A write of the Durable Streams protocol: it creates a log, appends to it, closes it, or several of these at once.

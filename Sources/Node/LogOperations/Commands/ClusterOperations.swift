@@ -1,5 +1,5 @@
 package import LogAPI
-package import GroupAccess
+package import ReplicaAccess
 
 /// Reports the status of the cluster's servers, and changes the membership and leadership.
 package protocol ClusterOperations: Sendable {

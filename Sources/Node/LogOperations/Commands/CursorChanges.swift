@@ -1,8 +1,8 @@
 import ClusterProtocol
 import CommitLog
-package import GroupAccess
+package import ReplicaAccess
 package import LogAPI
-import LogGroup
+import Replication
 import LogState
 import Raft
 

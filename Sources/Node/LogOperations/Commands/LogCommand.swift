@@ -1,4 +1,4 @@
-package import GroupAccess
+package import ReplicaAccess
 package import LogAPI
 package import Protobuf
 

@@ -1,6 +1,6 @@
-import GroupAccess
+import ReplicaAccess
 import LogAPI
-import LogGroup
+import Replication
 import Protobuf
 
 /// Ids for Kafka's producers. They take no place in any table until they write.

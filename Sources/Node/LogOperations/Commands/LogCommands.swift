@@ -1,7 +1,7 @@
 package import ClusterProtocol
-package import GroupAccess
+package import ReplicaAccess
 package import LogAPI
-import LogGroup
+import Replication
 import NIOCore
 package import Protobuf
 import Raft

@@ -1,6 +1,6 @@
 import ClusterProtocol
 import LogAPI
-import LogGroup
+import Replication
 import Protobuf
 
 extension LogConfig {

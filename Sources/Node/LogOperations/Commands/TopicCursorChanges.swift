@@ -1,8 +1,8 @@
 import ClusterProtocol
 import CommitLog
-import GroupAccess
+import ReplicaAccess
 import LogAPI
-import LogGroup
+import Replication
 import LogState
 import Raft
 

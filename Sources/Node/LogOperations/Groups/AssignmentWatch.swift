@@ -1,7 +1,7 @@
 import Coordinators
-import GroupAccess
+import ReplicaAccess
 package import LogAPI
-import LogGroup
+import Replication
 import LogState
 package import NIOCore
 import Synchronization
@@ -29,10 +29,10 @@ final class AssignmentWatch: Sendable {
     var isDraining = false
   }
 
-  private let runner: any GroupAccess
+  private let runner: any ReplicaAccess
   private let state = Mutex(State())
 
-  init(_ runner: any GroupAccess) { self.runner = runner }
+  init(_ runner: any ReplicaAccess) { self.runner = runner }
 
   fileprivate func wait(
     _ request: HeartbeatGroupRequest, answer: GroupAssignment, on eventLoop: any EventLoop,

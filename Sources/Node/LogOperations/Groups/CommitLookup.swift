@@ -1,8 +1,8 @@
 import ClusterProtocol
 import CommitLog
 import Coordinators
-import GroupAccess
-import LogGroup
+import ReplicaAccess
+import Replication
 import LogState
 
 /// Reads what the coordinator needs from the disk for a commit while records fail.

@@ -1,6 +1,6 @@
 import CommitLog
 import Coordinators
-import LogGroup
+import Replication
 import LogState
 
 /// The records that a group has not handled: all from its highest position on, and before that, those of the slots that are behind.

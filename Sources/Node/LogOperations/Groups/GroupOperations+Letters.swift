@@ -1,5 +1,5 @@
 import ClusterProtocol
-import GroupAccess
+import ReplicaAccess
 import LogState
 
 /// Dead-letter logs, as this server knows them.

@@ -1,7 +1,7 @@
 import ClusterProtocol
 import Coordinators
 import LogAPI
-import LogGroup
+import Replication
 import LogState
 import Protobuf
 

@@ -1,8 +1,8 @@
 import ClusterProtocol
 import CommitLog
 import Coordinators
-import GroupAccess
-import LogGroup
+import ReplicaAccess
+import Replication
 import LogState
 
 /// Reads a group's redriven letters as the records that they were. Positions are places in the queue. May wait for the disk.

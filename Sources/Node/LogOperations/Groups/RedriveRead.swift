@@ -1,9 +1,9 @@
 import ClusterProtocol
 import CommitLog
 import Coordinators
-import GroupAccess
+import ReplicaAccess
 import LogAPI
-import LogGroup
+import Replication
 import LogState
 
 /// One call of ReadRedriven.

@@ -1,7 +1,7 @@
 import CommitLog
 import Coordinators
-import GroupAccess
-import LogGroup
+import ReplicaAccess
+import Replication
 import LogState
 
 /// Finds the dead letters whose records a reset delivers again.

@@ -1,7 +1,7 @@
 import ClusterProtocol
 import CommitLog
-import GroupAccess
-import LogGroup
+import ReplicaAccess
+import Replication
 import LogState
 
 extension SourceLookup {

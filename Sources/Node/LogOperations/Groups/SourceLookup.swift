@@ -1,8 +1,8 @@
 import ClusterProtocol
 import CommitLog
 import Coordinators
-import GroupAccess
-import LogGroup
+import ReplicaAccess
+import Replication
 import LogState
 
 /// Finds single records and positions in a group's source, as of one committed entry.
@@ -20,7 +20,7 @@ struct SourceLookup {
   static let maxScanned = 100_000
 
   let source: GroupSource
-  let runner: any GroupAccess
+  let runner: any ReplicaAccess
   let state: CommittedLogs
   let reach: Reach
   var searches: SharedSearches?

@@ -1,7 +1,7 @@
 package import ClusterProtocol
 import CommitLog
 import Coordinators
-import GroupAccess
+import ReplicaAccess
 import LogAPI
 package import LogState
 import Protobuf

@@ -1,9 +1,9 @@
 import ClusterProtocol
 package import Coordinators
-import GroupAccess
+import ReplicaAccess
 import KafkaWire
 import LogAPI
-import LogGroup
+import Replication
 import LogState
 
 /// The operations on groups of Kafka clients. Names are escaped by `KafkaGroupName`. Any thread.

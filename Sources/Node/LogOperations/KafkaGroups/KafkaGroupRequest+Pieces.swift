@@ -1,5 +1,5 @@
 import Coordinators
-import LogGroup
+import Replication
 
 extension KafkaGroupRequest.Action {
   /// A piece is handled in one turn of the Raft group's event loop, and must fit into an entry.

@@ -1,6 +1,6 @@
 package import ClusterProtocol
 import CommitLog
-import GroupAccess
+import ReplicaAccess
 import KafkaWire
 import LogAPI
 package import LogState

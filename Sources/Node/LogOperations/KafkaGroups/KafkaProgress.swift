@@ -1,6 +1,6 @@
 import ClusterProtocol
 import CommitLog
-import GroupAccess
+import ReplicaAccess
 import LogAPI
 import LogState
 
@@ -27,7 +27,7 @@ struct KafkaProgress {
   private var counts: [String: Int] = [:]
   private let defaultOffsets: Range<UInt64>
 
-  init(of group: KafkaGroup, _ cursors: CursorTable, _ runner: any GroupAccess) {
+  init(of group: KafkaGroup, _ cursors: CursorTable, _ runner: any ReplicaAccess) {
     let logs: LogTable = runner.logs.named
     let cursorName: String = KafkaGroupName.cursorPrefix + group.name
     defaultOffsets = runner.available

@@ -1,5 +1,5 @@
-import GroupAccess
-import LogGroup
+import ReplicaAccess
+import Replication
 import LogState
 import NIOCore
 import Synchronization
@@ -44,10 +44,10 @@ final class KeyMaps: Sendable {
     var topics = TopicChanges()
   }
 
-  private let runner: any GroupAccess
+  private let runner: any ReplicaAccess
   private let state: Mutex<State> = Mutex(State())
 
-  init(_ runner: any GroupAccess) { self.runner = runner }
+  init(_ runner: any ReplicaAccess) { self.runner = runner }
 
   /// The caller has to `release` the map.
   func hold(_ scope: Scope) -> Map {

@@ -1,7 +1,7 @@
 import CommitLog
-import GroupAccess
+import ReplicaAccess
 import LogAPI
-import LogGroup
+import Replication
 import LogState
 import NIOCore
 import Protobuf

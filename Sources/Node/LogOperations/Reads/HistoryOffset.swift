@@ -1,6 +1,6 @@
-import GroupAccess
+import ReplicaAccess
 import LogAPI
-import LogGroup
+import Replication
 import LogState
 package import NIOCore
 import Raft

@@ -1,5 +1,5 @@
 package import CommitLog
-import GroupAccess
+import ReplicaAccess
 package import LogAPI
 
 /// A CRC-32C over a log's remaining records. It grows in steps, so that other calls can read in between.

@@ -1,8 +1,8 @@
 import ClusterProtocol
 package import CommitLog
-import GroupAccess
+import ReplicaAccess
 package import LogAPI
-import LogGroup
+import Replication
 import LogState
 
 /// One log as the source of a `ReadSession`. Reads on the event loop, unless it needs the disk or a filter.

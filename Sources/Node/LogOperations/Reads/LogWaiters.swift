@@ -1,5 +1,5 @@
-import GroupAccess
-import LogGroup
+import ReplicaAccess
+import Replication
 import LogState
 import NIOCore
 import Synchronization
@@ -26,14 +26,14 @@ package final class LogWaiters: @unchecked Sendable {
   }
 
   private let eventLoop: any EventLoop
-  private let runner: any GroupAccess
+  private let runner: any ReplicaAccess
   /// By the id of the log. Each is due at the offset of the awaited record; for `anyLog`, at the index of the awaited entry.
   private var waiters: [UInt64: Waiting] = [:]
   /// A commit that wakes this event loop removes its logs, so that the next ones need not.
   /// Invariant: each key of `waiters` is in here, or `wake` is about to run for it.
   private let awaited = Mutex(Set<UInt64>())
 
-  init(_ eventLoop: any EventLoop, _ runner: any GroupAccess) {
+  init(_ eventLoop: any EventLoop, _ runner: any ReplicaAccess) {
     self.eventLoop = eventLoop
     self.runner = runner
   }

@@ -1,7 +1,7 @@
 import CommitLog
-import GroupAccess
+import ReplicaAccess
 import LogAPI
-import LogGroup
+import Replication
 import LogState
 
 /// Positions as clients get them: a format number, `LogIdentity.history`, the numbers, and a checksum.
@@ -25,7 +25,7 @@ extension OrderPosition {
     return hash
   }
 
-  func token(_ runner: any GroupAccess, topic: String?) -> [UInt8] {
+  func token(_ runner: any ReplicaAccess, topic: String?) -> [UInt8] {
     // Servers that do not know packs do not know format 2.
     let knowsPacks = runner.log.engine.featureLevel >= FeatureLevel.packs
     let part = knowsPacks ? part : 0

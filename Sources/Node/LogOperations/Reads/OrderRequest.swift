@@ -1,6 +1,6 @@
 import CommitLog
 package import LogAPI
-package import LogGroup
+package import Replication
 
 /// What a client wants to read of several logs.
 package struct OrderRequest: Sendable {

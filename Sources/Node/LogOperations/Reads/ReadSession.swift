@@ -1,4 +1,4 @@
-import GroupAccess
+import ReplicaAccess
 import LogAPI
 package import NIOCore
 

@@ -1,5 +1,5 @@
 package import CommitLog
-import LogGroup
+import Replication
 package import NIOCore
 import Serving
 import Synchronization

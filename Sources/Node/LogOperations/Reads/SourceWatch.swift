@@ -1,5 +1,5 @@
 import ClusterProtocol
-import GroupAccess
+import ReplicaAccess
 import LogAPI
 import LogState
 import NIOCore
@@ -114,10 +114,10 @@ final class SourceWatch: Sendable {
     }
   }
 
-  private let group: any GroupAccess
+  private let group: any ReplicaAccess
   private let state = Mutex(State())
 
-  init(_ group: any GroupAccess) { self.group = group }
+  init(_ group: any ReplicaAccess) { self.group = group }
 
   /// Notes that the logs with these ids have changed; nil: any may have. Call on the thread that applies entries.
   func changed(_ ids: [UInt64]?) {

@@ -1,5 +1,5 @@
 import CommitLog
-import LogGroup
+import Replication
 
 /// The readers that the work on one thread shares. Only that thread may use them.
 final class ThreadReaders: @unchecked Sendable {

@@ -1,8 +1,8 @@
 import ClusterProtocol
 import Coordinators
-import GroupAccess
+import ReplicaAccess
 package import LogAPI
-import LogGroup
+import Replication
 import LogState
 import Protobuf
 

@@ -1,8 +1,8 @@
 import CommitLog
 package import Coordinators
-import GroupAccess
+import ReplicaAccess
 import LogAPI
-import LogGroup
+import Replication
 package import LogState
 import Raft
 import Synchronization

@@ -1,5 +1,5 @@
 import LogAPI
-import LogGroup
+import Replication
 import Protobuf
 
 /// The outputs of a worker's results, as far as they are valid and fit in one commit.

@@ -1,4 +1,4 @@
-import GroupAccess
+import ReplicaAccess
 import LogAPI
 import NIOCore
 import Serving

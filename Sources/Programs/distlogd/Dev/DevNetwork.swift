@@ -1,5 +1,5 @@
 import ArgumentParser
-import GroupRunner
+import ReplicaRunner
 import LogAPI
 import RPC
 import Settings

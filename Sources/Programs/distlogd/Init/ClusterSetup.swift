@@ -1,7 +1,7 @@
 import ClientProgram
 import CommitLog
 import Foundation
-import GroupRunner
+import ReplicaRunner
 import Settings
 import TLS
 

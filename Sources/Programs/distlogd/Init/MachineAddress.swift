@@ -1,6 +1,6 @@
 import ClientProgram
 import Foundation
-import GroupRunner
+import ReplicaRunner
 import LogAPI
 
 /// Parses and checks the addresses that go into certificates and configuration files.

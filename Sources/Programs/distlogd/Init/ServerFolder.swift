@@ -1,5 +1,5 @@
 import Foundation
-import GroupRunner
+import ReplicaRunner
 import LogAPI
 import Settings
 import TLS

@@ -1,6 +1,6 @@
 import ClusterProtocol
 import CommitLog
-import LogGroup
+import Replication
 
 /// Checks the store's changes and the committed manifests against the invariants in docs/internals/testing.md. Each cluster on
 /// the prefix is a history with a number; the first one has 0.

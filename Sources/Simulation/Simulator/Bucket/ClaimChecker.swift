@@ -1,5 +1,5 @@
 import CommitLog
-import LogGroup
+import Replication
 
 /// Follows the objects below `owners/`, and checks who writes under which number (invariant 6).
 struct ClaimChecker {

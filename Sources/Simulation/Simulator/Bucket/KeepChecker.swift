@@ -1,5 +1,5 @@
 import CommitLog
-import LogGroup
+import Replication
 
 /// Knows what each cluster needs, whether it runs or not, and checks that nobody deletes it (invariant 8). What a take-over has
 /// to keep follows from the histories alone, and not from the objects below `kept/`.

@@ -1,6 +1,6 @@
 import Bucket
 import CommitLog
-import LogGroup
+import Replication
 import Raft
 
 /// The state of the profiles `bucket` and `prefix`. It has a random stream of its own.

@@ -1,12 +1,12 @@
 import Bucket
 import ClusterProtocol
 import CommitLog
-import LogGroup
+import Replication
 import LogState
 import Raft
 import SimulatedDisk
 
-/// Runs the nodes' uploaders and their other work for the bucket, as `GroupRunner` does in a server.
+/// Runs the nodes' uploaders and their other work for the bucket, as `ReplicaRunner` does in a server.
 extension Simulation {
   /// One process in six fetches back what its node has evicted.
   func localBytes(_ node: Int) -> DiskMark? {

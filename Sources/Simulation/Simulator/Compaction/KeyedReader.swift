@@ -1,5 +1,5 @@
 import CommitLog
-import LogGroup
+import Replication
 import LogState
 import Raft
 import SimulatedDisk

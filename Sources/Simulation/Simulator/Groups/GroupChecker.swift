@@ -1,7 +1,7 @@
 import ClusterProtocol
 import CommitLog
 import Coordinators
-import LogGroup
+import Replication
 import LogState
 
 /// Follows the committed entries and their records, and checks the guarantees of a consumer group: only a slot's owner

@@ -1,7 +1,7 @@
 import ClusterProtocol
 import CommitLog
 import Coordinators
-import LogGroup
+import Replication
 import LogState
 import Raft
 import SimulatedDisk

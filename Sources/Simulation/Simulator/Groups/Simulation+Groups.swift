@@ -1,6 +1,6 @@
 import ClusterProtocol
 import CommitLog
-import LogGroup
+import Replication
 import Raft
 
 /// Connects `GroupClients` to the simulated cluster.

@@ -1,4 +1,4 @@
-import LogGroup
+import Replication
 import Raft
 
 /// The workers of the group, and their network. Workers are killed, frozen, stopped and added; their calls and the answers

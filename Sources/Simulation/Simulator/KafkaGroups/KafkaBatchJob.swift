@@ -1,6 +1,6 @@
 import ClusterProtocol
 import Coordinators
-import LogGroup
+import Replication
 import Raft
 
 /// A job that commits an offset now and then, without joining its group. Checks when that offset expires (rule 52).

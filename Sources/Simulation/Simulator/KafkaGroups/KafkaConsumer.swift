@@ -1,6 +1,6 @@
 import ClusterProtocol
 import Coordinators
-import LogGroup
+import Replication
 import Raft
 
 /// One process of a Kafka client in a group. It has one request at a time.

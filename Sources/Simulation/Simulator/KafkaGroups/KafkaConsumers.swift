@@ -1,6 +1,6 @@
 import ClusterProtocol
 import Coordinators
-import LogGroup
+import Replication
 import Raft
 
 /// The members of a group of Kafka clients. They leave, die, freeze and restart, and some of their commits arrive late.

@@ -1,6 +1,6 @@
 import ClusterProtocol
 import Coordinators
-import LogGroup
+import Replication
 import LogState
 
 /// Checks the committed entries of a group of Kafka clients, and the answers that its members get (rule 52).

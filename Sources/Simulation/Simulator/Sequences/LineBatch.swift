@@ -1,5 +1,5 @@
 import CommitLog
-import LogGroup
+import Replication
 
 /// The encoding of simulated producers' batches: a line for each record. A key stands before a tab; without a value, it is a tombstone.
 struct LineBatch: BatchDecoder {

@@ -1,4 +1,4 @@
-import LogGroup
+import Replication
 import LogState
 
 /// One Produce request with one batch.

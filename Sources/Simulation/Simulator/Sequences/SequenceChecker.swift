@@ -1,6 +1,6 @@
 import ClusterProtocol
 import CommitLog
-import LogGroup
+import Replication
 import LogState
 
 /// Compares what Kafka's producers send and are told with the committed entries (rule 51).

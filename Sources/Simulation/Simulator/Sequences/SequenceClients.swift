@@ -1,4 +1,4 @@
-import LogGroup
+import Replication
 import Raft
 
 /// Kafka's producers and their connections. They come and go, so that the small table of the servers is often full. Some

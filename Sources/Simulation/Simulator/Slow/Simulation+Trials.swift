@@ -1,4 +1,4 @@
-import LogGroup
+import Replication
 import Raft
 
 /// Slowness in a cluster without other faults, so that it is known who must lead afterwards (rule 59).

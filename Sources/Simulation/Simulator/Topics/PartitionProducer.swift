@@ -1,5 +1,5 @@
 import CommitLog
-import LogGroup
+import Replication
 import LogState
 
 /// What one idempotent Kafka producer does in one partition. It repeats each record until that is acknowledged.

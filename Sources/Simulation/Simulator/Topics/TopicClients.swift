@@ -1,6 +1,6 @@
 import ClusterProtocol
 import Coordinators
-import LogGroup
+import Replication
 import LogState
 import Raft
 

@@ -1,5 +1,5 @@
 import ClusterProtocol
-import LogGroup
+import Replication
 import LogState
 import Raft
 import SimulatedDisk

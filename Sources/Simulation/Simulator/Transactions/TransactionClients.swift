@@ -1,5 +1,5 @@
 import Coordinators
-import LogGroup
+import Replication
 import LogState
 import Raft
 import SimulatedDisk

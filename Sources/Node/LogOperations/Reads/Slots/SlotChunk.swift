@@ -1,6 +1,6 @@
 import CommitLog
 import LogAPI
-import LogGroup
+import Replication
 import LogState
 
 /// All records of a group's source in a range of positions, with their slots. The members of the group share it.

@@ -1,5 +1,5 @@
 import LogAPI
-import LogGroup
+import Replication
 
 /// Fills a `SlotPage` with the records of some slots, from the chunks that it asks for. Without I/O.
 ///

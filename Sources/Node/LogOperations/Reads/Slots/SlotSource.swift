@@ -1,6 +1,6 @@
 import CommitLog
 import TextFormats
-import GroupAccess
+import ReplicaAccess
 package import LogAPI
 import LogState
 import NIOCore

@@ -1,6 +1,6 @@
 import Bucket
 import CommitLog
-import LogGroup
+import Replication
 import Raft
 
 /// The bucket loses objects of its only owner, whose operator does what the status says. Then restore points have to resume.

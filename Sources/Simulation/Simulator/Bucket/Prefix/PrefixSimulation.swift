@@ -1,6 +1,6 @@
 import Bucket
 import CommitLog
-import LogGroup
+import Replication
 import Raft
 
 /// A run of the profile `prefix`: operators start empty, copied and restored clusters on one prefix, and give them commands.

@@ -1,0 +1,50 @@
+import ClusterProtocol
+import CommitLog
+package import Replication
+package import LogState
+import Raft
+
+/// What readers may see of all logs, as of one committed entry.
+package struct CommittedLogs: Sendable {
+  package let named: LogTable
+  package let deletions: DeletionTable
+  package let groups: GroupTable
+  /// Index of that entry.
+  package private(set) var index: UInt64
+  /// The default log's start and end. This server may lack the oldest records.
+  package let defaultStart: UInt64
+  package private(set) var defaultEnd: UInt64
+  package let featureLevel: UInt32
+  package let histories: Histories
+  /// Term of the entry `index`.
+  package let term: UInt64
+
+  /// How long a follower may rely on the feature level that a leader has confirmed.
+  package static let levelLease = Duration.seconds(5)
+
+  /// Whether all members of the cluster support named logs.
+  package var hasNamedLogs: Bool { featureLevel >= FeatureLevel.namedLogs }
+
+  @inline(__always)
+  package init(_ state: borrowing ReplicatedState) {
+    named = state.logs
+    deletions = state.deletions
+    groups = state.groups
+    index = state.tail.nextIndex - 1
+    defaultStart = state.start.offset
+    defaultEnd = state.tail.nextOffset
+    featureLevel = state.featureLevel
+    histories = state.histories
+    term = state.tail.lastTerm
+  }
+
+  /// Moves on to a later entry with the same `ReplicaStates.tablesRevision`.
+  package mutating func advance(index: UInt64, defaultEnd: UInt64) {
+    (self.index, self.defaultEnd) = (index, defaultEnd)
+  }
+}
+
+extension Replica {
+  /// A call of the initializer from another module would copy the whole state.
+  package var committedLogs: CommittedLogs { CommittedLogs(states.applied) }
+}

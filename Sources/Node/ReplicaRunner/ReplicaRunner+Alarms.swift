@@ -1,0 +1,151 @@
+import ClusterProtocol
+import ReplicaAccess
+import LogState
+import Raft
+import CommitLog
+import Replication
+
+extension ReplicaRunner {
+  /// The current alarms of this server. Call on the event loop.
+  func alarms() -> [ServerAlarm] {
+    // This can run after each turn, so it allocates nothing unless there is an alarm.
+    var found: [ServerAlarm] = []
+    func add(_ alarm: ServerAlarm?) { if let alarm { found.append(alarm) } }
+    add(diskAlarm())
+    add(diskSpaceAlarm())
+    add(retentionAlarm())
+    add(lossAlarm())
+    add(raisedAlarms.clockAlarm)
+    add(raisedAlarms.pinnedSpaceAlarm)
+    add(incompleteAlarm)
+    add(compactionAlarm)
+    add(deletionVectorAlarm)
+    if let bucket { found += bucket.alarms }
+    if replica.isDiskStalled {
+      found.append(ServerAlarm("SLOW_DISK", "the disk hangs: check it; this server cannot lead"))
+    }
+    add(slowServerAlarm)
+    if replica.isCommitStalled {
+      found.append(
+        ServerAlarm(
+          "COMMIT_STALLED",
+          "writes have stopped: too few servers store this leader's entries; check the disks of the other servers"
+        ))
+    }
+    add(damagedFiles.alarm { file in log.segmentFiles.contains { $0.path == file } })
+    return raisedAlarms.update(found, at: wallClock())
+  }
+
+  private func diskAlarm() -> ServerAlarm? {
+    guard let failure = replica.diskFailure else { return nil }
+    return failure.isOfLaterVersion
+      ? ServerAlarm(
+        "OLD_VERSION",
+        "the leader runs a newer version, whose entries this server cannot read: upgrade this server"
+      )
+      : ServerAlarm(
+        "STORAGE_FAILED",
+        "a write failed, so this server acknowledges no more records: check the disk, then restart the server: \(failure)"
+      )
+  }
+
+  private func diskSpaceAlarm() -> ServerAlarm? {
+    switch (replica.diskFullError, replica.spaceLevel) {
+    case (.outOfFiles(let file)?, _):
+      ServerAlarm(
+        "DISK_FULL",
+        "too many open files to open \(file): writes are refused, reads work; raise the limit (ulimit -n, LimitNOFILE= of systemd)"
+      )
+    case (let error?, _):
+      ServerAlarm(
+        "DISK_FULL", "\(error): this server takes no more records, reads work; \(spaceRemedy)")
+    case (nil, .full):
+      ServerAlarm(
+        "DISK_FULL",
+        "free disk space is below storage.full: this server takes no more records, reads work; \(spaceRemedy)"
+      )
+    case (nil, _) where replica.snapshotAwaitsSpace:
+      ServerAlarm(
+        "DISK_FULL",
+        "there is no room for the leader's snapshot, so this server falls behind: delete a large log, or enlarge the disk"
+      )
+    case (nil, .low):
+      ServerAlarm("DISK_LOW", "free disk space is below storage.low: free some, or retain less")
+    case (nil, .enough): nil
+    }
+  }
+
+  private var spaceRemedy: String {
+    if let bytes = replica.spaceForPacking {
+      return
+        "the space of deleted records does not come back, because the reserve cannot take a copy of the live ones beside them: "
+        + "delete those too, free \((bytes >> 20) + 1) MiB outside the data folder, or enlarge the disk"
+    }
+    guard let space = replica.budget.last, space.free < space.plan.resume else {
+      return "free disk space"
+    }
+    return
+      "writes resume at \(((space.plan.resume - 1) >> 20) + 1) MiB free: delete or truncate a large log "
+      + "(see \"distlog-client log list\"), or enlarge the disk"
+      + (replica.settings.packs
+        ? "" : "; storage.pack is off, so only the oldest records free space")
+  }
+
+  private func retentionAlarm() -> ServerAlarm? {
+    guard !replica.otherDefaults.isEmpty else { return nil }
+    return ServerAlarm(
+      "RETENTION_DIFFERS",
+      "the settings logs.retention* or logs.retain* of \(replica.otherDefaults.joined(separator: ", ")) differ from "
+        + "this leader's. Those of whichever server leads delete records on all servers: make them equal"
+    )
+  }
+
+  /// Time without a leader after which the alarm LOSS_IN_DOUBT is raised, in nanoseconds.
+  private static let lossAlarmDelay: UInt64 = 5_000_000_000
+
+  /// The alarm that this log may lack acknowledged records, while there is no leader to confirm that it has them all
+  /// (docs/internals/raft-rules.md, rule 32).
+  private func lossAlarm() -> ServerAlarm? {
+    guard replica.core.isInDoubt, let loss = replica.loss, replica.core.leader == nil,
+      Self.now().since(replica.core.lastLeaderContact) > Self.lossAlarmDelay
+    else { return nil }
+    let missing = replica.latest.members.filter { member in
+      member.id != id && !member.isLearner && !links.isConnected(member.id)
+    }
+    let names = missing.isEmpty ? "all voters" : missing.map(\.name).joined(separator: ", ")
+    return ServerAlarm(
+      "LOSS_IN_DOUBT",
+      "a crash cut this server's log short: acknowledged records from offset \(loss.offset) on may be missing. "
+        + "This server does not vote until it reaches \(names): start them. If they are lost for good, stop this "
+        + "server and run \"distlogd accept-loss\" on its data folder")
+  }
+
+  /// Accepted difference between the clocks of a cluster's servers, in nanoseconds.
+  private static let clockTolerance: UInt64 = 10_000_000_000
+
+  func checkClock() {
+    raisedAlarms.clockAlarm = raisedAlarms.lasting(clockFault: clockFault(), at: Self.now())
+  }
+
+  /// What is wrong at the moment with this server's clock, or with the timestamps of the newest entries.
+  private func clockFault() -> ServerAlarm? {
+    guard let time = replica.time(at: Self.now()) else { return nil }
+    func difference(_ clock: UInt64) -> String {
+      let seconds = (max(clock, time) - min(clock, time)) / 1_000_000_000
+      return "\(seconds) s \(clock > time ? "ahead of" : "behind")"
+    }
+    let clock = replica.wallClock
+    if max(clock, time) - min(clock, time) > Self.clockTolerance {
+      let other =
+        replica.latest.members.count > 1
+        ? "the other servers' clocks" : "the time expected since its start"
+      return ServerAlarm("CLOCK", "this server's clock is \(difference(clock)) \(other); check NTP")
+    }
+    let newest = replica.states.latest.tail.lastLogTime
+    guard newest > time, newest - time > Self.clockTolerance else { return nil }
+    return ServerAlarm(
+      "CLOCK",
+      "the newest records have timestamps \(difference(newest)) the current time, because a clock was wrong; "
+        + "retention counts their age from the last write to their segment instead")
+  }
+}

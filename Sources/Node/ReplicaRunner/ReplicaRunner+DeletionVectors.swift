@@ -1,0 +1,24 @@
+import ClusterProtocol
+import Replication
+import LogState
+import Raft
+
+extension ReplicaRunner {
+  /// Raised by the leader, whose limit counts. Without transactions, only compaction needs room, and has an alarm of its own.
+  var deletionVectorAlarm: ServerAlarm? {
+    guard replica.core.role == .leader, replica.states.applied.logs.hasTransactionalIDs else {
+      return nil
+    }
+    let limit: Int = replica.settings.compaction.deletionVectorBytes
+    let (kind, effect): (String, String)
+    switch DeletionVectorUse(replica.states.applied.logs, limit: limit) {
+    case .low: return nil
+    case .high: (kind, effect) = ("DELETION_VECTORS_LARGE", "over half")
+    case .full: (kind, effect) = ("DELETION_VECTORS_FULL", "nearly all")
+    }
+    return ServerAlarm(
+      kind,
+      "aborts and compaction have used \(effect) of limits.deletionVectorBytes (\(limit) bytes). At 7/8, transactional records "
+        + "are refused: raise it on all servers, or truncate logs with many removed records")
+  }
+}

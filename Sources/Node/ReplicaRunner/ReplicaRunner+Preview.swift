@@ -1,0 +1,16 @@
+package import ClusterProtocol
+package import CommitLog
+import Replication
+import NIOCore
+import Raft
+
+extension ReplicaRunner {
+  /// See `LogStarts.previewStart`. Waits for the event loop and the disk, so it must not run on an event loop.
+  package func previewStart(
+    of id: UInt64, after change: LogSettings, reach: Reach
+  ) throws(CommitLogError) -> UInt64 {
+    let input = eventLoop.submit { [self] in replica.retentionRun(at: Self.now()) }
+    guard let run = try? input.wait() else { throw .closed }
+    return try replica.disk.starts.previewStart(of: id, after: change, run, reach: reach)
+  }
+}

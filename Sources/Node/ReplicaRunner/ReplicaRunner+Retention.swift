@@ -1,0 +1,28 @@
+import NIOCore
+import Raft
+package import CommitLog
+import Replication
+
+/// Retention: `maintenanceThread` removes segments, and the replica appends the entry that moves the log's start.
+extension ReplicaRunner {
+  func applyRetention(_ run: RetentionRun) {
+    maintenanceThread.run { [disk = replica.disk, eventLoop, self] in
+      let result = Result { () throws(CommitLogError) in try disk.applyRetention(run) }
+      let (pinned, space) = (disk.starts.pinnedSpace(run), disk.meter.measure())
+      eventLoop.execute { [self] in
+        raisedAlarms.replace(pinnedSpace: pinned)
+        replica.measured(space)
+        step { replica.retentionDone(result, at: $0) }
+      }
+    }
+  }
+
+  /// Deletes the segments whose records are all before the start of the log. Returns the error if that failed.
+  package func applyLogStart() async -> CommitLogError? {
+    switch await request(.removeBeforeStart, by: nil) {
+    case .refused(.disk(let error)): error
+    case .refused, .unknown: .closed
+    case .done, .producer, .cursor, .log, .coordinated: nil
+    }
+  }
+}

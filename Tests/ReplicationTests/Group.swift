@@ -1,0 +1,396 @@
+import ClusterProtocol
+import Coordinators
+import KafkaRecords
+import LogState
+import Raft
+import CommitLog
+@testable import Replication
+import SimulatedDisk
+import Synchronization
+import TestSupport
+
+/// Simulated servers n1, n2 and so on, run as `ReplicaRunner` runs them: the disk gets all queued
+/// jobs at once, messages arrive in order, and each server has its own clock.
+final class Group {
+  typealias Node = Replica<SimulatedDisk>
+
+  private struct Letter {
+    var from: Int
+    var to: Int
+    var packet: Packet
+  }
+
+  final class Clock: Sendable {
+    private let time = Atomic<UInt64>(1_790_000_000_000_000_000)
+    var now: UInt64 {
+      get { time.load(ordering: .relaxed) }
+      set { time.store(newValue, ordering: .relaxed) }
+    }
+  }
+
+  var now = Instant(nanoseconds: 1_000_000_000)
+  var disks: [SimulatedDisk]
+  let clocks: [Clock]
+  /// Clocks that do not jump. A single server uses the earlier one of this clock and its wall
+  /// clock.
+  let steadyClocks: [Clock]
+  /// Servers whose messages are lost, in both directions.
+  var cutOff: Set<Int> = []
+  /// Servers that do not answer when others ask for the leader.
+  var silent: Set<Int> = []
+  /// Servers that run the previous version from their next start on.
+  var oldVersions: Set<Int>
+  /// In nanoseconds.
+  private let upgradeDelay: UInt64
+  private let retention: Retention
+  private let initialMembers: Int
+  private var nodes: [Node?]
+  /// Jobs that each disk has not performed yet.
+  private var jobs: [[DiskJob]]
+  private var held: Set<Int> = []
+  /// Time to read a snapshot, in nanoseconds. Snapshots are read one after the other, as on
+  /// `maintenanceThread`.
+  var snapshotTime: UInt64 = 0
+  private(set) var snapshotsRead = 0
+  private var reading: [(number: Int, reader: NodeID, session: UInt64, due: Instant)] = []
+  /// The packing run and the request for packed records that each server waits for.
+  private var packing: [Int: PackingRun] = [:]
+  private var fetching: [Int: (indexes: ClosedRange<UInt64>, from: Int)] = [:]
+  private var compacting: [Int: CompactionRun] = [:]
+  /// Shortens the steps of compaction, as a nearly full disk does.
+  var maxRecordsOfStep = Int.max
+  private(set) var fetches = 0
+  /// `storage.pack` of the nodes that are started from now on.
+  var mayPack = true
+  /// The same for `storage.packAfter`.
+  var packAfter: UInt64?
+  var ownWriteGrace: UInt64?
+  /// The same for the highest feature level that they support.
+  var level: UInt32
+  var sequenceLimits = SequenceLimits()
+  var holdsEndAfter: UInt64? = 60_000_000_000
+  /// `storage.full`, for disks that have a `volume`.
+  static let fullBytes = 128 << 10
+  var entryReads: [(number: Int, read: EntryRead)] = []
+  var holdsEntryReads = false
+  /// Whether requests for packed records stay unanswered.
+  var holdsFetches = false
+  /// The server whose answers to fetches are invalid.
+  var damagesPieces: Int?
+  private var letters: [Letter] = []
+  private var last: UInt64 = 0
+  private(set) var outcomes: [UInt64: CommandOutcome] = [:]
+  private var random: SeededRandom
+
+  init(
+    _ count: Int = 3, level: UInt32 = FeatureLevel.current, initialMembers: Int? = nil,
+    retention: Retention = Retention(),
+    seed: UInt64 = 5,
+    oldVersions: Set<Int> = [], upgradeDelay: UInt64 = 600_000_000_000
+  ) throws(CommitLogError) {
+    self.oldVersions = oldVersions
+    self.upgradeDelay = upgradeDelay
+    self.retention = retention
+    self.initialMembers = initialMembers ?? count
+    random = SeededRandom(seed: seed)
+    self.level = level
+    disks = (0..<count).map { _ in SimulatedDisk() }
+    clocks = (0..<count).map { _ in Clock() }
+    steadyClocks = (0..<count).map { _ in Clock() }
+    nodes = Array(repeating: nil, count: count)
+    jobs = Array(repeating: [], count: count)
+    for number in 1...count { try start(number, isNew: true) }
+    run(milliseconds: 3_000) { self.leader != nil }
+  }
+
+  subscript(number: Int) -> Node {
+    guard let node = nodes[number - 1] else { preconditionFailure("n\(number) is down") }
+    return node
+  }
+
+  /// The leader with the highest term, if it has committed an entry in that term.
+  var leader: Int? {
+    let leaders = (1...nodes.count).filter {
+      nodes[$0 - 1]?.core.role == .leader && self[$0].core.hasCommittedInTerm
+    }
+    return leaders.max { self[$0].core.hard.term < self[$1].core.hard.term }
+  }
+
+  func start(_ number: Int, isNew: Bool = false) throws(CommitLogError) {
+    var settings = Node.Settings()
+    settings.useCoordinators()
+    settings.log.segmentBytes = 4096
+    settings.log.indexBytes = 1200
+    settings.log.reserveStep = 4096
+    settings.log.retention = retention
+    settings.appendBytes = 1024
+    settings.upgradeDelay = upgradeDelay
+    settings.packs = mayPack
+    settings.packAfter = packAfter
+    settings.ownWriteGrace = ownWriteGrace
+    if packAfter != nil { settings.log.codec = ZstdBlockCodec() }
+    settings.compaction.stepRecords = 4
+    settings.sequenceLimits = sequenceLimits
+    settings.holdsEndAfter = holdsEndAfter
+    settings.freeSpace.full = DiskMark(share: 1, maxBytes: UInt64(Self.fullBytes))
+    settings.featureLevel = level
+    if oldVersions.contains(number) { settings.featureLevel = 0 }
+    let clock = clocks[number - 1]
+    let steady = steadyClocks[number - 1]
+    settings.log.clock = { min(clock.now, steady.now) }
+    settings.wallClock = { clock.now }
+    let identity = LogIdentity(
+      clusterID: UniqueID(high: 1, low: 1), storageID: UniqueID(high: 0, low: UInt64(number)),
+      logInstanceID: UniqueID(high: 1, low: 3))
+    settings.log.newIdentity = { identity }
+    nodes[number - 1] = try Node(
+      "/data", disk: disks[number - 1], settings: settings,
+      initialMembers: number <= initialMembers ? members(voters: initialMembers) : [], isNew: isNew,
+      random: random.fork(), at: now)
+    jobs[number - 1] = []
+    (packing[number], fetching[number], compacting[number]) = (nil, nil, nil)
+    held.remove(number)
+    for other in nodes.indices where other + 1 != number {
+      guard let node = nodes[other] else { continue }
+      carryOut(other + 1, node.handle(.disconnected(NodeID(low: UInt64(number))), at: now))
+    }
+  }
+
+  /// Cuts a server's power, after its disk has performed `calls` more calls.
+  func cutPower(_ number: Int, _ fate: CrashFate = .none, calls: Int = 0) {
+    disks[number - 1].faults.powerOffAfter = disks[number - 1].calls + calls
+    _ = nodes[number - 1]?.disk.perform(jobs[number - 1])
+    nodes[number - 1] = nil
+    jobs[number - 1] = []
+    disks[number - 1] = disks[number - 1].afterPowerCut(fate, &random)
+    letters.removeAll { $0.from == number || $0.to == number }
+  }
+
+  /// Damages the byte before the last occurrence of `byte` in the server's newest store.
+  func damage(_ number: Int, at byte: UInt8) throws {
+    let disk = disks[number - 1]
+    let folder = try "/data/logs/" + (disk.names(in: "/data/logs").first ?? "")
+    let store = try disk.names(in: folder).last { $0.hasSuffix(".store") } ?? ""
+    var bytes = disk.bytes(of: folder + "/" + store)
+    guard let place = bytes.lastIndex(of: byte) else { return }
+    bytes[place - 1] ^= 1
+    disk.setBytes(bytes, of: folder + "/" + store)
+  }
+
+  /// Stops a server's disk, so that its jobs are queued, or lets it go on.
+  func hold(_ number: Int, _ isHeld: Bool) {
+    if isHeld { held.insert(number) } else { held.remove(number) }
+  }
+
+  /// Appends a record. The returned call has its outcome when a majority has the record.
+  @discardableResult
+  func propose(_ node: Int, _ value: [UInt8], to log: String? = nil) -> NotingCall {
+    let call = NotingCall()
+    let batch = AppendBatch { _, _ in }
+    batch.add([Record(value: value)], log: log, for: call)
+    carryOut(node, self[node].append(batch, at: now))
+    carryOut(node, self[node].endTurn(at: now))
+    deliver()
+    return call
+  }
+
+  /// Sends a request of the Durable Streams protocol for the log "s", and returns its outcome.
+  @discardableResult
+  func write(_ node: Int, _ write: StreamWrite, _ values: [UInt8] = []) -> AppendOutcome? {
+    let call = NotingCall()
+    let batch = AppendBatch { _, _ in }
+    batch.begin()
+    for value in values { Record(value: [value]).withFields(batch.add) }
+    batch.keep(write, bytes: 0, log: "s", for: call)
+    carryOut(node, self[node].append(batch, at: now))
+    carryOut(node, self[node].endTurn(at: now))
+    deliver()
+    return call.outcomes.first
+  }
+
+  func members(voters: Int, learners: Int = 0, wantVotes: Bool = false) -> [Member] {
+    (1...voters + learners).map {
+      var member = Member(
+        NodeID(low: UInt64($0)), name: "n\($0)", address: "", isLearner: $0 > voters)
+      member.wantsVote = wantVotes && member.isLearner
+      return member
+    }
+  }
+
+  /// Changes the members. Without `delivers`, the messages to the others stay undelivered.
+  func change(
+    _ node: Int, voters: Int, learners: Int = 0, wantVotes: Bool = false, delivers: Bool = true
+  ) {
+    last += 1
+    let members = members(voters: voters, learners: learners, wantVotes: wantVotes)
+    carryOut(node, self[node].request(.changeMembers(.set(members)), id: last, at: now))
+    carryOut(node, self[node].endTurn(at: now))
+    if delivers { deliver() }
+  }
+
+  func configure(_ node: Int, _ settings: LogSettings) {
+    last += 1
+    carryOut(
+      node,
+      self[node].request(.changeRetention(settings), id: last, at: now))
+    deliver()
+  }
+
+  /// Returns the outcome; nil if there is none yet.
+  func finishUpgrade(_ node: Int) -> CommandOutcome? { request(.finishUpgrade, of: node) }
+
+  /// Returns the outcome; nil if there is none yet.
+  func change(_ node: Int, _ change: MembershipChange) -> CommandOutcome? {
+    request(.changeMembers(change), of: node)
+  }
+
+  /// Returns the outcome; nil if there is none yet.
+  func request(_ command: Command, of node: Int) -> CommandOutcome? {
+    last += 1
+    carryOut(node, self[node].request(command, id: last, at: now))
+    carryOut(node, self[node].endTurn(at: now))
+    deliver()
+    return outcomes[last]
+  }
+
+  func run(milliseconds: UInt64, until isDone: () -> Bool = { false }) {
+    let end = now + milliseconds * 1_000_000
+    while now < end, !isDone() {
+      now = now + 5_000_000
+      for clock in clocks + steadyClocks { clock.now += 5_000_000 }
+      while let first = reading.first, first.due <= now {
+        reading.removeFirst()
+        readSnapshot(first.number, for: first.reader, first.session)
+      }
+      for number in 1...nodes.count {
+        guard let node = nodes[number - 1] else { continue }
+        if now >= node.deadline { carryOut(number, node.tick(at: now)) }
+        if let run = packing.removeValue(forKey: number) {
+          let result = node.disk.pack(run)
+          node.measured(node.disk.meter.measure())
+          carryOut(number, node.packed(result, at: now))
+        }
+        if let run = compacting.removeValue(forKey: number) {
+          carryOut(number, node.compacted(run.step(node.disk.starts), at: now))
+        }
+        if !holdsFetches, let (indexes, other) = fetching.removeValue(forKey: number) {
+          let donor = cutOff.isDisjoint(with: [number, other]) ? nodes[other - 1] : nil
+          var pieces = donor.flatMap {
+            try? $0.disk.pieces(indexes, $0.liveness(at: now), maxBytes: 256)
+          }
+          if other == damagesPieces { pieces?.bytes.append(0) }
+          carryOut(number, node.fetched(pieces, at: now))
+        }
+        carryOut(number, node.endTurn(at: now))
+      }
+      deliver(until: isDone)
+    }
+  }
+
+  /// Delivers the messages in order until `isDone`.
+  func deliver(until isDone: () -> Bool = { false }) {
+    for number in 1...nodes.count { work(number) }
+    while !letters.isEmpty, !isDone() {
+      let letter = letters.removeFirst()
+      guard !cutOff.contains(letter.from), !cutOff.contains(letter.to),
+        let node = nodes[letter.to - 1]
+      else { continue }
+      let sender = NodeID(low: UInt64(letter.from))
+      carryOut(letter.to, node.receive(letter.packet, from: sender, at: now))
+      carryOut(letter.to, node.endTurn(at: now))
+      work(letter.to)
+    }
+  }
+
+  private func work(_ number: Int) {
+    guard let node = nodes[number - 1], !held.contains(number) else { return }
+    while !jobs[number - 1].isEmpty {
+      let given = jobs[number - 1]
+      jobs[number - 1] = []
+      carryOut(number, node.done(node.disk.perform(given), at: now))
+      carryOut(number, node.endTurn(at: now))
+    }
+  }
+
+  func carryOut(_ number: Int, _ effects: [ReplicaEffect]) {
+    for effect in effects {
+      switch effect {
+      case .disk(let list): jobs[number - 1] = list
+      case .readSnapshot(let reader, let session):
+        guard snapshotTime > 0 else {
+          readSnapshot(number, for: reader, session)
+          continue
+        }
+        let due = max(now, reading.last?.due ?? now) + snapshotTime
+        reading.append((number, reader, session, due))
+      case .send(let packet, let target):
+        letters.append(Letter(from: number, to: Int(target.low), packet: packet))
+      case .readEntries(let read):
+        entryReads.append((number, read))
+        if !holdsEntryReads { finishEntryReads() }
+      case .pack(let run): packing[number] = run
+      case .compact(let run):
+        compacting[number] = CompactionRun(
+          round: run.round, logs: run.logs, rejected: run.rejected,
+          maxRecords: min(run.maxRecords, maxRecordsOfStep), began: run.began)
+      case .fetch(let indexes, let other):
+        fetching[number] = (indexes, Int(other.low))
+        fetches += 1
+      case .answer(let batch, let term): batch.answer(term: term)
+      case .resolved(let id, let outcome): outcomes[id] = outcome
+      case .askForState(let request, let other):
+        let donor =
+          cutOff.isDisjoint(with: [number, Int(other.low)]) ? nodes[Int(other.low) - 1] : nil
+        let state = donor.flatMap {
+          try? $0.disk.answer(request, applied: $0.applied.position.index)
+        }
+        carryOut(number, self[number].learned(state, at: now))
+      case .askForLeader(let others):
+        let answer = others.lazy.map { self.leaderFirst(of: Int($0.id.low)) }.first { !$0.isEmpty }
+        carryOut(number, self[number].heard(of: answer, at: now))
+      default: break
+      }
+    }
+  }
+
+  func finishEntryReads() {
+    for (number, read) in exchange(&entryReads, with: []) {
+      carryOut(number, self[number].finish(read, read.perform(self[number].engine), at: now))
+    }
+  }
+
+  /// What this server answers when another one asks for the leader; empty if it does not answer.
+  private func leaderFirst(of number: Int) -> [Member] {
+    guard !silent.contains(number), let node = nodes[number - 1] else { return [] }
+    return node.latest.members.led(by: node.core.leader)
+  }
+
+  private func readSnapshot(_ number: Int, for reader: NodeID, _ session: UInt64) {
+    snapshotsRead += 1
+    let node = self[number]
+    carryOut(
+      number,
+      node.read(
+        node.disk.readSnapshot(
+          session: session, node.livenessIfPacking, room: node.room(of: reader)), for: reader,
+        at: now))
+  }
+
+  /// Runs retention, as a server does once a second, until there is nothing left to do.
+  func applyRetention(_ number: Int) throws(CommitLogError) {
+    for _ in 0..<1_000 {
+      let node = self[number]
+      let finding = try node.disk.applyRetention(node.retentionRun(at: now))
+      node.measured(node.disk.meter.measure())
+      carryOut(number, node.retentionDone(.success(finding), at: now))
+      switch finding {
+      case .nothing: return
+      case .removed: continue
+      case .moveStarts(let start, let trims, _):
+        guard !trims.isEmpty || start?.isBeyond(node.applied.start) == true else { return }
+        carryOut(number, node.endTurn(at: now))
+        deliver()
+      }
+    }
+  }
+}
