@@ -1,4 +1,4 @@
-import Protobuf
+package import Protobuf
 
 /// Asks a server who the caller is.
 package struct WhoAmIRequest: TableDrivenMessage {

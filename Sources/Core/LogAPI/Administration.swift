@@ -1,4 +1,4 @@
-import Protobuf
+package import Protobuf
 
 /// Raises the cluster's feature level, the set of features in use, to the highest level that all members support.
 package struct FinishUpgradeRequest: TableDrivenMessage {

@@ -1,4 +1,4 @@
-import Protobuf
+package import Protobuf
 
 /// A condition of a server that an operator should check.
 package struct Alarm: TableDrivenMessage, Equatable {

@@ -1,4 +1,4 @@
-import Protobuf
+package import Protobuf
 
 /// The cluster's history in its bucket, as the leader sees it.
 package struct BucketInfo: TableDrivenMessage {

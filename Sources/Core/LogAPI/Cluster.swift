@@ -16,7 +16,7 @@ package struct BackupRequest: TableDrivenMessage {
 }
 
 /// A chunk of the backup stream.
-package struct BackupChunk: ProtobufMessage {
+package struct BackupChunk: TableDrivenMessage {
   package var data: [UInt8] = []
   /// Approximate size of the whole backup in bytes, set in the first chunk only.
   package var totalBytes: UInt64 = 0
@@ -29,22 +29,7 @@ package struct BackupChunk: ProtobufMessage {
   }
 
   package static let descriptorName = "log.v1.BackupChunk"
-  package static let fields = [
-    FieldDescription(1, "data", .bytes), FieldDescription(2, "total_bytes", .uint64),
+  package static let table: [TableField<Self>] = [
+    .bytes(1, "data", \.data), .uint64(2, "total_bytes", \.totalBytes),
   ]
-
-  package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
-    while let tag = try reader.next() {
-      switch tag {
-      case .length(1): data = try reader.byteArray()
-      case .varint(2): totalBytes = try reader.varint()
-      default: try reader.skip(tag)
-      }
-    }
-  }
-
-  package func write(to writer: inout WireWriter) {
-    writer.bytes(1, data)
-    writer.varint(2, totalBytes)
-  }
 }

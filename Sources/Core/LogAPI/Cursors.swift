@@ -39,7 +39,7 @@ package struct CursorInfo: TableDrivenMessage {
 }
 
 /// Moves a cursor, or creates it.
-package struct CommitCursorRequest: ProtobufMessage {
+package struct CommitCursorRequest: TableDrivenMessage {
   package var log = ""
   package var name = ""
   package var nextOffset: UInt64 = 0
@@ -60,41 +60,16 @@ package struct CommitCursorRequest: ProtobufMessage {
   package var isIdempotent: Bool { expectedRevision == nil ? !allowRewind : !metadata.isEmpty }
 
   package static let descriptorName = "log.v1.CommitCursorRequest"
-  package static let fields = [
-    FieldDescription(1, "log", .string), FieldDescription(2, "name", .string),
-    FieldDescription(3, "next_offset", .uint64),
-    FieldDescription(4, "expected_revision", .uint64),
-    FieldDescription(5, "allow_rewind", .bool), FieldDescription(6, "metadata", .string),
-    FieldDescription(7, "history", .uint64), FieldDescription(8, "position", .bytes),
+  package static let table: [TableField<Self>] = [
+    .string(1, "log", \.log),
+    .string(2, "name", \.name),
+    .uint64(3, "next_offset", \.nextOffset),
+    .optional(4, "expected_revision", \.expectedRevision),
+    .bool(5, "allow_rewind", \.allowRewind),
+    .string(6, "metadata", \.metadata),
+    .optional(7, "history", \.history),
+    .bytes(8, "position", \.position),
   ]
-
-  package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
-    while let tag = try reader.next() {
-      switch tag {
-      case .length(1): log = try reader.string(field: 1)
-      case .length(2): name = try reader.string(field: 2)
-      case .varint(3): nextOffset = try reader.varint()
-      case .varint(4): expectedRevision = try reader.varint()
-      case .varint(5): allowRewind = try reader.bool()
-      case .length(6): metadata = try reader.string(field: 6)
-      case .varint(7): history = try reader.varint()
-      case .length(8): position = try reader.byteArray()
-      default: try reader.skip(tag)
-      }
-    }
-  }
-
-  package func write(to writer: inout WireWriter) {
-    writer.string(1, log)
-    writer.string(2, name)
-    writer.varint(3, nextOffset)
-    // Write the revision even if it is 0: the field is in a oneof, where 0 differs from "not set".
-    if let expectedRevision { writer.varint(4, expectedRevision, always: true) }
-    writer.bool(5, allowRewind)
-    writer.string(6, metadata)
-    if let history { writer.varint(7, history, always: true) }
-    writer.bytes(8, position)
-  }
 }
 
 package struct GetCursorRequest: TableDrivenMessage {

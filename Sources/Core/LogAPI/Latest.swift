@@ -1,4 +1,4 @@
-import Protobuf
+package import Protobuf
 
 /// Asks for the latest record of a key.
 package struct GetLatestRequest: TableDrivenMessage {

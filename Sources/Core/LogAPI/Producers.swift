@@ -1,4 +1,4 @@
-import Protobuf
+package import Protobuf
 
 /// Requests a new producer id, or the next epoch of a named producer.
 package struct InitProducerRequest: TableDrivenMessage {

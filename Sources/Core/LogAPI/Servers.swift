@@ -1,4 +1,4 @@
-import Protobuf
+package import Protobuf
 
 package struct GetServersRequest: TableDrivenMessage {
   package var includeLearners = false

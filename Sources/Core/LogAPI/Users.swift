@@ -1,4 +1,4 @@
-import Protobuf
+package import Protobuf
 
 /// The methods of the service log.v1.Users, by gRPC path. All are unary.
 package enum UserMethod: String, CaseIterable, Sendable {

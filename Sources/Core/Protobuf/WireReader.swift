@@ -177,6 +177,17 @@
     while !inner.isAtEnd { try body(&inner) }
   }
 
+  /// Reads one occurrence of a repeated `uint32` or `uint64` field, which a sender may pack or not.
+  @inlinable
+  package mutating func varints<Value: FixedWidthInteger>(
+    _ tag: WireTag, appendingTo values: inout [Value]
+  ) throws(ProtobufError) {
+    guard case .length = tag else { return values.append(Value(truncatingIfNeeded: try varint())) }
+    try packed { reader throws(ProtobufError) in
+      values.append(Value(truncatingIfNeeded: try reader.varint()))
+    }
+  }
+
   // MARK: - Skipping
 
   @usableFromInline

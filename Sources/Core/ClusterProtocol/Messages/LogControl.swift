@@ -1,7 +1,7 @@
 package import Protobuf
 
 /// Content of a log entry that deletes the oldest records: it moves the start of the log on every server.
-package struct LogStart: ProtobufMessage, Equatable {
+package struct LogStart: TableDrivenMessage, Equatable {
   /// Why the log start moved: size limit, age limit or a client's request.
   package enum Cause: Int32, Sendable {
     case unspecified, bytes, age, request
@@ -28,34 +28,16 @@ package struct LogStart: ProtobufMessage, Equatable {
   package func isBeyond(_ other: LogStart) -> Bool { offset > other.offset || index > other.index }
 
   package static let descriptorName = "raft.v1.LogStart"
-  package static let fields = [
-    FieldDescription(1, "offset", .uint64), FieldDescription(2, "index", .uint64),
-    FieldDescription(3, "cause", .enum, of: "raft.v1.LogStartCause"),
-    FieldDescription(4, "deleted_end", .uint64),
+  package static let table: [TableField<Self>] = [
+    .uint64(1, "offset", \.offset),
+    .uint64(2, "index", \.index),
+    .enumeration(3, "cause", of: "raft.v1.LogStartCause", \.cause),
+    .uint64(4, "deleted_end", \.deletedEnd),
   ]
-
-  package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
-    while let tag = try reader.next() {
-      switch tag {
-      case .varint(1): offset = try reader.varint()
-      case .varint(2): index = try reader.varint()
-      case .varint(3): cause = try reader.int32()
-      case .varint(4): deletedEnd = try reader.varint()
-      default: try reader.skip(tag)
-      }
-    }
-  }
-
-  package func write(to writer: inout WireWriter) {
-    writer.varint(1, offset)
-    writer.varint(2, index)
-    writer.signed(3, cause)
-    writer.varint(4, deletedEnd)
-  }
 }
 
 /// Content of a log entry that raises the cluster's feature level, the set of features in use by all members.
-package struct LevelEntry: ProtobufMessage, Equatable {
+package struct LevelEntry: TableDrivenMessage, Equatable {
   package var level: UInt32 = 0
 
   package init() {}
@@ -63,22 +45,11 @@ package struct LevelEntry: ProtobufMessage, Equatable {
   package init(_ level: UInt32) { self.level = level }
 
   package static let descriptorName = "raft.v1.Level"
-  package static let fields = [FieldDescription(1, "level", .uint32)]
-
-  package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
-    while let tag = try reader.next() {
-      switch tag {
-      case .varint(1): level = try reader.uint32()
-      default: try reader.skip(tag)
-      }
-    }
-  }
-
-  package func write(to writer: inout WireWriter) { writer.varint(1, level) }
+  package static let table: [TableField<Self>] = [.uint32(1, "level", \.level)]
 }
 
 /// Content of a log entry that changes a log's settings. They override each server's configuration.
-package struct LogSettings: ProtobufMessage, Equatable {
+package struct LogSettings: TableDrivenMessage, Equatable {
   /// Maximum size of the log in bytes; 0 = as configured on each server, -1 = unlimited.
   package var retentionBytes: Int64 = 0
   /// Maximum age of records in milliseconds; 0 = as configured on each server, -1 = unlimited.
@@ -134,57 +105,21 @@ package struct LogSettings: ProtobufMessage, Equatable {
   }
 
   package static let descriptorName = "raft.v1.LogSettings"
-  package static let fields = [
-    FieldDescription(1, "retention_bytes", .sint64), FieldDescription(2, "retention_ms", .sint64),
-    FieldDescription(3, "retain_for_cursors", .sint64),
-    FieldDescription(4, "retention_records", .sint64),
-    FieldDescription(5, "read_only", .sint64), FieldDescription(6, "content_type", .string),
-    FieldDescription(7, "labels", .message, of: "raft.v1.LogSettings.LabelsEntry", repeated: true),
-    FieldDescription(8, "expires", .fixed64), FieldDescription(9, "is_closed", .bool),
-    FieldDescription(10, "idle_ms", .sint64), FieldDescription(11, "partitions", .uint32),
-    FieldDescription(12, "keep_batches", .sint64),
-    FieldDescription(13, "compact", .sint64), FieldDescription(14, "compact_after_ms", .sint64),
-    FieldDescription(15, "tombstone_retention_ms", .sint64),
+  package static let table: [TableField<Self>] = [
+    .sint64(1, "retention_bytes", \.retentionBytes),
+    .sint64(2, "retention_ms", \.retentionMs),
+    .sint64(3, "retain_for_cursors", \.retainForCursors),
+    .sint64(4, "retention_records", \.retentionRecords),
+    .sint64(5, "read_only", \.readOnly),
+    .string(6, "content_type", \.contentType),
+    .map(7, "labels", of: "raft.v1.LogSettings.LabelsEntry", \.labels),
+    .fixed64(8, "expires", \.expires),
+    .bool(9, "is_closed", \.isClosed),
+    .sint64(10, "idle_ms", \.idleMs),
+    .uint32(11, "partitions", \.partitions),
+    .sint64(12, "keep_batches", \.keepBatches),
+    .sint64(13, "compact", \.compact),
+    .sint64(14, "compact_after_ms", \.compactAfterMs),
+    .sint64(15, "tombstone_retention_ms", \.tombstoneRetentionMs),
   ]
-
-  package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
-    while let tag = try reader.next() {
-      switch tag {
-      case .varint(1): retentionBytes = try reader.sint64()
-      case .varint(2): retentionMs = try reader.sint64()
-      case .varint(3): retainForCursors = try reader.sint64()
-      case .varint(4): retentionRecords = try reader.sint64()
-      case .varint(5): readOnly = try reader.sint64()
-      case .length(6): contentType = try reader.string(field: 6)
-      case .length(7): try reader.entry(into: &labels, field: 7)
-      case .fixed64(8): expires = try reader.fixed64()
-      case .varint(9): isClosed = try reader.bool()
-      case .varint(10): idleMs = try reader.sint64()
-      case .varint(11): partitions = try reader.uint32()
-      case .varint(12): keepBatches = try reader.sint64()
-      case .varint(13): compact = try reader.sint64()
-      case .varint(14): compactAfterMs = try reader.sint64()
-      case .varint(15): tombstoneRetentionMs = try reader.sint64()
-      default: try reader.skip(tag)
-      }
-    }
-  }
-
-  package func write(to writer: inout WireWriter) {
-    writer.zigZag(1, retentionBytes)
-    writer.zigZag(2, retentionMs)
-    writer.zigZag(3, retainForCursors)
-    writer.zigZag(4, retentionRecords)
-    writer.zigZag(5, readOnly)
-    writer.string(6, contentType)
-    writer.map(7, labels)
-    writer.fixed64(8, expires)
-    writer.bool(9, isClosed)
-    writer.zigZag(10, idleMs)
-    writer.varint(11, partitions)
-    writer.zigZag(12, keepBatches)
-    writer.zigZag(13, compact)
-    writer.zigZag(14, compactAfterMs)
-    writer.zigZag(15, tombstoneRetentionMs)
-  }
 }

@@ -1,4 +1,4 @@
-import Protobuf
+package import Protobuf
 
 /// Settings and progress of a group.
 package struct GroupInfo: TableDrivenMessage {

@@ -27,7 +27,7 @@ package struct GroupConfig: TableDrivenMessage {
 }
 
 /// Where a new or reset group starts.
-package struct GroupStart: ProtobufMessage {
+package struct GroupStart: TableDrivenMessage {
   package var start = StartFrom.offset
   package var offset: UInt64 = 0
   package var timestampUnixNano: UInt64 = 0
@@ -35,28 +35,11 @@ package struct GroupStart: ProtobufMessage {
   package init() {}
 
   package static let descriptorName = "log.v1.GroupStart"
-  package static let fields = [
-    FieldDescription(1, "start", .enum, of: "log.v1.StartFrom"),
-    FieldDescription(2, "offset", .uint64),
-    FieldDescription(3, "timestamp_unix_nano", .fixed64),
+  package static let table: [TableField<Self>] = [
+    .enumeration(1, "start", of: "log.v1.StartFrom", \.start),
+    .uint64(2, "offset", \.offset),
+    .fixed64(3, "timestamp_unix_nano", \.timestampUnixNano),
   ]
-
-  package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
-    while let tag = try reader.next() {
-      switch tag {
-      case .varint(1): start = StartFrom(rawValue: try reader.int32())
-      case .varint(2): offset = try reader.varint()
-      case .fixed64(3): timestampUnixNano = try reader.fixed64()
-      default: try reader.skip(tag)
-      }
-    }
-  }
-
-  package func write(to writer: inout WireWriter) {
-    writer.signed(1, start.rawValue)
-    writer.varint(2, offset)
-    writer.fixed64(3, timestampUnixNano)
-  }
 }
 
 package struct CreateGroupRequest: TableDrivenMessage {

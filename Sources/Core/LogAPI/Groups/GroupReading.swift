@@ -146,17 +146,3 @@ package struct GroupLoss: TableDrivenMessage {
     .string(3, "cause", \.cause),
   ]
 }
-
-extension WireReader {
-  /// Reads one occurrence of a repeated `uint32` or `uint64` field, which a sender may pack or not.
-  @_specialize(where Value == UInt32)
-  @_specialize(where Value == UInt64)
-  package mutating func varints<Value: FixedWidthInteger>(
-    _ tag: WireTag, appendingTo values: inout [Value]
-  ) throws(ProtobufError) {
-    guard case .length = tag else { return values.append(Value(truncatingIfNeeded: try varint())) }
-    try packed { reader throws(ProtobufError) in
-      values.append(Value(truncatingIfNeeded: try reader.varint()))
-    }
-  }
-}

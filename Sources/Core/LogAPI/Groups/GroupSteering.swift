@@ -1,4 +1,4 @@
-import Protobuf
+package import Protobuf
 
 /// Changes the settings of a group, pauses it or resumes it.
 package struct UpdateGroupRequest: TableDrivenMessage {

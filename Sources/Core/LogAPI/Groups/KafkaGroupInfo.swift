@@ -1,4 +1,4 @@
-import Protobuf
+package import Protobuf
 
 /// What only a group of Kafka clients has.
 package struct KafkaGroupInfo: TableDrivenMessage {
