@@ -31,7 +31,10 @@ let core: [Target] = [
     "Core", "ProtobufJSON",
     uses: "Protobuf", "TextFormats", "JSON"),
   layer("Core", "KafkaWire"),
-  layer("Core", "Raft"),
+  layer("Core", "Mutants"),
+  layer(
+    "Core", "Raft",
+    uses: "Mutants"),
   layer("Core", "DiskPlanner"),
   layer(
     "Core", "ClusterProtocol",
@@ -88,17 +91,19 @@ let client: [Target] = [
 let node: [Target] = [
   layer(
     "Node", "LogState",
-    uses: "Protobuf", "Raft", "ClusterProtocol", "CommitLog"),
+    uses: "Protobuf", "Mutants", "Raft", "ClusterProtocol", "CommitLog"),
   layer(
     "Node", "Replication",
-    uses: "Protobuf", "GRPCWire", "Raft", "DiskPlanner", "ClusterProtocol", "CommitLog", "LogState"),
+    uses: "Protobuf", "GRPCWire", "Mutants", "Raft", "DiskPlanner", "ClusterProtocol", "CommitLog",
+    "LogState"),
   layer(
     "Node", "Coordinators",
-    uses: "Protobuf", "KafkaWire", "Raft", "ClusterProtocol", "CommitLog", "LogState", "Replication"
+    uses: "Protobuf", "KafkaWire", "Mutants", "Raft", "ClusterProtocol", "CommitLog", "LogState",
+    "Replication"
   ),
   layer(
     "Node", "Bucket",
-    uses: "Raft", "ClusterProtocol", "CommitLog", "LogState", "Replication"),
+    uses: "Mutants", "Raft", "ClusterProtocol", "CommitLog", "LogState", "Replication"),
   layer(
     "Node", "ReplicaAccess",
     uses: "Raft", "ClusterProtocol", "LogAPI", "CommitLog", "Serving", "LogState", "Replication",
@@ -191,8 +196,8 @@ let simulation: [Target] = [
   layer("Simulation", "SimulatedDisk", uses: "CommitLog"),
   layer(
     "Simulation", "Simulator",
-    uses: "Protobuf", "GRPCWire", "KafkaWire", "Raft", "ClusterProtocol", "CommitLog", "LogState",
-    "Replication", "Coordinators", "Bucket", "SimulatedDisk"),
+    uses: "Protobuf", "GRPCWire", "KafkaWire", "Mutants", "Raft", "ClusterProtocol", "CommitLog",
+    "LogState", "Replication", "Coordinators", "Bucket", "SimulatedDisk"),
 ]
 
 let programs: [Target] = [
@@ -210,7 +215,7 @@ let programs: [Target] = [
     products: arguments),
   program(
     "distlog-sim",
-    uses: "Raft", "Simulator", products: arguments),
+    uses: "Mutants", "Raft", "Simulator", products: arguments),
   program(
     "distlog-bench",
     uses: "Protobuf", "GRPCWire", "Metrics", "LogAPI", "CommitLog", "TLS", "RPC", "DistlogClient",
@@ -271,7 +276,7 @@ let tests: [Target] = [
     products: nio + [.product(name: "NIOEmbedded", package: "swift-nio")]),
   test(
     "SimulationTests",
-    uses: "Raft", "CommitLog", "SimulatedDisk", "Simulator", "TestSupport"),
+    uses: "Mutants", "Raft", "CommitLog", "SimulatedDisk", "Simulator", "TestSupport"),
   test(
     "BootstrapTests",
     uses: "Raft", "ClusterProtocol"),

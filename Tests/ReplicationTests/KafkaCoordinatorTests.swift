@@ -161,7 +161,7 @@ import Testing
   }
 
   private func expires(_ state: ReplicatedState, at clock: UInt64) -> Bool {
-    var writer = KafkaGroupWriter(after: state, ReplicaSettings(), clock: clock, mutant: nil)
+    var writer = KafkaGroupWriter(after: state, ReplicaSettings(), clock: clock)
     writer.deleteAbandoned()
     return writer.groups.isEmpty
   }
@@ -219,7 +219,7 @@ import Testing
     var (settings, limits) = (ReplicaSettings(), GroupLimits())
     (limits.groupsPerSubject, limits.membersPerSubject) = (6, 5)
     settings.subjectLimits.cursors = 1
-    var writer = KafkaGroupWriter(after: state, settings, limits: limits, clock: 1, mutant: nil)
+    var writer = KafkaGroupWriter(after: state, settings, limits: limits, clock: 1)
     func admits(_ name: String, _ sizes: [Int] = [], by subject: String = "s") -> Bool {
       var group = KafkaGroup(name, creator: subject)
       for (place, size) in sizes.enumerated() { group.put(member("\(place)", bytes: size << 20)) }

@@ -110,7 +110,7 @@ import Testing
     ask(.leave([KafkaMemberClaim("a")]))
     let end = try #require(state.kafkaGroups["g"]).idleSince + GroupLimits().offsetRetention
     for clock in [end - 1, end] {
-      var writer = KafkaGroupWriter(after: state, ReplicaSettings(), clock: clock, mutant: nil)
+      var writer = KafkaGroupWriter(after: state, ReplicaSettings(), clock: clock)
       writer.deleteAbandoned()
       #expect(writer.groups.hasSubscriptions == (clock < end))
     }

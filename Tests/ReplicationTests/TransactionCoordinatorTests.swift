@@ -96,7 +96,7 @@ import Testing
   @Test func `a pending offset keeps its group, and counts towards the limit of cursors`() throws {
     var settings = ReplicaSettings()
     settings.subjectLimits.cursors = 1
-    var writer = KafkaGroupWriter(after: state, settings, clock: .max, mutant: nil)
+    var writer = KafkaGroupWriter(after: state, settings, clock: .max)
     writer.deleteAbandoned()
     try? writer.delete("g", withOffsetsIn: [])
     let results = try writer.commit(
@@ -113,7 +113,7 @@ import Testing
     for action in actions {
       for claim in [nil, producer, ProducerClaim(id: producer?.id ?? 0, epoch: 9)] {
         var writer = TransactionWriter(
-          after: state, ReplicaSettings(), limits: GroupLimits(), clock: 0, mutant: nil)
+          after: state, ReplicaSettings(), limits: GroupLimits(), clock: 0)
         let request = TransactionRequest("t", subject: "s", as: claim, action)
         _ = writer.handle(request)
         let hasEnded = writer.entry.transactions.contains { $0.status != .open }
@@ -132,7 +132,7 @@ import Testing
     let check = TransactionCheck(state.logs, deletionVectorBytes: 0)
     var writer = SequenceWriter(
       SequenceTable(stamps), state.histories, check, SequenceLimits(), at: 1 << 60)
-    _ = writer.admit("s", nil)
+    _ = writer.admit("s")
     #expect(writer.table.states.map(\.producer) == [id])
   }
 
@@ -158,7 +158,7 @@ import Testing
       .cursors, entry.serialized(), behind: last.tail, term: last.tail.lastTerm, clock: 0)
     last.apply(PendingEntry(header: batch.last, body: entry.serialized()))
     var writer = TransactionWriter(
-      after: last, ReplicaSettings(), limits: GroupLimits(), clock: .max, mutant: nil)
+      after: last, ReplicaSettings(), limits: GroupLimits(), clock: .max)
     let expired = writer.abortNextExpired()?.claim
     let request = TransactionRequest("t", subject: "s", as: head.claim, .initialize(timeoutMs: 1))
     let found = [writer.handle(request), writer.handle(request)]

@@ -1,13 +1,14 @@
+import Mutants
 import Raft
 import Simulator
 import Testing
 
 @Suite struct GroupSimulationTests {
-  private func run(_ seed: UInt64, _ profile: Profile, _ mutant: MutantName? = nil)
+  private func run(_ seed: UInt64, _ profile: Profile, _ mutant: Mutant? = nil)
     -> Simulation.Verdict
   {
     var options = Simulation.Options(seed: seed)
-    (options.duration, options.profile, options.mutant) = (8_000_000_000, profile, mutant?.mutant)
+    (options.duration, options.profile, options.mutant) = (8_000_000_000, profile, mutant)
     var simulation = Simulation(options)
     return simulation.run()
   }
@@ -22,12 +23,12 @@ import Testing
   @Test(
     .inSimulatorBuild,
     arguments: [
-      (MutantName.groupIgnoresEpoch, "two owners"), (.groupIgnoresStart, "out of order"),
+      (Mutant.groupIgnoresEpoch, "two owners"), (.groupIgnoresStart, "out of order"),
       (.groupRepeatAppends, "not once"), (.groupSkipsOnTakeover, "skipped"),
       (.groupRedrivesTwice, "not redriven once"), (.groupIgnoresPause, "not paused"),
     ])
   func `each guarantee of a group has a mutant that violates it`(
-    _ mutant: MutantName, _ breach: String
+    _ mutant: Mutant, _ breach: String
   ) {
     #expect(
       (1...20).contains { run($0, .groups, mutant).breach?.contains(": \(breach): ") == true })
@@ -41,13 +42,13 @@ import Testing
   @Test(
     .inSimulatorBuild,
     arguments: [
-      (MutantName.offsetsIgnoreGeneration, "not fenced"),
+      (Mutant.offsetsIgnoreGeneration, "not fenced"),
       (.generationBeforeCommit, "not committed"),
       (.rebalanceEndsEarly, "two owners"), (.failoverEndsSessions, "removed early"),
       (.offsetsExpireByTimeOfDay, "expired early"),
     ])
   func `each guarantee of a group of Kafka clients has a mutant that violates it`(
-    _ mutant: MutantName, _ breach: String
+    _ mutant: Mutant, _ breach: String
   ) {
     let seeds = stride(from: UInt64(1), to: 40, by: 2)
     let profile: Profile = mutant == .offsetsExpireByTimeOfDay ? .clocks : .groups

@@ -1,3 +1,4 @@
+import Mutants
 import Raft
 import Simulator
 import Testing
@@ -9,7 +10,7 @@ import Testing
     options.duration = 6_000_000_000
     options.profile = .history
     #expect(Case(options).run().breach == nil)
-    options.mutant = MutantName.historyContinues.mutant
+    options.mutant = .historyContinues
     #expect(Case(options).run().breach != nil)
   }
 }

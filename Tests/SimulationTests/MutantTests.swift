@@ -1,3 +1,4 @@
+import Mutants
 import Raft
 import Simulator
 import Testing
@@ -12,7 +13,7 @@ import Testing
       options.nodes = 3
       options.duration = 6_000_000_000
       options.profile = .crash
-      options.mutant = MutantName.acknowledgedBeforeSync.mutant
+      options.mutant = .acknowledgedBeforeSync
       return options
     }
     let failing = (1...60 as ClosedRange<UInt64>).lazy.map { Case(options($0)) }.first {

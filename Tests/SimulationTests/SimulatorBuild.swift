@@ -1,14 +1,9 @@
-import Raft
+import Mutants
 import Testing
 
 extension Trait where Self == ConditionTrait {
   /// For tests that need mutants or many runs. Only the simulator's own build has mutants, and it is optimized.
   static var inSimulatorBuild: Self {
-    .disabled(if: RaftMutant.allCases.isEmpty, "`make test-sim` runs it")
+    .disabled(if: Mutant.available.isEmpty, "`make test-sim` runs it")
   }
-}
-
-extension MutantName {
-  /// Nil in a build without mutants.
-  var mutant: RaftMutant? { RaftMutant(rawValue: rawValue) }
 }

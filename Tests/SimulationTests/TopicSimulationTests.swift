@@ -1,11 +1,12 @@
+import Mutants
 import Raft
 import Simulator
 import Testing
 
 @Suite struct TopicSimulationTests {
-  private func run(_ seed: UInt64, _ mutant: MutantName? = nil) -> Simulation.Verdict {
+  private func run(_ seed: UInt64, _ mutant: Mutant? = nil) -> Simulation.Verdict {
     var options = Simulation.Options(seed: seed)
-    (options.duration, options.profile, options.mutant) = (10_000_000_000, .topics, mutant?.mutant)
+    (options.duration, options.profile, options.mutant) = (10_000_000_000, .topics, mutant)
     return Case(options).run()
   }
 

@@ -39,8 +39,6 @@ operations_use_no_status() { finds_nothing -rnwE 'Status|StatusCode|GRPCWire' So
 
 manifest_is_usable_by_others() { finds_nothing -n 'unsafeFlags' Package.swift; }
 
-mutants_can_be_left_out() { finds_nothing -rnw MutantName --exclude=RaftMutant.swift Sources/Core Sources/Node; }
-
 only_libraries_are_public() {
   local others
   others=$(find Sources -mindepth 2 -maxdepth 2 -type d ! -name CommitLog ! -name DistlogClient)
@@ -73,7 +71,6 @@ check 'cores use no clock, no randomness, no task' cores_use_no_clock_or_chance
 check 'operations use no gRPC status' operations_use_no_status
 check 'the manifest has no unsafe flags' manifest_is_usable_by_others
 check 'the manifest lists what each target imports' python3 scripts/check/imports.py
-check 'the server holds mutants only as RaftMutant, which is empty outside the simulator' mutants_can_be_left_out
 check 'only the two libraries have public declarations' only_libraries_are_public
 check 'no source file is over 500 lines' files_are_short
 check 'no key, certificate or build product is tracked' nothing_private_is_tracked

@@ -1,4 +1,5 @@
 import CommitLog
+import Mutants
 import Replication
 import Raft
 
@@ -24,7 +25,7 @@ final class Garbage<D: Disk> {
   func collect(before current: Manifest, at time: UInt64, lastOld: ObjectName?) -> Step<D> {
     ifOwner(of: current) { [self] in
       session.listKept { [self] in
-        if kept != session.kept, session.mutant != .garbageIgnoresKeptPoints {
+        if kept != session.kept, !Mutant.garbageIgnoresKeptPoints.isOn {
           (kept, known, lastListed, keptObjects) = (session.kept, [], [:], [])
         }
         return expireMarkers(before: current, at: time, lastOld: lastOld)
@@ -60,7 +61,7 @@ final class Garbage<D: Disk> {
       return try delete((expired + rehearsals(in: items, current))[...]) { [self] in
         known = known.filter { $0 >= first || isKept($0) }
         lastListed = lastListed.filter { $0.value >= first }
-        if session.mutant == .garbageIgnoresKeptManifests {
+        if Mutant.garbageIgnoresKeptManifests.isOn {
           (known, lastListed) = (Set(names), [:])
         }
         note(current)
@@ -108,7 +109,7 @@ final class Garbage<D: Disk> {
         Pacing.rest()
         guard let name = ObjectName(item.name), lastListed[name] == nil,
           !keptObjects.contains(name),
-          name < current.name || session.mutant == .garbageIgnoresOrder
+          name < current.name || Mutant.garbageIgnoresOrder.isOn
         else { continue }
         unused.append(item.name)
       }

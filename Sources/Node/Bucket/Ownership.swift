@@ -1,5 +1,6 @@
 import ClusterProtocol
 import CommitLog
+import Mutants
 import Replication
 import Raft
 
@@ -218,7 +219,7 @@ struct Ownership<D: Disk> {
         if !session.state.isOwned || session.ownManifest == nil { session.needsRestorePoint = true }
         return try then()
       }
-      guard !isOwn, !session.owners.isShared(number), session.mutant != .takeOverKeepsNothing
+      guard !isOwn, !session.owners.isShared(number), !Mutant.takeOverKeepsNothing.isOn
       else { return try proceed() }
       return Displacement(session: session, owner: number, continued: found.manifest?.name)
         .keepPoints(then: proceed)

@@ -1,5 +1,6 @@
 import ClusterProtocol
 import CommitLog
+import Mutants
 import Replication
 import LogState
 import Raft
@@ -37,7 +38,7 @@ final class Round<D: Disk> {
       guard case .discard(let name) = request else { return try upload() }
       return discard(name)
     }
-    guard session.mutant == .restorePointOfLaterPacks else { return ownership.check() }
+    guard Mutant.restorePointOfLaterPacks.isOn else { return ownership.check() }
     return .work { [self] basis in
       firstState = basis.state
       return ownership.check()

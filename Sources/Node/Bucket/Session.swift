@@ -1,5 +1,6 @@
 import ClusterProtocol
 import CommitLog
+import Mutants
 import Replication
 import Raft
 
@@ -12,7 +13,6 @@ final class Session<D: Disk> {
   let options: UploadOptions
   let term: UInt64
   let history: UInt64
-  let mutant: RaftMutant?
 
   /// The owner number with which this cluster was found to run at new addresses.
   let movedOwner: UInt64?
@@ -67,7 +67,7 @@ final class Session<D: Disk> {
     _ replica: Replica<D>, _ state: BucketState, history: UInt64, _ store: any ObjectStore,
     _ options: UploadOptions, addresses: [String], hasMoved: Bool
   ) {
-    (engine, term, mutant) = (replica.engine, replica.core.hard.term, replica.mutant)
+    (engine, term) = (replica.engine, replica.core.hard.term)
     (self.state, self.history, self.store, self.options) = (
       state.withoutNotes, history, store, options
     )
@@ -163,7 +163,7 @@ final class Session<D: Disk> {
       let sample: [UInt8]? = isNew && isVerified ? Array(unsent.suffix(Self.sampleBytes)) : nil
       // The event loop releases this step, and must not have to unmap an object.
       unsent = []
-      if mutant == .uploadsWithoutReadBack, object.name.kind == .pack { return try then() }
+      if Mutant.uploadsWithoutReadBack.isOn, object.name.kind == .pack { return try then() }
       return .request { [self] in
         try readBack(object, end: sample)
         return try then()
@@ -197,7 +197,7 @@ final class Session<D: Disk> {
   func listOwners(then: @escaping (BucketOwners) throws -> Step<D>) -> Step<D> {
     list(BucketOwners.prefix) { [self] items in
       owners = BucketOwners(items.map(\.name))
-      if mutant == .bucketIgnoresOwner, let owner {
+      if Mutant.bucketIgnoresOwner.isOn, let owner {
         owners = BucketOwners([BucketOwners.claim(owner)])
       }
       return try then(owners)

@@ -1,5 +1,6 @@
 import ClusterProtocol
 package import CommitLog
+import Mutants
 package import Replication
 import LogState
 package import Raft
@@ -155,7 +156,7 @@ package final class Uploader<D: Disk> {
       if hasLevel {
         let state: ReplicatedState = replica.applied
         let hasMoved: Bool =
-          addresses.haveAllChanged(state) && replica.mutant != .movedClusterOwnsAlone
+          addresses.haveAllChanged(state) && !Mutant.movedClusterOwnsAlone.isOn
         let session = Session<D>(
           replica, state.bucket, history: state.histories.current, store, options,
           addresses: addresses.current(state), hasMoved: hasMoved)

@@ -1,5 +1,6 @@
 package import ClusterProtocol
 package import CommitLog
+import Mutants
 import Protobuf
 package import Raft
 
@@ -68,23 +69,23 @@ package struct ReplicatedState: Sendable {
     return max(sequences.latestIdleFrom, transactions.latestUse) &+ window > idleTime
   }
 
-  /// Updates the state with the next entry. `mutant` is a deliberate bug, set only by the simulator.
+  /// Updates the state with the next entry.
   /// - Parameter skipsParts: whether the caller brings `logs`, `deletions` and `cursors` up to date with `shareTables`.
   /// - Returns: `PendingEntry.endedLogs`, unless it `skipsParts`.
   @discardableResult
   package mutating func apply(
-    _ entry: PendingEntry, _ mutant: RaftMutant? = nil, skipsParts: Bool = false
+    _ entry: PendingEntry, skipsParts: Bool = false
   ) -> [UInt64]? {
     let header = entry.header
     var ended: [UInt64]?
     if header.term != tail.lastTerm { histories.raiseLeaderEpoch(with: header, after: tail) }
-    if Histories.isJump(from: tail.lastTerm, to: header.term), mutant != .historyContinues {
+    if Histories.isJump(from: tail.lastTerm, to: header.term), !Mutant.historyContinues.isOn {
       histories.begin(with: header, after: tail, logs)
       logs.firstID = histories.current
       groups.beginHistory(histories.current)
       kafkaGroups.beginHistory()
       bucket.isOwned = false
-      if mutant != .historyKeepsTransactions { ended = logs.abandonTransactions() }
+      if !Mutant.historyKeepsTransactions.isOn { ended = logs.abandonTransactions() }
     }
     cursors.sweep(LogTally.sweptPerEntry)
     sequences.sweep(LogTally.sweptPerEntry)
@@ -114,7 +115,7 @@ package struct ReplicatedState: Sendable {
       } else if gainsDeletedEnd(by: entry) {
         deletions.completeTrim(of: 0, end: entry.deletedEnd)
       }
-      if mutant == .logStartMovesBack { start = entry }
+      if Mutant.logStartMovesBack.isOn { start = entry }
       if entry.isBeyond(start) {
         start.offset = max(start.offset, entry.offset)
         start.index = max(start.index, entry.index)
@@ -139,7 +140,7 @@ package struct ReplicatedState: Sendable {
         for change in entry.kafkaGroups { kafkaGroups.apply(change) }
         idleTime = max(idleTime, entry.idleTime)
         for change in entry.transactions where !skipsParts {
-          if let ids = applyTransaction(change, in: header, mutant) {
+          if let ids = applyTransaction(change, in: header) {
             ended = (ended.take() ?? []) + ids
           }
         }
@@ -166,14 +167,16 @@ package struct ReplicatedState: Sendable {
   }
 
   /// Does what a deliberate bug does to a state outside of `apply`.
-  package mutating func damage(by mutant: RaftMutant?, latest: ReplicatedState) {
-    if mutant == .snapshotWithoutProducers { producers = ProducerTable() }
-    if mutant == .snapshotWithoutUsers { access = AccessTable() }
-    if mutant == .snapshotWithoutSequences { sequences = SequenceTable() }
-    if mutant == .snapshotWithoutTransactions { _ = logs.abandonTransactions(keepingRecords: true) }
-    if mutant == .logStartBeforeCommit { start = latest.start }
-    if mutant == .snapshotWithoutVectors { logs.takeRemovals(of: LogTable()) }
-    if mutant == .compactsByUncommitted { logs.takeRemovals(of: latest.logs) }
+  package mutating func damageByMutant(latest: ReplicatedState) {
+    if Mutant.snapshotWithoutProducers.isOn { producers = ProducerTable() }
+    if Mutant.snapshotWithoutUsers.isOn { access = AccessTable() }
+    if Mutant.snapshotWithoutSequences.isOn { sequences = SequenceTable() }
+    if Mutant.snapshotWithoutTransactions.isOn {
+      _ = logs.abandonTransactions(keepingRecords: true)
+    }
+    if Mutant.logStartBeforeCommit.isOn { start = latest.start }
+    if Mutant.snapshotWithoutVectors.isOn { logs.takeRemovals(of: LogTable()) }
+    if Mutant.compactsByUncommitted.isOn { logs.takeRemovals(of: latest.logs) }
   }
 
   private mutating func applyRecords(in entry: PendingEntry, skipsParts: Bool) {
@@ -204,14 +207,14 @@ package struct ReplicatedState: Sendable {
 
   /// If the change ends a transaction, returns the logs in which that had records.
   private mutating func applyTransaction(
-    _ change: TransactionChange, in header: FrameHeader, _ mutant: RaftMutant?
+    _ change: TransactionChange, in header: FrameHeader
   ) -> [UInt64]? {
     var change: TransactionChange = change
     change.started = header.logTime
     // A pending offset takes as much space as its cursor, so that a commit needs none.
     for place in change.offsets.indices { change.offsets[place].updated = header.logTime }
-    guard let ended = logs.applyTransaction(change, mutant) else { return nil }
-    guard change.status == .committed || mutant == .abortMovesOffsets else { return ended.logs }
+    guard let ended = logs.applyTransaction(change) else { return nil }
+    guard change.status == .committed || Mutant.abortMovesOffsets.isOn else { return ended.logs }
     for var offset in ended.transaction.offsets
     where offset.log == 0 || logs.visit(offset.log, { _ in }) {
       // As in Kafka, the offset that was sent last counts. A removal has its revision in `nextOffset`.

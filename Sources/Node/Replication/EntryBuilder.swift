@@ -1,8 +1,9 @@
 package import ClusterProtocol
 import CommitLog
 package import LogState
+import Mutants
 import Protobuf
-package import Raft
+import Raft
 
 /// Builds log entries from the records in append requests, in the format in which they are stored and served.
 ///
@@ -52,8 +53,6 @@ package struct EntryBuilder {
   private let limits: SubjectLimits
   /// Finds an entry before this batch.
   private let earlierEntry: (_ index: UInt64) -> RepeatedEntries.Lookup
-  /// A deliberate bug, set only by the simulator.
-  package let mutant: RaftMutant?
 
   /// Takes parts of the `ReplicatedState`, because passing the whole would copy it.
   /// `answered` is the last entry that is acknowledged ahead of this server's disk, if there is one.
@@ -61,7 +60,7 @@ package struct EntryBuilder {
   init(
     _ batch: FrameBatch, after tail: LogTail, _ producers: ProducerTable, _ logs: LogTable,
     _ settings: LogSettings, term: UInt64, committed: UInt64, clock: UInt64,
-    answered: UInt64? = nil, limits: SubjectLimits = SubjectLimits(), mutant: RaftMutant? = nil,
+    answered: UInt64? = nil, limits: SubjectLimits = SubjectLimits(),
     mayCreate: @escaping (String, String) -> Bool = { _, _ in false },
     earlierEntry: @escaping (UInt64) -> RepeatedEntries.Lookup = { _ in .known(nil) }
   ) {
@@ -72,7 +71,7 @@ package struct EntryBuilder {
     self.producers = ChangedProducers(producers, committed: answered ?? committed)
     self.logs = logs
     (self.term, self.committed, self.clock) = (term, committed, clock)
-    (self.limits, self.mutant) = (limits, mutant)
+    self.limits = limits
     self.mayCreate = mayCreate
     self.earlierEntry = earlierEntry
     logTime = max(clock, tail.lastLogTime)
@@ -221,7 +220,7 @@ package struct EntryBuilder {
     // The records of the default log begin the entry.
     for place in targets.indices.sorted(by: { targets[$0].log == 0 && targets[$1].log != 0 }) {
       placements[place] = append(requests[place], to: targets[place].log)
-      if mutant == .atomicAppendInPieces, stamp == nil {
+      if Mutant.atomicAppendInPieces.isOn, stamp == nil {
         end()
         begin(Open(isNamed: true, stamp: nil, log: 0))
       }

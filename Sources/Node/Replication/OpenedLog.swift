@@ -1,5 +1,6 @@
 import ClusterProtocol
 package import LogState
+import Mutants
 import Raft
 package import CommitLog
 import Protobuf
@@ -13,7 +14,7 @@ struct OpenedLog {
   let checkpointed: ReplicatedState
 
   init<D: Disk>(
-    _ engine: LogEngine<D>, initialMembers: [Member], mutant: RaftMutant? = nil
+    _ engine: LogEngine<D>, initialMembers: [Member]
   ) throws(CommitLogError) {
     let tail = engine.tail
     let log = try engine.logTerms()
@@ -21,7 +22,7 @@ struct OpenedLog {
     let known = try checkpoints.latest(in: log.before.index...log.lastIndex, of: engine)
     let atStop = try checkpoints.read(checkpoints.ofStop, of: engine)
     // The initial members are no longer valid if the log's first entries were removed.
-    let isWhole = log.before == .start || mutant == .stateFallsBackToInitialMembers
+    let isWhole = log.before == .start || Mutant.stateFallsBackToInitialMembers.isOn
     let initial = isWhole ? engine.initialState(members: initialMembers) : nil
     guard let checkpointed = known ?? initial ?? atStop else {
       throw checkpoints.missing(before: log.firstIndex)

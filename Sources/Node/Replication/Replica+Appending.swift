@@ -1,5 +1,6 @@
 import ClusterProtocol
 import LogState
+import Mutants
 package import Raft
 import CommitLog
 
@@ -24,7 +25,7 @@ extension Replica {
 
   /// Rejects requests that were not written. The answer waits until earlier requests of the same calls are answered.
   func refuse(_ batch: AppendBatch, _ failure: LogFailure) {
-    if batch.isSequenced, core.mutant != .refusesRememberedRepeat {
+    if batch.isSequenced, !Mutant.refusesRememberedRepeat.isOn {
       batch.refuse(failure, butRepeatsIn: states)
     } else {
       batch.refuse(failure)
@@ -78,7 +79,7 @@ extension Replica {
     write.last = latest.tail.nextIndex - 1
     write.term = core.hard.term
     write.began = now
-    if core.mutant == .duplicateAnsweredEarly, frames.isEmpty { write.last = 0 }
+    if Mutant.duplicateAnsweredEarly.isOn, frames.isEmpty { write.last = 0 }
     for batch in write.batches where !batch.traces.isEmpty && !frames.isEmpty {
       effects.append(.proposed(batch, lastIndex: write.last))
     }
@@ -102,7 +103,7 @@ extension Replica {
     return EntryBuilder(
       frames, after: latest.tail, latest.producers, latest.logs, latest.settings,
       term: core.hard.term, committed: committed, clock: clock, answered: answered, limits: limits,
-      mutant: core.mutant, mayCreate: mayCreate, earlierEntry: entry)
+      mayCreate: mayCreate, earlierEntry: entry)
   }
 
   /// Builds the entries. The builder ends here: with its reference to the producer table, `extend` would copy the table.
@@ -128,10 +129,10 @@ extension Replica {
       if batch.isSequenced {
         if sequenced == nil {
           let table =
-            core.mutant == .sequencesJudgedByApplied ? applied.sequences : latest.sequences
+            Mutant.sequencesJudgedByApplied.isOn ? applied.sequences : latest.sequences
           let idleTime = idleClock.time(at: now, after: latest, settings.sequenceLimits)
           let transactions: TransactionCheck = TransactionCheck(
-            core.mutant == .transactionsJudgedByApplied ? applied.logs : latest.logs,
+            Mutant.transactionsJudgedByApplied.isOn ? applied.logs : latest.logs,
             deletionVectorBytes: settings.compaction.deletionVectorBytes)
           sequenced = SequenceWriter(
             table, latest.histories, transactions, settings.sequenceLimits, at: idleTime)
@@ -177,7 +178,7 @@ extension Replica {
   // MARK: Answers
 
   func answerCommitted() {
-    let index = core.mutant == .answersBeforeCommit ? core.durable : committedIndex
+    let index = Mutant.answersBeforeCommit.isOn ? core.durable : committedIndex
     while let write = appends.takeCommitted(through: index) { answer(write) }
   }
 
@@ -198,7 +199,7 @@ extension Replica {
   }
 
   private func lossFailure(of write: AppendQueue.Write) -> LogFailure {
-    if core.mutant == .answersNotWritten { return .noLeader }
+    if Mutant.answersNotWritten.isOn { return .noLeader }
     if let error = diskQueue.failure { return .outcomeUnknown(reason: "\(error)") }
     return .leadershipLost(term: write.term, index: write.last)
   }

@@ -7,7 +7,7 @@ extension Replica {
   /// Applies new, uncommitted entries to `latest`, the state at the log's end.
   func extend(_ entries: [PendingEntry]) {
     for entry in entries {
-      states.append(entry, core.mutant)
+      states.append(entry)
       if space.add(entry, logs: latest.logs.count) { retention.runNow(now) }
       // The data folder's feature level must be raised before the entry is written.
       if entry.header.kind == .level { diskQueue.add(.raiseLevel(latest.featureLevel)) }
@@ -16,7 +16,7 @@ extension Replica {
   }
 
   func truncate(from index: UInt64) {
-    states.truncate(from: index, core.mutant)
+    states.truncate(from: index)
     diskQueue.add(.truncate(from: index))
   }
 
@@ -42,7 +42,7 @@ extension Replica {
 
   func apply(through index: UInt64) {
     let before = committedIndex
-    let found = states.apply(through: index, &effects, core.mutant, onEntry: onEntry)
+    let found = states.apply(through: index, &effects, onEntry: onEntry)
     if found.movesStart || found.changesLogs && room.records == 0 { retention.runNow(now) }
     ahead.applied(through: index)
     unwritten.applied(through: index)

@@ -1,5 +1,6 @@
 package import ClusterProtocol
 import LogState
+import Mutants
 import Protobuf
 import CommitLog
 package import Raft
@@ -53,7 +54,7 @@ extension Replica {
   // MARK: Feature levels
 
   var commonLevel: UInt32 {
-    if core.mutant == .levelWithoutAll { return settings.featureLevel }
+    if Mutant.levelWithoutAll.isOn { return settings.featureLevel }
     return upgrade.commonLevel(of: latest.members, hasCaughtUp: core.hasCaughtUp)
   }
 
@@ -74,7 +75,7 @@ extension Replica {
   package func note(_ event: LinkEvent, of node: NodeID, at now: Instant) -> [ReplicaEffect] {
     within(now) {
       let finding = processes.note(event, of: node)
-      if finding == .ended || finding == .hasNoStreams && core.mutant == .electsWithoutProof {
+      if finding == .ended || finding == .hasNoStreams && Mutant.electsWithoutProof.isOn {
         perform(core.handle(.processEnded(node), at: self.now))
       } else if case .closed = event, finding == .hasNoStreams, core.leader == node {
         effects.append(.probe(node))

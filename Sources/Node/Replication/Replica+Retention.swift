@@ -1,5 +1,6 @@
 package import ClusterProtocol
 import LogState
+import Mutants
 package import Raft
 package import CommitLog
 
@@ -9,17 +10,17 @@ extension Replica {
   package func retentionRun(at now: Instant) -> RetentionRun {
     let basis = RetentionBasis(
       settings: applied.settings, firstNeeded: applied.firstNeeded,
-      groups: GroupHolds(applied.groups), members: MemberHolds(applied, mutant: core.mutant))
+      groups: GroupHolds(applied.groups), members: MemberHolds(applied))
     var start = applied.start
     if core.role != .leader, let later = ahead.state?.start {
       (start.offset, start.index, start.cause) = (
         min(later.offset, committedEnd), later.index, later.cause
       )
     }
-    if core.mutant == .dropsWhenFull, room.records == 0 { start.index = committedIndex }
+    if Mutant.dropsWhenFull.isOn, room.records == 0 { start.index = committedIndex }
     let grantsGraces: Bool =
       applied.featureLevel >= FeatureLevel.retentionGraces && admitsNextWrite
-      && core.mutant != .retentionPassesOpen
+      && !Mutant.retentionPassesOpen.isOn
     return RetentionRun(
       start: start, applied: applied.tail.nextIndex - 1,
       mayPropose: core.role == .leader && core.hasCommittedInTerm && !diskQueue.isBlocked,
@@ -78,7 +79,7 @@ extension Replica {
       !diskQueue.isBlocked
     else { return }
     let valid: (start: LogStart?, changes: [LogChange]) = basis.confirm(
-      start, trims, in: latest, retainsForCursors: settings.retainsForCursors, mutant: core.mutant)
+      start, trims, in: latest, retainsForCursors: settings.retainsForCursors)
     if let start = valid.start { proposeStart(start) }
     if !valid.changes.isEmpty { propose(.logs, LogChanges(valid.changes)) }
   }
@@ -87,10 +88,10 @@ extension Replica {
   /// stay, as judged by committed starts only.
   func proposeStart(_ start: LogStart) {
     var start = start
-    if core.mutant != .removesWhatOtherLogsNeed {
+    if !Mutant.removesWhatOtherLogsNeed.isOn {
       start.index = min(start.index, applied.logs.lastUnneeded)
     }
-    if latest.isChanged(by: start) || core.mutant == .logStartMovesBack {
+    if latest.isChanged(by: start) || Mutant.logStartMovesBack.isOn {
       propose(.logStart, start)
     }
   }

@@ -76,7 +76,7 @@ package final class Replica<D: Disk> {
   ///   - isNew: whether this server has never been in a group, so that the file with its vote may be missing.
   package init(
     _ path: String, disk: D, settings: Settings, initialMembers: [Member], isNew: Bool,
-    random: SeededRandom, mutant: RaftMutant? = nil, at now: Instant
+    random: SeededRandom, at now: Instant
   ) throws(CommitLogError) {
     var options = settings.log
     options.keepsReserve = true
@@ -89,7 +89,7 @@ package final class Replica<D: Disk> {
     let storage = engine.identity.storageID
     let id = NodeID(high: storage.high, low: storage.low)
     var hardState = try HardStateFile(in: engine.folder, of: id, disk: disk, isNew: isNew)
-    var opened = try OpenedLog(engine, initialMembers: initialMembers, mutant: mutant)
+    var opened = try OpenedLog(engine, initialMembers: initialMembers)
     // Old checkpoints are removed only now, after the log was opened. If that had failed, the server would have
     // needed them: they contain the addresses of the members to ask for a repair.
     try engine.checkpoints.remove(before: engine.firstIndex - 1, into: engine.reserve)
@@ -110,7 +110,7 @@ package final class Replica<D: Disk> {
     self.settings = settings
     self.disk = ReplicaDisk(
       engine, hardState, initialMembers: initialMembers, checkpointed: opened.checkpointed,
-      applied: opened.applied, settings: settings, mutant: mutant)
+      applied: opened.applied, settings: settings)
     states = ReplicaStates(applied: opened.applied, pending: opened.pending)
     let latest = states.latest
     guard latest.featureLevel <= settings.featureLevel else {
@@ -120,29 +120,28 @@ package final class Replica<D: Disk> {
     // was lost and rebuilt.
     try engine.raiseFeatureLevel(to: latest.featureLevel)
     core = RaftCore(id, settings: settings.raft, start: opened.start, random: random, at: now)
-    core.mutant = mutant
     // The last process may have ended between writing such a change and saving the mark.
     if let change = core.changeByOnlyVoter { try engine.saveCommitMark(change) }
     retention = RetentionSchedule(
       every: settings.retentionInterval, from: now, lastIndex: latest.position.index)
     self.now = now
     diskQueue = DiskQueue(settings)
-    clock = ReplicaClock(of: id, voters: core.membership.voters, settings, mutant: mutant)
-    forwarder = Forwarder(settings, mutant: mutant)
+    clock = ReplicaClock(of: id, voters: core.membership.voters, settings)
+    forwarder = Forwarder(settings)
     reads = ReadQueue(limit: settings.raft.pendingReads)
     let limits: SubjectLimits = settings.subjectLimits
     let queues: [any Coordinator] = [LogQueue(limits), CursorQueue(limits)]
     coordinators = queues + settings.coordinators(settings)
     sender = EntrySender(maxBytes: settings.appendBytes)
     snapshotSender = SnapshotSender(chunkBytes: settings.appendBytes)
-    space = SpaceControl(settings, mutant: mutant)
+    space = SpaceControl(settings)
     packing = PackingSchedule(hasFaults: engine.packs.contains { !$0.isSound })
     keyIndexBudget = KeyIndexBudget(settings.compaction)
     compaction = CompactionSchedule(settings, keyIndexBudget)
     fetcher = PackFetcher(of: id)
     bucket = options.store == nil ? nil : BucketSchedule(settings)
     promotion = Promotion(settings)
-    pace = settings.pacePeriod.map { PaceWatch(of: id, period: $0, mutant: mutant) }
+    pace = settings.pacePeriod.map { PaceWatch(of: id, period: $0) }
     upgrade = Upgrade(of: id, settings)
     leaderSearch = LeaderSearch(of: id, electionTimeout: settings.raft.electionTimeout.upperBound)
     checkMissingRecords()

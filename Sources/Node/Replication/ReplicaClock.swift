@@ -1,4 +1,5 @@
 import CommitLog
+import Mutants
 import Raft
 
 /// A replica's time of day, which stamps entries and determines when records expire (rule 44): the `ClusterTime`, or the
@@ -7,14 +8,12 @@ final class ReplicaClock {
   private let id: NodeID
   private let logClock: @Sendable () -> UInt64
   private let machineClock: @Sendable () -> UInt64
-  private let mutant: RaftMutant?
   private var cluster: ClusterTime
   /// Whether this server was the only voter as of the last membership change.
   private var wasOnlyVoter: Bool
 
-  init(of id: NodeID, voters: [NodeID], _ settings: ReplicaSettings, mutant: RaftMutant? = nil) {
+  init(of id: NodeID, voters: [NodeID], _ settings: ReplicaSettings) {
     self.id = id
-    self.mutant = mutant
     logClock = settings.log.clock
     machineClock = settings.wallClock ?? settings.log.clock
     // A voter's clock counts for three heartbeat intervals after its last reply.
@@ -24,7 +23,7 @@ final class ReplicaClock {
 
   /// Nil while the time is unknown.
   func time(at now: Instant, voters: @autoclosure () -> [NodeID]) -> UInt64? {
-    if mutant == .stampsByOwnClock { return machineClock() }
+    if Mutant.stampsByOwnClock.isOn { return machineClock() }
     return cluster.time(at: now) ?? (isOnly(among: voters()) ? logClock() : nil)
   }
 

@@ -2,6 +2,7 @@ package import ClusterProtocol
 package import CommitLog
 import DiskPlanner
 package import LogState
+import Mutants
 import Raft
 import Synchronization
 
@@ -17,7 +18,7 @@ extension ReplicaDisk {
   func checkpointClosedSegments(
     applied: UInt64, earlier: ReplicatedState?
   ) throws(CommitLogError) {
-    guard mutant != .segmentsRemovedWithoutState else { return }
+    guard !Mutant.segmentsRemovedWithoutState.isOn else { return }
     for _ in 0..<16 {
       let isDone = try checkpointed.withLock { (known) throws(CommitLogError) in
         let done = known.position.index
@@ -38,7 +39,7 @@ extension ReplicaDisk {
 
   /// The state from which the next checkpoint is computed. Kept in memory, because the checkpoint file may be damaged.
   private func latest(_ known: ReplicatedState) throws(CommitLogError) -> ReplicatedState {
-    guard mutant == .stateFallsBackToInitialMembers else { return known }
+    guard Mutant.stateFallsBackToInitialMembers.isOn else { return known }
     let range = engine.firstIndex - 1...known.position.index
     return try checkpoints.latest(in: range, of: engine)
       ?? engine.initialState(members: initialMembers)
@@ -90,7 +91,7 @@ extension ReplicaDisk {
       }
       let computed = try knownState(through: last, known)
       state =
-        mutant == .segmentsRemovedWithoutState
+        Mutant.segmentsRemovedWithoutState.isOn
         ? computed : try saveForRemoval(computed, through: last, applied: applied)
     } else if known.position.index < last {
       state = try checkpoints[last].read()

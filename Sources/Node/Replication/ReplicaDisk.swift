@@ -1,5 +1,6 @@
 import ClusterProtocol
 import LogState
+import Mutants
 import Raft
 package import CommitLog
 import DiskPlanner
@@ -33,8 +34,6 @@ package final class ReplicaDisk<D: Disk>: @unchecked Sendable {
   let skipsBefore: Atomic<UInt64> = Atomic(0)
   /// Highest feature level that this server supports.
   let featureLevel: UInt32
-  /// A deliberate bug, set only by the simulator.
-  let mutant: RaftMutant?
   /// The error of the last failed write in the current list of jobs.
   private var lastError: CommitLogError?
   /// The first failure of a job. All later jobs fail too, because they may depend on the failed one.
@@ -44,19 +43,17 @@ package final class ReplicaDisk<D: Disk>: @unchecked Sendable {
 
   init(
     _ engine: LogEngine<D>, _ hardState: HardStateFile<D.File>, initialMembers: [Member],
-    checkpointed: ReplicatedState, applied: ReplicatedState, settings: Replica<D>.Settings,
-    mutant: RaftMutant? = nil
+    checkpointed: ReplicatedState, applied: ReplicatedState, settings: Replica<D>.Settings
   ) {
     featureLevel = settings.featureLevel
-    meter = SpaceMeter(engine, applied: applied, settings: settings, mutant: mutant)
+    meter = SpaceMeter(engine, applied: applied, settings: settings)
     self.engine = engine
-    starts = LogStarts(engine, meter, mutant: mutant)
+    starts = LogStarts(engine, meter)
     (missing, gaps) = (MissingRecords(engine), GapSearches(engine))
     survey = DiskSurvey(engine, meter, missing)
     self.hardState = hardState
     self.initialMembers = initialMembers
     self.checkpointed = Mutex(checkpointed)
-    self.mutant = mutant
     if applied.logs.vectorBytes > 0 {
       engine.liveLogs =
         Liveness(of: applied, applied: applied.position.index, now: nil, sorts: true).all
@@ -163,12 +160,7 @@ package final class ReplicaDisk<D: Disk>: @unchecked Sendable {
       }
       // The follower may have the only copy of what this server lacks, so it must keep its log until it has packs.
       if let liveness, missing.lacksRecords(liveness) { state.isPacked = true }
-      if mutant == .snapshotWithoutProducers || mutant == .snapshotWithoutSequences
-        || mutant == .snapshotWithoutUsers
-        || mutant == .snapshotWithoutVectors || mutant == .snapshotWithoutTransactions
-      {
-        state.damage(by: mutant, latest: state)
-      }
+      if Mutant.isAnyOn { state.damageByMutant(latest: state) }
       return StateSnapshot(session: session, position: state.position, bytes: state.serialized())
     }
   }
@@ -189,13 +181,13 @@ package final class ReplicaDisk<D: Disk>: @unchecked Sendable {
       // The old log may have one of only two copies of a record. It stays until there is another one on this disk (rule 48).
       guard
         !state.isPacked || coverage.admitsSnapshot(through: state.position.index)
-          || mutant == .snapshotBeforeFetch
+          || Mutant.snapshotBeforeFetch.isOn
       else { return .needsPacks(snapshot) }
       let size: UInt64 = CheckpointFile<D>.size(ofBody: bytes.count)
       guard snapshot.isUrgent || meter.hasRoom(forSnapshot: size, keepsPacks: state.isPacked) else {
         return .needsSpace(state.position)
       }
-      if mutant == .snapshotInstalledBeforeDurable { try engine.restart(state.restart) }
+      if Mutant.snapshotInstalledBeforeDurable.isOn { try engine.restart(state.restart) }
       do throws(CommitLogError) {
         try engine.raiseFeatureLevel(to: state.featureLevel)
         // A small one would take the file that the new log needs.

@@ -1,6 +1,7 @@
 import ClusterProtocol
 import CommitLog
 package import LogState
+import Mutants
 import Raft
 
 /// The replicated state, kept twice: as of the last applied entry, and as of the log's end, against which the leader validates
@@ -26,25 +27,25 @@ package struct ReplicaStates {
     for place in pending.indices { self.pending[place].endedLogs = latest.apply(pending[place]) }
   }
 
-  mutating func append(_ entry: PendingEntry, _ mutant: RaftMutant? = nil) {
-    if entry.body.isEmpty { add(entry, mutant) } else { add(entry.withDecodedChanges, mutant) }
+  mutating func append(_ entry: PendingEntry) {
+    if entry.body.isEmpty { add(entry) } else { add(entry.withDecodedChanges) }
   }
 
-  private mutating func add(_ entry: PendingEntry, _ mutant: RaftMutant?) {
+  private mutating func add(_ entry: PendingEntry) {
     pending.append(entry)
     revise(for: entry.header.kind)
-    if let ended = latest.apply(entry, mutant) { pending[pending.count - 1].endedLogs = ended }
-    if mutant == .logStartBeforeCommit || mutant == .compactsByUncommitted {
-      applied.damage(by: mutant, latest: latest)
+    if let ended = latest.apply(entry) { pending[pending.count - 1].endedLogs = ended }
+    if Mutant.logStartBeforeCommit.isOn || Mutant.compactsByUncommitted.isOn {
+      applied.damageByMutant(latest: latest)
     }
   }
 
-  mutating func truncate(from index: UInt64, _ mutant: RaftMutant? = nil) {
+  mutating func truncate(from index: UInt64) {
     revision += 1
     tablesRevision += 1
     pending.removeAll { $0.header.index >= index }
-    if mutant != .offsetsOutliveTruncation { latest = applied }
-    for entry in pending { latest.apply(entry, mutant) }
+    if !Mutant.offsetsOutliveTruncation.isOn { latest = applied }
+    for entry in pending { latest.apply(entry) }
   }
 
   mutating func replace(with snapshot: ReplicatedState) {
@@ -62,7 +63,7 @@ package struct ReplicaStates {
 
   /// Applies committed entries, and adds the effects that report what they have changed.
   mutating func apply(
-    through index: UInt64, _ effects: inout [ReplicaEffect], _ mutant: RaftMutant? = nil,
+    through index: UInt64, _ effects: inout [ReplicaEffect],
     onEntry: ((PendingEntry, _ isApplied: Bool) -> Void)? = nil
   ) -> (movesStart: Bool, changesLogs: Bool) {
     var found = (movesStart: false, changesLogs: false)
@@ -90,7 +91,7 @@ package struct ReplicaStates {
         found.changesLogs = true
         noteChangedLogs(by: pending[count], in: &changed, oldStarts: &oldStarts, &effects)
       }
-      applied.apply(pending[count], mutant, skipsParts: catchesUp)
+      applied.apply(pending[count], skipsParts: catchesUp)
       onEntry?(pending[count], true)
       count += 1
     }

@@ -1,5 +1,6 @@
 import ArgumentParser
 import Foundation
+import Mutants
 import Raft
 import Simulator
 
@@ -50,28 +51,28 @@ import Simulator
     if let profile, Profile(rawValue: profile) == nil {
       throw ValidationError("there is no profile \(profile); --help lists them")
     }
-    if RaftMutant.allCases.isEmpty, mutant != nil || mutants || listMutants {
+    if Mutant.available.isEmpty, mutant != nil || mutants || listMutants {
       throw ValidationError(
         "this build has no mutants; build with `make sim`, or with -Xswiftc -DDISTLOG_MUTANTS")
     }
-    if let mutant, MutantName(rawValue: mutant) == nil {
+    if Mutant(rawValue: mutant) == nil {
       throw ValidationError("there is no mutant \(mutant); --list-mutants lists them")
     }
   }
 
   func run() throws {
     if listMutants {
-      for mutant in MutantName.allCases { printLine(mutant.rawValue) }
+      for mutant in Mutant.allCases { printLine(mutant.rawValue) }
     } else if isChild {
       try runAsChild()
     } else if let plan {
       try replay(plan)
     } else if mutants {
-      try testMutants(MutantName.allCases)
+      try testMutants(Mutant.allCases)
     } else if traceFrom != nil {
       // Runs in this process and not in a child, so that the trace is printed while the run goes on.
       printLine("\(Case(options(seed)).run(tracing: options(seed)))")
-    } else if let mutant = mutant.flatMap(MutantName.init) {
+    } else if let mutant = mutant.flatMap(Mutant.init) {
       try testMutants([mutant])
     } else if `repeat` > 1 {
       try compare()
@@ -85,7 +86,7 @@ import Simulator
     options.nodes = nodes ?? (seed % 2 == 0 ? 3 : 5)
     options.duration = seconds * 1_000_000_000
     options.profile = profile.flatMap(Profile.init)
-    options.mutant = mutant.flatMap(RaftMutant.init)
+    options.mutant = mutant.flatMap(Mutant.init)
     options.ignoresSync = syncLies
     if let traceFrom {
       options.traceFrom = UInt64(traceFrom * 1_000_000_000)

@@ -1,11 +1,12 @@
 import ArgumentParser
+import Mutants
 import Raft
 import Simulator
 import Synchronization
 
 extension DistlogSim {
   /// Runs each mutant (a deliberate bug) until a run detects it, and prints a table of the results.
-  func testMutants(_ mutants: [MutantName]) throws {
+  func testMutants(_ mutants: [Mutant]) throws {
     printLine(row("mutant", "runs", "seed", "detected by"))
     let detections = Mutex<[RunReport]>([])
     try inParallel(mutants.count) { number in
@@ -34,7 +35,7 @@ extension DistlogSim {
   }
 
   /// The same command for one mutant, with the profile that detects it soonest.
-  private func with(_ mutant: MutantName) -> DistlogSim {
+  private func with(_ mutant: Mutant) -> DistlogSim {
     var command = self
     command.mutant = mutant.rawValue
     command.profile = profile ?? mutant.profile.rawValue
@@ -42,7 +43,7 @@ extension DistlogSim {
   }
 
   /// Runs one seed after another until one detects the mutant, and returns that run; nil if none does.
-  private func detect(_ mutant: MutantName, in seeds: Range<UInt64>) throws -> RunReport? {
+  private func detect(_ mutant: Mutant, in seeds: Range<UInt64>) throws -> RunReport? {
     let child = try ChildRun(
       with(mutant).arguments + ["--seed", "\(seeds.lowerBound)", "--seeds", "\(seeds.count)"])
     for case .ended(let report) in child.reports where report.breach != nil { return report }

@@ -1,4 +1,4 @@
-package import Raft
+package import Mutants
 
 /// Everything that determines a run: the seed of all random decisions, the plan and the options. Stored as a JSON file.
 package struct Case: Codable, Equatable, Sendable {
@@ -8,7 +8,7 @@ package struct Case: Codable, Equatable, Sendable {
   /// Length of the run in simulated nanoseconds.
   package var duration: UInt64
   package var profile: Profile
-  package var mutant: RaftMutant?
+  package var mutant: Mutant?
   package var ignoresSync: Bool
   package var plan: Plan
 
@@ -40,5 +40,3 @@ package struct Case: Codable, Equatable, Sendable {
     return simulation.run()
   }
 }
-
-extension RaftMutant: Codable {}

@@ -1,4 +1,5 @@
 import ClusterProtocol
+import Mutants
 import Raft
 import CommitLog
 import Replication
@@ -64,7 +65,7 @@ extension Simulation {
     // Most of these times are up to 950 ms ago, and some up to 50 ms ahead.
     let time = WallClock(clock).now + 50_000_000 - workload.random.below(1_000_000_000 as UInt64)
     // Searches only committed records. Others may still be replaced by records with different timestamps.
-    let limit = options.mutant == .startsAtUncommitted ? UInt64.max : end
+    let limit = Mutant.startsAtUncommitted.isOn ? UInt64.max : end
     let offset = try replica.engine.offset(at: time, below: limit, reach: .bucket)?.offset ?? end
     // Fetched packs lack records that are deleted, even if this node does not know that yet.
     let deleted = replica.engine.lastPacked > 0 ? max(start, oracle.start.offset) : start

@@ -1,3 +1,4 @@
+import Mutants
 import Replication
 import Raft
 
@@ -6,9 +7,9 @@ extension Simulation {
   func mutated(_ effects: [ReplicaEffect], of node: Int) -> [ReplicaEffect] {
     var answers: [ReplicaEffect] { effects.filter(\.isAnswer) }
     var others: [ReplicaEffect] { effects.filter { !$0.isAnswer } }
-    if options.mutant == .answersTwice { return effects + answers.suffix(1) }
-    if options.mutant == .answersOutOfOrder { return others + answers.reversed() }
-    if options.mutant == .answersForgotten, let replica = nodes[node].replica {
+    if Mutant.answersTwice.isOn { return effects + answers.suffix(1) }
+    if Mutant.answersOutOfOrder.isOn { return others + answers.reversed() }
+    if Mutant.answersForgotten.isOn, let replica = nodes[node].replica {
       return replica.core.commit % 16 == 0 ? others : effects
     }
     return effects

@@ -1,4 +1,5 @@
-package import Raft
+package import Mutants
+import Raft
 
 extension Simulation {
   package struct Options: Sendable {
@@ -8,7 +9,7 @@ extension Simulation {
     package var duration: UInt64 = 60_000_000_000
     package var profile: Profile?
     package var plan: Plan?
-    package var mutant: RaftMutant?
+    package var mutant: Mutant?
     /// Makes fdatasync do nothing. The oracle must detect the lost writes, which tests the oracle.
     package var ignoresSync = false
     /// Simulated time in nanoseconds from which `trace` gets every delivered message and every fault.

@@ -1,4 +1,5 @@
 import CommitLog
+import Mutants
 import Replication
 import LogState
 import Raft

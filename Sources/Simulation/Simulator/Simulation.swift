@@ -1,6 +1,7 @@
 import Coordinators
 import LogState
 import Raft
+import Mutants
 import CommitLog
 import Replication
 import SimulatedDisk
@@ -81,7 +82,7 @@ package struct Simulation {
     if profile.hasKeyedLogs || profile == .slow { options.profile = profile }
     self.options = options
     sequences =
-      profile == .producers ? SequenceClients(seed: options.seed, mutant: options.mutant) : nil
+      profile == .producers ? SequenceClients(seed: options.seed) : nil
     group = profile == .groups ? GroupClients(seed: options.seed) : nil
     var plan =
       options.plan
@@ -107,7 +108,9 @@ package struct Simulation {
   static let quietEnd: UInt64 = 3_500_000_000
 
   /// Runs until the end or the first breach.
-  package mutating func run() -> Verdict {
+  package mutating func run() -> Verdict { Mutant.with(options.mutant) { runProfile() } }
+
+  private mutating func runProfile() -> Verdict {
     if verdict.profile == .history || verdict.profile == .transactions && options.seed % 7 == 4 {
       return HistorySimulation(options).run()
     }
@@ -316,7 +319,7 @@ package struct Simulation {
       nodes[node].replica = try Replica(
         "/data", disk: nodes[node].disk, settings: settings(node),
         initialMembers: isInitialMember(node) ? initialMembers() : [], isNew: nodes[node].isNew,
-        random: random.fork(), mutant: options.mutant, at: instant)
+        random: random.fork(), at: instant)
     } catch {
       return startFailed(node, error)
     }

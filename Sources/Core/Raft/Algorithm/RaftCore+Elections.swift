@@ -1,3 +1,5 @@
+import Mutants
+
 /// A candidate's state of the current election or pre-vote round.
 struct Election: Sendable {
   /// Number of the pre-vote round. Responses to other rounds are outdated and ignored.
@@ -33,7 +35,7 @@ extension RaftCore {
   /// Whether this server may campaign. If its log may have lost entries, there are further conditions (rule 32).
   var mayCampaign: Bool {
     // The only voter must lead until its stop has ended: it still has requests to commit.
-    let isNeeded: Bool = membership.voters == [id] || mutant == .stoppingCampaigns
+    let isNeeded: Bool = membership.voters == [id] || Mutant.stoppingCampaigns.isOn
     let obstacle: Fitness.Condition? = fitness.obstacle(to: .campaign)
     return isElectable && (obstacle == nil || obstacle == .stopping && isNeeded) && !isInstalling
       && log.last >= floor
@@ -114,23 +116,23 @@ extension RaftCore {
 
   /// Whether the candidate's log is good enough for this server's vote (paper section 5.4.1, rules 5 and 32).
   private func approves(_ request: VoteRequest) -> Bool {
-    if mutant == .votesForShorterLog { return true }
+    if Mutant.votesForShorterLog.isOn { return true }
     guard request.last >= log.last, request.last >= floor else { return false }
-    if !isInDoubt || mutant == .tornNodeVotes { return true }
+    if !isInDoubt || Mutant.tornNodeVotes.isOn { return true }
     // The candidate has led the last term in which this server acknowledged entries, or a later term, and has not
     // restarted since. So the candidate has every entry that this server helped to commit.
-    if request.ledTerm >= doubtTerm, mutant != .doubtWaitsForAll { return true }
+    if request.ledTerm >= doubtTerm, !Mutant.doubtWaitsForAll.isOn { return true }
     // Otherwise, all voters must have reported where their logs end. If this server has restarted since its report, it
     // may have lost further entries, so the report does not count.
     return request.isSurveyed && request.incarnation == incarnation
   }
 
   func receivedPreVoteResponse(_ response: VoteResponse, from node: NodeID) {
-    if mutant == .preVotesCountedAsVotes, role == .candidate {
+    if Mutant.preVotesCountedAsVotes.isOn, role == .candidate {
       return receivedVoteResponse(response, from: node)
     }
     guard role == .preCandidate, response.electionTerm == hard.term + 1,
-      response.round == election.round || mutant == .lateSurveyCounted
+      response.round == election.round || Mutant.lateSurveyCounted.isOn
     else { return }
     election.note(response, from: node)
     countPreVotes()
@@ -141,12 +143,12 @@ extension RaftCore {
     let others = membership.voters.filter { $0 != id }
     let granted = others.count { election.response(of: $0)?.isGranted == true }
     let isSurveyed =
-      election.surveyed != nil && mutant == .lateSurveyCounted
+      election.surveyed != nil && Mutant.lateSurveyCounted.isOn
       || others.allSatisfy { voter in
         guard let end = election.response(of: voter)?.last else { return false }
         return end <= log.last
       }
-    let needsSurvey = election.surveyed != nil || isInDoubt && mutant != .tornNodeVotes
+    let needsSurvey = election.surveyed != nil || isInDoubt && !Mutant.tornNodeVotes.isOn
     if needsSurvey, !isSurveyed { return }
     let own = membership.isVoter(id) ? 1 : 0
     if granted + own >= membership.quorum {
@@ -216,8 +218,8 @@ extension RaftCore {
     }
     guard role == .candidate else { return }
     let isCurrent =
-      response.electionTerm == hard.term || mutant == .staleVotesCounted
-      || mutant == .preVotesCountedAsVotes
+      response.electionTerm == hard.term || Mutant.staleVotesCounted.isOn
+      || Mutant.preVotesCountedAsVotes.isOn
     guard isCurrent else { return }
     election.note(response, from: node)
     countVotes()

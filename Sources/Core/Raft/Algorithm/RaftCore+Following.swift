@@ -1,3 +1,5 @@
+import Mutants
+
 extension RaftCore {
   /// Accepts `node` as the leader of the current term. Returns false if this server itself leads the term.
   func acceptLeader(_ node: NodeID) -> Bool {
@@ -31,7 +33,7 @@ extension RaftCore {
     let first = firstNew(in: request)
     let hasNew = first <= request.lastIndex
     if hasNew { appendNew(request, from: first) }
-    if mutant == .truncatesOnShortAppend, !hasNew, request.lastIndex < log.lastIndex,
+    if Mutant.truncatesOnShortAppend.isOn, !hasNew, request.lastIndex < log.lastIndex,
       request.lastIndex > request.previous.index
     {
       truncate(from: request.lastIndex + 1)
@@ -39,8 +41,8 @@ extension RaftCore {
     verified = max(verified, request.lastIndex)
     commit(
       upTo: request.commit,
-      known: mutant == .commitsToLogEnd ? log.lastIndex : request.lastIndex)
-    if !hasNew || mutant == .acknowledgedBeforeSync { acknowledge() }
+      known: Mutant.commitsToLogEnd.isOn ? log.lastIndex : request.lastIndex)
+    if !hasNew || Mutant.acknowledgedBeforeSync.isOn { acknowledge() }
   }
 
   /// Whether this log has the leader's entry at `position`. Entries removed from its start were committed, so they
@@ -99,7 +101,7 @@ extension RaftCore {
   /// Removes entries that conflict with the leader's (rule 11). Stops the process if one is committed (rule 13).
   private func truncate(from index: UInt64) {
     require(
-      index > commit || mutant != nil,
+      index > commit || Mutant.isAnyOn,
       "\(id) cannot remove entry \(index): entries up to \(commit) are committed")
     guard index > log.before.index else { return }
     log.truncate(from: index)
@@ -109,7 +111,7 @@ extension RaftCore {
     reportedCommit = min(reportedCommit, commit)
     for place in writes.indices { writes[place].last = min(writes[place].last, index - 1) }
     actions.append(.truncate(from: index))
-    if mutant != .membershipOutlivesTruncation, memberships.truncate(from: index) {
+    if !Mutant.membershipOutlivesTruncation.isOn, memberships.truncate(from: index) {
       actions.append(.membershipChanged(membership))
     }
   }
@@ -140,7 +142,7 @@ extension RaftCore {
   /// Reports to the leader the last index that matches its log and is on this server's disk (rule 6).
   func acknowledge() {
     guard let leader, role == .follower, session > 0 else { return }
-    let match = mutant == .acknowledgedBeforeSync ? verified : min(durable, verified)
+    let match = Mutant.acknowledgedBeforeSync.isOn ? verified : min(durable, verified)
     send(
       .appendResponse(
         AppendResponse(

@@ -1,3 +1,5 @@
+import Mutants
+
 extension RaftCore {
   // MARK: Time
 
@@ -73,7 +75,7 @@ extension RaftCore {
 
   func disconnected(_ node: NodeID) {
     guard role == .leader, let place = place(of: node) else { return }
-    let isWhole = mutant == .resendsWholeLog && progress[place].state != .receivingSnapshot
+    let isWhole = Mutant.resendsWholeLog.isOn && progress[place].state != .receivingSnapshot
     restart(place, next: isWhole ? progress[place].match + 1 : progress[place].resumeIndex)
     requestReplication(place)
   }
@@ -96,7 +98,7 @@ extension RaftCore {
     guard role == .leader, let place = place(of: node) else { return (nil, []) }
     let follower = progress[place]
     guard follower.hasCapacity(settings) else { return (nil, []) }
-    if mutant == .entriesInsteadOfSnapshot, follower.next < log.firstIndex {
+    if Mutant.entriesInsteadOfSnapshot.isOn, follower.next < log.firstIndex {
       progress[place].next = log.firstIndex
       let last = log.lastIndex
       return (
@@ -199,7 +201,7 @@ extension RaftCore {
     guard role == .leader, let place = place(of: node) else { return }
     progress[place].lastResponse = now
     if response.session != progress[place].session {
-      if mutant == .staleAnswersCounted, case .matches(let index) = response.outcome {
+      if Mutant.staleAnswersCounted.isOn, case .matches(let index) = response.outcome {
         progress[place].match = index
         advanceCommit()
         reportCommit()
@@ -260,14 +262,14 @@ extension RaftCore {
   /// Index of the last entry that `member` is known to have on its disk.
   package func match(of member: NodeID) -> UInt64 {
     guard member == id else { return place(of: member).map { progress[$0].match } ?? 0 }
-    return mutant == .leaderCountsItselfEarly ? log.lastIndex : durable
+    return Mutant.leaderCountsItselfEarly.isOn ? log.lastIndex : durable
   }
 
   /// Commits the highest index that a majority has on disk, if its entry is of the current term (rules 7 and 9).
   func advanceCommit() {
     guard role == .leader, commit < log.lastIndex else { return }
     let membership = membership
-    let counted = mutant == .learnersCounted ? membership.all : membership.voters
+    let counted = Mutant.learnersCounted.isOn ? membership.all : membership.voters
     var index: UInt64 = commit
     for member in counted {
       let last: UInt64 = match(of: member)
@@ -276,7 +278,7 @@ extension RaftCore {
       }
     }
     guard index > commit else { return }
-    guard log.term(at: index) == hard.term || mutant == .oldTermCommittedByCount
+    guard log.term(at: index) == hard.term || Mutant.oldTermCommittedByCount.isOn
     else { return }
     commit = index
     committedAt = now

@@ -1,13 +1,15 @@
+import Mutants
+
 extension RaftCore {
   /// Throws if the leader cannot propose the membership `next` now (rules 10 and 19).
   package func check(change next: Membership) throws(RaftRefusal) {
     guard role == .leader else { throw .notLeader(leader) }
     guard transfer == nil else { throw .transferring }
-    guard membershipIndex <= commit || mutant == .twoChangesAtOnce else {
+    guard membershipIndex <= commit || Mutant.twoChangesAtOnce.isOn else {
       throw .changeInProgress
     }
-    guard hasCommittedInTerm || mutant == .changeBeforeNoOperation else { throw .notReady }
-    guard membership.isOneStep(to: next) || mutant == .twoChangesAtOnce else {
+    guard hasCommittedInTerm || Mutant.changeBeforeNoOperation.isOn else { throw .notReady }
+    guard membership.isOneStep(to: next) || Mutant.twoChangesAtOnce.isOn else {
       throw .notOneStep
     }
   }

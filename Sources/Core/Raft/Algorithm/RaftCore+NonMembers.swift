@@ -1,3 +1,5 @@
+import Mutants
+
 /// Why a message from another server is rejected.
 package enum MessageRejection: Hashable, Sendable {
   /// The sender is in no membership known to this server.
@@ -45,7 +47,7 @@ extension RaftCore {
   private func acceptsAsLeader(_ node: NodeID, in term: UInt64) -> Bool {
     if role == .leader { return false }
     // A server accepts the candidate that it voted for as leader, member or not (rule 19).
-    if term == hard.term, hard.vote == node, mutant != .ignoresElectedNonMember { return true }
+    if term == hard.term, hard.vote == node, !Mutant.ignoresElectedNonMember.isOn { return true }
     return leader == node
       || now.since(lastLeaderContact) > Self.nonMemberTimeout * settings.electionTimeout.upperBound
   }

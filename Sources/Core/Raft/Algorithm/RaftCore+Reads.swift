@@ -1,3 +1,5 @@
+import Mutants
+
 /// A linearizable read that waits until a majority has confirmed that this leader still leads (thesis section 6.4).
 struct PendingRead: Sendable {
   /// The follower that requested the read index; nil for a read of this server's own clients.
@@ -29,7 +31,7 @@ extension RaftCore {
     } else if leader != nil,
       forwardedReads.pending.count + forwardedReads.waiting.count < settings.pendingReads
     {
-      if mutant == .readsJoinSentRequest, !forwardedReads.pending.isEmpty {
+      if Mutant.readsJoinSentRequest.isOn, !forwardedReads.pending.isEmpty {
         forwardedReads.pending.append(id)
       } else {
         forwardedReads.waiting.append(id)
@@ -95,12 +97,12 @@ extension RaftCore {
   private func add(_ read: PendingRead) {
     guard reads.count < settings.pendingReads else { return fail(read) }
     reads.append(read)
-    if mutant == .readsWithoutQuorum { confirmReads() }
+    if Mutant.readsWithoutQuorum.isOn { confirmReads() }
   }
 
   /// Starts one heartbeat round for all reads that arrived since the previous round started (rule 18).
   func beginReadRound() {
-    guard hasCommittedInTerm || mutant == .readsBeforeNoOperation else { return }
+    guard hasCommittedInTerm || Mutant.readsBeforeNoOperation.isOn else { return }
     // The reads that have no round yet are at the end of the array.
     var place = reads.count
     while place > 0, reads[place - 1].round == nil {
@@ -121,7 +123,7 @@ extension RaftCore {
     var count = 0
     // Reads are sorted by round, so stop at the first unconfirmed one.
     while count < reads.count {
-      if mutant == .readsWithoutQuorum {
+      if Mutant.readsWithoutQuorum.isOn {
         complete(reads[count], index: commit)
       } else if let needed = reads[count].round, let index = reads[count].index, needed <= confirmed
       {

@@ -1,3 +1,5 @@
+import Mutants
+
 extension RaftCore {
   func received(_ message: Message, from node: NodeID) {
     guard !isFenced, node != id else { return }
@@ -35,7 +37,7 @@ extension RaftCore {
   /// Pre-vote responses still count, because a voter with a lower term must be able to help elect a leader.
   private func receivedOutdated(_ message: Message, from node: NodeID) {
     switch message {
-    case .append(let request) where mutant == .entriesFromThePast:
+    case .append(let request) where Mutant.entriesFromThePast.isOn:
       receivedAppend(request, from: node)
     case .append, .snapshot, .heartbeat:
       send(.heartbeatResponse(HeartbeatResponse(term: hard.term, round: 0)), to: node)
@@ -43,9 +45,9 @@ extension RaftCore {
       let response = ReadIndexResponse(term: hard.term, id: request.id, index: nil)
       send(.readIndexResponse(response), to: node)
     case .preVoteResponse(let response): receivedPreVoteResponse(response, from: node)
-    case .voteResponse(let response) where mutant == .staleVotesCounted:
+    case .voteResponse(let response) where Mutant.staleVotesCounted.isOn:
       receivedVoteResponse(response, from: node)
-    case .appendResponse(let response) where mutant == .staleAnswersCounted:
+    case .appendResponse(let response) where Mutant.staleAnswersCounted.isOn:
       receivedAppendResponse(response, from: node)
     default: break
     }

@@ -1,3 +1,5 @@
+import Mutants
+
 /// Snapshots (InstallSnapshot, paper section 7). If a follower needs entries that the leader has removed, the leader
 /// sends a snapshot of the replicated state in chunks, and then the entries after it.
 extension RaftCore {
@@ -7,7 +9,7 @@ extension RaftCore {
     guard acceptLeader(node), !isFenced else { return }
     session = max(session, chunk.session)
     // Ignore the snapshot if this log already has the snapshot's last entry or a later committed one (rule 21).
-    guard needsSnapshot(chunk.position) || mutant == .snapshotOverNewerLog else {
+    guard needsSnapshot(chunk.position) || Mutant.snapshotOverNewerLog.isOn else {
       verified = max(verified, chunk.position.index)
       return acknowledge()
     }
@@ -39,7 +41,7 @@ extension RaftCore {
     commit = max(commit, position.index)
     reportedCommit = max(reportedCommit, position.index)
     writes.removeAll()
-    if mutant != .snapshotWithoutMembers { memberships = MembershipHistory(entry) }
+    if !Mutant.snapshotWithoutMembers.isOn { memberships = MembershipHistory(entry) }
     verified = leader == nil ? 0 : position.index
     actions.append(.membershipChanged(entry.membership))
     acknowledge()

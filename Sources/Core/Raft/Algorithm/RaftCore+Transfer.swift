@@ -1,3 +1,5 @@
+import Mutants
+
 /// The fitness of the servers as Raft knows it, and the leadership transfers that depend on it (thesis section 3.10, rule 60).
 extension RaftCore {
   /// Maximum lag of a follower that has caught up, in entries.
@@ -17,7 +19,7 @@ extension RaftCore {
       progress[place].round == 0
       || now.since(progress[place].lastResponse) >= settings.electionTimeout.lowerBound
     let getsSnapshot: Bool =
-      progress[place].state == .receivingSnapshot && mutant != .incompleteCountsAsUp
+      progress[place].state == .receivingSnapshot && !Mutant.incompleteCountsAsUp.isOn
     return progress[place].reported.with(.silent, if: isSilent).with(.catchingUp, if: getsSnapshot)
   }
 
@@ -37,7 +39,7 @@ extension RaftCore {
 
   func reported(_ fitness: Fitness, by node: NodeID) {
     guard let place = place(of: node) else { return }
-    if mutant != .incompleteCountsAsUp, mutant != .unfitCountsAsFit {
+    if !Mutant.incompleteCountsAsUp.isOn, !Mutant.unfitCountsAsFit.isOn {
       progress[place].reported = fitness
     }
     if transfer?.to == node, !mayLead(node) { (transfer, nextHandOver) = (nil, now) }
@@ -83,7 +85,7 @@ extension RaftCore {
   /// Sends TimeoutNow once the target has the whole log, and all of it is committed: no request then has an unknown outcome.
   func finishTransfer() {
     guard let transfer, match(of: transfer.to) == log.lastIndex,
-      commit == log.lastIndex || mutant == .handsOverBeforeCommit
+      commit == log.lastIndex || Mutant.handsOverBeforeCommit.isOn
     else { return }
     send(.timeoutNow(term: hard.term), to: transfer.to)
     // The commit may have used up the time, and the election would leave new entries in doubt. Only once, because each

@@ -1,3 +1,5 @@
+import Mutants
+
 /// The Raft algorithm (Ongaro and Ousterhout, "In search of an understandable consensus algorithm", 2014, and Ongaro's
 /// thesis) as a deterministic state machine: events in, actions out. It uses no clock, disk, network or random source
 /// of its own, and never sees the records in the log.
@@ -42,8 +44,6 @@ package final class RaftCore {
 
   package let id: NodeID
   package let settings: RaftSettings
-  /// A deliberate bug, set only by the simulator.
-  package var mutant: RaftMutant?
 
   package internal(set) var hard: HardState
   package internal(set) var role = Role.follower
@@ -247,10 +247,10 @@ package final class RaftCore {
   /// Saves term and vote. This server's messages wait until both are durable (rule 1).
   func save(_ state: HardState) {
     hard = state
-    if mutant == .voteNotPersisted { return }
+    if Mutant.voteNotPersisted.isOn { return }
     if savesPending == 0 { savingSince = now }
     savesPending += 1
-    let saved = mutant == .termSavedWithoutVote ? HardState(term: state.term) : state
+    let saved = Mutant.termSavedWithoutVote.isOn ? HardState(term: state.term) : state
     actions.append(.saveHardState(saved))
   }
 
@@ -285,7 +285,7 @@ package final class RaftCore {
 
   /// Reports newly committed entries that are on this server's disk, so that they are applied.
   func reportCommit() {
-    let ready = mutant == .uncommittedApplied ? durable : min(commit, durable)
+    let ready = Mutant.uncommittedApplied.isOn ? durable : min(commit, durable)
     if ready > reportedCommit {
       reportedCommit = ready
       actions.append(.commit(ready))
@@ -294,7 +294,7 @@ package final class RaftCore {
     // A leader that has committed an entry of its term has all committed entries. A follower cannot tell this from its
     // commit index, which never exceeds the entries received. It waits until a heartbeat confirms its log.
     let isComplete = role == .leader && durable >= firstOfTerm
-    let isMutant = mutant == .confirmedByFirstAppend && durable >= commit
+    let isMutant = Mutant.confirmedByFirstAppend.isOn && durable >= commit
     if hasCommittedInTerm, isComplete || isMutant { confirmLog() }
   }
 
@@ -312,7 +312,7 @@ package final class RaftCore {
       save(HardState(term: term, vote: vote))
       verified = 0
       session = 0
-    } else if mutant == .voteClearedInSameTerm, hard.vote != nil {
+    } else if Mutant.voteClearedInSameTerm.isOn, hard.vote != nil {
       save(HardState(term: hard.term))
     }
     if role == .leader { stepDown() }
@@ -342,7 +342,7 @@ package final class RaftCore {
   }
 
   private func diskFailed() {
-    if mutant == .leadsWithFailedDisk { return }
+    if Mutant.leadsWithFailedDisk.isOn { return }
     isFenced = true
     reportFitness()
     if role == .leader {

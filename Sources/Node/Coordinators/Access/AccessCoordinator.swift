@@ -1,5 +1,6 @@
 import ClusterProtocol
 import CommitLog
+import Mutants
 import Replication
 import LogState
 import Protobuf
@@ -51,7 +52,7 @@ final class AccessCoordinator: Coordinator {
     var (id, request): (UInt64, AccessChanges) = requests.removeFirst()
     let outcome: AccessOutcome = Self.outcome(
       of: request,
-      after: host.mutant == .usersJudgedByApplied ? host.applied.access : host.latest.access)
+      after: Mutant.usersJudgedByApplied.isOn ? host.applied.access : host.latest.access)
     var entry = LogChanges()
     if case .changed(let revision, _, _) = outcome {
       request.revision = revision

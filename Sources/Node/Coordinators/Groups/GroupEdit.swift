@@ -1,6 +1,7 @@
 import ClusterProtocol
 import CommitLog
 import LogState
+import Mutants
 import Raft
 
 /// The rules by which one entry changes the members and slots of one group. Works on a copy, which a refusal discards.
@@ -25,8 +26,6 @@ struct GroupEdit {
   var supportsRedrive: Bool = false
   /// Whether the table has room for more `ConsumerGroup.suspects`.
   var keepsSuspects = true
-  /// A deliberate bug, set only by the simulator.
-  var mutant: RaftMutant?
 
   private static let deathError = "the worker died or hung while it handled this record"
 
@@ -38,7 +37,7 @@ struct GroupEdit {
   mutating func finish() {
     guard !isPlainCommit else { return }
     if needsBalance {
-      let isPaused: Bool = group.settings.isPaused && mutant != .groupIgnoresPause
+      let isPaused: Bool = group.settings.isPaused && !Mutant.groupIgnoresPause.isOn
       let takers: [UInt64] = isPaused ? [] : group.members.filter { !$0.isLeaving }.map(\.id)
       SlotBalance.balance(&group.slots, among: takers, epoch: number)
     }
@@ -153,7 +152,7 @@ struct GroupEdit {
     } else {
       for var slot in own where !slot.isIsolated {
         slot.lose(member, hangs: hangs, end: end(of: slot))
-        if mutant == .groupSkipsOnTakeover { slot.position = end }
+        if Mutant.groupSkipsOnTakeover.isOn { slot.position = end }
         group.slots[Int(slot.slot)] = slot
       }
     }
@@ -177,7 +176,7 @@ struct GroupEdit {
     var isPlain: Bool = !group.hasRedrive
     for step in commit.steps {
       let slot = try slot(step.slot)
-      guard (slot.owner, slot.epoch) == (commit.member, step.epoch) || mutant == .groupIgnoresEpoch
+      guard (slot.owner, slot.epoch) == (commit.member, step.epoch) || Mutant.groupIgnoresEpoch.isOn
       else { throw .fenced(slot) }
       guard step.to <= end(of: slot) else { throw .beyondEnd(end(of: slot)) }
       if slot.workPosition != step.from { moved = slot }
@@ -191,8 +190,8 @@ struct GroupEdit {
         && step.isAttempt == slot.isAttempting
     }
     if let moved {
-      if isStored { return mutant == .groupRepeatAppends }
-      guard mutant == .groupIgnoresStart else { throw .fenced(moved) }
+      if isStored { return Mutant.groupRepeatAppends.isOn }
+      guard Mutant.groupIgnoresStart.isOn else { throw .fenced(moved) }
     }
     for slot in group.slots where slot.isAttempting && slot.owner == commit.member {
       group.slots[Int(slot.slot)].isAttempting = false

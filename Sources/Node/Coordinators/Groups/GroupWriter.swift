@@ -1,5 +1,6 @@
 import ClusterProtocol
 import CommitLog
+import Mutants
 import Replication
 import LogState
 import Protobuf
@@ -77,7 +78,7 @@ struct GroupWriter {
       edit.setSession(of: member, milliseconds: milliseconds)
     case .commit(var commit):
       withholdLetters(of: &commit, by: request.subject)
-      guard isMember || builder.mutant == .groupIgnoresEpoch else { throw .fenced(nil) }
+      guard isMember || Mutant.groupIgnoresEpoch.isOn else { throw .fenced(nil) }
       if try edit.commit(commit) { outputs = commit.outputs } else { outcome.isDuplicate = true }
     case .leave(let member): edit.remove(member)
     case .reset(let position, let asOf, let replayed):
@@ -140,7 +141,6 @@ struct GroupWriter {
     var edit = GroupEdit(group, number: number, end: end, time: builder.logTime)
     edit.supportsRedrive = supportsRedrive
     edit.keepsSuspects = groups.totals.suspects < GroupTable.maxSuspects
-    edit.mutant = builder.mutant
     return edit
   }
 
@@ -207,7 +207,7 @@ struct GroupWriter {
   private func take(_ redrive: GroupRedrive, _ edit: inout GroupEdit) throws(GroupRefusal) -> UInt64
   {
     var (change, count): (LetterChange, UInt64) = try letterPlan(of: edit.group).taking(redrive)
-    if builder.mutant == .groupRedrivesTwice { change.removed = [] }
+    if Mutant.groupRedrivesTwice.isOn { change.removed = [] }
     edit.changeLetters(change)
     return count
   }

@@ -1,5 +1,6 @@
 import ClusterProtocol
 import CommitLog
+import Mutants
 import Replication
 import LogState
 import Raft
@@ -52,15 +53,15 @@ final class KafkaCoordinator: Coordinator {
     guard hasRequests || hasTimers || host.hasKafkaGroups else { return }
     // Without room no rebalance can end, so all members keep their partitions.
     guard host.takesCommands else { return stop(on: host) }
-    start(host.latest.kafkaGroups, at: host.now, mutant: host.mutant)
+    start(host.latest.kafkaGroups, at: host.now)
   }
 
   /// Starts the timers of all groups, unless they run.
-  private func start(_ groups: KafkaGroupTable, at now: Instant, mutant: RaftMutant?) {
+  private func start(_ groups: KafkaGroupTable, at now: Instant) {
     guard !isStarted || now.since(timersDue) > Self.maxInterval else { return }
     (timersDue, sweepDue) = (.never, min(sweepDue, now + sweepInterval))
     for var group in groups.all where group.phase != .empty {
-      if mutant == .failoverEndsSessions, var first = Array(group.members).first {
+      if Mutant.failoverEndsSessions.isOn, var first = Array(group.members).first {
         first.sessionMs = 0
         group.put(first)
       }
@@ -144,10 +145,9 @@ final class KafkaCoordinator: Coordinator {
 
   func write(on host: any CoordinatorHost) {
     term = host.latest.tail.lastTerm
-    let mutant: RaftMutant? = host.mutant
-    let clock: UInt64 = mutant == .offsetsExpireByTimeOfDay ? settings.log.clock() : host.idleTime
+    let clock: UInt64 = Mutant.offsetsExpireByTimeOfDay.isOn ? settings.log.clock() : host.idleTime
     var writer: KafkaGroupWriter = KafkaGroupWriter(
-      after: host.latest, settings, limits: limits, clock: clock, mutant: mutant)
+      after: host.latest, settings, limits: limits, clock: clock)
     let (answers, parked): ([KafkaStep.Answer], [UInt64]) = write(&writer, at: host.now)
     for fields in exchange(&warnings, with: []) {
       host.emit(.warning("a limit keeps new partitions from a Kafka group", fields: fields))
@@ -155,7 +155,7 @@ final class KafkaCoordinator: Coordinator {
     for id in parked { host.emit(.parked(id: id)) }
     // Even refusals get an entry. Its commit proves that they rest on the current state, and not on a deposed leader's.
     if !answers.isEmpty || writer.entry != CursorsEntry() { host.propose(.cursors, writer.entry) }
-    if mutant == .generationBeforeCommit {
+    if Mutant.generationBeforeCommit.isOn {
       for (id, outcome) in answers { host.emit(.resolved(id: id, .kafkaGroup(outcome))) }
     } else {
       host.answerWhenCommitted(answers.map { ($0.id, .kafkaGroup($0.outcome)) })
@@ -297,7 +297,7 @@ final class KafkaCoordinator: Coordinator {
   ) -> any KafkaStep {
     let round: KafkaRound = rounds[group.name] ?? KafkaRound()
     guard group.serverAssigns, group.phase != .empty else {
-      return KafkaRebalance(group, round, at: now, mutant: writer.mutant)
+      return KafkaRebalance(group, round, at: now)
     }
     return KafkaReconciliation(group, round, writer.logs, at: now, assigning: scope)
   }

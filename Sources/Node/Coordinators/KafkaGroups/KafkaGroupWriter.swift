@@ -1,5 +1,6 @@
 import ClusterProtocol
 import CommitLog
+import Mutants
 import Replication
 import LogState
 import Raft
@@ -30,15 +31,14 @@ struct KafkaGroupWriter {
   private var reserved: CursorTable?
   /// Deletions are applied last, so they would remove the offsets of a later request in the same entry.
   private var hasDeletion = false
-  let mutant: RaftMutant?
 
   init(
     after state: ReplicatedState, _ settings: ReplicaSettings, limits: GroupLimits = GroupLimits(),
-    clock: UInt64, mutant: RaftMutant?
+    clock: UInt64
   ) {
     (self.state, groups, cursors) = (state, state.kafkaGroups, state.cursors)
     (self.limits, cursorsPerSubject) = (limits, settings.subjectLimits.cursors)
-    (self.clock, self.mutant, producerWindow) = (clock, mutant, settings.sequenceLimits.window)
+    (self.clock, producerWindow) = (clock, settings.sequenceLimits.window)
     retainsForCursors = settings.retainsForCursors
   }
 
@@ -206,7 +206,7 @@ struct KafkaGroupWriter {
     } else if !(isPending && isAnonymous) {
       guard groups[group.name] != nil else { throw isPending ? .otherGeneration : .notFound }
       var claim = request.claim
-      if mutant == .offsetsIgnoreGeneration { claim.generation = group.generation }
+      if Mutant.offsetsIgnoreGeneration.isOn { claim.generation = group.generation }
       // A producer may have other credentials than its consumer. It could also commit without naming a member.
       let consumer: String? = isPending ? group.members[claim.id]?.subject : nil
       try group.requireOwner(claim, of: consumer ?? request.subject)

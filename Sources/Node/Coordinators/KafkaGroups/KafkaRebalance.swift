@@ -1,5 +1,6 @@
 import ClusterProtocol
 import LogState
+import Mutants
 import Raft
 
 /// One step of Kafka's classic group protocol, on a copy of a group. Members' metadata and assignments are opaque,
@@ -16,10 +17,9 @@ struct KafkaRebalance: KafkaStep {
   /// The members that have begun or ceased to wait.
   private var moved: [String] = []
   private let now: Instant
-  private let mutant: RaftMutant?
 
-  init(_ group: KafkaGroup, _ round: KafkaRound, at now: Instant, mutant: RaftMutant?) {
-    (self.group, self.round, self.now, self.mutant) = (group, round, now, mutant)
+  init(_ group: KafkaGroup, _ round: KafkaRound, at now: Instant) {
+    (self.group, self.round, self.now) = (group, round, now)
   }
 
   mutating func join(
@@ -84,7 +84,7 @@ struct KafkaRebalance: KafkaStep {
 
   mutating func finish() {
     if group.phase == .joining {
-      let needed = mutant == .rebalanceEndsEarly ? 1 : group.members.count
+      let needed = Mutant.rebalanceEndsEarly.isOn ? 1 : group.members.count
       if group.members.isEmpty {
         group.clear()
       } else if round.waiting.count >= needed {

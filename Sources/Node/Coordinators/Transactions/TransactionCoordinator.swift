@@ -1,5 +1,6 @@
 import ClusterProtocol
 import CommitLog
+import Mutants
 import Replication
 import LogState
 import Raft
@@ -37,13 +38,13 @@ final class TransactionCoordinator: Coordinator {
     if connections.term != term { connections = ConnectionOrder(term: term) }
     let known: Transaction? = host.latest.transactions[request.name]
     if known?.head.claim == request.producer, !connections.admits(request),
-      host.mutant != .delayedEndAccepted
+      !Mutant.delayedEndAccepted.isOn
     {
       // The client learns nothing from this, so it needs no commit.
       return host.emit(.resolved(id: id, Self.answer(.failed(.staleConnection))))
     }
     // Every answer costs an entry, so only a request that ends a transaction may use the reserve.
-    if !request.ends(known) || host.mutant == .endNeedsSpace {
+    if !request.ends(known) || Mutant.endNeedsSpace.isOn {
       try host.requireRoom()
       guard host.admit(state: UInt64(request.stateBytes), expires: false) else { throw .diskFull }
     }
@@ -65,7 +66,7 @@ final class TransactionCoordinator: Coordinator {
     else { return }
     if host.takesCommands {
       next = min(next, host.latest.idleTime &+ Self.clockInterval)
-    } else if host.mutant == .endNeedsSpace {
+    } else if Mutant.endNeedsSpace.isOn {
       return
     }
     let left: UInt64 = next - min(next, host.idleTime)
@@ -78,7 +79,7 @@ final class TransactionCoordinator: Coordinator {
       let (entry, answers): (CursorsEntry, [Answer]) = takeEntry(on: host, counting: &bytes)
       // Even refusals and repeats get an entry. Its commit proves that they do not rest on a deposed leader's state.
       host.propose(.cursors, entry)
-      if host.mutant == .transactionAnsweredEarly {
+      if Mutant.transactionAnsweredEarly.isOn {
         for (id, outcome) in answers { host.emit(.resolved(id: id, outcome)) }
       } else {
         host.answerWhenCommitted(answers)
@@ -93,9 +94,9 @@ final class TransactionCoordinator: Coordinator {
   private func takeEntry(on host: any CoordinatorHost, counting bytes: inout Int) -> (
     CursorsEntry, [Answer]
   ) {
-    let (clock, mutant): (UInt64, RaftMutant?) = (host.idleTime, host.mutant)
+    let clock: UInt64 = host.idleTime
     var writer: TransactionWriter = TransactionWriter(
-      after: host.latest, settings, limits: limits, clock: clock, mutant: mutant)
+      after: host.latest, settings, limits: limits, clock: clock)
     while !writer.isFull, let head = writer.abortNextExpired() {
       let fields: [String: String] = [
         "transaction": head.id, "subject": head.subject, "timeout_ms": String(head.timeoutMs),

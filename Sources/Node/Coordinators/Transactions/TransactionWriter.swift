@@ -1,5 +1,6 @@
 import ClusterProtocol
 import CommitLog
+import Mutants
 import Replication
 import LogState
 import Raft
@@ -31,11 +32,10 @@ struct TransactionWriter {
   private let clock: UInt64
 
   init(
-    after state: ReplicatedState, _ settings: ReplicaSettings, limits: GroupLimits, clock: UInt64,
-    mutant: RaftMutant?
+    after state: ReplicatedState, _ settings: ReplicaSettings, limits: GroupLimits, clock: UInt64
   ) {
     (table, logs, histories) = (state.transactions, state.logs, state.histories)
-    groups = KafkaGroupWriter(after: state, settings, limits: limits, clock: clock, mutant: mutant)
+    groups = KafkaGroupWriter(after: state, settings, limits: limits, clock: clock)
     newProducer = state.histories.number(of: state.tail.nextIndex)
     (self.limits, self.clock) = (TransactionLimits(times: settings.sequenceLimits), clock)
   }
@@ -102,7 +102,7 @@ struct TransactionWriter {
       throw .unknownProducer
     }
     let isCurrent: Bool = claim.epoch == known.head.epoch && !known.head.hasTimedOut
-    guard isCurrent || groups.mutant == .transactionIgnoresEpoch else { throw .fenced }
+    guard isCurrent || Mutant.transactionIgnoresEpoch.isOn else { throw .fenced }
     return known
   }
 

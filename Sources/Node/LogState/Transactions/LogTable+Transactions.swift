@@ -1,5 +1,6 @@
 import ClusterProtocol
 package import CommitLog
+import Mutants
 import Raft
 
 /// Keeps transactions, stable ends and deletion vectors in one value, so that readers see all three change at once (rule 55).
@@ -78,13 +79,13 @@ extension LogTable {
   }
 
   /// Returns the transaction that the change ends, and the logs in which it had records.
-  mutating func applyTransaction(_ change: TransactionChange, _ mutant: RaftMutant?)
+  mutating func applyTransaction(_ change: TransactionChange)
     -> (transaction: Transaction, logs: [UInt64])?
   {
     if transactional.isEmpty { transactional = [Transactional()] }
     guard let ended = transactional[0].table.apply(change) else { return nil }
-    let aborts: Bool = change.status != .committed && mutant != .abortKeepsRecords
-    return (ended, endRecords(of: ended.key, aborts: aborts, mutant))
+    let aborts: Bool = change.status != .committed && !Mutant.abortKeepsRecords.isOn
+    return (ended, endRecords(of: ended.key, aborts: aborts))
   }
 
   /// Aborts all open transactions and forgets all ids. Returns the logs that had open records.
@@ -110,14 +111,14 @@ extension LogTable {
     updateStableEnd(of: id)
   }
 
-  private mutating func endRecords(of producer: UInt64, aborts: Bool, _ mutant: RaftMutant?)
+  private mutating func endRecords(of producer: UInt64, aborts: Bool)
     -> [UInt64]
   {
     let shares: [OpenRecords.Share] = transactional[0].records.removeAll(of: producer)
     for share in shares {
       if aborts { updateWithVector(share.log) { $0.remove(share.runs) } }
       updateStableEnd(of: share.log)
-      if mutant == .stableEndIgnoresOthers { update(share.log) { $0.setFirstOpen(nil) } }
+      if Mutant.stableEndIgnoresOthers.isOn { update(share.log) { $0.setFirstOpen(nil) } }
     }
     return shares.map(\.log)
   }

@@ -58,7 +58,6 @@ package protocol CoordinatorHost: AnyObject {
   var hasKafkaProducers: Bool { get }
   var hasOpenTransactions: Bool { get }
   var hasCommittedInTerm: Bool { get }
-  var mutant: RaftMutant? { get }
 
   var now: Instant { get }
   var logTime: UInt64 { get }

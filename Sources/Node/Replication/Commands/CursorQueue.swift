@@ -1,6 +1,7 @@
 import ClusterProtocol
 import CommitLog
 import LogState
+import Mutants
 import Raft
 
 /// Changes of cursors that are not in the log yet.
@@ -37,7 +38,7 @@ final class CursorQueue: Coordinator {
   func write(on host: any CoordinatorHost) {
     let (entry, outcomes) = takeEntry(
       after: host.latest,
-      table: host.mutant == .cursorsJudgedByApplied ? host.applied.cursors : host.latest.cursors)
+      table: Mutant.cursorsJudgedByApplied.isOn ? host.applied.cursors : host.latest.cursors)
     if !entry.cursors.isEmpty { host.propose(.cursors, entry) }
     // A refusal waits, too: the earlier change on which it rests may still be uncommitted.
     host.answerWhenCommitted(

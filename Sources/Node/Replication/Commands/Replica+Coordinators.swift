@@ -1,6 +1,6 @@
 import CommitLog
 package import LogState
-package import Raft
+import Raft
 
 /// What the coordinators wait for, so that a turn without work asks none of them.
 struct CoordinatorWork {
@@ -83,7 +83,6 @@ extension Replica: CoordinatorHost {
   }
   package var hasOpenTransactions: Bool { states.latest.logs.hasOpenTransactions }
   package var hasCommittedInTerm: Bool { core.hasCommittedInTerm }
-  package var mutant: RaftMutant? { core.mutant }
   /// The append time of the next entry, in nanoseconds since 1970.
   package var logTime: UInt64 { max(time(at: now) ?? 0, latest.tail.lastLogTime) }
   /// As in `IdleClock`.

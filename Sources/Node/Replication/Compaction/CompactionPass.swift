@@ -1,6 +1,7 @@
 import ClusterProtocol
 import CommitLog
 import LogState
+import Mutants
 import Raft
 
 /// One pass over one log: it maps the keys of the new records, then scans the log for the records that they supersede.
@@ -37,7 +38,6 @@ final class CompactionPass {
   private var letters: SparedLetters
   private let index: KeyIndex
   private let limits: CompactionSettings
-  private let mutant: RaftMutant?
   private var phase: Phase = .mapping
   private var cursor: LogCursor = LogCursor(nextOffset: 0)
   private var scanStart: UInt64 = 0
@@ -52,13 +52,13 @@ final class CompactionPass {
   init(
     of log: NamedLog, new: Range<UInt64>, expiredEnd: UInt64, except topicKeys: TopicKeys?,
     sparing letters: DeletionVector, _ index: KeyIndex,
-    _ limits: CompactionSettings, _ mutant: RaftMutant?
+    _ limits: CompactionSettings
   ) {
     (id, settings) = (log.id, log.settings)
     self.topicKeys = topicKeys
     self.letters = SparedLetters(letters, log.compaction, secret: limits.hashKey)
-    (self.new, self.expiredEnd, self.index, self.limits, self.mutant) = (
-      new, expiredEnd, index, limits, mutant
+    (self.new, self.expiredEnd, self.index, self.limits) = (
+      new, expiredEnd, index, limits
     )
   }
 
@@ -156,7 +156,7 @@ final class CompactionPass {
 
   private func removes(_ record: StoredRecords.Element, isLast: Bool) -> Bool {
     guard let (key, isTombstone) = record.keyAndKind else { return false }
-    if let mutant, mutant == .tombstoneFirst { return isTombstone }
+    if Mutant.tombstoneFirst.isOn { return isTombstone }
     let isSuperseded: Bool = index.lastOffset(ofBytes: key) ?? 0 > record.offset
     let hasExpired: Bool = isTombstone && record.offset < expiredEnd && !isLast
     if isTombstone, !isSuperseded, record.offset >= firstUnmarked {

@@ -2,6 +2,7 @@ import ClusterProtocol
 import CommitLog
 import DiskPlanner
 import LogState
+import Mutants
 import Raft
 
 /// Decides which logs are worth a pass, and how far it may go. Ages and holds are those of a retention run.
@@ -77,7 +78,7 @@ struct CompactionPlanner {
     let start: UInt64 = log.compactedEnd
     // An open record supersedes nothing: it may be aborted.
     let stable: UInt64 =
-      starts.mutant == .compactionPassesOpen ? log.offsets.upperBound : log.stableEnd
+      Mutant.compactionPassesOpen.isOn ? log.offsets.upperBound : log.stableEnd
     // When full disks end the holds, a cursor still gets the latest record of each key, tombstones too.
     var end: UInt64 = min(stable, run.bytesToRelease > 0 ? letter : held)
     if start < end { end = min(end, try firstYoung(of: log, from: start, starts, reader)) }

@@ -139,8 +139,7 @@ final class CompactionRound: @unchecked Sendable {
     }
     pass = CompactionPass(
       of: log, new: plan.new, expiredEnd: plan.expiredEnd, except: topicKeys,
-      sparing: planner.letters.offsets(in: log.id), budget.newIndex(forPass: true), settings,
-      starts.mutant)
+      sparing: planner.letters.offsets(in: log.id), budget.newIndex(forPass: true), settings)
   }
 
   /// A look at a log reads from the disk, and a pass writes an entry. Thousands of busy logs must not get one each second.

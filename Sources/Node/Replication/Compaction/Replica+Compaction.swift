@@ -2,6 +2,7 @@ import ClusterProtocol
 import CommitLog
 import LogState
 import DiskPlanner
+import Mutants
 package import Raft
 
 /// Routes the events about compaction to `CompactionSchedule`, and appends what its steps find.
@@ -21,7 +22,7 @@ extension Replica {
     guard now >= compactionDue else { return }
     let records: Int = space.recordsToCompact(atMost: settings.compaction.stepRecords, own: room)
     guard records > 0, core.canPropose, !diskQueue.isBlocked,
-      core.mutant != .compactionStopsWhenFull || admitsNextWrite
+      !Mutant.compactionStopsWhenFull.isOn || admitsNextWrite
     else {
       return compaction.postpone()
     }

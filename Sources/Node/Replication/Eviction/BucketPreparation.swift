@@ -1,6 +1,7 @@
 import ClusterProtocol
 import CommitLog
 import DiskPlanner
+import Mutants
 import Raft
 
 /// Reads from the bucket what the next `BucketChange` needs. It changes nothing in the log, and holds no lock while it waits.
@@ -9,7 +10,6 @@ struct BucketPreparation<D: Disk> {
   let layout: DiskLayout
   let engine: LogEngine<D>
   let store: any ObjectStore
-  let mutant: RaftMutant?
   var result: BucketJobResult
 
   /// Fills in `result`. Returns the pack for the change `fetchBack`.
@@ -85,7 +85,7 @@ struct BucketPreparation<D: Disk> {
     -> Eviction
   {
     try engine.checkEviction(
-      through: last, by: manifest, readsTables: mutant != .evictsWithoutReading
+      through: last, by: manifest, readsTables: !Mutant.evictsWithoutReading.isOn
     ) { (object) throws(CommitLogError) in try result.checks.inspect(object, engine) }
   }
 

@@ -19,7 +19,7 @@ extension ReplicaDisk {
         let files: [LogFile] = engine.files(with: engine.localPacks)
         let layout = DiskLayout(run.terms, files: files, coverage: coverage, room: meter.room)
         var next = BucketPreparation(
-          run: run, layout: layout, engine: engine, store: store, mutant: mutant, result: result)
+          run: run, layout: layout, engine: engine, store: store, result: result)
         defer { result = next.result }
         downloaded = try next.prepare()
       }

@@ -1,3 +1,4 @@
+import Mutants
 import Raft
 
 /// Lets records go on while the leader's own disk lags behind a majority (rule 58; Ongaro's thesis, section 10.2.1). Entries
@@ -7,7 +8,7 @@ extension Replica {
   /// Nil if there is none, or if this server has stepped down with a disk that may never store it.
   package var answeredAhead: UInt64? {
     guard let index = unwritten.lastIndex, core.role == .leader || diskQueue.isHealthy,
-      core.mutant != .readsPassAnswered
+      !Mutant.readsPassAnswered.isOn
     else { return nil }
     return index
   }
@@ -17,7 +18,7 @@ extension Replica {
   /// The bytes of records that the reserve must be able to store: they are not committed, or not on this disk.
   var unstoredBytes: UInt64 {
     appends.bytes(after: committedIndex)
-      + (core.mutant == .unwrittenOutsideWindow ? 0 : unwritten.bytes)
+      + (Mutant.unwrittenOutsideWindow.isOn ? 0 : unwritten.bytes)
   }
 
   /// From when on this leader does not wait for its current disk write.
@@ -39,7 +40,7 @@ extension Replica {
   var answersDue: Instant { appends.hasWritten(through: core.commit) ? lagBegins : .never }
 
   func answerAhead() {
-    let index: UInt64 = core.mutant == .answersAheadOfCommit ? core.log.lastIndex : core.commit
+    let index: UInt64 = Mutant.answersAheadOfCommit.isOn ? core.log.lastIndex : core.commit
     // The message that ends a leadership may also replace entries, and commit the new ones.
     while let next = appends.oldestWritten, core.log.contains(next),
       let write = appends.takeCommitted(through: index)

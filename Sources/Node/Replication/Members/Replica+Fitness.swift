@@ -1,4 +1,5 @@
 import CommitLog
+import Mutants
 package import Raft
 
 /// Adds what Raft does not know to the fitness of the servers (rule 60).
@@ -13,7 +14,7 @@ extension Replica {
   package func fitness(of node: NodeID) -> Fitness {
     let isOwn: Bool = node == id
     let known: Fitness =
-      !isOwn ? core.fitness(of: node) : core.mutant == .incompleteCountsAsUp ? .init() : fitness
+      !isOwn ? core.fitness(of: node) : Mutant.incompleteCountsAsUp.isOn ? .init() : fitness
     return known.with(.full, if: !isOwn && space.cluster.isFull(node) && admits(records: 0))
   }
 
@@ -34,7 +35,7 @@ extension Replica {
   package func result(of test: WriteTest, among nodes: Set<NodeID>, at now: Instant)
     -> Set<NodeID>?
   {
-    if core.mutant == .removesWithoutWriteTest { return nodes }
+    if Mutant.removesWithoutWriteTest.isOn { return nodes }
     return test.result(
       among: nodes, core, slowDisk: settings.slowDisk, at: now, fitness: fitness(of:))
   }

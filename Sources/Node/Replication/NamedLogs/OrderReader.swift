@@ -1,7 +1,8 @@
 import ClusterProtocol
 package import CommitLog
 package import LogState
-package import Raft
+import Mutants
+import Raft
 
 /// A place in the order of all logs: before the record that a consumer of several logs reads next.
 package struct OrderPosition: Sendable, Equatable {
@@ -107,8 +108,6 @@ package final class OrderReader<D: Disk> {
 
   package let reader: LogReader<D>
   private let engine: LogEngine<D>
-  /// A deliberate bug, set only by the simulator.
-  package var mutant: RaftMutant?
   /// For the id of a log: its start, and the run with the record before that.
   private var lastDeleted: [UInt64: (start: UInt64, place: RunPlace?)] = [:]
   /// The position and the entry of the logs for which `skipRemoved` has last made sure that partial entries hide no lost records.
@@ -141,7 +140,7 @@ package final class OrderReader<D: Disk> {
     var position = OrderPosition(index: logs.index + 1)
     position.reportedAsOf = logs.index
     guard let open = logs.named.firstOpen(from: 0, names: [], prefixes: [""], where: isWanted),
-      mutant != .nextPassesOpen
+      !Mutant.nextPassesOpen.isOn
     else { return position }
     position.index = max(open.index, reader.firstKeptEntry)
     position.deletedAsOf = logs.index
@@ -307,7 +306,7 @@ package final class OrderReader<D: Disk> {
     if let open = logs.named.firstOpen(
       from: position.index, names: only?.names ?? [], prefixes: only?.prefixes ?? [""],
       where: isWanted),
-      mutant != .orderPassesOpen
+      !Mutant.orderPassesOpen.isOn
     {
       guard position.index < open.index else { return }
       last = min(last, open.index - 1)

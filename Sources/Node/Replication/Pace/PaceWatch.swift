@@ -1,3 +1,4 @@
+import Mutants
 import Raft
 
 /// Finds the voters that stay much slower than a majority, and a successor if the leader is one (rule 59).
@@ -37,7 +38,6 @@ final class PaceWatch {
 
   private let id: NodeID
   private let period: UInt64
-  private let mutant: RaftMutant?
   private var voters: [Voter] = []
   private var periods: Int = 0
   private var periodEnd: Instant = .zero
@@ -53,8 +53,8 @@ final class PaceWatch {
   /// For the alarm.
   private(set) var slowServers: [SlowServer] = []
 
-  init(of id: NodeID, period: UInt64, mutant: RaftMutant? = nil) {
-    (self.id, self.period, self.mutant) = (id, period, mutant)
+  init(of id: NodeID, period: UInt64) {
+    (self.id, self.period) = (id, period)
     roundTrips = RoundTrips(lifetime: period)
   }
 
@@ -124,7 +124,7 @@ final class PaceWatch {
     guard let reason = voters[own].finding, !voters[own].samples.isEmpty,
       voters[own].streak >= Self.patience << min(handOvers.count, Self.maxDoublings),
       let successor = successor(for: reason, at: now, canLead),
-      mutant != .slowLeaderStays
+      !Mutant.slowLeaderStays.isOn
     else { return nil }
     (handOvers, voters[own].streak) = ((handOvers.count + 1, now), 0)
     return (successor, reason)
@@ -177,7 +177,7 @@ final class PaceWatch {
 
   private func isSlow(_ time: UInt64, against usual: UInt64) -> Bool {
     time > Self.margin
-      && ((time - Self.margin) / Self.factor > usual || mutant == .handsOverAmongEquals)
+      && ((time - Self.margin) / Self.factor > usual || Mutant.handsOverAmongEquals.isOn)
   }
 
   /// The fastest voter, of those that have not been slow themselves of late, and whose commits would not wait for this one.
@@ -187,10 +187,10 @@ final class PaceWatch {
     -> NodeID?
   {
     voters.filter {
-      $0.node != id && ($0.lastSlow == nil && $0.finding == nil || mutant == .handsOverAmongEquals)
+      $0.node != id && ($0.lastSlow == nil && $0.finding == nil || Mutant.handsOverAmongEquals.isOn)
         && isSlow(reason.time, against: time(of: $0, reason.cause, at: now)) && canLead($0.node)
         && (isSlow(reason.time, against: $0.reachWithoutLeader)
-          || mutant == .handsOverAcrossCut)
+          || Mutant.handsOverAcrossCut.isOn)
     }.min { time(of: $0, .disk, at: now) < time(of: $1, .disk, at: now) }?.node
   }
 }

@@ -2,6 +2,7 @@ import ClusterProtocol
 package import CommitLog
 import DiskPlanner
 import LogState
+import Mutants
 package import Raft
 
 /// Routes the events about packing (rule 48) to `PackingSchedule` and `PackFetcher`.
@@ -126,8 +127,8 @@ extension Replica {
   /// The input of a packing run that starts now.
   package func packingRun(at now: Instant, fetched: Pieces? = nil) -> PackingRun {
     let isRash: Bool =
-      core.mutant == .packsByUncommitted
-      || core.mutant == .packsByUncommittedRemovals
+      Mutant.packsByUncommitted.isOn
+      || Mutant.packsByUncommittedRemovals.isOn
         && latest.logs.vectorBytes != applied.logs.vectorBytes
     let clock: UInt64 = wallClock
     return PackingRun(

@@ -1,5 +1,6 @@
 import CommitLog
 import DiskPlanner
+import Mutants
 import Raft
 
 /// Carries out the steps of `CleaningPlanner`. For the thread that packs.
@@ -9,7 +10,7 @@ extension ReplicaDisk {
     throws(CommitLogError)
   {
     var layout: DiskLayout = try survey.layout(for: run, coverage)
-    if mutant == .packsBeyondApplied {
+    if Mutant.packsBeyondApplied.isOn {
       layout.terms.applied = max(layout.terms.applied, engine.firstIndex - 1)
     }
     // A snapshot that replaces the log moves the floor, and voids the layout.
@@ -47,7 +48,9 @@ extension ReplicaDisk {
       return try outcome == .done && !file.isPack
         ? take(.remove, run, &result, rest: rest) : outcome
     case .link(let file):
-      if mutant == .packsGrow { return try take(.copy(file, .unlimited), run, &result, rest: rest) }
+      if Mutant.packsGrow.isOn {
+        return try take(.copy(file, .unlimited), run, &result, rest: rest)
+      }
       return try link(file, run) ? take(.remove, run, &result, rest: rest) : .noHardLinks
     case .merge(let left, let right):
       let both = LogFile(left.kind, left.first...right.last, bytes: left.bytes + right.bytes)

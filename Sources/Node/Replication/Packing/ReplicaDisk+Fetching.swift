@@ -1,6 +1,7 @@
 package import CommitLog
 import DiskPlanner
 import LogState
+import Mutants
 import Raft
 import Synchronization
 
@@ -53,7 +54,7 @@ extension ReplicaDisk {
       }
     defer { if self.draft == nil { draft.discard() } }
     var fetched = fetched
-    if mutant == .fetchedCountsAsCurrent { fetched.asOfIndex = 0 }
+    if Mutant.fetchedCountsAsCurrent.isOn { fetched.asOfIndex = 0 }
     let isValid = fetched.indexes.lowerBound == draft.nextIndex ? try draft.add(fetched) : true
     // A damaged pack still serves its other records, so it is replaced in one step.
     let mayEnd = !engine.localPacks.contains { !$0.isGap && $0.indexes == wanted }

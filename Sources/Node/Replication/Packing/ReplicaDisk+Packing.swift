@@ -2,6 +2,7 @@ import ClusterProtocol
 import CommitLog
 import DiskPlanner
 import LogState
+import Mutants
 import Raft
 import Synchronization
 
@@ -16,7 +17,7 @@ extension ReplicaDisk {
       // A pack is not read until the entries that have deleted what it lacks count as committed. This makes them count at
       // once after a restart; if the disk is too full for it, they count when a leader has said so.
       try engine.saveCommitMark(run.liveness.index)
-      if mutant != .packsByUncommittedRemovals { engine.liveLogs = run.liveness.all }
+      if !Mutant.packsByUncommittedRemovals.isOn { engine.liveLogs = run.liveness.all }
       // A `StateAhead` may have a higher level than this log.
       if run.liveness.sorts { try engine.raiseFeatureLevel(to: FeatureLevel.sortedPacks) }
       do throws(CommitLogError) {
@@ -81,7 +82,7 @@ extension ReplicaDisk {
   ) throws(CommitLogError) -> DiskStep.Outcome {
     let liveness = run.liveness
     require(
-      indexes.upperBound <= liveness.asOfIndex || mutant != nil,
+      indexes.upperBound <= liveness.asOfIndex || Mutant.isAnyOn,
       "what is live in the entries \(indexes) is not known as of entry \(liveness.asOfIndex)")
     // An earlier step of this run may have used the reserve.
     meter.refillReserve()
@@ -91,8 +92,8 @@ extension ReplicaDisk {
     // Retention may have removed whole segments by the later state, and the first pack covers their entries.
     let earlier: LiveLogs? = run.applied.flatMap { missing.lacksRecords($0) ? nil : $0.all }
     let hasRemovals: Bool = liveness.logs.vectorBytes > 0
-    if mutant == .stateAheadCountsAsApplied { logs.asOfIndex = liveness.index }
-    if mutant == .cutCountsAsCurrent, hasRemovals { logs.asOfIndex = 0 }
+    if Mutant.stateAheadCountsAsApplied.isOn { logs.asOfIndex = liveness.index }
+    if Mutant.cutCountsAsCurrent.isOn, hasRemovals { logs.asOfIndex = 0 }
     // The rest of a batch can take more space than the batch.
     for cutsBatches in hasRemovals ? [true, false] : [true] {
       func fill(_ writer: PackWriter<D>) throws(CommitLogError) -> UInt64 {

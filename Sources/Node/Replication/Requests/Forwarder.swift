@@ -1,5 +1,6 @@
 package import ClusterProtocol
 import GRPCWire
+import Mutants
 import Raft
 
 /// What became of append requests that were passed on to the leader.
@@ -45,7 +46,6 @@ struct Forwarder {
 
   private let maxBytes: Int
   private let longestElection: UInt64
-  private let mutant: RaftMutant?
   /// The messages to the leader, or to an earlier one. Invariant: their deadlines ascend.
   private var sent: [Unanswered] = []
   private var lastNumber: UInt64 = 0
@@ -58,9 +58,8 @@ struct Forwarder {
   /// Approximate memory of the unanswered requests, in bytes.
   private(set) var held = 0
 
-  init(_ settings: ReplicaSettings, mutant: RaftMutant? = nil) {
+  init(_ settings: ReplicaSettings) {
     (maxBytes, longestElection) = (settings.forwardBytes, settings.longestElection)
-    self.mutant = mutant
   }
 
   var isEmpty: Bool { sent.isEmpty }
@@ -113,7 +112,7 @@ struct Forwarder {
       if write.batches.allSatisfy(\.isSettled) { return .answer(write) }
       return retry(write, pauses: isFromNonLeader, at: now)
     case .notWritten: return retry(write, pauses: true, at: now)
-    case .unknown where mutant == .forwardsAgain: return retry(write, pauses: false, at: now)
+    case .unknown where Mutant.forwardsAgain.isOn: return retry(write, pauses: false, at: now)
     case .refused: return .answer(Self.failed(write, refusal()))
     case .answered, .unknown: return .answer(Self.failed(write, Self.lostLeader))
     }

@@ -16,14 +16,12 @@ package struct PinnedSpace: Sendable, Equatable {
 package final class LogStarts<D: Disk>: Sendable {
   let engine: LogEngine<D>
   let meter: SpaceMeter<D>
-  /// A deliberate bug, set only by the simulator.
-  let mutant: RaftMutant?
   private let deferredRun: Mutex<RetentionRun?> = Mutex(nil)
   /// By the id of a log: the entry from which groups of several logs hold it, and its first offset from there on.
   private let groupHolds: Mutex<[UInt64: (index: UInt64, offset: UInt64)]> = Mutex([:])
 
-  init(_ engine: LogEngine<D>, _ meter: SpaceMeter<D>, mutant: RaftMutant?) {
-    (self.engine, self.meter, self.mutant) = (engine, meter, mutant)
+  init(_ engine: LogEngine<D>, _ meter: SpaceMeter<D>) {
+    (self.engine, self.meter) = (engine, meter)
   }
 
   /// The retention limits in force: those set for the log, otherwise those of this server's configuration.

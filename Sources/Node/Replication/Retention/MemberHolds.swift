@@ -1,6 +1,7 @@
 import ClusterProtocol
 import CommitLog
 import LogState
+import Mutants
 import Raft
 
 /// What groups protect by their membership, whether or not they read or commit.
@@ -9,9 +10,9 @@ struct MemberHolds: Sendable {
   private let kafkaGroups: KafkaGroupTable
   private let cursors: CursorTable
 
-  init(_ state: ReplicatedState, mutant: RaftMutant? = nil) {
+  init(_ state: ReplicatedState) {
     (groups, cursors) = (state.groups, state.cursors)
-    kafkaGroups = mutant == .onlyOffsetsHold ? KafkaGroupTable() : state.kafkaGroups
+    kafkaGroups = Mutant.onlyOffsetsHold.isOn ? KafkaGroupTable() : state.kafkaGroups
   }
 
   var hasSubscriptions: Bool { kafkaGroups.hasSubscriptions }

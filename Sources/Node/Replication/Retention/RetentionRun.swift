@@ -72,11 +72,10 @@ package struct RetentionBasis: Sendable {
 
   /// What is left of a run's findings in the `latest` state. While it ran, clients may have protected or used a log.
   func confirm(
-    _ start: LogStart?, _ trims: [LogTrim], in latest: ReplicatedState, retainsForCursors: Bool,
-    mutant: RaftMutant? = nil
+    _ start: LogStart?, _ trims: [LogTrim], in latest: ReplicatedState, retainsForCursors: Bool
   ) -> (start: LogStart?, changes: [LogChange]) {
     let (needed, holds) = (latest.firstNeeded, GroupHolds(latest.groups, since: groups))
-    let current: MemberHolds = MemberHolds(latest, mutant: mutant)
+    let current: MemberHolds = MemberHolds(latest)
     let used: Set<UInt64> = current.used(
       of: trims.compactMap { $0.lastUse == nil ? nil : latest.logs[id: $0.change.log] },
       retainsForCursors: retainsForCursors, since: members)

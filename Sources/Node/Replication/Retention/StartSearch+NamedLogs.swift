@@ -1,6 +1,7 @@
 import ClusterProtocol
 import CommitLog
 import LogState
+import Mutants
 import Raft
 
 /// A change that retention proposes for a named log, and the settings and graces from which it follows.
@@ -114,12 +115,12 @@ extension StartSearch {
   func firstKept(of whole: NamedLog, lastOld: UInt64) throws(CommitLogError) -> UInt64 {
     var log: NamedLog = whole
     // Open records may be aborted, so they must not displace others.
-    if log.firstOpenIndex != nil, starts.mutant != .retentionPassesOpen {
+    if log.firstOpenIndex != nil, !Mutant.retentionPassesOpen.isOn {
       log.remove(run.logs.openRecords(in: log.id))
     }
     let byLimits: UInt64 = try firstWithinLimits(of: log, lastOld: lastOld)
     let offset: UInt64 =
-      starts.mutant == .retentionPassesOpen ? byLimits : min(byLimits, log.stableEnd)
+      Mutant.retentionPassesOpen.isOn ? byLimits : min(byLimits, log.stableEnd)
     guard let needed = run.firstNeeded(of: log), needed < offset else { return offset }
     // A consumer that never comes back keeps only so much.
     let part = try reader.first(of: log.parts, from: log.offsets.lowerBound) { part, _ in

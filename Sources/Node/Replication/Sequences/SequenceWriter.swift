@@ -1,6 +1,7 @@
 import ClusterProtocol
 import CommitLog
 import LogState
+import Mutants
 import Raft
 
 /// Validates the record batches of Kafka's producers against the log's end, and collects them for one entry (rule 51). Their
@@ -84,13 +85,13 @@ struct SequenceWriter {
         guard let first = producer.sequence(afterForgotten: stamp, histories) else {
           return .refused(.producer(why))
         }
-        guard condition?.isOldest == true || builder.mutant == .anyBatchSetsSequence else {
+        guard condition?.isOldest == true || Mutant.anyBatchSetsSequence.isOn else {
           return .refused(.producer(.unknown))
         }
         sequence = first
       case (.append, nil): break
       }
-      if !producer.isKnown, let limit = admit(subject, builder.mutant) {
+      if !producer.isKnown, let limit = admit(subject) {
         return .refused(.overloaded(limit: limit))
       }
       var change = ProducerBatches(producer.key)
@@ -115,8 +116,8 @@ struct SequenceWriter {
   }
 
   /// Forgets idle producers for a new one. If it has to wait, forgets none and returns the limit that is reached.
-  mutating func admit(_ subject: String, _ mutant: RaftMutant?) -> Int? {
-    let window = mutant == .sequencesForgottenEarly ? 0 : limits.window
+  mutating func admit(_ subject: String) -> Int? {
+    let window = Mutant.sequencesForgottenEarly.isOn ? 0 : limits.window
     if table.subjects[subject] >= limits.producersOfSubject {
       guard forgetIdlest(of: subject, idleFor: window) else {
         return limits.producersOfSubject

@@ -1,6 +1,7 @@
 import ClusterProtocol
 import CommitLog
 package import LogState
+import Mutants
 package import Raft
 
 /// Routes the events about disk space (rule 39) to `SpaceControl` and `StateAhead`.
@@ -158,7 +159,7 @@ extension Replica {
 
   private func handOver() {
     guard core.canPropose else { return }
-    guard core.mutant != .fullLeaderStays || !diskQueue.isBlocked else { return }
+    guard !Mutant.fullLeaderStays.isOn || !diskQueue.isBlocked else { return }
     // It could not serve what it has acknowledged.
     let isStuck: Bool = diskQueue.isBlocked && hasUnwrittenAnswers
     let step: SpaceControl.HandOver? =
@@ -178,7 +179,7 @@ extension Replica {
   }
 
   private func askForDeletions() {
-    guard let leader = core.leader, core.mutant != .fullFollowerWaits, ahead.ask(at: now) else {
+    guard let leader = core.leader, !Mutant.fullFollowerWaits.isOn, ahead.ask(at: now) else {
       return
     }
     let known = max(committedIndex, ahead.index ?? 0)

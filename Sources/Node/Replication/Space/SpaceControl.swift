@@ -1,6 +1,7 @@
 import ClusterProtocol
 import CommitLog
 import LogState
+import Mutants
 import Protobuf
 import Raft
 
@@ -29,14 +30,12 @@ final class SpaceControl {
   private let timeout: UInt64
   private let holdsEndAfter: UInt64?
   private let segmentBytes: UInt64
-  private let mutant: RaftMutant?
 
-  init(_ settings: ReplicaSettings, mutant: RaftMutant? = nil) {
+  init(_ settings: ReplicaSettings) {
     defaults = settings.retentionDefaults
     timeout = settings.raft.electionTimeout.upperBound
     holdsEndAfter = settings.holdsEndAfter
     segmentBytes = UInt64(settings.log.segmentBytes)
-    self.mutant = mutant
   }
 
   // MARK: This server's disk
@@ -137,11 +136,12 @@ final class SpaceControl {
   /// Whether `fits` is true for this leader's disk, and for those of a majority.
   private func admits(_ own: Room, _ fits: (Room) -> Bool) -> Bool {
     fits(own)
-      && (cluster.hasMajority(appended: budget.appended, where: fits) || mutant == .admitsByOwnDisk)
+      && (cluster.hasMajority(appended: budget.appended, where: fits)
+        || Mutant.admitsByOwnDisk.isOn)
   }
 
   private func needsLaggingVoter(_ isCurrent: (NodeID) -> Bool, _ fits: (Room) -> Bool) -> Bool {
-    mutant != .admitsByOwnDisk
+    !Mutant.admitsByOwnDisk.isOn
       && cluster.needsLaggingVoter(appended: budget.appended, isCurrent: isCurrent, where: fits)
   }
 

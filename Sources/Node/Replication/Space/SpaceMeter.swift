@@ -1,6 +1,7 @@
 package import CommitLog
 import DiskPlanner
 import LogState
+import Mutants
 import Raft
 import Synchronization
 
@@ -34,12 +35,11 @@ package final class SpaceMeter<D: Disk>: Sendable {
   private let engine: LogEngine<D>
   private let marks: FreeSpace
   private let packs: Bool
-  private let mutant: RaftMutant?
 
   init(
-    _ engine: LogEngine<D>, applied: ReplicatedState, settings: ReplicaSettings, mutant: RaftMutant?
+    _ engine: LogEngine<D>, applied: ReplicatedState, settings: ReplicaSettings
   ) {
-    (self.engine, marks, packs, self.mutant) = (engine, settings.freeSpace, settings.packs, mutant)
+    (self.engine, marks, packs) = (engine, settings.freeSpace, settings.packs)
     let floor: UInt64 = engine.firstIndex - 1
     stateSizes = Mutex(
       StateSizes(
@@ -82,7 +82,7 @@ package final class SpaceMeter<D: Disk>: Sendable {
       ($0.planned, max($0.saved, CheckpointFile<D>.size(ofBody: 0)))
     }
     let bytes: UInt64 = CheckpointFile<D>.size(ofBody: Int(state.bytes))
-    let follows: Bool = mutant != .reserveIgnoresState
+    let follows: Bool = !Mutant.reserveIgnoresState.isOn
     return SpacePlan(
       marks, total: total, segmentBytes: UInt64(engine.options.segmentBytes),
       checkpointBytes: follows ? CheckpointFile<D>.size(ofBody: Int(state.withAllowance)) : saved,
@@ -93,7 +93,7 @@ package final class SpaceMeter<D: Disk>: Sendable {
   package func refillReserve() {
     let wanted = plan(total: engine.disk.space(of: engine.folder).total).reserve
     try? engine.reserve.refill(
-      to: mutant == .reserveIsFreeSpace ? [:] : wanted, checkpointBytes: checkpointBytes)
+      to: Mutant.reserveIsFreeSpace.isOn ? [:] : wanted, checkpointBytes: checkpointBytes)
   }
 
   /// Whether a snapshot's file of this size may replace the log.

@@ -10,11 +10,11 @@ final class RestoredCluster {
   let uploader: ClusterUploader
   private let cluster: HistoryCluster
 
-  init(_ name: ObjectName, _ bucket: SimulatedBucket, mutant: RaftMutant?) throws {
+  init(_ name: ObjectName, _ bucket: SimulatedBucket) throws {
     let reader: StoreClient = StoreClient(bucket.store, history: 1, hasFaults: false)
     let disk: SimulatedDisk = SimulatedDisk()
     point = try RestorePoint("\(name)", in: reader)
-    cluster = HistoryCluster(mutant: mutant, random: bucket.store.random.fork(), store: reader)
+    cluster = HistoryCluster(random: bucket.store.random.fork(), store: reader)
     cluster.wallClock.jump(to: Int64(bucket.store.now) - Int64(HistoryCluster.downtime))
     try point.restore(into: HistoryCluster.path, disk: disk, options: cluster.options())
     try cluster.replaceServers(by: [disk.afterPowerCut(.none, &bucket.store.random)])

@@ -128,7 +128,7 @@ extension Simulation {
     guard let bucket else { return nil }
     verdict.restores += 1
     do {
-      let restored: RestoredCluster = try RestoredCluster(name, bucket, mutant: options.mutant)
+      let restored: RestoredCluster = try RestoredCluster(name, bucket)
       var state: ReplicatedState = restored.point.state
       // A restore names the manifest, which no entry before its checkpoint can.
       state.bucket.manifest = oracle.state(at: index).manifest

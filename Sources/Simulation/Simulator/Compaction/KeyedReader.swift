@@ -1,4 +1,5 @@
 import CommitLog
+import Mutants
 import Replication
 import LogState
 import Raft
@@ -14,18 +15,15 @@ final class KeyedReader {
   private(set) var known: ClosedRange<UInt64>
   /// The entry of the state by which the server cleans. A full follower has the leader's.
   private var cleanedAsOf: UInt64 = 0
-  private let mutant: RaftMutant?
   private let budget: KeyIndexBudget = KeyIndexBudget(CompactionSettings())
   private var cursors: [UInt64: LogCursor] = [:]
 
   init(
-    _ engine: LogEngine<SimulatedDisk>, _ table: LogTable, known: ClosedRange<UInt64>,
-    mutant: RaftMutant? = nil
+    _ engine: LogEngine<SimulatedDisk>, _ table: LogTable, known: ClosedRange<UInt64>
   ) {
-    (order, self.table, self.known, self.mutant) = (
-      OrderReader(engine, reach: .bucket), table, known, mutant
+    (order, self.table, self.known) = (
+      OrderReader(engine, reach: .bucket), table, known
     )
-    order.mutant = mutant
   }
 
   var logs: [NamedLog] { KeyedClients.logs.compactMap { table[$0] } }
@@ -83,7 +81,7 @@ final class KeyedReader {
     let from: UInt64 = cursor.nextOffset
     guard from < limit else { return false }
     var (tree, records): (PartTree, [Record]) = (log.parts, [])
-    if mutant == .readerIgnoresVector { tree.removed = DeletionVector() }
+    if Mutant.readerIgnoresVector.isOn { tree.removed = DeletionVector() }
     let outcome: ReadOutcome
     do throws(CommitLogError) {
       if let maxRecords {

@@ -97,7 +97,7 @@ extension Simulation {
     let known: KeyedReader? = nodes[node].keyedReader
     let reader: KeyedReader =
       known
-      ?? KeyedReader(replica.engine, replica.applied.logs, known: 0...0, mutant: options.mutant)
+      ?? KeyedReader(replica.engine, replica.applied.logs, known: 0...0)
     reader.follow(replica, keepsState: keepsState && known != nil)
     nodes[node].keyedReader = reader
     return reader

@@ -25,15 +25,13 @@ final class HistoryCluster {
   var ownWriteGrace: UInt64?
   var pacePeriod: UInt64?
   private(set) var events = 0
-  private let mutant: RaftMutant?
   private let store: StoreClient?
   private var random: SeededRandom
   private var effects: [(node: Node, effect: ReplicaEffect)] = []
   private var outcome: CommandOutcome?
 
-  init(mutant: RaftMutant?, random: SeededRandom, store: StoreClient? = nil) {
+  init(random: SeededRandom, store: StoreClient? = nil) {
     self.store = store
-    self.mutant = mutant
     self.random = random
     wallClock = WallClock(time)
   }
@@ -110,7 +108,7 @@ final class HistoryCluster {
       try Node(
         Self.path, disk: disk, settings: settings,
         initialMembers: state.initialCluster?.members ?? [],
-        isNew: false, random: random.fork(), mutant: mutant, at: instant))
+        isNew: false, random: random.fork(), at: instant))
   }
 
   /// Waits for a leader.

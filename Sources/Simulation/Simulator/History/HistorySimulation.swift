@@ -33,7 +33,7 @@ final class HistorySimulation {
   init(_ options: Simulation.Options) {
     self.options = options
     var random = SeededRandom(seed: options.seed)
-    cluster = HistoryCluster(mutant: options.mutant, random: random.fork())
+    cluster = HistoryCluster(random: random.fork())
     (cluster.ownWriteGrace, cluster.pacePeriod) = (options.ownWriteGrace, options.pacePeriod)
     clients = HistoryClients(cluster, random: random.fork())
     group = GroupClients(seed: options.seed)

@@ -1,3 +1,4 @@
+import Mutants
 import Replication
 import Raft
 
@@ -39,11 +40,9 @@ struct SequenceClients {
   private var unchecked: [SequenceAttempt] = []
   private var lastBatch: UInt64 = 0
   private var nextTurn: UInt64 = 0
-  private let mutant: RaftMutant?
 
-  init(seed: UInt64, mutant: RaftMutant?) {
+  init(seed: UInt64) {
     random = SeededRandom(seed: ~seed &+ 1)
-    self.mutant = mutant
   }
 
   /// When `step` has something to do. Requests arrive between the turns, so that some find earlier ones uncommitted.
@@ -109,7 +108,7 @@ struct SequenceClients {
     while var outcome = seat.inFlight.first?.outcome, !random.oneIn(4) {
       let attempt = seat.inFlight.removeFirst()
       if outcome == .other { seat.resends.settled(attempt.stamp, for: client.log, isStored: true) }
-      if seat.filter.hides(outcome, in: client.log), mutant != .sequenceErrorAfterRefusal {
+      if seat.filter.hides(outcome, in: client.log), !Mutant.sequenceErrorAfterRefusal.isOn {
         outcome = .retried
       }
       if outcome == .sequenceError { checker.checkSequenceError(attempt) }

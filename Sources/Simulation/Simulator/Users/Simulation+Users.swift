@@ -1,5 +1,6 @@
 import ClusterProtocol
 import Coordinators
+import Mutants
 import Replication
 import LogState
 import Raft

@@ -20,10 +20,10 @@ final class PrefixCluster {
   private var past: [(index: UInt64, contents: PrefixContents)] = []
 
   /// One of the three `begin` methods has to follow.
-  init(_ history: Int, address: String, _ bucket: SimulatedBucket, mutant: RaftMutant?) {
+  init(_ history: Int, address: String, _ bucket: SimulatedBucket) {
     (self.history, self.address, self.bucket) = (history, address, bucket)
     cluster = HistoryCluster(
-      mutant: mutant, random: bucket.store.random.fork(),
+      random: bucket.store.random.fork(),
       store: StoreClient(bucket.store, history: history, hasFaults: false))
     cluster.checkedBytesPerDay = bucket.checkedBytesPerDay
   }

@@ -39,7 +39,7 @@ final class PrefixWorld {
   /// - Parameter address: nil for a new one.
   func addCluster(at address: String? = nil) -> PrefixCluster {
     let cluster = PrefixCluster(
-      clusters.count, address: address ?? "site\(clusters.count):1", bucket, mutant: options.mutant)
+      clusters.count, address: address ?? "site\(clusters.count):1", bucket)
     clusters.append(cluster)
     return cluster
   }
@@ -128,7 +128,7 @@ final class PrefixWorld {
 
   func checkRestore(of manifest: Manifest) throws {
     verdict.restores += 1
-    let drill = PrefixCluster(-1, address: "drill:1", bucket, mutant: options.mutant)
+    let drill = PrefixCluster(-1, address: "drill:1", bucket)
     do {
       try restore(manifest, as: drill)
       try drill.contents.check(drill.node)

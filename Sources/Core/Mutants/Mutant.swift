@@ -1,27 +1,5 @@
-#if DISTLOG_MUTANTS
-  /// The deliberate bug that a server runs with. Only the simulator's own build has any.
-  package typealias RaftMutant = MutantName
-#else
-  package typealias RaftMutant = NoMutant
-
-  /// Has no values, so a `RaftMutant?` is always nil, and `mutant == .name` is the constant false.
-  package enum NoMutant: CaseIterable, RawRepresentable, Hashable, Sendable {
-    package init?(rawValue: String) { nil }
-
-    package var rawValue: String { switch self {} }
-  }
-
-  extension MutantName {
-    @inlinable @inline(__always)
-    package static func == (_: NoMutant?, _: MutantName) -> Bool { false }
-
-    @inlinable @inline(__always)
-    package static func != (_: NoMutant?, _: MutantName) -> Bool { true }
-  }
-#endif
-
 /// Deliberate bugs for tests of the simulator, which must detect each of them. Most break a rule of docs/internals/raft-rules.md.
-package enum MutantName: String, CaseIterable, Sendable {
+package enum Mutant: String, CaseIterable, Codable, Sendable {
   /// Breaks rule 1: term and vote are never written to disk.
   case voteNotPersisted
   /// Breaks rule 1: the term is saved without the vote.

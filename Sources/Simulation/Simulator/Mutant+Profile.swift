@@ -1,12 +1,6 @@
-package import Raft
+package import Mutants
 
-#if !DISTLOG_MUTANTS
-  extension NoMutant {
-    var concernsPacks: Bool { false }
-  }
-#endif
-
-extension MutantName {
+extension Mutant {
   var concernsPacks: Bool {
     [
       .packsByUncommitted, .packsBeyondApplied, .fetchedCountsAsCurrent, .snapshotBeforeFetch,
