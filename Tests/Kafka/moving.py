@@ -5,6 +5,7 @@
 
 import pathlib
 import re
+import shlex
 import shutil
 import sys
 
@@ -39,6 +40,11 @@ def command(marker, source, target):
     sides = {"kafka": source, "distlog": target}
     text = re.sub(r"\b(kafka|distlog)(?=\.properties|\.internal)", lambda found: sides[found[1]].name, BLOCKS[marker])
     return re.sub(r"\b(kafka|distlog)1:9092", lambda found: sides[found[1]].address, text)
+
+
+def grant(cluster, marker):
+    """Runs a block of the page that has one command of distlog-client."""
+    cluster.client(*shlex.split(BLOCKS[marker].replace("\\\n", ""))[1:])
 
 
 def fill(kafka):
@@ -134,7 +140,8 @@ def move_back(programs, kafka, distlog):
 @check
 def topics_and_groups_move_to_distlog_and_back(home):
     with servers.Workspace() as workspace:
-        cluster, programs = kafkas.cluster(workspace, rules=BLOCKS["rules"]), release.Release(home, workspace.path)
+        cluster, programs = kafkas.cluster(workspace), release.Release(home, workspace.path)
+        grant(cluster, "rules")
         mirror = cluster.credentials("mirror")
         for path, name in (mirror.ca, "ca.pem"), (mirror.certificate, "mirror.pem"), (mirror.key, "mirror-key.pem"):
             shutil.copy(path, workspace.path / name)

@@ -22,7 +22,7 @@ import web
 from checks import equal, within
 from kafka_topics import SET, describe, edit
 from kafkaclients import stored
-from moving import BLOCKS
+from moving import BLOCKS, grant
 from release import BOUND
 
 check = checks.Checks()
@@ -82,5 +82,6 @@ if __name__ == "__main__":
         sys.exit(__doc__)
     checks.give_up_after(400)
     with servers.Workspace() as workspace:
-        started = kafkas.cluster(workspace, rules=BLOCKS["registry rules"], elections=True)
+        started = kafkas.cluster(workspace, elections=True)
+        grant(started, "registry rules")
         sys.exit(check.run(started, str(pathlib.Path(sys.argv[1]).absolute())))
