@@ -34,6 +34,7 @@ extension ChannelCore {
       state = .ready(connection)
       finishConnecting(nil)
       serveWaiting()
+      if !draining.isEmpty { onReplaced?() }
     case .failure(let error):
       let wait = TimeAmount(backoff.next(random: .random(in: 0..<1)))
       state = .backingOff(until: .now() + wait, error)

@@ -36,6 +36,7 @@ final class ChannelCore: @unchecked Sendable {  // used on `eventLoop` only
   var retryTimer: Scheduled<Void>?
   /// Connections that accept no new calls but still have open ones.
   var draining: [ClientConnection] = []
+  var onReplaced: (() -> Void)?
   /// Calls that wait for an HTTP/2 stream, oldest first.
   private var waiting = CircularBuffer<ClientCall>()
   /// Tasks that wait in `RPCChannel.connect`.

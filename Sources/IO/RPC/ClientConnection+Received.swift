@@ -57,6 +57,8 @@ extension ClientConnection: HTTP2SessionDelegate {
 
   func receivedGoAway(lastStreamID: Int32, _ code: HTTP2ErrorCode) {
     self.lastStreamID = lastStreamID
+    let isInUse: Bool = phase == .ready && session.streamCount > 0
     startDraining()
+    if isInUse, owner.onReplaced != nil { owner.dialIfIdle() }
   }
 }

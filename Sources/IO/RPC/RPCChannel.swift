@@ -60,6 +60,13 @@ package final class RPCChannel: Sendable {
     core.replaceTLS(context)
   }
 
+  /// With a handler, a connection that the server drains under open calls is replaced at once. The handler runs when the
+  /// new one is ready, so it does not run for a server that stops. Only allowed on the channel's event loop.
+  package func whenConnectionIsReplaced(_ handler: (() -> Void)?) {
+    eventLoop.preconditionInEventLoop()
+    core.onReplaced = handler
+  }
+
   /// Ends all calls, sends pending output and closes the connection. Then the event loop may be shut down.
   package func close() async {
     await withCheckedContinuation { (continuation: CheckedContinuation<Void, Never>) in

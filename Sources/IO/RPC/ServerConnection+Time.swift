@@ -111,6 +111,13 @@ extension ServerConnection {
     needsFlush()
   }
 
+  /// Asks another server to connect anew if it knows this one by an earlier certificate. Otherwise it would cut the
+  /// connection, with writes in flight, once that certificate is revoked.
+  func drainIfOutdated() {
+    guard isPeer, session != nil, tls?.context.certificate != loop.tls?.certificate else { return }
+    drain()
+  }
+
   func refuseNewCalls() {
     drainState = .refusing
     session?.goAway()

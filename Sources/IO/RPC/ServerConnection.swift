@@ -318,6 +318,7 @@ final class ServerConnection: ChannelDuplexHandler {
         role: .server, settings: settings, pool: loop.pool, windows: isPeer ? nil : loop.windows)
       session.delegate = self
       self.session = session
+      drainIfOutdated()
     } catch {
       close("\(error)")
     }

@@ -236,7 +236,10 @@ final class ServerLoop {
   /// Uses `context` for new connections. Closes open connections if `context` rejects their client's certificate.
   func replaceTLS(_ context: TLSContext) {
     tls = context
-    for connection in connections { connection.recheckRights(by: context) }
+    for connection in connections {
+      connection.recheckRights(by: context)
+      connection.drainIfOutdated()
+    }
   }
 
   // MARK: - Draining

@@ -39,6 +39,14 @@ final class PeerLink {
     calls = RPCChannel(address.channel(tls), on: eventLoop)
     urgent = stream(false)
     bulk = stream(true)
+    // The other server has a new certificate. `close` ends these reference cycles.
+    urgent.channel.whenConnectionIsReplaced(urgent.renew)
+    bulk.channel.whenConnectionIsReplaced(renewBulk)
+  }
+
+  private func renewBulk() {
+    forwards.take()?.closeWhenAnswered()
+    bulk.renew()
   }
 
   /// Sends a message. Drops it if there is no connection, because Raft repeats messages that matter.
@@ -102,12 +110,9 @@ final class PeerLink {
 
   /// Moves to new connections. The old ones finish what was sent on them, unless `context` rejects the other server.
   func replaceTLS(_ context: TLSContext) {
-    forwards.take()?.closeWhenAnswered()
-    for stream in [urgent, bulk] {
-      stream.renew()
-      stream.channel.replaceTLS(context)
-    }
-    calls.replaceTLS(context)
+    urgent.renew()
+    renewBulk()
+    for channel in [urgent.channel, bulk.channel, calls] { channel.replaceTLS(context) }
   }
 
   func close() {

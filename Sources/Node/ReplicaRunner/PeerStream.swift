@@ -122,6 +122,7 @@ final class PeerStream: ClientCallHandler {
   /// Cancels the stream. Its connection closes when the channel is released.
   func close() {
     isClosed = true
+    channel.whenConnectionIsReplaced(nil)
     call?.cancel()
     call = nil
   }

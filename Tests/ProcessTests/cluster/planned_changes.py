@@ -22,7 +22,7 @@ import faults
 import kafkas
 import servers
 import stubs
-from checks import HANG, equal, within
+from checks import HANG, equal, true, within
 from logclient import Client
 from plainwriters import Load
 from slowlink import SlowLink
@@ -42,7 +42,8 @@ class Cluster(kafkas.Cluster):
         self.revocations = workspace.path / "crl.pem"
         super().__init__(workspace, flags=[*flags, "--tls-crl", str(self.revocations), "--tls-reload", "1h"])
         self.revoke()
-        self.nodes[0].flags += ["--advertise-rpc", SlowLink(self.nodes[0], round_trip=0.06).address]
+        self.slow_address = SlowLink(self.nodes[0], round_trip=0.06).address
+        self.nodes[0].flags += ["--advertise-rpc", self.slow_address]
         self.start().await_followers().await_brokers()
         self.set_syncs(20 * MS)
 
@@ -72,6 +73,14 @@ def certificate(node):
 
 def serial(node):
     return x509.load_pem_x509_certificate(certificate(node).read_bytes()).serial_number
+
+
+def connections(cluster, server):
+    """The sockets of the other servers' open connections to `server`."""
+    port = int((cluster.slow_address if server is cluster.nodes[0] else server.address).rpartition(":")[2])
+    rows = [line.split() for line in pathlib.Path("/proc/net/tcp").read_text().splitlines()[1:]]
+    sockets = {f"socket:[{row[9]}]" for row in rows if int(row[2].rpartition(":")[2], 16) == port}
+    return sockets & {path.resolve().name for node in cluster.nodes for path in pathlib.Path(f"/proc/{node.pid}/fd").iterdir()}
 
 
 def reload(node):
@@ -115,12 +124,16 @@ def a_slow_leader_hands_over_without_a_failed_write_though_the_third_voter_is_sl
 @check
 def new_certificates_fail_no_write_and_neither_does_revoking_the_old_ones(workspace):
     cluster, old = Cluster(workspace), []
+    cluster.lead(cluster.nodes[-1])  # The others renew their connections while the leader still has its old certificate.
     with Load(cluster) as load:
         for node in cluster.nodes * checks.scaled(1, 5):
             old.append(serial(node))
             certificate(node).unlink()
             clusters.issue(workspace, node.id)
+            before = connections(cluster, node)
+            true(before, "no connection is found")
             reload(node)
+            within(30, lambda before=before, node=node: not before & connections(cluster, node), "the others connect anew")
             load.go_on()
         cluster.revoke(*old)
         for node in cluster.nodes:
