@@ -196,13 +196,19 @@ package final class Agent: Sendable {
       configuration, at: ports.advertised, kafka: ports.kafkaAddresses?.advertised, runner,
       endpoint, logger)
     limit(runner.log.engine.cache)
-    await serve(runner)
+    let service: LogService = await serve(runner)
+    let alarms = OutsideAlarms(runner)
+    let reloader = Reloader(live, prepared, ports, runner, alarms, logger)
+    stopProgress.waits(for: "the revocation lists of other servers")
+    await reloader.catchUpOnRevocations()
+    slot.fill(service)
+    readiness.serve(runner)
     running.withLock {
       $0.membership = membership
       $0.keepingMembership = Task { await membership.keep() }
     }
     stopProgress.waits(for: "the keys for access tokens")
-    await watchFiles(prepared, live, runner)
+    await watchFiles(with: reloader, alarms, runner)
   }
 
   /// Makes no request, so a server starts while the store is down.
@@ -260,7 +266,7 @@ package final class Agent: Sendable {
     running.withLock { $0.eviction = eviction }
   }
 
-  private func serve(_ runner: ReplicaRunner) async {
+  private func serve(_ runner: ReplicaRunner) async -> LogService {
     var limits = ServiceLimits()
     limits.recordBytes = configuration.recordBytes
     limits.consumerStall = configuration.consumerStall
@@ -316,8 +322,7 @@ package final class Agent: Sendable {
       $0.service = service
       $0.scrub = scrub
     }
-    slot.fill(service)
-    readiness.serve(runner)
+    return service
   }
 
   /// Counts a batch of write requests. Logs it with the time of each stage if it was slow.
@@ -342,11 +347,9 @@ package final class Agent: Sendable {
     return UInt64(status.st_mtim.tv_sec) * 1_000_000_000 + UInt64(status.st_mtim.tv_nsec)
   }
 
-  private func watchFiles(_ prepared: Prepared, _ settings: LiveSettings, _ runner: ReplicaRunner)
+  private func watchFiles(with reloader: Reloader, _ alarms: OutsideAlarms, _ runner: ReplicaRunner)
     async
   {
-    let alarms = OutsideAlarms(runner)
-    let reloader = Reloader(settings, prepared, ports, runner, alarms, logger)
     let split = SplitCheck(seeds: configuration.seeds, runner) { alarms.replace(.seeds, with: $0) }
     let surroundings = Task { [gate, endpoint] in
       async let seeds: Void = split.run(endpoint)

@@ -62,10 +62,17 @@ actor Reloader {
     self.logger = logger
   }
 
+  /// Puts the newest revocation lists of the servers that answer in force. Clients must wait for this.
+  func catchUpOnRevocations() async {
+    keepRevocations()
+    guard certificates.revocations.lists != nil else { return }
+    await RevocationExchange(runner) { await self.learn(revocations: $0) }
+      .askAll(seeds: configuration.seeds)
+  }
+
   /// Fetches the keys if they are at a URL, and checks the files periodically until `stop` is called.
   func start() async {
     warn(gate.ruleWarnings + gate.keyWarnings)
-    keepRevocations()
     exchangeRevocations()
     await fetchKeys(always: true)
     raiseAlarms()

@@ -21,6 +21,19 @@ struct RevocationExchange {
     self.learn = learn
   }
 
+  /// Asks the members and the seeds once, side by side. A new server may know no current member yet.
+  func askAll(seeds: [PeerAddress]) async {
+    let others: [Member] = runner.status.members.filter { $0.id != runner.id }
+    await withDiscardingTaskGroup { group in
+      for address in Set(others.compactMap { PeerAddress($0.address) } + seeds) {
+        group.addTask {
+          let text: [UInt8]? = await runner.report(at: address, ReportRequest())?.revocations
+          if let text, !text.isEmpty { _ = await learn(text) }
+        }
+      }
+    }
+  }
+
   /// Runs until its task is cancelled.
   mutating func run() async {
     var pause: Duration = Self.firstInterval

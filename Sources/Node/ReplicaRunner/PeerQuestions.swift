@@ -56,17 +56,19 @@ extension ReplicaRunner {
   package func report(of member: Member, _ request: ReportRequest = .init()) async
     -> ServerReport?
   {
-    let request = request.serialized()
     let asked = ContinuousClock.now
     let link = try? await eventLoop.submit { self.links[member.id]?.requestChannel }.get()
-    var answer = try? await (link ?? nil)?.unary(
-      RaftMethod.report.path, request, timeout: .seconds(1))
-    if answer == nil, asked.duration(to: .now) < .milliseconds(500),
-      let address = PeerAddress(member.address)
-    {
-      answer = try? await questions.ask(.report, request, at: address)
-    }
-    return answer.flatMap { try? ServerReport(serialized: $0) }
+    let answer = try? await (link ?? nil)?.unary(
+      RaftMethod.report.path, request.serialized(), timeout: .seconds(1))
+    if let answer { return try? ServerReport(serialized: answer) }
+    guard asked.duration(to: .now) < .milliseconds(500), let address = PeerAddress(member.address)
+    else { return nil }
+    return await report(at: address, request)
+  }
+
+  /// Asks the server at `address` for its status, on a new connection; nil if it does not respond.
+  package func report(at address: PeerAddress, _ request: ReportRequest) async -> ServerReport? {
+    try? await ServerReport(serialized: questions.ask(.report, request.serialized(), at: address))
   }
 
   /// Each follower's progress; empty if this server does not lead. `silence`: nanoseconds since its last response.

@@ -122,7 +122,7 @@ def a_server_with_an_empty_disk_and_an_older_list_gets_the_newest_from_the_other
     new.write_bytes(revoke(workspace, "alice"))
     cluster = pair(workspace, ["--tls-crl", new], ["--tls-crl", old])
     added = cluster.nodes[1]
-    await_learning(added)
+    true(LEARNED in added.log(), "it is ready before it has the list")
     true(refuses_alice(added), "alice is back")
     with testclock.hurried(20):
         within(300, lambda: "old.crl is behind" in added.log(), "the alarm names the file")
