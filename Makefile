@@ -115,10 +115,10 @@ check: deps-test ## format, layers, protos, documents, linters; then builds, and
 	@python3 -B scripts/check/thunks.py .build/debug/distlogd .build/debug/distlog-client
 	@DISTLOG_BIN_DIR="$(CURDIR)/.build/debug" $(PYTHON) -B Tests/Interfaces/interfaces.py
 
-fix: ## format the Swift sources, list their imports in Package.swift, and generate docs/reference
+fix: deps-test ## format the Swift sources, list their imports in Package.swift, and generate docs/reference
 	scripts/check/imports.py --fix
 	swift format --in-place --recursive $(SWIFT_SOURCES)
-	scripts/build/reference.py
+	$(PYTHON) scripts/build/reference.py
 
 # The simulator only computes, so it runs beside the other steps, with a lower priority.
 # Its process group (set -m) is stopped if one of them fails. A second SIGTERM, which make forwards, must not interrupt that.

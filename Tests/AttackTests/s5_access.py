@@ -13,13 +13,13 @@ import attack
 import checks
 from attack import CONSUME, CONSUME_STREAM, GET_SERVERS, PRODUCE, PRODUCE_STREAM
 from checks import equal, true
+from method_actions import METHODS, SERVICES
 from stubs import health_pb2, log_pb2
 
 OK, INVALID_ARGUMENT, NOT_FOUND, PERMISSION_DENIED = 0, 3, 5, 7
 SEED, POLICIES = 20261126, 60 if attack.LONG else 6
 UPDATE, TRUNCATE = "/log.v1.Logs/UpdateLog", "/log.v1.Logs/TruncateLog"
 DESCRIBE, LIST, FIND = "/log.v1.Logs/DescribeLog", "/log.v1.Logs/ListLogs", "/log.v1.Logs/FindOffset"
-# The rules for each method, as in docs/reference/rights.md.
 BACKUP, INIT = "/log.v1.Cluster/Backup", "/log.v1.Producers/InitProducer"
 STATUS, CHECKSUM = "/log.v1.Cluster/GetStatus", "/log.v1.Cluster/Checksum"
 WATCH = "/log.v1.Cluster/WatchServers"
@@ -43,18 +43,14 @@ FOR_ANY_LOG = (INIT, LIST)
 FOR_THE_CLUSTER = (TRANSFER, BACKUP)
 # Requests without the name of a log that must exist. All logs have the same servers.
 NAMELESS = (GET_SERVERS, WATCH, STATUS, INIT, ADD, PROMOTE, REMOVE, FINISH, WHO_AM_I, CHECK_ACCESS, BACKUP, *BUCKET)
-RULES = {PRODUCE: b"produce", PRODUCE_STREAM: b"produce", CONSUME: b"consume", CONSUME_STREAM: b"consume", FIND: b"consume",
-         DESCRIBE: b"describe", LIST: b"describe", BACKUP: b"backup", INIT: b"produce", GET_SERVERS: None, STATUS: b"cluster.read",
-         CHECKSUM: b"consume", UPDATE: b"configure", TRUNCATE: b"truncate", WATCH: None, WHO_AM_I: None, CHECK_ACCESS: None,
-         COMMIT: b"cursor", DELETE_CURSOR: b"cursor", GET_CURSOR: (b"cursor", b"describe"), LIST_CURSORS: (b"cursor", b"describe"),
-         PRODUCE_ALL: b"produce", CREATE: b"create", CLOSE: b"configure", DELETE: b"delete", LATEST: b"consume",
-         **dict.fromkeys((*CHANGES, FINISH, *BUCKET), b"cluster.admin")}
+RULES = {f"/log.v1.{method}": [action.encode() for action in actions] for method, actions in METHODS.items()
+         if method.split("/")[0] not in SERVICES}
 # These need the action `group` for the name in their first field. ProcessTests/groups/consumer_groups.py has their rights on logs.
 GROUPS = {f"/log.v1.Groups/{method.name}" for method in log_pb2.DESCRIPTOR.services_by_name["Groups"].methods}
 # ProcessTests/clients/client_transactions.py has the rights of these.
 TRANSACTIONS = {"/log.v1.Transactions/ListTransactions", "/log.v1.Transactions/AbortTransaction"}
 USERS = {f"/log.v1.Users/{method.name}" for method in log_pb2.DESCRIPTOR.services_by_name["Users"].methods}
-ACTIONS = sorted({one for action in RULES.values() if action for one in (action if isinstance(action, tuple) else (action,))})
+ACTIONS = sorted({action for actions in RULES.values() for action in actions})
 ODD_NAMES = ["other", "Default", "DEFAULT", "default ", " default", "default.", ".default", "default\0", "default/", "/default",
              "../default", "..", ".", "*", "def*", "d\u0435fault", "\uff44efault", "default\u200b", "defaul\u0074\u0301", "log:default",
              "default\n", "default\x1b[31m", "/etc/passwd", "a" * 250, "x" * 65_000]
@@ -146,13 +142,11 @@ def access_decisions_agree_with_a_second_implementation(target):
         server = server_with(target, policy, f"acl{number}")
         for subject in ("root", "nobody"):
             with connect(server, target, subject) as connection:
-                for path, action in RULES.items():
-                    actions = action if isinstance(action, tuple) else (action,)
-
+                for path, actions in RULES.items():
                     def allows(name):
-                        return any(one is None or aclmodel.allows(policy, subject.encode(), one, name.encode()) for one in actions)
+                        return not actions or any(aclmodel.allows(policy, subject.encode(), one, name.encode()) for one in actions)
                     expected = allows("default")
-                    if path in FOR_ANY_LOG and not expected and b", " + action in policy:
+                    if path in FOR_ANY_LOG and not expected and b", " + actions[0] in policy:
                         continue
                     kinds[expected] += 1
                     for name in ("", "default"):
@@ -218,7 +212,7 @@ def only_the_action_group_opens_a_group(target):
 def only_the_action_access_changes_users_and_rules(target):
     others = b"".join(b"p, nobody, *, %s\n" % action for action in ACTIONS)
     server = server_with(target, others + b"p, root, *, access\n", "users")
-    lists = {path for path in USERS if "/List" in path}
+    lists = {path for path in USERS if "cluster.read" in METHODS.get(path.removeprefix("/log.v1."), [])}
     for at, subject, allowed in (server, "root", USERS), (server, "nobody", lists), (target.server, "nobody", set()):
         with connect(at, target, subject) as connection:
             found = {path for path in USERS if connection.reply(connection.start(path, b"")).status != PERMISSION_DENIED}
@@ -250,8 +244,8 @@ def a_denial_does_not_reveal_whether_a_log_exists(target):
         return status, message.replace(name, "default"), base64.b64decode(details + "==").replace(name.encode(), b"default"), count
 
     with connect(target.server, target, "nobody") as connection:
-        for path, action in RULES.items():
-            if action is not None:
+        for path, actions in RULES.items():
+            if actions:
                 equal(told(path, "missing"), told(path, "default"), f"answer of {path}")
                 equal(answer(connection, path, ""), answer(connection, path, "default"), f"answer of {path} without a name")
                 equal({answer(connection, path, name)[0] for name in ["", *ODD_NAMES]}, {PERMISSION_DENIED}, f"statuses of {path}")

@@ -33,7 +33,7 @@ def main() -> int:
         if page.exists() and page.read_text(encoding="utf-8") == text:
             continue
         if check:
-            print(f"{page.relative_to(ROOT)} is stale: run `make fix`, or scripts/build/reference.py alone")
+            print(f"{page.relative_to(ROOT)} is stale: run `make fix`")
             stale = True
         else:
             page.write_text(text, encoding="utf-8")

@@ -79,7 +79,7 @@ check 'Python files pass ruff' scripts/check/lint.sh ruff
 check 'shell files pass shellcheck' scripts/check/lint.sh shellcheck
 check 'the Python library passes mypy' scripts/check/lint.sh mypy
 check 'links, paths, examples and tests named in the documents exist' python3 scripts/check/docs.py
-check 'the generated reference is current' python3 scripts/build/reference.py --check
+check 'the generated reference is current' .tools/venv/bin/python scripts/build/reference.py --check
 check 'the manual lists all settings, reasons, alarms and pages' python3 scripts/check/references.py
 check 'protos, generated code and codec agree' scripts/check/protos.sh
 check 'the comparison with releases finds breaks' python3 -B Tests/Interfaces/test_comparison.py
