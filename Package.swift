@@ -20,9 +20,10 @@ let logging: [Target.Dependency] = [.product(name: "Logging", package: "swift-lo
 let core: [Target] = [
   layer("Core", "Protobuf"),
   layer("Core", "TextFormats"),
+  layer("Core", "Diagnostics"),
   layer(
     "Core", "GRPCWire",
-    uses: "Protobuf", "TextFormats"),
+    uses: "Protobuf", "TextFormats", "Diagnostics"),
   layer("Core", "SavedText"),
   layer("Core", "AccessControl", uses: "SavedText"),
   layer("Core", "Metrics"),

@@ -1,2 +1,3 @@
-// The values of gRPC's metadata have these formats.
+// A status has these codes and reasons, and the values of gRPC's metadata have these formats.
+@_exported import Diagnostics
 @_exported import TextFormats
