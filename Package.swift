@@ -39,10 +39,10 @@ let core: [Target] = [
   layer("Core", "DiskPlanner"),
   layer(
     "Core", "ClusterProtocol",
-    uses: "Protobuf", "GRPCWire", "Raft"),
+    uses: "Protobuf", "Diagnostics", "GRPCWire", "Raft"),
   layer(
     "Core", "LogAPI",
-    uses: "Protobuf", "TextFormats", "GRPCWire", "SavedText"),
+    uses: "Protobuf", "TextFormats", "Diagnostics", "GRPCWire", "SavedText"),
 ]
 
 let io: [Target] = [
@@ -82,11 +82,13 @@ let io: [Target] = [
 let client: [Target] = [
   layer(
     "Client", "DistlogClient",
-    uses: "Protobuf", "GRPCWire", "SavedText", "AccessControl", "LogAPI", "TLS", "RPC",
+    uses: "Protobuf", "Diagnostics", "GRPCWire", "SavedText", "AccessControl", "LogAPI", "TLS",
+    "RPC",
     products: nio + [tracing]),
   layer(
     "Client", "ClientProgram",
-    uses: "GRPCWire", "SavedText", "AccessControl", "Metrics", "JSON", "LogAPI", "DistlogClient"),
+    uses: "Diagnostics", "GRPCWire", "SavedText", "AccessControl", "Metrics", "JSON", "LogAPI",
+    "DistlogClient"),
 ]
 
 let node: [Target] = [

@@ -6,7 +6,7 @@ struct AccessDenial {
   let hint: String?
 
   init?(_ error: DistlogError) {
-    guard error.reason == "ACL_DENIED", let subject = error.metadata["subject"],
+    guard error.reason == .aclDenied, let subject = error.metadata["subject"],
       let action = error.metadata["action"], let object = error.metadata["object"]
     else { return nil }
     let log: String = object == "*" ? "any log" : "log \"\(object)\""

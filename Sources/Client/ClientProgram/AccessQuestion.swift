@@ -53,6 +53,6 @@ package struct AccessQuestion: Equatable, Sendable {
   }
 
   private static func usage(_ message: String, _ hint: String) -> ProgramFailure {
-    ProgramFailure(.usage, code: "USAGE", message, hint: hint)
+    ProgramFailure(.usage, code: .usage, message, hint: hint)
   }
 }

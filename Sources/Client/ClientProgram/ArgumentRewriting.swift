@@ -98,7 +98,7 @@ package enum ArgumentRewriting {
       !has(options, "--tls-key"), !has(before, "--tls-key"), !has(before, "--key")
     else { return }
     throw ProgramFailure(
-      .usage, code: "USAGE", "after produce, --key is the records' key, not the certificate's",
+      .usage, code: .usage, "after produce, --key is the records' key, not the certificate's",
       hint: "use --tls-key FILE for the certificate's key, --record-key TEXT for the records'")
   }
 
@@ -107,7 +107,7 @@ package enum ArgumentRewriting {
     guard options.contains(where: { isOption($0, "--password") || isOption($0, "--new-password") })
     else { return }
     throw ProgramFailure(
-      .usage, code: "USAGE",
+      .usage, code: .usage,
       "a password cannot be an argument, which other users of this machine can see",
       hint:
         "log in with --password-file FILE or DISTLOG_PASSWORD; choose a new one with --new-password-file FILE"

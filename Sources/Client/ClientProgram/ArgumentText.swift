@@ -6,7 +6,7 @@ package enum ArgumentText {
     for (index, bytes) in arguments.enumerated() {
       guard let text = String(validating: bytes, as: UTF8.self) else {
         throw ProgramFailure(
-          .usage, code: "USAGE",
+          .usage, code: .usage,
           "argument \(index + 1), \(quoted(bytes)), is not valid UTF-8",
           hint: "for binary data, use `produce --frame length` with --file or standard input")
       }

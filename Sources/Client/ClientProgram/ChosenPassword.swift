@@ -10,7 +10,7 @@ package enum ChosenPassword {
     let input = try InputSource(opening: path)
     guard !input.isTerminal else {
       throw ProgramFailure(
-        .usage, code: "USAGE", "a terminal would show the password as it is typed",
+        .usage, code: .usage, "a terminal would show the password as it is typed",
         hint: "give it in a file, or through a pipe")
     }
     let bell = try Bell()

@@ -4,11 +4,6 @@ import LogAPI
 
 /// The state of the cluster as reported by one server, for `cluster status` and `cluster health`.
 package struct ClusterView {
-  /// The alarms that applications cause. They do not make a server's restart unsafe.
-  private static let applicationAlarms: Set<String> = [
-    "GROUP_BLOCKED", "GROUP_FAILING", "DELETION_VECTORS_FULL",
-  ]
-
   package let status: ClusterStatus
   package let servers: ServerList
 
@@ -23,19 +18,19 @@ package struct ClusterView {
 
   private func isUp(_ id: String) -> Bool { status.replicas.contains { $0.id == id } }
 
-  private func hasAlarm(_ server: String, _ kind: String) -> Bool {
+  private func hasAlarm(_ server: String, _ kind: AlarmKind) -> Bool {
     status.alarms.contains { $0.server == server && $0.kind == kind }
   }
 
   /// Whether the server at this member's address was given a new data folder. The cluster then takes it for another
   /// server, which is not a member.
   private func isReplaced(_ server: ServerList.Server) -> Bool {
-    hasAlarm(server.id, "NEW_DATA_FOLDER")
+    hasAlarm(server.id, .newDataFolder)
   }
 
   /// Whether the server at this member's address belongs to another cluster, so that it stores nothing for this one.
   private func isElsewhere(_ server: ServerList.Server) -> Bool {
-    hasAlarm(server.id, "OTHER_CLUSTER")
+    hasAlarm(server.id, .otherCluster)
   }
 
   private func role(_ server: ServerList.Server) -> String {
@@ -67,17 +62,17 @@ package struct ClusterView {
     return status.leaderID.isEmpty ? "Writes stopped: no leader elected yet (\(count))" : nil
   }
 
-  private var isCommitStalled: Bool { hasAlarm(status.leaderID, "COMMIT_STALLED") }
+  private var isCommitStalled: Bool { hasAlarm(status.leaderID, .commitStalled) }
 
   /// The known reason why a voter cannot store records; nil if none is known.
   private func obstacle(at id: String) -> String? {
     guard isUp(id) else { return "\(id) is down" }
     let isLeader = id == status.leaderID
     let name = isLeader ? "\(id), the leader," : id
-    if hasAlarm(id, "STORAGE_FAILED") { return "\(name) cannot write to its disk" }
-    if hasAlarm(id, "OLD_VERSION") { return "\(name) runs an older version than the leader" }
-    if hasAlarm(id, "SLOW_DISK") { return "the disk of \(name) does not answer" }
-    if hasAlarm(id, "DISK_FULL") { return "the disk of \(name) is full" }
+    if hasAlarm(id, .storageFailed) { return "\(name) cannot write to its disk" }
+    if hasAlarm(id, .oldVersion) { return "\(name) runs an older version than the leader" }
+    if hasAlarm(id, .slowDisk) { return "the disk of \(name) does not answer" }
+    if hasAlarm(id, .diskFull) { return "the disk of \(name) is full" }
     if let why = status.replicas.first(where: { $0.id == id })?.unfit, !why.isEmpty {
       return "\(name) \(why)"
     }
@@ -117,13 +112,9 @@ package struct ClusterView {
           "\(server.id) is \(DecimalText.grouped(replica.lagRecords)) records behind the leader")
       }
     }
-    // These are only warnings: writes continue.
-    let warnings: [String] = [
-      "DISK_LOW", "LOG_PINS_SPACE", "RETENTION_DIFFERS", "COMPACTION_LIMITED", "BUCKET_BEHIND",
-      "BUCKET_NOT_OWNED", "DELETION_VECTORS_LARGE", "SLOW_SERVER",
-    ]
-    for alarm in status.alarms where !warnings.contains(alarm.kind) {
-      if serversOnly, Self.applicationAlarms.contains(alarm.kind) { continue }
+    for alarm in status.alarms {
+      let severity = AlarmKind.severity(of: alarm.kind)
+      if severity == .warning || (serversOnly && severity == .application) { continue }
       problems.append("\(alarm.server): \(alarm.kind): \(alarm.message)")
     }
     // Most conditions have an alarm, which says more.
@@ -136,7 +127,7 @@ package struct ClusterView {
 
   /// The problems that `serversOnly` leaves out.
   package var applicationProblems: [String] {
-    status.alarms.filter { Self.applicationAlarms.contains($0.kind) }
+    status.alarms.filter { AlarmKind.severity(of: $0.kind) == .application }
       .map { "\($0.server): \($0.kind): \($0.message)" }
   }
 

@@ -12,7 +12,7 @@ package enum CommandName {
   ) -> ProgramFailure {
     let meant = group.map { "\($0) \(word)" } ?? Nearest.name(to: word, among: names)
     return ProgramFailure(
-      .usage, code: "USAGE", "there is no command \"\(path) \(word)\"",
+      .usage, code: .usage, "there is no command \"\(path) \(word)\"",
       hint: meant.map { "did you mean \"\(path) \($0)\"?" }
         ?? "`\(path) --help` lists the commands")
   }

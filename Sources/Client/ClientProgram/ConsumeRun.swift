@@ -70,7 +70,7 @@ package final class ConsumeRun {
     if output.isReaderGone { failure = ProgramFailure.output(.readerGone) }
     if failure == nil, hasTruncationGap, options.lost == .fail {
       failure = ProgramFailure(
-        .offsetOutOfRange, code: "OFFSET_TRUNCATED", "records were deleted before they were read",
+        .offsetOutOfRange, code: .offsetTruncated, "records were deleted before they were read",
         hint: "--on-lost skip accepts that")
     }
     do {
@@ -104,7 +104,7 @@ package final class ConsumeRun {
       try await client.checkStart(offset, in: options.log)
     } catch {
       // Only an offset beyond the log's end matters here. The read itself meets and reports all other errors.
-      guard error.reason == "OFFSET_OUT_OF_RANGE", let end = error.metadata["end"] else { return }
+      guard error.reason == .offsetOutOfRange, let end = error.metadata["end"] else { return }
       notes.warn("waiting for offset \(offset); the next record gets offset \(end)")
     }
   }
@@ -194,7 +194,7 @@ extension ProgramFailure {
     case .io(let code): .io("standard output cannot be written", errno: code)
     case .interrupted:
       ProgramFailure(
-        .interrupted, code: "INTERRUPTED",
+        .interrupted, code: .interrupted,
         "interrupted while standard output was blocked; the output may end inside a record")
     }
   }

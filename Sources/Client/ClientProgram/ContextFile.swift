@@ -17,13 +17,13 @@ package struct ContextFile {
       guard let equals = line.firstIndex(of: "="), let key = Self.key(line[..<equals]) else {
         guard !line.uppercased().filter({ $0 != "\0" }).contains("PASS") else {
           throw ProgramFailure(
-            .configuration, code: "BAD_CONTEXT",
+            .configuration, code: .badContext,
             "\(place) is not a setting; a context holds no password",
             hint: "name a file with PASSWORD_FILE=, or set DISTLOG_PASSWORD")
         }
         let names = ClientVariables.ofContext.joined(separator: ", ")
         throw ProgramFailure(
-          .configuration, code: "BAD_CONTEXT",
+          .configuration, code: .badContext,
           "\(place): \(String(line).debugDescription) is not a setting",
           hint: "use lines such as SERVERS=host:8400, in UTF-8; the names are \(names)")
       }

@@ -40,7 +40,7 @@ package enum ExitCode: Int32, CaseIterable, Sendable {
 
   /// Whether a retry may succeed without a change of settings, certificates or access rules.
   package static func isRetryable(_ error: DistlogError) -> Bool {
-    error.reason != "UNKNOWN_HOST"
+    error.reason != .unknownHost
       && ![.protocolError, .permissionDenied, .configuration].contains(ExitCode(error))
   }
 

@@ -140,7 +140,7 @@ package final class GroupRun {
       failure.map({ ProgramFailure(reporting: $0).exitCode == .success }) ?? true
     {
       throw ProgramFailure(
-        .failure, code: "DEAD_LETTERS",
+        .failure, code: .deadLetters,
         "\(RecordsText.count(summary.deadLetters)) went to the dead-letter log",
         hint: await member.redriveHint())
     }

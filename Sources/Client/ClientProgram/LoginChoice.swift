@@ -39,6 +39,6 @@ package enum LoginChoice {
   }
 
   private static func failure(_ message: String, _ hint: String) -> ProgramFailure {
-    ProgramFailure(.configuration, code: "BAD_LOGIN", message, hint: hint)
+    ProgramFailure(.configuration, code: .badLogin, message, hint: hint)
   }
 }

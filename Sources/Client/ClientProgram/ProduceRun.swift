@@ -204,7 +204,7 @@ package final class ProduceRun {
       batch.append(record)
     } catch {
       throw ProgramFailure(
-        error.isUsage ? .usage : .localIO, code: "BAD_INPUT",
+        error.isUsage ? .usage : .localIO, code: .badInput,
         "line \(line) of \(name): \(error.reason)",
         hint: error.hint
           ?? "each line is an object like {\"key\":\"aw==\",\"value\":\"dg==\"}, bytes in base64, or one of HTTP's ?view=ndjson, like \(Base64InputCheck.textForm)"
@@ -296,7 +296,7 @@ extension ProduceRun {
     switch error {
     case .tooLong(let number, let size, let limit):
       var failure = ProgramFailure(
-        .failure, code: "MESSAGE_TOO_LARGE",
+        .failure, code: .messageTooLarge,
         "\(unit) \(number) of \(name) has at least \(DecimalText.grouped(size)) bytes; the maximum in a"
           + " request is \(DecimalText.grouped(limit))",
         hint: "check that --frame \(settings.framing.rawValue) fits this input; servers accept"
@@ -305,7 +305,7 @@ extension ProduceRun {
       return failure
     case .truncated(let number, let missing):
       return ProgramFailure(
-        .localIO, code: "BAD_INPUT",
+        .localIO, code: .badInput,
         "\(name) ends inside record \(number): \(DecimalText.grouped(missing)) bytes are missing",
         hint: "check that the input is complete and in the format of --frame length")
     }
@@ -337,7 +337,7 @@ extension ProduceRun {
   private func subject(
     _ batch: ProduceBatch, _ error: DistlogError, _ first: UInt64, _ last: UInt64
   ) -> String {
-    if error.reason == "RECORD_TOO_LARGE", let limit = error.metadata["limit"].flatMap({ Int($0) }),
+    if error.reason == .recordTooLarge, let limit = error.metadata["limit"].flatMap({ Int($0) }),
       let record = batch.firstRecord(over: limit)
     {
       return "\(unit) \(record.number) (\(DecimalText.grouped(record.size)) bytes): "

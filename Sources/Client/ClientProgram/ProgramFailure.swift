@@ -19,6 +19,10 @@ package struct ProgramFailure: Error, Equatable, Sendable {
     self.hint = hint
   }
 
+  package init(_ exitCode: ExitCode, code: ErrorReason, _ message: String, hint: String? = nil) {
+    self.init(exitCode, code: code.name, message, hint: hint)
+  }
+
   package init(_ error: DistlogError) {
     self.init(ExitCode(error), code: error.reason, error.message, hint: error.hint)
     metadata = error.metadata
@@ -30,12 +34,12 @@ package struct ProgramFailure: Error, Equatable, Sendable {
   }
 
   private static func credentialsHint(_ error: DistlogError) -> String {
-    switch error.reason {
-    case "PASSWORD_INVALID":
+    switch ErrorReason(error.reason) {
+    case .passwordInvalid:
       "check --user\(error.metadata["user"].map { " " + $0 } ?? "") (DISTLOG_USER) and its --password-file (DISTLOG_PASSWORD_FILE, DISTLOG_PASSWORD); "
         + "an administrator sets a new password with `distlog-client user rotate`"
-    case "TOKEN_EXPIRED": "get a new access token for --token-file (DISTLOG_TOKEN_FILE)"
-    case "TOKEN_INVALID":
+    case .tokenExpired: "get a new access token for --token-file (DISTLOG_TOKEN_FILE)"
+    case .tokenInvalid:
       "check the access token in --token-file (DISTLOG_TOKEN_FILE), or use only a certificate"
     default:
       "identify yourself with --cert and --key, with --user and --password-file, or with --token-file"
@@ -48,7 +52,7 @@ package struct ProgramFailure: Error, Equatable, Sendable {
     case let failure as ProgramFailure: self = failure
     case let error as DistlogError: self.init(error)
     case let failure as OutputSink.Failure: self = .output(failure)
-    default: self.init(.failure, code: "FAILED", "\(error)")
+    default: self.init(.failure, code: .failed, "\(error)")
     }
   }
 
@@ -59,7 +63,7 @@ package struct ProgramFailure: Error, Equatable, Sendable {
 
   /// A failed operation on a local file or stream, with the operating system's error message.
   package static func io(_ what: String, errno code: Int32) -> ProgramFailure {
-    ProgramFailure(.localIO, code: "LOCAL_IO", "\(what): \(String(cString: strerror(code)))")
+    ProgramFailure(.localIO, code: .localIO, "\(what): \(String(cString: strerror(code)))")
   }
 
   /// The keys of `metadata` whose values are numbers in JSON output. Other values stay text, even if all digits.
@@ -104,7 +108,7 @@ extension ExitCode {
     switch error.origin {
     case .unreachable:
       // A lost connection is not "no server could be reached": some records may already be in the log.
-      self = error.isOutcomeUnknown || error.reason == "CONNECTION_LOST" ? .temporary : .noServer
+      self = error.isOutcomeUnknown || error.reason == .connectionLost ? .temporary : .noServer
     case .secureConnection, .protocolViolation: self = .protocolError
     case .configuration: self = .configuration
     case .server, .client: self = Self.of(code: error.code, reason: error.reason)
@@ -114,14 +118,14 @@ extension ExitCode {
   private static func of(code: String, reason: String) -> ExitCode {
     switch code {
     case "OUT_OF_RANGE": .offsetOutOfRange
-    case "NOT_FOUND" where reason == "KEY_NOT_FOUND": .offsetOutOfRange
+    case "NOT_FOUND" where reason == .keyNotFound: .offsetOutOfRange
     case "FAILED_PRECONDITION": .precondition
     case "PERMISSION_DENIED", "UNAUTHENTICATED": .permissionDenied
     // Not a temporary failure: a server belongs to another cluster, and a retry could write to that one.
-    case "UNAVAILABLE" where reason == "CLUSTER_MISMATCH": .configuration
+    case "UNAVAILABLE" where reason == .clusterMismatch: .configuration
     case "UNAVAILABLE", "DEADLINE_EXCEEDED", "ABORTED": .temporary
     case "RESOURCE_EXHAUSTED":
-      ["MESSAGE_TOO_LARGE", "TOO_MANY_KEYS"].contains(reason) ? .failure : .temporary
+      [.messageTooLarge, .tooManyKeys].contains(ErrorReason(reason)) ? .failure : .temporary
     case "INTERNAL": .internalError
     case "UNIMPLEMENTED": .protocolError
     default: .failure

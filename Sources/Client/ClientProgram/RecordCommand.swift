@@ -42,7 +42,7 @@ struct RecordCommand: Sendable {
     // POSIX, Shell Command Language, 2.8.2.
     case (0, 126), (0, 127):
       throw ProgramFailure(
-        .configuration, code: "EXEC_FAILED",
+        .configuration, code: .execFailed,
         "the command of --exec was not found or is not executable (exit code \(code))")
     case (0, _): throw Failure(description: "the command exited with code \(code)\(errors)")
     default: throw Failure(description: "the command was ended by signal \(signal)\(errors)")
@@ -62,7 +62,7 @@ struct RecordCommand: Sendable {
       throw RetryAfter(delay)
     }
     throw ProgramFailure(
-      .configuration, code: "EXEC_FAILED",
+      .configuration, code: .execFailed,
       "the command of --exec has written \(line.debugDescription) to $RECORD_OUTCOME",
       hint: "write `never-retry`, or `retry-after` and a duration such as 30s")
   }

@@ -34,7 +34,7 @@ package enum WritesCheck {
       let each = answers.map { "\($0.address) is in \($0.clusterID)" }
       faults.append(
         ProgramFailure(
-          .unhealthy, code: "DIFFERENT_CLUSTERS",
+          .unhealthy, code: .differentClusters,
           "the servers belong to different clusters: \(each.joined(separator: ", "))",
           hint: "name only servers of one cluster in --servers"))
     }
@@ -48,7 +48,7 @@ package enum WritesCheck {
       let removal = isReplacement ? "`distlog-client cluster remove \(added)`, then " : ""
       faults.append(
         ProgramFailure(
-          .unhealthy, code: "NOT_MEMBER",
+          .unhealthy, code: .notMember,
           "\(name) at \(answer.address) is not a member of the cluster and accepts no writes",
           hint: "to add it, run \(removal)`distlog-client cluster add \(added) \(answer.address)`"))
     }
@@ -57,7 +57,7 @@ package enum WritesCheck {
     {
       faults.append(
         ProgramFailure(
-          .unhealthy, code: "WRITES_STOPPED", member.stallReason ?? "there is no leader",
+          .unhealthy, code: .writesStopped, member.stallReason ?? "there is no leader",
           hint: "`distlog-client cluster status` shows the state of each server"))
     }
     return faults

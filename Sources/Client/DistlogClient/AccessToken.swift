@@ -1,3 +1,4 @@
+internal import Diagnostics
 internal import Glibc
 internal import SavedText
 
@@ -89,6 +90,6 @@ public struct AccessToken: Sendable {
 extension DistlogError {
   fileprivate static func badToken(_ message: String, hint: String? = nil) -> DistlogError {
     DistlogError(
-      .configuration, code: "INVALID_ARGUMENT", reason: "BAD_ACCESS_TOKEN", message, hint: hint)
+      .configuration, reason: .badAccessToken, message, hint: hint)
   }
 }

@@ -1,3 +1,5 @@
+internal import Diagnostics
+
 /// A client's access token or password, and how long it waits for a new password.
 struct ClientCredentials {
   var token: CurrentToken?
@@ -22,7 +24,7 @@ struct ClientCredentials {
   /// worked, is not from a file, or was not replaced within the timeout.
   mutating func mayRecover(from error: DistlogError) throws(DistlogError) -> Bool {
     guard let login = configuration.login else { return false }
-    guard error.awaitsPassword else { return error.reason == "NOT_READY" }
+    guard error.awaitsPassword else { return error.reason == .notReady }
     if patience == nil, wasAccepted, let file = login.file {
       patience = .now + configuration.timeout
       configuration.onWaiting?(.password(file: file), configuration.timeout)

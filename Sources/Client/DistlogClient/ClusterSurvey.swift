@@ -51,7 +51,7 @@ enum ClusterSurvey {
       "\(address) to \(identity.cluster)" + (sharesID ? " (copy \(identity.instance))" : "")
     }
     throw DistlogError(
-      .configuration, code: "FAILED_PRECONDITION", reason: "CLUSTER_MISMATCH",
+      .configuration, reason: .clusterMismatch,
       "the servers belong to different clusters: " + places.joined(separator: ", "),
       hint:
         "list servers of one cluster only. Each `distlogd restore`, and a first start without join.seeds, makes a cluster of its own: "

@@ -121,7 +121,7 @@ package final class ConsumeSession {
     }
     stream = nil
     // Retention has overtaken the read. The next request skips and counts what is lost.
-    let skips = error.reason == "OFFSET_TRUNCATED" && options.lost == .skip
+    let skips = error.reason == .offsetTruncated && options.lost == .skip
     // A failure of the very first connection attempt is an error, not an outage.
     guard options.reconnects, hasConnected, error.mayResume || skips else { throw error }
     if let known = unreadable, known.object == error.unreadableObject {
@@ -135,7 +135,7 @@ package final class ConsumeSession {
     if let channel {
       let others = await seeds.moveOn(from: channel, error)
       // If the only known server is not a member, retrying does not help.
-      guard others > 0 || error.reason != "NOT_MEMBER" else { throw error }
+      guard others > 0 || error.reason != .notMember else { throw error }
       outage.failures += 1
       // While a known server is untried, count at most `maxSilence` as outage, so that the next one gets the rest of
       // `timeout`: any of them may accept the connection, then hang.
@@ -230,8 +230,8 @@ extension DistlogError {
   /// Whether a read can continue at its next offset after this error.
   fileprivate var mayResume: Bool {
     // Any UNAVAILABLE, even one that is not from distlog: a proxy may send it while a server restarts.
-    mayRetryRead || code == "UNAVAILABLE" || reason == "CONSUMER_STALLED"
-      || reason == "RATE_LIMITED" || isTokenExpired
+    mayRetryRead || code == "UNAVAILABLE" || reason == .consumerStalled
+      || reason == .rateLimited || isTokenExpired
       // The server cancels the call of a consumer that reads too slowly; its reason CONSUMER_STALLED may get lost.
       || (origin == .server && code == "CANCELLED")
   }

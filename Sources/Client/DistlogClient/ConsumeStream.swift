@@ -128,7 +128,7 @@ final class ConsumeStream: @unchecked Sendable {
     }
     guard isStalled else { return }
     var error = DistlogError.timedOut("the server sent nothing", after: maxSilence)
-    error.reason = "STREAM_STALLED"
+    error.reason = ErrorReason.streamStalled.name
     giveUp(error)
   }
 

@@ -53,7 +53,7 @@ extension DistlogClient {
       warnings.ofPlainName(log, partitions: cursor.partitions)
       return Cursor(cursor)
     } catch {
-      guard error.reason == "CURSOR_NOT_FOUND" else { throw error }
+      guard error.reason == .cursorNotFound else { throw error }
       return nil
     }
   }
@@ -75,7 +75,7 @@ extension DistlogClient {
     } catch {
       // A server of version 1.0 takes the pattern for the name of one log.
       guard let logs = request.logPrefix,
-        error.reason == "INVALID_ARGUMENT" || error.reason == "ACL_DENIED"
+        error.reason == .invalidArgument || error.reason == .aclDenied
       else { throw error }
       return try await cursors(inEachLog: logs, prefix: prefix)
     }
@@ -90,7 +90,7 @@ extension DistlogClient {
         found += try await cursors(ListCursorsRequest(log: log.name, prefix: prefix, after: ""))
       } catch {
         // The log was deleted meanwhile.
-        guard error.reason == "LOG_NOT_FOUND" else { throw error }
+        guard error.reason == .logNotFound else { throw error }
       }
     }
     return found

@@ -1,3 +1,4 @@
+internal import Diagnostics
 internal import Glibc
 
 /// Commits to a cursor how far its consumer has processed the log. Works in the background, and repeats a commit until
@@ -178,6 +179,6 @@ extension DistlogError {
   /// Whether a commit to a cursor may succeed later.
   fileprivate var mayRepeatCommit: Bool {
     isTransient || isTokenExpired || code == "ABORTED"
-      || ["DISK_FULL", "TOO_MANY_FILES"].contains(reason)
+      || [.diskFull, .tooManyFiles].contains(ErrorReason(reason))
   }
 }

@@ -15,7 +15,7 @@ extension DistlogClient {
       record?.partition = UInt32(LogName.split(batch.log).partition)
       return record
     } catch {
-      guard error.reason == "KEY_NOT_FOUND" else { throw error }
+      guard error.reason == .keyNotFound else { throw error }
       return nil
     }
   }

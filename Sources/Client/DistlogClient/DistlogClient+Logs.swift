@@ -54,7 +54,7 @@ public struct LogOptions: Sendable, Equatable {
   func checkCompaction(_ info: LogInfo) throws(DistlogError) {
     guard config.setsCompaction, info.config?.compact == Toggle.unspecified else { return }
     throw DistlogError(
-      .server, code: "UNIMPLEMENTED",
+      .server, reason: .unimplemented,
       "the log keeps all records: compaction needs servers of version 1.2")
   }
 

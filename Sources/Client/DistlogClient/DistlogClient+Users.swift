@@ -21,7 +21,7 @@ extension DistlogClient {
   {
     guard keepOld >= .zero, keepOld <= .seconds(UInt32.max) else {
       throw DistlogError(
-        .configuration, code: "INVALID_ARGUMENT",
+        .configuration, reason: .invalidArgument,
         "an old password can be kept for 0 to \(UInt32.max) seconds")
     }
     var request = RotatePasswordRequest()
@@ -74,7 +74,7 @@ extension DistlogClient {
   package func rules(of subject: String?, warns: Bool) async throws(DistlogError) -> [ACLRule] {
     // A server would take it for all, whose rules the caller may go on to revoke.
     guard subject != "" else {
-      throw DistlogError(.configuration, code: "INVALID_ARGUMENT", "the subject is empty")
+      throw DistlogError(.configuration, reason: .invalidArgument, "the subject is empty")
     }
     var request = ListRulesRequest()
     request.subject = subject ?? ""

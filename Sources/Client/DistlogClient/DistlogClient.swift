@@ -235,7 +235,7 @@ public final class DistlogClient: Sendable {
     } catch {
       if error.isTransactionOpen { return }
       let isAtEnd = error.metadata["end"] == String(offset)
-      guard error.reason == "OFFSET_OUT_OF_RANGE", isAtEnd else { throw error }
+      guard error.reason == .offsetOutOfRange, isAtEnd else { throw error }
     }
   }
 

@@ -4,7 +4,7 @@ internal import LogAPI
 extension DistlogError {
   /// For a denial: how to remove the rule that denies the request, or else add the narrowest one that allows it.
   package var ruleAdvice: String? {
-    guard reason == "ACL_DENIED", let subject = metadata["subject"], !subject.isEmpty,
+    guard reason == .aclDenied, let subject = metadata["subject"], !subject.isEmpty,
       let action = metadata["action"].flatMap({ Action(exactly: $0) }),
       let named = metadata["object"]
     else { return nil }

@@ -14,15 +14,15 @@ extension DistlogError {
   private init(_ failure: RPCError.ConnectFailure, _ reason: String) {
     switch failure {
     case .tls:
-      self.init(.secureConnection, code: "UNAVAILABLE", reason: "TLS_FAILED", reason)
+      self.init(.secureConnection, reason: .tlsFailed, reason)
     case .protocol:
-      self.init(.protocolViolation, code: "UNAVAILABLE", reason: "NOT_DISTLOG", reason)
+      self.init(.protocolViolation, reason: .notDistlog, reason)
     case .closed:
       self = .closed
     case .dns:
-      self.init(.unreachable, code: "UNAVAILABLE", reason: "UNKNOWN_HOST", reason)
+      self.init(.unreachable, reason: .unknownHost, reason)
     case .tcp, .timeout:
-      self.init(.unreachable, code: "UNAVAILABLE", reason: "UNREACHABLE", reason)
+      self.init(.unreachable, reason: .unreachable, reason)
     }
   }
 
@@ -32,23 +32,23 @@ extension DistlogError {
     self.init(error)
     if case .status = error, status.errorInfo() == nil, status.code == .unavailable {
       origin = .unreachable
-      reason = "CONNECTION_LOST"
+      reason = ErrorReason.connectionLost.name
     }
   }
 
   /// Whether the same request may succeed later or on another server.
   var isTransient: Bool {
-    isConnectionFailure || code == "DEADLINE_EXCEEDED" || reason == "OUTCOME_UNKNOWN"
-      || reason == "RATE_LIMITED" || awaitsPassword
+    isConnectionFailure || code == "DEADLINE_EXCEEDED" || reason == .outcomeUnknown
+      || reason == .rateLimited || awaitsPassword
   }
 
   /// Whether the password was refused, and the search for a server may yet find a new one in its file.
-  var awaitsPassword: Bool { reason == "PASSWORD_INVALID" && !isFinal }
+  var awaitsPassword: Bool { reason == .passwordInvalid && !isFinal }
 
   var awaitsCredentials: Bool { isTokenExpired || awaitsPassword }
 
   /// Whether the server ended the call because the access token has expired. A new call sends the renewed token.
-  var isTokenExpired: Bool { reason == "TOKEN_EXPIRED" }
+  var isTokenExpired: Bool { reason == .tokenExpired }
 
   /// Whether a read may succeed on another server. Includes timeouts, because a hung server returns no error.
   var mayRetryRead: Bool { isConnectionFailure || code == "DEADLINE_EXCEEDED" || awaitsPassword }
@@ -59,5 +59,5 @@ extension DistlogError {
   }
 
   /// Whether a read would have had to wait for a transaction. Another server would say the same.
-  var isTransactionOpen: Bool { reason == "TRANSACTION_OPEN" }
+  var isTransactionOpen: Bool { reason == .transactionOpen }
 }

@@ -9,7 +9,7 @@ extension DistlogError {
       failures.first { !$0.meansSilence }
       ?? failures.first { $0.origin != .unreachable }
       // Prefer the error of a server that is down to that of an unknown host name, which may be an outdated address.
-      ?? failures.first { $0.reason != "UNKNOWN_HOST" } ?? failures.first
+      ?? failures.first { $0.reason != .unknownHost } ?? failures.first
     guard var combined = mostSpecific else { return nil }
     var messages: [String] = []
     for failure in failures where !messages.contains(failure.message) {
@@ -30,18 +30,18 @@ extension DistlogError {
     case .secureConnection, .protocolViolation: true
     case .server:
       code == "UNAUTHENTICATED"
-        || ["CLUSTER_MISMATCH", "NOT_LEADER", "NOT_MEMBER", "NO_LEADER"].contains(reason)
+        || [.clusterMismatch, .notLeader, .notMember, .noLeader].contains(ErrorReason(reason))
     case .unreachable, .configuration, .client: false
     }
   }
 
   static var noLeader: DistlogError {
-    DistlogError(Status(.unavailable, "no leader answers", reason: "NO_LEADER"))
+    DistlogError(Status(reason: .noLeader, "no leader answers"))
   }
 
   static func silent(_ servers: [ServerAddress], for timeout: Duration) -> DistlogError {
     DistlogError(
-      .unreachable, code: "UNAVAILABLE", reason: "UNREACHABLE",
+      .unreachable, reason: .unreachable,
       "\(servers.map { "\($0)" }.joined(separator: ", ")) did not answer within \(timeout)")
   }
 
@@ -49,7 +49,7 @@ extension DistlogError {
     _ address: ServerAddress, _ found: String, expected: String
   ) -> DistlogError {
     DistlogError(
-      .server, code: "UNAVAILABLE", reason: "CLUSTER_MISMATCH",
+      .server, reason: .clusterMismatch, as: .unavailable,
       "\(address) belongs to cluster \(found), but this client uses cluster \(expected)",
       metadata: ["found": found, "expected": expected],
       hint: "list servers of one cluster only; if the cluster was replaced, restart the client")
@@ -57,7 +57,7 @@ extension DistlogError {
 
   static func notMember(_ address: ServerAddress) -> DistlogError {
     DistlogError(
-      .server, code: "UNAVAILABLE", reason: "NOT_MEMBER",
+      .server, reason: .notMember,
       "\(address) is not a member of a cluster, and knows no other server",
       hint: "use another server, or add this one with `distlog-client cluster add`")
   }

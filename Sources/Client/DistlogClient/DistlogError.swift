@@ -62,6 +62,16 @@ extension DistlogError: CustomStringConvertible {
 }
 
 extension DistlogError {
+  /// Creates an error with a declared reason. `code` replaces the reason's usual status.
+  init(
+    _ origin: Origin, reason: ErrorReason, as code: StatusCode? = nil, _ message: String,
+    metadata: [String: String] = [:], hint: String? = nil
+  ) {
+    self.init(
+      origin, code: (code ?? reason.status).name, reason: reason.name, message, metadata: metadata,
+      hint: hint)
+  }
+
   init(_ status: Status, _ origin: Origin = .server) {
     let info = status.errorInfo()
     let reason = info.map(\.reason) ?? ""
@@ -72,13 +82,13 @@ extension DistlogError {
       status.message.isEmpty ? "the server answered \(status.code.name)" : status.message,
       metadata: Dictionary(
         (info?.metadata.pairs ?? []).map { ($0.key, $0.value) }, uniquingKeysWith: { $1 }),
-      retryAfter: status.retryDelay(), isOutcomeUnknown: reason == "OUTCOME_UNKNOWN")
+      retryAfter: status.retryDelay(), isOutcomeUnknown: reason == .outcomeUnknown)
     hint = Self.hint(for: self)
   }
 
   /// The object of the bucket that a server cannot read at the moment.
   var unreadableObject: String? {
-    reason == "NOT_READY" ? metadata[ErrorReport.bucketObjectKey] : nil
+    reason == .notReady ? metadata[ErrorReport.bucketObjectKey] : nil
   }
 
   private static let hintInDoubt = "the records may be in the log: check before you send them again"
@@ -92,68 +102,33 @@ extension DistlogError {
 
   private static func hint(for error: DistlogError) -> String? {
     if error.isOutcomeUnknown { return hintInDoubt }
-    return switch error.reason {
-    case "OFFSET_OUT_OF_RANGE": "read from an earlier offset, or wait for new records"
-    case "OFFSET_TRUNCATED":
-      "skip the deleted records (--on-lost skip), or read from the earliest record; move a cursor there with `cursor set`"
-    case "ACL_DENIED"
-    where error.metadata["subject"] == nil && error.metadata["action"] == "produce":
+    let reason = ErrorReason(error.reason)
+    return switch reason {
+    case .aclDenied where error.metadata["subject"] == nil && error.metadata["action"] == "produce":
       "the client's name has changed since the producer began: create a new producer"
-    case "ACL_DENIED":
+    case .aclDenied:
       error.ruleAdvice
         ?? "the server's access policy has no rule that allows this client to do that"
-    case "DRAINING": "the server is shutting down: try again, or use another server"
-    case "CHANGE_OUTCOME_UNKNOWN": "`distlog-client servers` shows whether the change took effect"
-    case "DISK_FULL": "nothing was written; try again when the server has free disk space"
-    case "TOO_MANY_FILES":
-      "nothing was written; try again, and raise the server's limit of open files"
-    case "RATE_LIMITED": "nothing was written; try again later"
-    case "RECORD_TOO_LARGE": "split the record, or raise the server's logs.maxRecordBytes"
-    case "MESSAGE_TOO_LARGE" where error.origin == .server:
+    case .messageTooLarge where error.origin == .server:
       "send fewer or smaller records in a request"
-    case "NOT_LEADER": "send the request to the leader; distlog's client finds it automatically"
-    case "NO_LEADER": "a majority of the servers must be up and able to reach each other"
-    case "NOT_MEMBER":
-      "use another server, or add this one with `distlog-client cluster add`; `distlogd dump` prints its records"
-    case "NOT_READY" where error.unreadableObject != nil:
+    case .notReady where error.unreadableObject != nil:
       "try again when the servers can read the bucket; `distlog-client bucket verify` checks it"
-    case "NOT_READY":
-      "try again in a moment; if a new cluster is being formed, start its other servers"
-    case "OFFSET_MISMATCH":
-      "another producer has written: read its records, then try again with the new end offset"
-    case "PRODUCER_FENCED": "a newer producer with the same name has replaced this one"
-    case "PRODUCER_UNKNOWN":
-      "create a new producer: servers remember only the latest 1,000 of each subject"
-    case "REVISION_MISMATCH":
-      "each consumer needs a cursor of its own; `distlog-client cursor list` shows where a new run would start"
-    case "CURSOR_NOT_FOUND": "`distlog-client cursor list` shows the cursors"
-    case "GROUP_NOT_FOUND": "`distlog-client group list` shows the groups"
-    case "GROUP_MISMATCH": "`distlog-client group show` describes the group that has this name"
-    case "LOG_NOT_FOUND": "`distlog-client log list` shows the logs"
-    case "TRANSACTION_OPEN":
-      "try again when it has ended; `distlog-client transaction list` shows its age and timeout"
-    case "TRANSACTION_NOT_OPEN": "`distlog-client transaction list` shows the open ones"
-    case "PASSWORD_INVALID": "check the user's name and password"
-    case "USER_EXISTS": "`distlog-client user rotate` gives it a new password"
-    case "USER_NOT_FOUND": "`distlog-client user list` shows the users"
-    case "TOKEN_EXPIRED": "get a new access token"
-    default:
-      switch error.code {
-      case "UNIMPLEMENTED": "the server does not support this call; it may run an older version"
-      case "UNAUTHENTICATED":
-        "use a certificate, an access token or a password that the server accepts"
-      default: nil
-      }
+    default: reason?.row.hint ?? hintsByCode[error.code]
     }
   }
 
+  private static let hintsByCode: [String: String] = [
+    "UNIMPLEMENTED": "the server does not support this call; it may run an older version",
+    "UNAUTHENTICATED": "use a certificate, an access token or a password that the server accepts",
+  ]
+
   static func malformedResponse(_ message: String, _ error: ProtobufError) -> DistlogError {
     DistlogError(
-      .protocolViolation, code: "INTERNAL", reason: "MALFORMED_ANSWER",
+      .protocolViolation, reason: .malformedAnswer,
       "the server's answer is not a valid \(message) (\(error))")
   }
 
-  static let cancelled = DistlogError(.client, code: "CANCELLED", "cancelled")
+  static let cancelled = DistlogError(.client, reason: .cancelled, "cancelled")
 
   /// The error for a wait that was cancelled. `inDoubt` says whether sent records may still be written.
   static func cancelled(inDoubt: Bool) -> DistlogError {
@@ -163,7 +138,7 @@ extension DistlogError {
   }
 
   static let closed = DistlogError(
-    .client, code: "CANCELLED", reason: "CLOSED", "the client or producer was closed")
+    .client, reason: .closed, "the client or producer was closed")
 
   static func timedOut(_ what: String, after timeout: Duration) -> DistlogError {
     DistlogError(

@@ -27,7 +27,7 @@ enum Outcome: Equatable, Sendable {
   init(ofUnansweredBy status: Status, wasProcessed: Bool) {
     // The reason in `status` is about one request only. A separate field says whether the others were written.
     // Servers of 1.0 set it also with SEQUENCE_TOO_OLD, for a request that an earlier call may have written.
-    let isRefused = status.unansweredNotWritten && status.errorInfo()?.reason != "SEQUENCE_TOO_OLD"
+    let isRefused = status.unansweredNotWritten && status.errorInfo()?.reason != .sequenceTooOld
     self = !wasProcessed || isRefused ? .notWritten : .inDoubt
   }
 
@@ -35,28 +35,14 @@ enum Outcome: Equatable, Sendable {
     guard let info = status.errorInfo() else { return refusingCodes.contains(status.code) }
     guard info.domain == Status.domain else { return false }
     // The reason may also be about a response that was too large for a proxy. Then the records may be in the log.
-    if info.reason == "MESSAGE_TOO_LARGE" {
+    if info.reason == .messageTooLarge {
       return info.metadata["limit"].flatMap { Int($0) }.map { $0 < requestBytes } ?? false
     }
-    return refusingReasons.contains(info.reason)
+    return ErrorReason(info.reason)?.row.isRefusal ?? false
   }
 
   /// Status codes that mean that the call never started, if no reason is given. A lost connection gives other codes.
   private static let refusingCodes: Set<StatusCode> = [
     .invalidArgument, .notFound, .unauthenticated, .unimplemented,
-  ]
-
-  /// Reasons that mean that nothing was written. SEQUENCE_TOO_OLD is missing: an earlier attempt may have succeeded.
-  private static let refusingReasons: Set<String> = [
-    "ACL_DENIED", "CHANGE_IN_PROGRESS", "CHECKSUM_MISMATCH", "CURSOR_NOT_FOUND", "CURSOR_REWIND",
-    "DISK_FULL", "DRAINING",
-    "FEATURE_LEVEL", "INVALID_ARGUMENT",
-    "LOG_NOT_FOUND", "LOG_PARTITIONS", "LOG_QUOTA", "LOG_READ_ONLY", "MALFORMED_MESSAGE",
-    "NOT_LEADER", "NOT_MEMBER",
-    "NOT_READY", "NO_CREDENTIALS", "NO_LEADER", "OFFSET_MISMATCH", "PRODUCER_FENCED",
-    "PRODUCER_UNKNOWN", "RATE_LIMITED", "RECORD_TOO_LARGE", "REVISION_MISMATCH", "SEQUENCE_GAP",
-    "STORAGE_FAILED", "SUBJECT_LIMIT",
-    "TOKEN_EXPIRED", "TOKEN_INVALID", "TOO_MANY_FILES", "TOO_MANY_STREAMS",
-    "ACCESS_LIMIT", "PASSWORD_INVALID", "USER_EXISTS", "USER_NOT_FOUND",
   ]
 }

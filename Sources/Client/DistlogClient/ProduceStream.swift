@@ -343,7 +343,7 @@ extension ProduceStream: ClientCallHandler {
     }
     let failure = DistlogError(status, of: call)
     let isInDoubt = pending.contains { $0.isInDoubt }
-    isIdentityUnknown = failure.reason == "PRODUCER_UNKNOWN" && newIdentity != nil && !isInDoubt
+    isIdentityUnknown = failure.reason == .producerUnknown && newIdentity != nil && !isInDoubt
     let mayRepeat = failure.isTransient || failure.isTokenExpired
     guard isIdentityUnknown || mayRepeat && (identity != nil || !isInDoubt) else {
       return end(pending.first.map { failure.concerning($0.batch) } ?? failure)
@@ -429,6 +429,6 @@ extension DistlogError {
 
   static func unexpectedResponse(_ what: String) -> DistlogError {
     DistlogError(
-      .protocolViolation, code: "INTERNAL", reason: "MALFORMED_ANSWER", "the server sent \(what)")
+      .protocolViolation, reason: .malformedAnswer, "the server sent \(what)")
   }
 }

@@ -154,11 +154,11 @@ public final class Receipt: Sendable {
 extension DistlogError {
   /// What a producer's failure means for a record of this size, which need not be the one that was too large.
   fileprivate func concerning(recordOf bytes: Int) -> DistlogError {
-    guard reason == "RECORD_TOO_LARGE" || reason == "MESSAGE_TOO_LARGE", !isOutcomeUnknown,
+    guard reason == .recordTooLarge || reason == .messageTooLarge, !isOutcomeUnknown,
       let limit = metadata["limit"].flatMap({ Int($0) }), bytes <= limit
     else { return self }
     return DistlogError(
-      origin, code: "FAILED_PRECONDITION", reason: "PRODUCER_FAILED",
+      origin, reason: .producerFailed,
       "the record was not written, because the producer has failed: \(message)",
       metadata: ["cause": reason], hint: "send the record again with a new producer")
   }

@@ -50,7 +50,7 @@ actor Seeds {
   init(_ configuration: ClientConfiguration, on eventLoop: any EventLoop) throws(DistlogError) {
     guard !configuration.servers.isEmpty else {
       throw DistlogError(
-        .configuration, code: "INVALID_ARGUMENT", reason: "NO_SERVERS", "no server is given",
+        .configuration, reason: .noServers, "no server is given",
         hint: "give at least one address as host:port")
     }
     warnings = Warnings(configuration)
@@ -58,7 +58,7 @@ actor Seeds {
       tls = try CurrentTLS(configuration.tls, warnings: warnings)
     } catch {
       throw DistlogError(
-        .configuration, code: "INVALID_ARGUMENT", reason: "BAD_CERTIFICATE_FILE", "\(error)")
+        .configuration, reason: .badCertificateFile, "\(error)")
     }
     credentials = try ClientCredentials(configuration)
     self.configuration = configuration
@@ -199,11 +199,10 @@ actor Seeds {
         wait = min(pause, backoff.until - .now)
       } catch {
         guard !isClosed else { throw .closed }
-        if error.reason == "CLUSTER_MISMATCH", endsAtOtherCluster || error.origin == .configuration
-        {
+        if error.reason == .clusterMismatch, endsAtOtherCluster || error.origin == .configuration {
           throw error
         }
-        let isRetryable = error.isTransient && error.reason != "UNKNOWN_HOST"
+        let isRetryable = error.isTransient && error.reason != .unknownHost
         let mayRecover: Bool = try credentials.mayRecover(from: error)
         guard mayRecover || retries && (hasAnswered || isRetryable) else { throw error }
         failure = error
@@ -357,7 +356,7 @@ actor Seeds {
     // NOT_MEMBER errors list the members in `servers`; NOT_LEADER errors name the leader in `leader_addr`.
     let members = failure.metadata["servers"]?.split(separator: ",") ?? []
     learn(members.compactMap { try? ServerAddress(String($0)) })
-    if failure.reason == "NOT_LEADER", let text = failure.metadata["leader_addr"],
+    if failure.reason == .notLeader, let text = failure.metadata["leader_addr"],
       let reported = try? ServerAddress(text), reported != own
     {
       learn([reported])
@@ -440,7 +439,7 @@ extension Seeds {
     if list.term > leaderTerm, list.servers.contains(where: \.isLeader) {
       // The election is over. Its winner may be a server that has just asked this client to wait for it.
       leaderTerm = list.term
-      backoffs = backoffs.filter { $0.value.failure.reason != "NO_LEADER" }
+      backoffs = backoffs.filter { $0.value.failure.reason != .noLeader }
     }
     learn(list.servers.compactMap { try? ServerAddress($0.rpcAddr) })
     followServers(by: channel)

@@ -47,7 +47,7 @@ public struct ServerAddress: Sendable, Hashable, CustomStringConvertible {
 
   private static func unreadable(_ text: String) -> DistlogError {
     DistlogError(
-      .configuration, code: "INVALID_ARGUMENT", reason: "BAD_ADDRESS",
+      .configuration, reason: .badAddress,
       "\"\(text)\" is not host:port", hint: "for example localhost:8400, or [::1]:8400")
   }
 }

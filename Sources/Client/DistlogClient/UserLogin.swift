@@ -88,6 +88,6 @@ public struct UserLogin: Sendable {
 
 extension DistlogError {
   static func badLogin(_ message: String) -> DistlogError {
-    DistlogError(.configuration, code: "INVALID_ARGUMENT", reason: "BAD_LOGIN", message)
+    DistlogError(.configuration, reason: .badLogin, message)
   }
 }

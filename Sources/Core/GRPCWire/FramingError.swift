@@ -16,8 +16,8 @@ package enum FramingError: Error, Equatable, Sendable {
       Status(.internal, "a message has the invalid flag \(flag); only 0 and 1 are defined")
     case .messageTooLarge(let size, let limit):
       Status(
-        .resourceExhausted, "a message of \(size) bytes is over the limit of \(limit) bytes",
-        reason: "MESSAGE_TOO_LARGE", metadata: [("limit", "\(limit)"), ("size", "\(size)")])
+        reason: .messageTooLarge, "a message of \(size) bytes is over the limit of \(limit) bytes",
+        metadata: [("limit", "\(limit)"), ("size", "\(size)")])
     }
   }
 }

@@ -21,7 +21,7 @@ package struct Status: Error, Equatable, Sendable {
   /// Creates a status with an `ErrorInfo` and optional further details.
   ///
   /// - Parameters:
-  ///   - reason: an upper-case code for programs, such as "OFFSET_OUT_OF_RANGE".
+  ///   - reason: the name of an `ErrorReason`, or a reason that another server has sent.
   ///   - violations: the invalid fields of the request, each with a description.
   ///   - retryAfter: how long the client should wait before a retry.
   ///   - localized: a message for the end user, in English.
@@ -42,6 +42,17 @@ package struct Status: Error, Equatable, Sendable {
     if let retryAfter { add(RetryInfo(retryDelay: DurationMessage(retryAfter))) }
     if let localized { add(LocalizedMessage(locale: "en-US", message: localized)) }
     self.init(code, message, details: status.serialized())
+  }
+
+  /// Creates a status with a declared reason. `code` replaces the reason's usual one.
+  package init(
+    reason: ErrorReason, as code: StatusCode? = nil, _ message: String,
+    metadata: [(String, String)] = [], violations: [(field: String, description: String)] = [],
+    retryAfter: Duration? = nil
+  ) {
+    self.init(
+      code ?? reason.status, message, reason: reason.name, metadata: metadata,
+      violations: violations, retryAfter: retryAfter)
   }
 
   /// The `ErrorInfo` in the details; nil if there is none, or if it cannot be parsed.

@@ -3,7 +3,7 @@ package import Protobuf
 /// A condition of a server that an operator should check.
 package struct Alarm: TableDrivenMessage, Equatable {
   package var serverID = ""
-  /// Kind of alarm, such as DISK_LOW. docs/operations.md lists all kinds.
+  /// The name of an `AlarmKind`, or a kind of a newer server.
   package var kind = ""
   package var message = ""
   /// Time at which the condition started, in nanoseconds since 1970.

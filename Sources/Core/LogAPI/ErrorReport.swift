@@ -13,7 +13,7 @@ package struct ErrorReport: Error, Sendable {
 
   package var kind: Kind
   package var message: String
-  /// An upper-case code for programs, such as "OFFSET_OUT_OF_RANGE". Without it, the fields below are empty.
+  /// The name of an `ErrorReason`, or a reason of a newer server. Without it, the fields below are empty.
   package var reason: String?
   package var metadata: [(String, String)]
   /// The invalid fields of the request.
@@ -37,6 +37,17 @@ package struct ErrorReport: Error, Sendable {
     self.localized = localized
   }
 
+  /// Creates a report with a declared reason. `kind` replaces the reason's usual status.
+  package init(
+    reason: ErrorReason, as kind: Kind? = nil, _ message: String, metadata: [(String, String)] = [],
+    violations: [(field: String, description: String)] = [], retryAfter: Duration? = nil,
+    localized: String? = nil
+  ) {
+    self.init(
+      kind ?? Kind(rawValue: reason.status.rawValue) ?? .unknown, message, reason: reason.name,
+      metadata: metadata, violations: violations, retryAfter: retryAfter, localized: localized)
+  }
+
   /// Decodes the status with which another server, or access control, has refused a request.
   package init(_ status: Status) {
     let fields = (status.detail() as BadRequest?)?.fieldViolations ?? []
@@ -58,11 +69,12 @@ package struct ErrorReport: Error, Sendable {
   /// Whether nothing was changed because the server does not lead, or does not lead any more.
   package var isFromNonLeader: Bool {
     // A leader is NOT_READY, too, if it cannot read an object of the bucket.
-    Self.reasonsOfNonLeader.contains(reason) && !metadata.contains { $0.0 == Self.bucketObjectKey }
+    Self.reasonsOfNonLeader.contains(ErrorReason(reason))
+      && !metadata.contains { $0.0 == Self.bucketObjectKey }
   }
 
   /// The last ones mean that the leader has moved, and another server has its address.
-  private static let reasonsOfNonLeader: [String?] = [
-    "NOT_LEADER", "NO_LEADER", "NOT_READY", "NODE_MISMATCH", "CLUSTER_MISMATCH", "LOG_MISMATCH",
+  private static let reasonsOfNonLeader: [ErrorReason?] = [
+    .notLeader, .noLeader, .notReady, .nodeMismatch, .clusterMismatch, .logMismatch,
   ]
 }

@@ -20,13 +20,13 @@ extension Status {
   /// If the server no longer knows the producer's requests, an earlier call may have written them. The Swift client keeps
   /// track of that itself, and up to 1.0 it gets a new producer id only after `not_written`.
   package func endingProduceStream(of userAgent: String?) -> Status {
-    let isForgotten = ["PRODUCER_UNKNOWN", "PRODUCER_FENCED"].contains(errorInfo()?.reason ?? "")
+    let isForgotten = [.producerUnknown, .producerFenced].contains(ErrorReason(errorInfo()?.reason))
     return isForgotten && userAgent != "distlog-swift"
       ? markingUnanswered("not_written_by_this_call") : markingUnansweredNotWritten
   }
 
   private func markingUnanswered(_ value: String) -> Status {
-    ["OUTCOME_UNKNOWN", "SEQUENCE_TOO_OLD"].contains(errorInfo()?.reason)
+    [.outcomeUnknown, .sequenceTooOld].contains(ErrorReason(errorInfo()?.reason))
       ? self : setting(Self.notWritten.key, to: value)
   }
 

@@ -17,8 +17,7 @@ extension Status {
       ? "not permitted to \(what): the client certificate has no usable name in the field that the server's setting auth.subject selects"
       : "\(subject) not permitted to \(what)"
     return Status(
-      .permissionDenied, message,
-      reason: "ACL_DENIED",
+      reason: .aclDenied, message,
       metadata: [("subject", subject), ("action", action), ("object", object)])
   }
 }

@@ -42,9 +42,9 @@ struct OpenCalls {
     guard let count else { return nil }
     guard count.calls < count.limit else {
       return Status(
-        .resourceExhausted,
+        reason: .rateLimited,
         "this client has \(count.limit) open calls, which is the limit: end some",
-        reason: "RATE_LIMITED", metadata: [("limit", "\(count.limit)")], retryAfter: .seconds(1))
+        metadata: [("limit", "\(count.limit)")], retryAfter: .seconds(1))
     }
     count.calls += 1
     call.counted = count

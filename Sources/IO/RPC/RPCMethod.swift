@@ -86,9 +86,9 @@ package enum CallEnd: Equatable, Sendable {
 
 extension Status {
   package static let deadlineExceeded = Status(
-    .deadlineExceeded, "the deadline passed", reason: "DEADLINE_EXCEEDED")
+    reason: .deadlineExceeded, "the deadline passed")
 
   /// Status for calls that a stopping server ends. The client may retry, here or on another server.
   package static let stopping = Status(
-    .unavailable, "the server is stopping", reason: "DRAINING", retryAfter: .seconds(1))
+    reason: .draining, "the server is stopping", retryAfter: .seconds(1))
 }

@@ -156,8 +156,8 @@ extension ServerCall {
     case .failure(.tooLarge):
       reject(
         Status(
-          .resourceExhausted, "a decompressed message is over the limit of \(limit) bytes",
-          reason: "MESSAGE_TOO_LARGE", metadata: [("limit", "\(limit)")]))
+          reason: .messageTooLarge, "a decompressed message is over the limit of \(limit) bytes",
+          metadata: [("limit", "\(limit)")]))
     }
   }
 }

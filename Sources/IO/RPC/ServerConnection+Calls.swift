@@ -59,8 +59,8 @@ extension ServerConnection: HTTP2SessionDelegate {
     guard !block.isTooLarge else {
       let limit = loop.configuration.http2.maxHeaderListSize
       let status = Status(
-        .resourceExhausted, "the request headers exceed the limit of \(limit) bytes",
-        reason: "MESSAGE_TOO_LARGE", metadata: [("limit", "\(limit)")])
+        reason: .messageTooLarge, "the request headers exceed the limit of \(limit) bytes",
+        metadata: [("limit", "\(limit)")])
       return refuse(loop.headers.trailersOnly(status), stream)
     }
     guard let route = fields.route, fields.isPlain else {

@@ -137,8 +137,8 @@ extension Status {
   /// The status that ends a call whose request or response does not fit into the memory limit.
   static func noMemory(limit: Int) -> Status {
     Status(
-      .resourceExhausted,
+      reason: .rateLimited,
       "the server buffers too much data for this client: complete open requests and read responses (limit per connection: \(limit) bytes)",
-      reason: "RATE_LIMITED", metadata: [("limit", "\(limit)")], retryAfter: .seconds(1))
+      metadata: [("limit", "\(limit)")], retryAfter: .seconds(1))
   }
 }

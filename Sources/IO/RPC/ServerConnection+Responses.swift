@@ -86,6 +86,5 @@ extension ServerCall {
 
 extension Status {
   fileprivate static let earlierResponsesStalled = Status(
-    .aborted, "the client does not read earlier responses on this connection",
-    reason: "CONSUMER_STALLED")
+    reason: .consumerStalled, "the client does not read earlier responses on this connection")
 }

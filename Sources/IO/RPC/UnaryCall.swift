@@ -163,14 +163,13 @@ extension ProtobufMessage {
 extension Status {
   package static func tooManyChanges(limit: Int) -> Status {
     Status(
-      .resourceExhausted, "\(limit) changes by the same client are queued: nothing was changed",
-      reason: "RATE_LIMITED", retryAfter: .milliseconds(100))
+      reason: .rateLimited, "\(limit) changes by the same client are queued: nothing was changed",
+      retryAfter: .milliseconds(100))
   }
 
   package static func undecodable(_ message: String, _ error: ProtobufError) -> Status {
     Status(
-      .invalidArgument, "the request is not a valid \(message): \(error)",
-      reason: "MALFORMED_MESSAGE")
+      reason: .malformedMessage, "the request is not a valid \(message): \(error)")
   }
 }
 

@@ -97,8 +97,7 @@ extension AccessGate {
       let known = Action.allCases.map(\.rawValue).joined(separator: ", ")
       return .failure(
         Status(
-          .invalidArgument, "action: \"\(request.action)\" is not one of \(known)",
-          reason: "INVALID_ARGUMENT"))
+          reason: .invalidArgument, "action: \"\(request.action)\" is not one of \(known)"))
     }
     let subject = request.subject.isEmpty ? caller.subject : request.subject
     if !subject.utf8.elementsEqual(caller.subject.utf8),

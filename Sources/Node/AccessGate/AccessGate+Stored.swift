@@ -40,12 +40,12 @@ extension AccessGate {
       guard users.verifiers(of: user, for: scram).contains(where: { $0.storedKey == storedKey })
       else {
         return .unauthenticated(
-          "the user was deleted, or its password was replaced", reason: "PASSWORD_INVALID")
+          "the user was deleted, or its password was replaced", reason: .passwordInvalid)
       }
     case .certificate(let name) where !subject(ofCertificate: name).isExactly(caller.subject):
       return Status(
-        .unavailable, "a user with the name of this certificate was created or deleted: try again",
-        reason: "NOT_READY")
+        reason: .notReady,
+        "a user with the name of this certificate was created or deleted: try again")
     case .certificate, .token, .none: break
     }
     return users.isConfirmed || !users.mayBeInUse || needsNoStoredRules(caller)

@@ -99,7 +99,7 @@ package final class AccessGate: Sendable {
       return .failure(
         .unauthenticated(
           "the call has neither a client certificate nor an access token or password",
-          reason: "NO_CREDENTIALS")
+          reason: .noCredentials)
       )
     }
     return .success(Caller(subject: anonymous, issuer: "", notAfter: .max, credential: .none))
@@ -166,7 +166,7 @@ package final class AccessGate: Sendable {
       return .failure(
         .unauthenticated(
           "the access token is refused: \(error)",
-          reason: error.isExpiry ? "TOKEN_EXPIRED" : "TOKEN_INVALID"))
+          reason: error.isExpiry ? .tokenExpired : .tokenInvalid))
     }
   }
 
@@ -174,8 +174,8 @@ package final class AccessGate: Sendable {
   private func requestKeys() -> Status {
     keyDemand.request()
     return Status(
-      .unavailable, "this server has yet to fetch the access token's key from auth.jwt.jwks",
-      reason: "NOT_READY", retryAfter: .seconds(1))
+      reason: .notReady, "this server has yet to fetch the access token's key from auth.jwt.jwks",
+      retryAfter: .seconds(1))
   }
 
   /// Verifies a caller again, after its token has expired, or keys or users have changed. Nil if the caller is still valid.
@@ -291,7 +291,7 @@ package final class AccessGate: Sendable {
 }
 
 extension Status {
-  static func unauthenticated(_ why: String, reason: String = "TOKEN_INVALID") -> Status {
-    Status(.unauthenticated, why, reason: reason)
+  static func unauthenticated(_ why: String, reason: ErrorReason = .tokenInvalid) -> Status {
+    Status(reason: reason, why)
   }
 }

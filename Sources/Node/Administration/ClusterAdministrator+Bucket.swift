@@ -53,11 +53,11 @@ extension ClusterAdministrator {
   package func checkBucket() async { await runner.bucket?.check() }
 
   package func takeOverBucket() async -> OperationError? {
-    await ask(.takeOver, refusedAs: "TAKE_OVER_REFUSED")
+    await ask(.takeOver, refusedAs: .takeOverRefused)
   }
 
   package func saveBucket() async -> OperationError? {
-    await ask(.save(isForced: true), refusedAs: "SAVE_REFUSED")
+    await ask(.save(isForced: true), refusedAs: .saveRefused)
   }
 
   package func discardRestorePoint(_ request: DiscardRestorePointRequest) async -> OperationError? {
@@ -65,28 +65,28 @@ extension ClusterAdministrator {
       request.name.utf8.count < 64 && request.name.split(separator: "-").count == 3
       && request.name.allSatisfy { $0 == "-" || $0.isASCII && $0.isNumber }
     guard isName else { return .invalid("name", "not the name of a restore point, such as 1-2-30") }
-    return await ask(.discard(request.name), refusedAs: "DISCARD_REFUSED")
+    return await ask(.discard(request.name), refusedAs: .discardRefused)
   }
 
-  private func ask(_ request: UploadRequest, refusedAs reason: String) async -> OperationError? {
+  private func ask(_ request: UploadRequest, refusedAs reason: ErrorReason) async -> OperationError?
+  {
     if let refusal = leaderRefusal() { return refusal }
     guard let bucket = runner.bucket else { return noBucket }
     switch await bucket.request(request) {
     case .done: return nil
     case .notLeader: return OperationError(runner.changeRefusal)
-    case .refused(let why): return OperationError(.failedPrecondition, why, reason: reason)
+    case .refused(let why): return OperationError(reason: reason, why)
     case .failed(let why): return storeFailure(why)
     }
   }
 
   private var noBucket: OperationError {
     OperationError(
-      .failedPrecondition, "the cluster has no bucket: set bucket.url on all servers",
-      reason: "NO_BUCKET")
+      reason: .noBucket, "the cluster has no bucket: set bucket.url on all servers")
   }
 
   /// Not UNAVAILABLE: clients would take the leader for down, and look for another one until their timeout.
   private func storeFailure(_ why: String) -> OperationError {
-    OperationError(.aborted, "a request to the bucket failed: \(why)", reason: "BUCKET_FAILED")
+    OperationError(reason: .bucketFailed, "a request to the bucket failed: \(why)")
   }
 }

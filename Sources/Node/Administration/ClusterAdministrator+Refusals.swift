@@ -14,20 +14,20 @@ extension ClusterAdministrator {
     case .done, .producer, .cursor, .log, .coordinated: return nil
     case .unknown(let term, let index):
       return OperationError(
-        .aborted,
+        reason: .changeOutcomeUnknown,
         "this server lost its leadership before the change was committed: the change may or may not take effect",
-        reason: "CHANGE_OUTCOME_UNKNOWN", metadata: [("term", "\(term)"), ("index", "\(index)")])
+        metadata: [("term", "\(term)"), ("index", "\(index)")])
     case .refused(.membership(let why)): return refusal(why, id)
     case .refused(.raft(.notLeader)), .refused(.diskFull), .refused(.disk), .refused(.caller):
       return runner.failure(of: outcome).map { OperationError($0) }
     case .refused(.raft(.changeInProgress)), .refused(.raft(.notReady)),
       .refused(.raft(.transferring)):
       return OperationError(
-        .unavailable, "another change is in progress: try again", reason: "CHANGE_IN_PROGRESS",
+        reason: .changeInProgress, "another change is in progress: try again",
         retryAfter: .milliseconds(500))
     case .refused(let why):
       return OperationError(
-        .failedPrecondition, "the change is refused: \(why)", reason: "CHANGE_REFUSED")
+        reason: .changeRefused, "the change is refused: \(why)")
     }
   }
 
@@ -36,38 +36,34 @@ extension ClusterAdministrator {
     case .notMember: notFound(id)
     case .isAlready:
       OperationError(
-        .alreadyExists, "\(id) is already a member", reason: "SERVER_EXISTS",
+        reason: .serverExists, "\(id) is already a member",
         metadata: [("id", id)])
     case .nameTaken:
       OperationError(
-        .alreadyExists,
+        reason: .serverExists,
         "\(id) is a member with another data folder, at \(address(of: id)): remove that member if its disk is lost, or give "
-          + "this server another node.id",
-        reason: "SERVER_EXISTS", metadata: [("id", id)])
+          + "this server another node.id", metadata: [("id", id)])
     case .notCaughtUp:
       OperationError(
-        .failedPrecondition,
-        "\(id) has not caught up yet: `cluster status` shows its progress",
-        reason: "NOT_CAUGHT_UP", metadata: [("id", id)], retryAfter: .seconds(1))
+        reason: .notCaughtUp,
+        "\(id) has not caught up yet: `cluster status` shows its progress", metadata: [("id", id)],
+        retryAfter: .seconds(1))
     case .tooOld(let level):
       OperationError(
-        .failedPrecondition,
+        reason: .featureLevel,
         "the version of \(id) is too old for this cluster, which has feature level \(level): upgrade the server, then add it again",
-        reason: "FEATURE_LEVEL", metadata: [("need", "\(level)")])
+        metadata: [("need", "\(level)")])
     case .lastVoter:
       OperationError(
-        .failedPrecondition, "\(id) is the last voter, which cannot be removed",
-        reason: "QUORUM_AT_RISK")
+        reason: .quorumAtRisk, "\(id) is the last voter, which cannot be removed")
     case .leads:
       OperationError(
-        .failedPrecondition, "\(id) is the leader: transfer the leadership first",
-        reason: "CHANGE_REFUSED")
+        reason: .changeRefused, "\(id) is the leader: transfer the leadership first")
     case .majorityAtRisk(let up, let voters, let down):
       OperationError(
-        .failedPrecondition,
+        reason: .quorumAtRisk,
         "without \(id), \(up) of \(voters) voters would be up, which is no majority: "
           + down.map { "\($0.name) \($0.why)" }.joined(separator: ", "),
-        reason: "QUORUM_AT_RISK",
         metadata: [
           ("alive", "\(up)"), ("voters", "\(voters)"),
           ("down", down.map(\.name).joined(separator: ",")),

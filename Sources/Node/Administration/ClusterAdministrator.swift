@@ -81,13 +81,13 @@ package struct ClusterAdministrator: ClusterOperations {
     }
     response.alarms += replaced.map { member in
       Alarm(
-        member.name, "NEW_DATA_FOLDER",
+        member.name, AlarmKind.newDataFolder.name,
         "replaced by a server with an empty data folder: run `cluster remove \(member.name)`, and it joins again by itself",
         since: 0)
     }
     for member in elsewhere {
       let text: String = await adviceForOtherCluster(at: member, hasLeader: status.leader != nil)
-      response.alarms.append(Alarm(member.name, "OTHER_CLUSTER", text, since: 0))
+      response.alarms.append(Alarm(member.name, AlarmKind.otherCluster.name, text, since: 0))
     }
     return response
   }
@@ -210,9 +210,9 @@ package struct ClusterAdministrator: ClusterOperations {
   ) async -> OperationError? {
     guard introduction.isFormed, introduction.initialCluster?.clusterID == about.clusterID else {
       return OperationError(
-        .failedPrecondition,
+        reason: .clusterMismatch,
         "\(entry.name) has not joined this cluster: start it with --join and an empty data folder",
-        reason: "CLUSTER_MISMATCH", metadata: [("expected", about.clusterID)])
+        metadata: [("expected", about.clusterID)])
     }
     // `MembershipChange.applied` adds no server that is too old, or has the id or name of a member. An old status errs on
     // the safe side: the level only rises, and an only member keeps its id and name.
@@ -224,7 +224,7 @@ package struct ClusterAdministrator: ClusterOperations {
       if mayGrow { try ClusterFolder(dataFolder).prepareForOtherMembers() }
     } catch {
       return OperationError(
-        .unavailable, "\(entry.name) was not added: \(error)", reason: "STORAGE_FAILED")
+        reason: .storageFailed, "\(entry.name) was not added: \(error)")
     }
     let add = MembershipChange.add(entry, featureLevel: introduction.featureLevel)
     return refusal(await runner.request(.changeMembers(add), by: rights), entry.name)
@@ -235,7 +235,7 @@ package struct ClusterAdministrator: ClusterOperations {
     func unreachable(_ why: String) -> Result<Introduction, OperationError> {
       .failure(
         OperationError(
-          .failedPrecondition, "the server at \(address) \(why)", reason: "SERVER_UNREACHABLE",
+          reason: .serverUnreachable, "the server at \(address) \(why)",
           metadata: [("addr", address)]))
     }
     guard let parsed = PeerAddress(address) else {
@@ -247,10 +247,10 @@ package struct ClusterAdministrator: ClusterOperations {
     } catch .status(let status) where status.code == .permissionDenied {
       return .failure(
         OperationError(
-          .failedPrecondition,
+          reason: .peerRefused,
           "the server at \(address) does not accept the certificate of \(about.nodeID): its setting tls.peerNames "
             + "must match the certificate names of all servers (\(status.message))",
-          reason: "PEER_REFUSED", metadata: [("addr", address)]))
+          metadata: [("addr", address)]))
     } catch {
       return unreachable("does not answer: \(error)")
     }
@@ -267,8 +267,9 @@ package struct ClusterAdministrator: ClusterOperations {
     }
     guard found.sender?.id == server.id else {
       return OperationError(
-        .failedPrecondition, "another server than \(server.name) answers at \(server.address)",
-        reason: "SERVER_UNREACHABLE", metadata: [("addr", server.address)])
+        reason: .serverUnreachable,
+        "another server than \(server.name) answers at \(server.address)",
+        metadata: [("addr", server.address)])
     }
     let member = runner.status.members.first { $0.id == server.id }
     if request.leaves {
@@ -278,14 +279,14 @@ package struct ClusterAdministrator: ClusterOperations {
     }
     guard member != nil || request.isNew else {
       return OperationError(
-        .notFound,
+        reason: .serverNotFound,
         "\(server.name) was removed from the cluster: add it again with `cluster add \(server.name) \(server.address)`",
-        reason: "SERVER_NOT_FOUND", metadata: [("id", server.name)])
+        metadata: [("id", server.name)])
     }
     var entry = Member(server.id, name: server.name, address: server.address, isLearner: true)
     entry.mayVote = true
     let refusal = await add(entry, found, nil)
-    guard let member, refusal == nil || refusal?.reason == "SERVER_EXISTS" else { return refusal }
+    guard let member, refusal == nil || refusal?.reason == .serverExists else { return refusal }
     guard member.kafkaAddress != server.kafkaAddress,
       runner.status.featureLevel >= Member.brokerLevel
     else { return nil }
@@ -318,7 +319,7 @@ package struct ClusterAdministrator: ClusterOperations {
       return refusal(outcome, request.id)
     }
     return OperationError(
-      .alreadyExists, "\(request.id) is a voter already", reason: "SERVER_EXISTS",
+      reason: .serverExists, "\(request.id) is a voter already",
       metadata: [("id", request.id)])
   }
 
@@ -374,15 +375,15 @@ package struct ClusterAdministrator: ClusterOperations {
       await runner.wait(within: .seconds(1)) { $0.reachable.contains(member.id) }
       guard runner.status.reachable.contains(member.id) else {
         return OperationError(
-          .failedPrecondition, "\(request.toID) is down: choose another server",
-          reason: "SERVER_UNREACHABLE", metadata: [("id", request.toID)])
+          reason: .serverUnreachable, "\(request.toID) is down: choose another server",
+          metadata: [("id", request.toID)])
       }
       if let obstacle = await runner.obstacle(of: member.id, to: .lead, patience: .seconds(1)) {
         return leaderRefusal()
           ?? OperationError(
-            .failedPrecondition,
+            reason: .transferFailed,
             "\(request.toID) \(obstacle.text): wait for `cluster health`, or choose another server",
-            reason: "TRANSFER_FAILED", metadata: [("id", request.toID)])
+            metadata: [("id", request.toID)])
       }
       target = member.id
     } else {
@@ -394,12 +395,12 @@ package struct ClusterAdministrator: ClusterOperations {
     guard runner.status.role == .leader else { return nil }
     guard members.count(where: { !$0.isLearner }) > 1 else {
       return OperationError(
-        .failedPrecondition, "there is no other voter: add servers first", reason: "TRANSFER_FAILED"
+        reason: .transferFailed, "there is no other voter: add servers first"
       )
     }
     return OperationError(
-      .unavailable, "leadership was not transferred: no other voter took over in time",
-      reason: "TRANSFER_FAILED", retryAfter: .seconds(1))
+      reason: .transferFailed, as: .unavailable,
+      "leadership was not transferred: no other voter took over in time", retryAfter: .seconds(1))
   }
 
   func leaderRefusal() -> OperationError? {
@@ -413,8 +414,8 @@ package struct ClusterAdministrator: ClusterOperations {
   func notFound(_ id: String) -> OperationError {
     guard id.utf8.count <= 64 else { return .invalid("id", "a server id has 1 to 64 characters") }
     return OperationError(
-      .notFound, "\"\(id)\" is not a member: `servers` lists the members",
-      reason: "SERVER_NOT_FOUND", metadata: [("id", id)])
+      reason: .serverNotFound, "\"\(id)\" is not a member: `servers` lists the members",
+      metadata: [("id", id)])
   }
 
   // MARK: - Feature level
@@ -436,13 +437,12 @@ package struct ClusterAdministrator: ClusterOperations {
     }
     guard !behind.isEmpty else {
       return OperationError(
-        .unavailable, "not all servers have caught up with the log: try again",
-        reason: "FEATURE_LEVEL", retryAfter: .seconds(1))
+        reason: .featureLevel, as: .unavailable,
+        "not all servers have caught up with the log: try again", retryAfter: .seconds(1))
     }
     return OperationError(
-      .failedPrecondition,
+      reason: .featureLevel,
       "\(behind.joined(separator: ", ")) must be up and have the new version, or be removed from the cluster",
-      reason: "FEATURE_LEVEL",
       metadata: [
         ("have", "\(runner.status.featureLevel)"), ("need", "\(runner.introduction.featureLevel)"),
       ])

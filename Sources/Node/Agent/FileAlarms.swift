@@ -35,7 +35,7 @@ enum FileAlarms {
           + "change the CA (docs/access.md#certificates)")
     }
     if !expiring.isEmpty {
-      alarms.append(ServerAlarm("CERTIFICATE_EXPIRES", expiring.joined(separator: "; ")))
+      alarms.append(ServerAlarm(.certificateExpires, expiring.joined(separator: "; ")))
     }
     let lists = certificates.rpc.revocationLists.filter {
       $0.value.endsSoon(at: now)
@@ -44,12 +44,12 @@ enum FileAlarms {
     if let (issuer, list) = lists.min(by: { ($0.value.end, $0.key) < ($1.value.end, $1.key) }) {
       alarms.append(
         ServerAlarm(
-          "CRL_EXPIRES",
+          .crlExpires,
           "the revocation list of \(issuer) \(end(list)); without it, all clients and servers of that CA "
             + "are refused: put a new list into tls.crl"))
     }
     if let text = certificates.revocations.outdated, !awaitsLists {
-      alarms.append(ServerAlarm("CRL_OUTDATED", text))
+      alarms.append(ServerAlarm(.crlOutdated, text))
     }
     return alarms
   }
@@ -58,6 +58,6 @@ enum FileAlarms {
     let mistakes = gate.mistakesInRules
     guard let first = mistakes.first else { return [] }
     let more = mistakes.count > 1 ? " (`distlogd check` shows \(mistakes.count - 1) more)" : ""
-    return [ServerAlarm("RULES_INEFFECTIVE", first + more)]
+    return [ServerAlarm(.rulesIneffective, first + more)]
   }
 }

@@ -9,7 +9,7 @@ import Synchronization
 /// Kubernetes, for one, stops the next pod of a rollout although another is down.
 final class StopHold: Sendable {
   /// Also tells the other servers that this one is to stop.
-  private static let alarm: String = "STOP_HELD"
+  private static let alarm: AlarmKind = .stopHeld
   /// A shorter hold raises no alarm.
   private static let quietTime: Duration = .seconds(2)
   /// How far a voter may lag, and count.

@@ -268,8 +268,8 @@ extension LogServiceCore {
       expected != about.clusterID
     else { return nil }
     return Status(
-      .unavailable, "\(about.nodeID) belongs to another cluster, \(about.clusterID)",
-      reason: "CLUSTER_MISMATCH")
+      reason: .clusterMismatch, as: .unavailable,
+      "\(about.nodeID) belongs to another cluster, \(about.clusterID)")
   }
 
   /// Why this server does not start a call that needs a member of the client's cluster; nil if it does.

@@ -60,7 +60,6 @@ struct OrderReply: ReadReply {
 extension Status {
   static func consumerStalled(after limit: Duration) -> Status {
     Status(
-      .aborted, "the client read nothing for \(limit): resume at the last position",
-      reason: "CONSUMER_STALLED")
+      reason: .consumerStalled, "the client read nothing for \(limit): resume at the last position")
   }
 }

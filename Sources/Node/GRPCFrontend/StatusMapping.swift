@@ -25,29 +25,28 @@ extension Status {
   }
 
   static let outcomeUnknownAtDeadline = Status(
-    .deadlineExceeded,
-    "the deadline passed before the write was confirmed: it may still take effect",
-    reason: "OUTCOME_UNKNOWN")
+    reason: .outcomeUnknown, as: .deadlineExceeded,
+    "the deadline passed before the write was confirmed: it may still take effect")
 
   static let outcomeUnknownWhenStopping = Status(
-    .aborted,
-    "the server stopped before the write was confirmed: it may still take effect",
-    reason: "OUTCOME_UNKNOWN")
+    reason: .outcomeUnknown,
+    "the server stopped before the write was confirmed: it may still take effect")
 
   static let noLeaderForBackup = Status(
-    .unavailable,
+    reason: .noLeader,
     "no leader was reached, so the newest records may be missing here: try again, or take what this server has with `backup --local`",
-    reason: "NO_LEADER", retryAfter: .milliseconds(200))
+    retryAfter: .milliseconds(200))
 
   static func consumerStalled(nextOffset: UInt64, after limit: Duration) -> Status {
     Status(
-      .aborted, "the client read nothing for \(limit): resume at offset \(nextOffset)",
-      reason: "CONSUMER_STALLED", metadata: [("next_offset", "\(nextOffset)")])
+      reason: .consumerStalled,
+      "the client read nothing for \(limit): resume at offset \(nextOffset)",
+      metadata: [("next_offset", "\(nextOffset)")])
   }
 
   static func backupStalled(after limit: Duration) -> Status {
     Status(
-      .aborted, "the client read nothing for \(limit): repeat the backup", reason: "BACKUP_STALLED")
+      reason: .backupStalled, "the client read nothing for \(limit): repeat the backup")
   }
 
 }

@@ -93,6 +93,6 @@ enum CORS {
 
 extension OperationError {
   fileprivate static func foreign(_ why: String) -> OperationError {
-    OperationError(.permissionDenied, "the request is refused: \(why)", reason: "CROSS_SITE")
+    OperationError(reason: .crossSite, "the request is refused: \(why)")
   }
 }

@@ -195,7 +195,7 @@ package final class HTTPFrontend: Sendable {
     }
     let hasHead: Bool = !path.hasPrefix("/v1/") && path != "/metrics"
     reply.fail(
-      OperationError(.unimplemented, "\(path) does not support \(method)", reason: "WRONG_METHOD"),
+      OperationError(reason: .wrongMethod, "\(path) does not support \(method)"),
       headers: [("allow", path == "/" ? "GET, POST" : hasHead ? "GET, HEAD" : "GET")])
   }
 

@@ -10,16 +10,16 @@ import NIOCore
 extension OperationError {
   /// The HTTP status code for this error.
   var httpStatus: Int {
-    switch report.kind {
-    case .invalidArgument where reason == "UNSUPPORTED_ENCODING": 415
-    case .invalidArgument: reason == "MESSAGE_TOO_LARGE" ? 413 : 400
+    if let status = ErrorReason(reason)?.row.http { return status }
+    return switch report.kind {
+    case .invalidArgument: reason == .messageTooLarge ? 413 : 400
     case .unauthenticated: 401
     case .permissionDenied: 403
     // The HTTP service in the book "Distributed Services with Go" also responds to an unknown offset with 404.
     case .notFound, .outOfRange: 404
     case .alreadyExists, .failedPrecondition: 409
-    case .resourceExhausted: reason == "DISK_FULL" ? 507 : 429
-    case .unimplemented: reason == "WRONG_METHOD" ? 405 : 501
+    case .resourceExhausted: 429
+    case .unimplemented: 501
     case .unavailable: 503
     case .deadlineExceeded: 504
     default: 500
@@ -27,16 +27,7 @@ extension OperationError {
   }
 
   /// The code that the Durable Streams protocol asks for.
-  var httpStatusOfStream: Int {
-    switch reason {
-    case "OFFSET_TRUNCATED", "POSITION_MISMATCH": 410
-    case "OFFSET_OUT_OF_RANGE": 400
-    case "RECORD_TOO_LARGE", "TOO_MANY_RECORDS": 413
-    // The request is not wrong, and clients would take 409 for a conflict with another writer.
-    case "FEATURE_LEVEL": 501
-    default: httpStatus
-    }
-  }
+  var httpStatusOfStream: Int { ErrorReason(reason)?.row.streamHTTP ?? httpStatus }
 
   init(_ failure: HTTPExchange.DecodingFailure) {
     self =
@@ -44,31 +35,32 @@ extension OperationError {
       case .malformed(let reason): .badRequest("the body cannot be decompressed: \(reason)")
       case .unsupported(let codings):
         OperationError(
-          .invalidArgument, "Content-Encoding \"\(codings)\" is not supported: use gzip or deflate",
-          reason: "UNSUPPORTED_ENCODING")
+          reason: .unsupportedEncoding,
+          "Content-Encoding \"\(codings)\" is not supported: use gzip or deflate")
       case .tooLarge(let limit):
         OperationError(
-          .invalidArgument, "the decompressed body exceeds \(limit) bytes",
-          reason: "MESSAGE_TOO_LARGE")
+          reason: .messageTooLarge, as: .invalidArgument,
+          "the decompressed body exceeds \(limit) bytes")
       case .noMemory:
         OperationError(
-          .unavailable, "the server has no memory left for this request: try again later",
-          reason: "RATE_LIMITED", retryAfter: .seconds(1))
+          reason: .rateLimited, as: .unavailable,
+          "the server has no memory left for this request: try again later", retryAfter: .seconds(1)
+        )
       }
   }
 
   static func notImplemented(_ sentence: String) -> OperationError {
-    OperationError(.unimplemented, sentence, reason: "NOT_IMPLEMENTED")
+    OperationError(reason: .notImplemented, sentence)
   }
 
   static func noPage(_ path: String, _ known: String) -> OperationError {
-    OperationError(.notFound, "there is no page \(path); there are \(known)", reason: "NO_PAGE")
+    OperationError(reason: .noPage, "there is no page \(path); there are \(known)")
   }
 
   static let noBody = OperationError.badRequest("requests to this page have no body")
 
   static func badRequest(_ description: String) -> OperationError {
-    OperationError(.invalidArgument, description, reason: "INVALID_ARGUMENT")
+    OperationError(reason: .invalidArgument, description)
   }
 
   static func badBody(_ expected: String, _ why: String) -> OperationError {
@@ -76,14 +68,14 @@ extension OperationError {
   }
 
   static let noAnswer = OperationError(
-    .unavailable, "no leader could be asked whether the record exists", reason: "NO_LEADER",
+    reason: .noLeader, "no leader could be asked whether the record exists",
     retryAfter: .seconds(1))
 
   static func outcomeUnknown(after time: TimeAmount) -> OperationError {
     OperationError(
-      .deadlineExceeded,
-      "the record was not confirmed within \(time.nanoseconds / 1_000_000_000) s: it may still be written",
-      reason: "OUTCOME_UNKNOWN")
+      reason: .outcomeUnknown, as: .deadlineExceeded,
+      "the record was not confirmed within \(time.nanoseconds / 1_000_000_000) s: it may still be written"
+    )
   }
 }
 

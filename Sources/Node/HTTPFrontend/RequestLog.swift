@@ -22,7 +22,7 @@ package struct RequestLog: Sendable {
     let isSlow = !waitsOnPurpose && slow.map { took > $0 } ?? false
     // What an operator should see: callers without the necessary rights, and defects of the server.
     let isNotable = [401, 403, 500].contains(status)
-    let isLimit: Bool = [413, 429, 507].contains(status) || failure?.reason == "RATE_LIMITED"
+    let isLimit: Bool = [413, 429, 507].contains(status) || failure?.reason == .rateLimited
     let level: Logger.Level = isSlow ? .warning : isNotable || isLimit ? .info : .debug
     guard logger.logLevel <= level else { return }
     var metadata: Logger.Metadata = [

@@ -93,7 +93,7 @@ package struct MembershipKeeper: Sendable {
       if wantsToJoin || status.leader == nil || hasMoved(status) {
         let refusal = await ask(JoinRequest(own, isNew: wantsToJoin), status)
         if refusal == nil { noteJoined() }
-        if let refusal, refusal.errorInfo()?.reason == "SERVER_UNREACHABLE" {
+        if let refusal, refusal.errorInfo()?.reason == .serverUnreachable {
           unreached.note(why: refusal.message)
         } else if let refusal, refusal != lastRefusal, !refusal.mayPass {
           lastRefusal = refusal
@@ -152,7 +152,7 @@ package struct MembershipKeeper: Sendable {
 
   /// Asks until the leader agrees or refuses for good, or the task is cancelled. Returns the reason unless it agrees.
   private func askToLeave() async -> Status? {
-    var last: Status = .init(.unavailable, "no leader has answered in time", reason: "NO_LEADER")
+    var last: Status = .init(reason: .noLeader, "no leader has answered in time")
     // Another change may be in progress, or the leader may be stopping, too.
     repeat {
       let refusal: Status? = await ask(JoinRequest(own, leaves: true), runner.status)
@@ -176,7 +176,7 @@ package struct MembershipKeeper: Sendable {
   /// Asks the leader. Returns the reason if it refuses, or if none is known.
   private func ask(_ request: JoinRequest, _ status: RaftStatus) async -> Status? {
     guard let leader = await findLeader(status) else {
-      return Status(.unavailable, "no server knows a leader of the cluster", reason: "NO_LEADER")
+      return Status(reason: .noLeader, "no server knows a leader of the cluster")
     }
     return await runner.ask(request, at: leader)
   }

@@ -142,6 +142,6 @@ package final class SplitCheck: Sendable {
       : "join.seeds connects separate clusters, and each takes its own records: \(others). "
         + "Keep the cluster that has the history (after `distlogd recover`, the recovered one), and copy the others' records to it. "
         + "Then stop all their servers, move their data folders aside, and start them. If they are meant to be separate, correct join.seeds"
-    return [ServerAlarm("CLUSTER_SPLIT", text + " (docs/operations.md#the-cluster-is-split)")]
+    return [ServerAlarm(.clusterSplit, text + " (docs/operations.md#the-cluster-is-split)")]
   }
 }

@@ -273,7 +273,7 @@ class AnyKafkaCall {
   private func end() {
     (isOver, holdsLaterRequests, onCancel, onDrain) = (true, false, nil, nil)
     release(reservedBytes)
-    if wasDenied { span?.set("distlog.reason", "ACL_DENIED") }
+    if wasDenied { span?.set("distlog.reason", ErrorReason.aclDenied.name) }
     span?.end(at: Tracer.now)
     for cancel in exchange(&cancellations, with: []) { cancel() }
   }

@@ -85,14 +85,14 @@ extension KafkaErrorCode {
 
   private init(_ report: ErrorReport, _ addressee: Addressee) {
     self =
-      switch (report.reason ?? "", report.kind) {
-      case ("DISK_FULL", _), ("TOO_MANY_FILES", _), ("STORAGE_FAILED", _), (_, .dataLoss):
+      switch (ErrorReason(report.reason), report.kind) {
+      case (.diskFull, _), (.tooManyFiles, _), (.storageFailed, _), (_, .dataLoss):
         addressee.storage
-      case ("RATE_LIMITED", _): addressee.busy
-      case ("RECORD_TOO_LARGE", _), ("MESSAGE_TOO_LARGE", _): .messageTooLarge
-      case ("LOG_PARTITIONS", _): .invalidPartitions
-      case ("GROUP_NOT_FOUND", _): .groupIdNotFound
-      case ("NOT_LEADER", _), (_, .unavailable): addressee.elsewhere
+      case (.rateLimited, _): addressee.busy
+      case (.recordTooLarge, _), (.messageTooLarge, _): .messageTooLarge
+      case (.logPartitions, _): .invalidPartitions
+      case (.groupNotFound, _): .groupIdNotFound
+      case (.notLeader, _), (_, .unavailable): addressee.elsewhere
       case (_, .notFound): .unknownTopicOrPartition
       case (_, .alreadyExists): .topicAlreadyExists
       case (_, .outOfRange): .offsetOutOfRange

@@ -81,8 +81,8 @@ package final class LogServiceCore: Sendable {
     guard let obstacle = runner.fitness.obstacle(to: .serveReads) else { return nil }
     if obstacle == .notMember { return .notMember(others: runner.members(nil).map(\.address)) }
     return OperationError(
-      .unavailable, "this server \(obstacle.text): ask another server",
-      reason: "NOT_READY", retryAfter: .milliseconds(200))
+      reason: .notReady, "this server \(obstacle.text): ask another server",
+      retryAfter: .milliseconds(200))
   }
 
   /// Returns the error for a failed read. If the log is damaged, this also starts its repair.

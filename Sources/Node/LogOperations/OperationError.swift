@@ -43,12 +43,16 @@ package indirect enum OperationError: Error, Sendable {
   /// A failure that front ends only pass on, such as the leader's response to a forwarded command.
   case reported(ErrorReport)
 
+  package init(_ kind: ErrorReport.Kind, _ message: String) {
+    self = .reported(ErrorReport(kind, message))
+  }
+
   package init(
-    _ kind: ErrorReport.Kind, _ message: String, reason: String? = nil,
+    reason: ErrorReason, as kind: ErrorReport.Kind? = nil, _ message: String,
     metadata: [(String, String)] = [], retryAfter: Duration? = nil
   ) {
     self = .reported(
-      ErrorReport(kind, message, reason: reason, metadata: metadata, retryAfter: retryAfter))
+      ErrorReport(reason: reason, as: kind, message, metadata: metadata, retryAfter: retryAfter))
   }
 
   package init(_ failure: LogFailure, isIdempotent: Bool = false) {
@@ -75,7 +79,7 @@ package indirect enum OperationError: Error, Sendable {
   package var isNotWritten: Bool {
     switch self {
     case .write(let failure, _): failure.isNotWritten
-    case .reported(let report): report.reason != "OUTCOME_UNKNOWN"
+    case .reported(let report): report.reason != .outcomeUnknown
     default: true
     }
   }

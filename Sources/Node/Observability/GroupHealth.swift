@@ -57,7 +57,7 @@ package enum GroupHealth {
     let failing: [ConsumerGroup] = groups.all.filter(\.isFailing)
     guard let group = failing.first, let failure = group.failure else { return nil }
     return ServerAlarm(
-      "GROUP_FAILING",
+      .groupFailing,
       failure.cause + (failing.count > 1 ? "; \(failing.count) groups fail in all" : "")
         + ": see \"distlog-client group show \(group.name)\", then \(failure.remedy)")
   }
@@ -77,7 +77,7 @@ package enum GroupHealth {
       }
       guard hasRecords else { continue }
       return ServerAlarm(
-        "GROUP_BLOCKED",
+        .groupBlocked,
         "the workers of the group \"\(group.name)\" have died or hung, and none is left: "
           + "see \"distlog-client group show \(group.name)\", then restart them or skip the record")
     }
@@ -99,7 +99,7 @@ package enum GroupHealth {
         "; if access rules keep it from the dead-letter log, run \"distlog-client group set \(group.name) --dead-letter-log \(group.settings.deadLetterLog)\" as a subject that may consume it"
     }
     return ServerAlarm(
-      "GROUP_BLOCKED",
+      .groupBlocked,
       "the record at \(record) has failed \(slot.attempts) times, and blocks slot \(slot.slot) of the group \"\(group.name)\""
         + (blocked.count > 1 ? "; \(blocked.count) slots are blocked in all" : "")
         + ": see \"distlog-client group show \(group.name)\", then repair the worker or skip the record\(remedy)"

@@ -112,7 +112,7 @@ package final class ServerMetrics: Sendable {
     let alarms = Set(status.alarms.map(\.kind))
     text.write(
       "distlog_storage_writes_blocked", .gauge, "1 if the disk is full or has failed.",
-      alarms.isDisjoint(with: ["DISK_FULL", "STORAGE_FAILED"]) ? 0 : 1)
+      alarms.contains { $0 == .diskFull || $0 == .storageFailed } ? 1 : 0)
     text.begin("distlog_alarm", .gauge, "1 for each alarm of this server.")
     for kind in alarms.sorted() {
       text.add("distlog_alarm", [("kind", kind)], 1)

@@ -41,7 +41,7 @@ package struct SurroundingsCheck {
   private func rulesAlarm(_ servers: Set<String>) -> ServerAlarm? {
     guard !servers.isEmpty else { return nil }
     return ServerAlarm(
-      "RULES_DIFFER",
+      .rulesDiffer,
       "the access rules differ from those of \(servers.sorted().joined(separator: ", ")): "
         + "use the same acl.policy on all servers")
   }

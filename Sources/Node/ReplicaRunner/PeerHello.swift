@@ -51,36 +51,34 @@ extension PeerHello {
   package func refusal(by identity: LogIdentity, featureLevel needed: UInt32 = 0) -> Status? {
     guard cluster == identity.clusterID else {
       return Status(
-        .failedPrecondition,
+        reason: .clusterMismatch,
         "this server belongs to cluster \(identity.clusterID), the caller to cluster \(cluster)",
-        reason: "CLUSTER_MISMATCH",
         metadata: [("expected", "\(identity.clusterID)"), ("found", "\(cluster)")])
     }
     guard log == identity.logInstanceID else {
       return Status(
-        .failedPrecondition,
+        reason: .logMismatch,
         "this server has log \(identity.logInstanceID), the caller has log \(log)",
-        reason: "LOG_MISMATCH",
         metadata: [("expected", "\(identity.logInstanceID)"), ("found", "\(log)")])
     }
     let own = NodeID(identity.storageID)
     guard to == own else {
       return Status(
-        .failedPrecondition,
+        reason: .nodeMismatch,
         "this server has id \(own), the caller expects \(to): a server with a new data folder must be removed from the cluster and added again",
-        reason: "NODE_MISMATCH", metadata: [("expected", "\(own)"), ("found", "\(to)")])
+        metadata: [("expected", "\(own)"), ("found", "\(to)")])
     }
     guard from != own else {
       return Status(
-        .failedPrecondition,
+        reason: .duplicateNode,
         "the caller has this server's id \(own): was a data folder copied?",
-        reason: "DUPLICATE_NODE", metadata: [("node", "\(own)")])
+        metadata: [("node", "\(own)")])
     }
     guard featureLevel >= needed else {
       return Status(
-        .failedPrecondition,
+        reason: .featureLevel,
         "the caller's version is too old for this cluster, which has feature level \(needed)",
-        reason: "FEATURE_LEVEL", metadata: [("have", "\(featureLevel)"), ("need", "\(needed)")])
+        metadata: [("have", "\(featureLevel)"), ("need", "\(needed)")])
     }
     return nil
   }

@@ -47,7 +47,7 @@ extension ReplicaRunner {
     } catch .status(let status) {
       return status
     } catch {
-      return Status(.unavailable, "\(error)", reason: "NO_LEADER")
+      return Status(reason: .noLeader, "\(error)")
     }
   }
 

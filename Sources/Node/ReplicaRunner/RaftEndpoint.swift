@@ -214,9 +214,9 @@ package final class RaftEndpoint: Sendable {
   @Sendable private func nonMemberRefusal(_ call: ServerCall) -> Status? {
     guard !isPeer(call.connection) else { return nil }
     return Status(
-      .permissionDenied,
+      reason: .aclDenied,
       "the certificate name \"\(peerName(call.connection) ?? "")\" is not in tls.peerNames, or the certificate is for clients only",
-      reason: "ACL_DENIED", metadata: [("action", "peer")])
+      metadata: [("action", "peer")])
   }
 
   /// Handles a call with `start` if its metadata names this server's cluster and log, and a sender that may call it.
@@ -235,7 +235,7 @@ package final class RaftEndpoint: Sendable {
     }
     let level = runner.status.featureLevel
     if let refusal = hello.refusal(by: runner.identity, featureLevel: level) {
-      if refusal.errorInfo()?.reason == "CLUSTER_MISMATCH", hello.to != runner.id,
+      if refusal.errorInfo()?.reason == .clusterMismatch, hello.to != runner.id,
         let address = PeerAddress(hello.address)
       {
         note(address)
@@ -255,14 +255,14 @@ package final class RaftEndpoint: Sendable {
       return nil
     }
     return Status(
-      .permissionDenied,
+      reason: .aclDenied,
       "the caller uses the certificate of \(name), which is another server: give it a certificate of its own",
-      reason: "ACL_DENIED", metadata: [("action", "peer")])
+      metadata: [("action", "peer")])
   }
 }
 
 extension Status {
   package static let notReady = Status(
-    .unavailable, "this server is starting or stopping, or has not joined a cluster yet",
-    reason: "NOT_READY", retryAfter: .milliseconds(200))
+    reason: .notReady, "this server is starting or stopping, or has not joined a cluster yet",
+    retryAfter: .milliseconds(200))
 }

@@ -22,13 +22,13 @@ extension ReplicaRunner {
     add(deletionVectorAlarm)
     if let bucket { found += bucket.alarms }
     if replica.isDiskStalled {
-      found.append(ServerAlarm("SLOW_DISK", "the disk hangs: check it; this server cannot lead"))
+      found.append(ServerAlarm(.slowDisk, "the disk hangs: check it; this server cannot lead"))
     }
     add(slowServerAlarm)
     if replica.isCommitStalled {
       found.append(
         ServerAlarm(
-          "COMMIT_STALLED",
+          .commitStalled,
           "writes have stopped: too few servers store this leader's entries; check the disks of the other servers"
         ))
     }
@@ -40,11 +40,11 @@ extension ReplicaRunner {
     guard let failure = replica.diskFailure else { return nil }
     return failure.isOfLaterVersion
       ? ServerAlarm(
-        "OLD_VERSION",
+        .oldVersion,
         "the leader runs a newer version, whose entries this server cannot read: upgrade this server"
       )
       : ServerAlarm(
-        "STORAGE_FAILED",
+        .storageFailed,
         "a write failed, so this server acknowledges no more records: check the disk, then restart the server: \(failure)"
       )
   }
@@ -53,24 +53,24 @@ extension ReplicaRunner {
     switch (replica.diskFullError, replica.spaceLevel) {
     case (.outOfFiles(let file)?, _):
       ServerAlarm(
-        "DISK_FULL",
+        .diskFull,
         "too many open files to open \(file): writes are refused, reads work; raise the limit (ulimit -n, LimitNOFILE= of systemd)"
       )
     case (let error?, _):
       ServerAlarm(
-        "DISK_FULL", "\(error): this server takes no more records, reads work; \(spaceRemedy)")
+        .diskFull, "\(error): this server takes no more records, reads work; \(spaceRemedy)")
     case (nil, .full):
       ServerAlarm(
-        "DISK_FULL",
+        .diskFull,
         "free disk space is below storage.full: this server takes no more records, reads work; \(spaceRemedy)"
       )
     case (nil, _) where replica.snapshotAwaitsSpace:
       ServerAlarm(
-        "DISK_FULL",
+        .diskFull,
         "there is no room for the leader's snapshot, so this server falls behind: delete a large log, or enlarge the disk"
       )
     case (nil, .low):
-      ServerAlarm("DISK_LOW", "free disk space is below storage.low: free some, or retain less")
+      ServerAlarm(.diskLow, "free disk space is below storage.low: free some, or retain less")
     case (nil, .enough): nil
     }
   }
@@ -94,7 +94,7 @@ extension ReplicaRunner {
   private func retentionAlarm() -> ServerAlarm? {
     guard !replica.otherDefaults.isEmpty else { return nil }
     return ServerAlarm(
-      "RETENTION_DIFFERS",
+      .retentionDiffers,
       "the settings logs.retention* or logs.retain* of \(replica.otherDefaults.joined(separator: ", ")) differ from "
         + "this leader's. Those of whichever server leads delete records on all servers: make them equal"
     )
@@ -114,7 +114,7 @@ extension ReplicaRunner {
     }
     let names = missing.isEmpty ? "all voters" : missing.map(\.name).joined(separator: ", ")
     return ServerAlarm(
-      "LOSS_IN_DOUBT",
+      .lossInDoubt,
       "a crash cut this server's log short: acknowledged records from offset \(loss.offset) on may be missing. "
         + "This server does not vote until it reaches \(names): start them. If they are lost for good, stop this "
         + "server and run \"distlogd accept-loss\" on its data folder")
@@ -139,12 +139,12 @@ extension ReplicaRunner {
       let other =
         replica.latest.members.count > 1
         ? "the other servers' clocks" : "the time expected since its start"
-      return ServerAlarm("CLOCK", "this server's clock is \(difference(clock)) \(other); check NTP")
+      return ServerAlarm(.clock, "this server's clock is \(difference(clock)) \(other); check NTP")
     }
     let newest = replica.states.latest.tail.lastLogTime
     guard newest > time, newest - time > Self.clockTolerance else { return nil }
     return ServerAlarm(
-      "CLOCK",
+      .clock,
       "the newest records have timestamps \(difference(newest)) the current time, because a clock was wrong; "
         + "retention counts their age from the last write to their segment instead")
   }

@@ -32,7 +32,7 @@ extension ReplicaRunner {
     guard let name = logs.first else { return lettersAlarm }
     let others: String = logs.count > 1 ? " and of \(logs.count - 1) more" : ""
     return ServerAlarm(
-      "COMPACTION_LIMITED",
+      .compactionLimited,
       "compaction of the log \"\(name)\"\(others) waits, because the deletion vectors would outgrow limits.deletionVectorBytes "
         + "(\(replica.settings.compaction.deletionVectorBytes) bytes): raise it on all servers, or delete or truncate compacted logs"
     )
@@ -43,7 +43,7 @@ extension ReplicaRunner {
     guard let hold = holds.first else { return nil }
     let others: String = holds.count > 1 ? "; so do \(holds.count - 1) more logs" : ""
     return ServerAlarm(
-      "COMPACTION_LIMITED",
+      .compactionLimited,
       "the log \"\(hold.log)\" keeps overwritten or deleted records, because they are dead letters of the group "
         + "\"\(hold.group)\"\(others): redrive the letters, or delete the group")
   }

@@ -10,11 +10,11 @@ extension ReplicaRunner {
       return nil
     }
     let limit: Int = replica.settings.compaction.deletionVectorBytes
-    let (kind, effect): (String, String)
+    let (kind, effect): (AlarmKind, String)
     switch DeletionVectorUse(replica.states.applied.logs, limit: limit) {
     case .low: return nil
-    case .high: (kind, effect) = ("DELETION_VECTORS_LARGE", "over half")
-    case .full: (kind, effect) = ("DELETION_VECTORS_FULL", "nearly all")
+    case .high: (kind, effect) = (.deletionVectorsLarge, "over half")
+    case .full: (kind, effect) = (.deletionVectorsFull, "nearly all")
     }
     return ServerAlarm(
       kind,

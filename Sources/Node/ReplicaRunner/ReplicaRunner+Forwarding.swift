@@ -72,9 +72,8 @@ extension Status {
   }
 
   static let lostLeader = Status(
-    .aborted,
-    "the connection to the leader was lost before it answered: the change may take effect",
-    reason: "OUTCOME_UNKNOWN")
+    reason: .outcomeUnknown,
+    "the connection to the leader was lost before it answered: the change may take effect")
 }
 
 /// A stream to the leader with append requests for which it has to answer. Opening a stream for each message would cost as

@@ -127,11 +127,11 @@ extension ReplicaRunner {
     guard replica.isIncomplete else { return nil }
     if let failure = replica.referralFailure {
       return ServerAlarm(
-        "INCOMPLETE", "this server lacks old records, and cannot read the bucket: \(failure)")
+        .incomplete, "this server lacks old records, and cannot read the bucket: \(failure)")
     }
     if replica.awaitsBucket, !replica.fetchAwaitsSpace {
       return ServerAlarm(
-        "INCOMPLETE",
+        .incomplete,
         "this server lacks old records that were uploaded; it waits for another server, or for the bucket, "
           + "which the cluster may have to own first: see \"distlog-client bucket status\"")
     }
@@ -147,7 +147,7 @@ extension ReplicaRunner {
       replica.lostRecords.map { ". If no server has them, give them up: \($0.advice)" }
       ?? replica.lossDoubt.map { ". Delete nothing yet: it cannot tell which they are: \($0)" }
     return ServerAlarm(
-      "INCOMPLETE", "this server lacks old records, or they are damaged; \(remedy)\(lost ?? "")")
+      .incomplete, "this server lacks old records, or they are damaged; \(remedy)\(lost ?? "")")
   }
 }
 

@@ -17,7 +17,7 @@ extension ReplicaRunner {
         + "and a majority \(slow.usual / 1_000_000 + 1) ms"
     }
     return ServerAlarm(
-      "SLOW_SERVER",
+      .slowServer,
       findings.joined(separator: "; ") + ". Writes wait for it if another server fails")
   }
 

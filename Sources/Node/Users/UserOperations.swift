@@ -103,14 +103,14 @@ package struct UserOperations: Sendable {
       response.warnings = review.warnings(after: request.changes)
       return response
     case .userExists(let subject)?:
-      throw OperationError(.alreadyExists, "\(subject) exists already", reason: "USER_EXISTS")
+      throw OperationError(reason: .userExists, "\(subject) exists already")
     case .userNotFound(let subject)?:
-      throw OperationError(.notFound, "\(subject) does not exist", reason: "USER_NOT_FOUND")
+      throw OperationError(reason: .userNotFound, "\(subject) does not exist")
     case .tooMany(let what, let limit)?:
       let other: String = what == "users" ? "" : ", or use prefixes"
       throw OperationError(
-        .failedPrecondition, "there can be at most \(limit) \(what): delete some\(other)",
-        reason: "ACCESS_LIMIT", metadata: [("limit", "\(limit)")])
+        reason: .accessLimit, "there can be at most \(limit) \(what): delete some\(other)",
+        metadata: [("limit", "\(limit)")])
     case nil:
       if outcome == .refused(.featureLevel) { throw lacksLevel }
       throw OperationError(core.runner.failure(of: outcome) ?? .noLeader)

@@ -15,7 +15,7 @@ extension AccessUpdate {
   func requireConfirmation() throws(ProgramFailure) {
     guard !unconfirmed.isEmpty else { return }
     var failure = ProgramFailure(
-      .unhealthy, code: "UNCONFIRMED",
+      .unhealthy, code: .unconfirmed,
       "the change is stored, but may not be in force on \(unconfirmed.joined(separator: ", "))",
       hint: "a server applies it when it catches up; stop one that is cut off and still has clients"
     )

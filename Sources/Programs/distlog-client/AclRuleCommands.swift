@@ -87,7 +87,7 @@ struct AclRevokeCommand: Verb {
       stored = try await client.rules(of: subject.text, warns: false)
     } catch var error {
       // The right to list would not be enough.
-      if error.reason == "ACL_DENIED" { error.metadata["action"] = "access" }
+      if error.reason == .aclDenied { error.metadata["action"] = "access" }
       throw error
     }
     let update: AccessUpdate = try await client.revoke(all ? stored : named)

@@ -64,7 +64,7 @@ struct BackupWriteCommand: Verb {
     if file == "-" { return try await stream(context) }
     if !force, access(file, F_OK) == 0 {
       throw ProgramFailure(
-        .localIO, code: "LOCAL_IO", "\(file) already exists",
+        .localIO, code: .localIO, "\(file) already exists",
         hint: "choose another file, or use --force")
     }
     let draft = file + ".part"
@@ -100,7 +100,7 @@ struct BackupWriteCommand: Verb {
   private func stream(_ context: VerbContext) async throws {
     guard !context.output.isTerminal else {
       throw ProgramFailure(
-        .usage, code: "USAGE", "a backup is binary data and is not printed to a terminal",
+        .usage, code: .usage, "a backup is binary data and is not printed to a terminal",
         hint: "name a file, or pipe the output to another program")
     }
     do {
@@ -109,7 +109,7 @@ struct BackupWriteCommand: Verb {
       }
     } catch OutputSink.Failure.readerGone {
       throw ProgramFailure(
-        .localIO, code: "LOCAL_IO", "the output was closed, so the backup is incomplete")
+        .localIO, code: .localIO, "the output was closed, so the backup is incomplete")
     }
   }
 
@@ -164,7 +164,7 @@ struct BackupInspectCommand: Verb {
     } catch let error as ProgramFailure {
       throw error
     } catch {
-      throw ProgramFailure(.localIO, code: "BACKUP_DAMAGED", "\(error)")
+      throw ProgramFailure(.localIO, code: .backupDamaged, "\(error)")
     }
   }
 }

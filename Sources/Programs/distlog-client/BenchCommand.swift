@@ -61,7 +61,7 @@ struct BenchRecordOptions: ParsableArguments {
     let limits = "a value must have 32 bytes to \(ByteCountText.format(UInt64(Self.maxBytes)))"
     if let bytes = ByteCountText.parse(size) {
       guard (UInt64(BenchValue.labelBytes)...UInt64(Self.maxBytes)).contains(bytes) else {
-        throw ProgramFailure(.usage, code: "USAGE", "--size \(size): \(limits)")
+        throw ProgramFailure(.usage, code: .usage, "--size \(size): \(limits)")
       }
       return BenchValue(size: Int(bytes))
     }
@@ -69,11 +69,11 @@ struct BenchRecordOptions: ParsableArguments {
       let content = try? file.read(upToCount: Self.maxBytes) ?? Data()
     else {
       throw ProgramFailure(
-        .usage, code: "USAGE", "--size \(size) is neither a size nor a file that can be read",
+        .usage, code: .usage, "--size \(size) is neither a size nor a file that can be read",
         hint: "sizes are written as 256, 1KiB or 1MiB")
     }
     guard content.count + BenchValue.labelBytes <= Self.maxBytes else {
-      throw ProgramFailure(.usage, code: "USAGE", "\(size) is too large: \(limits)")
+      throw ProgramFailure(.usage, code: .usage, "\(size) is too large: \(limits)")
     }
     return BenchValue(payload: Array(content))
   }
@@ -87,7 +87,7 @@ extension ProduceBench.Load {
     let most = max(1, BenchRecordOptions.maxBytes / size)
     guard batch <= most else {
       throw ProgramFailure(
-        .usage, code: "USAGE", "\(batch) records of this size do not fit into a request of 4 MiB",
+        .usage, code: .usage, "\(batch) records of this size do not fit into a request of 4 MiB",
         hint: "use --batch \(most) or less")
     }
   }

@@ -56,7 +56,7 @@ struct BucketVerifyCommand: Verb {
     let result: BucketVerification = try await context.client().verifyBucket()
     if result.objects == 0, result.damaged["restore-points/"] != nil {
       throw ProgramFailure(
-        .unhealthy, code: "NO_RESTORE_POINT",
+        .unhealthy, code: .noRestorePoint,
         "nothing was checked: this cluster has no restore point in the bucket",
         hint: "`bucket status` says why")
     }
@@ -70,7 +70,7 @@ struct BucketVerifyCommand: Verb {
     try context.show(json: object.text, table: text)
     guard damaged.isEmpty else {
       throw ProgramFailure(
-        .unhealthy, code: "BUCKET_DAMAGED", "the bucket has damaged or missing objects",
+        .unhealthy, code: .bucketDamaged, "the bucket has damaged or missing objects",
         hint:
           "the leader now rewrites those whose records a server has; `bucket status` shows what is left, and what to do"
       )
@@ -147,7 +147,7 @@ struct BucketSaveCommand: Verb {
     try context.show(json: bucket.json.text, table: "restore point \(bucket.pointText)\n")
     guard let (name, error) = bucket.damaged.min(by: { $0.key < $1.key }) else { return }
     throw ProgramFailure(
-      .unhealthy, code: "BUCKET_DAMAGED", "the restore point needs \(name): \(error)",
+      .unhealthy, code: .bucketDamaged, "the restore point needs \(name): \(error)",
       hint: bucket.advice)
   }
 }
@@ -184,7 +184,7 @@ struct BucketDiscardCommand: Verb {
       let bucket: BucketStatus = try await client.clusterStatus().requireBucket()
       guard let point = bucket.kept.first(where: { $0.name == name }) else {
         throw ProgramFailure(
-          .precondition, code: "DISCARD_REFUSED", "no kept restore point has this name",
+          .precondition, code: .discardRefused, "no kept restore point has this name",
           hint: "`bucket status` shows them")
       }
       return Confirmation.Effect(
@@ -202,6 +202,6 @@ extension ClusterStatus {
   fileprivate func requireBucket() throws(ProgramFailure) -> BucketStatus {
     if let bucket { return bucket }
     throw ProgramFailure(
-      .precondition, code: "NO_BUCKET", "the cluster has no bucket: set bucket.url on all servers")
+      .precondition, code: .noBucket, "the cluster has no bucket: set bucket.url on all servers")
   }
 }

@@ -88,7 +88,7 @@ struct CertCheckCommand: Verb {
     try context.show(json: object.text, table: faults.isEmpty ? "good: \(file)\n" : text)
     if !faults.isEmpty {
       throw ProgramFailure(
-        .unhealthy, code: "BAD_CERTIFICATE",
+        .unhealthy, code: .badCertificate,
         "\(file) is not a good \(server ? "server" : "client") certificate")
     }
   }
@@ -138,7 +138,7 @@ struct CertCheckCommand: Verb {
       do {
         if let refusal = try found.refusal(by: ca, asServer: server) { faults.append(refusal) }
       } catch {
-        throw ProgramFailure(.configuration, code: "BAD_CERTIFICATE_FILE", "\(error)")
+        throw ProgramFailure(.configuration, code: .badCertificateFile, "\(error)")
       }
     }
     return faults
@@ -151,7 +151,7 @@ enum CertificateText {
     do {
       return try CertificateFile(file)
     } catch {
-      throw ProgramFailure(.configuration, code: "BAD_CERTIFICATE_FILE", "\(error)")
+      throw ProgramFailure(.configuration, code: .badCertificateFile, "\(error)")
     }
   }
 

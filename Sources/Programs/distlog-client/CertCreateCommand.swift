@@ -56,23 +56,23 @@ struct CertCreateCommand: Verb {
     guard ![certificate, key].contains(where: [authority.certificate, authority.key].contains)
     else {
       throw ProgramFailure(
-        .usage, code: "USAGE", "\(certificate) is a file of the CA", hint: "choose another name")
+        .usage, code: .usage, "\(certificate) is a file of the CA", hint: "choose another name")
     }
     for file in [certificate, key] where !force && access(file, F_OK) == 0 {
       throw ProgramFailure(
-        .localIO, code: "LOCAL_IO", "\(file) already exists",
+        .localIO, code: .localIO, "\(file) already exists",
         hint: "choose another name, or use --force")
     }
     let maker = CertificateMaker(authority: try authority.read())
     if maker.isForProduction, !client, host.isEmpty {
       throw ProgramFailure(
-        .usage, code: "USAGE", "a server certificate of this CA needs --host",
+        .usage, code: .usage, "a server certificate of this CA needs --host",
         hint: "for a client, use --client")
     }
     let end: Int64 = try CertificateText.read(authority.certificate).details.identity.notAfter
     guard end > time(nil) else {
       throw ProgramFailure(
-        .configuration, code: "BAD_CERTIFICATE_FILE",
+        .configuration, code: .badCertificateFile,
         "the CA \(authority.certificate) has expired on \(end.asTime), so nobody would accept its certificates"
       )
     }
@@ -81,7 +81,7 @@ struct CertCreateCommand: Verb {
       pair = try maker.make(name, client ? .client : .node, hosts: host)
     } catch {
       throw ProgramFailure(
-        .configuration, code: "BAD_CERTIFICATE_FILE",
+        .configuration, code: .badCertificateFile,
         "cannot sign with \(authority.certificate): \(error)",
         hint: "check that \(authority.key) is the CA's key")
     }
@@ -109,7 +109,7 @@ struct CertCreateCommand: Verb {
     do {
       return try authority.issued.record(file, as: name)
     } catch {
-      throw ProgramFailure(.localIO, code: "LOCAL_IO", "\(error)")
+      throw ProgramFailure(.localIO, code: .localIO, "\(error)")
     }
   }
 
@@ -154,7 +154,7 @@ struct CertCreateCommand: Verb {
       try OutputSink(descriptor: output).write(text)
     } catch {
       unlink(draft)
-      throw ProgramFailure(.localIO, code: "LOCAL_IO", "\(draft) cannot be written: \(error)")
+      throw ProgramFailure(.localIO, code: .localIO, "\(draft) cannot be written: \(error)")
     }
     guard rename(draft, file) == 0 else { throw .io("\(file) cannot be created", errno: errno) }
   }

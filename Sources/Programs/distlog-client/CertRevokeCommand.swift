@@ -93,7 +93,7 @@ struct CertRevokeCommand: Verb {
             : ""))
     } catch let error as TLSError {
       throw ProgramFailure(
-        .configuration, code: "BAD_CERTIFICATE_FILE",
+        .configuration, code: .badCertificateFile,
         "cannot sign a list with \(authority.certificate) and \(authority.key): \(error)")
     }
   }

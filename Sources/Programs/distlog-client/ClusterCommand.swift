@@ -105,7 +105,7 @@ struct ClusterHealthCommand: Verb {
         try context.show(
           json: Self.json(problems).text, table: problems.map { $0 + "\n" }.joined())
         throw ProgramFailure(
-          .unhealthy, code: "UNHEALTHY",
+          .unhealthy, code: .unhealthy,
           "\(problems.count) problem\(problems.count == 1 ? "" : "s")")
       }
       guard (try? await Task.sleep(for: .milliseconds(100))) != nil else { return }
@@ -208,7 +208,7 @@ struct ClusterRemoveCommand: Verb {
   private func effect(_ list: ServerList) throws(ProgramFailure) -> Confirmation.Effect {
     guard let server = list.servers.first(where: { $0.id == id }) else {
       throw ProgramFailure(
-        .failure, code: "SERVER_NOT_FOUND", "\(id) is not a member of the cluster",
+        .failure, code: .serverNotFound, "\(id) is not a member of the cluster",
         hint: "`distlog-client servers` lists the members")
     }
     let voters = list.servers.filter { !$0.isLearner && $0.id != id }
@@ -218,7 +218,7 @@ struct ClusterRemoveCommand: Verb {
       id, leads: server.isLeader, votersLeft: server.isLearner ? nil : left, down: down)
     if !force, !server.isLearner, RemovalText.stopsWrites(votersLeft: left, down: down.count) {
       var failure = ProgramFailure(
-        .precondition, code: "QUORUM_AT_RISK",
+        .precondition, code: .quorumAtRisk,
         "without --force, the cluster refuses to remove \(removal)")
       failure.metadata["down"] = down.joined(separator: ",")
       throw failure
@@ -269,11 +269,11 @@ struct ClusterUpgradeCommand: Verb {
   func run(_ context: VerbContext) async throws {
     let view = try await ClusterView(context.client())
     if let old = view.tooOldToUpgrade {
-      throw ProgramFailure(.unhealthy, code: "FEATURE_LEVEL", old)
+      throw ProgramFailure(.unhealthy, code: .featureLevel, old)
     }
     let goesOn = try await confirmation.permits(context) {
       guard view.notUpgraded.isEmpty else {
-        throw ProgramFailure(.unhealthy, code: "FEATURE_LEVEL", view.upgrade)
+        throw ProgramFailure(.unhealthy, code: .featureLevel, view.upgrade)
       }
       var effect = Confirmation.Effect()
       effect.state = view.upgrade
@@ -289,7 +289,7 @@ struct ClusterUpgradeCommand: Verb {
     guard goesOn else { return }
     let status = try await context.client().finishUpgrade()
     guard status.featureLevel > view.status.featureLevel || view.notUpgraded.isEmpty else {
-      throw ProgramFailure(.unhealthy, code: "FEATURE_LEVEL", view.upgrade)
+      throw ProgramFailure(.unhealthy, code: .featureLevel, view.upgrade)
     }
     var object = JSONObject()
     object.set("featureLevel", status.featureLevel)

@@ -28,7 +28,7 @@ struct ClusterVerifyCommand: Verb {
     let view = try await settledView(context.client())
     // These refuse reads, and so count as missing.
     let sick: [String] = view.status.alarms.filter {
-      ["STORAGE_FAILED", "OLD_VERSION", "SLOW_DISK"].contains($0.kind)
+      $0.kind == .storageFailed || $0.kind == .oldVersion || $0.kind == .slowDisk
     }
     .map(\.server)
     let replicas = view.status.replicas.filter {
@@ -38,7 +38,7 @@ struct ClusterVerifyCommand: Verb {
     let missing = view.servers.servers.map(\.id).filter { id in !servers.contains { $0.id == id } }
     var clients: [String: DistlogClient] = [:]
     // A server that lacks records cannot be compared. Its alarm does not say in which logs they are.
-    let incomplete = view.status.alarms.filter { $0.kind == "INCOMPLETE" }
+    let incomplete = view.status.alarms.filter { $0.kind == .incomplete }
     for server in servers where !incomplete.contains(where: { $0.server == server.id }) {
       clients[server.id] = try context.client(at: server.address)
     }
@@ -67,7 +67,7 @@ struct ClusterVerifyCommand: Verb {
       do {
         summary.add(name, try await compare(name, offsets(copies), clients, &starts))
       } catch let failure as ProgramFailure
-        where ["NOTHING_IN_COMMON", "LOG_NOT_FOUND"].contains(failure.code)
+        where failure.code == .nothingInCommon || failure.code == .logNotFound
       {
         context.notes.warn("log \"\(name)\" was not compared: \(failure.message)")
       }
@@ -82,19 +82,19 @@ struct ClusterVerifyCommand: Verb {
         isSame
         ? "\(missing.joined(separator: ", ")) did not answer\(sick.isEmpty ? "" : ", or cannot store records: see `cluster status`")"
         : "the servers hold different records"
-      throw ProgramFailure(.unhealthy, code: isSame ? "UNREACHABLE" : "DIVERGED", what)
+      throw ProgramFailure(.unhealthy, code: isSame ? .unreachable : .diverged, what)
     }
     if let alarm = incomplete.first { throw failure(incomplete: alarm.server, alarm.message) }
     if let id = view.undecided.first {
       throw ProgramFailure(
-        .unhealthy, code: "INCOMPLETE", "\(id) is catching up, and may lack old records",
+        .unhealthy, code: .incomplete, "\(id) is catching up, and may lack old records",
         hint: "verify again when `cluster health` succeeds")
     }
   }
 
   private func failure(incomplete server: String, _ message: String) -> ProgramFailure {
     ProgramFailure(
-      .unhealthy, code: "INCOMPLETE", "\(server): \(message)",
+      .unhealthy, code: .incomplete, "\(server): \(message)",
       hint: "verify again when `cluster status` no longer shows this alarm")
   }
 
@@ -119,7 +119,7 @@ struct ClusterVerifyCommand: Verb {
       do {
         logs = only.isEmpty ? try await client.logs() : [try await client.describeLog(only)]
       } catch {
-        guard LogName.isDefault(only), error.reason == "ACL_DENIED" else { throw error }
+        guard LogName.isDefault(only), error.reason == .aclDenied else { throw error }
         return [:]
       }
       for log in logs {
@@ -133,7 +133,7 @@ struct ClusterVerifyCommand: Verb {
   private func offsets(_ copies: [String: LogDescription]) throws -> [String: Range<UInt64>] {
     guard Set(copies.values.map(\.instanceID)).count == 1 else {
       throw ProgramFailure(
-        .unhealthy, code: "NOTHING_IN_COMMON",
+        .unhealthy, code: .nothingInCommon,
         "the log was created again, and a server still has the earlier one",
         hint: "try again when `cluster status` shows no lag")
     }
@@ -152,7 +152,7 @@ struct ClusterVerifyCommand: Verb {
     guard !common.isNothing else {
       let own = servers.map { "\($0.key) \(RecordsText.offsets(held[$0.key] ?? 0..<0))" }
       throw ProgramFailure(
-        .unhealthy, code: "NOTHING_IN_COMMON",
+        .unhealthy, code: .nothingInCommon,
         "no record is on all servers, so there is nothing to compare; offsets on each server: \(own.joined(separator: ", "))",
         hint: "a server that was just started may still be catching up: see `cluster status`")
     }
@@ -179,7 +179,7 @@ struct ClusterVerifyCommand: Verb {
         (next, parts) = (start, clients.mapValues { _ in [] })
         guard start < end else {
           throw ProgramFailure(
-            .unhealthy, code: "NOTHING_IN_COMMON",
+            .unhealthy, code: .nothingInCommon,
             "retention removed the records before they were compared",
             hint: "try again, or raise the retention with `log set`")
         }
@@ -219,7 +219,7 @@ struct ClusterVerifyCommand: Verb {
         // A difference that stands still is real.
         if earlier == sums.mapValues(\.crc32c) { return sums }
         throw ProgramFailure(
-          .unhealthy, code: "NOTHING_IN_COMMON",
+          .unhealthy, code: .nothingInCommon,
           "compaction or aborts kept removing records while they were compared",
           hint: "try again, or raise --timeout")
       }
@@ -235,14 +235,14 @@ struct ClusterVerifyCommand: Verb {
     do {
       return try await client.checksum(of: log, offsets, skipsEvicted: true)
     } catch {
-      if error.reason == "OFFSET_TRUNCATED",
+      if error.reason == .offsetTruncated,
         let moved = error.metadata["start"].flatMap(UInt64.init),
         moved > offsets.lowerBound
       {
         throw StartMoved(offset: moved, server: id)
       }
       var failure = ProgramFailure(error)
-      if error.reason == "RECORD_CORRUPT" {
+      if error.reason == .recordCorrupt {
         failure.exitCode = .unhealthy
         failure.hint =
           "the server repairs damaged records from other servers and logs the repair: run `cluster verify` again in a moment"

@@ -54,7 +54,7 @@ struct Confirmation: ParsableArguments {
     guard try await permits(context, effect) else { return false }
     guard try await context.client().preview(log).log.instanceID == shown.instanceID else {
       throw ProgramFailure(
-        .precondition, code: "NOT_CONFIRMED",
+        .precondition, code: .notConfirmed,
         "log \"\(shown.name)\" was deleted and created again after the question; nothing was done")
     }
     return true
@@ -63,12 +63,12 @@ struct Confirmation: ParsableArguments {
   private static func ask(_ question: String) throws(ProgramFailure) {
     guard isatty(STDIN_FILENO) == 1 else {
       throw ProgramFailure(
-        .usage, code: "NOT_CONFIRMED", "\(question). Nothing was done without confirmation",
+        .usage, code: .notConfirmed, "\(question). Nothing was done without confirmation",
         hint: "use --yes in scripts; --dry-run shows what would happen")
     }
     try? OutputSink.standardError.write("\(question). Continue? [y/N] ")
     guard ["y", "yes"].contains(readLine()?.lowercased()) else {
-      throw ProgramFailure(.failure, code: "NOT_CONFIRMED", "nothing was done")
+      throw ProgramFailure(.failure, code: .notConfirmed, "nothing was done")
     }
   }
 }

@@ -108,13 +108,13 @@ struct ConnectionOptions: ParsableArguments {
     if output == nil, let text = environment["OUTPUT"], OutputForm(rawValue: text) == nil {
       let forms = OutputForm.allCases.map(\.rawValue).joined(separator: " or ")
       throw ProgramFailure(
-        .configuration, code: "BAD_SETTING", "DISTLOG_OUTPUT \"\(text)\" is not valid",
+        .configuration, code: .badSetting, "DISTLOG_OUTPUT \"\(text)\" is not valid",
         hint: "use \(forms)")
     }
     func path(_ text: String?) -> String? { text.map { HomePath.expanded($0) } }
     guard let ca = path(ca ?? environment["CA"]) else {
       throw ProgramFailure(
-        .configuration, code: "NO_CA", "no CA certificate is set to verify the servers with",
+        .configuration, code: .noCA, "no CA certificate is set to verify the servers with",
         hint: "give --ca FILE or set DISTLOG_CA; servers always use TLS")
     }
     let tls = ClientConfiguration.TLSFiles(
@@ -134,7 +134,7 @@ struct ConnectionOptions: ParsableArguments {
     if let text = timeout ?? environment["TIMEOUT"] {
       guard let duration = DurationText.parse(text), duration > .zero else {
         throw ProgramFailure(
-          timeout == nil ? .configuration : .usage, code: "BAD_SETTING",
+          timeout == nil ? .configuration : .usage, code: .badSetting,
           "\(timeout == nil ? "DISTLOG_TIMEOUT" : "--timeout") \"\(text)\" is not valid",
           hint: "use \(DurationValue.forms)")
       }
@@ -183,7 +183,7 @@ struct ConnectionOptions: ParsableArguments {
     let key = key ?? environment["KEY"]
     guard hasCertificate == (key != nil) else {
       throw ProgramFailure(
-        .configuration, code: "NO_KEY",
+        .configuration, code: .noKey,
         hasCertificate
           ? "a certificate is set, but no key for it" : "a key is set, but no certificate",
         hint: "give both --cert and --tls-key, or DISTLOG_CERT and DISTLOG_KEY")

@@ -106,7 +106,7 @@ struct ContextShowCommand: Verb {
     let contexts = try Contexts()
     guard let name = name ?? contexts.current else {
       throw ProgramFailure(
-        .configuration, code: "NO_CONTEXT", "no context is in use",
+        .configuration, code: .noContext, "no context is in use",
         hint: "`distlog-client context use NAME` chooses one")
     }
     try context.show(

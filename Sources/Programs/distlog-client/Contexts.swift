@@ -17,7 +17,7 @@ struct Contexts {
         ?? variables["HOME"].map({ $0 + "/.config" })
     else {
       throw ProgramFailure(
-        .configuration, code: "NO_HOME", "there is no folder for contexts",
+        .configuration, code: .noHome, "there is no folder for contexts",
         hint: "set HOME or XDG_CONFIG_HOME")
     }
     folder = URL(fileURLWithPath: base).appending(path: "distlog/contexts")
@@ -48,7 +48,7 @@ struct Contexts {
   func open(_ name: String) throws(ProgramFailure) -> ContextFile {
     guard Self.isName(name), let content = try? Data(contentsOf: file(name)) else {
       throw ProgramFailure(
-        .configuration, code: "NO_CONTEXT", "there is no context \"\(name)\"",
+        .configuration, code: .noContext, "there is no context \"\(name)\"",
         hint: "`distlog-client context list` shows them")
     }
     return try ContextFile(Array(content), path: file(name).path)
@@ -57,7 +57,7 @@ struct Contexts {
   func save(_ name: String, _ settings: [String: String]) throws {
     guard Self.isName(name) else {
       throw ProgramFailure(
-        .usage, code: "BAD_NAME", "\"\(name)\" is no name for a context",
+        .usage, code: .badName, "\"\(name)\" is no name for a context",
         hint: "use letters, digits, dots, dashes and underscores")
     }
     let lines = Self.keys.compactMap { key in settings[key].map { "\(key)=\($0)\n" } }
@@ -83,7 +83,7 @@ struct Contexts {
       try text.write(to: file, atomically: true, encoding: .utf8)
     } catch {
       throw ProgramFailure(
-        .localIO, code: "LOCAL_IO", "\(file.path) cannot be written: \(error.localizedDescription)")
+        .localIO, code: .localIO, "\(file.path) cannot be written: \(error.localizedDescription)")
     }
   }
 

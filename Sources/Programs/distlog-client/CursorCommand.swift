@@ -107,7 +107,7 @@ struct CursorLagCommand: Verb {
       let text = "\(DecimalText.grouped(cursor.lost)) records were deleted before \(name) read them"
       guard max != nil else { return context.notes.warn(text) }
       throw ProgramFailure(
-        .unhealthy, code: "RECORDS_LOST", text,
+        .unhealthy, code: .recordsLost, text,
         hint: "`distlog-client cursor set \(name) --to earliest` accepts the loss")
     }
     if let max, cursor.lag > max {
@@ -157,7 +157,7 @@ struct CursorSetCommand: Verb {
     // Servers refuse it, so a preview must not promise it.
     if name.hasPrefix("kafka:"), confirmation.dryRun || !confirmation.yes {
       throw ProgramFailure(
-        .usage, code: "USAGE", "\(name) holds the offsets of a group of Kafka clients",
+        .usage, code: .usage, "\(name) holds the offsets of a group of Kafka clients",
         hint: "move them with a Kafka client, such as `kafka-consumer-groups --reset-offsets`")
     }
     if self.log.allPartitions, let to {
@@ -169,7 +169,7 @@ struct CursorSetCommand: Verb {
       // The server refuses such a commit, too. This client may lack the right to ask for the end.
       if let end = try? await client.endOffset(of: log), offset > end {
         throw ProgramFailure(
-          .offsetOutOfRange, code: "OFFSET_OUT_OF_RANGE",
+          .offsetOutOfRange, code: .offsetOutOfRange,
           "\(name) cannot move to offset \(offset): the log ends at \(end)",
           hint: "`--to latest` skips all records that can be read now")
       }
@@ -238,7 +238,7 @@ struct CursorSetCommand: Verb {
     let records = by?.records ?? 0
     guard let offset = UInt64(exactly: Int128(cursor.nextOffset) + records) else {
       throw ProgramFailure(
-        .offsetOutOfRange, code: "OFFSET_OUT_OF_RANGE",
+        .offsetOutOfRange, code: .offsetOutOfRange,
         "\(name) is at offset \(cursor.nextOffset), and cannot move by \(records)")
     }
     return (try await client.offset(of: .offset(offset), in: log), cursor.revision)
@@ -309,7 +309,7 @@ extension DistlogClient {
       return cursor
     }
     throw ProgramFailure(
-      .failure, code: "CURSOR_NOT_FOUND",
+      .failure, code: .cursorNotFound,
       "the log \"\(LogName.meant(by: log))\" has no cursor \"\(name)\"",
       hint:
         "a consumer creates it with its first commit; `cursor list` shows what is there; --log names another log"

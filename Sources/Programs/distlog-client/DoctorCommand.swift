@@ -75,12 +75,12 @@ struct DoctorCommand: Verb {
       let now = Int64(time(nil))
       if identity.notAfter < now {
         throw ProgramFailure(
-          .configuration, code: "CERTIFICATE_EXPIRED",
+          .configuration, code: .certificateExpired,
           "\(path) has expired on \(identity.notAfter.asTime)", hint: "get a new certificate")
       }
       if identity.notBefore > now {
         throw ProgramFailure(
-          .configuration, code: "CERTIFICATE_NOT_YET_VALID",
+          .configuration, code: .certificateNotYetValid,
           "\(path) is not valid before \(identity.notBefore.asTime)",
           hint: "check this machine's clock")
       }
@@ -92,7 +92,7 @@ struct DoctorCommand: Verb {
       report.fail(
         "client certificate",
         error as? ProgramFailure
-          ?? ProgramFailure(.configuration, code: "BAD_CERTIFICATE_FILE", "\(error)"))
+          ?? ProgramFailure(.configuration, code: .badCertificateFile, "\(error)"))
       return false
     }
   }
@@ -182,7 +182,7 @@ struct DoctorCommand: Verb {
           failure.message = "\(server) accepts connections but does not answer"
         }
         report.fail(
-          error.reason == "PASSWORD_INVALID" ? "password" : "TLS, HTTP/2 and gRPC", failure)
+          error.reason == .passwordInvalid ? "password" : "TLS, HTTP/2 and gRPC", failure)
       }
     }
     guard let (client, list) = found else { return }
@@ -264,7 +264,7 @@ struct DoctorCommand: Verb {
         report.fail(
           "advertised address",
           ProgramFailure(
-            .noServer, code: "ADVERTISED",
+            .noServer, code: .advertised,
             "\(server.id) advertises \"\(server.address)\", which is not host:port"))
         continue
       }
@@ -279,7 +279,7 @@ struct DoctorCommand: Verb {
         report.fail(
           "advertised address",
           ProgramFailure(
-            server.isReachable ? .noServer : .unhealthy, code: "ADVERTISED",
+            server.isReachable ? .noServer : .unhealthy, code: .advertised,
             "\(server.id) advertises \(address), which cannot be reached from here: \(why)",
             hint: server.isReachable
               ? "set that server's advertise.rpc to an address that clients can reach"

@@ -90,13 +90,13 @@ struct GroupSkipCommand: Verb {
     let hint = "`distlog-client group show \(name)` lists the blocked slots"
     guard let target = blocked.first, let blocker = target.blocker else {
       throw ProgramFailure(
-        .precondition, code: "NOTHING_TO_SKIP",
+        .precondition, code: .nothingToSkip,
         "no failed record blocks \(slot.map { "slot \($0) of " } ?? "")the group \(name)",
         hint: hint)
     }
     guard blocked.count == 1 else {
       throw ProgramFailure(
-        .usage, code: "USAGE", "\(blocked.count) slots are blocked: choose one with --slot",
+        .usage, code: .usage, "\(blocked.count) slots are blocked: choose one with --slot",
         hint: hint)
     }
     let record = "offset \(blocker.offset) of \(blocker.log)"

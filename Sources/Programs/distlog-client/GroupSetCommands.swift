@@ -33,7 +33,7 @@ struct GroupSetCommand: Verb {
     // Not in `validate`, whose error would hide that of a misspelled flag.
     guard !settings.isEmpty || noDeadLetterLog else {
       throw ProgramFailure(
-        .usage, code: "USAGE", "Name a setting to change.",
+        .usage, code: .usage, "Name a setting to change.",
         hint: "`distlog-client group set --help` lists the flags")
     }
     let group: GroupDescription = try await context.client().updateGroup(

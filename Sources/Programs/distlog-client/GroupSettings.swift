@@ -75,7 +75,7 @@ struct SourceLogs {
       String.init)
     guard !logs.contains("") else {
       throw ProgramFailure(
-        .usage, code: "USAGE", "a log's name is empty; nothing was done",
+        .usage, code: .usage, "a log's name is empty; nothing was done",
         hint: "is a shell variable unset? The default log has the name default")
     }
   }
@@ -92,7 +92,7 @@ struct SourceLogs {
     case .offset, .tail, .cursor:
       guard let single else {
         throw ProgramFailure(
-          .usage, code: "USAGE",
+          .usage, code: .usage,
           "with several logs, a group starts at earliest, latest or a time: each log has offsets of its own"
         )
       }

@@ -31,7 +31,7 @@ extension VerbContext {
     if let verb = verb as? any DestructiveVerb {
       guard verb.givenLog != "" else {
         throw ProgramFailure(
-          .usage, code: "USAGE", "the log's name is empty; nothing was done",
+          .usage, code: .usage, "the log's name is empty; nothing was done",
           hint: "is a shell variable unset? The default log has the name default")
       }
       if verb.givenLog == nil, variables["DISTLOG_LOG"] == "" {

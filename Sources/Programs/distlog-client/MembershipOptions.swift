@@ -133,7 +133,7 @@ struct MembershipOptions: ParsableArguments {
     do {
       return try await client.describeGroup(group).logs
     } catch {
-      guard error.reason == "GROUP_NOT_FOUND" else { throw error }
+      guard error.reason == .groupNotFound else { throw error }
       return [LogName.default]
     }
   }

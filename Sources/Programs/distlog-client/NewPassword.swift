@@ -46,7 +46,7 @@ struct NewPassword: ParsableArguments {
     object.set("password", password)
     do { try context.output.write((context.isJSON ? object.text : password) + "\n") } catch {
       throw ProgramFailure(
-        .localIO, code: "LOCAL_IO",
+        .localIO, code: .localIO,
         "the new password of \(user) cannot be written to standard output",
         hint: "`distlog-client user rotate` makes another")
     }

@@ -155,7 +155,7 @@ struct ProduceCommand: Verb {
       (try? await context.client().describeLog(log))?.partitions ?? 0 > 1
     {
       throw ProgramFailure(
-        .usage, code: "USAGE",
+        .usage, code: .usage,
         "a tombstone must go to the partition of its key: add --partitioner, or use the log that `get \(log) KEY --format %l` prints; partition 0 is \(log)@0"
       )
     }

@@ -88,7 +88,7 @@ struct ReadingOptions: ParsableArguments {
       options.readsAllPartitions = true
       try start.checkForTopic()
       guard stop == nil || stop == .end else {
-        throw ProgramFailure(.usage, code: "USAGE", "with --all-partitions, --to can only be end")
+        throw ProgramFailure(.usage, code: .usage, "with --all-partitions, --to can only be end")
       }
     } else if options.logs.isEmpty {
       options.log = try context.log(named)
@@ -136,7 +136,7 @@ struct ReadingOptions: ParsableArguments {
     throws(ProgramFailure)
   {
     func refuse(_ what: String) -> ProgramFailure {
-      ProgramFailure(.usage, code: "USAGE", "with several logs, \(what)")
+      ProgramFailure(.usage, code: .usage, "with several logs, \(what)")
     }
     switch start {
     case .earliest, .next, .time: break
@@ -170,7 +170,7 @@ extension StartPosition {
     case .earliest, .next, .tail, .time: return
     case .offset, .cursor:
       throw ProgramFailure(
-        .usage, code: "USAGE",
+        .usage, code: .usage,
         "with --all-partitions, a position is earliest, latest, tail:N or a time",
         hint: "each partition has offsets of its own; name one, as in NAME@2")
     }

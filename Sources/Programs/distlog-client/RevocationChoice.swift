@@ -29,7 +29,7 @@ struct RevocationChoice {
         holders.formUnion(files.compactMap(\.details.identity.commonName))
       } else {
         throw ProgramFailure(
-          .localIO, code: "LOCAL_IO",
+          .localIO, code: .localIO,
           "there is no certificate of \(word.debugDescription): neither \(authority.folder)\(word).pem, nor one in \(authority.issued.folder)",
           hint: "check the name and --ca, or give the certificate's file or --serial")
       }
@@ -77,12 +77,12 @@ struct RevocationChoice {
     let own: CertificateDetails = try CertificateText.read(authority.certificate).details
     guard found.details.fingerprint != own.fingerprint else {
       throw ProgramFailure(
-        .configuration, code: "BAD_CERTIFICATE_FILE", "\(found.path) is the CA itself",
+        .configuration, code: .badCertificateFile, "\(found.path) is the CA itself",
         hint: "to end the trust in a CA, remove it from tls.ca")
     }
     guard revoker.hasIssued(found) else {
       throw ProgramFailure(
-        .configuration, code: "BAD_CERTIFICATE_FILE",
+        .configuration, code: .badCertificateFile,
         "\(found.path) was not signed by \(authority.certificate)", hint: "name its CA with --ca")
     }
     return found.details.identity.serialNumber

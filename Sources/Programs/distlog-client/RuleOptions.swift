@@ -84,6 +84,6 @@ struct RuleOptions: ParsableArguments {
   }
 
   private static func usage(_ message: String, _ hint: String) -> ProgramFailure {
-    ProgramFailure(.usage, code: "USAGE", message, hint: hint)
+    ProgramFailure(.usage, code: .usage, message, hint: hint)
   }
 }

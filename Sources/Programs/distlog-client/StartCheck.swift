@@ -38,7 +38,7 @@ struct StartCheck {
           && copy.start > current.offsets.lowerBound
         {
           throw ProgramFailure(
-            .unhealthy, code: "DIVERGED",
+            .unhealthy, code: .diverged,
             "\(other) lacks records of the log \"\(name)\" before offset \(copy.start), but on \(id) the log starts at \(current.offsets.lowerBound)",
             hint:
               "remove no other server. If `cluster status` shows \(other) as INCOMPLETE, follow that alarm; otherwise verify again, and then replace \(other)"
@@ -68,7 +68,7 @@ struct StartCheck {
   private func describe(_ log: String, _ client: DistlogClient) async throws -> LogDescription? {
     do {
       return try await client.describeLog(log)
-    } catch  where error.reason == "LOG_NOT_FOUND" {
+    } catch  where error.reason == .logNotFound {
       return nil
     }
   }

@@ -38,7 +38,7 @@ struct TailCommand: Verb {
     let isSeveral = try !reading.several(context).isEmpty
     guard from != nil || !isSeveral || reading.number == nil else {
       throw ProgramFailure(
-        .usage, code: "USAGE", "several logs have no last records: leave out -n, or give --from")
+        .usage, code: .usage, "several logs have no last records: leave out -n, or give --from")
     }
     guard from == nil, let last = reading.number else {
       return try await reading.run(from: from ?? (isSeveral ? .next : .tail(10)), to: nil, context)

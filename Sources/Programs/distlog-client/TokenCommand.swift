@@ -70,7 +70,7 @@ struct TokenMintCommand: Verb {
       CertificateMaker.isForProduction(ca.details.identity)
     {
       throw ProgramFailure(
-        .localIO, code: "LOCAL_IO",
+        .localIO, code: .localIO,
         "there is no signing key \(own): `distlogd init --servers` makes none",
         hint:
           "give the client a password with `user create`, or a token of the identity provider in auth.jwt.jwks"
@@ -84,7 +84,7 @@ struct TokenMintCommand: Verb {
       token = try signer.sign(
         subject: subject, issuer: issuer, audience: audience, from: start, until: end)
     } catch {
-      throw ProgramFailure(.usage, code: "USAGE", "\(error)")
+      throw ProgramFailure(.usage, code: .usage, "\(error)")
     }
     var object = JSONObject()
     object.set("token", token)
@@ -95,7 +95,7 @@ struct TokenMintCommand: Verb {
   private static func signer(_ file: String) throws(ProgramFailure) -> TokenSigner {
     guard access(file, F_OK) == 0 else {
       throw ProgramFailure(
-        .localIO, code: "LOCAL_IO", "there is no signing key \(file)",
+        .localIO, code: .localIO, "there is no signing key \(file)",
         hint: "`make certs` and `distlogd dev` create one beside the CA certificate;"
           + " name that certificate with --ca, or the key with --signing-key")
     }
@@ -104,7 +104,7 @@ struct TokenMintCommand: Verb {
       return try TokenSigner(privateKey: text)
     } catch {
       throw ProgramFailure(
-        .configuration, code: "BAD_KEY_FILE", "cannot sign with \(file): \(error)",
+        .configuration, code: .badKeyFile, "cannot sign with \(file): \(error)",
         hint: "name the file tokens-key.pem of the development certificates with --signing-key")
     }
   }

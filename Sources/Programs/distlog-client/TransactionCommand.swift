@@ -83,7 +83,7 @@ struct TransactionAbortCommand: Verb {
     guard goesOn else { return }
     if !confirmation.yes, try await client.transaction(id).started != shown.started {
       throw ProgramFailure(
-        .precondition, code: "NOT_CONFIRMED",
+        .precondition, code: .notConfirmed,
         "that transaction has ended, and its producer has begun another; nothing was done")
     }
     try await client.abortTransaction(id)

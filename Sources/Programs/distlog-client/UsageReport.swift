@@ -15,7 +15,7 @@ enum UsageReport {
       message = "Unknown option '\(flag)'. " + message
     }
     let failure = ProgramFailure(
-      ClientProgram.ExitCode(rawValue: code.rawValue) ?? .usage, code: "USAGE", message,
+      ClientProgram.ExitCode(rawValue: code.rawValue) ?? .usage, code: .usage, message,
       hint: "`\(path.text) --help` lists the flags")
     exit(with: failure, environment)
   }

@@ -76,7 +76,7 @@ final class VerbContext {
   func topic(_ flag: String?, for option: String) throws -> String {
     let name: String = try log(flag)
     do { try DistlogClient.requireTopic(name) } catch {
-      throw ProgramFailure(.usage, code: "USAGE", "\(option): \(error.message)")
+      throw ProgramFailure(.usage, code: .usage, "\(option): \(error.message)")
     }
     return name
   }

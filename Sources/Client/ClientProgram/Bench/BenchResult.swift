@@ -124,7 +124,7 @@ package struct BenchResult: Sendable {
   package func check() throws(ProgramFailure) {
     if let verification, verification.hasFaults {
       throw ProgramFailure(
-        .unhealthy, code: "VERIFICATION_FAILED", "the log is wrong: \(verification.text)",
+        .unhealthy, code: .verificationFailed, "the log is wrong: \(verification.text)",
         hint: "`distlog-client cluster verify` compares the servers")
     }
     if let first = errors.first ?? readBackError { throw ProgramFailure(first) }

@@ -26,7 +26,7 @@ package struct LeaderKiller: Sendable {
     let voters = servers.filter { !$0.isLearner }
     guard voters.count >= 3 else {
       throw ProgramFailure(
-        .precondition, code: "TOO_FEW_SERVERS",
+        .precondition, code: .tooFewServers,
         "a failover needs three voters, and this cluster has \(voters.count); no server was killed",
         hint: "`distlogd dev` starts three servers on this machine")
     }
@@ -34,7 +34,7 @@ package struct LeaderKiller: Sendable {
     guard down.isEmpty, let leader = servers.first(where: \.isLeader) else {
       let problem = down.isEmpty ? "there is no leader" : "\(down.joined(separator: ", ")) is down"
       throw ProgramFailure(
-        .temporary, code: "NOT_HEALTHY", "\(problem): a kill could stop the cluster",
+        .temporary, code: .notHealthy, "\(problem): a kill could stop the cluster",
         hint: "start the servers; `distlogd dev` restarts killed ones by itself")
     }
     let address = try ServerAddress(leader.address)
@@ -42,7 +42,7 @@ package struct LeaderKiller: Sendable {
       await isMember(address, of: list)
     else {
       throw ProgramFailure(
-        .precondition, code: "NOT_LOCAL",
+        .precondition, code: .notLocal,
         "no distlogd of this cluster and this user listens on this machine at \(leader.address), the address of the leader",
         hint: "run this on the machine of the servers, as their user")
     }

@@ -93,6 +93,6 @@ extension GroupStart {
 
 extension DistlogError {
   static func invalidArgument(_ message: String) -> DistlogError {
-    DistlogError(.client, code: "INVALID_ARGUMENT", message)
+    DistlogError(.client, reason: .invalidArgument, message)
   }
 }

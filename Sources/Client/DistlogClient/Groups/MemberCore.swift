@@ -53,7 +53,9 @@ struct MemberCore {
   /// Below this feature level, servers would take `RetryAfter`, `NeverRetry` and a partitioner for plain failures.
   private static let fullFeatureLevel: UInt32 = 7
   /// Refusals of a commit that one record can cause. Ending the member would end each successor, too.
-  private static let outputFaults = ["RECORD_TOO_LARGE", "MESSAGE_TOO_LARGE", "INVALID_ARGUMENT"]
+  private static let outputFaults: [ErrorReason?] = [
+    .recordTooLarge, .messageTooLarge, .invalidArgument,
+  ]
 
   private var join: JoinGroupRequest
   private let options: GroupMember.Options
@@ -203,7 +205,7 @@ struct MemberCore {
 
   private mutating func refuse(_ feature: String, at record: RecordName?) {
     let error: DistlogError = DistlogError(
-      .client, code: "FAILED_PRECONDITION", reason: "FEATURE_LEVEL",
+      .client, reason: .featureLevel,
       "\(feature) needs feature level \(Self.fullFeatureLevel)", hint: "upgrade the cluster")
     stop(error.naming(record, inGroup: join.group))
   }
@@ -211,7 +213,7 @@ struct MemberCore {
   private mutating func receive(_ batch: GroupBatch) {
     calls[.read] = nil
     let losses = batch.summary.losses
-    if options.lost == .fail, let loss = losses.first(where: { $0.cause == "OFFSET_TRUNCATED" }) {
+    if options.lost == .fail, let loss = losses.first(where: { $0.cause == .offsetTruncated }) {
       let what: String =
         readsRedriven
         ? "redriven dead letters" : "records of \(loss.log.isEmpty ? "the source" : loss.log)"
@@ -259,11 +261,12 @@ struct MemberCore {
   private mutating func failed(_ call: Call, _ error: DistlogError) {
     calls[call] = nil
     switch call {
-    case .heartbeat where error.reason == "FENCED", .hold where error.reason == "FENCED":
+    case .heartbeat where error.reason == .fenced, .hold where error.reason == .fenced:
       actions.append(.report(.sessionLost))
       endSession()
-    case .commit where error.reason == "FENCED": dropUncommitted()
-    case .commit where Self.outputFaults.contains(error.reason) && !commit.outputs.isEmpty:
+    case .commit where error.reason == .fenced: dropUncommitted()
+    case .commit
+    where Self.outputFaults.contains(ErrorReason(error.reason)) && !commit.outputs.isEmpty:
       outputRefused(error)
     case .commit:
       // Later progress must not be committed: it would pass the records whose outputs were refused.

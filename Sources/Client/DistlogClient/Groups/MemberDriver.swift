@@ -104,7 +104,7 @@ final class MemberDriver: Sendable {
   @discardableResult
   func endStuck(_ message: String, at record: RecordName?) -> DistlogError {
     let error: DistlogError = DistlogError(
-      .client, code: "ABORTED", reason: "HANDLER_STUCK", message,
+      .client, reason: .handlerStuck, message,
       hint: "restart the worker, and give the handler's calls a timeout"
     ).naming(record, inGroup: group)
     send(.stop(awaitsTurns: true, error))

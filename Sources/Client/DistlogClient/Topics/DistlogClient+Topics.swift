@@ -23,7 +23,7 @@ extension DistlogClient {
     do {
       cursor = try await call(.getCursor, request.serialized())
     } catch {
-      guard error.reason == "CURSOR_NOT_FOUND" else { throw error }
+      guard error.reason == .cursorNotFound else { throw error }
       return nil
     }
     guard cursor.partitions > 0 else { throw .withoutTopics }
@@ -77,10 +77,12 @@ extension DistlogClient {
         return (taken, false)
       } catch {
         // The read reports a loss itself, and needs no room on the server.
-        if ["OFFSET_TRUNCATED", "DISK_FULL", "TOO_MANY_FILES"].contains(error.reason) {
+        if [.offsetTruncated, .diskFull, .tooManyFiles].contains(ErrorReason(error.reason)) {
           return (found, true)
         }
-        guard ["REVISION_MISMATCH", "CURSOR_NOT_FOUND"].contains(error.reason) else { throw error }
+        guard [.revisionMismatch, .cursorNotFound].contains(ErrorReason(error.reason)) else {
+          throw error
+        }
       }
       guard let now = try await cursor(name, inTopic: topic) else {
         let new: Cursor = try await placeCursor(
@@ -142,18 +144,18 @@ extension DistlogClient {
 extension DistlogError {
   static var withoutTopics: DistlogError {
     DistlogError(
-      .server, code: "UNIMPLEMENTED",
+      .server, reason: .unimplemented,
       "reading a whole topic and writing by key need servers of version 1.2",
       hint: "upgrade the servers, or name each partition")
   }
 
   static func badOptions(_ message: String) -> DistlogError {
-    DistlogError(.configuration, code: "INVALID_ARGUMENT", message)
+    DistlogError(.configuration, reason: .invalidArgument, message)
   }
 
   /// What the failure of a batch means. Servers before 1.2 refuse the name in a request with a partitioner.
   func concerning(_ batch: ProduceBatch) -> DistlogError {
-    let isName: Bool = reason == "INVALID_ARGUMENT" && message.hasPrefix("log")
+    let isName: Bool = reason == .invalidArgument && message.hasPrefix("log")
     return batch.isKeyed && isName && !isOutcomeUnknown ? .withoutTopics : self
   }
 }

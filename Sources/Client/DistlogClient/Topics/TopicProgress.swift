@@ -18,7 +18,7 @@ struct TopicProgress: Sendable {
     let (name, topic): (String, String) = (opened.name, LogName.meant(by: opened.log))
     guard let now = try await client.cursor(name, inTopic: topic), isOwn(now, owner) else {
       throw DistlogError(
-        .server, code: "FAILED_PRECONDITION", reason: "REVISION_MISMATCH",
+        .server, reason: .revisionMismatch,
         "the cursor \"\(name)\" of \"\(topic)\" was moved or deleted by somebody else",
         hint: "each consumer needs a cursor of its own")
     }

@@ -2,7 +2,7 @@ package import Protobuf
 
 /// A problem of a server that needs an operator's attention.
 package struct ServerAlarm: ProtobufMessage, Equatable {
-  /// Kind of alarm, such as DISK_LOW. docs/operations.md lists all kinds.
+  /// The name of an `AlarmKind`, or a kind of a newer server.
   package var kind = ""
   package var message = ""
   /// Start of the problem, in nanoseconds since 1970.
@@ -16,6 +16,8 @@ package struct ServerAlarm: ProtobufMessage, Equatable {
     sinceUnixNano = since
   }
 
+  package init(_ kind: AlarmKind, _ message: String) { self.init(kind.name, message) }
+
   /// Whether both alarms report the same problem. Ignores numbers in the message, which may change constantly.
   package func isSame(as other: ServerAlarm) -> Bool {
     func words(_ text: String) -> [Substring] {
@@ -27,7 +29,7 @@ package struct ServerAlarm: ProtobufMessage, Equatable {
 
   /// Whether this alarm takes the place of `earlier`: it has the same kind, or is DISK_FULL after DISK_LOW.
   package func replaces(_ earlier: ServerAlarm) -> Bool {
-    kind == earlier.kind || kind == "DISK_FULL" && earlier.kind == "DISK_LOW"
+    kind == earlier.kind || kind == .diskFull && earlier.kind == .diskLow
   }
 
   package static let descriptorName = "raft.v1.ServerAlarm"

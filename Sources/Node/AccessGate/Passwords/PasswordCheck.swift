@@ -165,13 +165,13 @@ package final class PasswordCheck: Sendable {
 
 extension Status {
   static let wrongPassword: Status = .unauthenticated(
-    "the user name or the password is wrong", reason: "PASSWORD_INVALID")
+    "the user name or the password is wrong", reason: .passwordInvalid)
 
   static let accessNotReady: Status = .init(
-    .unavailable, "this server has yet to get the latest users and access rules from a leader",
-    reason: "NOT_READY", retryAfter: .milliseconds(200))
+    reason: .notReady, "this server has yet to get the latest users and access rules from a leader",
+    retryAfter: .milliseconds(200))
 
   static let tooManyLogins: Status = .init(
-    .unavailable, "too many passwords from this client's address wait to be checked",
-    reason: "NOT_READY", retryAfter: .seconds(1))
+    reason: .notReady, "too many passwords from this client's address wait to be checked",
+    retryAfter: .seconds(1))
 }

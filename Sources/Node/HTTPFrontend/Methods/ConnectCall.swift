@@ -28,14 +28,13 @@ struct ConnectCall {
     guard request.method == "POST" else {
       reply.headers.append(("allow", "POST"))
       throw OperationError(
-        .unimplemented, "\(method.path) supports only POST", reason: "WRONG_METHOD")
+        reason: .wrongMethod, "\(method.path) supports only POST")
     }
     // No form can send these types, and a script of another site needs a preflight for them.
     let type: String = MediaType.essence(of: try request.header("Content-Type") ?? "")
     guard type == Self.json || type == Self.binary else {
       throw OperationError(
-        .invalidArgument, "Content-Type must be \(Self.json) or \(Self.binary)",
-        reason: "UNSUPPORTED_ENCODING")
+        reason: .unsupportedEncoding, "Content-Type must be \(Self.json) or \(Self.binary)")
     }
     guard try request.header("Connect-Protocol-Version") ?? "1" == "1" else {
       throw .badRequest("Connect-Protocol-Version must be 1")
@@ -83,8 +82,8 @@ struct ConnectCall {
     let schema: ProtobufSchema = .published
     do { return try schema.serialized(type, fromJSON: text) } catch {
       throw OperationError(
-        .invalidArgument, "the request is not a valid \(schema.messages[type].name): \(error)",
-        reason: "MALFORMED_MESSAGE")
+        reason: .malformedMessage,
+        "the request is not a valid \(schema.messages[type].name): \(error)")
     }
   }
 

@@ -13,11 +13,11 @@ struct ConnectError {
 
   init(_ error: OperationError) {
     var status = Status(error)
-    switch error.reason {
-    case "NO_PAGE": httpStatus = 404
-    case "WRONG_METHOD": httpStatus = 405
-    case "UNSUPPORTED_ENCODING": (httpStatus, status.code) = (415, .unimplemented)
-    case "MESSAGE_TOO_LARGE": (httpStatus, status.code) = (429, .resourceExhausted)
+    switch ErrorReason(error.reason) {
+    case .noPage: httpStatus = 404
+    case .wrongMethod: httpStatus = 405
+    case .unsupportedEncoding: (httpStatus, status.code) = (415, .unimplemented)
+    case .messageTooLarge: (httpStatus, status.code) = (429, .resourceExhausted)
     default: httpStatus = Self.httpStatus(of: status.code)
     }
     self.status = status
@@ -26,7 +26,7 @@ struct ConnectError {
   /// A client would take a 413 without this body for the code `unknown`.
   static func response(toLargeBody reason: String) -> HTTPResponse {
     let error: ConnectError = .init(
-      OperationError(.resourceExhausted, reason, reason: "MESSAGE_TOO_LARGE"))
+      OperationError(reason: .messageTooLarge, reason))
     return HTTPResponse(413, type: "application/json", Array((error.text + "\n").utf8))
   }
 

@@ -49,7 +49,7 @@ package struct MethodService: Sendable {
     let method: ProtobufSchema.Method = try Self.method(at: reply.request.path)
     let client: HTTPClient = reply.exchange.client
     if let obstacle = obstacle(for: client) {
-      throw OperationError(.permissionDenied, obstacle, reason: "METHODS_OFF")
+      throw OperationError(reason: .methodsOff, obstacle)
     }
     guard let server = server() else { throw .notReady }
     var bridged: BridgedCall.Client = gate.client(for: caller, at: client.address)
@@ -90,8 +90,8 @@ package struct MethodService: Sendable {
       "did you mean \($0)?"
     }
     throw OperationError(
-      .unimplemented, "there is no method \(path): \(advice ?? "/v1/openapi.json lists them")",
-      reason: "NO_PAGE")
+      reason: .noPage, as: .unimplemented,
+      "there is no method \(path): \(advice ?? "/v1/openapi.json lists them")")
   }
 }
 

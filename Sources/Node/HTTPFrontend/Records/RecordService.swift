@@ -71,7 +71,7 @@ extension HTTPFrontend {
       let allowed = route.methods.keys.sorted().joined(separator: ", ")
       reply.headers.append(("allow", allowed))
       throw OperationError(
-        .unimplemented, "\(route.pattern) supports only \(allowed)", reason: "WRONG_METHOD")
+        reason: .wrongMethod, "\(route.pattern) supports only \(allowed)")
     }
     if let log = route.log, TopicPartition(log) == nil { throw .noSuchLog(log) }
     if case .work(let group) = route {

@@ -42,8 +42,8 @@ enum StreamBody {
     }
     guard values.count <= maxRecords else {
       throw OperationError(
-        .invalidArgument, "the array has more than \(maxRecords) elements: send several requests",
-        reason: "TOO_MANY_RECORDS")
+        reason: .tooManyRecords,
+        "the array has more than \(maxRecords) elements: send several requests")
     }
     return start == 0 ? values : values.map { start + $0.lowerBound..<start + $0.upperBound }
   }

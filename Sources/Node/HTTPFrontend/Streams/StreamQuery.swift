@@ -93,7 +93,7 @@ struct StreamQuery {
     guard let text = try request.header("Last-Event-ID") else { return nil }
     if text == "-1" { return .issued(HistoryOffset(0, history: nil)) }
     if text == deletedID {
-      throw OperationError(.notFound, "the log was deleted", reason: "LOG_NOT_FOUND")
+      throw OperationError(reason: .logNotFound, "the log was deleted")
     }
     guard let last = StreamOffset.place(text), last.offset < .max else {
       throw .badRequest("Last-Event-ID must be the offset of the last record that was received")

@@ -44,8 +44,7 @@ extension HTTPFrontend {
       default:
         reply.headers.append(("allow", "GET, HEAD, POST, PUT, DELETE"))
         throw OperationError(
-          .unimplemented, "a stream does not support \(reply.request.method)",
-          reason: "WRONG_METHOD")
+          reason: .wrongMethod, "a stream does not support \(reply.request.method)")
       }
     } catch {
       reply.fail(error)
@@ -296,7 +295,7 @@ extension HTTPFrontend {
         _ = try await service.core.commands.run(request, by: requester)
         return true
       } catch {
-        guard error.reason == "LOG_EXISTS" else { throw error }
+        guard error.reason == .logExists else { throw error }
         return false
       }
     } then: { [self] isNew in
@@ -315,8 +314,7 @@ extension HTTPFrontend {
         guard isNew || isSame else {
           return reply.fail(
             OperationError(
-              .alreadyExists, "the log exists with other settings or partitions",
-              reason: "LOG_DIFFERS"))
+              reason: .logDiffers, "the log exists with other settings or partitions"))
         }
         var headers = StreamOffset.headers(
           source.withHistory(isNew ? 0 : log.offsets.upperBound), isClosed: false)

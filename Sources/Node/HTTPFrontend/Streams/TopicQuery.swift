@@ -20,7 +20,7 @@ struct TopicQuery {
     self.view = view
     let lastID: String? = options.mode == .sse ? try http.header("Last-Event-ID") : nil
     guard lastID != StreamQuery.deletedID else {
-      throw OperationError(.notFound, "the log was deleted", reason: "LOG_NOT_FOUND")
+      throw OperationError(reason: .logNotFound, "the log was deleted")
     }
     isResumed = lastID != nil
     request = OrderRequest(try LogSelection(topic: http.streamPath ?? ""))

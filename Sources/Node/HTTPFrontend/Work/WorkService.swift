@@ -29,8 +29,8 @@ extension HTTPFrontend {
       reply.exchange.onCancel?()
       reply.fail(
         OperationError(
-          .deadlineExceeded, "the cluster has not answered in time: repeat the request",
-          reason: "OUTCOME_UNKNOWN"))
+          reason: .outcomeUnknown, as: .deadlineExceeded,
+          "the cluster has not answered in time: repeat the request"))
     }
     reply.run { [gate] () throws(OperationError) -> [UInt8] in
       defer { timer.cancel() }
@@ -50,7 +50,7 @@ extension HTTPFrontend {
       } catch {
         guard error.report.kind != .aborted else {
           throw OperationError(
-            .unavailable, "the leader has changed: repeat the request", reason: "OUTCOME_UNKNOWN")
+            reason: .outcomeUnknown, as: .unavailable, "the leader has changed: repeat the request")
         }
         // To the operation, a token that has expired looks like a missing right.
         throw gate.denial(to: caller) ?? error

@@ -47,7 +47,7 @@ final class PortLog: Sendable {
       metadata: [
         "method": "kafka/\(api.name)", "subject": "\(subject)", "peer": "\(peer)",
         "client_id": "\(Self.shortened(clientId))", "code": "PERMISSION_DENIED",
-        "reason": "ACL_DENIED", "error": "\(denial.message)",
+        "reason": "\(ErrorReason.aclDenied.name)", "error": "\(denial.message)",
       ])
   }
 

@@ -354,8 +354,9 @@ package final class Appender: @unchecked Sendable {
       if refusal == nil { loop?.appender.levelLeaseEnd = now + CommittedLogs.levelLease }
     }
     return OperationError(
-      .unavailable, "this server is asking the leader whether the feature level allows the request",
-      reason: "NOT_READY", retryAfter: .milliseconds(200))
+      reason: .notReady,
+      "this server is asking the leader whether the feature level allows the request",
+      retryAfter: .milliseconds(200))
   }
 
   @inline(__always)

@@ -28,20 +28,18 @@ package struct StreamRequest {
       closes || config.expireIdleMs > 0 || config.expiresUnixNano > 0
     {
       throw OperationError(
-        .alreadyExists, "the log \"default\" exists, is open and never expires",
-        reason: "LOG_DIFFERS")
+        reason: .logDiffers, "the log \"default\" exists, is open and never expires")
     }
     guard !closes, producer == nil, order.isEmpty else {
       throw OperationError(
-        .unimplemented,
-        "the log \"default\" cannot be closed, and knows neither Producer-Id nor Stream-Seq: use a named log",
-        reason: "NOT_IMPLEMENTED")
+        reason: .notImplemented,
+        "the log \"default\" cannot be closed, and knows neither Producer-Id nor Stream-Seq: use a named log"
+      )
     }
     guard MediaType.essence(of: contentType) == MediaType.bytes else {
       throw OperationError(
-        .failedPrecondition,
-        "the log has the content type \(MediaType.bytes): send that as Content-Type",
-        reason: "CONTENT_TYPE_MISMATCH")
+        reason: .contentTypeMismatch,
+        "the log has the content type \(MediaType.bytes): send that as Content-Type")
     }
   }
 

@@ -12,8 +12,8 @@ package struct ChangeReports: Sendable {
   }
 
   /// Besides OUTCOME_UNKNOWN, the reasons of failures that can follow a change.
-  private static let doubtful: [String?] = [
-    "CHANGE_OUTCOME_UNKNOWN", "DEADLINE_EXCEEDED", "BUCKET_FAILED",
+  private static let doubtful: [ErrorReason?] = [
+    .changeOutcomeUnknown, .deadlineExceeded, .bucketFailed,
   ]
 
   let report: @Sendable (Entry) -> Void
@@ -23,7 +23,9 @@ package struct ChangeReports: Sendable {
     _ changes: [AdministrativeChange], by subject: String, at peer: String, failure: OperationError?
   ) {
     guard !changes.isEmpty else { return }
-    if let failure, failure.isNotWritten, !Self.doubtful.contains(failure.reason) { return }
+    if let failure, failure.isNotWritten, !Self.doubtful.contains(ErrorReason(failure.reason)) {
+      return
+    }
     for change in changes {
       report(Entry(change: change, subject: subject, peer: peer, isCertain: failure == nil))
     }

@@ -365,9 +365,9 @@ package struct GroupChanges {
     }
     guard let found else {
       throw OperationError(
-        .failedPrecondition,
-        "no record blocks slot \(slot.slot), and it has none among the next \(SourceLookup.maxScanned) of the source",
-        reason: "NOTHING_TO_SKIP")
+        reason: .nothingToSkip,
+        "no record blocks slot \(slot.slot), and it has none among the next \(SourceLookup.maxScanned) of the source"
+      )
     }
     let outcome = try await submit(
       .skip(

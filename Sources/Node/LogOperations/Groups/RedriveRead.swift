@@ -60,7 +60,7 @@ struct RedriveRead: Sendable {
     response.endPosition = group.letters.places.upperBound
     guard !page.lost.isEmpty else { return response }
     var loss: GroupLoss = GroupLoss()
-    (loss.records, loss.cause) = (UInt64(page.lost.count), "OFFSET_TRUNCATED")
+    (loss.records, loss.cause) = (UInt64(page.lost.count), ErrorReason.offsetTruncated.name)
     response.losses = [loss]
     core.missedRecords.note(letters: page.lost, of: group, among: core.runner.logs.groups)
     return response

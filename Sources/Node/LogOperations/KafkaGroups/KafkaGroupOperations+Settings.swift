@@ -56,11 +56,10 @@ extension KafkaGroupOperations {
     switch try await run(.configure(edit), in: name, by: caller) {
     case .done: return
     case .failed(.tooMany(let limit)):
-      throw OperationError(.resourceExhausted, "the limit is \(limit)", reason: "TOO_MANY_GROUPS")
+      throw OperationError(reason: .tooManyGroups, "the limit is \(limit)")
     case .failed(.nativeGroup):
       throw OperationError(
-        .failedPrecondition, "a group of distlog's own clients has this name",
-        reason: "GROUP_MISMATCH")
+        reason: .groupMismatch, "a group of distlog's own clients has this name")
     default: throw .notReady
     }
   }

@@ -161,9 +161,9 @@ package struct KafkaGroupOperations: Sendable {
     case .notFound: return false
     case .notEmpty:
       throw OperationError(
-        .failedPrecondition,
-        "the group \"\(name)\" has Kafka clients as members or in a transaction, which would create it again: stop them first",
-        reason: "GROUP_NOT_EMPTY")
+        reason: .groupNotEmpty,
+        "the group \"\(name)\" has Kafka clients as members or in a transaction, which would create it again: stop them first"
+      )
     default: throw .notReady
     }
   }

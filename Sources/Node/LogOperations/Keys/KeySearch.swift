@@ -235,30 +235,30 @@ final class KeySearch: @unchecked Sendable {
     // The name of the first partition alone would mean the topic.
     let own: String = found == name ? name + "@0" : found
     return OperationError(
-      .failedPrecondition,
+      reason: .latestUnknown,
       "the latest value of this key is unknown: \"\(own)\" has one, but later records of \"\(name)@\(partition)\" are deleted, "
         + "and one of them may have replaced it. If the key is always in that one partition, ask \"\(own)\"",
-      reason: "LATEST_UNKNOWN", metadata: [("log", name), ("partition", own)])
+      metadata: [("log", name), ("partition", own)])
   }
 
   private var notFound: OperationError {
     OperationError(
-      .notFound, "the log \"\(name)\" has no value for this key", reason: "KEY_NOT_FOUND",
+      reason: .keyNotFound, "the log \"\(name)\" has no value for this key",
       metadata: [("log", name)])
   }
 
   private var tooManyKeys: OperationError {
     let limit: Int = core.runner.keyIndexBudget.limit
     return OperationError(
-      .resourceExhausted,
+      reason: .tooManyKeys,
       "the keys of the log \"\(name)\" do not fit into limits.keyIndexBytes (\(ByteCountText.format(UInt64(limit)))): raise that setting",
-      reason: "TOO_MANY_KEYS", metadata: [("log", name), ("limit", "\(limit)")])
+      metadata: [("log", name), ("limit", "\(limit)")])
   }
 
   private var incomplete: OperationError {
     OperationError(
-      .unavailable,
+      reason: .notReady,
       "this server lacks records of the log \"\(name)\" at the moment: try again, or ask another",
-      reason: "NOT_READY", retryAfter: .milliseconds(200))
+      retryAfter: .milliseconds(200))
   }
 }

@@ -20,9 +20,8 @@ struct KeyWait {
     firstOffset = table.firstOpenOffset(of: producer, in: id)
     let transaction: String = table.transactions[producer: producer]?.id ?? ""
     error = OperationError(
-      .unavailable,
+      reason: .transactionOpen,
       "the last record of this key in the log \"\(named.name)\" is in the open transaction \"\(transaction)\": try again",
-      reason: "TRANSACTION_OPEN",
       metadata: [
         ("log", named.name), ("transaction", transaction), ("stable_offset", "\(named.stableEnd)"),
       ],

@@ -178,7 +178,7 @@ package final class ReadSession<Source: ReadSource>: TailWaiter, OpenCall {
 
 extension OperationError {
   package static let stalled = OperationError(
-    .unavailable,
+    reason: .stalled,
     "this server gets no new records: it knows no leader, or its disk is full or hangs",
-    reason: "STALLED", retryAfter: .seconds(1))
+    retryAfter: .seconds(1))
 }

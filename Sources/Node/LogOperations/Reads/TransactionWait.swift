@@ -18,9 +18,8 @@ package struct TransactionWait: Sendable {
   /// For a read that may not wait any longer.
   package var error: OperationError {
     OperationError(
-      .unavailable,
+      reason: .transactionOpen,
       "the log \"\(log.name)\" cannot be read from offset \(stableEnd) on while the transaction \"\(transaction)\" is open: try again",
-      reason: "TRANSACTION_OPEN",
       metadata: [
         ("log", log.name), ("transaction", transaction), ("stable_offset", "\(stableEnd)"),
       ],

@@ -113,7 +113,7 @@ package struct TransactionAdministration: Sendable {
 
   private static func notOpen(_ id: String) -> OperationError {
     OperationError(
-      .failedPrecondition, "no transaction \"\(id)\" is open", reason: "TRANSACTION_NOT_OPEN",
+      reason: .transactionNotOpen, "no transaction \"\(id)\" is open",
       metadata: [("transaction", id)])
   }
 }

@@ -84,7 +84,7 @@ extension WorkRequest {
 }
 
 extension OperationError {
-  var isFenced: Bool { reason == "FENCED" }
+  var isFenced: Bool { reason == .fenced }
   /// Whether a log or a right is missing.
   var endsWorker: Bool {
     !isFenced && [.notFound, .permissionDenied, .failedPrecondition].contains(report.kind)

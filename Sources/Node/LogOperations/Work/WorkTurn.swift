@@ -218,9 +218,9 @@ package struct WorkTurn {
     // A late copy of this worker's own first request may have joined again.
     if let namesake, request.instance.isEmpty || namesake.instance != request.instanceNumber {
       throw OperationError(
-        .failedPrecondition,
-        "another worker has begun with the name \"\(request.worker)\", and has replaced this one: give each a name of its own",
-        reason: "FENCED")
+        reason: .fenced,
+        "another worker has begun with the name \"\(request.worker)\", and has replaced this one: give each a name of its own"
+      )
     }
     settle(refusing: WorkCommit.inDoubt)
     response.notes.append(WorkNotes.expired)

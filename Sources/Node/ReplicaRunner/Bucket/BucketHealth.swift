@@ -63,27 +63,27 @@ struct BucketHealth {
         "this server cannot read the bucket, so it cannot evict records or serve evicted ones"
     } else if leaderLacksBucket {
       return ServerAlarm(
-        "BUCKET_BEHIND",
+        .bucketBehind,
         "the leader has no bucket.url, so new records have no backup: set it on all servers")
     } else if let status, status.isDisputed, status.phase != .notOwned {
       return ServerAlarm(
-        "BUCKET_BEHIND",
+        .bucketBehind,
         "the prefix is disputed, so the bucket keeps growing: \(UploadStatus.disputeAdvice)")
     } else if let status, let garbageSince, now.since(garbageSince) / 3 > interval {
-      return ServerAlarm("BUCKET_BEHIND", "the bucket keeps growing; \(status.detail)")
+      return ServerAlarm(.bucketBehind, "the bucket keeps growing; \(status.detail)")
     } else {
       return nil
     }
     let remedy: String =
       cause.map { "check the store, and run \"distlogd check\" on this server: \($0.text)" }
       ?? "uploads are too slow: check the store and the network, and watch the backlog in \"distlog-client bucket status\""
-    return ServerAlarm("BUCKET_BEHIND", "\(problem); \(remedy)")
+    return ServerAlarm(.bucketBehind, "\(problem); \(remedy)")
   }
 
   private static func ownerAlarm(_ status: UploadStatus) -> ServerAlarm? {
     guard status.phase == .notOwned else { return nil }
     return ServerAlarm(
-      "BUCKET_NOT_OWNED",
+      .bucketNotOwned,
       "this cluster does not own its bucket, so it uploads and evicts nothing: \(status.advice)")
   }
 
@@ -92,7 +92,7 @@ struct BucketHealth {
     let others: String = status.damaged.count > 1 ? ", or \(status.damaged.count - 1) more" : ""
     let advice: String = status.phase == .notOwned ? status.advice : UploadStatus.repairAdvice
     return ServerAlarm(
-      "BUCKET_DAMAGED",
+      .bucketDamaged,
       "a restore could not use the object \(first.object) (\(first.error))\(others). Next: \(advice)"
     )
   }

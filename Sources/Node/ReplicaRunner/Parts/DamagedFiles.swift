@@ -25,7 +25,7 @@ struct DamagedFiles {
     guard !unrepairable.isEmpty else { return nil }
     let files = unrepairable.sorted().joined(separator: ", ")
     return ServerAlarm(
-      "CORRUPTION",
+      .corruption,
       "the log is damaged, and there is no other server to repair it from; stop this server and run "
         + "\"distlogd verify\" on its data folder; damaged: \(files)")
   }

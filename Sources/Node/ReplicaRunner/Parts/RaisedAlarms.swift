@@ -54,7 +54,7 @@ struct RaisedAlarms {
     pinnedSpace.map { pinned in
       let name = pinned.log.isEmpty ? "default" : pinned.log
       return ServerAlarm(
-        "LOG_PINS_SPACE",
+        .logPinsSpace,
         "old records of the log \"\(name)\" keep \(pinned.bytes >> 20) MiB of deleted data on disk, because all logs share "
           + "their files and this server does not pack them: turn on storage.pack, finish the upgrade, or look for errors in the "
           + "server's log. Or else shorten the retention of that log; others may have old records there, too"

@@ -191,8 +191,8 @@ package final class SlotSource: ReadSource {
       if let chunk = try result.get() { try take(chunk) } else { emptyScans += 1 }
       guard emptyScans < Self.maxEmptyScans else {
         throw OperationError(
-          .unavailable, "this server is catching up with deletions of the group's records",
-          reason: "NOT_READY", retryAfter: .milliseconds(200))
+          reason: .notReady, "this server is catching up with deletions of the group's records",
+          retryAfter: .milliseconds(200))
       }
       return .more
     }

@@ -1,0 +1,2 @@
+// The failures of programs have these reasons.
+@_exported import Diagnostics

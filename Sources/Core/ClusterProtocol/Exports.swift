@@ -1,0 +1,2 @@
+// The alarms in these messages have these kinds.
+@_exported import Diagnostics

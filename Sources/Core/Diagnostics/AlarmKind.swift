@@ -1,0 +1,129 @@
+/// A problem that a server reports to its operator. Messages carry the kind as text, because a newer server may have more.
+package enum AlarmKind: CaseIterable, Sendable {
+  case diskLow, diskFull, logPinsSpace, compactionLimited, deletionVectorsLarge, deletionVectorsFull
+  case slowServer, slowDisk, storageFailed, commitStalled, corruption, incomplete, lossInDoubt
+  case stopHeld, newDataFolder, otherCluster, clusterSplit, oldVersion, clock
+  case bucketBehind, bucketNotOwned, bucketDamaged, groupBlocked, groupFailing
+  case certificateExpires, crlExpires, crlOutdated, rulesDiffer, rulesIneffective
+  case retentionDiffers, reloadFailed
+
+  /// How `cluster health` counts an alarm.
+  package enum Severity: Sendable {
+    /// Writes go on, and the cluster is healthy.
+    case warning
+    /// An application causes it, so it does not make a server's restart unsafe.
+    case application
+    case problem
+  }
+
+  /// What is declared about a kind.
+  package struct Row: Sendable {
+    package let name: String
+    package let severity: Severity
+    package let explanation: String
+    package let advice: String
+
+    init(_ name: String, _ severity: Severity, _ explanation: String, _ advice: String) {
+      (self.name, self.severity) = (name, severity)
+      (self.explanation, self.advice) = (explanation, advice)
+    }
+  }
+
+  package var name: String { row.name }
+
+  /// A kind that only a newer server knows is a problem.
+  package static func severity(of name: String) -> Severity {
+    allCases.first { $0.name == name }?.row.severity ?? .problem
+  }
+
+  package static func == (name: String, kind: AlarmKind) -> Bool { name == kind.name }
+
+  // scripts/build/reference/alarms.py reads this table as text. Links are relative to docs/.
+  // swift-format-ignore
+  package var row: Row {
+    switch self {
+    // MARK: Disk space
+    case .diskLow: Row("DISK_LOW", .warning, "Less than `storage.low` is free.", "[Free space](disk-space.md), or keep less.")
+    case .diskFull: Row("DISK_FULL", .problem,
+      "The server refuses records.", "[Free space](disk-space.md). Never delete files in the data folder.")
+    case .logPinsSpace: Row("LOG_PINS_SPACE", .warning,
+      "Old records of the named log keep mostly dead segments on disk, and packing is off or fails.",
+      "Turn on `storage.pack`, or [finish the upgrade](upgrade.md). Or give that log a retention.")
+    case .compactionLimited: Row("COMPACTION_LIMITED", .warning,
+      "The cluster has too many keys, so the named log keeps all records. Or dead letters of the named group hold compaction back.",
+      "Raise `limits.deletionVectorBytes` on all servers, and restart them one by one. Redrive or discard the letters.")
+    case .deletionVectorsLarge: Row("DELETION_VECTORS_LARGE", .warning,
+      "Aborts and compaction have used over half of `limits.deletionVectorBytes`.",
+      "Raise it on all servers, and restart them one by one. Or give logs with many removed records a retention; `log show` counts those.")
+    case .deletionVectorsFull: Row("DELETION_VECTORS_FULL", .application,
+      "`limits.deletionVectorBytes` is nearly used up. At 7/8, transactional records are refused. Other writes go on.",
+      "Do as for `DELETION_VECTORS_LARGE`. Look for a producer that aborts again and again.")
+
+    // MARK: Disks and damage
+    case .slowServer: Row("SLOW_SERVER", .warning,
+      "The disk or link of the named server is much slower than a majority. Writes wait for it if another server fails.",
+      "[Check its disk](operations.md#a-disk-is-slow-or-broken) and its link.")
+    case .slowDisk: Row("SLOW_DISK", .problem,
+      "The disk hangs. The server counts as down.", "[Check the disk](operations.md#a-disk-is-slow-or-broken).")
+    case .storageFailed: Row("STORAGE_FAILED", .problem,
+      "A write has failed. The server counts as down.", "[Check the disk](operations.md#a-disk-is-slow-or-broken).")
+    case .commitStalled: Row("COMMIT_STALLED", .problem,
+      "The leader has committed nothing for 5 s, because too few servers store its entries.", "Check the other servers' disks.")
+    case .corruption: Row("CORRUPTION", .problem,
+      "The server has damage that no other server can repair.", "[Repair the log](operations.md#a-servers-log-is-damaged).")
+    case .incomplete: Row("INCOMPLETE", .problem,
+      "The server lacks old records, because it was away or they are damaged. It fetches them from the others.",
+      "Wait, and remove no server meanwhile. If no server has them, restore a [backup](backup.md), or truncate or delete the logs that the alarm names. Delete nothing while it searches the bucket.")
+    case .lossInDoubt: Row("LOSS_IN_DOUBT", .problem, "Acknowledged records may be missing, and there is no leader.",
+      "[Start the servers that the alarm names](operations.md#acknowledged-records-may-be-missing).")
+
+    // MARK: Servers
+    case .stopHeld: Row("STOP_HELD", .problem,
+      "The server waits to stop, because the others would have no majority (`shutdown.hold`).", "Bring back the named server.")
+    case .newDataFolder: Row("NEW_DATA_FOLDER", .problem, "An empty server runs in a member's place.", "[Replace the member](cluster.md).")
+    case .otherCluster: Row("OTHER_CLUSTER", .problem,
+      "The server at a member's address belongs to another cluster. It has started alone with an empty disk, or was restored.",
+      "[Merge the clusters](operations.md#the-cluster-is-split). The alarm says which one to keep.")
+    case .clusterSplit: Row("CLUSTER_SPLIT", .problem,
+      "A server in `join.seeds` runs another cluster. Or this server is alone, and a seed refuses it or another cluster calls it.",
+      "Correct `join.seeds` or `tls.peerNames`, or [merge the clusters](operations.md#the-cluster-is-split).")
+    case .oldVersion: Row("OLD_VERSION", .problem,
+      "The server cannot read the entries of the leader's newer version.", "[Upgrade](upgrade.md) it.")
+    case .clock: Row("CLOCK", .problem,
+      "The clock is more than 10 s off. A cluster uses the time that a majority of its clocks has reached.",
+      "Correct it with NTP. Then restart a single server.")
+
+    // MARK: The bucket
+    case .bucketBehind: Row("BUCKET_BEHIND", .warning,
+      "For three `bucket.interval`s, uploads, deletions or reads have failed or lagged. New records may have no backup.",
+      "[Find the cause](operations.md#the-bucket-is-behind).")
+    case .bucketNotOwned: Row("BUCKET_NOT_OWNED", .warning,
+      "The cluster only reads its bucket.", "[Find the cause](operations.md#the-bucket-is-not-owned) before you take it over.")
+    case .bucketDamaged: Row("BUCKET_DAMAGED", .problem,
+      "The named object is damaged, missing, archived or forbidden.", "[Repair the bucket](operations.md#the-bucket-is-damaged).")
+
+    // MARK: Consumer groups
+    case .groupBlocked: Row("GROUP_BLOCKED", .application,
+      "The named record has used its attempts and cannot become a dead letter. Or all workers have died or hang.",
+      "[Unblock the group](operations.md#a-group-is-blocked).")
+    case .groupFailing: Row("GROUP_FAILING", .application,
+      "The named record keeps failing, or many fail and none succeeds. After ten minutes they are given up.",
+      "[Repair the worker](operations.md#a-group-is-blocked). `group pause` stops that clock.")
+
+    // MARK: Certificates, rules and settings
+    case .certificateExpires: Row("CERTIFICATE_EXPIRES", .problem,
+      "The server's certificate, its CA or its `external.cert` expires soon.", "[Renew it](operations.md#certificates).")
+    case .crlExpires: Row("CRL_EXPIRES", .problem, "A revocation list expires soon.", "Put a new one into `tls.crl`.")
+    case .crlOutdated: Row("CRL_OUTDATED", .problem,
+      "`tls.crl` is older than a list that a server has had. What either list revokes stays revoked.",
+      "Put the CA's newest list there. To go back on purpose, delete `revocations.pem` in each data folder, and send SIGHUP.")
+    case .rulesDiffer: Row("RULES_DIFFER", .problem,
+      "The file `acl.policy` has differed between servers for two minutes.", "Copy the right one to all servers.")
+    case .rulesIneffective: Row("RULES_INEFFECTIVE", .problem, "A rule cannot do what it seems to.", "Correct the named line.")
+    case .retentionDiffers: Row("RETENTION_DIFFERS", .warning,
+      "The servers' retention settings differ. The leader's apply to all.", "Make them equal.")
+    case .reloadFailed: Row("RELOAD_FAILED", .problem,
+      "New settings, certificates, rules or keys cannot be loaded. The old ones stay.", "Repair the file. For settings, send SIGHUP again.")
+    }
+  }
+}
