@@ -1,9 +1,8 @@
 #!/usr/bin/env python3
-"""Checks that the manual's references list exactly what the sources have. Needs no build.
+"""Checks what the generated reference cannot. Needs no build.
 
-* docs/settings.md has one row for each setting, with its default;
-* docs/errors.md has a row for each reason of the server, the libraries and the command line;
-* docs/operations.md has a row for each alarm;
+* Swift sources name reasons and alarms by their cases, not by literals;
+* the Python library and the web console use only declared ones;
 * docs/README.md links to each page.
 
 Prints one line per fault; exits 1 if there is any.
@@ -12,93 +11,51 @@ Prints one line per fault; exits 1 if there is any.
 import pathlib
 import re
 import sys
+from collections.abc import Iterator
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
-SETTINGS = "Sources/Node/Settings/Setting.swift"
-SETTING = re.compile(r"^ +([a-z]+(?:\.\w+)+) *\|([^|]*)\|", re.MULTILINE)
-LITERAL = re.compile(r'"([A-Z][A-Z0-9_]{3,})"')
-# Servers build reasons in many ways, so there every literal in upper case counts, unless it is listed below.
-SERVER = ("Sources/Node", "Sources/IO/RPC", "Sources/IO/HTTP1", "Sources/IO/Serving")
-# Clients also have table headings and names of variables, so there only the arguments of errors count.
-CLIENTS = ("Sources/Client", "Sources/Programs/distlog-client", "Sources/Programs/distlogd")
-CLIENT_ERROR = re.compile(r"\b(?:reason|code)(?::| =)\s[^,\n]*|\bDistlogError\([\w.]+,\s*\"\w+\"")
-NO_REASONS = {
-    "KAFKA",  # the name of the listener in DescribeQuorum
-    "DELETE", "HEAD", "OPTIONS", "POST",  # HTTP methods
-    "OAUTHBEARER", "PLAIN",  # SASL mechanisms
-    "ANONYMOUS",  # a principal of Kafka
-    "AWS_", "AWS_DEFAULT_REGION", "AWS_REGION", "CONFIG", "DISTLOG_", "HOME", "SYSTEMD_EXEC_PID",  # variables
-    "DLCP", "DLHS",  # magic numbers of files
-    "ACCESS_CHANGED", "LOG_DELETED",  # gaps in a read
-    "NOT_ACKNOWLEDGED",  # the status of a span
-    "READER_GONE",  # never printed
-}
+sys.dont_write_bytecode = True
+sys.path.insert(0, str(ROOT / "scripts/build/reference"))
+
+import _diagnostics  # noqa: E402
+
+LITERAL = re.compile(r'"([A-Z][A-Z_]{2,}[A-Z])"')
+# A comment may quote a name, and the raw value of an enum has to be a literal.
+NOT_A_USE = re.compile(r" *(//|case \w+ = )")
+SWIFT_REASON = re.compile(r'\breason(?::| [=!]=) "([A-Z][A-Z_]{3,})"')
+SCRIPT_USE = re.compile(r"reason|REASON|Error\(|alarm\.kind")
 
 
-def read(name):
-    return (ROOT / name).read_text(encoding="utf-8")
+def lines(folder: str, pattern: str) -> Iterator[tuple[str, str]]:
+    for path in sorted((ROOT / folder).rglob(pattern)):
+        if path.parent != _diagnostics.FOLDER:
+            for number, line in enumerate(path.read_text(encoding="utf-8").splitlines(), 1):
+                yield f"{path.relative_to(ROOT)}:{number}", line
 
 
-def sources(folders):
-    for folder in folders:
-        for path in sorted((ROOT / folder).rglob("*")):
-            if path.suffix in (".swift", ".py") and "build" not in path.relative_to(ROOT).parts:
-                yield path.relative_to(ROOT), read(path)
+def faults_of_names() -> Iterator[str]:
+    declared = _diagnostics.names(_diagnostics.REASONS) | _diagnostics.names(_diagnostics.ALARMS)
+    statuses = set(LITERAL.findall((_diagnostics.FOLDER / "StatusCode.swift").read_text(encoding="utf-8")))
+    for place, line in lines("Sources", "*.swift"):
+        if not NOT_A_USE.match(line):
+            for name in sorted(set(LITERAL.findall(line)) & declared - statuses | set(SWIFT_REASON.findall(line))):
+                yield f"{place}: use a case of ErrorReason or AlarmKind for {name}"
+    for place, line in (*lines("Sources/Client/Python/distlog", "*.py"), *lines("Sources/Node/HTTPFrontend", "*.js")):
+        names = set(LITERAL.findall(line))
+        if names & declared or SCRIPT_USE.search(line):
+            for name in sorted(names - declared - statuses):
+                yield f"{place}: {name} is not declared in {_diagnostics.FOLDER.relative_to(ROOT)}"
 
 
-def rows(page, heading):
-    """The cells of each row in the page's tables whose first column has that heading."""
-    for table in re.findall(rf"^\| {heading} \|.*\n\|[-:|]+\n((?:\|.*\n)+)", read(page), re.MULTILINE):
-        for line in table.splitlines():
-            yield [cell.strip() for cell in line.split("|")[1:-1]]
-
-
-def names(page, heading):
-    return {name for cells in rows(page, heading) for name in re.findall(r"`(\w+)`", cells[0])}
-
-
-def faults_of_settings():
-    page = "docs/settings.md"
-    defaults = {key: default.strip() for key, default in SETTING.findall(read(SETTINGS))}
-    listed = set()
-    for name, default, *_ in rows(page, "Setting"):
-        key = name.strip("`")
-        if key in listed:
-            yield f"{page}: {key} has two rows"
-        elif key not in defaults:
-            yield f"{page}: {SETTINGS} has no setting {key}"
-        elif defaults[key] and default != defaults[key]:  # without one, the page describes what applies
-            yield f"{page}: the default of {key} is {defaults[key]}, not {default}"
-        listed.add(key)
-    for key in sorted(defaults.keys() - listed):
-        yield f"{page}: the setting {key} has no row"
-
-
-def faults_of_errors():
-    served = {name: path for path, text in sources(SERVER) for name in LITERAL.findall(text)}
-    raised = {name: path for path, text in sources(CLIENTS) for error in CLIENT_ERROR.findall(text)
-              for name in LITERAL.findall(error)}
-    statuses = set(LITERAL.findall(read("Sources/Core/GRPCWire/StatusCode.swift")))
-    reasons, alarms = names("docs/errors.md", "Reason"), names("docs/operations.md", "Alarm")
-    unlisted = {name: path for name, path in served.items() if name not in alarms} | raised
-    for name in sorted(unlisted.keys() - reasons - statuses - NO_REASONS):
-        yield (f"{unlisted[name]}: {name} has no row. A reason needs one in docs/errors.md, an alarm in docs/operations.md; "
-               "anything else belongs in NO_REASONS of scripts/check/references.py")
-    for name in sorted(reasons - served.keys() - raised.keys()):
-        yield f"docs/errors.md: the sources have no reason {name}"
-    for name in sorted(alarms - served.keys()):
-        yield f"docs/operations.md: the sources have no alarm {name}"
-
-
-def faults_of_index():
+def faults_of_index() -> Iterator[str]:
     folder = ROOT / "docs"
-    linked = {"README.md", *re.findall(r"\]\(([^)#]+)", read("docs/README.md"))}
+    linked = {"README.md", *re.findall(r"\]\(([^)#]+)", (folder / "README.md").read_text(encoding="utf-8"))}
     for page in sorted({str(path.relative_to(folder)) for path in folder.rglob("*.md")} - linked):
         yield f"docs/README.md: no link leads to {page}"
 
 
-def main():
-    faults = [*faults_of_settings(), *faults_of_errors(), *faults_of_index()]
+def main() -> int:
+    faults = [*faults_of_names(), *faults_of_index()]
     for fault in faults:
         print(fault)
     return 1 if faults else 0
