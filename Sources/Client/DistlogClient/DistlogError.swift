@@ -142,7 +142,7 @@ extension DistlogError {
 
   static func timedOut(_ what: String, after timeout: Duration) -> DistlogError {
     DistlogError(
-      .client, code: "DEADLINE_EXCEEDED", "\(what) within \(timeout)",
+      .client, reason: .deadlineExceeded, "\(what) within \(timeout)",
       hint: "the server may be overloaded or its disk slow; a longer timeout may help")
   }
 }

@@ -30,7 +30,7 @@ struct LogSetCommand: Verb {
     // Not in `validate`, whose error would hide that of a misspelled flag.
     guard settings.options != LogOptions() else {
       throw ProgramFailure(
-        .usage, code: "USAGE",
+        .usage, code: .usage,
         "nothing to set: give --retention-bytes, --retention-age or another setting",
         hint: "`distlog-client log set --help` lists the flags")
     }
@@ -128,7 +128,7 @@ struct LogTruncateCommand: Verb {
       let left = RecordsText.format(description.offsets, gaps: description.removedRecords)
       try context.show(
         json: description.json.text, table: "log \"\(description.name)\" now holds \(left)\n")
-    } catch let error as DistlogError where error.reason == "OFFSET_OUT_OF_RANGE" {
+    } catch let error as DistlogError where error.reason == .offsetOutOfRange {
       throw Self.beyondEnd(before, end: error.metadata["end"].flatMap(UInt64.init))
     }
   }
@@ -158,7 +158,7 @@ struct LogTruncateCommand: Verb {
 
   private static func beyondEnd(_ before: UInt64, end: UInt64?) -> ProgramFailure {
     var failure = ProgramFailure(
-      .offsetOutOfRange, code: "OFFSET_OUT_OF_RANGE",
+      .offsetOutOfRange, code: .offsetOutOfRange,
       "offset \(before) is beyond the end of the log: nothing was removed",
       hint: end.map { "the log's end offset is \($0)" })
     failure.metadata["offset"] = "\(before)"

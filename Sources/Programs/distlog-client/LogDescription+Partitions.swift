@@ -7,7 +7,7 @@ extension LogName {
   static func refusePartition(_ name: String) throws(ProgramFailure) {
     guard let topic = TopicPartition(name)?.topic, topic != name else { return }
     throw ProgramFailure(
-      .precondition, code: "LOG_PARTITIONS",
+      .precondition, code: .logPartitions,
       "a partition cannot be configured, closed or deleted alone: do that for the log \"\(topic)\" as a whole"
     )
   }

@@ -83,7 +83,7 @@ struct Check: AsyncParsableCommand {
     let data = ClusterFolder<LinuxDisk>(folder)
     guard !data.hasEvictedRecords else {
       throw ProgramFailure(
-        .localIO, code: "NO_RESTORE_POINT",
+        .localIO, code: .noRestorePoint,
         "the bucket has no restore point, although \(folder) has evicted records",
         hint: "check bucket.url, and see `distlog-client bucket status`")
     }

@@ -66,7 +66,7 @@ struct Distlogd: AsyncParsableCommand {
       guard exitCode(for: error) == .validationFailure else { exit(withError: error) }
       Exit.leave(
         ProgramFailure(
-          .usage, code: "USAGE", message(for: error),
+          .usage, code: .usage, message(for: error),
           hint: "`distlogd \(word ?? "serve") --help` lists the flags"))
     }
   }

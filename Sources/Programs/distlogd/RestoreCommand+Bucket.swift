@@ -29,7 +29,7 @@ extension RestoreCommand {
     guard !list, let marker = markers.last else { return show(markers, choices) }
     guard choices.disputed.isEmpty || point != nil else {
       throw ProgramFailure(
-        .precondition, code: "BUCKET_DISPUTED",
+        .precondition, code: .bucketDisputed,
         "clusters on copies of the same data folders may have written to \(configuration.url). Their last restore points are "
           + choices.disputed.map(\.text).joined(separator: "; "),
         hint:
@@ -55,13 +55,13 @@ extension RestoreCommand {
   private func wanted(of all: [RestoreMarker], url: String) throws -> [RestoreMarker] {
     guard let oldest = all.map(\.time).min() else {
       throw ProgramFailure(
-        .localIO, code: "NO_RESTORE_POINT", "\(url) has no restore point",
+        .localIO, code: .noRestorePoint, "\(url) has no restore point",
         hint: "bucket.url must have the same prefix as on the servers")
     }
     if let point {
       guard let named = all.last(where: { $0.name == point || "\($0.manifest)" == point }) else {
         throw ProgramFailure(
-          .localIO, code: "NO_RESTORE_POINT",
+          .localIO, code: .noRestorePoint,
           "\(url) has no restore point \(point.debugDescription)",
           hint: "--list shows their names")
       }
@@ -70,7 +70,7 @@ extension RestoreCommand {
     let limit: UInt64 = at.flatMap(TimePoint.parse)?.resolved(now: logOptions.clock()) ?? .max
     guard oldest <= limit else {
       throw ProgramFailure(
-        .localIO, code: "NO_RESTORE_POINT",
+        .localIO, code: .noRestorePoint,
         "there is no restore point at or before \(CalendarTime.format(limit)); the oldest is of \(CalendarTime.format(oldest))"
       )
     }

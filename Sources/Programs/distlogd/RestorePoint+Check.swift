@@ -33,7 +33,7 @@ extension RestorePoint {
         (error as? Fault)?.isOfPacks == true
         ? "; `restore --allow-lost-objects` restores the other records" : ""
       throw ProgramFailure(
-        .localIO, code: "BUCKET_DAMAGED",
+        .localIO, code: .bucketDamaged,
         "the restore point \(marker.name) cannot be used: \(error)",
         hint: hint + rest)
     }

@@ -127,7 +127,7 @@ struct ClusterSetup {
   ) throws -> [ServerFolder] {
     if let known = existing.first(where: { addresses.map(\.host).contains($0.address.host) }) {
       throw ProgramFailure(
-        .usage, code: "USAGE",
+        .usage, code: .usage,
         "two servers would have the host \(known.address.host): \(known.name) has it already",
         hint:
           "to replace its machine or disk, copy \(known.files.path) there again: docs/cluster.md#replace-a-server-that-lost-its-disk"
@@ -137,7 +137,7 @@ struct ClusterSetup {
     let free = ServerFolder.names.filter { !existing.map(\.name).contains($0) }
     guard addresses.count <= free.count else {
       throw ProgramFailure(
-        .usage, code: "USAGE",
+        .usage, code: .usage,
         "there are names for \(ServerFolder.names.count) servers, not \(existing.count + addresses.count)",
         hint: "name fewer, or delete the folders of servers that were removed")
     }
@@ -181,7 +181,7 @@ struct ClusterSetup {
   private func refuseCertificateOptions() throws {
     guard options.days != nil || !hosts.isEmpty else { return }
     throw ProgramFailure(
-      .usage, code: "USAGE", "--days and --host have no effect with your own CA",
+      .usage, code: .usage, "--days and --host have no effect with your own CA",
       hint: "ask that CA for the lifetime and the names")
   }
 

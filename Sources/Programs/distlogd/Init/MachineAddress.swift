@@ -52,7 +52,7 @@ enum MachineAddress {
   }
 
   private static func refusal(_ message: String) -> ProgramFailure {
-    ProgramFailure(.usage, code: "USAGE", message, hint: "`distlogd init --help` has examples")
+    ProgramFailure(.usage, code: .usage, message, hint: "`distlogd init --help` has examples")
   }
 
   private static func isLabel(_ label: Substring) -> Bool {
