@@ -1,6 +1,6 @@
 /// Where a read of the log starts. An open enum, as in proto3: newer peers may send values not listed here.
 package struct StartFrom: RawRepresentable, Hashable, Sendable {
-  package let rawValue: Int32
+  package var rawValue: Int32
 
   package init(rawValue: Int32) { self.rawValue = rawValue }
 

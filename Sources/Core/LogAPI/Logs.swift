@@ -165,7 +165,7 @@ package struct LogConfig: TableDrivenMessage {
 
 /// A setting that is on, off or left as it is. An open enum, as in proto3: newer peers may send values not listed here.
 package struct Toggle: RawRepresentable, Hashable, Sendable {
-  package let rawValue: Int32
+  package var rawValue: Int32
 
   package init(rawValue: Int32) { self.rawValue = rawValue }
 

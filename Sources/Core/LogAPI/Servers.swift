@@ -88,7 +88,7 @@ package struct Server: TableDrivenMessage {
 /// Whether a server votes and counts towards a majority. An open enum, as in proto3: newer peers may send values not
 /// listed here.
 package struct ServerRole: RawRepresentable, Hashable, Sendable {
-  package let rawValue: Int32
+  package var rawValue: Int32
 
   package init(rawValue: Int32) { self.rawValue = rawValue }
 

@@ -5,30 +5,51 @@
   static var table: [TableField<Self>] { get }
 }
 
+// These are inlinable because a generic array looks up its element type at each call.
 extension TableDrivenMessage {
   package static var fields: [FieldDescription] { table.map(\.description) }
 
   @inlinable
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
-    let table = Self.table
-    var previous = 0
-    while let tag = try reader.next() {
-      // Fields usually arrive in order, so the search starts at the previous one.
-      let found =
-        table[previous...].firstIndex { $0.accepts(tag) } ?? table.firstIndex { $0.accepts(tag) }
-      if let found {
-        try table[found].read(&self, tag, &reader)
-        previous = found
-      } else {
-        try reader.skip(tag)
-      }
+    try Self.table.withUnsafeBufferPointer { table throws(ProtobufError) in
+      try reader.read(table, into: &self)
     }
   }
 
   @inlinable
   package func write(to writer: inout WireWriter) {
     withUnsafePointer(to: self) { message in
-      for field in Self.table { field.write(message, &writer) }
+      Self.table.withUnsafeBufferPointer { writer.write($0, of: message) }
     }
+  }
+}
+
+extension WireReader {
+  @usableFromInline
+  mutating func read<Message>(
+    _ table: UnsafeBufferPointer<TableField<Message>>, into message: UnsafeMutablePointer<Message>
+  ) throws(ProtobufError) {
+    var previous = 0
+    while let tag = try next() {
+      // Fields usually arrive in order, so the search starts at the previous one.
+      let place =
+        (previous..<table.count).first { table[$0].accepts(tag) }
+        ?? (0..<previous).first { table[$0].accepts(tag) }
+      if let place {
+        try table[place].codec.read(tag, from: &self, into: message)
+        previous = place
+      } else {
+        try skip(tag)
+      }
+    }
+  }
+}
+
+extension WireWriter {
+  @usableFromInline
+  mutating func write<Message>(
+    _ table: UnsafeBufferPointer<TableField<Message>>, of message: UnsafePointer<Message>
+  ) {
+    for place in table.indices { table[place].codec.write(from: message, to: &self) }
   }
 }

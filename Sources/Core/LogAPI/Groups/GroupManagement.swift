@@ -36,7 +36,7 @@ package struct GroupStart: TableDrivenMessage {
 
   package static let descriptorName = "log.v1.GroupStart"
   package static let table: [TableField<Self>] = [
-    .enumeration(1, "start", of: "log.v1.StartFrom", \.start),
+    .enumeration(1, "start", of: "log.v1.StartFrom", \.start.rawValue),
     .uint64(2, "offset", \.offset),
     .fixed64(3, "timestamp_unix_nano", \.timestampUnixNano),
   ]
