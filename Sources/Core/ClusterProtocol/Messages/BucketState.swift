@@ -1,7 +1,7 @@
 package import Protobuf
 
 /// The committed manifest of the bucket.
-package struct BucketState: ProtobufMessage, Equatable {
+package struct BucketState: TableDrivenMessage, Equatable {
   /// What a leader passes on to the next one. It changes independently of the manifest. Empty before feature level 8.
   package struct Notes: Sendable, Equatable {
     /// The addresses at which the owner's voters run, sorted.
@@ -38,38 +38,14 @@ package struct BucketState: ProtobufMessage, Equatable {
   }
 
   package static let descriptorName: String = "raft.v1.BucketState"
-  package static let fields: [FieldDescription] = [
-    FieldDescription(1, "manifest", .string), FieldDescription(2, "index", .uint64),
-    FieldDescription(3, "is_owned", .bool), FieldDescription(4, "restore_point", .string),
-    FieldDescription(5, "restore_index", .uint64), FieldDescription(6, "restore_time", .fixed64),
-    FieldDescription(7, "voters", .string, repeated: true),
-    FieldDescription(8, "damaged", .string, repeated: true),
+  package static let table: [TableField<Self>] = [
+    .string(1, "manifest", \.manifest),
+    .uint64(2, "index", \.index),
+    .bool(3, "is_owned", \.isOwned),
+    .string(4, "restore_point", \.restorePoint),
+    .uint64(5, "restore_index", \.restoreIndex),
+    .fixed64(6, "restore_time", \.restoreTime),
+    .strings(7, "voters", \.notes.voters),
+    .strings(8, "damaged", \.notes.damaged),
   ]
-
-  package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
-    while let tag = try reader.next() {
-      switch tag {
-      case .length(1): manifest = try reader.string(field: 1)
-      case .varint(2): index = try reader.varint()
-      case .varint(3): isOwned = try reader.bool()
-      case .length(4): restorePoint = try reader.string(field: 4)
-      case .varint(5): restoreIndex = try reader.varint()
-      case .fixed64(6): restoreTime = try reader.fixed64()
-      case .length(7): notes.voters.append(try reader.string(field: 7))
-      case .length(8): notes.damaged.append(try reader.string(field: 8))
-      default: try reader.skip(tag)
-      }
-    }
-  }
-
-  package func write(to writer: inout WireWriter) {
-    writer.string(1, manifest)
-    writer.varint(2, index)
-    writer.bool(3, isOwned)
-    writer.string(4, restorePoint)
-    writer.varint(5, restoreIndex)
-    writer.fixed64(6, restoreTime)
-    for address in notes.voters { writer.string(7, address, always: true) }
-    for name in notes.damaged { writer.string(8, name, always: true) }
-  }
 }

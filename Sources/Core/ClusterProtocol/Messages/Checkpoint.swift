@@ -1,7 +1,7 @@
 package import Protobuf
 
 /// The replicated state as of one log entry: members, producers, cursors, log start and settings. Also sent as a snapshot.
-package struct Checkpoint: ProtobufMessage {
+package struct Checkpoint: TableDrivenMessage {
   package var index: UInt64 = 0
   package var term: UInt64 = 0
   package var nextOffset: UInt64 = 0
@@ -37,97 +37,34 @@ package struct Checkpoint: ProtobufMessage {
   package static let maxBytes = 3 << 30
 
   package static let descriptorName = "raft.v1.Checkpoint"
-  package static let fields = [
-    FieldDescription(1, "index", .uint64),
-    FieldDescription(2, "term", .uint64),
-    FieldDescription(3, "next_offset", .uint64),
-    FieldDescription(4, "log_time", .fixed64),
-    FieldDescription(5, "max_timestamp", .fixed64),
-    FieldDescription(6, "members", .message, of: "raft.v1.Member", repeated: true),
-    FieldDescription(7, "producers", .message, of: "raft.v1.ProducerState", repeated: true),
-    FieldDescription(8, "start", .message, of: "raft.v1.LogStart"),
-    FieldDescription(9, "settings", .message, of: "raft.v1.LogSettings"),
-    FieldDescription(10, "feature_level", .uint32),
-    FieldDescription(11, "cursors", .message, of: "raft.v1.CursorState", repeated: true),
-    FieldDescription(12, "logs", .message, of: "raft.v1.NamedLogState", repeated: true),
-    FieldDescription(13, "last_log", .uint64),
-    FieldDescription(14, "is_packed", .bool),
-    FieldDescription(16, "deletions", .message, of: "raft.v1.Deletions"),
-    FieldDescription(20, "histories", .message, of: "raft.v1.History", repeated: true),
-    FieldDescription(21, "groups", .message, of: "raft.v1.GroupChange", repeated: true),
-    FieldDescription(23, "sequences", .message, of: "raft.v1.ProducerBatches", repeated: true),
-    FieldDescription(25, "kafka_groups", .message, of: "raft.v1.KafkaGroupChange", repeated: true),
-    FieldDescription(26, "idle_time", .fixed64),
-    FieldDescription(27, "leader_epoch", .uint32),
-    FieldDescription(28, "transactions", .message, of: "raft.v1.TransactionChange", repeated: true),
-    FieldDescription(29, "open_records", .message, of: "raft.v1.OpenRecordsState", repeated: true),
-    FieldDescription(30, "bucket", .message, of: "raft.v1.BucketState"),
-    FieldDescription(31, "last_change", .uint64),
-    FieldDescription(32, "access", .message, of: "raft.v1.AccessChanges"),
+  package static let table: [TableField<Self>] = [
+    .uint64(1, "index", \.index),
+    .uint64(2, "term", \.term),
+    .uint64(3, "next_offset", \.nextOffset),
+    .fixed64(4, "log_time", \.logTime),
+    .fixed64(5, "max_timestamp", \.maxTimestamp),
+    .messages(6, "members", \.members),
+    .messages(7, "producers", \.producers),
+    .message(8, "start", \.start),
+    .message(9, "settings", \.settings),
+    .uint32(10, "feature_level", \.featureLevel),
+    .messages(11, "cursors", \.cursors),
+    .messages(12, "logs", \.logs),
+    .uint64(13, "last_log", \.lastLog),
+    .bool(14, "is_packed", \.isPacked),
+    .message(16, "deletions", \.deletions),
+    .messages(20, "histories", \.histories),
+    .messages(21, "groups", \.groups),
+    .messages(23, "sequences", \.sequences),
+    .messages(25, "kafka_groups", \.kafkaGroups),
+    .fixed64(26, "idle_time", \.idleTime),
+    .uint32(27, "leader_epoch", \.leaderEpoch),
+    .messages(28, "transactions", \.transactions),
+    .messages(29, "open_records", \.openRecords),
+    .message(30, "bucket", \.bucket),
+    .uint64(31, "last_change", \.lastChange),
+    .message(32, "access", \.access),
   ]
-
-  package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
-    while let tag = try reader.next() {
-      switch tag {
-      case .varint(1): index = try reader.varint()
-      case .varint(2): term = try reader.varint()
-      case .varint(3): nextOffset = try reader.varint()
-      case .fixed64(4): logTime = try reader.fixed64()
-      case .fixed64(5): maxTimestamp = try reader.fixed64()
-      case .length(6): try reader.message(appendingTo: &members)
-      case .length(7): try reader.message(appendingTo: &producers)
-      case .length(8): try reader.message(into: &start)
-      case .length(9): try reader.message(into: &settings)
-      case .varint(10): featureLevel = try reader.uint32()
-      case .length(11): try reader.message(appendingTo: &cursors)
-      case .length(12): try reader.message(appendingTo: &logs)
-      case .varint(13): lastLog = try reader.varint()
-      case .varint(14): isPacked = try reader.bool()
-      case .length(20): try reader.message(appendingTo: &histories)
-      case .length(16): try reader.message(into: &deletions)
-      case .length(21): try reader.message(appendingTo: &groups)
-      case .length(23): try reader.message(appendingTo: &sequences)
-      case .length(25): try reader.message(appendingTo: &kafkaGroups)
-      case .fixed64(26): idleTime = try reader.fixed64()
-      case .varint(27): leaderEpoch = try reader.uint32()
-      case .length(28): try reader.message(appendingTo: &transactions)
-      case .length(29): try reader.message(appendingTo: &openRecords)
-      case .length(30): try reader.message(into: &bucket)
-      case .varint(31): lastChange = try reader.varint()
-      case .length(32): try reader.message(into: &access)
-      default: try reader.skip(tag)
-      }
-    }
-  }
-
-  package func write(to writer: inout WireWriter) {
-    writer.varint(1, index)
-    writer.varint(2, term)
-    writer.varint(3, nextOffset)
-    writer.fixed64(4, logTime)
-    writer.fixed64(5, maxTimestamp)
-    writer.messages(6, members)
-    for producer in producers { Self.write(producer, to: &writer) }
-    writer.message(8, start)
-    writer.message(9, settings)
-    writer.varint(10, featureLevel)
-    writer.messages(11, cursors)
-    writer.messages(Self.logsField, logs)
-    writer.varint(13, lastLog)
-    writer.bool(14, isPacked)
-    writer.message(16, deletions)
-    writer.messages(20, histories)
-    writer.messages(21, groups)
-    writer.messages(23, sequences)
-    writer.messages(25, kafkaGroups)
-    writer.fixed64(26, idleTime)
-    writer.varint(27, leaderEpoch)
-    writer.messages(28, transactions)
-    writer.messages(29, openRecords)
-    writer.message(30, bucket)
-    writer.varint(31, lastChange)
-    writer.message(32, access)
-  }
 
   /// Field number of `logs`.
   package static let logsField: UInt32 = 12
@@ -189,7 +126,7 @@ package struct ProducerState: ProtobufMessage {
 }
 
 /// Consecutive requests of one producer in one log entry.
-package struct AppendedRequest: ProtobufMessage {
+package struct AppendedRequest: TableDrivenMessage {
   package var sequence: UInt64 = 0
   package var count: UInt64 = 0
   package var baseOffset: UInt64 = 0
@@ -198,29 +135,10 @@ package struct AppendedRequest: ProtobufMessage {
   package init() {}
 
   package static let descriptorName = "raft.v1.AppendedRequest"
-  package static let fields = [
-    FieldDescription(1, "sequence", .uint64),
-    FieldDescription(2, "count", .uint64),
-    FieldDescription(3, "base_offset", .uint64),
-    FieldDescription(4, "index", .uint64),
+  package static let table: [TableField<Self>] = [
+    .uint64(1, "sequence", \.sequence),
+    .uint64(2, "count", \.count),
+    .uint64(3, "base_offset", \.baseOffset),
+    .uint64(4, "index", \.index),
   ]
-
-  package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
-    while let tag = try reader.next() {
-      switch tag {
-      case .varint(1): sequence = try reader.varint()
-      case .varint(2): count = try reader.varint()
-      case .varint(3): baseOffset = try reader.varint()
-      case .varint(4): index = try reader.varint()
-      default: try reader.skip(tag)
-      }
-    }
-  }
-
-  package func write(to writer: inout WireWriter) {
-    writer.varint(1, sequence)
-    writer.varint(2, count)
-    writer.varint(3, baseOffset)
-    writer.varint(4, index)
-  }
 }

@@ -1,7 +1,7 @@
 package import Protobuf
 
 /// How far a log is compacted. The last entry of each complete pass replaces it.
-package struct CompactionState: ProtobufMessage, Equatable {
+package struct CompactionState: TableDrivenMessage, Equatable {
   /// Before this offset, only spared dead letters have a later record of their key.
   package var offset: UInt64 = 0
   /// Size of all parts that the log has had before it.
@@ -22,45 +22,21 @@ package struct CompactionState: ProtobufMessage, Equatable {
   package init() {}
 
   package static let descriptorName: String = "raft.v1.CompactionState"
-  package static let fields: [FieldDescription] = [
-    FieldDescription(1, "offset", .uint64), FieldDescription(2, "bytes", .uint64),
-    FieldDescription(3, "time", .fixed64),
-    FieldDescription(4, "tombstones", .message, of: "raft.v1.TombstoneMark", repeated: true),
-    FieldDescription(5, "spared_start", .uint64), FieldDescription(6, "spared_end", .uint64),
-    FieldDescription(7, "letters", .uint64), FieldDescription(8, "spared_since", .fixed64),
+  package static let table: [TableField<Self>] = [
+    .uint64(1, "offset", \.offset),
+    .uint64(2, "bytes", \.bytes),
+    .fixed64(3, "time", \.time),
+    .messages(4, "tombstones", \.tombstones),
+    .uint64(5, "spared_start", \.sparedStart),
+    .uint64(6, "spared_end", \.sparedEnd),
+    .uint64(7, "letters", \.letters),
+    .fixed64(8, "spared_since", \.sparedSince),
   ]
-
-  package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
-    while let tag = try reader.next() {
-      switch tag {
-      case .varint(1): offset = try reader.varint()
-      case .varint(2): bytes = try reader.varint()
-      case .fixed64(3): time = try reader.fixed64()
-      case .length(4): try reader.message(appendingTo: &tombstones)
-      case .varint(5): sparedStart = try reader.varint()
-      case .varint(6): sparedEnd = try reader.varint()
-      case .varint(7): letters = try reader.varint()
-      case .fixed64(8): sparedSince = try reader.fixed64()
-      default: try reader.skip(tag)
-      }
-    }
-  }
-
-  package func write(to writer: inout WireWriter) {
-    writer.varint(1, offset)
-    writer.varint(2, bytes)
-    writer.fixed64(3, time)
-    writer.messages(4, tombstones)
-    writer.varint(5, sparedStart)
-    writer.varint(6, sparedEnd)
-    writer.varint(7, letters)
-    writer.fixed64(8, sparedSince)
-  }
 }
 
 /// The entry from which the retention of the tombstones before the offset `end` counts. The earlier records of their keys
 /// were removed by then.
-package struct TombstoneMark: ProtobufMessage, Equatable {
+package struct TombstoneMark: TableDrivenMessage, Equatable {
   package var end: UInt64 = 0
   package var index: UInt64 = 0
   /// Log time, in nanoseconds since 1970.
@@ -73,25 +49,7 @@ package struct TombstoneMark: ProtobufMessage, Equatable {
   }
 
   package static let descriptorName: String = "raft.v1.TombstoneMark"
-  package static let fields: [FieldDescription] = [
-    FieldDescription(1, "end", .uint64), FieldDescription(2, "index", .uint64),
-    FieldDescription(3, "time", .fixed64),
+  package static let table: [TableField<Self>] = [
+    .uint64(1, "end", \.end), .uint64(2, "index", \.index), .fixed64(3, "time", \.time),
   ]
-
-  package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
-    while let tag = try reader.next() {
-      switch tag {
-      case .varint(1): end = try reader.varint()
-      case .varint(2): index = try reader.varint()
-      case .fixed64(3): time = try reader.fixed64()
-      default: try reader.skip(tag)
-      }
-    }
-  }
-
-  package func write(to writer: inout WireWriter) {
-    writer.varint(1, end)
-    writer.varint(2, index)
-    writer.fixed64(3, time)
-  }
 }

@@ -2,7 +2,7 @@ package import Protobuf
 package import Raft
 
 /// A cluster member, as stored in a membership entry of the log.
-package struct Member: ProtobufMessage, Equatable {
+package struct Member: TableDrivenMessage, Equatable {
   package var idHigh: UInt64 = 0
   package var idLow: UInt64 = 0
   package var name = ""
@@ -44,46 +44,21 @@ package struct Member: ProtobufMessage, Equatable {
   }
 
   package static let descriptorName = "raft.v1.Member"
-  package static let fields = [
-    FieldDescription(1, "id_high", .fixed64), FieldDescription(2, "id_low", .fixed64),
-    FieldDescription(3, "name", .string), FieldDescription(4, "address", .string),
-    FieldDescription(5, "is_learner", .bool), FieldDescription(6, "wants_vote", .bool),
-    FieldDescription(7, "may_vote", .bool), FieldDescription(8, "broker_number", .uint32),
-    FieldDescription(9, "kafka_address", .string),
+  package static let table: [TableField<Self>] = [
+    .fixed64(1, "id_high", \.idHigh),
+    .fixed64(2, "id_low", \.idLow),
+    .string(3, "name", \.name),
+    .string(4, "address", \.address),
+    .bool(5, "is_learner", \.isLearner),
+    .bool(6, "wants_vote", \.wantsVote),
+    .bool(7, "may_vote", \.mayVote),
+    .uint32(8, "broker_number", \.brokerNumber),
+    .string(9, "kafka_address", \.kafkaAddress),
   ]
-
-  package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
-    while let tag = try reader.next() {
-      switch tag {
-      case .fixed64(1): idHigh = try reader.fixed64()
-      case .fixed64(2): idLow = try reader.fixed64()
-      case .length(3): name = try reader.string(field: 3)
-      case .length(4): address = try reader.string(field: 4)
-      case .varint(5): isLearner = try reader.bool()
-      case .varint(6): wantsVote = try reader.bool()
-      case .varint(7): mayVote = try reader.bool()
-      case .varint(8): brokerNumber = try reader.uint32()
-      case .length(9): kafkaAddress = try reader.string(field: 9)
-      default: try reader.skip(tag)
-      }
-    }
-  }
-
-  package func write(to writer: inout WireWriter) {
-    writer.fixed64(1, idHigh)
-    writer.fixed64(2, idLow)
-    writer.string(3, name)
-    writer.string(4, address)
-    writer.bool(5, isLearner)
-    writer.bool(6, wantsVote)
-    writer.bool(7, mayVote)
-    writer.varint(8, brokerNumber)
-    writer.string(9, kafkaAddress)
-  }
 }
 
 /// Content of a log entry that changes the membership.
-package struct MembersEntry: ProtobufMessage {
+package struct MembersEntry: TableDrivenMessage {
   package var members: [Member] = []
 
   package init() {}
@@ -97,20 +72,7 @@ package struct MembersEntry: ProtobufMessage {
   }
 
   package static let descriptorName = "raft.v1.Members"
-  package static let fields = [
-    FieldDescription(1, "members", .message, of: "raft.v1.Member", repeated: true)
-  ]
-
-  package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
-    while let tag = try reader.next() {
-      switch tag {
-      case .length(1): try reader.message(appendingTo: &members)
-      default: try reader.skip(tag)
-      }
-    }
-  }
-
-  package func write(to writer: inout WireWriter) { writer.messages(1, members) }
+  package static let table: [TableField<Self>] = [.messages(1, "members", \.members)]
 }
 
 /// Content of a log entry that registers a producer, or gives a known one its next epoch.

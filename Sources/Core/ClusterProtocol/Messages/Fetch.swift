@@ -1,7 +1,7 @@
 package import Protobuf
 
 /// Requests committed entries from another server, to replace damaged ones on the requester's disk.
-package struct FetchRequest: ProtobufMessage {
+package struct FetchRequest: TableDrivenMessage {
   package var clusterID = ""
   package var logID = ""
   package var index: UInt64 = 0
@@ -15,38 +15,18 @@ package struct FetchRequest: ProtobufMessage {
   package init() {}
 
   package static let descriptorName = "raft.v1.FetchRequest"
-  package static let fields = [
-    FieldDescription(1, "cluster_id", .string), FieldDescription(2, "log_id", .string),
-    FieldDescription(3, "index", .uint64), FieldDescription(4, "end_index", .uint64),
-    FieldDescription(5, "only_live", .bool), FieldDescription(6, "takes_unlinked", .bool),
+  package static let table: [TableField<Self>] = [
+    .string(1, "cluster_id", \.clusterID),
+    .string(2, "log_id", \.logID),
+    .uint64(3, "index", \.index),
+    .uint64(4, "end_index", \.endIndex),
+    .bool(5, "only_live", \.onlyLive),
+    .bool(6, "takes_unlinked", \.takesUnlinked),
   ]
-
-  package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
-    while let tag = try reader.next() {
-      switch tag {
-      case .length(1): clusterID = try reader.string(field: 1)
-      case .length(2): logID = try reader.string(field: 2)
-      case .varint(3): index = try reader.varint()
-      case .varint(4): endIndex = try reader.varint()
-      case .varint(5): onlyLive = try reader.bool()
-      case .varint(6): takesUnlinked = try reader.bool()
-      default: try reader.skip(tag)
-      }
-    }
-  }
-
-  package func write(to writer: inout WireWriter) {
-    writer.string(1, clusterID)
-    writer.string(2, logID)
-    writer.varint(3, index)
-    writer.varint(4, endIndex)
-    writer.bool(5, onlyLive)
-    writer.bool(6, takesUnlinked)
-  }
 }
 
 /// Committed entries for the repair of another server's log, in the format of the log on disk.
-package struct FetchResponse: ProtobufMessage {
+package struct FetchResponse: TableDrivenMessage {
   /// The entries. Empty if the first requested one was removed from the log.
   package var frames: [UInt8] = []
   /// The answering server may have removed the entries up to this index from its log, as in `LogStart.index`.
@@ -67,39 +47,14 @@ package struct FetchResponse: ProtobufMessage {
   package init() {}
 
   package static let descriptorName = "raft.v1.FetchResponse"
-  package static let fields = [
-    FieldDescription(1, "frames", .bytes), FieldDescription(2, "start_index", .uint64),
-    FieldDescription(3, "packed_index", .uint64), FieldDescription(4, "last_index", .uint64),
-    FieldDescription(5, "as_of_index", .uint64),
-    FieldDescription(6, "is_unlinked", .bool),
-    FieldDescription(7, "lacks_removed", .bool),
-    FieldDescription(8, "manifest", .string),
+  package static let table: [TableField<Self>] = [
+    .bytes(1, "frames", \.frames),
+    .uint64(2, "start_index", \.startIndex),
+    .uint64(3, "packed_index", \.packedIndex),
+    .uint64(4, "last_index", \.lastIndex),
+    .uint64(5, "as_of_index", \.asOfIndex),
+    .bool(6, "is_unlinked", \.isUnlinked),
+    .bool(7, "lacks_removed", \.lacksRemoved),
+    .string(8, "manifest", \.manifest),
   ]
-
-  package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
-    while let tag = try reader.next() {
-      switch tag {
-      case .length(1): frames = try reader.byteArray()
-      case .varint(2): startIndex = try reader.varint()
-      case .varint(3): packedIndex = try reader.varint()
-      case .varint(4): lastIndex = try reader.varint()
-      case .varint(5): asOfIndex = try reader.varint()
-      case .varint(6): isUnlinked = try reader.bool()
-      case .varint(7): lacksRemoved = try reader.bool()
-      case .length(8): manifest = try reader.string(field: 8)
-      default: try reader.skip(tag)
-      }
-    }
-  }
-
-  package func write(to writer: inout WireWriter) {
-    writer.bytes(1, frames)
-    writer.varint(2, startIndex)
-    writer.varint(3, packedIndex)
-    writer.varint(4, lastIndex)
-    writer.varint(5, asOfIndex)
-    writer.bool(6, isUnlinked)
-    writer.bool(7, lacksRemoved)
-    writer.string(8, manifest)
-  }
 }

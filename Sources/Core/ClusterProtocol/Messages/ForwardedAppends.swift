@@ -255,7 +255,7 @@ package struct ForwardedFailure: ProtobufMessage, Equatable {
 }
 
 /// A call that a server which does not lead passes on to the leader for a client: a change of the log or the cluster.
-package struct ForwardedCall: ProtobufMessage {
+package struct ForwardedCall: TableDrivenMessage {
   /// The path of the called method.
   package var method = ""
   /// The client's name in the access rules.
@@ -271,31 +271,15 @@ package struct ForwardedCall: ProtobufMessage {
   }
 
   package static let descriptorName = "raft.v1.ForwardedCall"
-  package static let fields = [
-    FieldDescription(1, "method", .string), FieldDescription(2, "subject", .string),
-    FieldDescription(3, "request", .bytes),
+  package static let table: [TableField<Self>] = [
+    .string(1, "method", \.method),
+    .string(2, "subject", \.subject),
+    .bytes(3, "request", \.request),
   ]
-
-  package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
-    while let tag = try reader.next() {
-      switch tag {
-      case .length(1): method = try reader.string(field: 1)
-      case .length(2): subject = try reader.string(field: 2)
-      case .length(3): request = try reader.byteArray()
-      default: try reader.skip(tag)
-      }
-    }
-  }
-
-  package func write(to writer: inout WireWriter) {
-    writer.string(1, method)
-    writer.string(2, subject)
-    writer.bytes(3, request)
-  }
 }
 
 /// The response to a forwarded call.
-package struct ForwardedResponse: ProtobufMessage {
+package struct ForwardedResponse: TableDrivenMessage {
   /// The serialized response of the method that the client called.
   package var response: [UInt8] = []
 
@@ -304,16 +288,5 @@ package struct ForwardedResponse: ProtobufMessage {
   package init(_ response: [UInt8]) { self.response = response }
 
   package static let descriptorName = "raft.v1.ForwardedResponse"
-  package static let fields = [FieldDescription(1, "response", .bytes)]
-
-  package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
-    while let tag = try reader.next() {
-      switch tag {
-      case .length(1): response = try reader.byteArray()
-      default: try reader.skip(tag)
-      }
-    }
-  }
-
-  package func write(to writer: inout WireWriter) { writer.bytes(1, response) }
+  package static let table: [TableField<Self>] = [.bytes(1, "response", \.response)]
 }

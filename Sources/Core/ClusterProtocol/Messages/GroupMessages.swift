@@ -93,7 +93,7 @@ package struct GroupChange: ProtobufMessage, Equatable {
 }
 
 /// What is fixed when a group is created.
-package struct GroupOrigin: ProtobufMessage, Equatable {
+package struct GroupOrigin: TableDrivenMessage, Equatable {
   package var id: UInt64 = 0
   /// The creator.
   package var subject = ""
@@ -109,44 +109,19 @@ package struct GroupOrigin: ProtobufMessage, Equatable {
   package init() {}
 
   package static let descriptorName = "raft.v1.GroupOrigin"
-  package static let fields = [
-    FieldDescription(1, "id", .uint64),
-    FieldDescription(2, "subject", .string),
-    FieldDescription(3, "logs", .string, repeated: true),
-    FieldDescription(4, "log", .uint64),
-    FieldDescription(5, "slots", .uint32),
-    FieldDescription(6, "by_log", .bool),
-    FieldDescription(7, "is_partitioned", .bool),
+  package static let table: [TableField<Self>] = [
+    .uint64(1, "id", \.id),
+    .string(2, "subject", \.subject),
+    .strings(3, "logs", \.logs),
+    .uint64(4, "log", \.log),
+    .uint32(5, "slots", \.slots),
+    .bool(6, "by_log", \.byLog),
+    .bool(7, "is_partitioned", \.isPartitioned),
   ]
-
-  package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
-    while let tag = try reader.next() {
-      switch tag {
-      case .varint(1): id = try reader.varint()
-      case .length(2): subject = try reader.string(field: 2)
-      case .length(3): logs.append(try reader.string(field: 3))
-      case .varint(4): log = try reader.varint()
-      case .varint(5): slots = try reader.uint32()
-      case .varint(6): byLog = try reader.bool()
-      case .varint(7): isPartitioned = try reader.bool()
-      default: try reader.skip(tag)
-      }
-    }
-  }
-
-  package func write(to writer: inout WireWriter) {
-    writer.varint(1, id)
-    writer.string(2, subject)
-    for name in logs { writer.string(3, name, always: true) }
-    writer.varint(4, log)
-    writer.varint(5, slots)
-    writer.bool(6, byLog)
-    writer.bool(7, isPartitioned)
-  }
 }
 
 /// What can be changed of a group; `log.v1.GroupConfig` describes it.
-package struct GroupSettings: ProtobufMessage, Equatable {
+package struct GroupSettings: TableDrivenMessage, Equatable {
   package var sessionMs: UInt32 = 0
   package var processingLimitMs: UInt32 = 0
   package var deadLetterLog = ""
@@ -160,44 +135,19 @@ package struct GroupSettings: ProtobufMessage, Equatable {
   package init() {}
 
   package static let descriptorName = "raft.v1.GroupSettings"
-  package static let fields = [
-    FieldDescription(1, "session_ms", .uint32),
-    FieldDescription(2, "processing_limit_ms", .uint32),
-    FieldDescription(3, "dead_letter_log", .string),
-    FieldDescription(4, "max_attempts", .uint32),
-    FieldDescription(5, "retry_ms", .uint32),
-    FieldDescription(6, "dead_letter_subject", .string),
-    FieldDescription(7, "is_paused", .bool),
+  package static let table: [TableField<Self>] = [
+    .uint32(1, "session_ms", \.sessionMs),
+    .uint32(2, "processing_limit_ms", \.processingLimitMs),
+    .string(3, "dead_letter_log", \.deadLetterLog),
+    .uint32(4, "max_attempts", \.maxAttempts),
+    .uint32(5, "retry_ms", \.retryMs),
+    .string(6, "dead_letter_subject", \.deadLetterSubject),
+    .bool(7, "is_paused", \.isPaused),
   ]
-
-  package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
-    while let tag = try reader.next() {
-      switch tag {
-      case .varint(1): sessionMs = try reader.uint32()
-      case .varint(2): processingLimitMs = try reader.uint32()
-      case .length(3): deadLetterLog = try reader.string(field: 3)
-      case .varint(4): maxAttempts = try reader.uint32()
-      case .varint(5): retryMs = try reader.uint32()
-      case .length(6): deadLetterSubject = try reader.string(field: 6)
-      case .varint(7): isPaused = try reader.bool()
-      default: try reader.skip(tag)
-      }
-    }
-  }
-
-  package func write(to writer: inout WireWriter) {
-    writer.varint(1, sessionMs)
-    writer.varint(2, processingLimitMs)
-    writer.string(3, deadLetterLog)
-    writer.varint(4, maxAttempts)
-    writer.varint(5, retryMs)
-    writer.string(6, deadLetterSubject)
-    writer.bool(7, isPaused)
-  }
 }
 
 /// A worker in a group.
-package struct GroupMemberState: ProtobufMessage, Equatable {
+package struct GroupMemberState: TableDrivenMessage, Equatable {
   package var id: UInt64 = 0
   package var name = ""
   package var subject = ""
@@ -212,44 +162,19 @@ package struct GroupMemberState: ProtobufMessage, Equatable {
   package init() {}
 
   package static let descriptorName = "raft.v1.GroupMemberState"
-  package static let fields = [
-    FieldDescription(1, "id", .uint64),
-    FieldDescription(2, "name", .string),
-    FieldDescription(3, "subject", .string),
-    FieldDescription(4, "session_ms", .uint32),
-    FieldDescription(5, "max_uncommitted", .uint32),
-    FieldDescription(6, "takes_redrives", .bool),
-    FieldDescription(7, "is_leaving", .bool),
+  package static let table: [TableField<Self>] = [
+    .uint64(1, "id", \.id),
+    .string(2, "name", \.name),
+    .string(3, "subject", \.subject),
+    .uint32(4, "session_ms", \.sessionMs),
+    .uint32(5, "max_uncommitted", \.maxUncommitted),
+    .bool(6, "takes_redrives", \.takesRedrives),
+    .bool(7, "is_leaving", \.isLeaving),
   ]
-
-  package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
-    while let tag = try reader.next() {
-      switch tag {
-      case .varint(1): id = try reader.varint()
-      case .length(2): name = try reader.string(field: 2)
-      case .length(3): subject = try reader.string(field: 3)
-      case .varint(4): sessionMs = try reader.uint32()
-      case .varint(5): maxUncommitted = try reader.uint32()
-      case .varint(6): takesRedrives = try reader.bool()
-      case .varint(7): isLeaving = try reader.bool()
-      default: try reader.skip(tag)
-      }
-    }
-  }
-
-  package func write(to writer: inout WireWriter) {
-    writer.varint(1, id)
-    writer.string(2, name)
-    writer.string(3, subject)
-    writer.varint(4, sessionMs)
-    writer.varint(5, maxUncommitted)
-    writer.bool(6, takesRedrives)
-    writer.bool(7, isLeaving)
-  }
 }
 
 /// The record of a slot that has failed, or is being attempted in isolation.
-package struct SuspectRecord: ProtobufMessage, Equatable {
+package struct SuspectRecord: TableDrivenMessage, Equatable {
   package var slot: UInt32 = 0
   package var log = ""
   package var offset: UInt64 = 0
@@ -259,29 +184,10 @@ package struct SuspectRecord: ProtobufMessage, Equatable {
   package init() {}
 
   package static let descriptorName = "raft.v1.SuspectRecord"
-  package static let fields = [
-    FieldDescription(1, "slot", .uint32),
-    FieldDescription(2, "log", .string),
-    FieldDescription(3, "offset", .uint64),
-    FieldDescription(4, "error", .string),
+  package static let table: [TableField<Self>] = [
+    .uint32(1, "slot", \.slot),
+    .string(2, "log", \.log),
+    .uint64(3, "offset", \.offset),
+    .string(4, "error", \.error),
   ]
-
-  package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
-    while let tag = try reader.next() {
-      switch tag {
-      case .varint(1): slot = try reader.uint32()
-      case .length(2): log = try reader.string(field: 2)
-      case .varint(3): offset = try reader.varint()
-      case .length(4): error = try reader.string(field: 4)
-      default: try reader.skip(tag)
-      }
-    }
-  }
-
-  package func write(to writer: inout WireWriter) {
-    writer.varint(1, slot)
-    writer.string(2, log)
-    writer.varint(3, offset)
-    writer.string(4, error)
-  }
 }

@@ -2,7 +2,7 @@ package import Protobuf
 
 /// A member's subscription and partitions in a group whose partitions the server assigns (KIP-848).
 /// Partitions are the ids of their logs, in ascending order.
-package struct KafkaConsumerState: ProtobufMessage, Equatable {
+package struct KafkaConsumerState: TableDrivenMessage, Equatable {
   /// Changes whenever `assigned` does, and when the member releases partitions.
   package var epoch: UInt32 = 0
   /// Heartbeats have this one if an answer was lost.
@@ -33,64 +33,19 @@ package struct KafkaConsumerState: ProtobufMessage, Equatable {
   package init() {}
 
   package static let descriptorName: String = "raft.v1.KafkaConsumerState"
-  package static let fields: [FieldDescription] = [
-    FieldDescription(1, "epoch", .uint32),
-    FieldDescription(2, "previous_epoch", .uint32),
-    FieldDescription(3, "commit_epoch", .uint32),
-    FieldDescription(4, "topics", .string, repeated: true),
-    FieldDescription(5, "pattern", .string),
-    FieldDescription(7, "assignor", .string),
-    FieldDescription(8, "rack", .string),
-    FieldDescription(9, "target", .uint64, repeated: true),
-    FieldDescription(10, "assigned", .uint64, repeated: true),
-    FieldDescription(11, "unconfirmed", .uint64, repeated: true),
-    FieldDescription(12, "revoking", .uint64, repeated: true),
-    FieldDescription(13, "is_away", .bool),
-    FieldDescription(14, "must_rejoin", .bool),
+  package static let table: [TableField<Self>] = [
+    .uint32(1, "epoch", \.epoch),
+    .uint32(2, "previous_epoch", \.previousEpoch),
+    .uint32(3, "commit_epoch", \.commitEpoch),
+    .strings(4, "topics", \.topics),
+    .string(5, "pattern", \.pattern),
+    .string(7, "assignor", \.assignor),
+    .string(8, "rack", \.rack),
+    .packed(9, "target", \.target),
+    .packed(10, "assigned", \.assigned),
+    .packed(11, "unconfirmed", \.unconfirmed),
+    .packed(12, "revoking", \.revoking),
+    .bool(13, "is_away", \.isAway),
+    .bool(14, "must_rejoin", \.mustRejoin),
   ]
-
-  package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
-    while let tag = try reader.next() {
-      switch tag {
-      case .varint(1): epoch = try reader.uint32()
-      case .varint(2): previousEpoch = try reader.uint32()
-      case .varint(3): commitEpoch = try reader.uint32()
-      case .length(4): topics.append(try reader.string(field: 4))
-      case .length(5): pattern = try reader.string(field: 5)
-      case .length(7): assignor = try reader.string(field: 7)
-      case .length(8): rack = try reader.string(field: 8)
-      case .varint(9): target.append(try reader.varint())
-      case .length(9):
-        try reader.packed { id throws(ProtobufError) in target.append(try id.varint()) }
-      case .varint(10): assigned.append(try reader.varint())
-      case .length(10):
-        try reader.packed { id throws(ProtobufError) in assigned.append(try id.varint()) }
-      case .varint(11): unconfirmed.append(try reader.varint())
-      case .length(11):
-        try reader.packed { id throws(ProtobufError) in unconfirmed.append(try id.varint()) }
-      case .varint(12): revoking.append(try reader.varint())
-      case .length(12):
-        try reader.packed { id throws(ProtobufError) in revoking.append(try id.varint()) }
-      case .varint(13): isAway = try reader.bool()
-      case .varint(14): mustRejoin = try reader.bool()
-      default: try reader.skip(tag)
-      }
-    }
-  }
-
-  package func write(to writer: inout WireWriter) {
-    writer.varint(1, UInt64(epoch))
-    writer.varint(2, UInt64(previousEpoch))
-    writer.varint(3, UInt64(commitEpoch))
-    for topic in topics { writer.string(4, topic, always: true) }
-    writer.string(5, pattern)
-    writer.string(7, assignor)
-    writer.string(8, rack)
-    writer.packed(9, target) { $0.rawVarint($1) }
-    writer.packed(10, assigned) { $0.rawVarint($1) }
-    writer.packed(11, unconfirmed) { $0.rawVarint($1) }
-    writer.packed(12, revoking) { $0.rawVarint($1) }
-    writer.bool(13, isAway)
-    writer.bool(14, mustRejoin)
-  }
 }

@@ -196,7 +196,7 @@ package struct NamedLogStart: ProtobufMessage, Equatable {
 }
 
 /// A named log in a checkpoint.
-package struct NamedLogState: ProtobufMessage, Equatable {
+package struct NamedLogState: TableDrivenMessage, Equatable {
   package var id: UInt64 = 0
   package var name = ""
   package var settings: LogSettings?
@@ -230,80 +230,25 @@ package struct NamedLogState: ProtobufMessage, Equatable {
   package init() {}
 
   package static let descriptorName = "raft.v1.NamedLogState"
-  package static let fields = [
-    FieldDescription(1, "id", .uint64),
-    FieldDescription(2, "name", .string),
-    FieldDescription(3, "settings", .message, of: "raft.v1.LogSettings"),
-    FieldDescription(4, "created", .fixed64),
-    FieldDescription(5, "start", .message, of: "raft.v1.NamedLogStart"),
-    FieldDescription(6, "bytes", .uint64),
-    FieldDescription(7, "parts", .uint64),
-    FieldDescription(8, "last_time", .fixed64),
-    FieldDescription(9, "max_timestamp", .fixed64),
-    FieldDescription(10, "roots", .uint64, repeated: true),
-    FieldDescription(11, "stream", .message, of: "raft.v1.StreamState"),
-    FieldDescription(12, "creator", .string),
-    FieldDescription(13, "last_record", .uint32),
-    FieldDescription(14, "root_timestamps", .uint64, repeated: true),
-    FieldDescription(15, "removed", .bytes),
-    FieldDescription(16, "compaction", .message, of: "raft.v1.CompactionState"),
-    FieldDescription(17, "earlier_ends", .message, of: "raft.v1.DeletedLog", repeated: true),
-    FieldDescription(18, "codec", .uint32),
-    FieldDescription(19, "graces", .message, of: "raft.v1.RetentionGraces"),
+  package static let table: [TableField<Self>] = [
+    .uint64(1, "id", \.id),
+    .string(2, "name", \.name),
+    .message(3, "settings", \.settings),
+    .fixed64(4, "created", \.created),
+    .message(5, "start", \.start),
+    .uint64(6, "bytes", \.bytes),
+    .uint64(7, "parts", \.parts),
+    .fixed64(8, "last_time", \.lastTime),
+    .fixed64(9, "max_timestamp", \.maxTimestamp),
+    .packed(10, "roots", \.roots),
+    .message(11, "stream", \.stream),
+    .string(12, "creator", \.creator),
+    .uint32(13, "last_record", \.lastRecord),
+    .packed(14, "root_timestamps", \.rootTimestamps),
+    .bytes(15, "removed", \.removed),
+    .message(16, "compaction", \.compaction),
+    .messages(17, "earlier_ends", \.earlierEnds),
+    .uint32(18, "codec", \.codec),
+    .message(19, "graces", \.graces),
   ]
-
-  package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
-    while let tag = try reader.next() {
-      switch tag {
-      case .varint(1): id = try reader.varint()
-      case .length(2): name = try reader.string(field: 2)
-      case .length(3): try reader.message(into: &settings)
-      case .fixed64(4): created = try reader.fixed64()
-      case .length(5): try reader.message(into: &start)
-      case .varint(6): bytes = try reader.varint()
-      case .varint(7): parts = try reader.varint()
-      case .fixed64(8): lastTime = try reader.fixed64()
-      case .fixed64(9): maxTimestamp = try reader.fixed64()
-      case .length(11): try reader.message(into: &stream)
-      case .varint(10): roots.append(try reader.varint())
-      case .length(10):
-        try reader.packed { number throws(ProtobufError) in roots.append(try number.varint()) }
-      case .length(12): creator = try reader.string(field: 12)
-      case .varint(13): lastRecord = try reader.uint32()
-      case .length(15): removed = try reader.byteArray()
-      case .length(16): try reader.message(into: &compaction)
-      case .length(17): try reader.message(appendingTo: &earlierEnds)
-      case .varint(18): codec = try reader.uint32()
-      case .length(19): try reader.message(into: &graces)
-      case .varint(14): rootTimestamps.append(try reader.varint())
-      case .length(14):
-        try reader.packed { number throws(ProtobufError) in
-          rootTimestamps.append(try number.varint())
-        }
-      default: try reader.skip(tag)
-      }
-    }
-  }
-
-  package func write(to writer: inout WireWriter) {
-    writer.varint(1, id)
-    writer.string(2, name)
-    writer.message(3, settings)
-    writer.fixed64(4, created)
-    writer.message(5, start)
-    writer.varint(6, bytes)
-    writer.varint(7, parts)
-    writer.fixed64(8, lastTime)
-    writer.fixed64(9, maxTimestamp)
-    writer.packed(10, roots) { $0.rawVarint($1) }
-    writer.message(11, stream)
-    writer.string(12, creator)
-    writer.varint(13, lastRecord)
-    writer.packed(14, rootTimestamps) { $0.rawVarint($1) }
-    writer.bytes(15, removed)
-    writer.message(16, compaction)
-    writer.messages(17, earlierEnds)
-    writer.varint(18, codec)
-    writer.message(19, graces)
-  }
 }

@@ -141,15 +141,9 @@ package struct PeerMessage: ProtobufMessage {
 }
 
 /// The empty response at the end of a stream of `PeerMessage`s.
-package struct DeliverResponse: ProtobufMessage {
+package struct DeliverResponse: TableDrivenMessage {
   package init() {}
 
   package static let descriptorName = "raft.v1.DeliverResponse"
-  package static let fields: [FieldDescription] = []
-
-  package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
-    while let tag = try reader.next() { try reader.skip(tag) }
-  }
-
-  package func write(to writer: inout WireWriter) {}
+  package static let table: [TableField<Self>] = []
 }

@@ -1,31 +1,18 @@
 package import Protobuf
 
 /// The records of a log that stay beyond its limits because transactions have held them back (rule 55).
-package struct RetentionGraces: ProtobufMessage, Equatable {
+package struct RetentionGraces: TableDrivenMessage, Equatable {
   /// Ascending; at most two.
   package var all: [RetentionGrace] = []
 
   package init() {}
 
   package static let descriptorName: String = "raft.v1.RetentionGraces"
-  package static let fields: [FieldDescription] = [
-    FieldDescription(1, "graces", .message, of: "raft.v1.RetentionGrace", repeated: true)
-  ]
-
-  package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
-    while let tag = try reader.next() {
-      switch tag {
-      case .length(1): try reader.message(appendingTo: &all)
-      default: try reader.skip(tag)
-      }
-    }
-  }
-
-  package func write(to writer: inout WireWriter) { writer.messages(1, all) }
+  package static let table: [TableField<Self>] = [.messages(1, "graces", \.all)]
 }
 
 /// The time that readers get for records that they could not read before these were past the log's limits.
-package struct RetentionGrace: ProtobufMessage, Equatable {
+package struct RetentionGrace: TableDrivenMessage, Equatable {
   /// Retention keeps this record and all later ones.
   package var offset: UInt64 = 0
   /// The grace begins when the log's stable end has passed this one.
@@ -38,27 +25,10 @@ package struct RetentionGrace: ProtobufMessage, Equatable {
   package init() {}
 
   package static let descriptorName: String = "raft.v1.RetentionGrace"
-  package static let fields: [FieldDescription] = [
-    FieldDescription(1, "offset", .uint64), FieldDescription(2, "stable_end", .uint64),
-    FieldDescription(3, "began", .fixed64), FieldDescription(4, "end", .uint64),
+  package static let table: [TableField<Self>] = [
+    .uint64(1, "offset", \.offset),
+    .uint64(2, "stable_end", \.stableEnd),
+    .fixed64(3, "began", \.began),
+    .uint64(4, "end", \.end),
   ]
-
-  package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
-    while let tag = try reader.next() {
-      switch tag {
-      case .varint(1): offset = try reader.varint()
-      case .varint(2): stableEnd = try reader.varint()
-      case .fixed64(3): began = try reader.fixed64()
-      case .varint(4): end = try reader.varint()
-      default: try reader.skip(tag)
-      }
-    }
-  }
-
-  package func write(to writer: inout WireWriter) {
-    writer.varint(1, offset)
-    writer.varint(2, stableEnd)
-    writer.fixed64(3, began)
-    writer.varint(4, end)
-  }
 }

@@ -90,7 +90,7 @@ package struct StreamProducer: ProtobufMessage, Equatable {
 }
 
 /// What a named log remembers for the Durable Streams protocol.
-package struct StreamState: ProtobufMessage, Equatable {
+package struct StreamState: TableDrivenMessage, Equatable {
   /// Each with its last request, in the order of these requests.
   package var producers: [StreamProducer] = []
   /// The last `StreamWrite.order`.
@@ -105,32 +105,11 @@ package struct StreamState: ProtobufMessage, Equatable {
   package init() {}
 
   package static let descriptorName = "raft.v1.StreamState"
-  package static let fields = [
-    FieldDescription(1, "producers", .message, of: "raft.v1.StreamProducer", repeated: true),
-    FieldDescription(2, "order", .string),
-    FieldDescription(3, "is_closed_by_producer", .bool),
-    FieldDescription(4, "used_index", .uint64),
-    FieldDescription(5, "used_time", .fixed64),
+  package static let table: [TableField<Self>] = [
+    .messages(1, "producers", \.producers),
+    .string(2, "order", \.order),
+    .bool(3, "is_closed_by_producer", \.isClosedByProducer),
+    .uint64(4, "used_index", \.usedIndex),
+    .fixed64(5, "used_time", \.usedTime),
   ]
-
-  package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
-    while let tag = try reader.next() {
-      switch tag {
-      case .length(1): try reader.message(appendingTo: &producers)
-      case .length(2): order = try reader.string(field: 2)
-      case .varint(3): isClosedByProducer = try reader.bool()
-      case .varint(4): usedIndex = try reader.varint()
-      case .fixed64(5): usedTime = try reader.fixed64()
-      default: try reader.skip(tag)
-      }
-    }
-  }
-
-  package func write(to writer: inout WireWriter) {
-    writer.messages(1, producers)
-    writer.string(2, order)
-    writer.bool(3, isClosedByProducer)
-    writer.varint(4, usedIndex)
-    writer.fixed64(5, usedTime)
-  }
 }

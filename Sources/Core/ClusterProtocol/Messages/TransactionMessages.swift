@@ -97,7 +97,7 @@ package struct TransactionChange: ProtobufMessage, Equatable {
 }
 
 /// In a checkpoint: the records of one open transaction in one log.
-package struct OpenRecordsState: ProtobufMessage, Equatable {
+package struct OpenRecordsState: TableDrivenMessage, Equatable {
   package var producer: UInt64 = 0
   package var log: UInt64 = 0
   /// No earlier entry has one of them.
@@ -108,27 +108,10 @@ package struct OpenRecordsState: ProtobufMessage, Equatable {
   package init() {}
 
   package static let descriptorName: String = "raft.v1.OpenRecordsState"
-  package static let fields: [FieldDescription] = [
-    FieldDescription(1, "producer", .uint64), FieldDescription(2, "log", .uint64),
-    FieldDescription(3, "index", .uint64), FieldDescription(4, "runs", .bytes),
+  package static let table: [TableField<Self>] = [
+    .uint64(1, "producer", \.producer),
+    .uint64(2, "log", \.log),
+    .uint64(3, "index", \.index),
+    .bytes(4, "runs", \.runs),
   ]
-
-  package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
-    while let tag = try reader.next() {
-      switch tag {
-      case .varint(1): producer = try reader.varint()
-      case .varint(2): log = try reader.varint()
-      case .varint(3): index = try reader.varint()
-      case .length(4): runs = try reader.byteArray()
-      default: try reader.skip(tag)
-      }
-    }
-  }
-
-  package func write(to writer: inout WireWriter) {
-    writer.varint(1, producer)
-    writer.varint(2, log)
-    writer.varint(3, index)
-    writer.bytes(4, runs)
-  }
 }
