@@ -1,14 +1,8 @@
 /// Checks JSON text strictly (RFC 8259) without building its values, so that it can be stored and served as it is.
-package struct JSONSyntax {
-  /// The parsers of common languages fail at some thousand levels.
-  private static let maxDepth = 128
-
-  private let bytes: UnsafeRawBufferPointer
-  private var position = 0
-
+package enum JSONSyntax {
   package static func isValid(_ bytes: UnsafeRawBufferPointer) -> Bool {
-    var syntax = JSONSyntax(bytes: bytes)
-    return bytes.isUTF8 && syntax.value(depth: 0) && syntax.isAtEnd()
+    var scanner = JSONScanner(bytes)
+    return bytes.isUTF8 && scanner.skipValue(depth: 0) && scanner.takeEnd()
   }
 
   /// Where the elements of an array are, or else where the only value is. Stops after `limit` + 1 elements.
@@ -16,20 +10,20 @@ package struct JSONSyntax {
     of bytes: UnsafeRawBufferPointer, limit: Int
   ) throws(JSONValue.Malformed) -> [Range<Int>] {
     guard bytes.isUTF8 else { throw .init(position: 0, reason: "the text is not UTF-8") }
-    var syntax = JSONSyntax(bytes: bytes)
+    var scanner = JSONScanner(bytes)
     var found: [Range<Int>] = []
-    let isArray = syntax.take("[")
-    if !isArray || !syntax.take("]") {
+    let isArray = scanner.take("[")
+    if !isArray || !scanner.take("]") {
       repeat {
-        syntax.skipBlanks()
-        let start = syntax.position
-        guard syntax.value(depth: 0) else { throw syntax.failure }
-        found.append(start..<syntax.position)
+        scanner.skipBlanks()
+        let start = scanner.position
+        guard scanner.skipValue(depth: 0) else { throw scanner.failure }
+        found.append(start..<scanner.position)
         if found.count > limit { return found }
-      } while isArray && syntax.take(",")
-      guard !isArray || syntax.take("]") else { throw syntax.failure }
+      } while isArray && scanner.take(",")
+      guard !isArray || scanner.take("]") else { throw scanner.failure }
     }
-    guard syntax.isAtEnd() else { throw syntax.failure }
+    guard scanner.takeEnd() else { throw scanner.failure }
     return found
   }
 
@@ -38,128 +32,88 @@ package struct JSONSyntax {
     of bytes: UnsafeRawBufferPointer, limit: Int
   ) throws(JSONValue.Malformed) -> [(name: Range<Int>, value: Range<Int>)] {
     guard bytes.isUTF8 else { throw .init(position: 0, reason: "the text is not UTF-8") }
-    var syntax = JSONSyntax(bytes: bytes)
+    var scanner = JSONScanner(bytes)
     var found: [(name: Range<Int>, value: Range<Int>)] = []
-    guard syntax.take("{") else { throw .init(position: syntax.position, reason: "expected {") }
-    if !syntax.take("}") {
+    guard scanner.take("{") else { throw .init(position: scanner.position, reason: "expected {") }
+    if !scanner.take("}") {
       repeat {
-        guard let name = syntax.range(of: { $0.string() }), syntax.take(":"),
-          let value = syntax.range(of: { $0.value(depth: 0) })
-        else { throw syntax.failure }
+        guard let name = scanner.range(of: { $0.skipString() }), scanner.take(":"),
+          let value = scanner.range(of: { $0.skipValue(depth: 0) })
+        else { throw scanner.failure }
         found.append((name, value))
         if found.count > limit { return found }
-      } while syntax.take(",")
-      guard syntax.take("}") else { throw syntax.failure }
+      } while scanner.take(",")
+      guard scanner.take("}") else { throw scanner.failure }
     }
-    guard syntax.isAtEnd() else {
-      throw .init(position: syntax.position, reason: "unexpected text after the object")
+    guard scanner.takeEnd() else {
+      throw .init(position: scanner.position, reason: "unexpected text after the object")
     }
     return found
   }
+}
 
-  private mutating func range(of part: (inout JSONSyntax) -> Bool) -> Range<Int>? {
+extension JSONScanner {
+  /// The parsers of common languages fail at some thousand levels.
+  private static let maxDepth: Int = 128
+
+  fileprivate mutating func range(of part: (inout JSONScanner) -> Bool) -> Range<Int>? {
     skipBlanks()
     let start = position
     return part(&self) ? start..<position : nil
   }
 
-  private var failure: JSONValue.Malformed {
+  fileprivate var failure: JSONValue.Malformed {
     .init(
       position: position,
-      reason: position < bytes.count
-        ? "unexpected text, or more than \(Self.maxDepth) levels" : "the text ends too early")
+      reason: isAtEnd
+        ? "the text ends too early" : "unexpected text, or more than \(Self.maxDepth) levels")
   }
 
-  private mutating func value(depth: Int) -> Bool {
+  fileprivate mutating func skipValue(depth: Int) -> Bool {
     skipBlanks()
     switch next {
     case UInt8(ascii: "{"), UInt8(ascii: "["):
-      return depth < Self.maxDepth && container(depth: depth)
-    case UInt8(ascii: "\""): return string()
-    case UInt8(ascii: "t"): return word("true")
-    case UInt8(ascii: "f"): return word("false")
-    case UInt8(ascii: "n"): return word("null")
-    default: return number()
+      return depth < Self.maxDepth && skipContainer(depth: depth)
+    case UInt8(ascii: "\""): return skipString()
+    case UInt8(ascii: "t"): return skip(word: "true")
+    case UInt8(ascii: "f"): return skip(word: "false")
+    case UInt8(ascii: "n"): return skip(word: "null")
+    default: return skipNumber()
     }
   }
 
-  private mutating func container(depth: Int) -> Bool {
+  private mutating func skipContainer(depth: Int) -> Bool {
     let isObject = next == UInt8(ascii: "{")
-    position += 1
+    advance()
     if take(isObject ? "}" : "]") { return true }
     repeat {
       skipBlanks()
-      guard !isObject || string() && take(":"), value(depth: depth + 1) else { return false }
+      guard !isObject || skipString() && take(":"), skipValue(depth: depth + 1) else {
+        return false
+      }
     } while take(",")
     return take(isObject ? "}" : "]")
   }
 
-  private mutating func string() -> Bool {
+  fileprivate mutating func skipString() -> Bool {
     guard skip("\"") else { return false }
-    while !skip("\"") {
-      guard next >= 0x20 else { return false }
-      guard skip("\\") else {
-        position += 1
-        continue
-      }
-      guard escape() else { return false }
+    skipUnescaped()
+    while skip("\\") {
+      guard escape() != nil else { return false }
+      skipUnescaped()
     }
-    return true
+    return skip("\"")
   }
 
-  /// What follows a backslash.
-  private mutating func escape() -> Bool {
-    guard skip("u") else {
-      return skip("\"") || skip("\\") || skip("/") || skip("n") || skip("r") || skip("t")
-        || skip("b") || skip("f")
-    }
-    for _ in 0..<4 {
-      guard (0x30...0x39).contains(next) || (0x61...0x66).contains(next | 0x20) else {
-        return false
-      }
-      position += 1
-    }
-    return true
-  }
-
-  private mutating func number() -> Bool {
+  private mutating func skipNumber() -> Bool {
     _ = skip("-")
-    guard skip("0") || digits(), !skip(".") || digits() else { return false }
+    guard skip("0") || skipDigits(), !skip(".") || skipDigits() else { return false }
     guard skip("e") || skip("E") else { return true }
     _ = skip("+") || skip("-")
-    return digits()
+    return skipDigits()
   }
 
-  private mutating func digits() -> Bool {
-    let start = position
-    while (0x30...0x39).contains(next) { position += 1 }
-    return position > start
-  }
-
-  private mutating func word(_ text: String) -> Bool { text.unicodeScalars.allSatisfy { skip($0) } }
-
-  /// 0 at the end, which no JSON text contains.
-  private var next: UInt8 { position < bytes.count ? bytes[position] : 0 }
-
-  private mutating func skip(_ character: Unicode.Scalar) -> Bool {
-    guard next == UInt8(ascii: character) else { return false }
-    position += 1
-    return true
-  }
-
-  private mutating func take(_ character: Unicode.Scalar) -> Bool {
-    skipBlanks()
-    return skip(character)
-  }
-
-  private mutating func skipBlanks() {
-    while next == 0x20 || next == 0x0A || next == 0x0D || next == 0x09 { position += 1 }
-  }
-
-  private mutating func isAtEnd() -> Bool {
-    skipBlanks()
-    return position == bytes.count
-  }
+  private mutating func skipDigits() -> Bool { !skip { (0x30...0x39).contains($0) }.isEmpty }
 }
 
 extension UnsafeRawBufferPointer {
