@@ -6,20 +6,19 @@ extension Setting {
   package var isDeprecated: Bool { help.hasPrefix("Deprecated") }
 
   /// Whether the value names a file or folder.
-  package var isPath: Bool {
-    [
-      "node.dataDir", "tls.cert", "tls.key", "tls.ca", "tls.crl", "auth.jwt.jwks", "acl.policy",
-      "trace.ca", "auth.jwt.ca", "bucket.ca", "bucket.credentials", "external.cert", "external.key",
-    ].contains(key)
-  }
+  package var isPath: Bool { traits.contains("path") }
 
   /// Whether a file may have the value as a YAML list.
-  var isList: Bool {
-    [
-      "join.seeds", "tls.peerNames", "http.origins", "http.hosts", "external.hosts",
-      "plaintext.networks",
-    ].contains(key)
-  }
+  var isList: Bool { traits.contains("list") }
+
+  /// Whether the flag may be repeated, for one item each. Of other flags, the last counts.
+  package var repeats: Bool { traits.contains("repeats") }
+
+  /// Whether the commands that work on a stopped server's folder have the flag, too.
+  package var isOffline: Bool { traits.contains("offline") }
+
+  /// `flag`, and its shorter forms.
+  package var flags: [String] { [flag] + traits.filter { $0.hasPrefix("--") }.map(String.init) }
 
   /// Whether `word`, a spelling of YAML's null, is also a valid name for this setting. It stays one: with the default, a
   /// server would change its identity, or admit others.

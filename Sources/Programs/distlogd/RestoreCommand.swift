@@ -86,7 +86,7 @@ struct RestoreCommand: ParsableCommand {
     if checkedBytes == nil {
       throw ValidationError("--check-bytes must be a size such as 10GiB, or all")
     }
-    if !fromBucket, at != nil || point != nil || list || bucket.hasFlags {
+    if !fromBucket, at != nil || point != nil || list || !bucket.flags.isEmpty {
       throw ValidationError("--at, --point, --list, --config and --bucket-* need --from-bucket")
     }
     if allowLostObjects, !fromBucket {

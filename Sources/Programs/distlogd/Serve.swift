@@ -32,7 +32,7 @@ struct Serve: AsyncParsableCommand {
     let logger = Self.logger(configuration)
     deadline.use(drain: configuration.drain, logger)
     for warning in configuration.warnings { logger.warning("\(warning)") }
-    let file = options.config ?? ProcessInfo.processInfo.environment["DISTLOG_CONFIG"]
+    let file = options.flags.file
     let settings = Exit.orLeave {
       try LiveSettings(configuration, values, file: file) { [options] in try options.values() }
     }
