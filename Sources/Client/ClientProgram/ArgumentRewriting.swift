@@ -21,14 +21,8 @@ package enum ArgumentRewriting {
   /// The options whose values are counts or offsets, which ArgumentParser reads only as digits.
   private static let counts: Set = [
     "-n", "--max", "--lag", "--batch", "--rate", "--max-in-flight", "--in-flight", "--clients",
-    "--kills", "--days", "--before", "--expect-offset", "--retention-records", "--records",
+    "--kills", "--days", "--before", "--expect-offset", "--records",
     "--slots", "--max-attempts", "--concurrency",
-  ]
-  private static let switches: Set = [
-    "--compact", "--keep-batches", "--read-only", "--retain-for-cursors",
-  ]
-  private static let limits: Set = [
-    "--retention-bytes", "--retention-age", "--retention-records", "--expires-in",
   ]
   private static let paths: Set = [
     "--ca", "--tls-ca", "--cert", "--tls-cert", "--tls-key", "--token-file", "--file",
@@ -65,10 +59,17 @@ package enum ArgumentRewriting {
   }
 
   private static func plain(_ value: String, of option: String) -> String {
-    if counts.contains(option), let count = CountText.parse(value) { return String(count) }
-    if switches.contains(option), let isOn = TypedText.isOn(value) { return isOn ? "on" : "off" }
+    let count: String? = CountText.parse(value).map { String($0) }
     // `log show` prints "no limit".
-    if limits.contains(option), ["none", "no limit"].contains(value.lowercased()) { return "none" }
+    let limit: String = ["none", "no limit"].contains(value.lowercased()) ? "none" : value
+    switch LogSetting.all.first(where: { $0.flag == option })?.kind {
+    case .toggle: return TypedText.isOn(value).map { $0 ? "on" : "off" } ?? value
+    case .count: return count ?? limit
+    case .size, .age: return limit
+    case .delay, nil: break
+    }
+    if counts.contains(option), let count { return count }
+    if option == "--expires-in" { return limit }
     return paths.contains(option) ? HomePath.expanded(value) : value
   }
 

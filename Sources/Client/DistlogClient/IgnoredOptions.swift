@@ -1,3 +1,5 @@
+internal import LogAPI
+
 // Options that have no effect in some combinations. Released versions accept them, so they get a warning.
 
 extension ProducerOptions {
@@ -52,24 +54,16 @@ extension LogOptions {
     func differs<Value: Equatable>(_ wanted: Value?, _ actual: Value) -> Bool {
       wanted != nil && wanted != actual
     }
-    func limit(_ wanted: Int64?, _ actual: Int64) -> Bool {
-      wanted != 0 && differs(wanted.map { max($0, 0) }, max(actual, 0))
+    let plain: [LogSetting] = LogSetting.all.filter {
+      let wanted: Int64 = self[$0] ?? 0
+      return wanted != 0 && max(wanted, 0) != max(log[$0], 0)
     }
-    let all: KeyValuePairs<String, Bool> = [
-      "retention size": limit(retentionBytes, log.retentionBytes),
-      "retention age": limit(retentionMilliseconds, log.retentionMilliseconds),
-      "retention records": limit(retentionRecords, log.retentionRecords),
-      "retention for cursors": differs(retainsForCursors, log.retainsForCursors),
-      "read-only": differs(isReadOnly, log.isReadOnly),
-      "keeping of batches": differs(keepsBatches, log.keepsBatches),
-      "compaction": differs(compacts, log.compacts),
-      "age for compaction": differs(compactAfter, log.compactAfter),
-      "tombstone retention": differs(tombstoneRetention, log.tombstoneRetention),
+    let others: KeyValuePairs<String, Bool> = [
       "expiry": expires != 0 && differs(expires.map { $0 < .max }, log.expires > 0),
       "labels": labels.contains { log.labels[$0.key, default: ""] != $0.value },
       "partitions": partitions != 0 && differs(partitions, log.partitions),
       "content type": !contentType.isEmpty && contentType != log.contentType,
     ]
-    return all.filter { $0.value }.map { $0.key }
+    return plain.map(\.title) + others.filter { $0.value }.map { $0.key }
   }
 }

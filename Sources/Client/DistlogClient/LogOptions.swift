@@ -1,6 +1,22 @@
 internal import LogAPI
 internal import Protobuf
 
+// Both types are in this file, so that a new setting changes one file of the library.
+
+extension PlainOption {
+  static let all: [Self] = [
+    Self(.retentionBytes, \.retentionBytes, \.retentionBytes),
+    Self(.retentionMs, \.retentionMilliseconds, \.retentionMilliseconds),
+    Self(.retentionRecords, \.retentionRecords, \.retentionRecords),
+    Self(.retainForCursors, \.retainsForCursors, \.retainsForCursors),
+    Self(.compact, \.compacts, \.compacts),
+    Self(.compactAfter, \.compactAfter, \.compactAfter),
+    Self(.tombstoneRetention, \.tombstoneRetention, \.tombstoneRetention),
+    Self(.readOnly, \.isReadOnly, \.isReadOnly),
+    Self(.keepBatches, \.keepsBatches, \.keepsBatches),
+  ]
+}
+
 /// The settings of a log. Those that are nil stay as they are; a new log gets them from the servers' configuration.
 public struct LogOptions: Sendable, Equatable {
   /// Older records are deleted if the newer ones alone have this size; -1 for no limit.
@@ -34,19 +50,12 @@ public struct LogOptions: Sendable, Equatable {
   public init() {}
 
   var config: LogConfig {
-    var config = LogConfig(
-      retentionBytes: retentionBytes ?? 0, retentionMs: retentionMilliseconds ?? 0,
-      retainForCursors: retainsForCursors.map { Toggle($0) } ?? .unspecified)
-    config.retentionRecords = retentionRecords ?? 0
-    config.readOnly = isReadOnly.map { Toggle($0) } ?? .unspecified
+    var config = LogConfig()
+    for setting in LogSetting.all { config[setting] = self[setting] ?? 0 }
     config.expiresUnixNano = expires ?? 0
     if expires == .max { config.expireIdleMs = -1 }
     config.labels = StringMap(labels.map { ($0, $1) })
     config.partitions = partitions ?? 0
-    config.keepBatches = keepsBatches.map { Toggle($0) } ?? .unspecified
-    config.compact = compacts.map { Toggle($0) } ?? .unspecified
-    config.compactAfterMs = compactAfter.map(LogConfig.milliseconds) ?? 0
-    config.tombstoneRetentionMs = tombstoneRetention.map(LogConfig.milliseconds) ?? 0
     return config
   }
 
@@ -96,19 +105,19 @@ public struct LogDescription: Sendable, Equatable {
   public var segmentBytes: Int64
   /// Limit for the log's size in bytes. The oldest segment is removed if the newer ones alone have this size. -1: no
   /// limit, 0: unknown.
-  public var retentionBytes: Int64
+  public var retentionBytes: Int64 = 0
   /// A segment is removed this many milliseconds after the last append to it; -1 for no limit, 0 if unknown.
-  public var retentionMilliseconds: Int64
+  public var retentionMilliseconds: Int64 = 0
   /// Whether retention keeps records that a cursor has not passed yet.
-  public var retainsForCursors: Bool
+  public var retainsForCursors: Bool = false
   /// The id of the log. A log that is created again or restored from a backup gets a new id. If an operator gives up
   /// lost records (`distlogd recover`, `accept-loss`, `verify --repair`), the log keeps its id, but new records may
   /// get the offsets of the lost ones.
   public var instanceID: String
   /// Number of records that are kept; -1 for no limit, 0 if unknown.
-  public var retentionRecords: Int64
+  public var retentionRecords: Int64 = 0
   /// Whether appends are rejected. Unlike a closed log, a read-only one can be made writable again.
-  public var isReadOnly: Bool
+  public var isReadOnly: Bool = false
   /// Whether appends are rejected for good.
   public var isClosed: Bool
   /// When the log is deleted, in nanoseconds since 1970; 0 for never.
@@ -122,13 +131,13 @@ public struct LogDescription: Sendable, Equatable {
   /// Number of partitions, of which this log is one; 0 for a plain log. Offsets and sizes are those of this one.
   public var partitions: UInt32
   /// Whether Kafka's record batches are stored as they were sent.
-  public var keepsBatches: Bool
+  public var keepsBatches: Bool = false
   /// Whether only the latest record of each key is kept.
-  public var compacts: Bool
+  public var compacts: Bool = false
   /// The age from which records take part in compaction.
-  public var compactAfter: Duration
+  public var compactAfter: Duration = .zero
   /// How long a tombstone stays after compaction has removed its key's records.
-  public var tombstoneRetention: Duration
+  public var tombstoneRetention: Duration = .zero
   /// Number of `offsets` whose records compaction or an abort has removed.
   public var removedRecords: UInt64
   /// Readers get the records before this offset: the first one in an open transaction, or else the end.
@@ -153,27 +162,19 @@ public struct LogDescription: Sendable, Equatable {
     lastTimestamp = info.lastTimestampUnixNano
     maxRecordBytes = info.config?.maxRecordBytes ?? 0
     segmentBytes = info.config?.segmentBytes ?? 0
-    retentionBytes = info.config?.retentionBytes ?? 0
-    retentionMilliseconds = info.config?.retentionMs ?? 0
-    retainsForCursors = info.config?.retainForCursors == .on
     instanceID = info.instanceId
-    retentionRecords = info.config?.retentionRecords ?? 0
-    isReadOnly = info.config?.readOnly == .on
     isClosed = info.closed
     expires = info.config?.expiresUnixNano ?? 0
     expiresWhenIdle = info.config.flatMap {
       $0.expireIdleMs > 0 ? .milliseconds($0.expireIdleMs) : nil
     }
     partitions = info.config?.partitions ?? 0
-    keepsBatches = info.config?.keepBatches == .on
-    compacts = info.config?.compact == .on
-    compactAfter = .milliseconds(max(0, info.config?.compactAfterMs ?? 0))
-    tombstoneRetention = .milliseconds(max(0, info.config?.tombstoneRetentionMs ?? 0))
     removedRecords = info.removedRecords
     graceRecords = info.graceRecords
     stableOffset = info.openTransaction == nil ? info.endOffset : info.stableOffset
     openTransaction = info.openTransaction.map { OpenTransaction($0) }
     contentType = info.config?.contentType ?? ""
     labels = Dictionary(info.config?.labels.pairs.map { ($0, $1) } ?? []) { $1 }
+    for setting in LogSetting.all { self[setting] = info.config?[setting] ?? 0 }
   }
 }

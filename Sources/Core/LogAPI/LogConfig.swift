@@ -1,5 +1,6 @@
 package import Protobuf
 
+/// The settings of a log in the API.
 package struct LogConfig: TableDrivenMessage {
   /// The oldest segment is deleted if the later ones hold at least this many bytes; -1 for no limit.
   package var retentionBytes: Int64 = 0
@@ -31,7 +32,7 @@ package struct LogConfig: TableDrivenMessage {
   /// How long a tombstone stays after it has deleted its key, in milliseconds; -1 for not at all.
   package var tombstoneRetentionMs: Int64 = 0
 
-  /// The value of `compactAfterMs` or `tombstoneRetentionMs` for a time. Servers refuse that of a negative one.
+  /// The value of a delay, such as `compactAfterMs`, for a time. Servers refuse that of a negative one.
   package static func milliseconds(_ time: Duration) -> Int64 {
     let count: Int64 = time.inNanoseconds / 1_000_000
     return time > .zero ? max(1, count) : time == .zero ? -1 : min(-2, count)
@@ -57,21 +58,60 @@ package struct LogConfig: TableDrivenMessage {
 
   package static let descriptorName = "log.v1.LogConfig"
   package static let table: [TableField<Self>] = [
-    .sint64(1, "retention_bytes", \.retentionBytes),
-    .sint64(2, "retention_ms", \.retentionMs),
-    .sint64(3, "retention_records", \.retentionRecords),
+    .plain(1, .retentionBytes), .plain(2, .retentionMs), .plain(3, .retentionRecords),
     .sint64(4, "segment_bytes", \.segmentBytes),
     .uint32(6, "max_record_bytes", \.maxRecordBytes),
-    .toggle(10, "read_only", \.readOnly),
-    .toggle(12, "retain_for_cursors", \.retainForCursors),
+    .plain(10, .readOnly), .plain(12, .retainForCursors),
     .string(16, "content_type", \.contentType),
     .map(17, "labels", of: "log.v1.LogConfig.LabelsEntry", \.labels),
     .sint64(18, "expire_idle_ms", \.expireIdleMs),
     .fixed64(19, "expires_unix_nano", \.expiresUnixNano),
     .uint32(20, "partitions", \.partitions),
-    .toggle(21, "keep_batches", \.keepBatches),
-    .toggle(22, "compact", \.compact),
-    .sint64(23, "compact_after_ms", \.compactAfterMs),
-    .sint64(24, "tombstone_retention_ms", \.tombstoneRetentionMs),
+    .plain(21, .keepBatches), .plain(22, .compact), .plain(23, .compactAfter),
+    .plain(24, .tombstoneRetention),
   ]
+}
+
+// scripts/build/reference/log_settings.py reads this table, too.
+extension LogSetting {
+  /// In the order in which help and `log show` have them.
+  package static let all: [Self] = [
+    retentionBytes, retentionMs, retentionRecords, retainForCursors, compact, compactAfter,
+    tombstoneRetention, readOnly, keepBatches,
+  ]
+
+  package static let retentionBytes = Self(
+    "retention_bytes", .size(\.retentionBytes), flag: "--retention-bytes",
+    title: "retention size", help: "Approximate maximum size, or none for no limit.",
+    kafka: "retention.bytes")
+  package static let retentionMs = Self(
+    "retention_ms", .age(\.retentionMs), flag: "--retention-age", title: "retention age",
+    help: "Maximum age of records, or none for no limit.", kafka: "retention.ms")
+  package static let retentionRecords = Self(
+    "retention_records", .count(\.retentionRecords), flag: "--retention-records",
+    title: "retention records", help: "Number of records to keep, or none for no limit.")
+  package static let retainForCursors = Self(
+    "retain_for_cursors", .toggle(\.retainForCursors), flag: "--retain-for-cursors",
+    title: "retention for cursors",
+    help: "Keep records that a cursor has not passed yet, although they exceed these limits.")
+  package static let compact = Self(
+    "compact", .toggle(\.compact), flag: "--compact", title: "compaction",
+    help: "Keep only the latest record of each key, and records without a key.",
+    header: "Distlog-Compact", kafka: "cleanup.policy", needs: (7, "compacted logs"))
+  package static let compactAfter = Self(
+    "compact_after_ms", .delay(\.compactAfterMs), flag: "--compact-after",
+    title: "age for compaction", help: "Compact only records older than this. (default: 10m)",
+    header: "Distlog-Compact-After", kafka: "min.compaction.lag.ms", needs: (7, "compacted logs"))
+  package static let tombstoneRetention = Self(
+    "tombstone_retention_ms", .delay(\.tombstoneRetentionMs), flag: "--tombstone-retention",
+    title: "tombstone retention", help: "How long compaction keeps a tombstone. (default: 1d)",
+    header: "Distlog-Tombstone-Retention", kafka: "delete.retention.ms",
+    needs: (7, "compacted logs"))
+  package static let readOnly = Self(
+    "read_only", .toggle(\.readOnly), flag: "--read-only", title: "read-only",
+    help: "Reject appends.")
+  package static let keepBatches = Self(
+    "keep_batches", .toggle(\.keepBatches), flag: "--keep-batches", title: "keeping of batches",
+    help: "Store the batches of Kafka's producers as they were sent, with their compression.",
+    kafka: "compression.type", needs: (7, "logs that keep batches"))
 }

@@ -85,7 +85,7 @@ enum CORS {
         "access-control-allow-headers",
         "authorization, content-type, content-encoding, if-none-match, last-event-id, cache-control, stream-seq, stream-ttl, "
           + "stream-expires-at, stream-closed, producer-id, producer-epoch, producer-seq, traceparent, tracestate, distlog-partitions, "
-          + "distlog-compact, distlog-compact-after, distlog-tombstone-retention"
+          + LogSetting.headers.joined(separator: ", ")
       ),
       ("access-control-max-age", "600"),
     ])

@@ -1,5 +1,6 @@
 import AccessControl
 import HTTP1
+import LogAPI
 
 /// Finds the parts of a request that have no effect. Released versions accept them, so the response names them in a header.
 /// It never repeats a value, which may be a secret.
@@ -117,10 +118,8 @@ struct IgnoredInput {
     case "POST":
       return ["stream-closed", "stream-seq"] + Self.producerHeaders
     case "PUT":
-      return [
-        "stream-closed", "stream-ttl", "stream-expires-at", "distlog-partitions", "distlog-compact",
-        "distlog-compact-after", "distlog-tombstone-retention",
-      ]
+      return ["stream-closed", "stream-ttl", "stream-expires-at", "distlog-partitions"]
+        + LogSetting.headers
     default: return []
     }
   }

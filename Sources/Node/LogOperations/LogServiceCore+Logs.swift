@@ -158,22 +158,17 @@ extension LogServiceCore {
   func config(_ settings: LogSettings) -> LogConfig {
     let (limits, waitsForCursors) = runner.retention(settings)
     var config = LogConfig(
-      retentionBytes: limits.bytes == 0 ? -1 : Int64(clamping: limits.bytes),
-      retentionMs: limits.age == 0 ? -1 : Int64(clamping: limits.age / 1_000_000),
-      segmentBytes: Int64(about.segmentBytes), maxRecordBytes: UInt32(self.limits.recordBytes),
-      retainForCursors: Toggle(waitsForCursors))
-    config.retentionRecords = settings.retentionRecords > 0 ? settings.retentionRecords : -1
-    config.readOnly = Toggle(settings.readOnly > 0)
+      segmentBytes: Int64(about.segmentBytes), maxRecordBytes: UInt32(self.limits.recordBytes))
+    for setting in LogSetting.all { config[setting] = setting.stored.effective(in: settings) }
+    // The server's configuration has the defaults of these.
+    config.retentionBytes = limits.bytes == 0 ? -1 : Int64(clamping: limits.bytes)
+    config.retentionMs = limits.age == 0 ? -1 : Int64(clamping: limits.age / 1_000_000)
+    config.retainForCursors = Toggle(waitsForCursors)
     config.contentType = settings.contentType
     config.labels = settings.labels
     config.expiresUnixNano = settings.expires
     config.expireIdleMs = settings.idleMs
     config.partitions = settings.partitions
-    config.keepBatches = Toggle(settings.keepsBatches)
-    config.compact = Toggle(settings.compacts)
-    config.compactAfterMs = settings.compactAfterMs < 0 ? -1 : settings.effectiveCompactAfterMs
-    config.tombstoneRetentionMs =
-      settings.tombstoneRetentionMs < 0 ? -1 : settings.effectiveTombstoneRetentionMs
     return config
   }
 }

@@ -139,18 +139,16 @@ extension LogDescription {
     object.set("lastTimestamp", timeAndUnixNano: lastTimestamp)
     object.set("maxRecordBytes", maxRecordBytes)
     object.set("segmentBytes", segmentBytes)
-    object.set("retentionBytes", retentionBytes)
-    object.set("retentionMs", retentionMilliseconds)
-    object.set("retainForCursors", retainsForCursors)
+    for setting in LogSetting.all {
+      switch setting.kind {
+      case .toggle: object.set(setting.jsonName, self[setting] > 0)
+      case .size, .age, .count: object.set(setting.jsonName, self[setting])
+      case .delay: object.set(setting.jsonName, max(0, self[setting]))
+      }
+    }
     object.set("instanceId", instanceID)
-    object.set("retentionRecords", retentionRecords)
-    object.set("readOnly", isReadOnly)
-    object.set("keepBatches", keepsBatches)
     object.set("records", records)
     object.set("removedRecords", removedRecords)
-    object.set("compact", compacts)
-    object.set("compactAfterMs", compactAfter.inNanoseconds / 1_000_000)
-    object.set("tombstoneRetentionMs", tombstoneRetention.inNanoseconds / 1_000_000)
     object.set("closed", isClosed)
     object.set("expires", time: expires)
     if let expiresWhenIdle { object.set("expireIdleMs", expiresWhenIdle.inNanoseconds / 1_000_000) }
@@ -163,6 +161,28 @@ extension LogDescription {
   }
 
   var table: String { text(with: []) }
+
+  private func rows(of setting: LogSetting) -> [[String]] {
+    let value: Int64 = self[setting]
+    switch setting {
+    case .compact: return compactionRows
+    case .compactAfter, .tombstoneRetention, .readOnly: return []  // Other rows show these.
+    case .retainForCursors: return value > 0 ? [["retention", "waits for cursors"]] : []
+    case .keepBatches: return value > 0 ? [["Kafka batches", "kept as sent"]] : []
+    case .retentionBytes where value < 0, .retentionMs where value < 0:
+      return [[setting.title, "no limit"]]
+    default: break
+    }
+    guard value > 0 else { return [] }
+    let text: String =
+      switch setting.kind {
+      case .toggle: "on"
+      case .size: ByteCountText.format(UInt64(value))
+      case .age, .delay: DurationText.exact(.milliseconds(value))
+      case .count: DecimalText.grouped(Int(value))
+      }
+    return [[setting.title, text]]
+  }
 
   private var compactionRows: [[String]] {
     func time(_ duration: Duration) -> String {
@@ -230,25 +250,7 @@ extension LogDescription {
     if segmentBytes > 0 {
       table.add(["segment size", ByteCountText.format(UInt64(segmentBytes))])
     }
-    if retentionBytes != 0 {
-      table.add([
-        "retention size",
-        retentionBytes < 0 ? "no limit" : ByteCountText.format(UInt64(retentionBytes)),
-      ])
-    }
-    if retentionMilliseconds != 0 {
-      table.add([
-        "retention age",
-        retentionMilliseconds < 0
-          ? "no limit" : DurationText.exact(.milliseconds(retentionMilliseconds)),
-      ])
-    }
-    if retentionRecords > 0 {
-      table.add(["retention records", DecimalText.grouped(Int(retentionRecords))])
-    }
-    if retainsForCursors { table.add(["retention", "waits for cursors"]) }
-    for row in compactionRows { table.add(row) }
-    if keepsBatches { table.add(["Kafka batches", "kept as sent"]) }
+    for row in LogSetting.all.flatMap(rows(of:)) { table.add(row) }
     if isClosed || isReadOnly { table.add(["state", isClosed ? "closed" : "read-only"]) }
     if expires > 0 { table.add(["expires", time(expires)]) }
     if let expiresWhenIdle {

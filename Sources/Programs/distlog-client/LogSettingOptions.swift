@@ -6,49 +6,7 @@ import LogAPI
 
 /// The flags of `log create` and `log set`.
 struct LogSettingOptions: ParsableArguments {
-  @Option(
-    parsing: .unconditional,
-    help: ArgumentHelp("Approximate maximum size, or none for no limit.", valueName: "size"),
-    transform: Limit<ByteCountValue>.read)
-  var retentionBytes: Limit<ByteCountValue>?
-
-  @Option(
-    parsing: .unconditional,
-    help: ArgumentHelp("Maximum age of records, or none for no limit.", valueName: "duration"),
-    transform: Limit<DurationValue>.read)
-  var retentionAge: Limit<DurationValue>?
-
-  @Option(
-    parsing: .unconditional,
-    help: ArgumentHelp("Number of records to keep, or none for no limit.", valueName: "n"),
-    transform: Limit<RecordCount>.read)
-  var retentionRecords: Limit<RecordCount>?
-
-  @Option(help: "Keep records that a cursor has not passed yet, although they exceed these limits.")
-  var retainForCursors: OnOff?
-
-  @Option(help: "Keep only the latest record of each key, and records without a key.")
-  var compact: OnOff?
-
-  @Option(
-    parsing: .unconditional,
-    help: ArgumentHelp(
-      "Compact only records older than this. (default: 10m)", valueName: "duration"),
-    transform: DurationValue.read)
-  var compactAfter: DurationValue?
-
-  @Option(
-    parsing: .unconditional,
-    help: ArgumentHelp(
-      "How long compaction keeps a tombstone. (default: 1d)", valueName: "duration"),
-    transform: DurationValue.read)
-  var tombstoneRetention: DurationValue?
-
-  @Option(help: "Reject appends.")
-  var readOnly: OnOff?
-
-  @Option(help: "Store the batches of Kafka's producers as they were sent, with their compression.")
-  var keepBatches: OnOff?
+  @OptionGroup var plain: PlainLogFlags
 
   @Option(
     parsing: .unconditional,
@@ -65,30 +23,9 @@ struct LogSettingOptions: ParsableArguments {
       "Number of partitions: the logs NAME, NAME@1 and so on. It can only grow.", valueName: "n"))
   var partitions: UInt32?
 
-  enum OnOff: String, CaseIterable, ExpressibleByArgument {
-    case on
-    case off
-  }
-
-  struct RecordCount: ArgumentValue {
-    static let forms = "a number from 1 to 2^53"
-    let count: Int64
-
-    static func parse(_ text: String) -> RecordCount? {
-      Int64(text).flatMap { (1...1 << 53).contains($0) ? RecordCount(count: $0) : nil }
-    }
-  }
-
   func validate() throws {
-    if case .value(let size)? = retentionBytes, size.bytes == 0 || size.bytes > 1 << 53 {
-      throw ValidationError("--retention-bytes must be 1 to 2^53, or none")
-    }
-    for (flag, limit) in [("--retention-age", retentionAge), ("--expires-in", expiresIn)] {
-      if case .value(let time)? = limit,
-        time.duration < .milliseconds(1) || time.duration > .seconds(1 << 33)
-      {
-        throw ValidationError("\(flag) must be 1ms to 272 years, or none")
-      }
+    if case .value(let time)? = expiresIn {
+      try PlainLogFlags.validate(milliseconds: time.milliseconds, of: "--expires-in")
     }
     if let partitions, partitions == 0 || partitions > LogName.maxPartitions {
       throw ValidationError("--partitions must be 1 to \(LogName.maxPartitions)")
@@ -99,18 +36,7 @@ struct LogSettingOptions: ParsableArguments {
   }
 
   var options: LogOptions {
-    var options = LogOptions()
-    options.retentionBytes = retentionBytes?.number(or: -1) { Int64($0.bytes) }
-    options.retentionMilliseconds = retentionAge?.number(or: -1) {
-      $0.duration.inNanoseconds / 1_000_000
-    }
-    options.retentionRecords = retentionRecords?.number(or: -1, \.count)
-    options.retainsForCursors = retainForCursors.map { $0 == .on }
-    options.isReadOnly = readOnly.map { $0 == .on }
-    options.keepsBatches = keepBatches.map { $0 == .on }
-    options.compacts = compact.map { $0 == .on }
-    options.compactAfter = compactAfter?.duration
-    options.tombstoneRetention = tombstoneRetention?.duration
+    var options: LogOptions = plain.options
     options.expires = expiresIn?.number(or: .max) {
       WallClock.now + UInt64($0.duration.inNanoseconds)
     }
@@ -125,11 +51,14 @@ struct LogSettingOptions: ParsableArguments {
   /// Prints the log that has got these settings.
   @MainActor
   func show(_ log: LogDescription, _ context: VerbContext) throws {
-    if !log.compacts, compact == nil, compactAfter != nil || tombstoneRetention != nil {
+    let given: LogOptions = plain.options
+    if !log.compacts, given.compacts == nil,
+      given.compactAfter != nil || given.tombstoneRetention != nil
+    {
       context.notes.warn(
         "--compact-after and --tombstone-retention have no effect without --compact on")
     }
-    if log.compacts, compact != nil,
+    if log.compacts, given.compacts != nil,
       max(log.retentionBytes, log.retentionMilliseconds, log.retentionRecords) > 0
     {
       context.notes.warn(
@@ -141,7 +70,7 @@ struct LogSettingOptions: ParsableArguments {
 }
 
 extension Limit {
-  fileprivate func number<Number>(or none: Number, _ convert: (Value) -> Number) -> Number {
+  func number<Number>(or none: Number, _ convert: (Value) -> Number) -> Number {
     if case .value(let value) = self { convert(value) } else { none }
   }
 }

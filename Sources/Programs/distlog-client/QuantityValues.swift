@@ -4,6 +4,8 @@ struct DurationValue: ArgumentValue {
   static let forms = "a duration with a unit, such as 500ms, 10s, 1h30m or 7d"
   let duration: Duration
 
+  var milliseconds: Int64 { duration.inNanoseconds / 1_000_000 }
+
   static func parse(_ text: String) -> DurationValue? {
     DurationText.parse(text).map { DurationValue(duration: $0) }
   }

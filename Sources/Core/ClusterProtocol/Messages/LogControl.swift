@@ -123,3 +123,38 @@ package struct LogSettings: TableDrivenMessage, Equatable {
     .sint64(15, "tombstone_retention_ms", \.tombstoneRetentionMs),
   ]
 }
+
+extension LogSettings {
+  /// The field of a plain setting, in which 0 means that it was never set.
+  package struct Plain: Sendable {
+    package let property: TableField<LogSettings>.Property<Int64>
+    /// The value that 0 stands for.
+    var standard: Int64 = -1
+    /// Whether "off" changes only a setting that is on. A restated "off" then stores nothing that older servers lack, and
+    /// does not change what Kafka's clients are shown of an old topic.
+    var isSwitch: Bool = false
+
+    package func effective(in settings: LogSettings) -> Int64 {
+      settings[keyPath: property] == 0 ? standard : max(-1, settings[keyPath: property])
+    }
+
+    package func apply(_ change: LogSettings, to settings: inout LogSettings) {
+      let (old, new): (Int64, Int64) = (settings[keyPath: property], change[keyPath: property])
+      if new != 0, !isSwitch || (new > 0) != (old > 0) { settings[keyPath: property] = new }
+    }
+  }
+
+  /// The field of each `LogSetting` of the API, by its name there.
+  package static let plain: [String: Plain] = [
+    "retention_bytes": Plain(property: \.retentionBytes),
+    "retention_ms": Plain(property: \.retentionMs),
+    "retention_records": Plain(property: \.retentionRecords),
+    "retain_for_cursors": Plain(property: \.retainForCursors),
+    "read_only": Plain(property: \.readOnly),
+    "keep_batches": Plain(property: \.keepBatches, isSwitch: true),
+    "compact": Plain(property: \.compact, isSwitch: true),
+    "compact_after_ms": Plain(property: \.compactAfterMs, standard: defaultCompactAfterMs),
+    "tombstone_retention_ms": Plain(
+      property: \.tombstoneRetentionMs, standard: defaultTombstoneRetentionMs),
+  ]
+}

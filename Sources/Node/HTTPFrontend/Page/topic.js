@@ -25,6 +25,20 @@ function showContents(log) {
   settle($("topic-facts"));
 }
 
+// The fields of a LogConfig that have a row of their own wording, or need none.
+const WORDED = [
+  "retentionMs", "retentionBytes", "retentionRecords", "retainForCursors", "compact", "compactAfterMs", "tombstoneRetentionMs", "readOnly",
+  "maxRecordBytes", "keepBatches", "expiresUnixNano", "expireIdleMs", "labels", "partitions", "segmentBytes", "contentType",
+];
+
+/** The row of any other setting, from its field's name. It is empty for one that is off or has no limit. */
+function plainRow([name, value]) {
+  const [, words, unit] = name.match(/^(.+?)(Ms|Bytes)?$/);
+  const label = words[0].toUpperCase() + words.slice(1).replace(/[A-Z]/g, (letter) => ` ${letter.toLowerCase()}`);
+  const format = { Ms: (amount) => exact(amount, TIME_UNITS), Bytes: bytes }[unit] ?? number;
+  return [label, value === "TOGGLE_ON" ? "on" : value > 0 && format(+value)];
+}
+
 function showSettings({ config, closed }) {
   const isOn = (name) => config[name] === "TOGGLE_ON";
   const time = (milliseconds) => (milliseconds > 0 ? exact(milliseconds, TIME_UNITS) : "0s");
@@ -39,6 +53,7 @@ function showSettings({ config, closed }) {
     ["Writes", closed ? "closed for good" : isOn("readOnly") ? "refused: read-only" : `up to ${bytes(config.maxRecordBytes ?? 0)} a record`],
     ["Kafka’s batches", isOn("keepBatches") && "kept as they were sent"], ["Expires", timeText(config.expiresUnixNano)],
     ["Expires when idle for", config.expireIdleMs > 0 && time(config.expireIdleMs)],
+    ...Object.entries(config).filter(([name]) => !WORDED.includes(name)).map(plainRow),
     ["Labels", Object.entries(config.labels ?? {}).map((pair) => pair.join("=")).join("\n")],
   ]);
   settle($("settings-facts"));

@@ -71,14 +71,7 @@ extension HTTPRequest {
     if let count = try number(in: "Distlog-Partitions", upTo: UInt64(LogName.maxPartitions)) {
       config.partitions = UInt32(count)
     }
-    if let text = try header("Distlog-Compact") {
-      guard let isOn = TypedText.isOn(text) else {
-        throw .badRequest("Distlog-Compact must be true or false")
-      }
-      if isOn { config.compact = .on }
-    }
-    config.compactAfterMs = try compactionTime(in: "Distlog-Compact-After")
-    config.tombstoneRetentionMs = try compactionTime(in: "Distlog-Tombstone-Retention")
+    for setting in LogSetting.all { config[setting] = try value(of: setting) }
     if let seconds = try number(in: "Stream-TTL", upTo: UInt64(LogConfig.maxIdleMs / 1_000)) {
       config.expireIdleMs = max(1, Int64(seconds) * 1_000)
     }
@@ -94,13 +87,22 @@ extension HTTPRequest {
     return config
   }
 
-  /// As in `LogConfig`.
-  private func compactionTime(in field: String) throws(OperationError) -> Int64 {
-    guard let text = try header(field) else { return 0 }
-    guard let time = DurationText.parse(text) else {
-      throw .badRequest("\(field) must be a duration like 0s, 10m or 7d")
+  /// 0 if the request has no header for the setting, or turns it off.
+  private func value(of setting: LogSetting) throws(OperationError) -> Int64 {
+    guard let field = setting.header, let text = try header(field) else { return 0 }
+    switch setting.kind {
+    case .toggle:
+      guard let isOn = TypedText.isOn(text) else {
+        throw .badRequest("\(field) must be true or false")
+      }
+      return isOn ? 1 : 0
+    case .age, .delay:
+      guard let time = DurationText.parse(text) else {
+        throw .badRequest("\(field) must be a duration like 0s, 10m or 7d")
+      }
+      return LogConfig.milliseconds(time)
+    case .size, .count: return Int64(try number(in: field, upTo: 1 << 53) ?? 0)
     }
-    return LogConfig.milliseconds(time)
   }
 
   func producer() throws(OperationError) -> (id: String, epoch: UInt64, sequence: UInt64)? {

@@ -302,14 +302,11 @@ extension HTTPFrontend {
       look(at: name, from: .end, service, reply) { source in
         let log = source.log
         let has: LogConfig = service.core.config(of: log)
-        let compactsAlike: Bool =
-          (config.compact != .on || has.compact == .on)
-          && [0, has.compactAfterMs].contains(config.compactAfterMs)
-          && [0, has.tombstoneRetentionMs].contains(config.tombstoneRetentionMs)
+        let hasPlain: Bool = LogSetting.all.allSatisfy { [0, has[$0]].contains(config[$0]) }
         let isSame =
           log.partitions == config.partitions && !log.isClosed
           && config.expireIdleMs == has.expireIdleMs
-          && config.expiresUnixNano == has.expiresUnixNano && compactsAlike
+          && config.expiresUnixNano == has.expiresUnixNano && hasPlain
           && MediaType.essence(of: log.contentType) == MediaType.essence(of: config.contentType)
         guard isNew || isSame else {
           return reply.fail(

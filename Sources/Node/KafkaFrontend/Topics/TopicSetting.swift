@@ -1,5 +1,6 @@
 import ClusterProtocol
 import KafkaWire
+import LogAPI
 import Replication
 
 /// One of the 36 settings of a topic in Kafka 3.9. Those with a name of their own here have an effect.
@@ -29,18 +30,20 @@ struct TopicSetting: Sendable {
 
   private static let never: String = String(Int64.max)
 
-  static let policy: Self = Self("cleanup.policy", .someOf(["compact", "delete"]), "delete")
-  static let retentionBytes: Self = Self("retention.bytes", .long(from: .min), "-1")
-  static let retentionMs: Self = Self("retention.ms", .long(from: -1), "-1")
+  static let policy: Self = Self(
+    LogSetting.compact.kafka, .someOf(["compact", "delete"]), "delete")
+  static let retentionBytes: Self = Self(LogSetting.retentionBytes.kafka, .long(from: .min), "-1")
+  static let retentionMs: Self = Self(LogSetting.retentionMs.kafka, .long(from: -1), "-1")
   static let minLag: Self = Self(
-    "min.compaction.lag.ms", .long(), "0", broker: "log.cleaner.min.compaction.lag.ms")
+    LogSetting.compactAfter.kafka, .long(), "0", broker: "log.cleaner.min.compaction.lag.ms")
   static let maxLag: Self = Self(
     "max.compaction.lag.ms", .long(), never, broker: "log.cleaner.max.compaction.lag.ms")
   static let segmentMs: Self = Self("segment.ms", .long(), "604800000", broker: "log.roll.ms")
   static let tombstoneRetention: Self = Self(
-    "delete.retention.ms", .long(), never, broker: "log.cleaner.delete.retention.ms")
+    LogSetting.tombstoneRetention.kafka, .long(), never, broker: "log.cleaner.delete.retention.ms")
   static let compression: Self = Self(
-    "compression.type", .oneOf(["producer", "uncompressed", "gzip", "snappy", "lz4", "zstd"]),
+    LogSetting.keepBatches.kafka,
+    .oneOf(["producer", "uncompressed", "gzip", "snappy", "lz4", "zstd"]),
     "uncompressed", broker: "compression.type")
   static let maxBatchBytes: Self = Self(
     "max.message.bytes", .int(), "", broker: "message.max.bytes", actsOnRecords: true)

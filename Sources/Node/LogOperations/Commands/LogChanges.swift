@@ -24,10 +24,9 @@ extension CreateLogRequest: LogCommand {
     var settings = try (config ?? LogConfig()).settings(isNew: true, now: core.clock())
     if settings.partitions > 0 { try await core.requirePartitions() }
     try await core.requireLevel(forLabelsOf: settings)
-    try await core.requireCompaction(config, for: name)
-    let choice: Int64 = try await core.keepBatches(of: config, for: name)
+    try await core.requireFeatures(of: config ?? LogConfig(), for: name)
     // The leader drops this default if the feature level is too low.
-    settings.keepBatches = choice == 0 ? 1 : choice
+    if settings.keepBatches == 0 { settings.keepBatches = 1 }
     return try await core.describe(
       name, after: .create(settings, ifNotExists: ifNotExists), by: rights)
   }
@@ -49,7 +48,7 @@ extension UpdateLogRequest: LogCommand {
   package func run(on core: LogServiceCore, by rights: CallRights) async throws(OperationError)
     -> LogInfo
   {
-    var settings = try (config ?? LogConfig()).settings(isNew: false, now: core.clock())
+    let settings = try (config ?? LogConfig()).settings(isNew: false, now: core.clock())
     if LogName.isPermanent(name), settings.expires != 0 || settings.idleMs > 0 {
       let field = settings.expires != 0 ? "config.expires_unix_nano" : "config.expire_idle_ms"
       throw .permanentLog(field: field, cannot: "expire")
@@ -61,8 +60,7 @@ extension UpdateLogRequest: LogCommand {
       try await core.requirePartitions()
     }
     try await core.requireLevel(forLabelsOf: settings)
-    try await core.requireCompaction(config, for: name)
-    settings.keepBatches = try await core.keepBatches(of: config, for: name)
+    try await core.requireFeatures(of: config ?? LogConfig(), for: name)
     return try await core.describe(name, after: .update(settings), by: rights)
   }
 }
@@ -136,29 +134,19 @@ extension LogServiceCore {
     try await requireLevel(FeatureLevel.partitions, for: "partitions")
   }
 
-  /// The value of `LogSettings.keepBatches` that a request asks for. Throws if the log cannot have it.
-  fileprivate func keepBatches(of config: LogConfig?, for name: String)
-    async throws(OperationError) -> Int64
-  {
-    let field: String = "config.keep_batches"
-    let toggle: Toggle = config?.keepBatches ?? Toggle.unspecified
-    if toggle == Toggle.on {
-      guard !LogName.isPermanent(LogName.meant(by: name)) else {
-        throw .permanentLog(field: field, cannot: "keep batches")
-      }
-      try await requireLevel(FeatureLevel.batches, for: "logs that keep batches")
-    }
-    return try toggle.setting(field)
-  }
-
-  fileprivate func requireCompaction(_ config: LogConfig?, for name: String)
+  /// Throws unless this log, and all servers, can have the plain settings of a request.
+  fileprivate func requireFeatures(of config: LogConfig, for name: String)
     async throws(OperationError)
   {
-    guard config?.setsCompaction == true else { return }
-    guard !LogName.isPermanent(LogName.meant(by: name)) else {
-      throw OperationError(.log(.defaultNotCompacted))
+    if LogName.isPermanent(LogName.meant(by: name)) {
+      guard !config.setsCompaction else { throw OperationError(.log(.defaultNotCompacted)) }
+      guard config.keepBatches != .on else {
+        throw .permanentLog(field: "config.keep_batches", cannot: "keep batches")
+      }
     }
-    try await requireLevel(FeatureLevel.compaction, for: "compacted logs")
+    for setting in LogSetting.all where config.uses(setting) {
+      if let needs = setting.needs { try await requireLevel(needs.level, for: needs.feature) }
+    }
   }
 
   fileprivate func requireLevel(forLabelsOf settings: LogSettings) async throws(OperationError) {

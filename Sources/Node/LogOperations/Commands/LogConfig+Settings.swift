@@ -15,18 +15,9 @@ extension LogConfig {
   /// The settings that a request to create or update a log asks for.
   /// - Parameter now: nanoseconds since 1970.
   func settings(isNew: Bool, now: UInt64) throws(OperationError) -> LogSettings {
-    for (field, value, most) in [
-      ("config.retention_bytes", retentionBytes, Self.maxBytes),
-      ("config.retention_ms", retentionMs, Self.maxMilliseconds),
-      ("config.retention_records", retentionRecords, Self.maxBytes),
-    ] where value < -1 || value > most {
-      throw .invalid(field, "\(value) is invalid: use -1 (no limit), 0 (no change) or 1 to \(most)")
-    }
-    for (field, value) in [
-      ("config.compact_after_ms", compactAfterMs),
-      ("config.tombstone_retention_ms", tombstoneRetentionMs),
-    ] where value < -1 {
-      throw .invalid(field, "\(value) is invalid: use -1 (no time), 0 (no change) or milliseconds")
+    var settings = LogSettings()
+    for setting in LogSetting.all {
+      settings[keyPath: setting.stored.property] = try checked(setting)
     }
     for (field, value) in [
       ("config.segment_bytes", segmentBytes), ("config.max_record_bytes", Int64(maxRecordBytes)),
@@ -64,32 +55,41 @@ extension LogConfig {
       throw .invalid(
         "config.partitions", "\(partitions) is too many: the limit is \(LogName.maxPartitions)")
     }
-    var settings = LogSettings(
-      retentionBytes: retentionBytes, retentionMs: retentionMs,
-      retainForCursors: try retainForCursors.setting("config.retain_for_cursors"))
-    settings.retentionRecords = retentionRecords
-    settings.readOnly = try readOnly.setting("config.read_only")
     settings.contentType = contentType
     settings.labels = labels
     settings.expires = expiresUnixNano
     settings.idleMs = expireIdleMs
     settings.partitions = partitions
-    settings.compact = try compact.setting("config.compact")
-    // Kafka's tools write 2^63 - 1 for "never".
-    settings.compactAfterMs = min(compactAfterMs, Self.maxMilliseconds)
-    settings.tombstoneRetentionMs = min(tombstoneRetentionMs, Self.maxMilliseconds)
     return settings
+  }
+
+  /// The value to store.
+  private func checked(_ setting: LogSetting) throws(OperationError) -> Int64 {
+    let (field, value): (String, Int64) = ("config." + setting.name, self[setting])
+    func limit(upTo most: Int64) throws(OperationError) -> Int64 {
+      if (-1...most).contains(value) { return value }
+      throw .invalid(field, "\(value) is invalid: use -1 (no limit), 0 (no change) or 1 to \(most)")
+    }
+    switch setting.kind {
+    case .size, .count: return try limit(upTo: Self.maxBytes)
+    case .age: return try limit(upTo: Self.maxMilliseconds)
+    case .delay:
+      // Kafka's tools write 2^63 - 1 for "never".
+      if value >= -1 { return min(value, Self.maxMilliseconds) }
+      throw .invalid(field, "\(value) is invalid: use -1 (no time), 0 (no change) or milliseconds")
+    case .toggle(let property):
+      if value != 0 || self[keyPath: property] == .unspecified { return value }
+      throw .invalid(field, "\(self[keyPath: property].rawValue) is not a Toggle")
+    }
   }
 }
 
-extension Toggle {
-  /// The value as in `LogSettings`.
-  func setting(_ field: String) throws(OperationError) -> Int64 {
-    switch self {
-    case .unspecified: 0
-    case .on: 1
-    case .off: -1
-    default: throw .invalid(field, "\(rawValue) is not a Toggle")
+extension LogSetting {
+  /// Its field in `LogSettings`.
+  var stored: LogSettings.Plain {
+    guard let stored = LogSettings.plain[name] else {
+      preconditionFailure("LogSettings.plain lacks \(name)")
     }
+    return stored
   }
 }

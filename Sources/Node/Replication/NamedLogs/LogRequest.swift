@@ -123,21 +123,10 @@ extension LogSettings {
   /// Takes the settings that are not 0 in `change`. An empty label is removed, and so is the expiry by `.max`.
   package mutating func merge(_ change: LogSettings) throws(LogRefusal) {
     if change.compacts, compact == 0 { adoptFormerDelays() }
-    if change.retentionBytes != 0 { retentionBytes = change.retentionBytes }
-    if change.retentionMs != 0 { retentionMs = change.retentionMs }
-    if change.retentionRecords != 0 { retentionRecords = change.retentionRecords }
-    if change.retainForCursors != 0 { retainForCursors = change.retainForCursors }
-    if change.readOnly != 0 { readOnly = change.readOnly }
+    for setting in Self.plain.values { setting.apply(change, to: &self) }
     if change.expires != 0 { expires = change.expires == .max ? 0 : change.expires }
     if change.idleMs != 0 { idleMs = max(0, change.idleMs) }
     if change.partitions != 0 { partitions = change.partitions }
-    // A restated "off" must not change what Kafka's clients are shown of an old topic.
-    if change.keepBatches != 0, change.keepsBatches != keepsBatches {
-      keepBatches = change.keepBatches
-    }
-    if change.compact != 0, change.compacts != compacts { compact = change.compact }
-    if change.compactAfterMs != 0 { compactAfterMs = change.compactAfterMs }
-    if change.tombstoneRetentionMs != 0 { tombstoneRetentionMs = change.tombstoneRetentionMs }
     for (name, value) in change.labels.pairs { labels[name] = value.isEmpty ? nil : value }
     func fit(settings: Bool, count: Int, bytes: Int) -> Bool {
       let sizes: [Int] = labels.pairs.filter { (Self.topicSetting($0.key) != nil) == settings }.map
