@@ -298,7 +298,7 @@ actor Reloader {
     guard !isStopped else { return }
     let failed = Part.allCases.compactMap { part -> ServerAlarm? in
       guard let (error, isLasting) = failures[part], isLasting else { return nil }
-      return ServerAlarm("RELOAD_FAILED", "\(part.rawValue) cannot be loaded: \(error.prefix(500))")
+      return ServerAlarm(.reloadFailed, "\(part.rawValue) cannot be loaded: \(error.prefix(500))")
     }
     let ofCertificates: [ServerAlarm] = FileAlarms.ofCertificates(
       certificates, awaitsLists: .now < awaitsListsUntil)
