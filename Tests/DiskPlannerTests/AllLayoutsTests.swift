@@ -3,32 +3,10 @@ import Testing
 
 /// Every row of up to five packs and segments, of which each is dead, mostly live or all live.
 @Suite struct AllLayoutsTests {
-  enum Situation: CaseIterable {
-    case besieged, smallReserve, withoutLinks, stuckFloor, low, cold, snapshot
-  }
-
-  private func disk(_ situation: Situation) -> ModelDisk {
-    var disk = ModelDisk()
-    switch situation {
-    case .besieged:
-      (disk.terms.pressure, disk.unused, disk.isBesieged, disk.packedPercent) = (
-        .full, 0, true, 105
-      )
-    case .smallReserve: (disk.terms.pressure, disk.unused, disk.reserve) = (.full, 0, 1_000)
-    case .withoutLinks: (disk.terms.pressure, disk.unused, disk.hasHardLinks) = (.high, 0, false)
-    case .low:
-      (disk.terms.pressure, disk.unused, disk.packedPercent) = (.low, ModelDisk.segment, 52)
-    case .stuckFloor: (disk.terms.pressure, disk.unused, disk.checkpoint) = (.full, 0, 20_000)
-    case .cold: (disk.isCold, disk.packedPercent) = (true, 105)
-    case .snapshot: (disk.terms.goal, disk.terms.applied, disk.unused) = (100, 30, 0)
-    }
-    return disk
-  }
-
-  private func layouts(after disk: ModelDisk) -> [ModelDisk] {
+  private func layouts(after disk: ModelDisk, maxFiles: Int) -> [ModelDisk] {
     if disk.files.last?.kind == .openSegment { return [disk] }
     var kinds: [LogFile.Kind] = [.openSegment]
-    if disk.files.count < 4 {
+    if disk.files.count < maxFiles - 1 {
       kinds += disk.files.last?.isPack == false ? [.segment] : [.segment, .sortedPack]
     }
     var all: [ModelDisk] = []
@@ -36,46 +14,44 @@ import Testing
       for percent: UInt64 in [0, 90, 100] {
         var longer = disk
         longer.add(kind, livePercent: percent)
-        all += layouts(after: longer)
+        all += layouts(after: longer, maxFiles: maxFiles)
       }
     }
     return all
   }
 
-  /// Whether a file is left that this situation must not leave.
-  private func isUnfinished(_ disk: ModelDisk, _ situation: Situation, _ wait: DiskPlan?) -> Bool {
-    zip(disk.files, disk.live).contains { file, live in
-      switch situation {
-      case .besieged, .withoutLinks: return live < file.packBytes
-      case .smallReserve:
-        guard case .wait(.space) = wait else { return live < file.packBytes }
-        return live < file.packBytes && live + LogFile.packHeaderBytes <= disk.unused + disk.reserve
-      case .low: return file.kind != .openSegment && 2 * live < file.packBytes
-      case .stuckFloor:
-        return live < file.packBytes && (file.isPack || disk.unused >= disk.checkpoint)
-      case .cold: return !file.isPack || 2 * live < file.packBytes
-      case .snapshot: return file.kind == .segment && file.last <= disk.terms.applied
-      }
-    }
-  }
-
-  @Test(arguments: Situation.allCases)
+  @Test(arguments: Situation.all)
   func `no step exceeds its space, the steps end, and none is missing while the live records fit`(
     _ situation: Situation
   ) throws {
-    let all = layouts(after: disk(situation))
-    #expect(all.count == 1_641)
+    var empty = ModelDisk()
+    situation.prepare(&empty)
+    let all = layouts(after: empty, maxFiles: situation.maxFiles)
+    #expect(all.count == [3: 102, 4: 426, 5: 1_641][situation.maxFiles])
+    var (rules, kinds) = (situation.rules, situation.plans)
     for start in all {
       var disk = start
       do {
         let plans = try disk.run()
-        if isUnfinished(disk, situation, plans.last) {
-          throw ModelDisk.Breach(what: "too few steps: \(plans)")
+        guard situation.isFinished(disk, plans) else {
+          throw ModelDisk.Breach(what: "the wrong steps: \(plans)")
+        }
+        for plan in rules.isEmpty && kinds.isEmpty ? [] : plans {
+          if let rule = plan.rule(at: disk.terms.pressure) { rules.remove(rule) }
+          kinds.remove(PlanKind(plan))
         }
       } catch let breach as ModelDisk.Breach {
         throw ModelDisk.Breach(
           what: "\(breach.what); from \(start.files.map(\.kind)) with \(start.live)")
       }
     }
+    #expect(rules.isEmpty, "rules that were not reached")
+    #expect(kinds.isEmpty, "steps and waits that were not reached")
+  }
+
+  @Test func `the situations reach every rule, step and wait`() {
+    #expect(Set(Situation.all.flatMap(\.rules)) == Set(1...7))
+    // Only eviction waits for an upload.
+    #expect(Set(Situation.all.flatMap(\.plans) + [.upload]) == Set(PlanKind.allCases))
   }
 }

@@ -18,9 +18,19 @@ struct ModelDisk {
   var isBesieged = false
   /// The size of records in a pack, in percent of that in a segment.
   var packedPercent: UInt64 = 100
+  var checkpoints: (current: UInt64, oldest: UInt64, largestLater: UInt64) = (0, 0, 0)
+  var hasStandIn = false
+  var mayLackRecords = false
+  var awaitsUpgrade = false
+  var isSweeping = false
+  /// The last entry of the packs that were fetched, which may be beyond the floor.
+  var fetched: UInt64 = 0
   private(set) var files: [LogFile] = []
   /// The size of each file's live records in a pack.
   private(set) var live: [UInt64] = []
+  /// The last entry before the floor.
+  private(set) var packed: UInt64 = 0
+  private var liveBytes: UInt64 = 0
   private var futile: Set<ClosedRange<UInt64>> = []
 
   init() {
@@ -33,14 +43,20 @@ struct ModelDisk {
     let file = LogFile(kind, first...first + 9, bytes: bytes)
     files.append(file)
     live.append(file.packBytes * livePercent * (kind == .sortedPack ? 100 : packedPercent) / 10_000)
+    liveBytes += live[live.count - 1]
+    if file.isPack { packed = file.last }
   }
 
   var layout: DiskLayout {
-    let packed = files.last { $0.isPack }?.last ?? 0
     var layout = DiskLayout(
-      terms, files: files, coverage: PackCoverage(floor: packed + 1, lastPacked: packed),
+      terms, files: files,
+      coverage: PackCoverage(floor: packed + 1, lastPacked: max(packed, fetched)),
       room: DiskRoom(unused: unused, free: unused + reserve, reserveForPack: reserve))
-    (layout.liveBytes, layout.futile, layout.isOldestCold) = (live.reduce(0, +), futile, isCold)
+    (layout.liveBytes, layout.futile, layout.isOldestCold) = (liveBytes, futile, isCold)
+    (layout.checkpoints.current, layout.checkpoints.oldest, layout.checkpoints.largestLater) =
+      checkpoints
+    (layout.checkpoints.hasStandIn, layout.mayLackRecords) = (hasStandIn, mayLackRecords)
+    (layout.awaitsUpgrade, layout.isSweeping) = (awaitsUpgrade, isSweeping)
     return layout
   }
 
@@ -71,11 +87,25 @@ struct ModelDisk {
       return try replace(at: place(of: left), count: 2, .noLarger)
     case .link(let file):
       guard hasHardLinks else { return .noHardLinks }
+      try require(file.last > terms.damaged, "a damaged segment is not linked")
       try change(at: place(of: file), to: .linkedSegment, bytes: file.packBytes)
+      try moveFloor(past: file)
     case .roll:
       try require(files.last?.kind == .openSegment, "the open segment has entries")
       change(at: files.count - 1, to: .segment, bytes: files[files.count - 1].bytes)
-    case .remove, .cut, .settle: throw Breach(what: "\(step), although packs end at the floor")
+    case .remove:
+      guard let oldest = files.first(where: { !$0.isPack }), oldest.last <= fetched else {
+        throw Breach(what: "a segment is removed whose records no pack has")
+      }
+      let place = try place(of: oldest)
+      change(at: place, to: .sortedPack, bytes: live[place])
+      packed = oldest.last
+    case .cut:
+      try require(fetched > packed, "only packs beyond the floor are cut")
+      fetched = 0
+    case .settle:
+      try require(mayLackRecords, "only a doubt is settled")
+      mayLackRecords = false
     }
     return .done
   }
@@ -83,8 +113,10 @@ struct ModelDisk {
   private mutating func replace(at place: Int, count: Int, _ size: DiskStep.Size) throws
     -> DiskStep.Outcome
   {
-    let places = place..<place + count
-    let (old, new) = (files[places].reduce(0) { $0 + $1.packBytes }, live[places].reduce(0, +))
+    let (old, new) =
+      count == 1
+      ? (files[place].packBytes, live[place])
+      : (files[place].packBytes + files[place + 1].packBytes, live[place] + live[place + 1])
     let indexes = files[place].first...files[place + count - 1].last
     try require(
       new + Self.header <= (size == .noLarger ? unused : unused + reserve), "the copy fits")
@@ -92,12 +124,21 @@ struct ModelDisk {
       futile.insert(indexes)
       return .tooLarge(new)
     }
-    try require(size == .smaller ? new < old : new <= old, "the folder does not grow")
-    files.replaceSubrange(places, with: [LogFile(.sortedPack, indexes, bytes: new)])
+    let mayGrow = size == .unlimited && indexes.upperBound <= terms.damaged
+    try require(mayGrow || (size == .smaller ? new < old : new <= old), "the folder does not grow")
+    if !files[place].isPack { try moveFloor(past: files[place]) }
+    if count == 2 { _ = (files.remove(at: place + 1), live.remove(at: place + 1)) }
+    (files[place], live[place]) = (LogFile(.sortedPack, indexes, bytes: new), new)
     files[place].live = .estimated(new)
-    live.replaceSubrange(places, with: [new])
-    if !isBesieged { unused += old - new }
+    if !isBesieged { unused = unused + old - new }
     return .done
+  }
+
+  /// A new pack replaces the oldest segment, and the checkpoint after that becomes the oldest.
+  private mutating func moveFloor(past segment: LogFile) throws {
+    try require(!mayLackRecords, "no pack hides that records are missing")
+    try require(fetched < segment.last, "no records are packed twice")
+    (packed, checkpoints.oldest, hasStandIn) = (segment.last, checkpoints.current, false)
   }
 
   private mutating func change(at place: Int, to kind: LogFile.Kind, bytes: UInt64) {
