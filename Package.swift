@@ -230,7 +230,7 @@ let tests: [Target] = [
   testSupport(
     "FuzzTargets",
     uses: "Protobuf", "TextFormats", "GRPCWire", "AccessControl", "JSON", "ProtobufJSON",
-    "KafkaWire", "LogAPI", "CommitLog", "AccessTokens", "Passwords", "HTTP2", "KafkaRecords"),
+    "KafkaWire", "LogAPI", "CommitLog", "AccessTokens", "Passwords", "HTTP2", "KafkaRecords", "S3"),
   testSupport(
     "LocalServer",
     uses: "Raft", "ClusterProtocol", "LogAPI", "CommitLog", "Replication", "Coordinators",

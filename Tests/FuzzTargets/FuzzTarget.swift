@@ -26,6 +26,8 @@ package enum FuzzTarget: String, CaseIterable, Sendable {
   case scram
   /// A message of log.proto as JSON.
   case messageJSON = "message-json"
+  /// An answer of S3 or STS in XML.
+  case s3XML = "s3-xml"
 
   /// Runs one input. Throws if it violates a property. Crashes and invalid memory
   /// accesses end the process.
@@ -44,6 +46,7 @@ package enum FuzzTarget: String, CaseIterable, Sendable {
     case .kafkaBatch: try KafkaBatchFuzz.run(FuzzInput(input))
     case .scram: try ScramFuzz.run(FuzzInput(input))
     case .messageJSON: try MessageJSONFuzz.run(FuzzInput(input))
+    case .s3XML: try S3XMLFuzz.run(FuzzInput(input))
     }
   }
 
@@ -63,13 +66,14 @@ package enum FuzzTarget: String, CaseIterable, Sendable {
     case .kafkaBatch: KafkaBatchFuzz.seeds
     case .scram: ScramFuzz.seeds
     case .messageJSON: MessageJSONFuzz.seeds
+    case .s3XML: S3XMLFuzz.seeds
     }
   }
 
   /// Maximum size of an input in bytes.
   package var maxInputBytes: Int {
     switch self {
-    case .wire, .framing, .policy, .token, .kafkaRequest, .kafkaBatch, .messageJSON: 4096
+    case .wire, .framing, .policy, .token, .kafkaRequest, .kafkaBatch, .messageJSON, .s3XML: 4096
     case .http2Server, .http2Client, .frame, .image, .scram: 8192
     case .index: 12_288
     }

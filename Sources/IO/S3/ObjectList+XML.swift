@@ -1,9 +1,9 @@
-internal import CommitLog
+package import CommitLog
 
 extension ObjectList {
   /// Parses an answer to ListObjectsV2. Nil unless it has only the names that were asked for, in ascending order.
   /// - Parameter folder: the part of each key that is not part of its name.
-  init?(_ xml: XMLText, below folder: String, prefix: String, after: String?) {
+  package init?(_ xml: XMLText, below folder: String, prefix: String, after: String?) {
     guard let result: XMLText = xml.elements("ListBucketResult").first,
       let hasMore = Bool(result["IsTruncated"] ?? "")
     else { return nil }
@@ -13,7 +13,7 @@ extension ObjectList {
         let size = UInt64(entry["Size"] ?? "")
       else { return nil }
       // Consoles make such an object for a folder.
-      if key.hasSuffix("/") { continue }
+      if key.utf8.last == UInt8(ascii: "/") { continue }
       let name = String(decoding: key.utf8.dropFirst(folder.utf8.count), as: UTF8.self)
       let previous: String = items.last?.name ?? after ?? ""
       guard previous.utf8.lexicographicallyPrecedes(name.utf8) else { return nil }

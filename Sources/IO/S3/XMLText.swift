@@ -1,11 +1,13 @@
 internal import Foundation
 
 /// A part of an XML document of S3. Its elements have no namespace prefixes, and none contains another of its name.
-struct XMLText {
-  let bytes: ArraySlice<UInt8>
+package struct XMLText {
+  private let bytes: ArraySlice<UInt8>
+
+  package init(bytes: ArraySlice<UInt8>) { self.bytes = bytes }
 
   /// The name of the outermost element.
-  var rootName: String? {
+  package var rootName: String? {
     var position: Int = bytes.startIndex
     while let tag: Range<Int> = find("<", from: position) {
       position = tag.upperBound
@@ -21,7 +23,7 @@ struct XMLText {
   }
 
   /// The contents of all complete elements of that name, at any depth.
-  func elements(_ name: String) -> [XMLText] {
+  package func elements(_ name: String) -> [XMLText] {
     var found: [XMLText] = []
     var position: Int = bytes.startIndex
     while let tag: Range<Int> = find("<" + name, from: position),
@@ -31,6 +33,8 @@ struct XMLText {
       guard end.lowerBound == tag.upperBound || bytes[tag.upperBound] <= UInt8(ascii: " ") else {
         continue
       }
+      // Like `<Key/>`, `<Key />` has no closing tag.
+      if bytes[end.lowerBound - 1] == UInt8(ascii: "/") { continue }
       guard let closing: Range<Int> = find("</\(name)>", from: position) else { break }
       found.append(XMLText(bytes: bytes[position..<closing.lowerBound]))
       position = closing.upperBound
@@ -39,23 +43,29 @@ struct XMLText {
   }
 
   /// The text of the first element of that name.
-  subscript(name: String) -> String? {
+  package subscript(name: String) -> String? {
     guard let element: XMLText = elements(name).first else { return nil }
-    let parts: [Substring] = String(decoding: element.bytes, as: UTF8.self)
-      .split(separator: "&", omittingEmptySubsequences: false)
-    return String(parts[0]) + parts.dropFirst().map(Self.resolved).joined()
+    // By bytes: in a String, `&` and `;` may form one character with a neighbor.
+    let parts: [ArraySlice<UInt8>] = element.bytes.split(
+      separator: UInt8(ascii: "&"), omittingEmptySubsequences: false)
+    return String(decoding: parts[0] + parts.dropFirst().flatMap(Self.resolved), as: UTF8.self)
   }
 
   /// - Parameter text: what follows an ampersand.
-  private static func resolved(_ text: Substring) -> String {
-    let name: Substring = text.prefix { $0 != ";" }
-    let named: [Substring: UInt32] = ["quot": 34, "amp": 38, "apos": 39, "lt": 60, "gt": 62]
+  private static func resolved(_ text: ArraySlice<UInt8>) -> [UInt8] {
+    guard let end: Int = text.firstIndex(of: UInt8(ascii: ";")),
+      let scalar: Unicode.Scalar = scalar(named: String(decoding: text[..<end], as: UTF8.self))
+    else { return [UInt8(ascii: "&")] + text }
+    return Array(scalar.utf8) + text[end...].dropFirst()
+  }
+
+  private static func scalar(named name: String) -> Unicode.Scalar? {
+    guard name.hasPrefix("#") else {
+      return ["quot": "\"", "amp": "&", "apos": "'", "lt": "<", "gt": ">"][name]
+    }
     let number: UInt32? =
       name.hasPrefix("#x") ? UInt32(name.dropFirst(2), radix: 16) : UInt32(name.dropFirst())
-    guard let value: UInt32 = named[name] ?? number,
-      let scalar: Unicode.Scalar = Unicode.Scalar(value)
-    else { return "&\(text)" }
-    return "\(Character(scalar))\(text.dropFirst(name.count + 1))"
+    return number.flatMap(Unicode.Scalar.init)
   }
 
   private func find(_ text: String, from start: Int) -> Range<Int>? {
