@@ -27,7 +27,7 @@ struct RevocationExchange {
     await withDiscardingTaskGroup { group in
       for address in Set(others.compactMap { PeerAddress($0.address) } + seeds) {
         group.addTask {
-          let text: [UInt8]? = await runner.report(at: address, ReportRequest())?.revocations
+          let text: [UInt8]? = await runner.report(at: address, request(seen: nil))?.revocations
           if let text, !text.isEmpty { _ = await learn(text) }
         }
       }
@@ -46,9 +46,14 @@ struct RevocationExchange {
     } while (try? await Task.sleep(for: pause)) != nil
   }
 
+  private func request(seen fingerprint: UInt64?) -> ReportRequest {
+    var request = ReportRequest()
+    request.seenRevocations = fingerprint ?? runner.revocations.withLock { $0.fingerprint }
+    return request
+  }
+
   private mutating func ask(_ member: Member) async {
-    var request: ReportRequest = .init()
-    request.seenRevocations = seen[member.id] ?? runner.revocations.withLock { $0.fingerprint }
+    let request: ReportRequest = request(seen: seen[member.id])
     guard let text = await runner.report(of: member, request)?.revocations else { return }
     if text.isEmpty {
       seen[member.id] = request.seenRevocations
