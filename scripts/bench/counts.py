@@ -11,7 +11,7 @@ import sys
 from report import table
 
 # The functions whose calls are counted. Swift's names are mangled; the second is PeerLink.send.
-CALLS: dict[str, str] = {"wake-ups": r"(sem_post|eventfd_write)\b.*", "messages": r"\$s11ReplicaRunner8PeerLinkC4send_6traces\w*tF"}
+CALLS: dict[str, str] = {"wake-ups": r"(sem_post|eventfd_write)\b.*", "messages": r"\$s\w+Runner8PeerLinkC4send_6traces\w*tF"}
 COLUMNS: list[str] = ["instructions", "system calls", *CALLS]
 # The weights of the three profiles, the leader's first.
 SERVERS: dict[str, list[float]] = {"leader": [1, 0, 0], "follower": [0, 0.5, 0.5], "all three": [1, 1, 1]}
