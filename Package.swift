@@ -96,30 +96,36 @@ let node: [Target] = [
     "Node", "LogState",
     uses: "Protobuf", "Mutants", "Raft", "ClusterProtocol", "CommitLog"),
   layer(
+    "Node", "Maintenance",
+    uses: "Protobuf", "Mutants", "Raft", "DiskPlanner", "ClusterProtocol", "CommitLog", "LogState"),
+  layer(
     "Node", "Replication",
     uses: "Protobuf", "GRPCWire", "Mutants", "Raft", "DiskPlanner", "ClusterProtocol", "CommitLog",
-    "LogState"),
+    "LogState", "Maintenance"),
   layer(
     "Node", "Coordinators",
     uses: "Protobuf", "KafkaWire", "Mutants", "Raft", "ClusterProtocol", "CommitLog", "LogState",
-    "Replication"
+    "Maintenance", "Replication"
   ),
   layer(
     "Node", "Bucket",
-    uses: "Mutants", "Raft", "ClusterProtocol", "CommitLog", "LogState", "Replication"),
+    uses: "Mutants", "Raft", "ClusterProtocol", "CommitLog", "LogState", "Maintenance",
+    "Replication"),
   layer(
     "Node", "ReplicaAccess",
-    uses: "Raft", "ClusterProtocol", "LogAPI", "CommitLog", "Serving", "LogState", "Replication",
+    uses: "Raft", "ClusterProtocol", "LogAPI", "CommitLog", "Serving", "LogState", "Maintenance",
+    "Replication",
     products: [nioCore]),
   layer(
     "Node", "ReplicaRunner",
     uses: "Protobuf", "GRPCWire", "Raft", "ClusterProtocol", "LogAPI", "CommitLog", "TLS",
-    "Serving", "RPC", "LogState", "Replication", "Bucket", "ReplicaAccess",
+    "Serving", "RPC", "LogState", "Maintenance", "Replication", "Bucket", "ReplicaAccess",
     products: nio),
   layer(
     "Node", "LogOperations",
     uses: "Protobuf", "TextFormats", "KafkaWire", "Raft", "ClusterProtocol", "LogAPI", "CommitLog",
-    "Serving", "LogState", "Replication", "Coordinators", "ReplicaAccess", products: [nioCore]),
+    "Serving", "LogState", "Maintenance", "Replication", "Coordinators", "ReplicaAccess",
+    products: [nioCore]),
   layer(
     "Node", "GRPCFrontend",
     uses: "Protobuf", "GRPCWire", "Raft", "ClusterProtocol", "LogAPI", "CommitLog", "TLS",
@@ -127,8 +133,8 @@ let node: [Target] = [
     products: nio),
   layer(
     "Node", "Settings",
-    uses: "AccessControl", "LogAPI", "CommitLog", "TLS", "S3", "RPC", "Replication", "Coordinators",
-    "ReplicaRunner",
+    uses: "AccessControl", "LogAPI", "CommitLog", "TLS", "S3", "RPC", "Maintenance", "Replication",
+    "Coordinators", "ReplicaRunner",
     products: logging + [yams]),
   layer(
     "Node", "AccessGate",
@@ -142,7 +148,7 @@ let node: [Target] = [
   layer(
     "Node", "Observability",
     uses: "Metrics", "JSON", "Raft", "ClusterProtocol", "LogAPI", "CommitLog", "Serving", "RPC",
-    "LogState", "Replication", "ReplicaAccess", "ReplicaRunner",
+    "LogState", "Maintenance", "Replication", "ReplicaAccess", "ReplicaRunner",
     products: nio + logging),
   layer(
     "Node", "APIDescription",
@@ -180,8 +186,8 @@ let node: [Target] = [
     products: nio),
   layer(
     "Node", "Joining",
-    uses: "GRPCWire", "Raft", "ClusterProtocol", "CommitLog", "KafkaRecords", "RPC", "Replication",
-    "Coordinators", "ReplicaAccess", "ReplicaRunner", "Settings",
+    uses: "GRPCWire", "Raft", "ClusterProtocol", "CommitLog", "KafkaRecords", "RPC", "Maintenance",
+    "Replication", "Coordinators", "ReplicaAccess", "ReplicaRunner", "Settings",
     products: nio + logging),
   layer(
     "Node", "Agent",
@@ -200,7 +206,7 @@ let simulation: [Target] = [
   layer(
     "Simulation", "Simulator",
     uses: "Protobuf", "GRPCWire", "KafkaWire", "Mutants", "Raft", "ClusterProtocol", "CommitLog",
-    "LogState", "Replication", "Coordinators", "Bucket", "SimulatedDisk"),
+    "LogState", "Maintenance", "Replication", "Coordinators", "Bucket", "SimulatedDisk"),
 ]
 
 let programs: [Target] = [
@@ -208,8 +214,8 @@ let programs: [Target] = [
     "distlogd",
     uses: "AccessControl", "JSON", "Raft", "ClusterProtocol", "LogAPI", "CommitLog", "TLS",
     "AccessTokens", "KafkaRecords", "S3", "RPC", "HTTP1", "ClientProgram", "LogState",
-    "Replication",
-    "ReplicaRunner", "Settings", "Observability", "Ports", "Joining", "Agent",
+    "Maintenance", "Replication", "ReplicaRunner", "Settings", "Observability", "Ports", "Joining",
+    "Agent",
     products: arguments + logging + nio),
   program(
     "distlog-client",
@@ -259,8 +265,8 @@ let tests: [Target] = [
     uses: "TextFormats", "ProtobufJSON", "APIDescription", "TestSupport"),
   test(
     "BucketTests",
-    uses: "Raft", "ClusterProtocol", "CommitLog", "LogState", "Replication", "Bucket",
-    "SimulatedDisk"),
+    uses: "Raft", "ClusterProtocol", "CommitLog", "LogState", "Maintenance", "Replication",
+    "Bucket", "SimulatedDisk"),
   test("DiskPlannerTests", uses: "DiskPlanner"),
   test("MetricsTests", uses: "Metrics"),
   test(
@@ -269,13 +275,13 @@ let tests: [Target] = [
   test(
     "ReplicationTests",
     uses: "Protobuf", "GRPCWire", "KafkaWire", "Raft", "DiskPlanner", "ClusterProtocol",
-    "CommitLog", "KafkaRecords", "LogState", "Replication", "Coordinators", "SimulatedDisk",
-    "Simulator", "TestSupport"),
+    "CommitLog", "KafkaRecords", "LogState", "Maintenance", "Replication", "Coordinators",
+    "SimulatedDisk", "Simulator", "TestSupport"),
   test(
     "ReplicaRunnerTests",
     uses: "Protobuf", "GRPCWire", "Raft", "ClusterProtocol", "LogAPI", "CommitLog", "TLS",
-    "Serving", "RPC", "LogState", "Replication", "ReplicaAccess", "ReplicaRunner", "LogOperations",
-    "GRPCFrontend", "Administration", "TestSupport",
+    "Serving", "RPC", "LogState", "Maintenance", "Replication", "ReplicaAccess", "ReplicaRunner",
+    "LogOperations", "GRPCFrontend", "Administration", "TestSupport",
     products: nio + [.product(name: "NIOEmbedded", package: "swift-nio")]),
   test(
     "SimulationTests",
@@ -304,8 +310,8 @@ let tests: [Target] = [
   test(
     "LogOperationsTests",
     uses: "Protobuf", "Raft", "ClusterProtocol", "LogAPI", "CommitLog", "Serving", "LogState",
-    "Replication", "Coordinators", "ReplicaAccess", "ReplicaRunner", "LogOperations", "TestSupport",
-    "LocalServer",
+    "Maintenance", "Replication", "Coordinators", "ReplicaAccess", "ReplicaRunner", "LogOperations",
+    "TestSupport", "LocalServer",
     products: nio),
   test(
     "GRPCFrontendTests",

@@ -1,6 +1,7 @@
 import Bucket
 import ClusterProtocol
 import CommitLog
+import Maintenance
 import Replication
 import LogState
 import Raft
@@ -36,9 +37,11 @@ final class OnlyServer: AppendCaller {
     )
     settings.log.clock = { Self.time.add(1_000, ordering: .relaxed).newValue }
     (settings.log.store, settings.featureLevel) = (store, level)
-    (settings.retentionInterval, settings.packAfter) = (Self.second / 4, nil)
-    settings.localBytes = evicts ? DiskMark(share: 1, maxBytes: 1) : nil
-    settings.checkedBytesPerDay = checkedBytes
+    (settings.maintenance.retentionInterval, settings.maintenance.packAfter) = (
+      Self.second / 4, nil
+    )
+    settings.maintenance.localBytes = evicts ? DiskMark(share: 1, maxBytes: 1) : nil
+    settings.maintenance.checkedBytesPerDay = checkedBytes
     var random = SeededRandom(seed: 1)
     disk = original?.disk.afterPowerCut(.none, &random) ?? SimulatedDisk()
     func member(_ id: NodeID) -> Member {
@@ -136,12 +139,15 @@ final class OnlyServer: AppendCaller {
       switch effects.removeFirst() {
       case .disk(let jobs): effects += replica.done(replica.disk.perform(jobs), at: now)
       case .answer(let batch, let term): batch.answer(term: term)
-      case .applyRetention(let run):
-        let result = Result { () throws(CommitLogError) in try replica.disk.applyRetention(run) }
-        effects += replica.retentionDone(result, at: now)
-      case .pack(let run): effects += replica.packed(replica.disk.pack(run), at: now)
-      case .readBucket(let job):
-        effects += replica.bucketRead(replica.disk.perform(reading: job), at: now)
+      case .maintain(.retention(let run)):
+        let result = Result { () throws(CommitLogError) in
+          try replica.disk.maintenance.applyRetention(run)
+        }
+        effects += replica.finish(.retention(result), at: now)
+      case .maintain(.packing(let run)):
+        effects += replica.finish(.packing(replica.disk.maintenance.pack(run)), at: now)
+      case .maintain(.bucket(let job)):
+        effects += replica.finish(.bucket(replica.disk.maintenance.perform(reading: job)), at: now)
       default: continue
       }
       effects += replica.endTurn(at: now)

@@ -2,6 +2,7 @@ import Administration
 import ClusterProtocol
 import CommitLog
 import GRPCFrontend
+import Maintenance
 import ReplicaAccess
 import ReplicaRunner
 import Replication
@@ -125,7 +126,7 @@ final class Node {
     settings.raft.electionTimeout = 1_500_000_000...2_500_000_000
     settings.slowDisk = 60_000_000_000
     // Tests start retention runs themselves.
-    settings.retentionInterval = 0
+    settings.maintenance.retentionInterval = 0
     let replica = try Replica(
       path, disk: LinuxDisk(), settings: settings, initialMembers: initialMembers, isNew: isNew,
       random: SeededRandom(seed: UInt64.random(in: .min ... .max)),

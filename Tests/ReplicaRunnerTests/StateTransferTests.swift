@@ -1,5 +1,6 @@
 import ClusterProtocol
 import LogState
+import Maintenance
 import Raft
 import CommitLog
 import NIOPosix

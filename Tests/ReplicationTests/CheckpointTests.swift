@@ -1,4 +1,5 @@
 import ClusterProtocol
+import Maintenance
 import Replication
 import LogState
 import Raft
@@ -59,7 +60,7 @@ import Testing
     for file in try single.disk.checkpoints() { single.disk.spoil(file) }
     let replica = single.replica
     let applied = replica.applied.position.index
-    let start = replica.disk.starts.logStart(at: replica.committedEnd, applied: applied)
+    let start = replica.disk.maintenance.starts.logStart(at: replica.committedEnd, applied: applied)
     single.carryOut(replica.request(.moveStart(start), id: 1_000, at: single.now))
     let vote = HardState(term: replica.core.hard.term, vote: replica.id)
     let interruption = Interruption([.save(vote)] + single.gather(1), replica.disk)

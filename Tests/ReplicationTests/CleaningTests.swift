@@ -6,6 +6,7 @@ import Raft
 import SimulatedDisk
 import Testing
 
+@testable import Maintenance
 @testable import Replication
 
 /// Deleting the log "gone" has to free a full disk, even if most of the files stay live.
@@ -29,7 +30,7 @@ import Testing
   }
 
   private func step(_ group: Group) -> PackingResult {
-    group[1].disk.pack(group[1].packingRun(at: group.now))
+    group[1].disk.maintenance.pack(group[1].packingRun(at: group.now))
   }
 
   @Test(arguments: [6, FeatureLevel.current])
@@ -110,7 +111,7 @@ import Testing
     let engine = group[1].engine
     let last = try #require(engine.packs.last?.indexes)
     try engine.raiseFeatureLevel(to: FeatureLevel.sortedPacks)
-    try group[1].disk.write(last, bytes: nil, group[1].packingRun(at: group.now))
+    try group[1].disk.maintenance.write(last, bytes: nil, group[1].packingRun(at: group.now))
     try #require(engine.packs.contains(where: \.isSegment) && engine.packs.last?.isSorted == true)
     try expectWhole(group)
   }

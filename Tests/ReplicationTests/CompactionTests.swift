@@ -6,6 +6,7 @@ import Raft
 import TestSupport
 import Testing
 
+@testable import Maintenance
 @testable import Replication
 
 /// One server with the log "a". A step reads four records.
@@ -109,7 +110,7 @@ import Testing
     write("v w x y z a", to: "a@1")
     write("A B -")
     #expect(try kept(after: 30) == [0, 2])
-    #expect(group[1].compactionStatus.passes <= 10)
+    #expect(group[1].maintenance.compactionStatus.passes <= 10)
     write("A", to: "a@1")
     #expect(try kept(after: 90) == [2])
     #expect(!group[1].applied.logs.awaitsCompaction)
@@ -162,7 +163,7 @@ import Testing
 
   @Test func `a cursor that appears during a pass keeps its records`() throws {
     write(String(repeating: "a ", count: 40))
-    try kept(after: 9) { group[1].compactionStatus.removedRecords > 0 }
+    try kept(after: 9) { group[1].maintenance.compactionStatus.removedRecords > 0 }
     var change = CursorChange(name: "c", nextOffset: 20)
     change.log = "a"
     _ = group.request(.changeCursor(change), of: 1)

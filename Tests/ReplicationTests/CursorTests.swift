@@ -1,5 +1,6 @@
 import ClusterProtocol
 import CommitLog
+@testable import Maintenance
 @testable import Replication
 import LogState
 import Raft
@@ -163,14 +164,15 @@ import Testing
     let (group, leader) = try group(retention: Retention(bytes: 8_000))
     group.configure(leader, LogSettings(retainForCursors: 1))
     for _ in 0..<40 { group.propose(leader, [UInt8](repeating: 7, count: 1_000)) }
-    let found = try group[leader].disk.applyRetention(group[leader].retentionRun(at: group.now))
+    let found = try group[leader].disk.maintenance.applyRetention(
+      group[leader].retentionRun(at: group.now))
     guard case .moveStarts = found else { throw CommitLogError.poisoned(why: "found \(found)") }
     if byCursor {
       _ = group.request(change(2), of: leader)
     } else {
       group.configure(leader, LogSettings(retentionBytes: -1))
     }
-    _ = group[leader].retentionDone(.success(found), at: group.now)
+    _ = group[leader].finish(.retention(.success(found)), at: group.now)
     #expect(group[leader].latest.start.offset == 0)
   }
 
@@ -181,11 +183,11 @@ import Testing
     _ = group.request(change(3), of: leader)
     var run = group[leader].retentionRun(at: group.now)
     run.maxBytesForCursors = 1_000
-    let found = try group[leader].disk.applyRetention(run)
+    let found = try group[leader].disk.maintenance.applyRetention(run)
     var rewind = CursorChange(name: "other", nextOffset: 2)
     rewind.allowsRewind = true
     _ = group.request(.changeCursor(rewind), of: leader)
-    _ = group[leader].retentionDone(.success(found), at: group.now)
+    _ = group[leader].finish(.retention(.success(found)), at: group.now)
     #expect(group[leader].latest.start.offset > 20)
   }
 

@@ -1,6 +1,7 @@
 import CommitLog
 import Testing
 
+@testable import Maintenance
 @testable import Replication
 
 @Suite struct DiskRoomTests {

@@ -6,6 +6,7 @@ import SimulatedDisk
 import TestSupport
 import Testing
 
+@testable import Maintenance
 @testable import Replication
 
 /// Rule 48 for records that version 1.0 has dropped on a full disk, while the others keep them for a cursor.
@@ -51,14 +52,14 @@ import Testing
   private func drop(_ group: Group, on numbers: [Int], leaving bytes: UInt64 = 12_000) throws {
     for number in numbers {
       let node = group[number]
-      while let (step, last) = try node.disk.removeSegment(
+      while let (step, last) = try node.disk.checkpointer.removeSegment(
         applied: node.committedIndex,
         { (mayRemove) throws(CommitLogError) in
           try node.engine.applyRetention(by: Retention(bytes: bytes), now: nil, mayRemove)
         })
       {
         group.carryOut(
-          number, node.retentionDone(.success(.removed(step, through: last)), at: group.now))
+          number, node.finish(.retention(.success(.removed(step, through: last))), at: group.now))
       }
       try #require(node.engine.firstIndex > 1)
     }
@@ -183,7 +184,7 @@ import Testing
     if let log {
       change(group, log, .truncate(before: lost.end))
     } else {
-      let start = group[leader].disk.starts.logStart(
+      let start = group[leader].disk.maintenance.starts.logStart(
         at: lost.end, applied: group[leader].committedIndex)
       _ = group.request(.moveStart(start), of: leader)
     }
@@ -201,7 +202,7 @@ import Testing
     try drop(group, on: [leader, 6 - leader - away])
     group.cutOff = []
     group.run(milliseconds: 3_000)
-    #expect(try group[away].awaitsPacks && stored(group[away], log) == 2)
+    #expect(try group[away].catchUp.isSnapshot && stored(group[away], log) == 2)
   }
 
   @Test func `a truncation needs to give up only what all servers have dropped`() throws {

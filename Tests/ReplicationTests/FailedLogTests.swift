@@ -1,4 +1,5 @@
 import CommitLog
+import Maintenance
 import Replication
 import SimulatedDisk
 import Testing
@@ -15,9 +16,9 @@ import Testing
     for run in 0..<2 {
       try #require(run == 0 || node.deadline <= group.now, "the second run is due at once")
       let result = Result { () throws(CommitLogError) in
-        try node.disk.applyRetention(node.retentionRun(at: group.now))
+        try node.disk.maintenance.applyRetention(node.retentionRun(at: group.now))
       }
-      group.carryOut(leader, node.retentionDone(result, at: group.now))
+      group.carryOut(leader, node.finish(.retention(result), at: group.now))
     }
     #expect(node.diskFailure != nil)
     group.run(milliseconds: 100)

@@ -1,5 +1,6 @@
 import CommitLog
 import LogState
+import Maintenance
 import Raft
 import Replication
 import SimulatedDisk

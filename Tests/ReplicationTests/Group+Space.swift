@@ -6,6 +6,7 @@ import SimulatedDisk
 import TestSupport
 import Testing
 
+@testable import Maintenance
 @testable import Replication
 
 /// Finite disks, and the clients that fill them.

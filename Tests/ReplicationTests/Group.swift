@@ -4,6 +4,7 @@ import KafkaRecords
 import LogState
 import Raft
 import CommitLog
+@testable import Maintenance
 @testable import Replication
 import SimulatedDisk
 import Synchronization
@@ -125,14 +126,14 @@ final class Group {
     settings.log.retention = retention
     settings.appendBytes = 1024
     settings.upgradeDelay = upgradeDelay
-    settings.packs = mayPack
-    settings.packAfter = packAfter
+    settings.maintenance.packs = mayPack
+    settings.maintenance.packAfter = packAfter
     settings.ownWriteGrace = ownWriteGrace
     if packAfter != nil { settings.log.codec = ZstdBlockCodec() }
-    settings.compaction.stepRecords = 4
+    settings.maintenance.compaction.stepRecords = 4
     settings.sequenceLimits = sequenceLimits
     settings.holdsEndAfter = holdsEndAfter
-    settings.freeSpace.full = DiskMark(share: 1, maxBytes: UInt64(Self.fullBytes))
+    settings.maintenance.freeSpace.full = DiskMark(share: 1, maxBytes: UInt64(Self.fullBytes))
     settings.featureLevel = level
     if oldVersions.contains(number) { settings.featureLevel = 0 }
     let clock = clocks[number - 1]
@@ -266,20 +267,20 @@ final class Group {
         guard let node = nodes[number - 1] else { continue }
         if now >= node.deadline { carryOut(number, node.tick(at: now)) }
         if let run = packing.removeValue(forKey: number) {
-          let result = node.disk.pack(run)
+          let result = node.disk.maintenance.pack(run)
           node.measured(node.disk.meter.measure())
-          carryOut(number, node.packed(result, at: now))
+          carryOut(number, node.finish(.packing(result), at: now))
         }
         if let run = compacting.removeValue(forKey: number) {
-          carryOut(number, node.compacted(run.step(node.disk.starts), at: now))
+          carryOut(number, node.finish(.compaction(node.disk.maintenance.compact(run)), at: now))
         }
         if !holdsFetches, let (indexes, other) = fetching.removeValue(forKey: number) {
           let donor = cutOff.isDisjoint(with: [number, other]) ? nodes[other - 1] : nil
           var pieces = donor.flatMap {
-            try? $0.disk.pieces(indexes, $0.liveness(at: now), maxBytes: 256)
+            try? $0.disk.maintenance.pieces(indexes, $0.facts(at: now).liveness, maxBytes: 256)
           }
           if other == damagesPieces { pieces?.bytes.append(0) }
-          carryOut(number, node.fetched(pieces, at: now))
+          carryOut(number, node.finish(.fetch(pieces), at: now))
         }
         carryOut(number, node.endTurn(at: now))
       }
@@ -328,12 +329,12 @@ final class Group {
       case .readEntries(let read):
         entryReads.append((number, read))
         if !holdsEntryReads { finishEntryReads() }
-      case .pack(let run): packing[number] = run
-      case .compact(let run):
+      case .maintain(.packing(let run)): packing[number] = run
+      case .maintain(.compaction(let run)):
         compacting[number] = CompactionRun(
           round: run.round, logs: run.logs, rejected: run.rejected,
           maxRecords: min(run.maxRecords, maxRecordsOfStep), began: run.began)
-      case .fetch(let indexes, let other):
+      case .maintain(.fetch(let indexes, let other)):
         fetching[number] = (indexes, Int(other.low))
         fetches += 1
       case .answer(let batch, let term): batch.answer(term: term)
@@ -342,7 +343,7 @@ final class Group {
         let donor =
           cutOff.isDisjoint(with: [number, Int(other.low)]) ? nodes[Int(other.low) - 1] : nil
         let state = donor.flatMap {
-          try? $0.disk.answer(request, applied: $0.applied.position.index)
+          try? $0.disk.checkpointer.answer(request, applied: $0.applied.position.index)
         }
         carryOut(number, self[number].learned(state, at: now))
       case .askForLeader(let others):
@@ -380,9 +381,9 @@ final class Group {
   func applyRetention(_ number: Int) throws(CommitLogError) {
     for _ in 0..<1_000 {
       let node = self[number]
-      let finding = try node.disk.applyRetention(node.retentionRun(at: now))
+      let finding = try node.disk.maintenance.applyRetention(node.retentionRun(at: now))
       node.measured(node.disk.meter.measure())
-      carryOut(number, node.retentionDone(.success(finding), at: now))
+      carryOut(number, node.finish(.retention(.success(finding)), at: now))
       switch finding {
       case .nothing: return
       case .removed: continue

@@ -5,6 +5,7 @@ import Raft
 import Testing
 
 @testable import Coordinators
+@testable import Maintenance
 @testable import Replication
 
 /// What members of groups protect in the log "t" without reading it.
@@ -91,9 +92,10 @@ import Testing
 
   @Test func `a member that joins during a retention run keeps its records`() throws {
     createTopic()
-    let finding = try cluster[1].disk.applyRetention(cluster[1].retentionRun(at: cluster.now))
+    let finding = try cluster[1].disk.maintenance.applyRetention(
+      cluster[1].retentionRun(at: cluster.now))
     join(["t"])
-    cluster.carryOut(1, cluster[1].retentionDone(.success(finding), at: cluster.now))
+    cluster.carryOut(1, cluster[1].finish(.retention(.success(finding)), at: cluster.now))
     #expect(cluster[1].latest.logs["t@1"]?.offsets == 0..<5)
   }
 

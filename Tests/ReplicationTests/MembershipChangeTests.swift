@@ -5,6 +5,7 @@ import Raft
 import SimulatedDisk
 import Testing
 
+@testable import Maintenance
 @testable import Replication
 
 /// Membership changes that an operator requests, in a group of three voters.

@@ -4,6 +4,7 @@ import LogState
 import Raft
 import Testing
 
+@testable import Maintenance
 @testable import Replication
 
 @Suite struct NamedLogAgeTests {

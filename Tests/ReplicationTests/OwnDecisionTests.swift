@@ -1,6 +1,7 @@
 import ClusterProtocol
 import CommitLog
 import LogState
+import Maintenance
 import Raft
 import Replication
 import Testing
@@ -124,10 +125,10 @@ import Testing
     ]
     var now = group.now
     for (result, told, goesOn) in looks {
-      let effects = node.retentionDone(result, at: now)
+      let effects = node.finish(.retention(result), at: now)
       let count = effects.count {
         switch $0 {
-        case .removed, .retentionFailed: true
+        case .maintained(.removed), .maintained(.retentionFailed): true
         default: false
         }
       }
@@ -147,15 +148,31 @@ import Testing
     group.run(milliseconds: 1_100)
     let (node, now) = (group[1], group.now)
     #expect(!isAnswered(7, node.request(.removeBeforeStart, id: 7, at: now)))
-    #expect(!isAnswered(7, node.retentionDone(.success(.nothing), at: now)))
+    #expect(!isAnswered(7, node.finish(.retention(.success(.nothing)), at: now)))
     #expect(isLooking(node.endTurn(at: now)))
-    #expect(!isAnswered(7, node.retentionDone(.success(Self.segment), at: now)))
+    #expect(!isAnswered(7, node.finish(.retention(.success(Self.segment)), at: now)))
     #expect(isLooking(node.endTurn(at: now)))
-    #expect(isAnswered(7, node.retentionDone(.success(.nothing), at: now)))
+    #expect(isAnswered(7, node.finish(.retention(.success(.nothing)), at: now)))
+  }
+
+  @Test func `paused maintenance starts no job, and is idle only after a later run`() throws {
+    let group = try Group(1)
+    group.run(milliseconds: 100)
+    let (node, now) = (group[1], group.now)
+    node.maintenance.isPaused = true
+    node.maintenance.recheck(at: now)
+    #expect(!isLooking(node.endTurn(at: now)) && node.deadline > now)
+    node.maintenance.isPaused = false
+    for isRechecked in [true, false] {
+      #expect(isLooking(node.endTurn(at: now)) && node.maintenance.isRunningJob)
+      if isRechecked { node.maintenance.recheck(at: now) }
+      _ = node.finish(.retention(.success(.nothing)), at: now)
+      #expect(node.maintenance.idleIndex == (isRechecked ? nil : node.applied.position.index))
+    }
   }
 
   private func isLooking(_ effects: [ReplicaEffect]) -> Bool {
-    effects.contains { if case .applyRetention = $0 { true } else { false } }
+    effects.contains { if case .maintain(.retention) = $0 { true } else { false } }
   }
 
   private func isAnswered(_ id: UInt64, _ effects: [ReplicaEffect]) -> Bool {

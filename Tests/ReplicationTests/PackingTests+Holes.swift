@@ -6,6 +6,7 @@ import Raft
 import SimulatedDisk
 import Testing
 
+@testable import Maintenance
 @testable import Replication
 
 /// Packs that lack records of the default log after its start.
@@ -72,14 +73,14 @@ extension PackingTests {
       // The first pack is too large to be merged with the next.
       let floor = group[1].engine.segmentEnds[3]
       while group[1].engine.firstIndex <= floor {
-        try #require(group[1].disk.pack(group[1].packingRun(at: group.now)).goesOn)
+        try #require(group[1].disk.maintenance.pack(group[1].packingRun(at: group.now)).goesOn)
       }
-      _ = group[1].disk.pack(group[1].packingRun(at: group.now))
+      _ = group[1].disk.maintenance.pack(group[1].packingRun(at: group.now))
       var start = LogStart()
       start.offset = 11
       _ = group.request(.moveStart(start), of: 1)
       // No retention run has moved the start on disk yet.
-      _ = group[1].disk.pack(group[1].packingRun(at: group.now))
+      _ = group[1].disk.maintenance.pack(group[1].packingRun(at: group.now))
     }
     var backup: ArraySlice<UInt8> = []
     _ = try group[1].engine.backup(committedEnd: group[1].committedEnd) { backup += $0 }

@@ -6,6 +6,7 @@ import Raft
 import SimulatedDisk
 import Testing
 
+@testable import Maintenance
 @testable import Replication
 
 /// A log "quiet" and the default log keep their records; those of "busy" are deleted.
@@ -221,7 +222,7 @@ import Testing
       let last = disk.calls + calls
       disk.faults.powerOffAfter = last
       // Three runs have all kinds of steps: the first pack, a further one, and merging.
-      for _ in 0..<3 { _ = group[1].disk.pack(group[1].packingRun(at: group.now)) }
+      for _ in 0..<3 { _ = group[1].disk.maintenance.pack(group[1].packingRun(at: group.now)) }
       guard disk.calls >= last else { return #expect(calls > 30) }
       group.cutPower(1, fate, calls: last - disk.calls)
       try group.start(1)
@@ -263,10 +264,12 @@ import Testing
       let (group, leader, away) = try filled(3, away: true)
       try pack(group, leader, 6 - leader - away)
       group.cutOff = []
-      group.run(milliseconds: 5_000) { group[away].awaitsPacks }
+      group.run(milliseconds: 5_000) { group[away].catchUp.isSnapshot }
       group.disks[away - 1].faults.failingCall = group.disks[away - 1].calls + calls
-      group.run(milliseconds: 3_000) { !group[away].awaitsPacks || group[away].diskFailure != nil }
-      guard group[away].awaitsPacks else { continue }
+      group.run(milliseconds: 3_000) {
+        !group[away].catchUp.isSnapshot || group[away].diskFailure != nil
+      }
+      guard group[away].catchUp.isSnapshot else { continue }
       #expect(group[away].diskFailure != nil, "call \(calls)")
       let before = group.fetches
       group.run(milliseconds: 2_000)
@@ -323,7 +326,7 @@ import Testing
     try #require(
       group[away].applied.logs["later"]?.parts.roots.last?.index ?? .max
         < group[away].engine.firstIndex)
-    for _ in 0..<10 { _ = group[away].disk.pack(early) }
+    for _ in 0..<10 { _ = group[away].disk.maintenance.pack(early) }
     #expect(try records(group[away], "later").count == 20)
   }
 

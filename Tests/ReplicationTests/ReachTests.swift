@@ -1,4 +1,5 @@
 import CommitLog
+import Maintenance
 import Replication
 import LogState
 import Raft

@@ -1,5 +1,6 @@
 import ClusterProtocol
 import LogState
+import Maintenance
 import TestSupport
 import Raft
 import CommitLog
@@ -66,7 +67,7 @@ import Testing
       log = try LogEngine.ofReplica("/data", disk: disk, options: peer.settings.log)
     }
     let applied = peer.applied.position.index
-    if let state = try peer.disk.answer(log.stateRequest, applied: applied) {
+    if let state = try peer.disk.checkpointer.answer(log.stateRequest, applied: applied) {
       #expect(try log.install(state))
     }
     try log.close()
@@ -81,7 +82,7 @@ import Testing
       let frames = try peer.engine.frames(from: fault.index, through: fault.index, maxBytes: 0)
       #expect(frames.headers.isEmpty && fault.index <= start)
       if try repairer.removeSegments(through: start) { continue }
-      let state = try peer.disk.answer(
+      let state = try peer.disk.checkpointer.answer(
         repairer.stateRequest(behind: fault), applied: peer.applied.position.index)
       let use = try state.map { (state) throws(CommitLogError) in try repairer.goOn(from: state) }
       #expect(use != nil && use != .refused)
@@ -252,10 +253,10 @@ import Testing
     let error = #expect(throws: CommitLogError.self) { try group.applyRetention(roles.damaged) }
     guard case .corrupt(let file, _, _, _) = error else { return }
     let fault = try #require(try damaged.engine.faults(inFile: file).first)
-    let request = try #require(damaged.disk.stateRequest(behind: fault.index))
+    let request = try #require(damaged.disk.checkpointer.stateRequest(behind: fault.index))
     let other = group[roles.other]
-    let state = try other.disk.answer(request, applied: other.applied.position.index)
-    #expect(try damaged.disk.keep(#require(state)))
+    let state = try other.disk.checkpointer.answer(request, applied: other.applied.position.index)
+    #expect(try damaged.disk.checkpointer.keep(#require(state)))
     try group.applyRetention(roles.damaged)
     #expect(damaged.engine.firstIndex == other.engine.firstIndex)
     #expect(try damaged.engine.faults(inFile: file) == [])

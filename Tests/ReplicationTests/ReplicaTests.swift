@@ -2,6 +2,7 @@ import ClusterProtocol
 import LogState
 import Raft
 import CommitLog
+@testable import Maintenance
 @testable import Replication
 import SimulatedDisk
 import TestSupport
@@ -64,10 +65,11 @@ import Testing
     var single = try Single()
     for number in 0..<8 { _ = single.propose(["\(number)"]) }
     let replica = single.replica
-    let start = replica.disk.starts.logStart(at: 5, applied: replica.applied.tail.nextIndex - 1)
+    let start = replica.disk.maintenance.starts.logStart(
+      at: 5, applied: replica.applied.tail.nextIndex - 1)
     single.carryOut(replica.request(.moveStart(start), id: 100, at: single.now))
     #expect(single.outcomes[100] == .done)
-    _ = try replica.disk.applyRetention(replica.retentionRun(at: single.now))
+    _ = try replica.disk.maintenance.applyRetention(replica.retentionRun(at: single.now))
     #expect(replica.engine.offsets.lowerBound == 5)
     let opened = try Single.open(single.disk.afterPowerCutOfNothing())
     #expect(opened.engine.offsets.lowerBound == 5)
@@ -79,7 +81,7 @@ import Testing
     var single = try Single()
     for value in ["one", "two", "three"] { #expect(single.propose([value]) != nil) }
     let replica = single.replica
-    _ = try replica.disk.applyRetention(replica.retentionRun(at: single.now))
+    _ = try replica.disk.maintenance.applyRetention(replica.retentionRun(at: single.now))
     var random = SeededRandom(seed: 1)
     let disk = single.disk.afterPowerCut(.none, &random)
     let store = try #require(

@@ -1,6 +1,7 @@
 import ClusterProtocol
 import Coordinators
 import LogState
+import Maintenance
 import Raft
 import CommitLog
 import Replication
@@ -155,7 +156,7 @@ struct Single {
   func applyRetention() throws(CommitLogError) -> Int {
     let applied = replica.applied.tail.nextIndex - 1
     var count = 0
-    while try replica.disk.removeSegment(
+    while try replica.disk.checkpointer.removeSegment(
       applied: applied,
       { (mayGo) throws(CommitLogError) in
         try replica.engine.applyRetention(now: replica.engine.options.clock(), mayGo)

@@ -1,5 +1,6 @@
 import ClusterProtocol
 import LogState
+import Maintenance
 import Raft
 import CommitLog
 import Replication
@@ -74,7 +75,7 @@ private final class Pair {
 
   func trim() throws(CommitLogError) {
     let applied = leader.applied.tail.nextIndex - 1
-    while try leader.disk.removeSegment(
+    while try leader.disk.checkpointer.removeSegment(
       applied: applied,
       { (mayGo) throws(CommitLogError) in
         try leader.engine.applyRetention(now: leader.engine.options.clock(), mayGo)
@@ -237,7 +238,7 @@ private final class Pair {
     let (pair, _) = try trimmed()
     let start = pair.leader.engine.offsets.lowerBound
     let applied = pair.leader.applied.tail.nextIndex - 1
-    let asked = pair.leader.disk.starts.logStart(at: start / 2, applied: applied)
+    let asked = pair.leader.disk.maintenance.starts.logStart(at: start / 2, applied: applied)
     #expect(asked.offset == start / 2 && asked.index == 0)
     #expect(throws: CommitLogError.offsetTruncated(offset: 1, start: start)) {
       try pair.leader.engine.lastIndex(before: 1, reach: .disk)

@@ -7,6 +7,7 @@ import SimulatedDisk
 import TestSupport
 import Testing
 
+@testable import Maintenance
 @testable import Replication
 
 /// The log "kept" has 60 records in parts of five, between those of "gone" and the default log. All are in sorted packs.
@@ -175,7 +176,7 @@ import Testing
       return pieces
     }
     try writer.finish()
-    try group[1].disk.install(finished: writer)
+    try group[1].disk.maintenance.install(finished: writer)
     #expect(try engine.offset(at: times[1], below: .max, reach: .disk)?.offset == 1)
     #expect(throws: CommitLogError.incomplete(entries: last.indexes)) {
       try engine.offset(at: times[Int(last.defaultStart)], below: .max, reach: .disk)
@@ -205,7 +206,9 @@ import Testing
       try group.start(1)
       let last = disk.calls + calls
       disk.faults.powerOffAfter = last
-      while disk.calls <= last, group[1].disk.pack(group[1].packingRun(at: group.now)).goesOn {}
+      while disk.calls <= last,
+        group[1].disk.maintenance.pack(group[1].packingRun(at: group.now)).goesOn
+      {}
       guard disk.calls >= last else { return #expect(calls > 20 && packedBytes + 2_500 < before) }
       group.cutPower(1, fate, calls: last - disk.calls)
       try group.start(1)

@@ -5,6 +5,7 @@ import Raft
 import SimulatedDisk
 import Testing
 
+@testable import Maintenance
 @testable import Replication
 
 /// Rule 39 in a cluster: what the leader admits, who leads, and when cursors lose their hold.
@@ -75,7 +76,8 @@ import Testing
     } else {
       _ = group.request(
         .moveStart(
-          group[leader].disk.starts.logStart(at: 150, applied: group[leader].committedIndex)),
+          group[leader].disk.maintenance.starts.logStart(
+            at: 150, applied: group[leader].committedIndex)),
         of: leader)
     }
     try group.maintain(rounds: 8)
@@ -100,7 +102,8 @@ import Testing
     if isDeletionLater { group.changeLog("gone", .delete) }
     group.run(milliseconds: 1_000)
     try group.maintain()
-    try #require(group[small].liveness(at: group.now).isAhead && group[small].engine.lastPacked > 0)
+    try #require(
+      group[small].facts(at: group.now).liveness.isAhead && group[small].engine.lastPacked > 0)
     for log in ["kept", nil] {
       #expect((try? group.readable(log, on: small)) == (isDeletionLater ? nil : 10))
     }
@@ -124,9 +127,10 @@ import Testing
     group.run(milliseconds: 1_000)
     let (node, engine) = (group[small], group[small].engine)
     try group.maintain()
-    try #require(node.liveness(at: group.now).isAhead && engine.firstIndex > 1)
+    try #require(node.facts(at: group.now).liveness.isAhead && engine.firstIndex > 1)
     if engine.lastPacked == 0 {
-      try node.disk.write(1...engine.firstIndex - 1, bytes: 0, node.packingRun(at: group.now))
+      try node.disk.maintenance.write(
+        1...engine.firstIndex - 1, bytes: 0, node.packingRun(at: group.now))
     }
     #expect(throws: CommitLogError.self) { try engine.checkPacksReadable() }
   }
@@ -202,7 +206,8 @@ import Testing
       var run = group[1].retentionRun(at: group.now)
       run.bytesToRelease = 4_096
       #expect(
-        try (StartSearch(run, group[1].disk.starts, reach: .disk).releaseHolds() != nil) == releases
+        try (StartSearch(run, group[1].disk.maintenance.starts, reach: .disk).releaseHolds() != nil)
+          == releases
       )
     }
   }

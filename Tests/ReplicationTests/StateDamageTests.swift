@@ -1,6 +1,7 @@
 import ClusterProtocol
 import LogState
 import TestSupport
+@testable import Maintenance
 @testable import Replication
 import Raft
 import CommitLog
@@ -106,7 +107,8 @@ import Testing
     let log = try LogEngine.ofReplica("/data", disk: disk, options: peer.replica.settings.log)
     defer { try? log.close() }
     let applied = peer.replica.applied.position.index
-    guard let state = try peer.replica.disk.answer(log.stateRequest, applied: applied) else {
+    guard let state = try peer.replica.disk.checkpointer.answer(log.stateRequest, applied: applied)
+    else {
       return false
     }
     return try log.install(state)
@@ -192,7 +194,7 @@ extension Single {
   /// Removes all entries that can be removed.
   fileprivate mutating func truncate() throws(CommitLogError) {
     let applied = replica.applied.position.index
-    let start = replica.disk.starts.logStart(at: replica.committedEnd, applied: applied)
+    let start = replica.disk.maintenance.starts.logStart(at: replica.committedEnd, applied: applied)
     carryOut(replica.request(.moveStart(start), id: 1_000_000 + applied, at: now))
     try look()
   }
@@ -202,7 +204,7 @@ extension Single {
     while true {
       var look = replica.retentionRun(at: now)
       look.mayPropose = false
-      guard case .removed = try replica.disk.applyRetention(look) else { return }
+      guard case .removed = try replica.disk.maintenance.applyRetention(look) else { return }
     }
   }
 }

@@ -7,6 +7,7 @@ import Raft
 import SimulatedDisk
 import Testing
 
+@testable import Maintenance
 @testable import Replication
 
 /// Rule 39 for the replicated state: the reserve covers its checkpoint.

@@ -2,6 +2,7 @@ import CommitLog
 import Raft
 import Testing
 
+@testable import Maintenance
 @testable import Replication
 
 @Suite struct StoragePartTests: PartSuite {
@@ -54,16 +55,16 @@ import Testing
     let schedule = RetentionSchedule(every: 1_000_000_000, from: .zero, lastIndex: 0)
     schedule.begin(state, writableTerm: nil, at: .zero)
     schedule.wait(7, at: ms(1))
-    expect(schedule.due, .never)
+    expect(schedule.timer.due, .never)
     expect(schedule.end(.success(.nothing), at: ms(1)), [])
-    for effect: ReplicaEffect in [
-      .retentionFailed(failure), .resolved(id: 7, .refused(.disk(failure))),
+    for step: MaintenanceStep in [
+      .report(.retentionFailed(failure)), .answer(id: 7, failure: failure),
     ] {
-      expect(schedule.due, ms(1))
+      expect(schedule.timer.due, ms(1))
       schedule.begin(state, writableTerm: nil, at: ms(1))
-      expect(schedule.end(.failure(failure), at: ms(1)), [effect])
+      expect(schedule.end(.failure(failure), at: ms(1)), [step])
     }
-    expect(schedule.due, ms(1_001))
+    expect(schedule.timer.due, ms(1_001))
   }
 
   @Test func `idle logs expire only after five writable seconds in one term`() throws {
@@ -80,37 +81,37 @@ import Testing
   @Test(arguments: [false, true])
   func `packing pauses for as long as it ran, unless it is urgent`(isUrgent: Bool) {
     let schedule = PackingSchedule(hasFaults: false)
-    schedule.begin(at: ms(100))
+    schedule.timer.begin(at: ms(100))
     schedule.end(PackingResult(goesOn: true), isUrgent: isUrgent, firstIndex: 1, at: ms(130))
     schedule.runAfterPause(at: ms(131))
-    expect(schedule.due, ms(isUrgent ? 130 : 160))
+    expect(schedule.timer.due, ms(isUrgent ? 130 : 160))
   }
 
   @Test func `packing reports failures and faults when they change`() {
     let schedule = PackingSchedule(hasFaults: false)
     expect(
       [failure, failure, nil, failure].map { schedule.note(failure: $0) },
-      [.packingFailed(failure), nil, nil, .packingFailed(failure)])
+      [[.report(.packingFailed(failure))], [], [], [.report(.packingFailed(failure))]])
     let faults: [ClosedRange<UInt64>?] = [nil, 1...2, 3...4, nil]
     expect(
       faults.map { schedule.note(firstFault: $0) },
-      [nil, .packFaults(1...2), nil, .packFaults(nil)])
+      [[], [.report(.packFaults(1...2))], [], [.report(.packFaults(nil))]])
   }
 
   @Test func `packs are fetched from one server after the other, the leader last`() {
     var fetcher = PackFetcher(of: node(1))
-    func request() -> ReplicaEffect? {
+    func request() -> [MaintenanceStep] {
       fetcher.request(
         after: PackingResult(wanted: 1...9), members: [1, 2, 3].map(node), leader: node(2))
     }
     for other in [node(3), node(2)] {
-      expect([request(), request()], [.fetch(1...9, from: other), nil])
+      expect([request(), request()], [[.run(.fetch(1...9, from: other))], []])
       fetcher.answered(nil)
       expect(fetcher.hasAskedAllInVain(members: 3), other == node(2))
     }
-    expect(request(), .fetch(1...9, from: node(3)))
+    expect(request(), [.run(.fetch(1...9, from: node(3)))])
     fetcher.answered(Pieces(1...4, asOfIndex: 9))
-    expect(request(), nil)
+    expect(request(), [])
     expect(fetcher.takeForRun()?.indexes, 1...4)
     expect(fetcher.isStalled, false)
   }

@@ -1,5 +1,6 @@
 import ClusterProtocol
 import CommitLog
+import Maintenance
 import Replication
 
 /// Keeps the last restore point of each cluster that a take-over displaces.

@@ -1,4 +1,5 @@
 import CommitLog
+import Maintenance
 import Mutants
 import Replication
 import Raft

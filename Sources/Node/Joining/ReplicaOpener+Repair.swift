@@ -1,5 +1,6 @@
 import ClusterProtocol
 import CommitLog
+import Maintenance
 import ReplicaRunner
 import Replication
 import Logging

@@ -1,6 +1,7 @@
 import ClusterProtocol
 package import CommitLog
 import Coordinators
+import Maintenance
 package import ReplicaRunner
 import KafkaRecords
 package import Replication
@@ -96,18 +97,18 @@ package struct ReplicaOpener: Sendable {
     settings.ownWriteGrace = 3_000_000
     settings.pacePeriod = max(settings.slowDisk / 2, 10 * settings.raft.heartbeatInterval)
     settings.maxVoters = configuration.maxVoters
-    settings.packs = configuration.packs
-    settings.packAfter = configuration.packAfter?.nanoseconds
-    settings.compaction = configuration.compaction
-    settings.compaction.hashKey = (
+    settings.maintenance.packs = configuration.packs
+    settings.maintenance.packAfter = configuration.packAfter?.nanoseconds
+    settings.maintenance.compaction = configuration.compaction
+    settings.maintenance.compaction.hashKey = (
       UInt64.random(in: .min ... .max), UInt64.random(in: .min ... .max)
     )
     if configuration.retainsWhenFull { settings.holdsEndAfter = nil }
-    settings.freeSpace = configuration.freeSpace
-    settings.localBytes = configuration.bucket?.localBytes
-    settings.checkedBytesPerDay = configuration.bucket?.checkedBytesPerDay ?? 0
-    settings.retainsForCursors = configuration.retainsForCursors
-    settings.maxBytesForCursors = UInt64(configuration.maxBytesForCursors)
+    settings.maintenance.freeSpace = configuration.freeSpace
+    settings.maintenance.localBytes = configuration.bucket?.localBytes
+    settings.maintenance.checkedBytesPerDay = configuration.bucket?.checkedBytesPerDay ?? 0
+    settings.maintenance.retainsForCursors = configuration.retainsForCursors
+    settings.maintenance.maxBytesForCursors = UInt64(configuration.maxBytesForCursors)
     settings.useCoordinators(groups: configuration.groupLimits)
     settings.mayCreate = configuration.createsLogs ? mayCreate : nil
     settings.subjectLimits = configuration.subjectLimits

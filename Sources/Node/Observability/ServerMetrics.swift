@@ -1,6 +1,7 @@
 import ClusterProtocol
 import CommitLog
 import Foundation
+import Maintenance
 import ReplicaAccess
 package import ReplicaRunner
 import Replication

@@ -1,6 +1,7 @@
 package import ClusterProtocol
 package import CommitLog
 package import LogAPI
+package import Maintenance
 package import Replication
 package import LogState
 package import NIOCore

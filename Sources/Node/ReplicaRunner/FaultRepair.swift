@@ -1,4 +1,5 @@
 import ClusterProtocol
+import Maintenance
 import ReplicaAccess
 import LogState
 import Raft
@@ -191,7 +192,7 @@ extension ReplicaRunner {
         guard try await storeState(after: last) else { return .unavailable }
         guard last.index > dead else { return .repaired }
         eventLoop.execute { [self] in
-          replica.replaceByPack(last.index)
+          replica.maintenance.replaceByPack(last.index, at: replica.now)
           endTurnSoon()
         }
         return .repaired
@@ -209,13 +210,15 @@ extension ReplicaRunner {
   /// Gets the replicated state at the end of the segment with `fault` from another server, and stores it: without it,
   /// retention cannot remove the segment. Returns false if no server can send it now.
   private func storeState(after fault: SegmentFault) async throws -> Bool {
-    let request = try await attempt(on: maintenanceThread) { $0.stateRequest(behind: fault.index) }
-      .get()
+    let request = try await attempt(on: maintenanceThread) {
+      $0.checkpointer.stateRequest(behind: fault.index)
+    }
+    .get()
     guard let request else { return true }
     return try await questions.transferState(request, from: peers()) {
       (state) throws(CommitLogError) in
       try await attempt(on: maintenanceThread) { (disk) throws(CommitLogError) in
-        try disk.keep(state)
+        try disk.checkpointer.keep(state)
       }
       .get()
     }

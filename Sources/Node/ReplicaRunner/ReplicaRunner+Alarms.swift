@@ -1,4 +1,5 @@
 import ClusterProtocol
+import Maintenance
 import ReplicaAccess
 import LogState
 import Raft
@@ -76,7 +77,7 @@ extension ReplicaRunner {
   }
 
   private var spaceRemedy: String {
-    if let bytes = replica.spaceForPacking {
+    if let bytes = replica.maintenance.lackingBytes(isFetching: replica.catchUp.fetch != nil) {
       return
         "the space of deleted records does not come back, because the reserve cannot take a copy of the live ones beside them: "
         + "delete those too, free \((bytes >> 20) + 1) MiB outside the data folder, or enlarge the disk"
@@ -87,7 +88,7 @@ extension ReplicaRunner {
     return
       "writes resume at \(((space.plan.resume - 1) >> 20) + 1) MiB free: delete or truncate a large log "
       + "(see \"distlog-client log list\"), or enlarge the disk"
-      + (replica.settings.packs
+      + (replica.settings.maintenance.packs
         ? "" : "; storage.pack is off, so only the oldest records free space")
   }
 

@@ -1,4 +1,5 @@
 import ClusterProtocol
+import Maintenance
 import Replication
 import LogState
 import Raft
@@ -9,7 +10,7 @@ extension ReplicaRunner {
     guard replica.core.role == .leader, replica.states.applied.logs.hasTransactionalIDs else {
       return nil
     }
-    let limit: Int = replica.settings.compaction.deletionVectorBytes
+    let limit: Int = replica.settings.maintenance.compaction.deletionVectorBytes
     let (kind, effect): (AlarmKind, String)
     switch DeletionVectorUse(replica.states.applied.logs, limit: limit) {
     case .low: return nil

@@ -1,4 +1,5 @@
 import ClusterProtocol
+import Maintenance
 import Replication
 import LogState
 import Raft
@@ -77,20 +78,21 @@ extension ReplicaRunner {
     case .diskFailed: publish()
     case .refused(let refusal, let node):
       if links.shouldReport(refusal, from: node) { notice(.refused(node, refusal)) }
-    case .applyRetention(let run): applyRetention(run)
-    case .pack(let run): pack(run)
-    case .compact(let run): compact(run)
-    case .readBucket(let job): bucket?.read(job)
-    case .compactionFailed(let log, let error): notice(.compactionFailed(log: log, error))
-    case .packed(let last, let bytes): notice(.packed(through: last, bytes: bytes))
-    case .packingFailed(let error): notice(.packingFailed(error))
-    case .packFaults(let entries): notice(.packFaults(entries))
-    case .fetch(let indexes, let node): fetch(indexes, from: node)
+    case .maintain(let job): run(job)
+    case .maintained(let news): notice(RaftEvent(news))
     case .askForState(let request, let node): askForState(request, from: node)
-    case .removed(let step): notice(.removed(step))
-    case .retentionFailed(let error): notice(.retentionFailed(error))
     case .askForLeader(let others): askForLeader(others)
     case .leaderAbsence(let new, let old): reportLeaderAbsence(new, before: old)
+    }
+  }
+
+  private func run(_ job: MaintenanceJob) {
+    switch job {
+    case .retention(let run): applyRetention(run)
+    case .packing(let run): pack(run)
+    case .compaction(let run): compact(run)
+    case .bucket(let job): bucket?.read(job)
+    case .fetch(let indexes, let node): fetch(indexes, from: node)
     }
   }
 
@@ -113,6 +115,24 @@ extension ReplicaRunner {
       guard isBulk else { return }
       self.step { self.replica.handle(.disconnected(node), at: $0) }
     }
+  }
+}
+
+extension RaftEvent {
+  fileprivate init(_ notice: MaintenanceNotice) {
+    self =
+      switch notice {
+      case .removed(let step): .removed(step)
+      case .packed(let last, let bytes): .packed(through: last, bytes: bytes)
+      case .packFaults(let entries): .packFaults(entries)
+      case .retentionFailed(let error): .retentionFailed(error)
+      case .packingFailed(let error): .packingFailed(error)
+      case .compactionFailed(let log, let error): .compactionFailed(log: log, error)
+      case .bucketFailed(let error):
+        .warning(
+          "cannot evict records or get them from the bucket; retrying",
+          fields: ["error": "\(error)"])
+      }
   }
 }
 
@@ -203,6 +223,7 @@ extension ReplicaRunner {
     if links.expire(at: Self.now()) { connect() }
     links.keepOpen()
     checkClock()
+    if maintenanceControl?.exchange(with: replica) == true { endTurnSoon() }
     publish()
   }
 }

@@ -1,5 +1,6 @@
 package import ClusterProtocol
 package import CommitLog
+import Maintenance
 package import ReplicaAccess
 import Replication
 package import LogState
@@ -52,7 +53,10 @@ extension ReplicaRunner {
 
   /// The limits in force for a log with these settings: its own, or else those of this server's configuration.
   package func retention(_ settings: LogSettings) -> (limits: Retention, waitsForCursors: Bool) {
-    (replica.disk.starts.retention(settings), replica.retainsForCursors(settings))
+    (
+      replica.disk.maintenance.starts.retention(settings),
+      settings.retainsForCursors(orElse: replica.settings.maintenance.retainsForCursors)
+    )
   }
 
   /// A backup of the entries that are never replaced, and of the state before them. May wait for the disk. Any thread.
@@ -64,7 +68,7 @@ extension ReplicaRunner {
     let mayOmitState = salvages && !logs.named.wasUsed
     do throws(CommitLogError) {
       if mayOmitState, let first = log.segmentFiles.first { try log.check(first.path) }
-      return try replica.disk.withFirstState { (state, index) throws(CommitLogError) in
+      return try replica.disk.checkpointer.withFirstState { (state, index) throws(CommitLogError) in
         try log.backupStream(committedEnd: committedEnd, state: state, stateIndex: index) {
           var needed = NeededRecords()
           needed.add($0, upTo: $1, committed.named, defaultStart: committed.defaultStart, engine)

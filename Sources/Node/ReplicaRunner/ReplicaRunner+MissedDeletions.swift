@@ -1,6 +1,7 @@
 import ClusterProtocol
 import CommitLog
 import GRPCWire
+import Maintenance
 import Replication
 import LogState
 import NIOCore
@@ -22,7 +23,7 @@ extension ReplicaRunner {
         let saved: [LogChange] = try file.read()
         eventLoop.execute { self.requestDeletions(saved) }
       } catch {
-        eventLoop.execute { self.step { _ in [.retentionFailed(error)] } }
+        eventLoop.execute { self.step { _ in [.maintained(.retentionFailed(error))] } }
       }
     }
   }

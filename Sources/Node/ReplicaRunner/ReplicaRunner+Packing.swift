@@ -1,6 +1,7 @@
 import ClusterProtocol
 import CommitLog
 import GRPCWire
+import Maintenance
 import Replication
 import LogState
 import NIOCore
@@ -13,23 +14,23 @@ extension ReplicaRunner {
   func pack(_ run: PackingRun) {
     maintenanceThread.run { [disk = replica.disk, eventLoop, self] in
       let pacer: Pacer = Pacer { [engine = disk.engine] in engine.tail.nextIndex }
-      var result: PackingResult = disk.pack(run) { [unowned self] in
+      var result: PackingResult = disk.maintenance.pack(run) { [unowned self] in
         if awaitedJobs.load(ordering: .relaxed) == 0 { pacer.rest() }
       }
       result.rested = pacer.rested
       let space = disk.meter.measure()
       eventLoop.execute { [self, result] in
         replica.measured(space)
-        let before: String? = replica.cleaning?.text
-        step { replica.packed(result, at: $0) }
-        if let text = replica.cleaning?.text, text != before { notice(.cleaning(text)) }
+        let before: String? = replica.maintenance.cleaning?.text
+        step { replica.finish(.packing(result), at: $0) }
+        if let text = replica.maintenance.cleaning?.text, text != before { notice(.cleaning(text)) }
       }
     }
   }
 
   /// What cleaning does or waits for, as of an applied entry.
   package func cleaning() async -> (text: String, index: UInt64)? {
-    await onLoop { [self] in replica.cleaning }
+    await onLoop { [self] in replica.maintenance.cleaning }
   }
 
   /// Asks the leader for its state, to learn what is deleted.
@@ -54,10 +55,8 @@ extension ReplicaRunner {
           entry: indexes.lowerBound, manifest: $0.manifest, asOfIndex: $0.asOfIndex,
           lastEvicted: $0.packedIndex)
       }
-      eventLoop.execute { [self] in
-        guard let referral else { return step { replica.fetched(found, at: $0) } }
-        step { replica.referred(by: referral, at: $0) }
-      }
+      let result: MaintenanceResult = referral.map { .referral($0) } ?? .fetch(found)
+      eventLoop.execute { [self] in step { replica.finish(result, at: $0) } }
     }
   }
 
@@ -89,18 +88,19 @@ extension ReplicaRunner {
     guard request.clusterID == "\(identity.clusterID)",
       request.logID == "\(identity.logInstanceID)",
       request.index >= 1, request.index < request.endIndex,
-      let liveness = try? await eventLoop.submit({ self.replica.liveness(at: Self.now()) }).get()
+      let (liveness, referral) = try? await eventLoop.submit({ [self] in
+        let facts: ReplicaFacts = replica.facts(at: Self.now())
+        return (facts.liveness, replica.maintenance.referral(for: request.index, facts))
+      }).get()
     else { return .failure(missing) }
-    if let referral = try? await eventLoop.submit({ self.replica.referral(for: request.index) })
-      .get()
-    {
+    if let referral {
       var response: FetchResponse = FetchResponse()
       (response.manifest, response.asOfIndex) = ("\(referral.manifest)", referral.asOfIndex)
       response.packedIndex = referral.lastEvicted
       return .success(response)
     }
     let found = await attempt(on: maintenanceThread) { (disk) throws(CommitLogError) in
-      try disk.pieces(request.index...request.endIndex - 1, liveness)
+      try disk.maintenance.pieces(request.index...request.endIndex - 1, liveness)
     }
     switch found {
     case .success(let pieces?) where pieces.isUnlinked && !request.takesUnlinked:
@@ -124,30 +124,36 @@ extension ReplicaRunner {
 
   /// The alarm that this server lacks old records.
   var incompleteAlarm: ServerAlarm? {
-    guard replica.isIncomplete else { return nil }
-    if let failure = replica.referralFailure {
+    let remedy: String
+    switch replica.catchUp.fetch {
+    case nil: return nil
+    case .bucketFailed(let why):
       return ServerAlarm(
-        .incomplete, "this server lacks old records, and cannot read the bucket: \(failure)")
-    }
-    if replica.awaitsBucket, !replica.fetchAwaitsSpace {
+        .incomplete, "this server lacks old records, and cannot read the bucket: \(why)")
+    case .awaitsBucket:
       return ServerAlarm(
         .incomplete,
         "this server lacks old records that were uploaded; it waits for another server, or for the bucket, "
           + "which the cluster may have to own first: see \"distlog-client bucket status\"")
+    case _ where replica.latest.members.count == 1:
+      remedy =
+        "there is no other server to get them from: run \"distlogd verify\" on its data folder, and restore a backup"
+    case .awaitsSpace: remedy = "there is no room for them: free disk space, or replace the server"
+    case .stalled: remedy = "no other server that is up has sent them: start the others"
+    case .running:
+      remedy =
+        "it is getting them from other servers, and counts as down until then: remove no server"
     }
-    let remedy =
-      replica.latest.members.count == 1
-      ? "there is no other server to get them from: run \"distlogd verify\" on its data folder, and restore a backup"
-      : replica.fetchAwaitsSpace
-        ? "there is no room for them: free disk space, or replace the server"
-        : replica.isFetchStalled
-          ? "no other server that is up has sent them: start the others"
-          : "it is getting them from other servers, and counts as down until then: remove no server"
-    let lost: String? =
-      replica.lostRecords.map { ". If no server has them, give them up: \($0.advice)" }
-      ?? replica.lossDoubt.map { ". Delete nothing yet: it cannot tell which they are: \($0)" }
+    let lost: String =
+      switch replica.maintenance.gapContent {
+      case nil: ""
+      case .lost(let records): ". If no server has them, give them up: \(records.advice)"
+      case .unknown(let error):
+        ". Delete nothing yet: it cannot tell which they are: "
+          + (error == .needsStore ? "it is searching the bucket" : error.description)
+      }
     return ServerAlarm(
-      .incomplete, "this server lacks old records, or they are damaged; \(remedy)\(lost ?? "")")
+      .incomplete, "this server lacks old records, or they are damaged; \(remedy)\(lost)")
   }
 }
 

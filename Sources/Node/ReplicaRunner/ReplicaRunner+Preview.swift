@@ -1,5 +1,6 @@
 package import ClusterProtocol
 package import CommitLog
+import Maintenance
 import Replication
 import NIOCore
 import Raft
@@ -9,8 +10,12 @@ extension ReplicaRunner {
   package func previewStart(
     of id: UInt64, after change: LogSettings, reach: Reach
   ) throws(CommitLogError) -> UInt64 {
-    let input = eventLoop.submit { [self] in replica.retentionRun(at: Self.now()) }
+    let input = eventLoop.submit { [self] in
+      replica.maintenance.retentionRun(replica.facts(at: Self.now()))
+    }
     guard let run = try? input.wait() else { throw .closed }
-    return try replica.disk.starts.previewStart(of: id, after: change, run, reach: reach)
+    return try replica.disk.maintenance.starts.previewStart(of: id, run, reach: reach) {
+      try $0.merge(change)
+    }
   }
 }

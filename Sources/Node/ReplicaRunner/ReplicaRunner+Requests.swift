@@ -1,4 +1,5 @@
 package import ClusterProtocol
+import Maintenance
 package import ReplicaAccess
 package import LogState
 import RPC
@@ -60,7 +61,7 @@ extension ReplicaRunner {
 
   /// Removes all records before `offset`, which must not be greater than `committedEnd`.
   package func truncate(before offset: UInt64, by rights: CallRights?) async -> CommandOutcome {
-    var start = replica.disk.starts.logStart(at: offset, applied: status.appliedIndex)
+    var start = replica.disk.maintenance.starts.logStart(at: offset, applied: status.appliedIndex)
     if !logs.groups.isEmpty, offset <= logs.defaultEnd {
       if let end = try? LogReader(log: log, reach: .disk).deletedEnd(before: offset, of: nil) {
         start.deletedEnd = end

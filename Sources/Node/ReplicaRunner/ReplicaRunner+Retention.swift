@@ -1,3 +1,4 @@
+import Maintenance
 import NIOCore
 import Raft
 package import CommitLog
@@ -7,12 +8,12 @@ import Replication
 extension ReplicaRunner {
   func applyRetention(_ run: RetentionRun) {
     maintenanceThread.run { [disk = replica.disk, eventLoop, self] in
-      let result = Result { () throws(CommitLogError) in try disk.applyRetention(run) }
-      let (pinned, space) = (disk.starts.pinnedSpace(run), disk.meter.measure())
+      let result = Result { () throws(CommitLogError) in try disk.maintenance.applyRetention(run) }
+      let (pinned, space) = (disk.maintenance.starts.pinnedSpace(run), disk.meter.measure())
       eventLoop.execute { [self] in
         raisedAlarms.replace(pinnedSpace: pinned)
         replica.measured(space)
-        step { replica.retentionDone(result, at: $0) }
+        step { replica.finish(.retention(result), at: $0) }
       }
     }
   }

@@ -85,6 +85,7 @@ package final class ReplicaRunner: @unchecked Sendable {
   /// As of the published status; nil if the next turn must publish all of it.
   private var steadyState: SteadyState?
   private let timer: DeadlineTimer
+  let maintenanceControl: MaintenanceControl? = MaintenanceControl()
 
   /// Hash of the access rules in force, which should be the same on all servers.
   package let rulesHash = Atomic<UInt64>(0)
@@ -352,6 +353,7 @@ package final class ReplicaRunner: @unchecked Sendable {
     turnIsScheduled = false
     guard !isStopping else { return }
     requests.beginCommands()
+    maintenanceControl?.exchange(with: replica)
     let began = Self.now()
     carryOut(replica.endTurn(at: began))
     lastTurnWasLong = Self.now().since(began) > 5_000_000
@@ -405,7 +407,7 @@ package final class ReplicaRunner: @unchecked Sendable {
     now.isHeldBack = replica.isHeldBack
     now.diskFailure = replica.diskFailure
     now.isDiskStalled = replica.isDiskStalled
-    now.awaitsPacks = replica.awaitsPacks
+    now.awaitsPacks = replica.catchUp.isSnapshot
     now.fitness = replica.fitness
     now.isReady = replica.core.role == .leader && replica.core.hasCommittedInTerm
     now.membershipIndex = replica.core.membershipIndex

@@ -1,6 +1,7 @@
 package import ClusterProtocol
 package import CommitLog
 import GRPCWire
+import Maintenance
 import ReplicaAccess
 package import LogState
 import NIOCore
@@ -67,7 +68,7 @@ final class StateCall: ServerCallHandler {
       let applied = runner.status.appliedIndex
       let state = await runner.attempt(on: runner.maintenanceThread) {
         (disk) throws(CommitLogError) in
-        try disk.answer(request, applied: applied)?.serialized()
+        try disk.checkpointer.answer(request, applied: applied)?.serialized()
       }
       // If the call has ended, `begin` has no effect.
       bound.eventLoop.execute { bound.value.0.begin(state, bound.value.1) }

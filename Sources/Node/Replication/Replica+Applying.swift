@@ -1,5 +1,6 @@
 import ClusterProtocol
 import LogState
+import Maintenance
 import Raft
 import CommitLog
 
@@ -8,7 +9,7 @@ extension Replica {
   func extend(_ entries: [PendingEntry]) {
     for entry in entries {
       states.append(entry)
-      if space.add(entry, logs: latest.logs.count) { retention.runNow(now) }
+      if space.add(entry, logs: latest.logs.count) { maintenance.retainNow(now) }
       // The data folder's feature level must be raised before the entry is written.
       if entry.header.kind == .level { diskQueue.add(.raiseLevel(latest.featureLevel)) }
       onEntry?(entry, false)
@@ -27,7 +28,7 @@ extension Replica {
     perform(core.handle(.withdrawn(from: index), at: now))
     forgetEntries(from: index)
     effects += waiters.withdrawn(from: index)
-    compaction.stop()
+    maintenance.stopCompaction()
     stopCoordinators()
     effects.append(.withdrawn(from: index))
     withdrawAppends(from: index)
@@ -43,10 +44,12 @@ extension Replica {
   func apply(through index: UInt64) {
     let before = committedIndex
     let found = states.apply(through: index, &effects, onEntry: onEntry)
-    if found.movesStart || found.changesLogs && room.records == 0 { retention.runNow(now) }
+    if found.movesStart || found.changesLogs && room.records == 0 { maintenance.retainNow(now) }
     ahead.applied(through: index)
     unwritten.applied(through: index)
-    if found.changesLogs, bucket?.isNew(applied.bucket.manifest) == true { startBucketJobs() }
+    if found.changesLogs, maintenance.isNew(manifest: applied.bucket.manifest) {
+      maintain(.manifestChanged)
+    }
     appends.committed(after: before, through: index, at: now)
     if !waiters.isEmpty { effects += waiters.committed(through: index) }
     answerReads()

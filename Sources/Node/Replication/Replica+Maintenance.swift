@@ -1,46 +1,84 @@
 import ClusterProtocol
 import CommitLog
 import LogState
-import DiskPlanner
-import Mutants
+package import Maintenance
 package import Raft
 
-/// Routes the events about compaction to `CompactionSchedule`, and appends what its steps find.
+/// Passes events and facts to `MaintenanceScheduler`, and carries out its steps.
 extension Replica {
-  package var compactionStatus: CompactionStatus { compaction.status }
-
-  var compactionDue: Instant { compaction.due(applied: committedIndex) }
-
-  /// Called when a retention run begins.
-  func offerCompaction(_ run: RetentionRun) {
-    guard run.logs.awaitsCompaction else { return compaction.stop() }
-    guard run.mayPropose else { return }
-    compaction.offer(run, applied.groups, admitsNextWrite ? budget.pressure : .full)
-  }
-
-  func startCompaction() {
-    guard now >= compactionDue else { return }
-    let records: Int = space.recordsToCompact(atMost: settings.compaction.stepRecords, own: room)
-    guard records > 0, core.canPropose, !diskQueue.isBlocked,
-      !Mutant.compactionStopsWhenFull.isOn || admitsNextWrite
-    else {
-      return compaction.postpone()
+  package var catchUp: CatchUp {
+    var fetch: FetchState {
+      maintenance.fetchState(uploaded: ahead.state?.bucket.index ?? applied.bucket.index)
     }
-    emit(compaction.begin(applied.logs, maxRecords: records, at: now))
+    if snapshotReceiver.postponedPosition != nil { return .snapshot(fetch) }
+    if maintenance.needsRepair(firstIndex: core.log.firstIndex) { return .repair(fetch) }
+    return maintenance.mayLackRecords ? .unverified : .complete
   }
 
-  /// Handles the result of the effect `compact`.
-  package func compacted(_ result: CompactionResult, at now: Instant) -> [ReplicaEffect] {
+  /// Too slow for every turn.
+  package func facts(at now: Instant) -> ReplicaFacts {
+    var facts = ReplicaFacts(applied: applied, latest: latest, ahead: ahead.state, at: now)
+    (facts.revision, facts.time, facts.wallClock) = (states.revision, time(at: now), wallClock)
+    (facts.term, facts.leader, facts.isLeader) = (core.hard.term, core.leader, core.role == .leader)
+    (facts.hasCommittedInTerm, facts.canPropose) = (core.hasCommittedInTerm, core.canPropose)
+    facts.firstLeaderCommit = core.firstLeaderCommit
+    facts.neededByFollowers = firstNeededByFollowers(at: now)
+    facts.isInstallingSnapshot = core.isInstalling
+    facts.snapshotAwaitingPacks = snapshotReceiver.postponedPosition
+    facts.snapshotAwaitingSpace = snapshotAwaitsSpace ? snapshotReceiver.refusedPosition : nil
+    (facts.diskFailure, facts.diskFullError) = (diskFailure, diskFullError)
+    (facts.isBlocked, facts.hasRoomForRecords) = (diskQueue.isBlocked, room.records > 0)
+    facts.admitsNextWrite = admitsNextWrite
+    (facts.pressure, facts.allowance) = (budget.pressure, budget.last?.plan.allowance)
+    facts.bytesToRelease = space.bytesToRelease(at: now)
+    facts.recordsToCompact = space.recordsToCompact(
+      atMost: settings.maintenance.compaction.stepRecords, own: room)
+    return facts
+  }
+
+  /// Handles the result of the effect `maintain`.
+  package func finish(_ result: MaintenanceResult, at now: Instant) -> [ReplicaEffect] {
     within(now) {
-      if !core.canPropose || diskQueue.isBlocked { compaction.stop() }
-      effects += compaction.report(result)
-      let changes: [LogChange] = compaction.end(
-        result, in: latest, time: max(time(at: self.now) ?? 0, latest.tail.lastLogTime),
-        isUrgent: !admitsNextWrite || budget.pressure >= .high, at: self.now)
-      guard !changes.isEmpty else { return }
+      maintain(.returned(result))
+      maintain(.ended(result))
+    }
+  }
+
+  /// Lets a packing run follow, if packing concerns this server.
+  package func packSoon() { maintain(.packingWanted) }
+
+  @inline(__always)
+  func startMaintenance() {
+    while let task = maintenance.dueTask(applied: committedIndex, at: now) {
+      if task == .packing { forgetNeedlessSnapshot() }
+      maintain(.due(task))
+      if task == .retention { space.retentionBegan(at: now) }
+    }
+  }
+
+  @inline(never)
+  func maintain(_ event: MaintenanceEvent) {
+    let steps: [MaintenanceStep] = maintenance.handle(event, facts(at: now))
+    for step in steps { perform(step) }
+  }
+
+  private func perform(_ step: MaintenanceStep) {
+    switch step {
+    case .run(let job): effects.append(.maintain(job))
+    case .report(let notice): effects.append(.maintained(notice))
+    case .repair(let error): effects.append(.damaged(error))
+    case .answer(let id, let failure):
+      effects.append(.resolved(id: id, failure.map { .refused(.disk($0)) } ?? .done))
+    case .forgetEntries(let last): perform(core.handle(.compacted(through: last), at: now))
+    case .fence(let error): fence(error)
+    case .moveStart(let start): proposeStart(start)
+    case .trim(let changes): propose(.logs, LogChanges(changes))
+    case .compact(let changes):
       let own: Room = room
       space.compacted(changes, own: own)
       propose(.logs, LogChanges(changes))
+    case .resumeSnapshot: continueSnapshot()
+    case .handOver: yieldLeadership()
     }
   }
 }

@@ -1,5 +1,6 @@
 package import ClusterProtocol
 package import LogState
+package import Maintenance
 package import Raft
 package import CommitLog
 import DiskPlanner
@@ -18,7 +19,6 @@ package final class Replica<D: Disk> {
   /// The acknowledged records that this server may have lost before this start. Relevant only while `core.isInDoubt`.
   package let loss: TailLoss?
   package let disk: ReplicaDisk<D>
-  package let keyIndexBudget: KeyIndexBudget
   package let core: RaftCore
 
   /// Called for each entry when it is added to the log, and again when it is applied. It must not read `applied` or `latest`.
@@ -50,12 +50,7 @@ package final class Replica<D: Disk> {
   // Disk space.
   let space: SpaceControl
   var ahead = StateAhead()
-  let retention: RetentionSchedule
-  let packing: PackingSchedule
-  var compaction: CompactionSchedule
-  var fetcher: PackFetcher
-  /// Nil without a bucket.
-  let bucket: BucketSchedule?
+  package let maintenance: MaintenanceScheduler<D>
 
   // The other members.
   let pace: PaceWatch?
@@ -122,8 +117,9 @@ package final class Replica<D: Disk> {
     core = RaftCore(id, settings: settings.raft, start: opened.start, random: random, at: now)
     // The last process may have ended between writing such a change and saving the mark.
     if let change = core.changeByOnlyVoter { try engine.saveCommitMark(change) }
-    retention = RetentionSchedule(
-      every: settings.retentionInterval, from: now, lastIndex: latest.position.index)
+    maintenance = MaintenanceScheduler(
+      of: id, self.disk.maintenance, settings.maintenance, lastIndex: latest.position.index, at: now
+    )
     self.now = now
     diskQueue = DiskQueue(settings)
     clock = ReplicaClock(of: id, voters: core.membership.voters, settings)
@@ -135,16 +131,11 @@ package final class Replica<D: Disk> {
     sender = EntrySender(maxBytes: settings.appendBytes)
     snapshotSender = SnapshotSender(chunkBytes: settings.appendBytes)
     space = SpaceControl(settings)
-    packing = PackingSchedule(hasFaults: engine.packs.contains { !$0.isSound })
-    keyIndexBudget = KeyIndexBudget(settings.compaction)
-    compaction = CompactionSchedule(settings, keyIndexBudget)
-    fetcher = PackFetcher(of: id)
-    bucket = options.store == nil ? nil : BucketSchedule(settings)
     promotion = Promotion(settings)
     pace = settings.pacePeriod.map { PaceWatch(of: id, period: $0) }
     upgrade = Upgrade(of: id, settings)
     leaderSearch = LeaderSearch(of: id, electionTimeout: settings.raft.electionTimeout.upperBound)
-    checkMissingRecords()
+    maintain(.logOpened)
     packSoon()
   }
 
@@ -159,8 +150,7 @@ package final class Replica<D: Disk> {
   package var deadline: Instant {
     // With more than two arguments, `min` takes an array.
     let requests: Instant = min(min(appendsDue, answersDue), min(reads.deadline, coordinatorsDue))
-    let storage: Instant = min(
-      min(diskQueue.deadline, retention.due), min(packing.due, compactionDue))
+    let storage: Instant = min(diskQueue.deadline, maintenance.deadline(applied: committedIndex))
     let others: Instant = min(leaderSearch.due, forwarder.deadline)
     return min(min(core.deadline, others), min(requests, storage))
   }
@@ -239,9 +229,7 @@ package final class Replica<D: Disk> {
         commit: core.commit, lastIndex: core.log.lastIndex, isLeader: core.role == .leader,
         at: self.now)
       checkLeader()
-      startRetention()
-      startPacking()
-      startCompaction()
+      startMaintenance()
     }
   }
 
@@ -297,7 +285,7 @@ package final class Replica<D: Disk> {
       space.roleChanged()
       pace?.roleChanged()
       promotion.roleChanged()
-      compaction.stop()
+      maintenance.stopCompaction()
       stopCoordinators()
       if core.role != .leader {
         failUncertainCommands()

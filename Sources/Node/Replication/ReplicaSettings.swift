@@ -1,5 +1,6 @@
 import ClusterProtocol
 package import CommitLog
+package import Maintenance
 package import Raft
 
 /// The configuration of a `Replica`.
@@ -21,10 +22,7 @@ package struct ReplicaSettings: Sendable {
   package var fullDiskRetry: UInt64 = 200_000_000
   /// Maximum memory for append requests that are not answered yet, in bytes. Requests above this limit are rejected.
   package var maxUncommittedBytes = 256 << 20
-  /// Interval between retention runs, in nanoseconds. 0: only when the log's start has moved, or on request.
-  package var retentionInterval: UInt64 = 1_000_000_000
-  /// How long a log without a limit on age keeps the records that a transaction has held back, in nanoseconds.
-  package var heldBackGrace: UInt64 = 60_000_000_000
+  package var maintenance = MaintenanceSettings()
   /// Highest feature level that this server supports. Only tests change it.
   package var featureLevel = FeatureLevel.current
   /// How long all members must have supported a higher feature level before the group adopts it, in nanoseconds.
@@ -34,24 +32,10 @@ package struct ReplicaSettings: Sendable {
   package var maxVoters = 5
   /// How long such a learner must have been caught up before, in nanoseconds.
   package var promotionDelay: UInt64 = 30_000_000_000
-  /// Whether retention keeps records that a cursor has not passed yet, unless the log's own settings say otherwise.
-  package var retainsForCursors = false
-  /// How much is kept for that reason alone, in bytes.
-  package var maxBytesForCursors: UInt64 = 1 << 30
-  /// How long a majority must have been full before such records are deleted, in nanoseconds; nil: they never are.
+  /// How long a majority must have been full before records that cursors hold are deleted, in nanoseconds; nil: they never are.
   package var holdsEndAfter: UInt64? = 60_000_000_000
-  package var freeSpace = FreeSpace()
   /// Makes the coordinators that take `Command.coordinated`.
   package var coordinators: @Sendable (ReplicaSettings) -> [any Coordinator] = { _ in [] }
-  package var compaction: CompactionSettings = CompactionSettings()
-  /// Whether old segments are packed when most of their records are dead.
-  package var packs = true
-  /// How long after its last write a segment is compressed, in nanoseconds; nil: only to free space.
-  package var packAfter: UInt64? = 600_000_000_000
-  /// How much history stays on this disk once it is in `log.store`; nil: all, and what was evicted is fetched back.
-  package var localBytes: DiskMark?
-  /// How much of `log.store` this server may download, to check objects before it evicts their records.
-  package var checkedBytesPerDay: UInt64 = 0
   /// Whether a client, given by its subject, creates a log by appending to it; nil: none does.
   package var mayCreate: (@Sendable (_ subject: String, _ log: String) -> Bool)?
   package var subjectLimits = SubjectLimits()
@@ -71,7 +55,8 @@ package struct ReplicaSettings: Sendable {
   var retentionDefaults: UInt32 {
     var numbers = LittleEndianWriter()
     for number in [
-      log.retention.bytes, log.retention.age, retainsForCursors ? 1 : 0, maxBytesForCursors,
+      log.retention.bytes, log.retention.age, maintenance.retainsForCursors ? 1 : 0,
+      maintenance.maxBytesForCursors,
       holdsEndAfter ?? 0,
     ] {
       numbers.add(number)

@@ -1,6 +1,7 @@
 import ClusterProtocol
 import CommitLog
 package import LogState
+import Maintenance
 import Mutants
 import Raft
 

@@ -1,5 +1,6 @@
 package import ClusterProtocol
 package import LogState
+package import Maintenance
 package import Raft
 package import CommitLog
 
@@ -160,27 +161,10 @@ package enum ReplicaEffect {
   case readSnapshot(for: NodeID, session: UInt64)
   /// Run `EntryRead.perform` on a thread for which no write waits. `Replica.finish` takes the outcome.
   indirect case readEntries(EntryRead)
-  /// Run `ReplicaDisk.applyRetention` in parallel to the disk thread. `Replica.retentionDone` takes the result.
-  indirect case applyRetention(RetentionRun)
-  /// Retention removed the oldest segment.
-  case removed(RetentionStep)
-  /// Retention failed with this error and removed nothing.
-  case retentionFailed(CommitLogError)
-  /// Run `CompactionRun.step` on a thread of its own. `Replica.compacted` takes the result.
-  indirect case compact(CompactionRun)
-  indirect case compactionFailed(log: String, CommitLogError)
-  /// Run `ReplicaDisk.pack` on the thread that applies retention. `Replica.packed` takes the result.
-  indirect case pack(PackingRun)
-  case packingFailed(CommitLogError)
-  /// Run `ReplicaDisk.perform(reading:)` on a thread that may wait for the bucket. `Replica.bucketRead` takes the result.
-  indirect case readBucket(BucketJob)
-  /// Packs have replaced the oldest segment, which ended with this entry and had this size.
-  case packed(through: UInt64, bytes: UInt64)
-  /// The pack of these entries is missing or damaged; nil: none is any more.
-  case packFaults(ClosedRange<UInt64>?)
-  /// Ask this server for `ReplicaDisk.pieces` of these entries. `Replica.fetched` takes the answer.
-  case fetch(ClosedRange<UInt64>, from: NodeID)
-  /// Ask this server for `ReplicaDisk.answer` to the request. `Replica.learned` takes it.
+  /// Run this job as its case says. `Replica.finish` takes the result.
+  case maintain(MaintenanceJob)
+  case maintained(MaintenanceNotice)
+  /// Ask this server for `Checkpointer.answer` to the request. `Replica.learned` takes it.
   indirect case askForState(StateRequest, from: NodeID)
   /// These append requests, some of which are traced, are in entries up to `lastIndex`, which are sent and written next.
   case proposed(AppendBatch, lastIndex: UInt64)

@@ -1,4 +1,5 @@
 import CommitLog
+import Maintenance
 import Raft
 
 /// Identifies the status of a healthy replica. While it stays the same, only the log's indexes and its end change.

@@ -3,6 +3,7 @@ import LogAPI
 package import CommitLog
 internal import Foundation
 package import Logging
+package import Maintenance
 package import ReplicaRunner
 package import Replication
 package import TLS

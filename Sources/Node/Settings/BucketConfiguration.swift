@@ -1,7 +1,8 @@
 internal import Foundation
 internal import ReplicaRunner
 internal import LogAPI
-package import Replication
+package import Maintenance
+import Replication
 package import S3
 
 /// The settings `bucket.*`, parsed and validated.

@@ -1,3 +1,5 @@
+import Maintenance
+
 internal import Foundation
 internal import ReplicaRunner
 internal import LogAPI

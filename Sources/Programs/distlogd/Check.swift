@@ -3,6 +3,7 @@ import ArgumentParser
 import ClientProgram
 import CommitLog
 import Foundation
+import Maintenance
 import Replication
 import S3
 import Settings

@@ -4,6 +4,7 @@ import ClusterProtocol
 import CommitLog
 import Foundation
 import KafkaRecords
+import Maintenance
 import Replication
 import Raft
 

@@ -4,6 +4,7 @@ import CommitLog
 import Foundation
 import JSON
 import KafkaRecords
+import Maintenance
 import Replication
 
 /// Checks every byte of a data folder whose server is stopped, and repairs the folder if asked to.

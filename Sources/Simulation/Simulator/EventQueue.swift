@@ -1,4 +1,5 @@
 import LogState
+import Maintenance
 import Raft
 import CommitLog
 import Replication

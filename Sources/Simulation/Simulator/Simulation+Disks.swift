@@ -1,3 +1,4 @@
+import Maintenance
 import Raft
 import CommitLog
 import Replication

@@ -1,4 +1,5 @@
 import CommitLog
+import Maintenance
 import Replication
 import LogState
 import Raft
@@ -39,22 +40,21 @@ extension Simulation {
         if nodes[node].replica?.core.role == .preCandidate { ambush(.asked, node) }
       case .withdrawn(let index): oracle.noteWithdrawn(from: index)
       case .diskFailed(let error): failed(node, error)
-      case .applyRetention(let run):
+      case .maintain(.retention(let run)):
         nodes[node].isCheckingRetention = true
         addDiskWork(.retention(run), node)
-      case .pack(let run): addDiskWork(.pack(run), node)
-      case .readBucket(let job): add(.read(job), node)
-      case .compact(let run):
+      case .maintain(.packing(let run)): addDiskWork(.pack(run), node)
+      case .maintain(.bucket(let job)): add(.read(job), node)
+      case .maintain(.compaction(let run)):
         addCompactionEvent(.compact(node: node, incarnation: incarnation, run))
-      case .compactionFailed(_, let error): if !error.isRemote { failedToRead(node, error) }
-      case .fetch(let indexes, let other):
+      case .maintained(.compactionFailed(_, let error)):
+        if !error.isRemote { failedToRead(node, error) }
+      case .maintain(.fetch(let indexes, let other)):
         send(Fetch(node: node, incarnation: incarnation, indexes: indexes, from: other))
       case .askForState(let request, let other): askForState(node, request, of: other)
       case .askForLeader:
         queue.add(.discovery(node: node, incarnation: nodes[node].incarnation), at: now + 2_000_000)
-      case .membershipChanged, .snapshotNeeded, .refused, .removed, .retentionFailed,
-        .leaderAbsence, .packed, .packFaults, .packingFailed:
-        break
+      case .membershipChanged, .snapshotNeeded, .refused, .leaderAbsence, .maintained: break
       case .snapshotInstalled(let index, _): hasInstalled(node, index)
       case .damaged(let error):
         if mayRot(node) {

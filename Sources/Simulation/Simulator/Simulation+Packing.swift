@@ -1,4 +1,5 @@
 import CommitLog
+import Maintenance
 import Mutants
 import Replication
 import LogState
@@ -52,7 +53,7 @@ extension Simulation {
   mutating func pack(_ node: Int, _ replica: Replica<SimulatedDisk>, _ run: PackingRun) {
     let before = storedBytes(replica)
     noteLocalEntries(node, replica.engine)
-    let result = replica.disk.pack(run)
+    let result = replica.disk.maintenance.pack(run)
     replica.measured(replica.disk.meter.measure())
     checkGrowth(node, replica, since: before, run)
     checkEviction(node)
@@ -76,7 +77,7 @@ extension Simulation {
     guard nodes[node].incarnation == incarnation, let replica = nodes[node].replica else { return }
     if postpone(.packed(node: node, incarnation: incarnation, result), node) { return }
     clock.set(now)
-    carryOut(node, replica.packed(result, at: instant))
+    carryOut(node, replica.finish(.packing(result), at: instant))
     endTurn(node)
     if result.removed != nil { ambush(.removed, node) }
   }
@@ -106,7 +107,9 @@ extension Simulation {
       if case let donor = number(fetch.from), id(donor) == fetch.from,
         nodes[donor].pausedUntil <= now
       {
-        fetch.referral = nodes[donor].replica?.referral(for: fetch.indexes.lowerBound)
+        fetch.referral = nodes[donor].replica.flatMap {
+          $0.maintenance.referral(for: fetch.indexes.lowerBound, $0.facts(at: instant))
+        }
       }
       send(fetch)
       return removeAtWorstMoment(beside: fetch.node)
@@ -115,9 +118,9 @@ extension Simulation {
     if let referral = fetch.referral {
       verdict.referrals += 1
       nodes[fetch.node].lastReferred = max(nodes[fetch.node].lastReferred, referral.lastEvicted)
-      carryOut(fetch.node, replica.referred(by: referral, at: instant))
+      carryOut(fetch.node, replica.finish(.referral(referral), at: instant))
     } else {
-      carryOut(fetch.node, replica.fetched(fetch.pieces, at: instant))
+      carryOut(fetch.node, replica.finish(.fetch(fetch.pieces), at: instant))
     }
     endTurn(fetch.node)
   }
@@ -130,8 +133,8 @@ extension Simulation {
     else { return nil }
     do throws(CommitLogError) {
       // Small answers, so that faults hit in between.
-      let pieces = try replica.disk.pieces(
-        indexes, replica.liveness(at: instant), maxBytes: 8 << 10)
+      let pieces = try replica.disk.maintenance.pieces(
+        indexes, replica.facts(at: instant).liveness, maxBytes: 8 << 10)
       if pieces != nil { verdict.fetches += 1 }
       nodes[node].allowedStart = max(nodes[node].allowedStart, nodes[donor].allowedStart)
       return pieces
@@ -146,7 +149,7 @@ extension Simulation {
     guard [.members, .trims].contains(verdict.profile), !isHealed, named.random.oneIn(4),
       let leader,
       nodes[leader].pausedUntil <= now, let replica = nodes[leader].replica,
-      nodes[incomplete].replica?.isIncomplete == true, !mayRot(incomplete),
+      nodes[incomplete].replica?.catchUp.fetch != nil, !mayRot(incomplete),
       case let voters = replica.core.membership.voters, voters.contains(id(incomplete)),
       let removed = voters.first(where: { $0 != id(leader) && $0 != id(incomplete) }),
       // An operator's request waits for new responses. Without that, the leader must at least have found the follower's log.
@@ -191,7 +194,8 @@ extension Simulation {
     for path in nodes[node].disk.paths { try? replica.engine.checkPack(path) }
     var fetched: Pieces?
     for _ in 0..<10_000 {
-      let result = replica.disk.pack(replica.packingRun(at: instant, fetched: fetched))
+      let result = replica.disk.maintenance.pack(
+        replica.maintenance.packingRun(replica.facts(at: instant), fetched: fetched))
       fetched = result.wanted.flatMap { wanted in
         others(node).compactMap { pieces(wanted, of: id($0), for: node) }.first
       }

@@ -1,5 +1,6 @@
 import ClusterProtocol
 import LogState
+import Maintenance
 import Raft
 import CommitLog
 import Replication
@@ -11,7 +12,9 @@ extension Simulation {
   mutating func applyRetention(
     _ node: Int, _ replica: Replica<SimulatedDisk>, _ run: RetentionRun
   ) {
-    let result = Result { () throws(CommitLogError) in try replica.disk.applyRetention(run) }
+    let result = Result { () throws(CommitLogError) in
+      try replica.disk.maintenance.applyRetention(run)
+    }
     replica.measured(replica.disk.meter.measure())
     checkReserve(node, replica)
     if case .success(.removed(let step, let last)) = result {
@@ -33,7 +36,7 @@ extension Simulation {
     nodes[node].isCheckingRetention = false
     if case .success(let found) = result { noteStart(of: found, node, replica) }
     clock.set(now)
-    carryOut(node, replica.retentionDone(result, at: instant))
+    carryOut(node, replica.finish(.retention(result), at: instant))
     endTurn(node)
     if case .success(.removed) = result { ambush(.removed, node) }
   }
@@ -88,7 +91,7 @@ extension Simulation {
   mutating func trim(percent: Int) {
     guard let leader, let replica = nodes[leader].replica else { return }
     let offset = replica.committedEnd * UInt64(percent) / 100
-    let start = replica.disk.starts.logStart(
+    let start = replica.disk.maintenance.starts.logStart(
       at: offset, applied: replica.applied.tail.nextIndex - 1)
     oracle.noteRequestedStart(start)
     clock.set(now)

@@ -1,5 +1,6 @@
 import ClusterProtocol
 import LogState
+import Maintenance
 import Raft
 import CommitLog
 import Replication
@@ -82,7 +83,7 @@ extension Simulation {
             return note("n\(node + 1) waits for entries that replace \(faults)")
           }
           if try keepState(node, replica, behind: last), last.index > removedIndex(except: node) {
-            replica.replaceByPack(last.index)
+            replica.maintenance.replaceByPack(last.index, at: replica.now)
           }
           return setTimer(node)
         }
@@ -102,9 +103,13 @@ extension Simulation {
   private mutating func keepState(
     _ node: Int, _ replica: Replica<SimulatedDisk>, behind fault: SegmentFault
   ) throws(CommitLogError) -> Bool {
-    guard let request = replica.disk.stateRequest(behind: fault.index) else { return true }
+    guard let request = replica.disk.checkpointer.stateRequest(behind: fault.index) else {
+      return true
+    }
     for other in others(node) {
-      guard let state = state(request, of: other), try replica.disk.keep(state) else { continue }
+      guard let state = state(request, of: other), try replica.disk.checkpointer.keep(state) else {
+        continue
+      }
       verdict.removals += 1
       return true
     }
@@ -113,7 +118,8 @@ extension Simulation {
 
   private func state(_ request: StateRequest, of other: Int) -> ReplicatedState? {
     guard let replica = nodes[other].replica, nodes[other].pausedUntil <= now else { return nil }
-    return try? replica.disk.answer(request, applied: replica.applied.tail.nextIndex - 1)
+    return try? replica.disk.checkpointer.answer(
+      request, applied: replica.applied.tail.nextIndex - 1)
   }
 
   /// Index of the last entry that is removed from the log, according to the reachable nodes.

@@ -1,5 +1,6 @@
 import ClusterProtocol
 import CommitLog
+import Maintenance
 import Replication
 import LogState
 import Raft
@@ -107,7 +108,8 @@ extension Simulation {
     if id(donor) == other, nodes[donor].pausedUntil <= now, !network.isCut(from: donor, to: node),
       let replica = nodes[donor].replica
     {
-      state = try? replica.disk.answer(request, applied: replica.applied.position.index)
+      state = try? replica.disk.checkpointer.answer(
+        request, applied: replica.applied.position.index)
     }
     queue.add(
       .stateAnswered(node: node, incarnation: nodes[node].incarnation, state),

@@ -1,5 +1,6 @@
 import Coordinators
 import LogState
+import Maintenance
 import Raft
 import Mutants
 import CommitLog
@@ -267,8 +268,8 @@ package struct Simulation {
     settings.log.retention.bytes = plan.conditions.retentionBytes
     settings.appendBytes = plan.conditions.appendBytes
     settings.fullDiskRetry = 50_000_000
-    settings.retentionInterval = plan.conditions.looksAfter
-    settings.heldBackGrace = Plan.second / 2
+    settings.maintenance.retentionInterval = plan.conditions.looksAfter
+    settings.maintenance.heldBackGrace = Plan.second / 2
     settings.raft.electionTimeout = plan.conditions.electionTimeout
     settings.raft.windowMessages = 8
     // Lower seeds keep the runs in which they have found bugs and mutants.
@@ -284,8 +285,8 @@ package struct Simulation {
     settings.log.decoder = LineBatch()
     settings.log.codec = RunLengthCodec()
     settings.log.store = bucket?.clients[node]
-    settings.localBytes = localBytes(node)
-    settings.checkedBytesPerDay = bucket?.checkedBytesPerDay ?? 0
+    settings.maintenance.localBytes = localBytes(node)
+    settings.maintenance.checkedBytesPerDay = bucket?.checkedBytesPerDay ?? 0
     settings.log.newIdentity = { identity }
     settings.upgradeDelay = startsUpgraded ? 0 : 2_000_000_000
     settings.promotionDelay = 500_000_000
@@ -296,10 +297,10 @@ package struct Simulation {
     var groups: GroupLimits = GroupLimits()
     groups.offsetRetention = KafkaBatchJob.retention
     settings.useCoordinators(groups: groups)
-    settings.packs = options.packs || hasFiniteDisks
-    settings.packAfter = settings.packs ? options.packAfter : nil
-    settings.compaction = compactionSettings
-    settings.freeSpace = Self.spaceMarks
+    settings.maintenance.packs = options.packs || hasFiniteDisks
+    settings.maintenance.packAfter = settings.maintenance.packs ? options.packAfter : nil
+    settings.maintenance.compaction = compactionSettings
+    settings.maintenance.freeSpace = Self.spaceMarks
     settings.mayCreate = { _, log in log == NamedClients.names[0] }
     if nodes[node].isOldVersion { settings.featureLevel = oldLevel }
     return settings
@@ -399,8 +400,8 @@ package struct Simulation {
       switch work {
       case .jobs(let jobs): _ = replica.disk.perform(jobs)
       case .repair, .snapshot: break
-      case .pack(let run): _ = replica.disk.pack(run)
-      case .retention(let run): _ = try? replica.disk.applyRetention(run)
+      case .pack(let run): _ = replica.disk.maintenance.pack(run)
+      case .retention(let run): _ = try? replica.disk.maintenance.applyRetention(run)
       }
     }
     if isLeader(node) { leaderEnds(node) }

@@ -1,5 +1,6 @@
 import ClusterProtocol
 import CommitLog
+import Maintenance
 import Mutants
 import Replication
 import LogState
@@ -39,7 +40,7 @@ struct KafkaGroupWriter {
     (self.state, groups, cursors) = (state, state.kafkaGroups, state.cursors)
     (self.limits, cursorsPerSubject) = (limits, settings.subjectLimits.cursors)
     (self.clock, producerWindow) = (clock, settings.sequenceLimits.window)
-    retainsForCursors = settings.retainsForCursors
+    retainsForCursors = settings.maintenance.retainsForCursors
   }
 
   var logs: LogTable { state.logs }

@@ -1,5 +1,6 @@
 import ClusterProtocol
 import CommitLog
+import Maintenance
 package import ReplicaAccess
 package import LogAPI
 import Replication

@@ -1,3 +1,4 @@
+import Maintenance
 import ReplicaAccess
 import Replication
 import LogState

@@ -1,4 +1,5 @@
 import CommitLog
+import Maintenance
 import ReplicaAccess
 import LogAPI
 import Replication

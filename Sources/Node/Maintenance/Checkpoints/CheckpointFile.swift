@@ -1,7 +1,7 @@
 import ClusterProtocol
-import LogState
+package import LogState
 import Raft
-import CommitLog
+package import CommitLog
 import Protobuf
 
 /// A checkpoint: a file with the replicated state after one log entry. The file holds two copies of the state in
@@ -15,7 +15,7 @@ import Protobuf
 ///       16        a raft.v1.Checkpoint
 ///
 /// The second copy begins in the middle of the file, at a multiple of 4096 bytes. A file of format 1 has one copy.
-struct CheckpointFile<D: Disk> {
+package struct CheckpointFile<D: Disk> {
   private static var magic: UInt32 { 0x5043_4C44 }
   private static var format: UInt32 { 2 }
   private static var headerBytes: Int { 16 }
@@ -41,7 +41,7 @@ struct CheckpointFile<D: Disk> {
   }
 
   /// The saved state; nil if the file does not exist. If one copy is damaged, rewrites the file from the other.
-  func read() throws(CommitLogError) -> ReplicatedState? {
+  package func read() throws(CommitLogError) -> ReplicatedState? {
     guard disk.exists(path) else { return nil }
     let file = try disk.open(path)
     file.dropCache()
@@ -126,16 +126,18 @@ struct CheckpointFile<D: Disk> {
   }
 
   /// Writes the file and verifies it by reading it back; durable on return.
-  func write(_ state: ReplicatedState) throws(CommitLogError) {
+  package func write(_ state: ReplicatedState) throws(CommitLogError) {
     try write(serialized: state.serialized())
   }
 
-  static func size(ofBody bytes: Int) -> UInt64 {
+  package static func size(ofBody bytes: Int) -> UInt64 {
     UInt64(2 * ((headerBytes + bytes + sectorBytes - 1) / sectorBytes * sectorBytes))
   }
 
   /// - Parameter reserve: provides the file if the disk is full.
-  func write(serialized body: [UInt8], using reserve: Reserve<D>? = nil) throws(CommitLogError) {
+  package func write(serialized body: [UInt8], using reserve: Reserve<D>? = nil)
+    throws(CommitLogError)
+  {
     var covered = LittleEndianWriter()
     covered.add(Self.format)
     covered.add(UInt32(body.count))

@@ -4,10 +4,27 @@ import DiskPlanner
 package import LogState
 import Mutants
 import Raft
-import Synchronization
+package import Synchronization
 
 /// Checkpoints of the replicated state on a replica's disk. Any thread may call these methods, even during log writes.
-extension ReplicaDisk {
+package final class Checkpointer<D: Disk>: Sendable {
+  /// The state from which the next checkpoint is computed. The log has all entries after it.
+  ///
+  /// While its lock is held, no other thread changes checkpoint files or removes entries from the log's start. Take
+  /// this lock before that of the log's writer.
+  package let known: Mutex<ReplicatedState>
+  let engine: LogEngine<D>
+  let meter: SpaceMeter<D>
+  private let initialMembers: [Member]
+
+  package init(
+    _ engine: LogEngine<D>, _ meter: SpaceMeter<D>, initialMembers: [Member],
+    checkpointed: ReplicatedState
+  ) {
+    (self.engine, self.meter, self.initialMembers) = (engine, meter, initialMembers)
+    known = Mutex(checkpointed)
+  }
+
   private var checkpoints: Checkpoints<D> { engine.checkpoints }
 
   /// Writes missing checkpoints of closed segments: at most 16 per call, so that segments can be removed in between.
@@ -20,7 +37,7 @@ extension ReplicaDisk {
   ) throws(CommitLogError) {
     guard !Mutant.segmentsRemovedWithoutState.isOn else { return }
     for _ in 0..<16 {
-      let isDone = try checkpointed.withLock { (known) throws(CommitLogError) in
+      let isDone = try known.withLock { (known) throws(CommitLogError) in
         let done = known.position.index
         guard engine.lastClosedIndex > done,
           let end = engine.segmentEnds.first(where: { $0 > done }), end <= applied,
@@ -57,7 +74,7 @@ extension ReplicaDisk {
       _ mayRemove: (_ last: UInt64) throws(CommitLogError) -> Bool
     ) throws(CommitLogError) -> RetentionStep?
   ) throws(CommitLogError) -> (step: RetentionStep, last: UInt64)? {
-    try checkpointed.withLock { (known) throws(CommitLogError) in
+    try known.withLock { (known) throws(CommitLogError) in
       // The first call only finds the segment. Its state is then saved without the log's lock, so that writes continue.
       var oldest: UInt64?
       _ = try remove { last in
@@ -128,7 +145,7 @@ extension ReplicaDisk {
   ///
   /// - Returns: false if this log does not contain the state's last entry.
   package func keep(_ state: ReplicatedState) throws(CommitLogError) -> Bool {
-    try checkpointed.withLock { (known) throws(CommitLogError) in
+    try known.withLock { (known) throws(CommitLogError) in
       guard !state.members.isEmpty, try engine.contains(state.position) else { return false }
       try save(state.serialized(), as: state.position.index, using: engine.reserve)
       if state.position > known.position { known = state }
@@ -199,7 +216,7 @@ extension ReplicaDisk {
   }
 
   /// The state as of the applied entry `index`, or the earliest later state if that one can no longer be computed.
-  func state(
+  package func state(
     through index: UInt64, _ known: ReplicatedState
   ) throws(CommitLogError) -> ReplicatedState {
     let first = engine.firstIndex
@@ -225,7 +242,7 @@ extension ReplicaDisk {
     guard request.clusterID == "\(engine.identity.clusterID)",
       request.logID == "\(engine.identity.logInstanceID)", request.firstIndex <= applied
     else { return nil }
-    return try checkpointed.withLock { (known) throws(CommitLogError) in
+    return try known.withLock { (known) throws(CommitLogError) in
       let index = max(engine.firstIndex - 1, min(request.lastIndex, applied))
       return forOtherServer(try state(through: index, known))
     }
@@ -236,7 +253,7 @@ extension ReplicaDisk {
   package func withFirstState<Value: Sendable>(
     _ begin: ([UInt8], _ index: UInt64) throws(CommitLogError) -> Value
   ) throws(CommitLogError) -> Value {
-    try checkpointed.withLock { (known) throws(CommitLogError) in
+    try known.withLock { (known) throws(CommitLogError) in
       let first = engine.firstIndex
       var state: ReplicatedState = try state(through: first - 1, known)
       // A backup has the evicted records itself.
@@ -244,5 +261,25 @@ extension ReplicaDisk {
       engine.noteCommitted(state.position.index)
       return try begin(state.serialized(), state.position.index)
     }
+  }
+
+  /// Notes in a state for another server whether the entries that it replaces may have live records.
+  package func forOtherServer(_ state: ReplicatedState) -> ReplicatedState {
+    var state = state
+    state.isPacked =
+      engine.lastPacked > 0
+      || engine.featureLevel >= FeatureLevel.packs
+        && state.position.index >= engine.firstIndex
+    return state
+  }
+}
+
+extension StateRequest {
+  package init(_ identity: LogIdentity, firstIndex: UInt64, lastIndex: UInt64) {
+    self.init()
+    clusterID = "\(identity.clusterID)"
+    logID = "\(identity.logInstanceID)"
+    self.firstIndex = firstIndex
+    self.lastIndex = lastIndex
   }
 }

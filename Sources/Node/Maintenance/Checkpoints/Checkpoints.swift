@@ -1,20 +1,22 @@
 package import CommitLog
-import LogState
-import Raft
+package import LogState
+package import Raft
 
 /// The checkpoints (saved replicated states) in a log's folder: one for the end of each closed segment, and the file
 /// `checkpoint` from the last clean stop. When a segment is removed, its checkpoint is kept: it is the state before the
 /// log's new first entry. On a full disk, a later state may stand in for that one, under its name.
-struct Checkpoints<D: Disk> {
+package struct Checkpoints<D: Disk> {
   private static var suffix: String { ".checkpoint" }
   /// Name of the file with a snapshot that is about to replace the log. If a crash interrupts the replacement, the
   /// next start of the server completes it.
   private static var snapshot: String { "image" }
 
-  let folder: String
+  package let folder: String
   let disk: D
 
-  static func name(_ index: UInt64) -> String {
+  package init(folder: String, disk: D) { (self.folder, self.disk) = (folder, disk) }
+
+  package static func name(_ index: UInt64) -> String {
     let digits = String(index)
     return String(repeating: "0", count: 20 - digits.count) + digits + suffix
   }
@@ -24,9 +26,9 @@ struct Checkpoints<D: Disk> {
   }
 
   /// The checkpoint that includes all entries up to `index`.
-  subscript(index: UInt64) -> CheckpointFile<D> { file(Self.name(index)) }
-  var ofStop: CheckpointFile<D> { file("checkpoint") }
-  var snapshot: CheckpointFile<D> { file(Self.snapshot) }
+  package subscript(index: UInt64) -> CheckpointFile<D> { file(Self.name(index)) }
+  package var ofStop: CheckpointFile<D> { file("checkpoint") }
+  package var snapshot: CheckpointFile<D> { file(Self.snapshot) }
 
   /// Indexes of the entries for which there is a checkpoint, in ascending order.
   private func indexes() throws(CommitLogError) -> [UInt64] {
@@ -46,12 +48,12 @@ struct Checkpoints<D: Disk> {
     try disk.syncFolder(folder)
   }
 
-  func write(_ state: ReplicatedState) throws(CommitLogError) {
+  package func write(_ state: ReplicatedState) throws(CommitLogError) {
     try self[state.position.index].write(state)
   }
 
   /// The latest readable checkpoint of `log` for an entry in `range`; nil if there is none.
-  func latest(
+  package func latest(
     in range: ClosedRange<UInt64>, of log: LogEngine<D>
   ) throws(CommitLogError) -> ReplicatedState? {
     for index in try indexes().reversed() where range.contains(index) {
@@ -61,7 +63,7 @@ struct Checkpoints<D: Disk> {
   }
 
   /// The earliest readable checkpoint of `log` for the entry `index` or a later one; nil if there is none.
-  func earliest(
+  package func earliest(
     from index: UInt64, of log: LogEngine<D>
   ) throws(CommitLogError) -> ReplicatedState? {
     for later in try indexes() where later >= index {
@@ -72,7 +74,7 @@ struct Checkpoints<D: Disk> {
 
   /// The state in `file`; nil if the file is damaged, or if the last entry that the state includes is not in `log`. A
   /// repair may have cut that entry, and a different one may have taken its place.
-  func read(
+  package func read(
     _ file: CheckpointFile<D>, of log: LogEngine<D>
   ) throws(CommitLogError) -> ReplicatedState? {
     do throws(CommitLogError) {
@@ -85,7 +87,7 @@ struct Checkpoints<D: Disk> {
   }
 
   /// The latest readable checkpoint; nil if there is none. For a log that cannot be opened.
-  func latest() throws(CommitLogError) -> ReplicatedState? {
+  package func latest() throws(CommitLogError) -> ReplicatedState? {
     let stopped = try? ofStop.read()
     for index in try indexes().reversed() where index > stopped?.position.index ?? 0 {
       if let state = try? self[index].read() { return state }
@@ -94,20 +96,21 @@ struct Checkpoints<D: Disk> {
   }
 
   /// Index of the last entry for which there is a checkpoint. If the log ends before this entry, it has lost entries.
-  func lastIndex() throws(CommitLogError) -> UInt64 {
+  package func lastIndex() throws(CommitLogError) -> UInt64 {
     let stop = (try? ofStop.read())?.position.index ?? 0
     return max(stop, try indexes().last ?? 0)
   }
 
   /// Removes the checkpoints for the entry `index` and later ones, which the log has lost.
-  func remove(from index: UInt64) throws(CommitLogError) {
+  package func remove(from index: UInt64) throws(CommitLogError) {
     if let stop = try? ofStop.read(), stop.position.index >= index { try ofStop.remove() }
     for lost in try indexes() where lost >= index { try self[lost].remove() }
     try disk.syncFolder(folder)
   }
 
   /// Removes the checkpoints for entries before `index`, including incomplete files that a crash has left.
-  func remove(before index: UInt64, into reserve: Reserve<D>? = nil) throws(CommitLogError) {
+  package func remove(before index: UInt64, into reserve: Reserve<D>? = nil) throws(CommitLogError)
+  {
     for name in try disk.names(in: folder) where name.dropFirst(20).hasPrefix(Self.suffix) {
       guard let old = UInt64(name.prefix(20)), old < index else { continue }
       reserve?.claim(folder + "/" + name)
@@ -116,7 +119,7 @@ struct Checkpoints<D: Disk> {
   }
 
   /// Renames the file of an installed snapshot, which becomes the checkpoint before the log's first entry.
-  func adoptSnapshot(_ state: ReplicatedState) throws(CommitLogError) {
+  package func adoptSnapshot(_ state: ReplicatedState) throws(CommitLogError) {
     let index = state.position.index
     try disk.rename(folder + "/" + Self.snapshot, to: folder + "/" + Self.name(index))
     try disk.syncFolder(folder)
@@ -124,7 +127,7 @@ struct Checkpoints<D: Disk> {
   }
 
   /// The error if no checkpoint can be read and the log's first entries were removed, so that the state is unknown.
-  func missing(before first: UInt64) -> CommitLogError {
+  package func missing(before first: UInt64) -> CommitLogError {
     .corrupt(
       file: folder + "/" + Self.name(first - 1), position: 0, offset: 0,
       what:
@@ -142,10 +145,10 @@ extension CommitLogError {
 }
 
 extension LogEngine {
-  var checkpoints: Checkpoints<D> { Checkpoints(folder: folder, disk: disk) }
+  package var checkpoints: Checkpoints<D> { Checkpoints(folder: folder, disk: disk) }
 
   /// Whether the log contains the entry at `position`, or starts right after it.
-  func contains(_ position: LogPosition) throws(CommitLogError) -> Bool {
+  package func contains(_ position: LogPosition) throws(CommitLogError) -> Bool {
     guard position.index + 1 >= firstIndex, position.index < tail.nextIndex else { return false }
     return try term(at: position.index) == position.term
   }

@@ -1,5 +1,5 @@
 import ClusterProtocol
-package import CommitLog
+import CommitLog
 import DiskPlanner
 import LogState
 import Raft
@@ -41,7 +41,7 @@ final class CompactionRound: @unchecked Sendable {
     (self.settings, self.budget, self.delays) = (settings, budget, delays)
   }
 
-  fileprivate func step<D: Disk>(_ run: CompactionRun, _ starts: LogStarts<D>) -> CompactionResult {
+  func step<D: Disk>(_ run: CompactionRun, _ starts: LogStarts<D>) -> CompactionResult {
     var result: CompactionResult = CompactionResult()
     var (left, vectorBytes): (Int, Int) = (run.maxRecords, run.logs.reservedVectorBytes)
     let reader: LogReader<D> = LogReader(starts.engine, reach: reach)
@@ -145,12 +145,5 @@ final class CompactionRound: @unchecked Sendable {
   /// A look at a log reads from the disk, and a pass writes an entry. Thousands of busy logs must not get one each second.
   private func pause(for log: NamedLog) -> UInt64 {
     min(max(log.compactionLag / 8, settings.quietTime / 4), 6 * settings.quietTime)
-  }
-}
-
-extension CompactionRun {
-  /// Runs one step. It only reads committed records, as a consumer does, so it may run beside all other work.
-  package func step<D: Disk>(_ starts: LogStarts<D>) -> CompactionResult {
-    round.step(self, starts)
   }
 }

@@ -49,7 +49,7 @@ enum BucketChange: Sendable {
   case evict(Eviction, by: UInt64)
   /// Records for the replacement of a damaged pack.
   case repair(Pieces)
-  /// The pack is in `ReplicaDisk.downloaded`.
+  /// The pack is in `MaintenanceExecutor.downloaded`.
   case fetchBack
 }
 

@@ -4,7 +4,7 @@ import DiskPlanner
 import LogState
 
 /// Changes of the packs that this server reads from the bucket. A job prepares each, and a packing run makes it.
-extension ReplicaDisk {
+extension MaintenanceExecutor {
   /// Waits for the bucket.
   package func perform(reading job: BucketJob) -> BucketJobResult {
     var result: BucketJobResult = BucketJobResult(isRetention: job.isRetention)

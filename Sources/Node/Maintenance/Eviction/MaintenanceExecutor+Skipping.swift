@@ -13,7 +13,7 @@ struct Skip: Sendable {
   let lastEvicted: UInt64
 }
 
-extension ReplicaDisk {
+extension MaintenanceExecutor {
   /// For the thread that packs. First copies the log's own committed records to packs, one segment in a run: this server
   /// has not checked their objects.
   /// - Returns: whether another run has to follow.
@@ -47,7 +47,7 @@ extension ReplicaDisk {
   }
 
   private func endGap(at index: UInt64, floor: UInt64) throws(CommitLogError) {
-    try checkpointed.withLock { (_) throws(CommitLogError) in
+    try checkpointer.known.withLock { (_) throws(CommitLogError) in
       // A snapshot may have replaced the log meanwhile.
       guard engine.firstIndex == floor, index + 1 >= floor else { return }
       try engine.endGap(at: index)

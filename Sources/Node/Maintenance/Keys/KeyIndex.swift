@@ -1,5 +1,6 @@
-import CommitLog
+package import CommitLog
 import Protobuf
+import Raft
 
 /// The last offset of each key of one log, or of each partition of a topic, in 30 to 38 bytes a key. One thread at a time may use it.
 package final class KeyIndex: @unchecked Sendable {
@@ -37,7 +38,7 @@ package final class KeyIndex: @unchecked Sendable {
   var end: UInt64 { end(of: 0) }
   var keys: Int { tables.reduce(0) { $0 + $1.count } }
   /// How many of the mapped records are not the last of their key.
-  var superseded: UInt64 { keyedRecords - UInt64(keys) }
+  package var superseded: UInt64 { keyedRecords - UInt64(keys) }
 
   func cursor(of partition: Int) -> LogCursor {
     partition < cursors.count ? cursors[partition] : LogCursor(nextOffset: 0)
@@ -66,7 +67,7 @@ package final class KeyIndex: @unchecked Sendable {
   }
 
   /// Maps the next of these records. Large ones count several times for `maxRecords`.
-  func update<D: Disk>(
+  package func update<D: Disk>(
     from reader: LogReader<D>, of log: PartTree, as partition: Int = 0, in offsets: Range<UInt64>,
     maxRecords: Int, reach: Reach
   ) throws(CommitLogError) -> Progress {

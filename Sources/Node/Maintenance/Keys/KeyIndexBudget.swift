@@ -81,7 +81,7 @@ package final class KeyIndexBudget: Sendable {
     ofLookups.idle.withLock { if index.bytes > 0 || $0.count < Self.maxIdle { $0[log] = new } }
   }
 
-  func newIndex(forPass: Bool) -> KeyIndex {
+  package func newIndex(forPass: Bool) -> KeyIndex {
     KeyIndex(forPass ? ofPasses : ofLookups, secret: secret)
   }
 }

@@ -1,6 +1,6 @@
 import ClusterProtocol
-import CommitLog
-import LogState
+package import CommitLog
+package import LogState
 
 /// Tells live records from dead ones, as of one committed entry.
 package struct Liveness: Sendable {
@@ -10,11 +10,11 @@ package struct Liveness: Sendable {
   let asOfIndex: UInt64
   /// All servers remove the entries up to this one.
   let lastRemovable: UInt64
-  let logs: LogTable
+  package let logs: LogTable
   /// The default log's offsets.
   let offsets: Range<UInt64>
   /// The later one of the cluster time and this machine's clock, in nanoseconds since 1970; nil if the first is unknown.
-  let now: UInt64?
+  package let now: UInt64?
 
   /// Whether `logs` lead to parts that are not on this disk yet.
   var isAhead: Bool { asOfIndex > index }
@@ -33,10 +33,10 @@ package struct Liveness: Sendable {
     }
   }
 
-  var all: LiveLogs { LiveLogs(asOfIndex: asOfIndex) { records(of: $0) } }
+  package var all: LiveLogs { LiveLogs(asOfIndex: asOfIndex) { records(of: $0) } }
 
   /// Whether it is certain without a read that a pack has only deleted records.
-  func isAllDeleted(_ pack: PackSummary) -> Bool {
+  package func isAllDeleted(_ pack: PackSummary) -> Bool {
     pack.isSorted && pack.indexes.upperBound <= index
       && pack.allLogs { id, _ in
         guard id != 0 else { return offsets.lowerBound > pack.defaultEnd }
@@ -46,7 +46,7 @@ package struct Liveness: Sendable {
   }
 
   /// Whether it is certain without a read that a pack has no dead records.
-  func isAllLive(_ pack: PackSummary, maxLogs: UInt64) -> Bool {
+  package func isAllLive(_ pack: PackSummary, maxLogs: UInt64) -> Bool {
     pack.isSorted && pack.logCount <= maxLogs
       && pack.allLogs { id, entry in
         guard id != 0 else { return offsets.lowerBound <= pack.defaultStart }

@@ -1,4 +1,4 @@
-import CommitLog
+package import CommitLog
 
 /// A log's live records in a missing pack.
 package struct LostRecords: Sendable, Equatable {
@@ -31,7 +31,7 @@ package struct LostRecords: Sendable, Equatable {
 }
 
 /// Why a missing pack cannot be replaced by an empty one.
-enum GapContent: Sendable {
+package enum GapContent: Sendable {
   case lost(LostRecords)
   /// It may have live records. Searching for them has failed with this error.
   case unknown(CommitLogError)

@@ -4,7 +4,7 @@ import Mutants
 import Raft
 
 /// Carries out the steps of `CleaningPlanner`. For the thread that packs.
-extension ReplicaDisk {
+extension MaintenanceExecutor {
   /// Takes steps until one has changed a file, or the planner waits.
   func clean(_ run: PackingRun, _ result: inout PackingResult, rest: @escaping () -> Void)
     throws(CommitLogError)
@@ -102,7 +102,7 @@ extension ReplicaDisk {
   func removePackedSegment(_ run: PackingRun, _ result: inout PackingResult) throws(CommitLogError)
     -> Bool
   {
-    let removed = try removeSegment(applied: run.liveness.index) {
+    let removed = try checkpointer.removeSegment(applied: run.liveness.index) {
       (mayRemove) throws(CommitLogError) in
       try engine.removePackedSegment(mayRemove)
     }

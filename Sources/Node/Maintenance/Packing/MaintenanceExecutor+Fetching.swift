@@ -1,14 +1,14 @@
 package import CommitLog
-import DiskPlanner
+package import DiskPlanner
 import LogState
 import Mutants
 import Raft
 import Synchronization
 
 /// Packs that come from other servers, and live records for them (rule 48). For the thread that packs.
-extension ReplicaDisk {
+extension MaintenanceExecutor {
   /// Any thread may call this.
-  var coverage: PackCoverage {
+  package var coverage: PackCoverage {
     let end: UInt64 = skipsBefore.load(ordering: .relaxed)
     return PackCoverage(
       floor: engine.firstIndex, lastPacked: engine.lastPacked, faults: engine.packFaults,
@@ -112,7 +112,7 @@ extension ReplicaDisk {
     _ indexes: ClosedRange<UInt64>, _ liveness: Liveness, maxBytes: Int = 512 << 10
   ) throws(CommitLogError) -> Pieces? {
     // The lock keeps a snapshot from replacing the log between these steps.
-    try checkpointed.withLock { (_) throws(CommitLogError) in
+    try checkpointer.known.withLock { (_) throws(CommitLogError) in
       guard indexes.lowerBound <= liveness.index,
         indexes.lowerBound > min(engine.evictedThrough, engine.firstIndex - 1),
         indexes.lowerBound >= engine.firstIndex || !missing.lacksRecords(liveness)
@@ -122,15 +122,5 @@ extension ReplicaDisk {
         indexes.lowerBound...min(indexes.upperBound, liveness.index), keeping: liveness.all,
         maxBytes: maxBytes)
     }
-  }
-
-  /// Notes in a state for another server whether the entries that it replaces may have live records.
-  func forOtherServer(_ state: ReplicatedState) -> ReplicatedState {
-    var state = state
-    state.isPacked =
-      engine.lastPacked > 0
-      || engine.featureLevel >= FeatureLevel.packs
-        && state.position.index >= engine.firstIndex
-    return state
   }
 }

@@ -8,7 +8,7 @@ import Synchronization
 
 /// Packing: the live records of old segments are copied to packs, so that a log that is kept long does not keep the dead
 /// records of others on disk (docs/internals/storage.md#packs). One thread calls these methods, but not the disk thread.
-extension ReplicaDisk {
+extension MaintenanceExecutor {
   /// - Parameter rest: called often during work that can wait. It may sleep.
   package func pack(_ run: PackingRun, rest: @escaping () -> Void = {}) -> PackingResult {
     defer { meter.refillReserve() }
@@ -55,7 +55,7 @@ extension ReplicaDisk {
 
   /// Opens a gap if live records are missing before the log's first entry.
   func settleMissingRecords(_ liveness: Liveness) throws(CommitLogError) {
-    try checkpointed.withLock { (_) throws(CommitLogError) in
+    try checkpointer.known.withLock { (_) throws(CommitLogError) in
       if try missing.needsGap(liveness) { try engine.openGap(from: liveness.offsets.lowerBound) }
     }
   }
@@ -64,7 +64,7 @@ extension ReplicaDisk {
   private func restoreDefaultStart(_ liveness: Liveness) throws(CommitLogError) {
     guard !hasCheckedStart, engine.lastPacked > 0, (try? engine.checkPacksReadable()) != nil
     else { return }
-    try checkpointed.withLock { (_) throws(CommitLogError) in
+    try checkpointer.known.withLock { (_) throws(CommitLogError) in
       guard liveness.index >= engine.firstIndex - 1 else { return }
       try engine.lowerStart(to: liveness.offsets.lowerBound)
     }

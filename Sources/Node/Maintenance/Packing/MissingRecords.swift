@@ -1,10 +1,10 @@
 import ClusterProtocol
-import CommitLog
+package import CommitLog
 import LogState
 import Synchronization
 
 /// Finds out whether a log without packs lacks live records before its first entry.
-final class MissingRecords<D: Disk>: Sendable {
+package final class MissingRecords<D: Disk>: Sendable {
   private let engine: LogEngine<D>
   /// An entry before which `needsGap` has found no live records.
   private let completeFrom: Atomic<UInt64> = Atomic(0)
@@ -13,7 +13,7 @@ final class MissingRecords<D: Disk>: Sendable {
 
   /// Whether records may be missing that are live as far as this server knows, without a gap in the packs to say so.
   /// Reads nothing from the disk; any thread may call this.
-  func lacksRecords(_ liveness: Liveness) -> Bool {
+  package func lacksRecords(_ liveness: Liveness) -> Bool {
     let first = engine.firstIndex
     return engine.lastPacked == 0 && liveness.lastRemovable < first - 1
       && completeFrom.load(ordering: .relaxed) != first

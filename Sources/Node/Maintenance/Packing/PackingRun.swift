@@ -9,7 +9,7 @@ package struct PackingRun: Sendable {
   let terms: DiskTerms
   /// A segment that was last written before this time is compressed, in nanoseconds since 1970.
   let compressBefore: UInt64
-  /// As in `Replica`; false if no other member can send records.
+  /// As in `ReplicaFacts`; false if no other member can send records.
   let knowsDeletions: Bool
   /// Whether this server is the only member, so that no other has what it lacks.
   let isAlone: Bool

@@ -30,27 +30,11 @@ extension LogReader {
     return try position(in: place.entry, afterRecordBefore: start, of: log?.id ?? 0)
   }
 
-  fileprivate func position(in entry: UInt64, afterRecordBefore start: UInt64, of log: UInt64)
+  package func position(in entry: UInt64, afterRecordBefore start: UInt64, of log: UInt64)
     throws(CommitLogError) -> UInt64?
   {
     try recordCount(in: entry, before: start, of: log).map {
       GroupPosition.of(index: entry) + UInt64($0)
-    }
-  }
-}
-
-extension OrderReader {
-  /// The `GroupPosition` after an existing log's last deleted record, for a `DeletionTable` that lacks it. Nil if `entry`
-  /// does not have that record's run, or if its object is lost.
-  package func deletedEnd(of id: UInt64, in entry: UInt64, _ logs: Logs) throws(CommitLogError)
-    -> UInt64?
-  {
-    do throws(CommitLogError) {
-      return try reader.position(
-        in: entry, afterRecordBefore: logs.offsets(of: id).lowerBound, of: id)
-    } catch {
-      guard case .remote(_, true, _) = error else { throw error }
-      return nil
     }
   }
 }

@@ -4,7 +4,7 @@ import LogState
 import Raft
 
 /// Retention on disk. The leader appends an entry with the log's new start; each server removes older segments.
-extension ReplicaDisk {
+extension MaintenanceExecutor {
   /// Removes the oldest segment if it lies before the log's start, after saving the state as of its last entry. The
   /// leader also checks whether the log's start should move. Can take seconds, so it must not run on the disk thread.
   package func applyRetention(
@@ -15,14 +15,15 @@ extension ReplicaDisk {
     // when it starts again, and cut them. The log's start must not move beyond the durable commit index either.
     try engine.saveCommitMark(run.applied)
     do throws(CommitLogError) {
-      try checkpointClosedSegments(applied: run.applied, earlier: run.earlier)
+      try checkpointer.checkpointClosedSegments(applied: run.applied, earlier: run.earlier)
     } catch {
       // The checkpoint did not fit on the disk. Without it, the next start only has to read more entries.
       guard error.isRetryable else { throw error }
     }
     try engine.rollIfOld(starts.retention(run.settings).age, now: run.now)
     try closeSegmentAfterStart(run)
-    let removed = try removeSegment(applied: run.applied) { (mayRemove) throws(CommitLogError) in
+    let removed = try checkpointer.removeSegment(applied: run.applied) {
+      (mayRemove) throws(CommitLogError) in
       try engine.advanceStart(
         to: run.start.offset, through: run.start.index, cause: run.start.retentionCause, mayRemove)
     }

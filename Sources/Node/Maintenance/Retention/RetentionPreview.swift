@@ -10,7 +10,8 @@ extension LogStarts {
   ///
   /// - Parameter id: of the log; 0 for the default log.
   package func previewStart(
-    of id: UInt64, after change: LogSettings, _ run: RetentionRun, reach: Reach
+    of id: UInt64, _ run: RetentionRun, reach: Reach,
+    after change: (inout LogSettings) throws -> Void
   ) throws(CommitLogError) -> UInt64 {
     var run = run
     // Retention waits for the cluster time, but then deletes these records, too.
@@ -22,7 +23,7 @@ extension LogStarts {
     let present = log?.settings ?? run.settings
     var changed = present
     // Settings that are refused delete nothing.
-    guard (try? changed.merge(change)) != nil else { return 0 }
+    guard (try? change(&changed)) != nil else { return 0 }
     // Retention deletes more once the bucket answers.
     if let failure, failure.isRemote, changed.retainsForCursors(orElse: run.retainsForCursors) {
       throw failure

@@ -10,7 +10,7 @@ package struct RetentionRun: Sendable {
   package var applied: UInt64
   /// Whether this server is the leader and can append entries.
   package var mayPropose: Bool
-  /// As in `SpaceControl.bytesToRelease`.
+  /// As in `ReplicaFacts`.
   var bytesToRelease: UInt64
   /// The cluster time in nanoseconds since 1970; nil if unknown: then no record expires by its age.
   package var now: UInt64?
@@ -20,7 +20,7 @@ package struct RetentionRun: Sendable {
   package var logs: LogTable
   /// The first record that a cursor has not passed, by the id of the log.
   var firstNeeded: [UInt64: UInt64]
-  /// As in `ReplicaSettings`.
+  /// As in `MaintenanceSettings`.
   var retainsForCursors: Bool
   var maxBytesForCursors: UInt64
   var basis: RetentionBasis
@@ -38,7 +38,7 @@ package struct RetentionRun: Sendable {
   var wallClock: UInt64
   /// Nil below `FeatureLevel.lateDeletedEnds`.
   var deletions: DeletionTable?
-  /// As `ReplicaSettings.heldBackGrace`. Nil if no log gets a grace: below `FeatureLevel.retentionGraces`, or on full disks.
+  /// As `MaintenanceSettings.heldBackGrace`. Nil if no log gets a grace: below `FeatureLevel.retentionGraces`, or on full disks.
   var defaultGrace: UInt64?
   /// In a `BucketJob`: the ids of the logs for which it repeats the run.
   var deferred: Set<UInt64>?

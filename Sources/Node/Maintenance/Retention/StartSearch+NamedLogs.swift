@@ -222,10 +222,6 @@ extension NamedLog {
     let first: UInt64 = removed.contains(offset) ? removed.endOfKept(before: offset) : offset
     return totalBytes - min(totalBytes, appended + removed.bytes(in: first..<UInt64.max))
   }
-
-  func hasExpired(at now: UInt64?) -> Bool {
-    settings.expires > 0 && settings.expires <= now ?? 0
-  }
 }
 
 extension LogSettings {

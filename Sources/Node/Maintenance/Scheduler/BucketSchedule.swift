@@ -7,20 +7,19 @@ final class BucketSchedule {
   private struct Lane {
     /// The longest pause, in intervals.
     let maxPause: UInt64
-    var isBusy: Bool = false
     var pause: UInt64 = 0
-    var next: Instant = .zero
+    var timer = JobTimer(next: .zero)
 
     mutating func begin(at now: Instant) -> Bool {
-      guard !isBusy, now >= next else { return false }
-      isBusy = true
+      guard now >= timer.due else { return false }
+      timer.begin(at: now)
       return true
     }
 
     /// Each job in a row that was in vain doubles the pause.
     mutating func end(wasInVain: Bool, interval: UInt64, at now: Instant) {
       pause = wasInVain ? min(maxPause, max(1, 2 * pause)) : 0
-      (isBusy, next) = (false, now + pause * interval)
+      timer = JobTimer(next: now + pause * interval)
     }
   }
 
@@ -40,17 +39,20 @@ final class BucketSchedule {
   /// What the last retention job was for.
   private var deferred: (logs: Set<UInt64>?, revision: Int) = (nil, 0)
 
-  init(_ settings: ReplicaSettings) {
+  init(_ settings: MaintenanceSettings) {
     interval = settings.retentionInterval
     checks = EvictionChecks(bytesPerDay: settings.checkedBytesPerDay)
   }
+
+  /// A change that waits for a packing run does not count.
+  var isRunningJob: Bool { retention.timer.isRunning || packs.timer.isRunning && change == nil }
 
   // MARK: Packs
 
   /// Whether the applied state names another manifest than at the last call. That ends a pause.
   func isNew(_ name: String) -> Bool {
     guard name != manifest else { return false }
-    (manifest, packs.next) = (name, .zero)
+    (manifest, packs.timer.next) = (name, .zero)
     return true
   }
 
@@ -63,14 +65,18 @@ final class BucketSchedule {
     return checks
   }
 
-  /// Returns the effect that reports the first of a row of failures.
-  func end(_ result: BucketJobResult, at now: Instant) -> ReplicaEffect? {
+  /// Ends a job of either kind. Reports the first of a row of failures for packs.
+  func end(_ result: BucketJobResult, at now: Instant) -> [MaintenanceStep] {
+    guard !result.isRetention else {
+      // A job that moves a start changes the revision, which ends the pause.
+      retention.end(wasInVain: true, interval: interval, at: now)
+      return []
+    }
     (change, awaitedIndex, checks) = (result.change, result.awaitedIndex, result.checks)
     if change == nil { packs.end(wasInVain: result.failure != nil, interval: interval, at: now) }
     defer { failure = result.failure }
-    guard failure == nil, let error = result.failure else { return nil }
-    return .warning(
-      "cannot evict records or get them from the bucket; retrying", fields: ["error": "\(error)"])
+    guard failure == nil, let error = result.failure else { return [] }
+    return [.report(.bucketFailed(error))]
   }
 
   /// The change that the packing run which begins now has to make.
@@ -83,16 +89,13 @@ final class BucketSchedule {
 
   // MARK: Retention
 
-  /// - Parameter revision: as in `ReplicaStates`. New settings end the pause, and so do other logs.
+  /// - Parameter revision: as in `ReplicaFacts`. New settings end the pause, and so do other logs.
   func begin(_ run: RetentionRun, revision: Int, at now: Instant) -> Bool {
     if run.deferred != deferred.logs || revision != deferred.revision || run.bytesToRelease > 0 {
-      (retention.pause, retention.next) = (0, now)
+      (retention.pause, retention.timer.next) = (0, now)
     }
     guard retention.begin(at: now) else { return false }
     deferred = (run.deferred, revision)
     return true
   }
-
-  /// A job that moves a start changes the revision.
-  func endRetention(at now: Instant) { retention.end(wasInVain: true, interval: interval, at: now) }
 }

@@ -2,6 +2,7 @@ import ClusterProtocol
 import CommitLog
 import DiskPlanner
 import LogState
+import Mutants
 import Raft
 
 /// Schedules the leader's steps of compaction, and turns their findings into entries. A step begins when the entry of the
@@ -17,54 +18,63 @@ struct CompactionSchedule {
   private var round: CompactionRound?
   private var delays: CompactionDelays = CompactionDelays()
   private var rejected: Set<UInt64> = []
-  private var next: Instant = .never
-  /// When the current step began; nil if none is running.
-  private var began: Instant?
+  private(set) var timer = JobTimer()
   /// The entry of the last step that had one.
   private var awaited: UInt64 = 0
   /// The log's last entry after the last step.
   private var lastIndex: UInt64 = 0
 
-  init(_ settings: ReplicaSettings, _ budget: KeyIndexBudget) {
+  init(_ settings: MaintenanceSettings, _ budget: KeyIndexBudget) {
     (self.settings, retainsForCursors, self.budget) = (
       settings.compaction, settings.retainsForCursors, budget
     )
   }
 
-  func due(applied: UInt64) -> Instant { applied >= awaited ? next : .never }
+  func due(applied: UInt64) -> Instant { applied >= awaited ? timer.due : .never }
 
   /// Begins a round with the input of a retention run, or lets the current one go on.
-  mutating func offer(_ run: RetentionRun, _ groups: GroupTable, _ pressure: CleaningPressure) {
-    guard began == nil, next == .never else { return }
-    round = round ?? CompactionRound(run, groups, pressure, settings, budget, delays)
-    next = run.began
+  mutating func offer(_ run: RetentionRun, _ facts: ReplicaFacts) {
+    guard run.logs.awaitsCompaction else { return stop() }
+    guard run.mayPropose, timer.isIdle else { return }
+    let pressure: CleaningPressure = facts.admitsNextWrite ? facts.pressure : .full
+    round = round ?? CompactionRound(run, facts.applied.groups, pressure, settings, budget, delays)
+    timer.next = run.began
   }
-
-  /// Waits for the next `offer`.
-  mutating func postpone() { next = .never }
 
   /// Gives up the round. Call whenever one of its entries may be lost: a later one would declare the pass complete.
   mutating func stop() {
-    (round, next, awaited) = (nil, .never, 0)
+    (round, timer.next, awaited) = (nil, .never, 0)
     (delays, status.limitedLogs, status.holds) = (CompactionDelays(), [], [])
   }
 
-  mutating func begin(_ logs: LogTable, maxRecords: Int, at now: Instant) -> ReplicaEffect? {
-    next = .never
-    guard let round else { return nil }
-    began = now
-    return .compact(
-      CompactionRun(
-        round: round, logs: logs, rejected: rejected, maxRecords: maxRecords, began: now))
+  /// Begins a step, or waits for the next `offer`.
+  mutating func begin(_ facts: ReplicaFacts) -> [MaintenanceStep] {
+    timer.next = .never
+    if Mutant.compactionStopsWhenFull.isOn, !facts.admitsNextWrite { return [] }
+    guard let round, facts.recordsToCompact > 0, facts.mayAppend else { return [] }
+    timer.begin(at: facts.now)
+    let run = CompactionRun(
+      round: round, logs: facts.applied.logs, rejected: rejected,
+      maxRecords: facts.recordsToCompact, began: facts.now)
+    return [.run(.compaction(run))]
   }
 
-  /// Ends a step. Returns the changes that must be the next entry.
+  mutating func end(_ result: CompactionResult, _ facts: ReplicaFacts) -> [MaintenanceStep] {
+    if !facts.mayAppend { stop() }
+    let reports: [MaintenanceStep] = report(result)
+    let changes: [LogChange] = end(
+      result, in: facts.latest, time: max(facts.time ?? 0, facts.latest.tail.lastLogTime),
+      isUrgent: !facts.admitsNextWrite || facts.pressure >= .high, at: facts.now)
+    return changes.isEmpty ? reports : reports + [.compact(changes)]
+  }
+
+  /// Returns the changes that must be the next entry.
   /// - Parameter time: the log time of that entry.
-  mutating func end(
+  private mutating func end(
     _ result: CompactionResult, in latest: ReplicatedState, time: UInt64, isUrgent: Bool,
     at now: Instant
   ) -> [LogChange] {
-    let took: UInt64 = now.since(began.take() ?? now)
+    let took: UInt64 = timer.end(at: now)
     guard let basis = round?.retention.basis else { return [] }
     rejected = outdated(result.findings, basis, latest)
     var changes: [LogChange] = []
@@ -87,30 +97,31 @@ struct CompactionSchedule {
       changes.append(change)
     }
     // Beside other writes, compaction takes a quarter of the time.
-    next = now + (isUrgent || latest.position.index == lastIndex ? 0 : min(3 * took, Self.maxPause))
+    timer.next =
+      now + (isUrgent || latest.position.index == lastIndex ? 0 : min(3 * took, Self.maxPause))
     lastIndex = latest.position.index + (changes.isEmpty ? 0 : 1)
     if !changes.isEmpty { awaited = lastIndex }
     if let last = result.delays {
-      (round, next, delays, status.limitedLogs) = (nil, .never, last, last.limitedLogs)
+      (round, timer.next, delays, status.limitedLogs) = (nil, .never, last, last.limitedLogs)
       status.holds = result.holds
     }
     return changes
   }
 
-  /// The effects for a step's failures. One damaged file may fail many logs, so only the first is reported.
-  mutating func report(_ result: CompactionResult) -> [ReplicaEffect] {
-    var effects: [ReplicaEffect] = []
+  /// Reports a step's failures. One damaged file may fail many logs, so only the first is reported.
+  private mutating func report(_ result: CompactionResult) -> [MaintenanceStep] {
+    var steps: [MaintenanceStep] = []
     for (log, error) in result.failures {
       switch error {
       // Retention has overtaken the pass, or the records are being fetched.
       case .offsetTruncated, .incomplete, .closed: continue
       default: status.failures += 1
       }
-      guard effects.isEmpty else { continue }
-      effects.append(.compactionFailed(log: log, error))
-      if error.damagedSegment != nil { effects.append(.damaged(error)) }
+      guard steps.isEmpty else { continue }
+      steps.append(.report(.compactionFailed(log: log, error)))
+      if error.damagedSegment != nil { steps.append(.repair(error)) }
     }
-    return effects
+    return steps
   }
 
   /// The logs that clients have deleted, configured or protected meanwhile.

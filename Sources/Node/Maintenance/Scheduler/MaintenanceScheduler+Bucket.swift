@@ -1,132 +1,111 @@
 import ClusterProtocol
 package import CommitLog
 import LogState
-package import Raft
+import Raft
 
-/// Routes the events about this server's use of the bucket to `BucketSchedule`. Uploads are in the module `Bucket`.
-extension Replica {
+/// How a server gets on with fetching the old records that it lacks.
+package enum FetchState: Equatable, Sendable {
+  case running
+  /// No other server has sent them when this one last asked.
+  case stalled
+  /// The same, but the bucket has them.
+  case awaitsBucket
+  /// Only the bucket can help, and cannot be read for this reason.
+  case bucketFailed(String)
+  case awaitsSpace
+}
+
+/// Eviction, and reading the bucket. Uploads are in the module `Bucket`.
+extension MaintenanceScheduler {
   /// Why this server cannot adopt the manifest, evict, or fetch back; nil after a success.
   package var bucketFailure: CommitLogError? { bucket?.failure }
 
-  /// On the leader: whether eviction waits for an upload.
-  package var needsUpload: Bool {
-    needsUploadNow || applied.bucket.index < bucket?.awaitedIndex ?? 0
-  }
+  /// The last entry of the next file to evict, if the manifest did not cover it; otherwise 0.
+  package var awaitedUpload: UInt64 { bucket?.awaitedIndex ?? 0 }
 
-  /// The same if a disk is low on space.
-  package var needsUploadNow: Bool {
-    guard evicts, space.isLowAnywhere else { return false }
-    let closed: UInt64 = engine.lastClosedIndex
-    return applied.bucket.index < closed && closed <= committedIndex
-  }
-
-  var evicts: Bool {
-    bucket != nil && settings.localBytes != nil && applied.featureLevel >= FeatureLevel.bucket
+  package func evicts(at featureLevel: UInt32) -> Bool {
+    bucket != nil && settings.localBytes != nil && featureLevel >= FeatureLevel.bucket
   }
 
   /// The last entry that this server can expect to evict soon, if it needs the space.
-  var lastEvictable: UInt64 {
-    evicts && bucket?.failure == nil && bucketState.isOwned ? bucketState.index : 0
+  func lastEvictable(_ facts: ReplicaFacts) -> UInt64 {
+    evicts(at: facts.applied.featureLevel) && bucketFailure == nil && facts.bucket.isOwned
+      ? facts.bucket.index : 0
   }
 
-  private var bucketState: BucketState { ahead.state?.bucket ?? applied.bucket }
-
   /// Called after each retention run, a new manifest, and a packing run that has made a job's change.
-  func startBucketJobs() {
-    guard let bucket, diskFailure == nil else { return }
-    if let run = disk.starts.takeDeferredRun(), core.canPropose,
-      bucket.begin(run, revision: states.revision, at: now)
+  func startBucketJobs(_ facts: ReplicaFacts) -> [MaintenanceStep] {
+    guard let bucket, facts.diskFailure == nil, !isPaused else { return [] }
+    var steps: [MaintenanceStep] = []
+    if let run = executor.starts.takeDeferredRun(), facts.canPropose,
+      bucket.begin(run, revision: facts.revision, at: facts.now)
     {
-      effects.append(.readBucket(.retention(run)))
+      steps.append(.run(.bucket(.retention(run))))
     }
     guard
       settings.localBytes != nil || engine.evictedThrough > 0 || bucket.referral != nil
         || bucket.failure != nil,
-      bucket.begin(at: now)
-    else { return }
+      bucket.begin(at: facts.now)
+    else { return steps }
     let run = BucketRun(
-      liveness: liveness(at: now), state: bucketState,
-      checks: bucket.checks(avoiding: bucketState.notes.damaged, at: now),
-      terms: diskTerms(at: now),
-      localBytes: settings.localBytes, referral: bucket.referral.take())
-    effects.append(.readBucket(.packs(run)))
+      liveness: facts.liveness, state: facts.bucket,
+      checks: bucket.checks(avoiding: facts.bucket.notes.damaged, at: facts.now),
+      terms: diskTerms(facts), localBytes: settings.localBytes, referral: bucket.referral.take())
+    return steps + [.run(.bucket(.packs(run)))]
   }
 
-  /// The answer to another server's effect `fetch`, if this one has evicted the first of its entries.
-  package func referral(for entry: UInt64) -> Referral? {
-    let state: BucketState = bucketState
-    let last: UInt64 = min(engine.evictedThrough, state.index, engine.firstIndex - 1)
+  /// The answer to another server's job `fetch`, if this one has evicted the first of its entries.
+  package func referral(for entry: UInt64, _ facts: ReplicaFacts) -> Referral? {
+    let last: UInt64 = min(engine.evictedThrough, facts.bucket.index, engine.firstIndex - 1)
     guard entry <= last else { return nil }
     return Referral(
-      entry: entry, manifest: state.manifest, asOfIndex: ahead.index ?? committedIndex,
-      lastEvicted: last)
-  }
-
-  /// Handles such an answer. The next request goes to another server, which may still have the records.
-  package func referred(by referral: Referral, at now: Instant) -> [ReplicaEffect] {
-    within(now) {
-      fetcher.referred(by: referral, at: self.now)
-      packing.retry(after: self.now)
-      bucket?.referral = referral
-      startBucketJobs()
-    }
+      entry: entry, manifest: facts.bucket.manifest, asOfIndex: facts.knownIndex, lastEvicted: last)
   }
 
   /// Nil unless a snapshot has waited long enough for the bucket.
   /// - Parameter isStalled: as in `PackingRun`. The others may have skipped entries themselves.
-  func dueSkip(isStalled: Bool) -> Skip? {
-    guard let snapshot = snapshotReceiver.postponedPosition, packing.damaged < engine.firstIndex
-    else { return nil }
+  func dueSkip(isStalled: Bool, _ facts: ReplicaFacts) -> Skip? {
+    guard let snapshot = facts.snapshotAwaitingPacks, packing.damaged < engine.firstIndex else {
+      return nil
+    }
     guard let referrals = fetcher.referrals else {
       return isStalled && bucket != nil ? Skip(snapshot: snapshot, lastEvicted: 0) : nil
     }
-    let isDue: Bool = referralFailure != nil || now.since(referrals.since) >= Skip.delay
+    let isDue: Bool = whyUnreadable != nil || facts.now.since(referrals.since) >= Skip.delay
     return isDue ? Skip(snapshot: snapshot, lastEvicted: referrals.lastEvicted) : nil
   }
 
   /// Lets the next job get a missing or damaged pack's records from `entry` on, if no other server sends them.
-  func repairFromBucket(_ entry: UInt64) {
-    guard let bucket, bucket.referral == nil, entry <= bucketState.index,
-      fetcher.hasAskedAllInVain(members: latest.members.count),
+  func repairFromBucket(_ entry: UInt64, _ facts: ReplicaFacts) {
+    guard let bucket, bucket.referral == nil, entry <= facts.bucket.index,
+      fetcher.hasAskedAllInVain(members: facts.latest.members.count),
       let fault = engine.packFaults.first(where: { $0.indexes.contains(entry) })
     else { return }
     // Filling a gap evicts the packs before it, which only the owner may do.
     let evicts: Bool = fault.isGap && entry != engine.evictedThrough + 1
-    guard !evicts || bucketState.isOwned else { return }
+    guard !evicts || facts.bucket.isOwned else { return }
     bucket.referral = Referral(
-      entry: entry, manifest: bucketState.manifest, asOfIndex: ahead.index ?? committedIndex)
+      entry: entry, manifest: facts.bucket.manifest, asOfIndex: facts.knownIndex)
     bucket.referral?.needsOwnership = evicts
   }
 
-  /// Whether the bucket has a whole damaged pack, or some of a missing one, that this server has asked another one for in vain.
-  package var awaitsBucket: Bool {
-    guard bucket != nil, fetcher.isStalled, let fault = engine.packFaults.first else {
-      return false
-    }
-    return (fault.isGap ? fault.indexes.lowerBound : fault.indexes.upperBound) <= bucketState.index
+  private var whyUnreadable: String? {
+    bucket == nil ? "bucket.url is not set on this server" : bucketFailure?.description
   }
 
-  /// Why this server does not get the records that the others have evicted, or do not send.
-  package var referralFailure: String? {
-    guard fetcher.referrals != nil else {
-      let first: UInt64 = engine.packFaults.first?.indexes.lowerBound ?? .max
-      return fetcher.isStalled && first <= bucketState.index ? bucketFailure?.description : nil
+  /// - Parameter uploaded: the last entry that the bucket has.
+  package func fetchState(uploaded: UInt64) -> FetchState {
+    let fault = fetcher.isStalled && bucket != nil ? engine.packFaults.first : nil
+    if fetcher.referrals != nil || fault?.indexes.lowerBound ?? .max <= uploaded,
+      let why = whyUnreadable
+    {
+      return .bucketFailed(why)
     }
-    return bucket == nil ? "bucket.url is not set on this server" : bucketFailure?.description
-  }
-
-  /// Handles the result of the effect `readBucket`.
-  package func bucketRead(_ result: BucketJobResult, at now: Instant) -> [ReplicaEffect] {
-    within(now) {
-      if case .poisoned(let why) = result.failure { fence(.poisoned(why: why)) }
-      if let error = result.failure, error.damagedSegment != nil { effects.append(.damaged(error)) }
-      if result.isRetention {
-        bucket?.endRetention(at: self.now)
-        proposeStarts(of: result.retention)
-      } else {
-        emit(bucket?.end(result, at: self.now))
-        if result.change != nil { packing.runNow(self.now) }
-      }
+    if packing.awaitsSpace { return .awaitsSpace }
+    // A damaged pack is replaced whole, a missing one in parts.
+    if let fault, (fault.isGap ? fault.indexes.lowerBound : fault.indexes.upperBound) <= uploaded {
+      return .awaitsBucket
     }
+    return fetcher.isStalled ? .stalled : .running
   }
 }

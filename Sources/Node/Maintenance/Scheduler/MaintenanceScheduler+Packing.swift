@@ -3,200 +3,140 @@ package import CommitLog
 import DiskPlanner
 import LogState
 import Mutants
-package import Raft
+import Raft
 
-/// Routes the events about packing (rule 48) to `PackingSchedule` and `PackFetcher`.
-extension Replica {
-  /// Whether this server lacks records that the cluster has.
-  package var isIncomplete: Bool {
-    packing.needsRepair(firstIndex: core.log.firstIndex) || awaitsPacks
+/// Packing, and fetching packed records from other servers (rule 48).
+extension MaintenanceScheduler {
+  /// Whether a log without packs may lack live records before its first entry: version 1.0 dropped some on a full disk, and its
+  /// snapshots pass that on. Once that is certain, these entries become a gap, which is fetched like a missing pack.
+  package var mayLackRecords: Bool { packing.mayLackRecords }
+
+  /// Whether a pack, or a segment of a log that starts at `firstIndex`, has to be fetched.
+  package func needsRepair(firstIndex: @autoclosure () -> UInt64) -> Bool {
+    packing.needsRepair(firstIndex: firstIndex())
   }
 
-  /// Whether this server counts as down in decisions about members.
-  package var mayBeIncomplete: Bool { isIncomplete || packing.mayLackRecords }
+  /// What a missing pack has, if no server has sent it.
+  package var gapContent: GapContent? { packing.gapContent }
 
-  /// Whether a snapshot waits for packed records. No entries arrive meanwhile.
-  package var awaitsPacks: Bool { snapshotReceiver.postponedPosition != nil }
+  /// Whether the last packing run has failed for lack of space.
+  package var awaitsSpace: Bool { packing.awaitsSpace }
 
-  /// Whether no other server has sent what this one lacks when it last asked.
-  package var isFetchStalled: Bool { fetcher.isStalled }
+  /// Whether packing can free no more space.
+  package func isExhausted(_ facts: ReplicaFacts) -> Bool { packing.isExhausted || !mayPack(facts) }
 
-  /// Missing records that no server has sent.
-  package var lostRecords: LostRecords? {
-    if case .lost(let records) = packing.gapContent { records } else { nil }
-  }
-
-  /// Why this server cannot tell yet which records are missing.
-  package var lossDoubt: String? {
-    guard case .unknown(let error) = packing.gapContent else { return nil }
-    return error == .needsStore ? "it is searching the bucket" : error.description
-  }
-
-  /// Whether this server needs more free space to store what it lacks.
-  package var fetchAwaitsSpace: Bool { packing.awaitsSpace }
-
-  /// How much more free space cleaning needs, because the reserve is incomplete or cannot be written. Fetching has `fetchAwaitsSpace`.
-  package var spaceForPacking: UInt64? {
-    guard case .diskFull = packing.failure, !isIncomplete else { return packing.lackingBytes }
+  /// How much more free space cleaning needs, because the reserve is incomplete or cannot be written.
+  package func lackingBytes(isFetching: Bool) -> UInt64? {
+    guard case .diskFull = packing.failure, !isFetching else { return packing.lackingBytes }
     return max(engine.segmentBytes.oldest, UInt64(engine.options.segmentBytes))
   }
 
   /// What cleaning does or waits for, as of an applied entry; nil before the first run.
   package var cleaning: (text: String, index: UInt64)? {
     guard let (plan, index) = packing.planned else { return nil }
-    let awaitsUpload: Bool = plan == .wait(.nothing) && bucket?.awaitedIndex ?? 0 > 0
+    let awaitsUpload: Bool = plan == .wait(.nothing) && awaitedUpload > 0
     return ((awaitsUpload ? .wait(.upload) : plan).description, index)
   }
 
-  private var pressure: CleaningPressure {
-    if case .diskFull = packing.failure ?? diskFullError { return .full }
-    return snapshotAwaitsSpace ? .full : budget.pressure
+  private func pressure(_ facts: ReplicaFacts) -> CleaningPressure {
+    if case .diskFull = packing.failure ?? facts.diskFullError { return .full }
+    return facts.snapshotAwaitingSpace == nil ? facts.pressure : .full
   }
 
-  /// What is live as of the last committed state that this server knows.
-  package func liveness(at now: Instant) -> Liveness {
-    liveness(of: ahead.state ?? applied, ahead: ahead.index, at: now)
+  private func mayCompress(_ facts: ReplicaFacts) -> Bool {
+    settings.packs && facts.has(FeatureLevel.sortedPacks)
   }
 
-  private func liveness(of state: ReplicatedState, ahead: UInt64?, at now: Instant) -> Liveness {
-    Liveness(
-      of: state, applied: committedIndex, ahead: ahead,
-      now: time(at: now).map { max($0, wallClock) },
-      sorts: state.featureLevel >= FeatureLevel.sortedPacks)
-  }
-
-  private var mayCompress: Bool {
-    settings.packs && applied.featureLevel >= FeatureLevel.sortedPacks
-  }
-
-  var mayPack: Bool {
-    guard settings.packs, applied.featureLevel >= FeatureLevel.packs else { return false }
+  func mayPack(_ facts: ReplicaFacts) -> Bool {
+    guard settings.packs, facts.has(FeatureLevel.packs) else { return false }
     // The default log alone dies segment by segment. Only its open segment and the entries of commands are left to free.
-    return applied.logs.wasUsed || engine.lastPacked > 0
-      || applied.featureLevel >= FeatureLevel.segmentPacks && pressure == .full
+    return facts.applied.logs.wasUsed || engine.lastPacked > 0
+      || facts.has(FeatureLevel.segmentPacks) && pressure(facts) == .full
   }
 
-  /// Whether nothing can be stored until a restart.
-  private var hasFailedLog: Bool { diskFailure?.isOfLaterVersion == false }
+  /// Updates `mayLackRecords`. It is stored because this may visit all logs.
+  func checkMissingRecords(_ facts: ReplicaFacts) {
+    // The disk thread may have replaced the log already.
+    guard !facts.isInstallingSnapshot else { return }
+    packing.mayLackRecords = facts.mayFetch && executor.missing.lacksRecords(facts.liveness)
+  }
 
-  /// Lets a run follow, if packing concerns this server. Called after each retention run.
-  package func packSoon() {
+  /// Lets a run follow, if packing concerns this server.
+  func packSoon(_ facts: ReplicaFacts) {
     guard
-      mayPack || mayCompress && settings.packAfter != nil || engine.lastPacked > 0
-        || packing.mayLackRecords || evicts
+      mayPack(facts) || mayCompress(facts) && settings.packAfter != nil || engine.lastPacked > 0
+        || packing.mayLackRecords || evicts(at: facts.applied.featureLevel)
     else { return }
-    packing.runAfterPause(at: now)
-  }
-
-  /// Replaces the segment with the damaged entry `index` by a pack from another server, which has packed its copy.
-  package func replaceByPack(_ index: UInt64) {
-    packing.replaceSegment(endingAt: engine.segmentEnds.first { $0 >= index } ?? 0, at: now)
-  }
-
-  /// Whether a follower lacks the room for its snapshot, or the entry after that has been removed. No segments are kept for it then:
-  /// they would stay at their limit, so that one new segment would make its next snapshot too old as well.
-  private func needsAnotherSnapshot(_ node: NodeID) -> Bool {
-    snapshotInProgress(to: node).map {
-      $0.position.index + 1 < engine.firstIndex || $0.cost > room(of: node)
-    } ?? false
+    packing.runAfterPause(at: facts.now)
   }
 
   /// The last entry for which a snapshot needs packs; 0 if none does. Those fetched for a refused one are kept for the next.
-  private var snapshotGoal: UInt64 {
-    if let position = snapshotReceiver.postponedPosition { return position.index }
-    guard snapshotAwaitsSpace, let index = snapshotReceiver.refusedPosition?.index else { return 0 }
+  private func snapshotGoal(_ facts: ReplicaFacts) -> UInt64 {
+    if let position = facts.snapshotAwaitingPacks { return position.index }
+    let index: UInt64 = facts.snapshotAwaitingSpace?.index ?? 0
     return engine.lastPacked >= index ? index : 0
   }
 
-  func diskTerms(at now: Instant) -> DiskTerms {
-    let served: [FollowerStatus] = core.followers.filter {
-      now.since($0.lastHeard) < settings.raft.electionTimeout.lowerBound
-        && !needsAnotherSnapshot($0.node)
-    }
-    var terms = DiskTerms(segmentBytes: UInt64(settings.log.segmentBytes))
-    (terms.mayPack, terms.mayCompress) = (mayPack, mayCompress)
-    terms.mayLink = applied.featureLevel >= FeatureLevel.segmentPacks
-    (terms.pressure, terms.lastEvictable) = (pressure, lastEvictable)
-    (terms.applied, terms.ahead) = (committedIndex, ahead.index)
-    (terms.goal, terms.damaged) = (max(packing.damaged, snapshotGoal), packing.damaged)
-    terms.needed = served.map { $0.match + 1 }.min() ?? .max
-    terms.leastGainOfRoll = min(terms.segmentBytes / 2, (budget.last?.plan.allowance ?? .max) / 4)
+  func diskTerms(_ facts: ReplicaFacts) -> DiskTerms {
+    var terms = DiskTerms(segmentBytes: UInt64(engine.options.segmentBytes))
+    (terms.mayPack, terms.mayCompress) = (mayPack(facts), mayCompress(facts))
+    terms.mayLink = facts.has(FeatureLevel.segmentPacks)
+    (terms.pressure, terms.lastEvictable) = (pressure(facts), lastEvictable(facts))
+    (terms.applied, terms.ahead) = (facts.appliedIndex, facts.ahead?.position.index)
+    (terms.goal, terms.damaged) = (max(packing.damaged, snapshotGoal(facts)), packing.damaged)
+    terms.needed = facts.neededByFollowers
+    terms.leastGainOfRoll = min(terms.segmentBytes / 2, (facts.allowance ?? .max) / 4)
     return terms
   }
 
   /// The input of a packing run that starts now.
-  package func packingRun(at now: Instant, fetched: Pieces? = nil) -> PackingRun {
+  package func packingRun(_ facts: ReplicaFacts, fetched: Pieces? = nil) -> PackingRun {
     let isRash: Bool =
       Mutant.packsByUncommitted.isOn
       || Mutant.packsByUncommittedRemovals.isOn
-        && latest.logs.vectorBytes != applied.logs.vectorBytes
-    let clock: UInt64 = wallClock
+        && facts.latest.logs.vectorBytes != facts.applied.logs.vectorBytes
+    let (clock, members): (UInt64, Int) = (facts.wallClock, facts.latest.members.count)
     return PackingRun(
-      liveness: liveness(
-        of: isRash ? latest : ahead.state ?? applied, ahead: ahead.index, at: now),
-      began: now, terms: diskTerms(at: now),
-      compressBefore: mayCompress ? clock - min(clock, settings.packAfter ?? .max) : 0,
-      knowsDeletions: mayFetch && knowsDeletions,
-      isAlone: latest.members.count == 1 && core.role == .leader && core.hasCommittedInTerm,
-      isStalled: fetcher.hasAskedAllInVain(members: latest.members.count),
-      fetched: fetched,
-      applied: ahead.state?.featureLevel == applied.featureLevel
-        ? liveness(of: applied, ahead: nil, at: now) : nil)
+      liveness: isRash
+        ? facts.liveness(of: facts.latest, ahead: facts.ahead?.position.index) : facts.liveness,
+      began: facts.now, terms: diskTerms(facts),
+      compressBefore: mayCompress(facts) ? clock - min(clock, settings.packAfter ?? .max) : 0,
+      knowsDeletions: facts.mayFetch && facts.knowsDeletions,
+      isAlone: members == 1 && facts.isLeader && facts.hasCommittedInTerm,
+      isStalled: fetcher.hasAskedAllInVain(members: members), fetched: fetched,
+      applied: facts.ahead?.featureLevel == facts.applied.featureLevel
+        ? facts.liveness(of: facts.applied, ahead: nil) : nil)
   }
 
-  func startPacking() {
-    guard now >= packing.due else { return }
-    guard !hasFailedLog else { return packing.cancel() }
-    if let position = snapshotReceiver.postponedPosition, !core.needsSnapshot(position) {
-      snapshotReceiver.forget()
-    }
-    packing.begin(at: now)
-    var run: PackingRun = packingRun(at: now, fetched: fetcher.takeForRun())
+  func startPacking(_ facts: ReplicaFacts) -> [MaintenanceStep] {
+    packing.timer.next = .never
+    guard !facts.hasFailedLog else { return [] }
+    packing.timer.begin(at: facts.now)
+    var run: PackingRun = packingRun(facts, fetched: fetcher.takeForRun())
     run.change = bucket?.takeForRun()
-    run.skip = dueSkip(isStalled: run.isStalled)
-    effects.append(.pack(run))
+    run.skip = dueSkip(isStalled: run.isStalled, facts)
+    return [.run(.packing(run))]
   }
 
-  /// Handles the result of the effect `pack`.
-  package func packed(_ result: PackingResult, at now: Instant) -> [ReplicaEffect] {
-    within(now) {
-      if let removed = result.removed {
-        perform(core.handle(.compacted(through: removed.through), at: self.now))
-        effects.append(.packed(through: removed.through, bytes: removed.bytes))
-      }
-      if case .poisoned(let why) = result.failure { fence(.poisoned(why: why)) }
-      emit(packing.note(failure: result.failure))
-      guard !hasFailedLog else { return packing.abandon() }
-      checkMissingRecords()
-      packing.end(
-        result, isUrgent: pressure != .none || awaitsPacks, firstIndex: engine.firstIndex,
-        at: self.now)
-      // A run also notes the commit index, on which it depends whether fetched packs may be read.
-      if (try? engine.checkPacksReadable()) == nil { packing.retry(after: self.now) }
-      let faults = engine.packFaults
-      emit(packing.note(firstFault: faults.first?.indexes))
-      emit(fetcher.request(after: result, members: latest.members.map(\.id), leader: core.leader))
-      if let isMade = result.hasMadeChange { bucket?.packed(hasChanged: isMade, at: self.now) }
-      if let wanted = result.wanted { repairFromBucket(wanted.lowerBound) }
-      if result.hasMadeChange == true { startBucketJobs() }
-      continueSnapshot()
-      if faults.contains(where: \.isGap) { yieldLeadership() }
+  func endPacking(_ result: PackingResult, _ facts: ReplicaFacts) -> [MaintenanceStep] {
+    var steps: [MaintenanceStep] = packing.note(failure: result.failure)
+    guard !facts.hasFailedLog else {
+      packing.timer.end(at: facts.now)
+      return steps
     }
-  }
-
-  /// Handles the answer to the effect `fetch`; nil if there is none.
-  package func fetched(_ pieces: Pieces?, at now: Instant) -> [ReplicaEffect] {
-    within(now) {
-      fetcher.answered(pieces)
-      if pieces == nil { packing.retry(after: self.now) } else { packing.runNow(self.now) }
-    }
-  }
-
-  /// Lets a complete voter lead in place of this one.
-  private func yieldLeadership() {
-    guard core.role == .leader,
-      let successor = core.membership.voters.first(where: mayTakeOver)
-    else { return }
-    perform(core.handle(.transfer(to: successor), at: now))
+    checkMissingRecords(facts)
+    packing.end(
+      result, isUrgent: pressure(facts) != .none || facts.snapshotAwaitingPacks != nil,
+      firstIndex: engine.firstIndex, at: facts.now)
+    // A run also notes the commit index, on which it depends whether fetched packs may be read.
+    if (try? engine.checkPacksReadable()) == nil { packing.retry(after: facts.now) }
+    let faults = engine.packFaults
+    steps += packing.note(firstFault: faults.first?.indexes)
+    steps += fetcher.request(
+      after: result, members: facts.latest.members.map(\.id), leader: facts.leader)
+    if let isMade = result.hasMadeChange { bucket?.packed(hasChanged: isMade, at: facts.now) }
+    if let wanted = result.wanted { repairFromBucket(wanted.lowerBound, facts) }
+    if result.hasMadeChange == true { steps += startBucketJobs(facts) }
+    return steps + [.resumeSnapshot] + (faults.contains(where: \.isGap) ? [.handOver] : [])
   }
 }

@@ -4,7 +4,7 @@ import Raft
 /// Requests the packed records that a packing run wants from other servers (rule 48). One request at a time.
 struct PackFetcher {
   private let id: NodeID
-  private var isFetching = false
+  private(set) var isFetching = false
   private var fetched: Pieces?
   /// Whether the current run has got an answer to store.
   private var isStoring = false
@@ -30,26 +30,26 @@ struct PackFetcher {
 
   /// The request that follows a run, if any.
   mutating func request(after result: PackingResult, members: [NodeID], leader: NodeID?)
-    -> ReplicaEffect?
+    -> [MaintenanceStep]
   {
     if result.failure == .invalidPieces || result.failure?.isOfLaterVersion == true {
       (failures, failuresInARow) = (failures + 1, 1)
     }
     guard let wanted = result.wanted else {
       (failuresInARow, referrals) = (0, nil)
-      return nil
+      return []
     }
     // After a failure, the next request waits for the next run.
-    guard result.failure == nil || !isStoring, !isFetching, fetched == nil else { return nil }
+    guard result.failure == nil || !isStoring, !isFetching, fetched == nil else { return [] }
     // The leader may be unknown to this server's log, which is old. Followers are asked first: they have more time.
     var others = members.filter { $0 != id && $0 != leader }
     if let leader, leader != id { others.append(leader) }
     guard !others.isEmpty else {
       failuresInARow = 1
-      return nil
+      return []
     }
     isFetching = true
-    return .fetch(wanted, from: others[failures % others.count])
+    return [.run(.fetch(wanted, from: others[failures % others.count]))]
   }
 
   mutating func answered(_ pieces: Pieces?) {

@@ -7,12 +7,9 @@ final class PackingSchedule {
   /// Pause after a failed request, or a failed run, in nanoseconds.
   static let retryDelay: UInt64 = 200_000_000
 
-  /// When the next run is due, if none is running.
-  private var next = Instant.never
+  var timer = JobTimer()
   /// The end of the pause after the last run.
   private var pauseEnd = Instant.zero
-  /// When the current run began; nil if none is running.
-  private var began: Instant?
   /// The failure of the last run.
   private(set) var failure: CommitLogError?
   /// As in the result of the last run.
@@ -30,7 +27,6 @@ final class PackingSchedule {
 
   init(hasFaults: Bool) { self.hasFaults = hasFaults }
 
-  var due: Instant { began == nil ? next : .never }
   /// How much more space it would take to copy a file that is worth it.
   var lackingBytes: UInt64? {
     if case .wait(.space(let bytes)) = planned?.plan { bytes } else { nil }
@@ -44,50 +40,41 @@ final class PackingSchedule {
 
   // MARK: Requests for a run
 
-  func runNow(_ now: Instant) { next = now }
+  func runAfterPause(at now: Instant) { timer.run(by: max(now, pauseEnd)) }
 
-  func runAfterPause(at now: Instant) { next = min(next, max(now, pauseEnd)) }
-
-  func retry(after now: Instant) { next = min(next, now + Self.retryDelay) }
+  func retry(after now: Instant) { timer.run(by: now + Self.retryDelay) }
 
   func replaceSegment(endingAt index: UInt64, at now: Instant) {
-    (damaged, next) = (max(damaged, index), now)
+    (damaged, timer.next) = (max(damaged, index), now)
   }
-
-  func cancel() { next = .never }
 
   // MARK: A run
 
-  func begin(at now: Instant) { (began, next) = (now, .never) }
-
-  /// Records how the run has ended, and returns the effect that reports a failure. The caller handles a poisoned log.
-  func note(failure new: CommitLogError?) -> ReplicaEffect? {
+  /// Records how the run has ended, and reports a failure, except a poisoned log.
+  func note(failure new: CommitLogError?) -> [MaintenanceStep] {
     defer { failure = new }
     switch new {
-    case nil, .incomplete, .poisoned: return nil
-    case let error? where error.damagedSegment != nil: return .damaged(error)
-    case let error?: return error == failure ? nil : .packingFailed(error)
+    case nil, .incomplete, .poisoned: return []
+    case let error? where error.damagedSegment != nil: return [.repair(error)]
+    case let error?: return error == failure ? [] : [.report(.packingFailed(error))]
     }
   }
 
-  /// Ends a run without using its result.
-  func abandon() { began = nil }
-
   /// Ends a run, and schedules the next one. Packing takes at most half of the time, unless it `isUrgent`.
   func end(_ result: PackingResult, isUrgent: Bool, firstIndex: UInt64, at now: Instant) {
-    let took = now.since(began.take() ?? now)
+    let took = timer.end(at: now)
     gapContent = result.gapContent
     planned = result.planned ?? planned
     isExhausted = !result.goesOn && result.failure == nil
     pauseEnd = now + (isUrgent ? 0 : took - min(took, 2 * result.rested))
-    if result.goesOn { next = min(next, pauseEnd) }
+    if result.goesOn { timer.run(by: pauseEnd) }
     if result.failure != nil, result.wanted != nil || damaged >= firstIndex { retry(after: now) }
   }
 
   /// Takes the entries of the first pack that is missing or damaged. Reports when such faults begin and end.
-  func note(firstFault: ClosedRange<UInt64>?) -> ReplicaEffect? {
-    guard hasFaults != (firstFault != nil) else { return nil }
+  func note(firstFault: ClosedRange<UInt64>?) -> [MaintenanceStep] {
+    guard hasFaults != (firstFault != nil) else { return [] }
     hasFaults.toggle()
-    return .packFaults(firstFault)
+    return [.report(.packFaults(firstFault))]
   }
 }

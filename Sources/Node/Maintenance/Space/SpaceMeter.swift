@@ -1,9 +1,9 @@
 package import CommitLog
-import DiskPlanner
-import LogState
+package import DiskPlanner
+package import LogState
 import Mutants
 import Raft
-import Synchronization
+package import Synchronization
 
 /// What the reserve for checkpoints is sized by.
 struct StateSizes: Sendable {
@@ -29,15 +29,15 @@ struct StateSizes: Sendable {
 /// Measures a replica's disk, and keeps its reserve filled.
 package final class SpaceMeter<D: Disk>: Sendable {
   /// The bytes of all entries that this process has written.
-  let writtenBytes: Atomic<UInt64> = Atomic(0)
+  package let writtenBytes: Atomic<UInt64> = Atomic(0)
   /// Never held during other work, so the event loop may take it.
   let stateSizes: Mutex<StateSizes>
   private let engine: LogEngine<D>
   private let marks: FreeSpace
   private let packs: Bool
 
-  init(
-    _ engine: LogEngine<D>, applied: ReplicatedState, settings: ReplicaSettings
+  package init(
+    _ engine: LogEngine<D>, applied: ReplicatedState, settings: MaintenanceSettings
   ) {
     (self.engine, marks, packs) = (engine, settings.freeSpace, settings.packs)
     let floor: UInt64 = engine.firstIndex - 1
@@ -48,7 +48,7 @@ package final class SpaceMeter<D: Disk>: Sendable {
   }
 
   /// Any thread may ask, but may have to wait for the disk.
-  var room: DiskRoom { measureRoom()?.room ?? .unlimited }
+  package var room: DiskRoom { measureRoom()?.room ?? .unlimited }
 
   /// The entry whose state the oldest checkpoint has, if that is in the log and not before it.
   var standIn: UInt64? {
@@ -58,22 +58,22 @@ package final class SpaceMeter<D: Disk>: Sendable {
     return index
   }
 
-  func noteSaved(bodyBytes: Int) {
+  package func noteSaved(bodyBytes: Int) {
     stateSizes.withLock { ($0.saved, $0.skipped) = (CheckpointFile<D>.size(ofBody: bodyBytes), 0) }
   }
 
   /// Any thread may call this.
-  func measureNext(_ state: ReplicatedState, growth: UInt64) {
+  package func measureNext(_ state: ReplicatedState, growth: UInt64) {
     stateSizes.withLock { $0.next = (state, growth) }
   }
 
   /// Any thread may call this.
-  func planAhead(for state: ReplicatedState?) {
+  package func planAhead(for state: ReplicatedState?) {
     stateSizes.withLock { ($0.nextAhead, $0.ahead) = (state, state == nil ? nil : $0.ahead) }
   }
 
   /// The size that a checkpoint of the last measured state would have.
-  var checkpointBytes: UInt64 {
+  package var checkpointBytes: UInt64 {
     CheckpointFile<D>.size(ofBody: Int(stateSizes.withLock { $0.current.bytes }))
   }
 
@@ -97,7 +97,7 @@ package final class SpaceMeter<D: Disk>: Sendable {
   }
 
   /// Whether a snapshot's file of this size may replace the log.
-  func hasRoom(forSnapshot bytes: UInt64, keepsPacks: Bool) -> Bool {
+  package func hasRoom(forSnapshot bytes: UInt64, keepsPacks: Bool) -> Bool {
     guard bytes > stateSizes.withLock({ max($0.saved, CheckpointFile<D>.size(ofBody: 0)) }) else {
       return true
     }

@@ -3,7 +3,7 @@ package import CommitLog
 /// How a server divides the last free space of its disk (docs/disk-space.md).
 package struct SpacePlan: Sendable {
   /// By how much a byte of replicated state raises `full`: a checkpoint has two copies, and the reserve takes over two checkpoints.
-  static let costOfState: UInt64 = 6
+  package static let costOfState: UInt64 = 6
 
   /// Records stop at this much free space, with the reserve counted as free.
   package let full: UInt64
@@ -14,7 +14,7 @@ package struct SpacePlan: Sendable {
   /// The most bytes of records that may wait for their commit. The reserve can store them, and then a deletion.
   package let window: UInt64
   /// By how much the replicated state may grow before the reserve has to.
-  let headroom: UInt64
+  package let headroom: UInt64
 
   /// - Parameters:
   ///   - total: the size of the disk; 0 if it is unknown.
@@ -47,7 +47,7 @@ package struct SpacePlan: Sendable {
     full = max(mark, reserved * 5 / 4)
     low = marks.low.bytes(of: total)
     allowance = (full - reserved) / 2
-    window = mark == 0 ? Room.unlimited.records : max(1, entries / 2)
+    window = mark == 0 ? 1 << 60 : max(1, entries / 2)
   }
 
   /// The free space at which a level ends: a quarter more than its threshold, so that it does not change back and forth.
@@ -57,12 +57,12 @@ package struct SpacePlan: Sendable {
   package var resume: UInt64 { Self.end(of: full) }
 
   /// The room for records below which cleaning is under pressure.
-  var lowRoom: UInt64 { max(low, resume) - full }
+  package var lowRoom: UInt64 { max(low, resume) - full }
 
   /// The free space at which eviction has done enough.
   var endOfLow: UInt64 { max(low, resume) + low / 4 }
 
-  func level(free: UInt64, before: FreeSpace.Level) -> FreeSpace.Level {
+  package func level(free: UInt64, before: FreeSpace.Level) -> FreeSpace.Level {
     if free < (before == .full ? resume : full) { return .full }
     return free < (before <= .low ? Self.end(of: low) : low) ? .low : .enough
   }

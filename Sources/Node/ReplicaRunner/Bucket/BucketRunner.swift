@@ -2,6 +2,7 @@ package import Bucket
 import ClusterProtocol
 package import CommitLog
 import GRPCWire
+import Maintenance
 import ReplicaAccess
 package import LogAPI
 import Replication
@@ -106,8 +107,8 @@ package final class BucketRunner: @unchecked Sendable {
 
   func read(_ job: BucketJob) {
     threads.run(job.isRetention ? .retention : .localCopy) { [disk = replica.disk, self] in
-      let result: BucketJobResult = disk.perform(reading: job)
-      eventLoop.execute { [self] in runner?.step { replica.bucketRead(result, at: $0) } }
+      let result: BucketJobResult = disk.maintenance.perform(reading: job)
+      eventLoop.execute { [self] in runner?.step { replica.finish(.bucket(result), at: $0) } }
     }
   }
 
@@ -193,7 +194,7 @@ package final class BucketRunner: @unchecked Sendable {
     let now: Instant = ReplicaRunner.now()
     let status: UploadStatus? = uploader.status(at: now)
     var failure: String? = store.counts.failedRead?.error.description
-    if let error = replica.bucketFailure, error.isRemote { failure = "\(error)" }
+    if let error = replica.maintenance.bucketFailure, error.isRemote { failure = "\(error)" }
     for event in health.update(status, readFailure: failure, at: now) { runner.notice(event) }
     runner.publish()
     return status

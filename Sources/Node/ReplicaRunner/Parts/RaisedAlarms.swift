@@ -1,4 +1,5 @@
 import ClusterProtocol
+import Maintenance
 import Replication
 import Raft
 

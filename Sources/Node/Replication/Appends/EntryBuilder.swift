@@ -1,6 +1,7 @@
 package import ClusterProtocol
 import CommitLog
 package import LogState
+import Maintenance
 import Mutants
 import Protobuf
 import Raft

@@ -1,5 +1,6 @@
 import ClusterProtocol
 import LogState
+import Maintenance
 import Mutants
 package import Raft
 import CommitLog
@@ -133,7 +134,7 @@ extension Replica {
           let idleTime = idleClock.time(at: now, after: latest, settings.sequenceLimits)
           let transactions: TransactionCheck = TransactionCheck(
             Mutant.transactionsJudgedByApplied.isOn ? applied.logs : latest.logs,
-            deletionVectorBytes: settings.compaction.deletionVectorBytes)
+            deletionVectorBytes: settings.maintenance.compaction.deletionVectorBytes)
           sequenced = SequenceWriter(
             table, latest.histories, transactions, settings.sequenceLimits, at: idleTime)
         }

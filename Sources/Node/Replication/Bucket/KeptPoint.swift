@@ -1,4 +1,5 @@
 package import CommitLog
+import Maintenance
 
 /// The name of the object by which a take-over keeps the last restore point of a cluster that it displaces.
 ///

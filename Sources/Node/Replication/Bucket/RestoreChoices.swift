@@ -1,4 +1,5 @@
 package import CommitLog
+import Maintenance
 
 /// The restore points that a bucket offers.
 package struct RestoreChoices: Sendable {

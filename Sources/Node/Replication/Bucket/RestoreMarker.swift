@@ -1,5 +1,6 @@
 package import ClusterProtocol
 package import CommitLog
+import Maintenance
 
 /// The name of the object that announces a restore point. The leader writes it after the commit: a manifest without one may be
 /// a deposed leader's, whose objects are being deleted.

@@ -1,6 +1,7 @@
 import ClusterProtocol
 package import CommitLog
 package import LogState
+import Maintenance
 import Raft
 
 /// A manifest in a bucket, and the replicated state as of its last entry: all that a new cluster needs.

@@ -1,6 +1,7 @@
 package import ClusterProtocol
 package import CommitLog
 package import LogState
+import Maintenance
 package import Raft
 
 /// The leader's applied state with its files of the same moment, which later deletions do not change. It keeps them open, so
@@ -43,10 +44,22 @@ package struct UploadBasis<D: Disk> {
 }
 
 extension Replica {
+  /// On the leader: whether eviction waits for an upload.
+  package var needsUpload: Bool {
+    needsUploadNow || applied.bucket.index < maintenance.awaitedUpload
+  }
+
+  /// The same if a disk is low on space.
+  package var needsUploadNow: Bool {
+    guard maintenance.evicts(at: applied.featureLevel), space.isLowAnywhere else { return false }
+    let closed: UInt64 = engine.lastClosedIndex
+    return applied.bucket.index < closed && closed <= committedIndex
+  }
+
   /// Only for a leader that has applied an entry of its term. Nil while it may lack records unnoticed.
   package func uploadBasis(at now: Instant) -> UploadBasis<D>? {
-    guard !packing.mayLackRecords else { return nil }
-    let live: Liveness = liveness(at: now)
+    guard !maintenance.mayLackRecords else { return nil }
+    let live: Liveness = facts(at: now).liveness
     let before: EvictedEnd = engine.evictedEnd
     let reader = PieceReader<D>(engine, reach: .bucket, now: live.now, sharesCache: false)
     let after: EvictedEnd = engine.evictedEnd

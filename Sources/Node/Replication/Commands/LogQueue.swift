@@ -1,6 +1,7 @@
 import ClusterProtocol
 import CommitLog
 import LogState
+import Maintenance
 import Protobuf
 
 /// Changes of named logs that are not in the log yet.

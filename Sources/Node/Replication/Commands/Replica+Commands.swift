@@ -1,5 +1,7 @@
 import ClusterProtocol
 import LogState
+import Maintenance
+import Mutants
 package import Raft
 package import CommitLog
 import Protobuf
@@ -23,7 +25,7 @@ extension Replica {
   /// - Returns: the outcome to report when all entries now in the log are committed; nil if a later event reports it.
   private func begin(_ command: Command, _ id: UInt64) throws(CommandRefusal) -> CommandOutcome? {
     switch command {
-    case .removeBeforeStart: retention.wait(id, at: now)
+    case .removeBeforeStart: maintenance.awaitRemoval(id, at: now)
     case .changeLog(let request): try coordinate(request, id: id)
     case .changeCursor(let change): try coordinate(change, id: id)
     case .coordinated(let request): try coordinate(request, id: id)
@@ -84,6 +86,16 @@ extension Replica {
       }
     }
     return .done
+  }
+
+  /// Appends an entry that moves the default log's start, unless it would change nothing. Entries that a named log needs
+  /// stay, as judged by committed starts only.
+  func proposeStart(_ start: LogStart) {
+    var start = start
+    if !Mutant.removesWhatOtherLogsNeed.isOn {
+      start.index = min(start.index, applied.logs.lastUnneeded)
+    }
+    if latest.isChanged(by: start) || Mutant.logStartMovesBack.isOn { propose(.logStart, start) }
   }
 
   /// Whether all members support entries of this kind.

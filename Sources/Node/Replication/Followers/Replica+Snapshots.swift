@@ -1,6 +1,7 @@
 import ClusterProtocol
 import LogState
 import DiskPlanner
+package import Maintenance
 package import Raft
 package import CommitLog
 
@@ -17,6 +18,29 @@ extension Replica {
 
   func snapshotInProgress(to node: NodeID) -> StateSnapshot? {
     core.snapshotSession(of: node).flatMap { snapshotSender.snapshot(for: node, session: $0) }
+  }
+
+  /// For `ReplicaDisk.readSnapshot`.
+  package var livenessIfPacking: Liveness? {
+    let facts: ReplicaFacts = facts(at: now)
+    return facts.mayFetch ? facts.liveness : nil
+  }
+
+  /// The first entry that is kept for a follower which has answered lately.
+  func firstNeededByFollowers(at now: Instant) -> UInt64 {
+    let served: [FollowerStatus] = core.followers.filter {
+      now.since($0.lastHeard) < settings.raft.electionTimeout.lowerBound
+        && !needsAnotherSnapshot($0.node)
+    }
+    return served.map { $0.match + 1 }.min() ?? .max
+  }
+
+  /// Whether a follower lacks the room for its snapshot, or the entry after that has been removed. No segments are kept for it then:
+  /// they would stay at their limit, so that one new segment would make its next snapshot too old as well.
+  private func needsAnotherSnapshot(_ node: NodeID) -> Bool {
+    snapshotInProgress(to: node).map {
+      $0.position.index + 1 < engine.firstIndex || $0.cost > room(of: node)
+    } ?? false
   }
 
   /// Handles the result of the effect `readSnapshot`.
@@ -50,16 +74,24 @@ extension Replica {
     }
   }
 
+  /// Drops a postponed snapshot that the log has overtaken, so that no more packs are fetched for it.
+  func forgetNeedlessSnapshot() {
+    guard let position = snapshotReceiver.postponedPosition, !core.needsSnapshot(position),
+      diskFailure?.isOfLaterVersion != false
+    else { return }
+    snapshotReceiver.forget()
+  }
+
   /// Installs a postponed snapshot if its packs are here.
   func continueSnapshot() {
     guard let position = snapshotReceiver.postponedPosition, core.needsSnapshot(position) else {
       return
     }
     let mayInstall =
-      disk.coverage.admitsSnapshot(through: position.index) && core.mayInstallSnapshot
-    let lacksSpace: Bool = packing.awaitsSpace && now >= snapshotReceiver.keptUntil
+      disk.maintenance.coverage.admitsSnapshot(through: position.index) && core.mayInstallSnapshot
+    let lacksSpace: Bool = maintenance.awaitsSpace && now >= snapshotReceiver.keptUntil
     perform(snapshotReceiver.resume(mayInstall: mayInstall, lacksSpace: lacksSpace))
-    if !mayInstall { packing.retry(after: now) }
+    if !mayInstall { maintenance.retryPacking(after: now) }
   }
 
   func installed(_ state: ReplicatedState) {
@@ -73,7 +105,7 @@ extension Replica {
     let entry = StoredMembership(index: position.index, membership: membership)
     perform(core.handle(.snapshotInstalled(position, entry), at: now))
     ahead.applied(through: position.index)
-    checkMissingRecords()
+    maintain(.logOpened)
     effects.append(.committed(index: position.index, end: state.tail.nextOffset))
     effects.append(.logsChanged(nil))
     answerReads()

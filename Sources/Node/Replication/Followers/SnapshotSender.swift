@@ -1,3 +1,4 @@
+import Maintenance
 import Raft
 
 /// A snapshot (a serialized checkpoint) that is being sent to a follower, or the part of one received so far.

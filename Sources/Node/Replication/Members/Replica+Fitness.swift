@@ -6,8 +6,11 @@ package import Raft
 extension Replica {
   package var fitness: Fitness {
     let lacksAnswered: Bool = hasUnwrittenAnswers && answeredAhead == nil
-    return core.fitness.with(.incomplete, if: mayBeIncomplete).with(.catchingUp, if: awaitsPacks)
-      .with(.stale, if: lacksAnswered || diskQueue.isLeftBehind)
+    let catchUp: CatchUp = catchUp
+    return core.fitness.with(.incomplete, if: !catchUp.isComplete).with(
+      .catchingUp, if: catchUp.isSnapshot
+    )
+    .with(.stale, if: lacksAnswered || diskQueue.isLeftBehind)
   }
 
   /// On the leader, for any member.

@@ -37,6 +37,14 @@ extension Replica {
   /// Whether this leader should hand over to `node` of its own accord.
   func mayTakeOver(_ node: NodeID) -> Bool { core.mayLead(node) && core.hasCaughtUp(node) }
 
+  /// Lets a complete voter lead in place of this one.
+  func yieldLeadership() {
+    guard core.role == .leader,
+      let successor = core.membership.voters.first(where: mayTakeOver)
+    else { return }
+    perform(core.handle(.transfer(to: successor), at: now))
+  }
+
   func promoteLearners() {
     guard core.role == .leader,
       let next = promotion.next(of: latest.members, at: now, hasCaughtUp: mayVote)

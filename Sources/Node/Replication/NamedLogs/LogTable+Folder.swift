@@ -1,6 +1,7 @@
 import ClusterProtocol
 package import CommitLog
 import LogState
+import Maintenance
 import Raft
 
 extension LogTable {

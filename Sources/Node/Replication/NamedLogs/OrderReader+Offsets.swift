@@ -1,5 +1,6 @@
 package import CommitLog
 import LogState
+import Maintenance
 
 /// Converts between a position and the offsets of single logs, which are given by their ids and must exist.
 extension OrderReader {
@@ -97,4 +98,20 @@ extension OrderReader {
 extension OrderReader.Logs {
   package func offsets(of id: UInt64) -> Range<UInt64> { named[id: id]?.offsets ?? offsets }
   func parts(of id: UInt64) -> PartTree { named[id: id]?.parts ?? .default }
+}
+
+extension OrderReader {
+  /// The `GroupPosition` after an existing log's last deleted record, for a `DeletionTable` that lacks it. Nil if `entry`
+  /// does not have that record's run, or if its object is lost.
+  package func deletedEnd(of id: UInt64, in entry: UInt64, _ logs: Logs) throws(CommitLogError)
+    -> UInt64?
+  {
+    do throws(CommitLogError) {
+      return try reader.position(
+        in: entry, afterRecordBefore: logs.offsets(of: id).lowerBound, of: id)
+    } catch {
+      guard case .remote(_, true, _) = error else { throw error }
+      return nil
+    }
+  }
 }

@@ -1,5 +1,6 @@
 package import ClusterProtocol
 import LogState
+import Maintenance
 package import Raft
 package import CommitLog
 import Protobuf

@@ -1,6 +1,7 @@
 package import ClusterProtocol
 package import CommitLog
 package import LogState
+import Maintenance
 import Raft
 
 /// Repairs a log that has no intact checkpoint, with the state of another server. Until then, this server does not know
@@ -61,15 +62,5 @@ extension FolderRepairer {
     try markInDoubt(behind: index)
     try checkpoints.snapshot.write(state)
     return .replaced
-  }
-}
-
-extension StateRequest {
-  init(_ identity: LogIdentity, firstIndex: UInt64, lastIndex: UInt64) {
-    self.init()
-    clusterID = "\(identity.clusterID)"
-    logID = "\(identity.logInstanceID)"
-    self.firstIndex = firstIndex
-    self.lastIndex = lastIndex
   }
 }

@@ -1,6 +1,7 @@
 import ClusterProtocol
 import CommitLog
 package import LogState
+package import Maintenance
 import Mutants
 package import Raft
 
@@ -52,7 +53,7 @@ extension Replica {
     space.report(isBlocked: diskQueue.isBlocked, isExhausted: isExhausted)
   }
 
-  private var isExhausted: Bool { room.records == 0 && (packing.isExhausted || !mayPack) }
+  private var isExhausted: Bool { room.records == 0 && maintenance.isExhausted(facts(at: now)) }
 
   func note(_ report: SpaceReport?, from node: NodeID) {
     space.heard(report, from: node, uncommitted: appends.bytes(after: committedIndex), at: now)
@@ -127,7 +128,7 @@ extension Replica {
     if diskQueue.isBlocked { dropNeedlessWrites() }
     // Cleaning comes first: it needs the reserve for this server's own state.
     if case let index = ahead.index, index != space.plannedAhead,
-      index == nil || packing.isExhausted || packing.awaitsSpace || !mayPack
+      index == nil || maintenance.awaitsSpace || maintenance.isExhausted(facts(at: now))
     {
       space.plannedAhead = index
       disk.meter.planAhead(for: ahead.state)
@@ -136,11 +137,11 @@ extension Replica {
       applied: committedIndex, pending: { states.pending }, at: now)
     {
       disk.meter.measureNext(applied, growth: asked.growth)
-      if asked.isUrgent { retention.runNow(now) }
+      if asked.isUrgent { maintenance.retainNow(now) }
     }
     if core.role == .leader {
       if !room.takes(records: waitingBytes) { handOver() }
-    } else if room.commands == 0 || packing.awaitsSpace || snapshotAwaitsSpace {
+    } else if room.commands == 0 || maintenance.awaitsSpace || snapshotAwaitsSpace {
       askForDeletions()
     }
   }
@@ -193,7 +194,7 @@ extension Replica {
     within(now) {
       ahead.answered(state, pause: settings.raft.electionTimeout.lowerBound, at: self.now)
       ahead.applied(through: committedIndex)
-      if state != nil { retention.runNow(self.now) }
+      if state != nil { maintenance.retainNow(self.now) }
     }
   }
 }

@@ -1,6 +1,7 @@
 import CommitLog
 import DiskPlanner
 import LogState
+package import Maintenance
 import Raft
 
 /// How many more bytes of entries a disk takes. Deletions, elections and changes of members are not limited by this.
@@ -22,18 +23,6 @@ package struct Room: Sendable, Equatable {
 
   /// The last write may pass the threshold, so that a disk that refuses records is full. It leaves commands half of their share.
   func takes(records bytes: UInt64) -> Bool { records > 0 && bytes <= (records + commands) / 2 }
-}
-
-/// The free space of a server's disk at one moment.
-package struct SpaceMeasurement: Sendable {
-  /// Includes the reserve, and what the open segment has taken ahead.
-  package let free: UInt64
-  package let plan: SpacePlan
-  /// The bytes of all entries that this process had written before.
-  let written: UInt64
-  let reserveUses: ReserveUses
-  /// The size for which `plan` is made.
-  let state: StateSize
 }
 
 /// Turns the last measurement, and the entries added since, into what a server may still store (rule 39).

@@ -1,6 +1,7 @@
 import ClusterProtocol
 import CommitLog
 import LogState
+import Maintenance
 import Mutants
 import Protobuf
 import Raft

@@ -1,25 +1,7 @@
 import CommitLog
 import LogState
+import Maintenance
 import Raft
-
-/// The serialized size of the replicated state as of one applied entry.
-struct StateSize: Sendable {
-  /// For each log: what its first records, a truncation, its deletion, and settings other than labels can add. Those are never refused.
-  static let bytesOfLog: UInt64 = 192
-
-  let bytes: UInt64
-  let logs: UInt64
-  /// `StateGrowth.total` as of that entry.
-  let growth: UInt64
-
-  init(_ state: ReplicatedState, growth: UInt64) {
-    bytes = UInt64(state.serialized().count)
-    logs = UInt64(state.logs.count)
-    self.growth = growth
-  }
-
-  var withAllowance: UInt64 { bytes + logs * Self.bytesOfLog }
-}
 
 /// Bounds the size of the state at the log's end: the last measured size, and the most that the entries since can have added.
 /// It needs to know no table. Measuring takes a serialization, so it is repeated only when the bound has grown by a share of the size.

@@ -1,4 +1,5 @@
 import CommitLog
+import Maintenance
 package import Raft
 
 /// Passes jobs to the disk thread, one list at a time, and handles the results.
@@ -20,7 +21,7 @@ extension Replica {
         effects.append(.diskFailed(error))
       }
       for result in turn.results { done(result) }
-      if space.budget.note(reserveUses: engine.reserve.counts) { retention.runNow(self.now) }
+      if space.budget.note(reserveUses: engine.reserve.counts) { maintenance.retainNow(self.now) }
       guard !turn.left.isEmpty else { return }
       guard core.canWithdraw else { return diskQueue.retryLater(at: self.now) }
       // This server is the only member, so no other has the entries. It withdraws them, and the clients may retry.
@@ -51,7 +52,7 @@ extension Replica {
     case .needsPacks(let snapshot):
       perform(core.handle(.snapshotFailed, at: now))
       snapshotReceiver.postpone(snapshot, at: now)
-      packing.runNow(now)
+      maintenance.packNow(now)
     case .written(let ticket, _):
       perform(core.handle(.written(ticket: ticket), at: now))
       pace?.stored(through: core.durable, on: id, at: now)

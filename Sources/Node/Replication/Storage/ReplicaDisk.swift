@@ -1,5 +1,6 @@
 import ClusterProtocol
 import LogState
+package import Maintenance
 import Mutants
 import Raft
 package import CommitLog
@@ -11,27 +12,11 @@ import Synchronization
 /// in parallel, which can take seconds.
 package final class ReplicaDisk<D: Disk>: @unchecked Sendable {
   // Safe: `engine` is Sendable, and only the disk thread uses `hardState`, `lastError`, `failure` and `single`.
-  // Only the thread that packs uses `survey`, `draft` and `hasCheckedStart`.
   package let engine: LogEngine<D>
   private var hardState: HardStateFile<D.File>
-  let initialMembers: [Member]
-  /// The state from which the next checkpoint is computed. The log has all entries after it.
-  ///
-  /// While its lock is held, no other thread changes checkpoint files or removes entries from the log's start. Take
-  /// this lock before that of the log's writer.
-  let checkpointed: Mutex<ReplicatedState>
   package let meter: SpaceMeter<D>
-  let survey: DiskSurvey<D>
-  /// The pack that is being fetched from other servers.
-  var draft: PackWriter<D>?
-  var hasCheckedStart: Bool = false
-  /// A pack that is fetched back. A `BucketJob` and the packing run after it take turns in using it.
-  var downloaded: PackWriter<D>?
-  package let starts: LogStarts<D>
-  let missing: MissingRecords<D>
-  let gaps: GapSearches<D>
-  /// A snapshot does not wait for the entries before this one; 0 until the first `Skip`.
-  let skipsBefore: Atomic<UInt64> = Atomic(0)
+  package let checkpointer: Checkpointer<D>
+  package let maintenance: MaintenanceExecutor<D>
   /// Highest feature level that this server supports.
   let featureLevel: UInt32
   /// The error of the last failed write in the current list of jobs.
@@ -46,25 +31,11 @@ package final class ReplicaDisk<D: Disk>: @unchecked Sendable {
     checkpointed: ReplicatedState, applied: ReplicatedState, settings: Replica<D>.Settings
   ) {
     featureLevel = settings.featureLevel
-    meter = SpaceMeter(engine, applied: applied, settings: settings)
-    self.engine = engine
-    starts = LogStarts(engine, meter)
-    (missing, gaps) = (MissingRecords(engine), GapSearches(engine))
-    survey = DiskSurvey(engine, meter, missing)
-    self.hardState = hardState
-    self.initialMembers = initialMembers
-    self.checkpointed = Mutex(checkpointed)
-    if applied.logs.vectorBytes > 0 {
-      engine.liveLogs =
-        Liveness(of: applied, applied: applied.position.index, now: nil, sorts: true).all
-    }
-  }
-
-  /// Changes packs while no snapshot replaces the log, and no segment is removed.
-  func exclusively<Value: Sendable>(_ change: @autoclosure () throws(CommitLogError) -> Value)
-    throws(CommitLogError) -> Value
-  {
-    try checkpointed.withLock { (_) throws(CommitLogError) in try change() }
+    (self.engine, self.hardState) = (engine, hardState)
+    meter = SpaceMeter(engine, applied: applied, settings: settings.maintenance)
+    checkpointer = Checkpointer(
+      engine, meter, initialMembers: initialMembers, checkpointed: checkpointed)
+    maintenance = MaintenanceExecutor(checkpointer, applied: applied, featureLevel: featureLevel)
   }
 
   /// Performs jobs in order, and combines consecutive writes into as few writes and fsyncs as segments allow. Stops at
@@ -155,11 +126,12 @@ package final class ReplicaDisk<D: Disk>: @unchecked Sendable {
     -> Result<StateSnapshot, CommitLogError>
   {
     Result { () throws(CommitLogError) in
-      var state = try checkpointed.withLock { (known) throws(CommitLogError) in
-        forOtherServer(try self.state(through: max(index, engine.firstIndex - 1), known))
+      var state = try checkpointer.known.withLock { (known) throws(CommitLogError) in
+        checkpointer.forOtherServer(
+          try checkpointer.state(through: max(index, engine.firstIndex - 1), known))
       }
       // The follower may have the only copy of what this server lacks, so it must keep its log until it has packs.
-      if let liveness, missing.lacksRecords(liveness) { state.isPacked = true }
+      if let liveness, maintenance.missing.lacksRecords(liveness) { state.isPacked = true }
       if Mutant.isAnyOn { state.damageByMutant(latest: state) }
       return StateSnapshot(session: session, position: state.position, bytes: state.serialized())
     }
@@ -177,10 +149,10 @@ package final class ReplicaDisk<D: Disk>: @unchecked Sendable {
     guard state.featureLevel <= featureLevel else {
       throw .laterVersion(what: "the leader's snapshot", level: state.featureLevel)
     }
-    return try checkpointed.withLock { (known) throws(CommitLogError) in
+    return try checkpointer.known.withLock { (known) throws(CommitLogError) in
       // The old log may have one of only two copies of a record. It stays until there is another one on this disk (rule 48).
       guard
-        !state.isPacked || coverage.admitsSnapshot(through: state.position.index)
+        !state.isPacked || maintenance.coverage.admitsSnapshot(through: state.position.index)
           || Mutant.snapshotBeforeFetch.isOn
       else { return .needsPacks(snapshot) }
       let size: UInt64 = CheckpointFile<D>.size(ofBody: bytes.count)

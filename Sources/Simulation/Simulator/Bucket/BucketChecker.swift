@@ -1,5 +1,6 @@
 import ClusterProtocol
 import CommitLog
+import Maintenance
 import Replication
 
 /// Checks the store's changes and the committed manifests against the invariants in docs/internals/testing.md. Each cluster on

@@ -1,4 +1,5 @@
 import CommitLog
+import Maintenance
 import Replication
 
 /// Follows the objects below `owners/`, and checks who writes under which number (invariant 6).

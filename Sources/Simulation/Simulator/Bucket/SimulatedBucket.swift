@@ -1,5 +1,6 @@
 import Bucket
 import CommitLog
+import Maintenance
 import Replication
 import Raft
 

@@ -1,6 +1,7 @@
 import Bucket
 import ClusterProtocol
 import CommitLog
+import Maintenance
 import Replication
 import LogState
 import Raft
@@ -72,7 +73,7 @@ extension Simulation {
       if crashes {
         nodes[node].disk.faults.powerOffAfter = nodes[node].disk.calls + diskRandom.below(12)
       }
-      let result: BucketJobResult = replica.disk.perform(reading: job)
+      let result: BucketJobResult = replica.disk.maintenance.perform(reading: job)
       if crashes { return crash(node, true, Plan.second / 10) }
       note("n\(node + 1) has read the bucket: \(result.failure?.description ?? "ok")")
       if !job.isRetention { nodes[node].ownerNumber = bucket.checker.claims.highest }
@@ -85,7 +86,7 @@ extension Simulation {
       nodes[node].uploader?.fetched(found, at: instant)
     case .result(let result):
       noteStart(of: result.retention, node, replica)
-      carryOut(node, replica.bucketRead(result, at: instant))
+      carryOut(node, replica.finish(.bucket(result), at: instant))
     }
     endTurn(node)
   }

@@ -1,6 +1,7 @@
 import Bucket
 import ClusterProtocol
 import CommitLog
+import Maintenance
 import Replication
 import LogState
 import Raft

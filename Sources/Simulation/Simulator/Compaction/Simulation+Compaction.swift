@@ -1,5 +1,6 @@
 import ClusterProtocol
 import CommitLog
+import Maintenance
 import Replication
 import LogState
 import Raft
@@ -50,7 +51,7 @@ extension Simulation {
     if postpone(.compact(node: node, incarnation: incarnation, run), node) { return }
     clock.set(now)
     addCompactionEvent(
-      .compacted(node: node, incarnation: incarnation, run.step(replica.disk.starts)))
+      .compacted(node: node, incarnation: incarnation, replica.disk.maintenance.compact(run)))
   }
 
   mutating func addCompactionEvent(_ event: EventQueue.Event) {
@@ -63,7 +64,7 @@ extension Simulation {
     if postpone(.compacted(node: node, incarnation: incarnation, result), node) { return }
     clock.set(now)
     note("n\(node + 1) compacts: \(result)")
-    carryOut(node, replica.compacted(result, at: instant))
+    carryOut(node, replica.finish(.compaction(result), at: instant))
     // Packing then runs while the removals are not committed.
     if diskRandom.oneIn(4) { nodes[node].replica?.packSoon() }
     endTurn(node)

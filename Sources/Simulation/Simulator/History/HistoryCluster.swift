@@ -1,6 +1,7 @@
 import ClusterProtocol
 import CommitLog
 import Coordinators
+import Maintenance
 import Replication
 import LogState
 import Raft
@@ -94,12 +95,13 @@ final class HistoryCluster {
     settings.useCoordinators()
     settings.log = options()
     (settings.ownWriteGrace, settings.pacePeriod) = (ownWriteGrace, pacePeriod)
-    (settings.retentionInterval, settings.packAfter) = (0, nil)
-    settings.heldBackGrace = Plan.second / 2
+    (settings.maintenance.retentionInterval, settings.maintenance.packAfter) = (0, nil)
+    settings.maintenance.heldBackGrace = Plan.second / 2
     if store != nil {
-      settings.retentionInterval = Plan.second / 4
-      settings.localBytes = evicts ?? !random.oneIn(2) ? DiskMark(share: 1, maxBytes: 1) : nil
-      settings.checkedBytesPerDay = checkedBytesPerDay
+      settings.maintenance.retentionInterval = Plan.second / 4
+      settings.maintenance.localBytes =
+        evicts ?? !random.oneIn(2) ? DiskMark(share: 1, maxBytes: 1) : nil
+      settings.maintenance.checkedBytesPerDay = checkedBytesPerDay
     }
     let folder = ClusterFolder(Self.path, disk: disk, options: settings.log)
     var state = try folder.state { member($0) }
@@ -184,15 +186,15 @@ final class HistoryCluster {
         add(node, node.finish(read, read.perform(node.engine), at: instant))
       case .answer(let batch, let term): batch.answer(term: term)
       case .resolved(_, let resolved): outcome = resolved
-      case .applyRetention(let run) where store != nil:
+      case .maintain(.retention(let run)) where store != nil:
         let result: Result<RetentionResult, CommitLogError> = Result { () throws(CommitLogError) in
-          try node.disk.applyRetention(run)
+          try node.disk.maintenance.applyRetention(run)
         }
-        add(node, node.retentionDone(result, at: instant))
-      case .pack(let run) where store != nil:
-        add(node, node.packed(node.disk.pack(run), at: instant))
-      case .readBucket(let job):
-        add(node, node.bucketRead(node.disk.perform(reading: job), at: instant))
+        add(node, node.finish(.retention(result), at: instant))
+      case .maintain(.packing(let run)) where store != nil:
+        add(node, node.finish(.packing(node.disk.maintenance.pack(run)), at: instant))
+      case .maintain(.bucket(let job)):
+        add(node, node.finish(.bucket(node.disk.maintenance.perform(reading: job)), at: instant))
       default: break
       }
     }

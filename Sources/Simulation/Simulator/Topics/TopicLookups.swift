@@ -1,5 +1,6 @@
 import ClusterProtocol
 import CommitLog
+import Maintenance
 import Replication
 import LogState
 import SimulatedDisk

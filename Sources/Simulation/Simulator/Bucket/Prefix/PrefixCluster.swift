@@ -1,5 +1,6 @@
 import ClusterProtocol
 import CommitLog
+import Maintenance
 import Replication
 import LogState
 import Raft
@@ -109,7 +110,8 @@ final class PrefixCluster {
       try run(.changeLog(LogRequest(name, .truncate(before: offset))))
     } else {
       try run(
-        .moveStart(node.disk.starts.logStart(at: offset, applied: node.applied.position.index)))
+        .moveStart(
+          node.disk.maintenance.starts.logStart(at: offset, applied: node.applied.position.index)))
     }
     contents.logs[log].start = offset
     noteChange()

@@ -1,6 +1,7 @@
 package import ClusterProtocol
 package import CommitLog
 package import LogState
+package import Maintenance
 
 /// What compaction would remove from a log after a change of its settings, once the records are old enough and not held.
 package struct CompactionPreview: Sendable {

@@ -1,5 +1,6 @@
 package import CommitLog
 import LogState
+import Maintenance
 import Raft
 
 extension Inspection {
