@@ -8,7 +8,7 @@ package enum UploadAction {
   case run(UploadStep)
   /// Effects of the replica.
   case effects([ReplicaEffect])
-  /// Ask this server for `ReplicaDisk.pieces` of these entries. `fetched` takes the answer.
+  /// Ask this server for `MaintenanceExecutor.pieces` of these entries. `fetched` takes the answer.
   case fetch(ClosedRange<UInt64>, from: NodeID)
   case answer(id: UInt64, UploadAnswer)
 }

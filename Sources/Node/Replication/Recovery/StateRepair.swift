@@ -7,7 +7,7 @@ import Raft
 /// Repairs a log that has no intact checkpoint, with the state of another server. Until then, this server does not know
 /// the members and must not vote.
 extension LogEngine {
-  /// The request for another server's state. `ReplicaDisk.answer` answers it.
+  /// The request for another server's state. `Checkpointer.answer` answers it.
   package var stateRequest: StateRequest {
     StateRequest(identity, firstIndex: firstIndex - 1, lastIndex: tail.commitMark)
   }
