@@ -113,12 +113,6 @@ class Node(servers.Server):
         words[words.index("--expect") + 1] = str(self.cluster.expected if self.expect is None else self.expect)
         return words + ["--join", ",".join(self.cluster.seeds), "--tls-peer-names", "node*"]
 
-    def begin(self):
-        """Starts the server without waiting until it is ready."""
-        with open(self.log_path, "ab") as log:
-            self.process = subprocess.Popen(
-                self.command(), stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=log)
-
     def await_ready(self, within=servers.READY_WITHIN):
         line = self._line(time.monotonic() + within)
         if not servers.READY.match(line):

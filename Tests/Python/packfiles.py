@@ -2,6 +2,7 @@
 
 from checks import within
 from logclient import Client
+from maintenance import await_idle
 from stubs import log_pb2 as pb, log_pb2_grpc as rpc
 
 
@@ -23,13 +24,9 @@ def await_packing(nodes):
 
 
 def await_cleaning(nodes):
-    """Waits until only the last record of "busy" is live everywhere, and no copy or merge is left. Packs show neither."""
-    within(30, lambda: [end - start for start, end in {Client(node).offsets("busy") for node in nodes}] == [1],
-           "retention has run")
+    """Waits until segments are packed, and no deletion, copy or merge is left."""
     await_packing(nodes)
-    applied = max(status_of(node).applied_index for node in nodes)
-    within(30, lambda: all(found.cleaning_index >= applied and found.cleaning == "waits for records to die or grow old"
-                           for found in map(status_of, nodes)), "cleaning has ended")
+    await_idle(nodes)
 
 
 def status_of(server):

@@ -14,6 +14,7 @@ import time
 
 import certpool
 import checks
+import maintenance
 import testclock
 
 REPOSITORY = pathlib.Path(__file__).resolve().parents[2]
@@ -92,6 +93,7 @@ class Server:
         self.wrapper = []  # a command that runs the server's command
         self.log_path = workspace.path / f"{data.name}.log"
         self.process = None
+        self.maintenance = maintenance.Control()
         self.host = "127.0.0.1"
         self.port = None
         self.ready_line = ""  # the line `ready`, which names all addresses
@@ -116,11 +118,15 @@ class Server:
         guard = shutil.which("setpriv")
         return ([guard, "--pdeathsig", "KILL"] if guard else []) + self.wrapper + command + self.flags
 
+    def begin(self):
+        """Starts the server without waiting until it is ready."""
+        with open(self.log_path, "ab") as log:
+            self.process = subprocess.Popen(self.command(), stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=log,
+                                            env=self.maintenance.environment())
+
     def start(self, within=READY_WITHIN):
         """Starts the server, and waits until it is ready."""
-        with open(self.log_path, "ab") as log:
-            self.process = subprocess.Popen(
-                self.command(), stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=log)
+        self.begin()
         line = self._line(time.monotonic() + within)
         found = READY.match(line)
         if not found:

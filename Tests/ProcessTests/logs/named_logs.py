@@ -31,6 +31,7 @@ import logclient
 import servers
 from checks import equal, true, within
 from logclient import Client, request
+from maintenance import await_idle
 from stubs import expect, log_pb2 as pb, log_pb2_grpc as rpc
 
 check = checks.Checks()
@@ -278,15 +279,14 @@ def each_log_has_its_own_retention(workspace, _):
 def records_expire_although_the_server_keeps_restarting(workspace, _):
     server, client = single(workspace)
     client.create("short", retention_ms=3000)
-    client.create("witness", retention_records=1)
     client.produce("short", b"a")
 
     def is_gone_after_a_restart():
         server.terminate()
         server.start()
         client = Client(server)
-        end = client.produce("witness", b"1", b"2").offset + 2
-        within(20, lambda: client.offsets("witness") == (end - 1, end), "retention has run")
+        client.produce("", b"x")  # once this is committed, the server leads
+        await_idle([server])
         return client.offsets("short") == (1, 1)
     within(20, is_gone_after_a_restart, "the record expires")
 

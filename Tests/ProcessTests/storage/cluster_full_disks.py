@@ -31,6 +31,7 @@ import checks
 import clusters
 import ext4
 import logclient
+import maintenance
 import servers
 import stubs
 from checks import true, within
@@ -158,9 +159,12 @@ def check_report_without_majority(cluster, disks, load):
         # Either of the two may lead by now.
         return f"the disk of {full.id}" in told and f"{down.id} is down" in told
 
-    while_full([disk], 60, is_reported, "the status says that writes have stopped, and why")
-    while_full([disk], 10, lambda: refuses_writes(cluster.leader(among=(leader, full), confirmed=False)), "writers learn it, too")
-    while_full([disk], 10, lambda: b"Writes stopped" in (told := cluster.client("doctor", code=10)) and b"accepts writes" not in told,
+    # Packing would free space, and let writes go on.
+    with maintenance.paused([full]):
+        disk.fill()
+        within(60, is_reported, "the status says that writes have stopped, and why")
+        within(10, lambda: refuses_writes(cluster.leader(among=(leader, full), confirmed=False)), "writers learn it, too")
+        within(10, lambda: b"Writes stopped" in (told := cluster.client("doctor", code=10)) and b"accepts writes" not in told,
                "doctor says so")
     before = load.count()
     disk.free()

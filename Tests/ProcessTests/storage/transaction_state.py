@@ -21,6 +21,7 @@ from consumer_groups import Group
 from group_faults import losses, pack, restore, stopped_around
 from kafkamembers import Member
 from logclient import Client
+from maintenance import await_idle
 from packing import distlogd
 from rawkafka import Record, error
 from rawtransactions import Producer
@@ -90,19 +91,13 @@ def retention_and_compaction_stop_at_the_stable_end(cluster):
             equal((one.abort(), client.read(name)), (None, [b"1"]))
 
 
-def await_retention(client):
-    """Returns after a run that has begun after the call."""
-    client.produce("witness", b"0", b"1")
-    within(60, lambda: (found := ends(client, "witness"))[0] == found[2] - 1, "retention has run")
-
-
 def await_grace(client, log, records):
     within(60, lambda: client.describe(log).grace_records == records, f"retention spares {records} records of {log}")
 
 
 @check
 def records_that_a_transaction_has_held_back_outlast_the_limits_and_a_restart(cluster):
-    client = begin(cluster, "witness", retention_records=1)[0]
+    client = Client(cluster.leader())
     values = [b"%04d" % number * 25 for number in range(50)]
     for name, config in ("counted", {"retention_records": 10}), ("sized", {"retention_bytes": 1000}):
         one = begin(cluster, name, **config)[1]
@@ -117,10 +112,10 @@ def records_that_a_transaction_has_held_back_outlast_the_limits_and_a_restart(cl
     equal(one.commit(), None)
     # A transaction within the limits delays nothing.
     one = begin(cluster, "brief", retention_records=10)[1].write(b"0")
-    await_retention(client)
+    await_idle(cluster.nodes)
     cluster.nodes[0].terminate()
     client = Client(cluster.start().await_brokers().leader())
-    await_retention(client)
+    await_idle(cluster.nodes)
     equal(one.but(connection=cluster.raw()).commit(), None)
     client.produce("brief", *values)
     within(60, lambda: ends(client, "brief")[0] == 41, "retention goes on")
