@@ -55,7 +55,7 @@ import Simulator
       throw ValidationError(
         "this build has no mutants; build with `make sim`, or with -Xswiftc -DDISTLOG_MUTANTS")
     }
-    if Mutant(rawValue: mutant) == nil {
+    if let mutant, Mutant(rawValue: mutant) == nil {
       throw ValidationError("there is no mutant \(mutant); --list-mutants lists them")
     }
   }
