@@ -1,14 +1,13 @@
 package import Protobuf
 
 /// Asks a server who the caller is.
-package struct WhoAmIRequest: TableDrivenMessage {
+package struct WhoAmIRequest: APIMessage {
   package init() {}
 
-  package static let descriptorName = "log.v1.WhoAmIRequest"
   package static let table: [TableField<Self>] = []
 }
 
-package struct WhoAmIResponse: TableDrivenMessage {
+package struct WhoAmIResponse: APIMessage {
   /// The caller's name in the access rules.
   package var subject = ""
   /// The issuer of the caller's access token or certificate.
@@ -27,7 +26,6 @@ package struct WhoAmIResponse: TableDrivenMessage {
     self.roles = roles
   }
 
-  package static let descriptorName = "log.v1.WhoAmIResponse"
   package static let table: [TableField<Self>] = [
     .string(1, "subject", \.subject),
     .string(2, "issuer", \.issuer),
@@ -37,7 +35,7 @@ package struct WhoAmIResponse: TableDrivenMessage {
 }
 
 /// Asks whether the access rules allow a subject to perform an action.
-package struct CheckAccessRequest: TableDrivenMessage {
+package struct CheckAccessRequest: APIMessage {
   /// Name of the subject; empty for the caller.
   package var subject = ""
   /// Name of the log that the action would access; empty for the default log.
@@ -53,7 +51,6 @@ package struct CheckAccessRequest: TableDrivenMessage {
     self.action = action
   }
 
-  package static let descriptorName = "log.v1.CheckAccessRequest"
   package static let table: [TableField<Self>] = [
     .string(1, "subject", \.subject),
     .string(2, "object", \.object),
@@ -61,7 +58,7 @@ package struct CheckAccessRequest: TableDrivenMessage {
   ]
 }
 
-package struct CheckAccessResponse: TableDrivenMessage {
+package struct CheckAccessResponse: APIMessage {
   package var allowed = false
   /// The rule that decided, as `file:line: text`. Empty if no rule applies; then the action is denied.
   package var rule = ""
@@ -73,7 +70,6 @@ package struct CheckAccessResponse: TableDrivenMessage {
     self.rule = rule
   }
 
-  package static let descriptorName = "log.v1.CheckAccessResponse"
   package static let table: [TableField<Self>] = [
     .bool(1, "allowed", \.allowed),
     .string(2, "rule", \.rule),

@@ -1,14 +1,13 @@
 package import Protobuf
 
 /// Raises the cluster's feature level, the set of features in use, to the highest level that all members support.
-package struct FinishUpgradeRequest: TableDrivenMessage {
+package struct FinishUpgradeRequest: APIMessage {
   package init() {}
 
-  package static let descriptorName = "log.v1.FinishUpgradeRequest"
   package static let table: [TableField<Self>] = []
 }
 
-package struct AddServerRequest: TableDrivenMessage {
+package struct AddServerRequest: APIMessage {
   package var id = ""
   package var rpcAddr = ""
   package var role = ServerRole(rawValue: 0)
@@ -17,7 +16,6 @@ package struct AddServerRequest: TableDrivenMessage {
 
   package init() {}
 
-  package static let descriptorName = "log.v1.AddServerRequest"
   package static let table: [TableField<Self>] = [
     .string(1, "id", \.id),
     .string(2, "rpc_addr", \.rpcAddr),
@@ -27,38 +25,35 @@ package struct AddServerRequest: TableDrivenMessage {
 }
 
 /// Makes a learner a voter.
-package struct PromoteServerRequest: TableDrivenMessage {
+package struct PromoteServerRequest: APIMessage {
   package var id = ""
 
   package init() {}
 
-  package static let descriptorName = "log.v1.PromoteServerRequest"
   package static let table: [TableField<Self>] = [
     .string(1, "id", \.id)
   ]
 }
 
-package struct RemoveServerRequest: TableDrivenMessage {
+package struct RemoveServerRequest: APIMessage {
   package var id = ""
   package var force = false
 
   package init() {}
 
-  package static let descriptorName = "log.v1.RemoveServerRequest"
   package static let table: [TableField<Self>] = [
     .string(1, "id", \.id),
     .bool(2, "force", \.force),
   ]
 }
 
-package struct TransferLeadershipRequest: TableDrivenMessage {
+package struct TransferLeadershipRequest: APIMessage {
   /// Id of the new leader; empty for the server with the most up-to-date log.
   package var toID = ""
   package var log = ""
 
   package init() {}
 
-  package static let descriptorName = "log.v1.TransferLeadershipRequest"
   package static let table: [TableField<Self>] = [
     .string(1, "to_id", \.toID),
     .string(2, "log", \.log),
@@ -66,7 +61,7 @@ package struct TransferLeadershipRequest: TableDrivenMessage {
 }
 
 /// Requests a checksum of the records that the called server stores.
-package struct ChecksumRequest: TableDrivenMessage {
+package struct ChecksumRequest: APIMessage {
   package var log = ""
   package var fromOffset: UInt64 = 0
   package var toOffset: UInt64 = 0
@@ -74,7 +69,6 @@ package struct ChecksumRequest: TableDrivenMessage {
 
   package init() {}
 
-  package static let descriptorName = "log.v1.ChecksumRequest"
   package static let table: [TableField<Self>] = [
     .string(1, "log", \.log),
     .uint64(2, "from_offset", \.fromOffset),
@@ -84,7 +78,7 @@ package struct ChecksumRequest: TableDrivenMessage {
 }
 
 /// CRC-32C of the stored records in a range of offsets.
-package struct ChecksumResponse: TableDrivenMessage {
+package struct ChecksumResponse: APIMessage {
   package var crc32c: UInt32 = 0
   package var records: UInt64 = 0
   package var fromOffset: UInt64 = 0
@@ -96,7 +90,6 @@ package struct ChecksumResponse: TableDrivenMessage {
 
   package init() {}
 
-  package static let descriptorName = "log.v1.ChecksumResponse"
   package static let table: [TableField<Self>] = [
     .uint32(1, "crc32c", \.crc32c),
     .uint64(2, "records", \.records),

@@ -1,7 +1,7 @@
 package import Protobuf
 
 /// A condition of a server that an operator should check.
-package struct Alarm: TableDrivenMessage, Equatable {
+package struct Alarm: APIMessage, Equatable {
   package var serverID = ""
   /// The name of an `AlarmKind`, or a kind of a newer server.
   package var kind = ""
@@ -18,7 +18,6 @@ package struct Alarm: TableDrivenMessage, Equatable {
     sinceUnixNano = since
   }
 
-  package static let descriptorName = "log.v1.Alarm"
   package static let table: [TableField<Self>] = [
     .string(1, "server_id", \.serverID),
     .string(2, "kind", \.kind),

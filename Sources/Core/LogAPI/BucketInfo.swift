@@ -1,7 +1,7 @@
 package import Protobuf
 
 /// The cluster's history in its bucket, as the leader sees it.
-package struct BucketInfo: TableDrivenMessage {
+package struct BucketInfo: APIMessage {
   package var url: String = ""
   /// One of current, pending, damaged, failing, not-owned or waiting.
   package var state: String = ""
@@ -37,7 +37,6 @@ package struct BucketInfo: TableDrivenMessage {
 
   package init() {}
 
-  package static let descriptorName: String = "log.v1.BucketInfo"
   package static let table: [TableField<Self>] = [
     .string(1, "url", \.url),
     .string(2, "state", \.state),
@@ -62,7 +61,7 @@ package struct BucketInfo: TableDrivenMessage {
 }
 
 /// The last restore point of a cluster that a take-over has displaced.
-package struct KeptRestorePoint: TableDrivenMessage {
+package struct KeptRestorePoint: APIMessage {
   package var name: String = ""
   /// Its last entry; 0 if that cluster has uploaded records, but made no restore point.
   package var index: UInt64 = 0
@@ -70,7 +69,6 @@ package struct KeptRestorePoint: TableDrivenMessage {
 
   package init() {}
 
-  package static let descriptorName: String = "log.v1.KeptRestorePoint"
   package static let table: [TableField<Self>] = [
     .string(1, "name", \.name),
     .uint64(2, "index", \.index),
@@ -79,7 +77,7 @@ package struct KeptRestorePoint: TableDrivenMessage {
 }
 
 /// What one server reads from the bucket instead of its disk.
-package struct BucketServer: TableDrivenMessage {
+package struct BucketServer: APIMessage {
   package var serverID: String = ""
   /// Last such entry; 0 if there is none.
   package var evictedIndex: UInt64 = 0
@@ -90,7 +88,6 @@ package struct BucketServer: TableDrivenMessage {
 
   package init() {}
 
-  package static let descriptorName: String = "log.v1.BucketServer"
   package static let table: [TableField<Self>] = [
     .string(1, "server_id", \.serverID),
     .uint64(2, "evicted_index", \.evictedIndex),
@@ -99,19 +96,18 @@ package struct BucketServer: TableDrivenMessage {
   ]
 }
 
-package struct VerifyBucketRequest: TableDrivenMessage {
+package struct VerifyBucketRequest: APIMessage {
   /// `next` of the previous response; empty at first.
   package var after: String = ""
 
   package init() {}
 
-  package static let descriptorName: String = "log.v1.VerifyBucketRequest"
   package static let table: [TableField<Self>] = [
     .string(1, "after", \.after)
   ]
 }
 
-package struct VerifyBucketResponse: TableDrivenMessage {
+package struct VerifyBucketResponse: APIMessage {
   package var objects: UInt64 = 0
   package var bytes: UInt64 = 0
   package var damaged: [DamagedObject] = []
@@ -120,7 +116,6 @@ package struct VerifyBucketResponse: TableDrivenMessage {
 
   package init() {}
 
-  package static let descriptorName: String = "log.v1.VerifyBucketResponse"
   package static let table: [TableField<Self>] = [
     .uint64(1, "objects", \.objects),
     .uint64(2, "bytes", \.bytes),
@@ -129,7 +124,7 @@ package struct VerifyBucketResponse: TableDrivenMessage {
   ]
 }
 
-package struct DamagedObject: TableDrivenMessage {
+package struct DamagedObject: APIMessage {
   package var name: String = ""
   package var error: String = ""
 
@@ -137,33 +132,29 @@ package struct DamagedObject: TableDrivenMessage {
 
   package init(_ name: String, error: String) { (self.name, self.error) = (name, error) }
 
-  package static let descriptorName: String = "log.v1.DamagedObject"
   package static let table: [TableField<Self>] = [
     .string(1, "name", \.name),
     .string(2, "error", \.error),
   ]
 }
 
-package struct TakeOverBucketRequest: TableDrivenMessage {
+package struct TakeOverBucketRequest: APIMessage {
   package init() {}
 
-  package static let descriptorName: String = "log.v1.TakeOverBucketRequest"
   package static let table: [TableField<Self>] = []
 }
 
-package struct SaveBucketRequest: TableDrivenMessage {
+package struct SaveBucketRequest: APIMessage {
   package init() {}
 
-  package static let descriptorName: String = "log.v1.SaveBucketRequest"
   package static let table: [TableField<Self>] = []
 }
 
-package struct DiscardRestorePointRequest: TableDrivenMessage {
+package struct DiscardRestorePointRequest: APIMessage {
   package var name: String = ""
 
   package init() {}
 
-  package static let descriptorName: String = "log.v1.DiscardRestorePointRequest"
   package static let table: [TableField<Self>] = [
     .string(1, "name", \.name)
   ]

@@ -1,7 +1,7 @@
 package import Protobuf
 
 /// Requests a backup, which is returned as a stream of chunks.
-package struct BackupRequest: TableDrivenMessage {
+package struct BackupRequest: APIMessage {
   /// Deprecated: logs that must exist. A backup always has all logs.
   package var logs: [String] = []
   /// Whether the server sends what it has, without asking the leader.
@@ -9,14 +9,13 @@ package struct BackupRequest: TableDrivenMessage {
 
   package init() {}
 
-  package static let descriptorName = "log.v1.BackupRequest"
   package static let table: [TableField<Self>] = [
     .strings(1, "logs", \.logs), .bool(2, "local", \.local),
   ]
 }
 
 /// A chunk of the backup stream.
-package struct BackupChunk: TableDrivenMessage {
+package struct BackupChunk: APIMessage {
   package var data: [UInt8] = []
   /// Approximate size of the whole backup in bytes, set in the first chunk only.
   package var totalBytes: UInt64 = 0
@@ -28,7 +27,6 @@ package struct BackupChunk: TableDrivenMessage {
     self.totalBytes = totalBytes
   }
 
-  package static let descriptorName = "log.v1.BackupChunk"
   package static let table: [TableField<Self>] = [
     .bytes(1, "data", \.data), .uint64(2, "total_bytes", \.totalBytes),
   ]

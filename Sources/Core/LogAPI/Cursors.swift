@@ -1,7 +1,7 @@
 package import Protobuf
 
 /// The position of a consumer in a log, stored by the cluster under a name.
-package struct CursorInfo: TableDrivenMessage {
+package struct CursorInfo: APIMessage {
   package var log = ""
   package var name = ""
   /// Offset of the next record to read.
@@ -39,7 +39,7 @@ package struct CursorInfo: TableDrivenMessage {
 }
 
 /// Moves a cursor, or creates it.
-package struct CommitCursorRequest: TableDrivenMessage {
+package struct CommitCursorRequest: APIMessage {
   package var log = ""
   package var name = ""
   package var nextOffset: UInt64 = 0
@@ -59,7 +59,6 @@ package struct CommitCursorRequest: TableDrivenMessage {
   /// repetition by `metadata`.
   package var isIdempotent: Bool { expectedRevision == nil ? !allowRewind : !metadata.isEmpty }
 
-  package static let descriptorName = "log.v1.CommitCursorRequest"
   package static let table: [TableField<Self>] = [
     .string(1, "log", \.log),
     .string(2, "name", \.name),
@@ -72,7 +71,7 @@ package struct CommitCursorRequest: TableDrivenMessage {
   ]
 }
 
-package struct GetCursorRequest: TableDrivenMessage {
+package struct GetCursorRequest: APIMessage {
   package var log = ""
   package var name = ""
   package var wholeTopic: Bool = false
@@ -84,14 +83,13 @@ package struct GetCursorRequest: TableDrivenMessage {
     self.name = name
   }
 
-  package static let descriptorName = "log.v1.GetCursorRequest"
   package static let table: [TableField<Self>] = [
     .string(1, "log", \.log), .string(2, "name", \.name), .bool(3, "whole_topic", \.wholeTopic),
   ]
 }
 
 /// Lists cursors whose names start with `prefix`, in pages.
-package struct ListCursorsRequest: TableDrivenMessage {
+package struct ListCursorsRequest: APIMessage {
   package var log = ""
   package var prefix = ""
   /// The last name of the previous page.
@@ -112,7 +110,6 @@ package struct ListCursorsRequest: TableDrivenMessage {
     self.after = after
   }
 
-  package static let descriptorName = "log.v1.ListCursorsRequest"
   package static let table: [TableField<Self>] = [
     .string(1, "log", \.log), .string(2, "prefix", \.prefix), .string(3, "after", \.after),
     .string(4, "after_log", \.afterLog),
@@ -120,20 +117,19 @@ package struct ListCursorsRequest: TableDrivenMessage {
 }
 
 /// The cursors, sorted by name.
-package struct ListCursorsResponse: TableDrivenMessage {
+package struct ListCursorsResponse: APIMessage {
   package var cursors: [CursorInfo] = []
   /// Whether there is another page.
   package var more = false
 
   package init() {}
 
-  package static let descriptorName = "log.v1.ListCursorsResponse"
   package static let table: [TableField<Self>] = [
     .messages(1, "cursors", \.cursors), .bool(2, "more", \.more),
   ]
 }
 
-package struct DeleteCursorRequest: TableDrivenMessage {
+package struct DeleteCursorRequest: APIMessage {
   package var log = ""
   package var name = ""
   package var wholeTopic: Bool = false
@@ -145,15 +141,13 @@ package struct DeleteCursorRequest: TableDrivenMessage {
     self.name = name
   }
 
-  package static let descriptorName = "log.v1.DeleteCursorRequest"
   package static let table: [TableField<Self>] = [
     .string(1, "log", \.log), .string(2, "name", \.name), .bool(3, "whole_topic", \.wholeTopic),
   ]
 }
 
-package struct DeleteCursorResponse: TableDrivenMessage {
+package struct DeleteCursorResponse: APIMessage {
   package init() {}
 
-  package static let descriptorName = "log.v1.DeleteCursorResponse"
   package static let table: [TableField<Self>] = []
 }

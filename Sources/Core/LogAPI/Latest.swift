@@ -1,7 +1,7 @@
 package import Protobuf
 
 /// Asks for the latest record of a key.
-package struct GetLatestRequest: TableDrivenMessage {
+package struct GetLatestRequest: APIMessage {
   /// A topic's name means all its partitions.
   package var log: String = ""
   package var key: [UInt8] = []
@@ -12,21 +12,19 @@ package struct GetLatestRequest: TableDrivenMessage {
 
   package init(log: String, key: [UInt8]) { (self.log, self.key) = (log, key) }
 
-  package static let descriptorName: String = "log.v1.GetLatestRequest"
   package static let table: [TableField<Self>] = [
     .string(1, "log", \.log), .bytes(2, "key", \.key), .uint32(3, "wait_ms", \.waitMs),
   ]
 }
 
 /// The latest record of a key.
-package struct GetLatestResponse: TableDrivenMessage {
+package struct GetLatestResponse: APIMessage {
   package var record: Record?
   /// The log or partition that has the record.
   package var log: String = ""
 
   package init() {}
 
-  package static let descriptorName: String = "log.v1.GetLatestResponse"
   package static let table: [TableField<Self>] = [
     .message(1, "record", \.record), .string(2, "log", \.log),
   ]

@@ -1,7 +1,7 @@
 package import Protobuf
 
 /// The settings of a log in the API.
-package struct LogConfig: TableDrivenMessage {
+package struct LogConfig: APIMessage {
   /// The oldest segment is deleted if the later ones hold at least this many bytes; -1 for no limit.
   package var retentionBytes: Int64 = 0
   /// A segment is deleted when its newest entry is older than this, in milliseconds; -1 for no limit.
@@ -56,7 +56,6 @@ package struct LogConfig: TableDrivenMessage {
     self.retainForCursors = retainForCursors
   }
 
-  package static let descriptorName = "log.v1.LogConfig"
   package static let table: [TableField<Self>] = [
     .plain(1, .retentionBytes), .plain(2, .retentionMs), .plain(3, .retentionRecords),
     .sint64(4, "segment_bytes", \.segmentBytes),

@@ -1,6 +1,6 @@
 package import Protobuf
 
-package struct DescribeLogRequest: TableDrivenMessage {
+package struct DescribeLogRequest: APIMessage {
   package var name = ""
   /// A change as in `UpdateLogRequest`. It is not made; the response says what it would delete.
   package var preview: LogConfig?
@@ -11,7 +11,6 @@ package struct DescribeLogRequest: TableDrivenMessage {
 
   package init(name: String) { self.name = name }
 
-  package static let descriptorName = "log.v1.DescribeLogRequest"
   package static let table: [TableField<Self>] = [
     .string(1, "name", \.name), .message(2, "preview", \.preview),
     .uint64(3, "preview_before_offset", \.previewBeforeOffset),
@@ -19,7 +18,7 @@ package struct DescribeLogRequest: TableDrivenMessage {
 }
 
 /// The settings, offsets, size and age of a log.
-package struct LogInfo: TableDrivenMessage {
+package struct LogInfo: APIMessage {
   package var name = ""
   /// The settings in effect on the answering server.
   package var config: LogConfig?
@@ -62,7 +61,6 @@ package struct LogInfo: TableDrivenMessage {
 
   package init() {}
 
-  package static let descriptorName = "log.v1.LogInfo"
   package static let table: [TableField<Self>] = [
     .string(1, "name", \.name),
     .message(2, "config", \.config),
@@ -101,7 +99,7 @@ package struct Toggle: RawRepresentable, Hashable, Sendable {
 }
 
 /// Lists the logs whose names start with `prefix`, in pages.
-package struct ListLogsRequest: TableDrivenMessage {
+package struct ListLogsRequest: APIMessage {
   package var prefix = ""
   /// The last name of the previous page.
   package var after = ""
@@ -112,34 +110,31 @@ package struct ListLogsRequest: TableDrivenMessage {
 
   package init(prefix: String) { self.prefix = prefix }
 
-  package static let descriptorName = "log.v1.ListLogsRequest"
   package static let table: [TableField<Self>] = [
     .string(1, "prefix", \.prefix), .string(2, "after", \.after), .uint32(3, "limit", \.limit),
   ]
 }
 
 /// The logs, sorted by name.
-package struct ListLogsResponse: TableDrivenMessage {
+package struct ListLogsResponse: APIMessage {
   package var logs: [LogInfo] = []
   /// Whether there is another page.
   package var more = false
 
   package init() {}
 
-  package static let descriptorName = "log.v1.ListLogsResponse"
   package static let table: [TableField<Self>] = [
     .messages(1, "logs", \.logs), .bool(2, "more", \.more),
   ]
 }
 
 /// Finds the first record whose timestamp is at or after the given one.
-package struct FindOffsetRequest: TableDrivenMessage {
+package struct FindOffsetRequest: APIMessage {
   package var log = ""
   package var timestampUnixNano: UInt64 = 0
 
   package init() {}
 
-  package static let descriptorName = "log.v1.FindOffsetRequest"
   package static let table: [TableField<Self>] = [
     .string(1, "log", \.log),
     .fixed64(2, "timestamp_unix_nano", \.timestampUnixNano),
@@ -147,14 +142,13 @@ package struct FindOffsetRequest: TableDrivenMessage {
 }
 
 /// Offset and timestamp of the record that was found. With `atEnd`, there is none and `offset` is the end of the log.
-package struct FindOffsetResponse: TableDrivenMessage {
+package struct FindOffsetResponse: APIMessage {
   package var offset: UInt64 = 0
   package var timestampUnixNano: UInt64 = 0
   package var atEnd = false
 
   package init() {}
 
-  package static let descriptorName = "log.v1.FindOffsetResponse"
   package static let table: [TableField<Self>] = [
     .uint64(1, "offset", \.offset),
     .fixed64(2, "timestamp_unix_nano", \.timestampUnixNano),
@@ -162,7 +156,7 @@ package struct FindOffsetResponse: TableDrivenMessage {
   ]
 }
 
-package struct CreateLogRequest: TableDrivenMessage {
+package struct CreateLogRequest: APIMessage {
   package var name = ""
   package var config: LogConfig?
   /// Whether an existing log of this name counts as success. It keeps its settings.
@@ -175,44 +169,40 @@ package struct CreateLogRequest: TableDrivenMessage {
     config?.partitions = partitions
   }
 
-  package static let descriptorName = "log.v1.CreateLogRequest"
   package static let table: [TableField<Self>] = [
     .string(1, "name", \.name), .message(2, "config", \.config),
     .bool(3, "if_not_exists", \.ifNotExists),
   ]
 }
 
-package struct CloseLogRequest: TableDrivenMessage {
+package struct CloseLogRequest: APIMessage {
   package var name = ""
 
   package init() {}
 
   package init(name: String) { self.name = name }
 
-  package static let descriptorName = "log.v1.CloseLogRequest"
   package static let table: [TableField<Self>] = [.string(1, "name", \.name)]
 }
 
-package struct DeleteLogRequest: TableDrivenMessage {
+package struct DeleteLogRequest: APIMessage {
   package var name = ""
 
   package init() {}
 
   package init(name: String) { self.name = name }
 
-  package static let descriptorName = "log.v1.DeleteLogRequest"
   package static let table: [TableField<Self>] = [.string(1, "name", \.name)]
 }
 
-package struct DeleteLogResponse: TableDrivenMessage {
+package struct DeleteLogResponse: APIMessage {
   package init() {}
 
-  package static let descriptorName = "log.v1.DeleteLogResponse"
   package static let table: [TableField<Self>] = []
 }
 
 /// Changes the settings of a log. A setting of 0 is left unchanged.
-package struct UpdateLogRequest: TableDrivenMessage {
+package struct UpdateLogRequest: APIMessage {
   package var name = ""
   package var config: LogConfig?
 
@@ -223,7 +213,6 @@ package struct UpdateLogRequest: TableDrivenMessage {
     self.config = config
   }
 
-  package static let descriptorName = "log.v1.UpdateLogRequest"
   package static let table: [TableField<Self>] = [
     .string(1, "name", \.name),
     .message(2, "config", \.config),
@@ -231,7 +220,7 @@ package struct UpdateLogRequest: TableDrivenMessage {
 }
 
 /// Deletes the records of a log before an offset.
-package struct TruncateLogRequest: TableDrivenMessage {
+package struct TruncateLogRequest: APIMessage {
   package var name = ""
   package var beforeOffset: UInt64 = 0
 
@@ -242,7 +231,6 @@ package struct TruncateLogRequest: TableDrivenMessage {
     self.beforeOffset = beforeOffset
   }
 
-  package static let descriptorName = "log.v1.TruncateLogRequest"
   package static let table: [TableField<Self>] = [
     .string(1, "name", \.name),
     .uint64(2, "before_offset", \.beforeOffset),

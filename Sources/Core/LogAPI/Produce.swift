@@ -57,11 +57,8 @@ package struct ProduceRequest: ProtobufMessage {
     writer.varint(10, producerID)
     writer.varint(11, producerEpoch)
     writer.varint(12, sequence)
-    if let expectedOffset {
-      // Write the offset even if it is 0: the field is in a oneof, where 0 differs from "not set".
-      writer.rawVarint(13 << 3)
-      writer.rawVarint(expectedOffset)
-    }
+    // Write the offset even if it is 0: the field is in a oneof, where 0 differs from "not set".
+    if let expectedOffset { writer.varint(13, expectedOffset, always: true) }
     writer.bool(15, inlineFailures)
     writer.signed(16, partitioner.rawValue)
   }
@@ -146,23 +143,21 @@ package struct ProduceResponse: ProtobufMessage {
 }
 
 /// Appends to several logs: to all or to none.
-package struct ProduceAllRequest: TableDrivenMessage {
+package struct ProduceAllRequest: APIMessage {
   /// Each for another log.
   package var requests: [ProduceRequest] = []
 
   package init() {}
 
-  package static let descriptorName = "log.v1.ProduceAllRequest"
   package static let table: [TableField<Self>] = [.messages(1, "requests", \.requests)]
 }
 
-package struct ProduceAllResponse: TableDrivenMessage {
+package struct ProduceAllResponse: APIMessage {
   /// In the order of the requests.
   package var responses: [ProduceResponse] = []
 
   package init() {}
 
-  package static let descriptorName = "log.v1.ProduceAllResponse"
   package static let table: [TableField<Self>] = [.messages(1, "responses", \.responses)]
 }
 
@@ -179,7 +174,7 @@ package struct Durability: RawRepresentable, Hashable, Sendable {
 }
 
 /// Why a request of a stream failed, as a gRPC status. `reason` and `metadata` are the fields of an `ErrorInfo`.
-package struct Failure: ProtobufMessage {
+package struct Failure: APIMessage {
   package var code: UInt32 = 0
   package var message = ""
   package var reason = ""
@@ -196,30 +191,10 @@ package struct Failure: ProtobufMessage {
     self.metadata = metadata
   }
 
-  package static let descriptorName = "log.v1.Failure"
-  package static let fields = [
-    FieldDescription(1, "code", .uint32),
-    FieldDescription(2, "message", .string),
-    FieldDescription(3, "reason", .string),
-    FieldDescription(4, "metadata", .message, of: "log.v1.Failure.MetadataEntry", repeated: true),
+  package static let table: [TableField<Self>] = [
+    .uint32(1, "code", \.code),
+    .string(2, "message", \.message),
+    .string(3, "reason", \.reason),
+    .map(4, "metadata", of: "log.v1.Failure.MetadataEntry", \.metadata),
   ]
-
-  package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
-    while let tag = try reader.next() {
-      switch tag {
-      case .varint(1): code = try reader.uint32()
-      case .length(2): message = try reader.string(field: 2)
-      case .length(3): reason = try reader.string(field: 3)
-      case .length(4): try reader.entry(into: &metadata, field: 4)
-      default: try reader.skip(tag)
-      }
-    }
-  }
-
-  package func write(to writer: inout WireWriter) {
-    writer.varint(1, code)
-    writer.string(2, message)
-    writer.string(3, reason)
-    writer.map(4, metadata)
-  }
 }

@@ -1,7 +1,7 @@
 package import Protobuf
 
 /// Requests a new producer id, or the next epoch of a named producer.
-package struct InitProducerRequest: TableDrivenMessage {
+package struct InitProducerRequest: APIMessage {
   /// Name of the producer. A known name keeps its producer id and gets the next epoch; an empty name gets a new id.
   package var name = ""
 
@@ -9,13 +9,12 @@ package struct InitProducerRequest: TableDrivenMessage {
 
   package init(name: String) { self.name = name }
 
-  package static let descriptorName = "log.v1.InitProducerRequest"
   package static let table: [TableField<Self>] = [
     .string(1, "name", \.name)
   ]
 }
 
-package struct InitProducerResponse: TableDrivenMessage {
+package struct InitProducerResponse: APIMessage {
   package var producerID: UInt64 = 0
   package var producerEpoch: UInt32 = 0
 
@@ -26,7 +25,6 @@ package struct InitProducerResponse: TableDrivenMessage {
     self.producerEpoch = producerEpoch
   }
 
-  package static let descriptorName = "log.v1.InitProducerResponse"
   package static let table: [TableField<Self>] = [
     .uint64(1, "producer_id", \.producerID),
     .uint32(2, "producer_epoch", \.producerEpoch),

@@ -1,6 +1,6 @@
 package import Protobuf
 
-package struct GetServersRequest: TableDrivenMessage {
+package struct GetServersRequest: APIMessage {
   package var includeLearners = false
   /// Name of a log. The answer is the same for all.
   package var log = ""
@@ -9,14 +9,13 @@ package struct GetServersRequest: TableDrivenMessage {
 
   package init(includeLearners: Bool) { self.includeLearners = includeLearners }
 
-  package static let descriptorName = "log.v1.GetServersRequest"
   package static let table: [TableField<Self>] = [
     .bool(8, "include_learners", \.includeLearners),
     .string(9, "log", \.log),
   ]
 }
 
-package struct WatchServersRequest: TableDrivenMessage {
+package struct WatchServersRequest: APIMessage {
   package var includeLearners = false
   /// Name of a log. The answer is the same for all.
   package var log = ""
@@ -25,7 +24,6 @@ package struct WatchServersRequest: TableDrivenMessage {
 
   package init(includeLearners: Bool) { self.includeLearners = includeLearners }
 
-  package static let descriptorName = "log.v1.WatchServersRequest"
   package static let table: [TableField<Self>] = [
     .bool(1, "include_learners", \.includeLearners),
     .string(3, "log", \.log),
@@ -33,7 +31,7 @@ package struct WatchServersRequest: TableDrivenMessage {
 }
 
 /// The servers of the cluster. Of two responses, the one with the higher (`term`, `version`) is newer.
-package struct GetServersResponse: TableDrivenMessage {
+package struct GetServersResponse: APIMessage {
   package var servers: [Server] = []
   /// Index of the log entry that set the current members. It may not be committed yet.
   package var version: UInt64 = 0
@@ -46,7 +44,6 @@ package struct GetServersResponse: TableDrivenMessage {
 
   package init() {}
 
-  package static let descriptorName = "log.v1.GetServersResponse"
   package static let table: [TableField<Self>] = [
     .messages(1, "servers", \.servers),
     .uint64(8, "version", \.version),
@@ -57,7 +54,7 @@ package struct GetServersResponse: TableDrivenMessage {
   ]
 }
 
-package struct Server: TableDrivenMessage {
+package struct Server: APIMessage {
   package var id = ""
   /// Advertised gRPC address, as host:port.
   package var rpcAddr = ""
@@ -72,7 +69,6 @@ package struct Server: TableDrivenMessage {
 
   package init() {}
 
-  package static let descriptorName = "log.v1.Server"
   package static let table: [TableField<Self>] = [
     .string(1, "id", \.id),
     .string(2, "rpc_addr", \.rpcAddr),

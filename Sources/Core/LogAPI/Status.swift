@@ -1,21 +1,20 @@
 package import Protobuf
 
 /// Requests the status of a server and of the other servers that it can reach.
-package struct GetStatusRequest: TableDrivenMessage {
+package struct GetStatusRequest: APIMessage {
   package var log = ""
   /// Whether a leader first looks for the bucket's objects.
   package var checksBucket: Bool = false
 
   package init() {}
 
-  package static let descriptorName = "log.v1.GetStatusRequest"
   package static let table: [TableField<Self>] = [
     .string(1, "log", \.log), .bool(2, "check_bucket", \.checksBucket),
   ]
 }
 
 /// Status of the answering server, with what it knows about the other servers.
-package struct StatusResponse: TableDrivenMessage {
+package struct StatusResponse: APIMessage {
   package var serverID = ""
   package var clusterID = ""
   package var version = ""
@@ -44,7 +43,6 @@ package struct StatusResponse: TableDrivenMessage {
 
   package mutating func set(limits all: [(String, UInt64)]) { limits = NumberMap(all) }
 
-  package static let descriptorName = "log.v1.StatusResponse"
   package static let table: [TableField<Self>] = [
     .string(1, "server_id", \.serverID),
     .string(2, "cluster_id", \.clusterID),
@@ -70,7 +68,7 @@ package struct StatusResponse: TableDrivenMessage {
 }
 
 /// Replication progress of a follower, as seen by the leader.
-package struct PeerProgress: TableDrivenMessage {
+package struct PeerProgress: APIMessage {
   package var serverID = ""
   package var matchIndex: UInt64 = 0
   package var lagEntries: UInt64 = 0
@@ -80,7 +78,6 @@ package struct PeerProgress: TableDrivenMessage {
 
   package init() {}
 
-  package static let descriptorName = "log.v1.PeerProgress"
   package static let table: [TableField<Self>] = [
     .string(1, "server_id", \.serverID),
     .uint64(2, "match_index", \.matchIndex),
@@ -91,7 +88,7 @@ package struct PeerProgress: TableDrivenMessage {
 }
 
 /// What one server stores of the log, and how far it lags behind the leader.
-package struct ReplicaStatus: TableDrivenMessage {
+package struct ReplicaStatus: APIMessage {
   package var serverID = ""
   package var startOffset: UInt64 = 0
   package var endOffset: UInt64 = 0

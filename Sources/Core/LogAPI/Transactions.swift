@@ -9,7 +9,7 @@ package enum TransactionMethod: String, CaseIterable, Sendable {
 }
 
 /// An open transaction of a Kafka producer.
-package struct TransactionInfo: TableDrivenMessage {
+package struct TransactionInfo: APIMessage {
   /// Escaped, as in access rules.
   package var id: String = ""
   package var startedUnixNano: UInt64 = 0
@@ -23,7 +23,6 @@ package struct TransactionInfo: TableDrivenMessage {
 
   package init() {}
 
-  package static let descriptorName: String = "log.v1.TransactionInfo"
   package static let table: [TableField<Self>] = [
     .string(1, "id", \.id), .fixed64(2, "started_unix_nano", \.startedUnixNano),
     .uint64(3, "open_ms", \.openMs), .uint32(4, "timeout_ms", \.timeoutMs),
@@ -32,7 +31,7 @@ package struct TransactionInfo: TableDrivenMessage {
   ]
 }
 
-package struct ListTransactionsRequest: TableDrivenMessage {
+package struct ListTransactionsRequest: APIMessage {
   /// Empty for all.
   package var id: String = ""
   /// The last id of the previous page.
@@ -40,37 +39,33 @@ package struct ListTransactionsRequest: TableDrivenMessage {
 
   package init() {}
 
-  package static let descriptorName: String = "log.v1.ListTransactionsRequest"
   package static let table: [TableField<Self>] = [
     .string(1, "id", \.id), .string(2, "after", \.after),
   ]
 }
 
-package struct ListTransactionsResponse: TableDrivenMessage {
+package struct ListTransactionsResponse: APIMessage {
   package var transactions: [TransactionInfo] = []
   /// Whether there is another page.
   package var more: Bool = false
 
   package init() {}
 
-  package static let descriptorName: String = "log.v1.ListTransactionsResponse"
   package static let table: [TableField<Self>] = [
     .messages(1, "transactions", \.transactions), .bool(2, "more", \.more),
   ]
 }
 
-package struct AbortTransactionRequest: TableDrivenMessage {
+package struct AbortTransactionRequest: APIMessage {
   package var id: String = ""
 
   package init() {}
 
-  package static let descriptorName: String = "log.v1.AbortTransactionRequest"
   package static let table: [TableField<Self>] = [.string(1, "id", \.id)]
 }
 
-package struct AbortTransactionResponse: TableDrivenMessage {
+package struct AbortTransactionResponse: APIMessage {
   package init() {}
 
-  package static let descriptorName: String = "log.v1.AbortTransactionResponse"
   package static let table: [TableField<Self>] = []
 }

@@ -14,7 +14,7 @@ package enum UserMethod: String, CaseIterable, Sendable {
 }
 
 /// A rule that is stored in the cluster.
-package struct AccessRule: TableDrivenMessage {
+package struct AccessRule: APIMessage {
   package var subject: String = ""
   package var object: String = ""
   package var action: String = ""
@@ -22,65 +22,60 @@ package struct AccessRule: TableDrivenMessage {
 
   package init() {}
 
-  package static let descriptorName: String = "log.v1.AccessRule"
   package static let table: [TableField<Self>] = [
     .string(1, "subject", \.subject), .string(2, "object", \.object),
     .string(3, "action", \.action), .bool(4, "denies", \.denies),
   ]
 }
 
-package struct CreateUserRequest: TableDrivenMessage {
+package struct CreateUserRequest: APIMessage {
   package var name: String = ""
   package var password: String = ""
   package var grant: [AccessRule] = []
 
   package init() {}
 
-  package static let descriptorName: String = "log.v1.CreateUserRequest"
   package static let table: [TableField<Self>] = [
     .string(1, "name", \.name), .string(2, "password", \.password), .messages(3, "grant", \.grant),
   ]
 }
 
-package struct RotatePasswordRequest: TableDrivenMessage {
+package struct RotatePasswordRequest: APIMessage {
   package var name: String = ""
   package var password: String = ""
   package var keepOldSeconds: UInt32 = 0
 
   package init() {}
 
-  package static let descriptorName: String = "log.v1.RotatePasswordRequest"
   package static let table: [TableField<Self>] = [
     .string(1, "name", \.name), .string(2, "password", \.password),
     .uint32(3, "keep_old_seconds", \.keepOldSeconds),
   ]
 }
 
-package struct DeleteUserRequest: TableDrivenMessage {
+package struct DeleteUserRequest: APIMessage {
   package var name: String = ""
 
   package init() {}
 
-  package static let descriptorName: String = "log.v1.DeleteUserRequest"
   package static let table: [TableField<Self>] = [
     .string(1, "name", \.name)
   ]
 }
 
-package struct ChangeRulesRequest: TableDrivenMessage {
+package struct ChangeRulesRequest: APIMessage {
   package var grant: [AccessRule] = []
   package var revoke: [AccessRule] = []
 
   package init() {}
 
-  package static let descriptorName: String = "log.v1.ChangeRulesRequest"
   package static let table: [TableField<Self>] = [
     .messages(1, "grant", \.grant), .messages(2, "revoke", \.revoke),
   ]
 }
 
 /// The result of a change that is stored.
-package struct ChangeAccessResponse: TableDrivenMessage {
+package struct ChangeAccessResponse: APIMessage {
   /// The servers that have not confirmed that it is in force.
   package var unconfirmed: [String] = []
   package var warnings: [String] = []
@@ -92,7 +87,6 @@ package struct ChangeAccessResponse: TableDrivenMessage {
 
   package init() {}
 
-  package static let descriptorName: String = "log.v1.ChangeAccessResponse"
   package static let table: [TableField<Self>] = [
     .strings(1, "unconfirmed", \.unconfirmed), .strings(2, "warnings", \.warnings),
     .uint32(3, "granted", \.granted), .uint32(4, "revoked", \.revoked),
@@ -100,32 +94,30 @@ package struct ChangeAccessResponse: TableDrivenMessage {
   ]
 }
 
-package struct ListUsersRequest: TableDrivenMessage {
+package struct ListUsersRequest: APIMessage {
   /// The last name of the previous page.
   package var after: String = ""
 
   package init() {}
 
-  package static let descriptorName: String = "log.v1.ListUsersRequest"
   package static let table: [TableField<Self>] = [
     .string(1, "after", \.after)
   ]
 }
 
-package struct ListUsersResponse: TableDrivenMessage {
+package struct ListUsersResponse: APIMessage {
   package var users: [UserInfo] = []
   /// Whether there is another page.
   package var more: Bool = false
 
   package init() {}
 
-  package static let descriptorName: String = "log.v1.ListUsersResponse"
   package static let table: [TableField<Self>] = [
     .messages(1, "users", \.users), .bool(2, "more", \.more),
   ]
 }
 
-package struct UserInfo: TableDrivenMessage {
+package struct UserInfo: APIMessage {
   package var name: String = ""
   package var mechanisms: [String] = []
   package var passwordSetUnixNano: UInt64 = 0
@@ -135,7 +127,6 @@ package struct UserInfo: TableDrivenMessage {
 
   package init() {}
 
-  package static let descriptorName: String = "log.v1.UserInfo"
   package static let table: [TableField<Self>] = [
     .string(1, "name", \.name), .strings(2, "mechanisms", \.mechanisms),
     .fixed64(3, "password_set_unix_nano", \.passwordSetUnixNano),
@@ -144,7 +135,7 @@ package struct UserInfo: TableDrivenMessage {
   ]
 }
 
-package struct ListRulesRequest: TableDrivenMessage {
+package struct ListRulesRequest: APIMessage {
   /// Empty for all.
   package var subject: String = ""
   /// The last subject of the previous page.
@@ -152,13 +143,12 @@ package struct ListRulesRequest: TableDrivenMessage {
 
   package init() {}
 
-  package static let descriptorName: String = "log.v1.ListRulesRequest"
   package static let table: [TableField<Self>] = [
     .string(1, "subject", \.subject), .string(2, "after", \.after),
   ]
 }
 
-package struct ListRulesResponse: TableDrivenMessage {
+package struct ListRulesResponse: APIMessage {
   package var rules: [AccessRule] = []
   /// Whether there is another page.
   package var more: Bool = false
@@ -166,7 +156,6 @@ package struct ListRulesResponse: TableDrivenMessage {
 
   package init() {}
 
-  package static let descriptorName: String = "log.v1.ListRulesResponse"
   package static let table: [TableField<Self>] = [
     .messages(1, "rules", \.rules), .bool(2, "more", \.more),
     .strings(3, "warnings", \.warnings),

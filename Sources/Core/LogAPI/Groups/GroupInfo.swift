@@ -1,7 +1,7 @@
 package import Protobuf
 
 /// Settings and progress of a group.
-package struct GroupInfo: TableDrivenMessage {
+package struct GroupInfo: APIMessage {
   package var name = ""
   package var groupID: UInt64 = 0
   package var config: GroupConfig?
@@ -29,7 +29,6 @@ package struct GroupInfo: TableDrivenMessage {
 
   package init() {}
 
-  package static let descriptorName = "log.v1.GroupInfo"
   package static let table: [TableField<Self>] = [
     .string(1, "name", \.name),
     .uint64(2, "group_id", \.groupID),
@@ -58,7 +57,7 @@ package struct GroupInfo: TableDrivenMessage {
 }
 
 /// What a reset of a group would do.
-package struct ResetPreview: TableDrivenMessage {
+package struct ResetPreview: APIMessage {
   package var skipped: UInt64 = 0
   package var repeated: UInt64 = 0
   package var skippedBlockers: UInt32 = 0
@@ -66,7 +65,6 @@ package struct ResetPreview: TableDrivenMessage {
 
   package init() {}
 
-  package static let descriptorName: String = "log.v1.ResetPreview"
   package static let table: [TableField<Self>] = [
     .uint64(1, "skipped", \.skipped),
     .uint64(2, "repeated", \.repeated),
@@ -75,7 +73,7 @@ package struct ResetPreview: TableDrivenMessage {
   ]
 }
 
-package struct GroupMemberInfo: TableDrivenMessage {
+package struct GroupMemberInfo: APIMessage {
   package var memberID: UInt64 = 0
   package var name = ""
   package var subject = ""
@@ -83,7 +81,6 @@ package struct GroupMemberInfo: TableDrivenMessage {
 
   package init() {}
 
-  package static let descriptorName = "log.v1.GroupMemberInfo"
   package static let table: [TableField<Self>] = [
     .uint64(1, "member_id", \.memberID),
     .string(2, "name", \.name),
@@ -93,7 +90,7 @@ package struct GroupMemberInfo: TableDrivenMessage {
 }
 
 /// A slot with its owner, and the record that blocks it.
-package struct GroupSlotInfo: TableDrivenMessage {
+package struct GroupSlotInfo: APIMessage {
   package var state: GroupSlot?
   package var memberID: UInt64 = 0
   package var log = ""
@@ -107,7 +104,6 @@ package struct GroupSlotInfo: TableDrivenMessage {
 
   package init() {}
 
-  package static let descriptorName = "log.v1.GroupSlotInfo"
   package static let table: [TableField<Self>] = [
     .message(1, "state", \.state),
     .uint64(2, "member_id", \.memberID),

@@ -1,7 +1,7 @@
 package import Protobuf
 
 /// The settings of a group. In requests, 0 or empty means "as the group has it", or the default.
-package struct GroupConfig: TableDrivenMessage {
+package struct GroupConfig: APIMessage {
   package var logs: [String] = []
   package var slots: UInt32 = 0
   package var byLog = false
@@ -13,7 +13,6 @@ package struct GroupConfig: TableDrivenMessage {
 
   package init() {}
 
-  package static let descriptorName = "log.v1.GroupConfig"
   package static let table: [TableField<Self>] = [
     .strings(1, "logs", \.logs),
     .uint32(2, "slots", \.slots),
@@ -27,14 +26,13 @@ package struct GroupConfig: TableDrivenMessage {
 }
 
 /// Where a new or reset group starts.
-package struct GroupStart: TableDrivenMessage {
+package struct GroupStart: APIMessage {
   package var start = StartFrom.offset
   package var offset: UInt64 = 0
   package var timestampUnixNano: UInt64 = 0
 
   package init() {}
 
-  package static let descriptorName = "log.v1.GroupStart"
   package static let table: [TableField<Self>] = [
     .enumeration(1, "start", of: "log.v1.StartFrom", \.start.rawValue),
     .uint64(2, "offset", \.offset),
@@ -42,7 +40,7 @@ package struct GroupStart: TableDrivenMessage {
   ]
 }
 
-package struct CreateGroupRequest: TableDrivenMessage {
+package struct CreateGroupRequest: APIMessage {
   package var group = ""
   package var config: GroupConfig?
   package var start: GroupStart?
@@ -50,7 +48,6 @@ package struct CreateGroupRequest: TableDrivenMessage {
 
   package init() {}
 
-  package static let descriptorName = "log.v1.CreateGroupRequest"
   package static let table: [TableField<Self>] = [
     .string(1, "group", \.group),
     .message(2, "config", \.config),
@@ -59,14 +56,13 @@ package struct CreateGroupRequest: TableDrivenMessage {
   ]
 }
 
-package struct DescribeGroupRequest: TableDrivenMessage {
+package struct DescribeGroupRequest: APIMessage {
   package var group = ""
   package var withRecords = false
   package var previewReset: GroupStart?
 
   package init() {}
 
-  package static let descriptorName = "log.v1.DescribeGroupRequest"
   package static let table: [TableField<Self>] = [
     .string(1, "group", \.group),
     .bool(2, "with_records", \.withRecords),
@@ -74,7 +70,7 @@ package struct DescribeGroupRequest: TableDrivenMessage {
   ]
 }
 
-package struct ListGroupsRequest: TableDrivenMessage {
+package struct ListGroupsRequest: APIMessage {
   package var prefix = ""
   package var after = ""
   package var limit: UInt32 = 0
@@ -82,7 +78,6 @@ package struct ListGroupsRequest: TableDrivenMessage {
 
   package init() {}
 
-  package static let descriptorName = "log.v1.ListGroupsRequest"
   package static let table: [TableField<Self>] = [
     .string(1, "prefix", \.prefix),
     .string(2, "after", \.after),
@@ -91,33 +86,31 @@ package struct ListGroupsRequest: TableDrivenMessage {
   ]
 }
 
-package struct ListGroupsResponse: TableDrivenMessage {
+package struct ListGroupsResponse: APIMessage {
   package var groups: [GroupInfo] = []
   package var more = false
 
   package init() {}
 
-  package static let descriptorName = "log.v1.ListGroupsResponse"
   package static let table: [TableField<Self>] = [
     .messages(1, "groups", \.groups),
     .bool(2, "more", \.more),
   ]
 }
 
-package struct ResetGroupRequest: TableDrivenMessage {
+package struct ResetGroupRequest: APIMessage {
   package var group = ""
   package var start: GroupStart?
 
   package init() {}
 
-  package static let descriptorName = "log.v1.ResetGroupRequest"
   package static let table: [TableField<Self>] = [
     .string(1, "group", \.group),
     .message(2, "start", \.start),
   ]
 }
 
-package struct SkipGroupRecordRequest: TableDrivenMessage {
+package struct SkipGroupRecordRequest: APIMessage {
   package var group = ""
   package var slot: UInt32 = 0
   package var position: UInt64 = 0
@@ -125,7 +118,6 @@ package struct SkipGroupRecordRequest: TableDrivenMessage {
 
   package init() {}
 
-  package static let descriptorName = "log.v1.SkipGroupRecordRequest"
   package static let table: [TableField<Self>] = [
     .string(1, "group", \.group),
     .uint32(2, "slot", \.slot),
@@ -134,20 +126,18 @@ package struct SkipGroupRecordRequest: TableDrivenMessage {
   ]
 }
 
-package struct DeleteGroupRequest: TableDrivenMessage {
+package struct DeleteGroupRequest: APIMessage {
   package var group = ""
 
   package init() {}
 
-  package static let descriptorName = "log.v1.DeleteGroupRequest"
   package static let table: [TableField<Self>] = [
     .string(1, "group", \.group)
   ]
 }
 
-package struct DeleteGroupResponse: TableDrivenMessage {
+package struct DeleteGroupResponse: APIMessage {
   package init() {}
 
-  package static let descriptorName = "log.v1.DeleteGroupResponse"
   package static let table: [TableField<Self>] = []
 }

@@ -1,7 +1,7 @@
 package import Protobuf
 
 /// Adds a member to a group, which is created if it does not exist.
-package struct JoinGroupRequest: TableDrivenMessage {
+package struct JoinGroupRequest: APIMessage {
   package var group = ""
   package var config: GroupConfig?
   package var start: GroupStart?
@@ -15,7 +15,6 @@ package struct JoinGroupRequest: TableDrivenMessage {
 
   package init() {}
 
-  package static let descriptorName = "log.v1.JoinGroupRequest"
   package static let table: [TableField<Self>] = [
     .string(1, "group", \.group),
     .message(2, "config", \.config),
@@ -31,7 +30,7 @@ package struct JoinGroupRequest: TableDrivenMessage {
 }
 
 /// All slots that a member owns.
-package struct GroupAssignment: TableDrivenMessage {
+package struct GroupAssignment: APIMessage {
   package var groupID: UInt64 = 0
   package var memberID: UInt64 = 0
   package var generation: UInt64 = 0
@@ -45,7 +44,6 @@ package struct GroupAssignment: TableDrivenMessage {
 
   package init() {}
 
-  package static let descriptorName = "log.v1.GroupAssignment"
   package static let table: [TableField<Self>] = [
     .uint64(1, "group_id", \.groupID),
     .uint64(2, "member_id", \.memberID),
@@ -61,7 +59,7 @@ package struct GroupAssignment: TableDrivenMessage {
 }
 
 /// The replicated state of a slot, as its owner needs it.
-package struct GroupSlot: ProtobufMessage {
+package struct GroupSlot: APIMessage {
   package var slot: UInt32 = 0
   package var epoch: UInt64 = 0
   package var position: UInt64 = 0
@@ -75,54 +73,22 @@ package struct GroupSlot: ProtobufMessage {
 
   package init() {}
 
-  package static let descriptorName = "log.v1.GroupSlot"
-  package static let fields = [
-    FieldDescription(1, "slot", .uint32),
-    FieldDescription(2, "epoch", .uint64),
-    FieldDescription(3, "position", .uint64),
-    FieldDescription(4, "attempts", .uint32),
-    FieldDescription(5, "release", .bool),
-    FieldDescription(6, "paused", .bool),
-    FieldDescription(7, "isolated", .bool),
-    FieldDescription(8, "redrive_end", .uint64),
-    FieldDescription(9, "put_off", .bool),
-    FieldDescription(10, "lost_owner", .bool),
+  package static let table: [TableField<Self>] = [
+    .uint32(1, "slot", \.slot),
+    .uint64(2, "epoch", \.epoch),
+    .uint64(3, "position", \.position),
+    .uint32(4, "attempts", \.attempts),
+    .bool(5, "release", \.release),
+    .bool(6, "paused", \.paused),
+    .bool(7, "isolated", \.isolated),
+    .uint64(8, "redrive_end", \.redriveEnd),
+    .bool(9, "put_off", \.putOff),
+    .bool(10, "lost_owner", \.lostOwner),
   ]
-
-  package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
-    while let tag = try reader.next() {
-      switch tag {
-      case .varint(1): slot = try reader.uint32()
-      case .varint(2): epoch = try reader.varint()
-      case .varint(3): position = try reader.varint()
-      case .varint(4): attempts = try reader.uint32()
-      case .varint(5): release = try reader.bool()
-      case .varint(6): paused = try reader.bool()
-      case .varint(7): isolated = try reader.bool()
-      case .varint(8): redriveEnd = try reader.varint()
-      case .varint(9): putOff = try reader.bool()
-      case .varint(10): lostOwner = try reader.bool()
-      default: try reader.skip(tag)
-      }
-    }
-  }
-
-  package func write(to writer: inout WireWriter) {
-    writer.varint(1, slot)
-    writer.varint(2, epoch)
-    writer.varint(3, position)
-    writer.varint(4, attempts)
-    writer.bool(5, release)
-    writer.bool(6, paused)
-    writer.bool(7, isolated)
-    writer.varint(8, redriveEnd)
-    writer.bool(9, putOff)
-    writer.bool(10, lostOwner)
-  }
 }
 
 /// Renews a member's session, and waits for a newer assignment.
-package struct HeartbeatGroupRequest: TableDrivenMessage {
+package struct HeartbeatGroupRequest: APIMessage {
   package var group = ""
   package var memberID: UInt64 = 0
   package var generation: UInt64 = 0
@@ -135,7 +101,6 @@ package struct HeartbeatGroupRequest: TableDrivenMessage {
 
   package init() {}
 
-  package static let descriptorName = "log.v1.HeartbeatGroupRequest"
   package static let table: [TableField<Self>] = [
     .string(1, "group", \.group),
     .uint64(2, "member_id", \.memberID),
@@ -149,22 +114,20 @@ package struct HeartbeatGroupRequest: TableDrivenMessage {
   ]
 }
 
-package struct LeaveGroupRequest: TableDrivenMessage {
+package struct LeaveGroupRequest: APIMessage {
   package var group = ""
   package var memberID: UInt64 = 0
 
   package init() {}
 
-  package static let descriptorName = "log.v1.LeaveGroupRequest"
   package static let table: [TableField<Self>] = [
     .string(1, "group", \.group),
     .uint64(2, "member_id", \.memberID),
   ]
 }
 
-package struct LeaveGroupResponse: TableDrivenMessage {
+package struct LeaveGroupResponse: APIMessage {
   package init() {}
 
-  package static let descriptorName = "log.v1.LeaveGroupResponse"
   package static let table: [TableField<Self>] = []
 }

@@ -132,14 +132,13 @@ package struct GroupRecords: ProtobufMessage {
 }
 
 /// Records that were deleted before the group read them.
-package struct GroupLoss: TableDrivenMessage {
+package struct GroupLoss: APIMessage {
   package var log = ""
   package var records: UInt64 = 0
   package var cause = ""
 
   package init() {}
 
-  package static let descriptorName = "log.v1.GroupLoss"
   package static let table: [TableField<Self>] = [
     .string(1, "log", \.log),
     .uint64(2, "records", \.records),

@@ -1,7 +1,7 @@
 package import Protobuf
 
 /// Changes the settings of a group, pauses it or resumes it.
-package struct UpdateGroupRequest: TableDrivenMessage {
+package struct UpdateGroupRequest: APIMessage {
   package var group: String = ""
   package var config: GroupConfig?
   package var clearMaxAttempts: Bool = false
@@ -11,7 +11,6 @@ package struct UpdateGroupRequest: TableDrivenMessage {
 
   package init() {}
 
-  package static let descriptorName: String = "log.v1.UpdateGroupRequest"
   package static let table: [TableField<Self>] = [
     .string(1, "group", \.group),
     .message(2, "config", \.config),
@@ -23,7 +22,7 @@ package struct UpdateGroupRequest: TableDrivenMessage {
 }
 
 /// Gives dead letters back to their group, or discards them.
-package struct RedriveGroupRequest: TableDrivenMessage {
+package struct RedriveGroupRequest: APIMessage {
   package var group: String = ""
   package var all: Bool = false
   package var offsets: [UInt64] = []
@@ -31,7 +30,6 @@ package struct RedriveGroupRequest: TableDrivenMessage {
 
   package init() {}
 
-  package static let descriptorName: String = "log.v1.RedriveGroupRequest"
   package static let table: [TableField<Self>] = [
     .string(1, "group", \.group),
     .bool(2, "all", \.all),
@@ -40,13 +38,12 @@ package struct RedriveGroupRequest: TableDrivenMessage {
   ]
 }
 
-package struct RedriveGroupResponse: TableDrivenMessage {
+package struct RedriveGroupResponse: APIMessage {
   package var count: UInt64 = 0
   package var group: GroupInfo?
 
   package init() {}
 
-  package static let descriptorName: String = "log.v1.RedriveGroupResponse"
   package static let table: [TableField<Self>] = [
     .uint64(1, "count", \.count),
     .message(2, "group", \.group),

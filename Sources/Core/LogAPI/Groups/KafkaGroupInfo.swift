@@ -1,7 +1,7 @@
 package import Protobuf
 
 /// What only a group of Kafka clients has.
-package struct KafkaGroupInfo: TableDrivenMessage {
+package struct KafkaGroupInfo: APIMessage {
   package var state = ""
   package var protocolType = ""
   package var protocolName = ""
@@ -10,7 +10,6 @@ package struct KafkaGroupInfo: TableDrivenMessage {
 
   package init() {}
 
-  package static let descriptorName = "log.v1.KafkaGroupInfo"
   package static let table: [TableField<Self>] = [
     .string(1, "state", \.state),
     .string(2, "protocol_type", \.protocolType),
@@ -21,7 +20,7 @@ package struct KafkaGroupInfo: TableDrivenMessage {
 }
 
 /// A partition that has a committed offset or is assigned.
-package struct KafkaPartitionInfo: TableDrivenMessage {
+package struct KafkaPartitionInfo: APIMessage {
   package var log = ""
   package var isCommitted = false
   package var nextOffset: UInt64 = 0
@@ -31,7 +30,6 @@ package struct KafkaPartitionInfo: TableDrivenMessage {
 
   package init() {}
 
-  package static let descriptorName = "log.v1.KafkaPartitionInfo"
   package static let table: [TableField<Self>] = [
     .string(1, "log", \.log),
     .bool(2, "is_committed", \.isCommitted),
