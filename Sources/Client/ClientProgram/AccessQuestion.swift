@@ -15,15 +15,15 @@ package struct AccessQuestion: Equatable, Sendable {
   /// Reads `[SUBJECT] ACTION [LOG]`. Of two words, the one that names an action says what the other one is.
   package init(_ words: [String]) throws(ProgramFailure) {
     guard (1...3).contains(words.count) else {
-      throw Self.usage(
+      throw .usage(
         "acl check takes one to three words: [SUBJECT] ACTION [LOG]",
-        "an example is `\(Self.example)`")
+        hint: "an example is `\(Self.example)`")
     }
     let places = words.indices.filter { Self.actions.contains(words[$0]) }
     guard words.count != 2 || places.count != 2 else {
-      throw Self.usage(
+      throw .usage(
         "\"\(words[0])\" and \"\(words[1])\" are both actions",
-        "write `\(words[0]) log:\(words[1])` for the log \(words[1]),"
+        hint: "write `\(words[0]) log:\(words[1])` for the log \(words[1]),"
           + " or `\(words[0]) \(words[1]) default` for the subject \(words[0])")
     }
     guard let place = words.count == 3 ? 1 : places.first, places.contains(place) else {
@@ -43,16 +43,12 @@ package struct AccessQuestion: Equatable, Sendable {
     let similar = candidates.lazy.compactMap {
       ["read": "consume", "write": "produce"][$0] ?? Nearest.name(to: $0, among: actions)
     }.first
-    return usage(
+    return .usage(
       candidates.count == 1
         ? "there is no action \"\(candidates[0])\""
         : "neither \"\(words[0])\" nor \"\(words[1])\" is an action",
-      similar.map { "did you mean \"\($0)\"?" }
+      hint: similar.map { "did you mean \"\($0)\"?" }
         ?? "write [SUBJECT] ACTION [LOG], such as `\(example)`; the actions are"
         + " \(actions.joined(separator: ", "))")
-  }
-
-  private static func usage(_ message: String, _ hint: String) -> ProgramFailure {
-    ProgramFailure(.usage, code: .usage, message, hint: hint)
   }
 }

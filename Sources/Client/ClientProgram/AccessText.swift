@@ -14,12 +14,7 @@ extension ClientIdentity {
   }
 
   package var json: JSONObject {
-    var object = JSONObject()
-    object.set("subject", subject)
-    object.set("issuer", issuer)
-    object.set("notAfter", time: expires)
-    object.set("groups", groups)
-    return object
+    ["subject": subject, "issuer": issuer, "notAfter": JSONTime(expires), "groups": groups]
   }
 }
 
@@ -30,9 +25,6 @@ extension AccessDecision {
   }
 
   package var json: JSONObject {
-    var object = JSONObject()
-    object.set("allowed", isAllowed)
-    object.set("rule", rule)
-    return object
+    ["allowed": isAllowed, "rule": rule]
   }
 }

@@ -35,11 +35,7 @@ enum AckText {
   }
 
   private static func json(_ place: PartitionOffset) -> JSONObject {
-    var object: JSONObject = JSONObject()
-    guard place != .unknown else { return object }
-    object.set("partition", place.partition)
-    object.set("offset", place.offset)
-    return object
+    place == .unknown ? [:] : ["partition": place.partition, "offset": place.offset]
   }
 }
 

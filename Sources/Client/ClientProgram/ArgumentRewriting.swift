@@ -98,8 +98,8 @@ package enum ArgumentRewriting {
     guard has(options, "--key"), namesFile || has(options, "--cert") || has(before, "--cert"),
       !has(options, "--tls-key"), !has(before, "--tls-key"), !has(before, "--key")
     else { return }
-    throw ProgramFailure(
-      .usage, code: .usage, "after produce, --key is the records' key, not the certificate's",
+    throw ProgramFailure.usage(
+      "after produce, --key is the records' key, not the certificate's",
       hint: "use --tls-key FILE for the certificate's key, --record-key TEXT for the records'")
   }
 
@@ -107,8 +107,7 @@ package enum ArgumentRewriting {
     let options: ArraySlice<String> = arguments.prefix { $0 != "--" }
     guard options.contains(where: { isOption($0, "--password") || isOption($0, "--new-password") })
     else { return }
-    throw ProgramFailure(
-      .usage, code: .usage,
+    throw ProgramFailure.usage(
       "a password cannot be an argument, which other users of this machine can see",
       hint:
         "log in with --password-file FILE or DISTLOG_PASSWORD; choose a new one with --new-password-file FILE"

@@ -5,8 +5,7 @@ package enum ArgumentText {
     var texts: [String] = []
     for (index, bytes) in arguments.enumerated() {
       guard let text = String(validating: bytes, as: UTF8.self) else {
-        throw ProgramFailure(
-          .usage, code: .usage,
+        throw ProgramFailure.usage(
           "argument \(index + 1), \(quoted(bytes)), is not valid UTF-8",
           hint: "for binary data, use `produce --frame length` with --file or standard input")
       }

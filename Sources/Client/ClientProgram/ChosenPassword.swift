@@ -9,8 +9,8 @@ package enum ChosenPassword {
   package static func read(from path: String) throws -> String {
     let input = try InputSource(opening: path)
     guard !input.isTerminal else {
-      throw ProgramFailure(
-        .usage, code: .usage, "a terminal would show the password as it is typed",
+      throw ProgramFailure.usage(
+        "a terminal would show the password as it is typed",
         hint: "give it in a file, or through a pipe")
     }
     let bell = try Bell()

@@ -225,7 +225,7 @@ package struct ClusterView {
   package var json: JSONObject {
     var object = JSONObject()
     object.set("writesStopped", stallReason != nil)
-    if let stallReason { object.set("message", stallReason) }
+    object.set("message", stallReason)
     object.set("serverId", status.serverID)
     object.set("clusterId", status.clusterID)
     object.set("version", status.version)
@@ -244,16 +244,14 @@ package struct ClusterView {
     object.set("limits", limits)
     object.set("started", timeAndUnixNano: status.started)
     object.set("servers", servers.servers.map { json(of: $0) })
-    object.set(
-      "alarms",
-      status.alarms.map { alarm in
-        var entry = JSONObject()
-        entry.set("serverId", alarm.server)
-        entry.set("kind", alarm.kind)
-        entry.set("message", alarm.message)
-        entry.set("since", timeAndUnixNano: alarm.since)
-        return entry
-      })
+    let alarms: [JSONObject] = status.alarms.map { alarm in
+      var entry: JSONObject = [
+        "serverId": alarm.server, "kind": alarm.kind, "message": alarm.message,
+      ]
+      entry.set("since", timeAndUnixNano: alarm.since)
+      return entry
+    }
+    object.set("alarms", alarms)
     return object
   }
 

@@ -11,8 +11,8 @@ package enum CommandName {
     _ word: String, among names: [String], in group: String? = nil, after path: String
   ) -> ProgramFailure {
     let meant = group.map { "\($0) \(word)" } ?? Nearest.name(to: word, among: names)
-    return ProgramFailure(
-      .usage, code: .usage, "there is no command \"\(path) \(word)\"",
+    return ProgramFailure.usage(
+      "there is no command \"\(path) \(word)\"",
       hint: meant.map { "did you mean \"\(path) \($0)\"?" }
         ?? "`\(path) --help` lists the commands")
   }

@@ -76,8 +76,7 @@ package final class Notes {
 
   private nonisolated func warning(_ text: String) -> String {
     guard asJSON else { return "warning: \(text.escapingBidiControls)" }
-    var object = JSONObject()
-    object.set("warning", text)
+    let object: JSONObject = ["warning": text]
     return object.text
   }
 

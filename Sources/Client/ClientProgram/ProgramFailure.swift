@@ -61,9 +61,21 @@ package struct ProgramFailure: Error, Equatable, Sendable {
     ProgramFailure(exitCode, code: "", "")
   }
 
+  package static func usage(_ message: String, hint: String? = nil) -> ProgramFailure {
+    ProgramFailure(.usage, code: .usage, message, hint: hint)
+  }
+
+  package static func badCertificateFile(_ message: String, hint: String? = nil) -> ProgramFailure {
+    ProgramFailure(.configuration, code: .badCertificateFile, message, hint: hint)
+  }
+
+  package static func io(_ message: String, hint: String? = nil) -> ProgramFailure {
+    ProgramFailure(.localIO, code: .localIO, message, hint: hint)
+  }
+
   /// A failed operation on a local file or stream, with the operating system's error message.
   package static func io(_ what: String, errno code: Int32) -> ProgramFailure {
-    ProgramFailure(.localIO, code: .localIO, "\(what): \(String(cString: strerror(code)))")
+    io("\(what): \(String(cString: strerror(code)))")
   }
 
   /// The keys of `metadata` whose values are numbers in JSON output. Other values stay text, even if all digits.
@@ -83,7 +95,7 @@ package struct ProgramFailure: Error, Equatable, Sendable {
     var error = JSONObject()
     error.set("code", code)
     error.set("message", message)
-    if let hint { error.set("hint", hint) }
+    error.set("hint", hint)
     if isOutcomeUnknown { error.set("outcomeUnknown", true) }
     if !metadata.isEmpty {
       var pairs = JSONObject()
@@ -96,9 +108,7 @@ package struct ProgramFailure: Error, Equatable, Sendable {
       }
       error.set("metadata", pairs)
     }
-    var object = JSONObject()
-    object.set("error", error)
-    return object.text + "\n"
+    return (["error": error] as JSONObject).text + "\n"
   }
 }
 

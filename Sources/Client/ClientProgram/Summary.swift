@@ -34,15 +34,13 @@ package struct Summary: Sendable {
 
   /// The summary for standard error, wrapped in a `summary` member to distinguish it from other lines.
   package var json: JSONObject {
-    var object = JSONObject()
-    object.set("summary", result)
-    return object
+    ["summary": result]
   }
 
   package var result: JSONObject {
     var summary = JSONObject()
-    if let firstOffset { summary.set("offset", firstOffset) }
-    if let lastOffset { summary.set("lastOffset", lastOffset) }
+    summary.set("offset", firstOffset)
+    summary.set("lastOffset", lastOffset)
     summary.set("records", records)
     summary.set("bytes", bytes)
     summary.set("seconds", elapsed.inSeconds)

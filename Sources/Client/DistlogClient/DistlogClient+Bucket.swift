@@ -115,8 +115,7 @@ extension DistlogClient {
   /// Its last restore point is kept, unless this cluster continues from it.
   @discardableResult
   public func takeOverBucket() async throws(DistlogError) -> ClusterStatus {
-    let response: StatusResponse = try await callBucket(.takeOverBucket, TakeOverBucketRequest())
-    return ClusterStatus(response)
+    ClusterStatus(try await callBucket(.takeOverBucket, TakeOverBucketRequest()))
   }
 
   /// Like `clusterStatus`, but the leader first looks for the bucket's objects, for up to 2 s.
@@ -130,8 +129,7 @@ extension DistlogClient {
   /// Makes a restore point with all that is committed, and returns when the bucket has it.
   @discardableResult
   public func saveBucket() async throws(DistlogError) -> ClusterStatus {
-    let response: StatusResponse = try await callBucket(.saveBucket, SaveBucketRequest())
-    return ClusterStatus(response)
+    ClusterStatus(try await callBucket(.saveBucket, SaveBucketRequest()))
   }
 
   /// Lets a kept restore point expire, and with it the records that no other one has.
@@ -139,8 +137,7 @@ extension DistlogClient {
   public func discardRestorePoint(_ name: String) async throws(DistlogError) -> ClusterStatus {
     var request = DiscardRestorePointRequest()
     request.name = name
-    let response: StatusResponse = try await callBucket(.discardRestorePoint, request)
-    return ClusterStatus(response)
+    return ClusterStatus(try await callBucket(.discardRestorePoint, request))
   }
 
   private func callBucket<Response: ProtobufMessage>(

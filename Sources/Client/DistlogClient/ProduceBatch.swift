@@ -84,8 +84,7 @@ package final class ProduceBatch: @unchecked Sendable {
     }
     guard let expectedOffset else { return }
     // Write the field even if it is 0: in a protobuf oneof, a missing field would mean "no expected offset".
-    writer.rawVarint(13 << 3)
-    writer.rawVarint(expectedOffset)
+    writer.varint(13, expectedOffset, always: true)
   }
 
   /// Encodes headers as fields of a log.v1.Record.

@@ -28,12 +28,7 @@ extension ACLRule {
   var text: String { "\(denies ? "deny " : "")\(action) on \(object)" }
 
   var json: JSONObject {
-    var json = JSONObject()
-    json.set("subject", subject)
-    json.set("action", action)
-    json.set("object", object)
-    json.set("denies", denies)
-    return json
+    ["subject": subject, "action": action, "object": object, "denies": denies]
   }
 
   static func counted(_ count: Int) -> String { "\(count) \(count == 1 ? "rule" : "rules")" }

@@ -25,10 +25,9 @@ struct AclWhoAmICommand: Verb {
 
   @OptionGroup(visibility: ConnectionOptions.visibility) var connection: ConnectionOptions
 
-  @MainActor
   func run(_ context: VerbContext) async throws {
     let identity = try await context.client().whoAmI()
-    try context.show(json: identity.json.text, table: identity.table)
+    try context.show(json: identity.json, table: identity.table)
   }
 }
 
@@ -55,12 +54,11 @@ struct AclCheckCommand: Verb {
     completion: .list(AccessQuestion.actions))
   var words: [String]
 
-  @MainActor
   func run(_ context: VerbContext) async throws {
     let question = try AccessQuestion(words)
     let decision = try await context.client().checkAccess(
       question.action, to: question.log, by: question.subject)
-    try context.show(json: decision.json.text, table: decision.text + "\n")
+    try context.show(json: decision.json, table: decision.text + "\n")
     if !decision.isAllowed { await context.warnOfUser(named: question.subject) }
     // Print no error: the decision printed above is the answer.
     if !decision.isAllowed { throw ProgramFailure.alreadyReported(.unhealthy) }

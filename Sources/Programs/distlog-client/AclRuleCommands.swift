@@ -37,14 +37,13 @@ struct AclGrantCommand: Verb {
     guard !options.isEmpty else { throw ValidationError("Name a rule, such as --read LOG.") }
   }
 
-  @MainActor
   func run(_ context: VerbContext) async throws {
     let rules: [ACLRule] = try options.rules(of: subject.text)
     let update: AccessUpdate = try await context.client().grant(rules)
     let known: String =
       rules.count > update.granted ? ", \(rules.count - update.granted) stored already" : ""
     try context.show(
-      json: update.json.text,
+      json: update.json,
       table: "\(subject.text): \(ACLRule.counted(update.granted)) added\(known)\n")
     try update.requireConfirmation()
   }
@@ -78,7 +77,6 @@ struct AclRevokeCommand: Verb {
     }
   }
 
-  @MainActor
   func run(_ context: VerbContext) async throws {
     let named: [ACLRule] = try options.rules(of: subject.text)
     let client: DistlogClient = try context.client()
@@ -101,7 +99,7 @@ struct AclRevokeCommand: Verb {
     var object: JSONObject = update.json
     object.set("notStored", missing.map(\.json))
     try context.show(
-      json: object.text, table: "\(subject.text): \(ACLRule.counted(update.revoked)) removed\n")
+      json: object, table: "\(subject.text): \(ACLRule.counted(update.revoked)) removed\n")
     try update.requireConfirmation()
   }
 }
@@ -123,17 +121,15 @@ struct AclListCommand: Verb {
     transform: SubjectValue.read)
   private var subject: SubjectValue?
 
-  @MainActor
   func run(_ context: VerbContext) async throws {
     let rules: [ACLRule] = try await context.client().rules(of: subject?.text)
     if rules.isEmpty, let subject { await context.warnOfUser(named: subject.text) }
-    var object = JSONObject()
-    object.set("rules", rules.map(\.json))
+    let object: JSONObject = ["rules": rules.map(\.json)]
     var table = Table([("SUBJECT", .left), ("EFFECT", .left), ("ACTION", .left), ("OBJECT", .left)])
     for rule in rules {
       table.add([rule.subject, rule.denies ? "deny" : "allow", rule.action, rule.object])
     }
-    try context.show(json: object.text, table: table.text)
+    try context.show(json: object, table: table.text)
   }
 }
 

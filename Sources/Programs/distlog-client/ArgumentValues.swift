@@ -49,6 +49,12 @@ struct HeaderValue: ArgumentValue {
   }
 }
 
+func validateCount(_ count: Int?, of flag: String, upTo limit: Int) throws {
+  if let count, !(1...limit).contains(count) {
+    throw ValidationError("\(flag) must be 1 to \(limit).")
+  }
+}
+
 enum WallClock {
   /// Nanoseconds since 1970.
   static var now: UInt64 {

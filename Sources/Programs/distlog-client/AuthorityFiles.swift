@@ -17,13 +17,13 @@ struct AuthorityFiles {
 
   func read() throws(ProgramFailure) -> CertificateMaker.Pair {
     guard try CertificateText.read(certificate).details.isAuthority else {
-      throw ProgramFailure(
-        .configuration, code: .badCertificateFile, "\(certificate) is not a CA certificate",
+      throw ProgramFailure.badCertificateFile(
+        "\(certificate) is not a CA certificate",
         hint: "name the CA certificate with --ca")
     }
     guard access(key, F_OK) == 0 else {
-      throw ProgramFailure(
-        .localIO, code: .localIO, "the CA's key \(key) does not exist",
+      throw ProgramFailure.io(
+        "the CA's key \(key) does not exist",
         hint:
           "use --ca with the certificate that has the key beside it; `distlogd init --servers` writes both to the folder ca"
       )

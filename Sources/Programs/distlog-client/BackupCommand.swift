@@ -55,7 +55,6 @@ struct BackupWriteCommand: Verb {
     )
   }
 
-  @MainActor
   func run(_ context: VerbContext) async throws {
     if let log {
       context.notes.warn("--log is deprecated: a backup has all logs")
@@ -63,8 +62,8 @@ struct BackupWriteCommand: Verb {
     }
     if file == "-" { return try await stream(context) }
     if !force, access(file, F_OK) == 0 {
-      throw ProgramFailure(
-        .localIO, code: .localIO, "\(file) already exists",
+      throw ProgramFailure.io(
+        "\(file) already exists",
         hint: "choose another file, or use --force")
     }
     let draft = file + ".part"
@@ -99,8 +98,8 @@ struct BackupWriteCommand: Verb {
   @MainActor
   private func stream(_ context: VerbContext) async throws {
     guard !context.output.isTerminal else {
-      throw ProgramFailure(
-        .usage, code: .usage, "a backup is binary data and is not printed to a terminal",
+      throw ProgramFailure.usage(
+        "a backup is binary data and is not printed to a terminal",
         hint: "name a file, or pipe the output to another program")
     }
     do {
@@ -108,8 +107,7 @@ struct BackupWriteCommand: Verb {
         try piece.withUnsafeBytes { try context.output.write($0) }
       }
     } catch OutputSink.Failure.readerGone {
-      throw ProgramFailure(
-        .localIO, code: .localIO, "the output was closed, so the backup is incomplete")
+      throw ProgramFailure.io("the output was closed, so the backup is incomplete")
     }
   }
 
@@ -141,7 +139,6 @@ struct BackupInspectCommand: Verb {
   @Argument(help: "The backup file; - is standard input.")
   var file: String
 
-  @MainActor
   func run(_ context: VerbContext) async throws {
     let report: BackupReport = try Self.inspect(file)
     try report.show(context)
@@ -194,7 +191,7 @@ struct BackupReport {
       isLater
       ? "checksums verified" : RecordsText.format(summary.offsets, named: summary.namedRecords)
     try context.show(
-      json: object.text,
+      json: object,
       table:
         "\(records), \(ByteCountText.format(summary.bytes)), from cluster \(summary.clusterID)\n")
   }

@@ -61,19 +61,19 @@ struct BenchRecordOptions: ParsableArguments {
     let limits = "a value must have 32 bytes to \(ByteCountText.format(UInt64(Self.maxBytes)))"
     if let bytes = ByteCountText.parse(size) {
       guard (UInt64(BenchValue.labelBytes)...UInt64(Self.maxBytes)).contains(bytes) else {
-        throw ProgramFailure(.usage, code: .usage, "--size \(size): \(limits)")
+        throw ProgramFailure.usage("--size \(size): \(limits)")
       }
       return BenchValue(size: Int(bytes))
     }
     guard let file = FileHandle(forReadingAtPath: size),
       let content = try? file.read(upToCount: Self.maxBytes) ?? Data()
     else {
-      throw ProgramFailure(
-        .usage, code: .usage, "--size \(size) is neither a size nor a file that can be read",
+      throw ProgramFailure.usage(
+        "--size \(size) is neither a size nor a file that can be read",
         hint: "sizes are written as 256, 1KiB or 1MiB")
     }
     guard content.count + BenchValue.labelBytes <= Self.maxBytes else {
-      throw ProgramFailure(.usage, code: .usage, "\(size) is too large: \(limits)")
+      throw ProgramFailure.usage("\(size) is too large: \(limits)")
     }
     return BenchValue(payload: Array(content))
   }
@@ -86,16 +86,10 @@ extension ProduceBench.Load {
     batch = wanted ?? max(1, min(100, (1 << 20) / size, Int(min(100, (rate ?? 1e6) / 1000))))
     let most = max(1, BenchRecordOptions.maxBytes / size)
     guard batch <= most else {
-      throw ProgramFailure(
-        .usage, code: .usage, "\(batch) records of this size do not fit into a request of 4 MiB",
+      throw ProgramFailure.usage(
+        "\(batch) records of this size do not fit into a request of 4 MiB",
         hint: "use --batch \(most) or less")
     }
-  }
-}
-
-func validateClients(_ count: Int) throws {
-  guard (1...BenchValue.maxClients).contains(count) else {
-    throw ValidationError("--clients must be 1 to \(BenchValue.maxClients).")
   }
 }
 
@@ -142,7 +136,7 @@ extension VerbContext {
   /// Prints the result. Throws if it has faults or errors.
   func show(_ result: BenchResult) throws {
     if result.records + result.warmUpRecords > 0 || result.errors.isEmpty {
-      try show(json: result.json.text, table: result.text)
+      try show(json: result.json, table: result.text)
     }
     try result.check()
   }

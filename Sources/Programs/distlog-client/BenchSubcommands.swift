@@ -63,15 +63,14 @@ struct BenchProduceCommand: Verb {
   var noVerify = false
 
   func validate() throws {
-    try validateClients(clients)
+    try validateCount(clients, of: "--clients", upTo: BenchValue.maxClients)
     guard (1...10_000).contains(batch ?? 1) else {
       throw ValidationError("--batch must be 1 to 10000, the maximum of a request.")
     }
-    guard (1...64).contains(inFlight) else { throw ValidationError("--in-flight must be 1 to 64.") }
+    try validateCount(inFlight, of: "--in-flight", upTo: 64)
     guard duration?.duration != .zero else { throw ValidationError("--duration must be above 0.") }
   }
 
-  @MainActor
   func run(_ context: VerbContext) async throws {
     var load = try written.load(context)
     load.records = records?.count
@@ -133,12 +132,11 @@ struct BenchConsumeCommand: Verb {
   var batch = 10_000
 
   func validate() throws {
-    try validateClients(clients)
-    guard (1...10_000).contains(batch) else { throw ValidationError("--batch must be 1 to 10000.") }
+    try validateCount(clients, of: "--clients", upTo: BenchValue.maxClients)
+    try validateCount(batch, of: "--batch", upTo: 10_000)
     guard duration?.duration != .zero else { throw ValidationError("--duration must be above 0.") }
   }
 
-  @MainActor
   func run(_ context: VerbContext) async throws {
     var options = ConsumeOptions()
     options.log = try context.log(log)
@@ -201,14 +199,13 @@ struct BenchFailoverCommand: Verb {
   @OptionGroup var confirmation: Confirmation
 
   func validate() throws {
-    guard (1...10_000).contains(kills) else { throw ValidationError("--kills must be 1 to 10000.") }
+    try validateCount(kills, of: "--kills", upTo: 10_000)
     guard rate?.count ?? 100 >= 100 else {
       throw ValidationError(
         "--rate must be at least 100, or pauses between records look like stalls.")
     }
   }
 
-  @MainActor
   func run(_ context: VerbContext) async throws {
     var load = try written.load(context)
     load.rate = Double(rate?.count ?? 1000)

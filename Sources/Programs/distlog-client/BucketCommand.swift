@@ -32,10 +32,9 @@ struct BucketStatusCommand: Verb {
 
   @OptionGroup(visibility: ConnectionOptions.visibility) var connection: ConnectionOptions
 
-  @MainActor
   func run(_ context: VerbContext) async throws {
     let bucket: BucketStatus = try await context.client().checkBucket().requireBucket()
-    try context.show(json: bucket.json.text, table: bucket.table)
+    try context.show(json: bucket.json, table: bucket.table)
   }
 }
 
@@ -51,7 +50,6 @@ struct BucketVerifyCommand: Verb {
 
   @OptionGroup(visibility: ConnectionOptions.visibility) var connection: ConnectionOptions
 
-  @MainActor
   func run(_ context: VerbContext) async throws {
     let result: BucketVerification = try await context.client().verifyBucket()
     if result.objects == 0, result.damaged["restore-points/"] != nil {
@@ -63,11 +61,8 @@ struct BucketVerifyCommand: Verb {
     let damaged: [JSONObject] = JSONObject.objects(result.damaged)
     var text: String = result.damaged.sorted { $0.key < $1.key }.map { "\($0): \($1)\n" }.joined()
     text += "checked \(sizeText(result.bytes, objects: result.objects)): \(damaged.count) damaged\n"
-    var object: JSONObject = JSONObject()
-    object.set("objects", result.objects)
-    object.set("bytes", result.bytes)
-    object.set("damaged", damaged)
-    try context.show(json: object.text, table: text)
+    let object: JSONObject = ["objects": result.objects, "bytes": result.bytes, "damaged": damaged]
+    try context.show(json: object, table: text)
     guard damaged.isEmpty else {
       throw ProgramFailure(
         .unhealthy, code: .bucketDamaged, "the bucket has damaged or missing objects",
@@ -94,7 +89,6 @@ struct BucketTakeOverCommand: Verb {
 
   @OptionGroup var confirmation: Confirmation
 
-  @MainActor
   func run(_ context: VerbContext) async throws {
     let client: DistlogClient = try context.client()
     let goesOn: Bool = try await confirmation.permits(context) {
@@ -122,7 +116,7 @@ struct BucketTakeOverCommand: Verb {
     guard goesOn else { return }
     let bucket: BucketStatus = try await client.takeOverBucket().requireBucket()
     try context.show(
-      json: bucket.json.text,
+      json: bucket.json,
       table: "this cluster owns \(bucket.url)\n" + bucket.kept.map { "kept: \($0.text)\n" }.joined()
     )
   }
@@ -141,10 +135,9 @@ struct BucketSaveCommand: Verb {
 
   @OptionGroup(visibility: ConnectionOptions.visibility) var connection: ConnectionOptions
 
-  @MainActor
   func run(_ context: VerbContext) async throws {
     let bucket: BucketStatus = try await context.client().saveBucket().requireBucket()
-    try context.show(json: bucket.json.text, table: "restore point \(bucket.pointText)\n")
+    try context.show(json: bucket.json, table: "restore point \(bucket.pointText)\n")
     guard let (name, error) = bucket.damaged.min(by: { $0.key < $1.key }) else { return }
     throw ProgramFailure(
       .unhealthy, code: .bucketDamaged, "the restore point needs \(name): \(error)",
@@ -177,7 +170,6 @@ struct BucketDiscardCommand: Verb {
     }
   }
 
-  @MainActor
   func run(_ context: VerbContext) async throws {
     let client: DistlogClient = try context.client()
     let goesOn: Bool = try await confirmation.permits(context) {
@@ -194,7 +186,7 @@ struct BucketDiscardCommand: Verb {
     }
     guard goesOn else { return }
     let bucket: BucketStatus = try await client.discardRestorePoint(name).requireBucket()
-    try context.show(json: bucket.json.text, table: "\(name) is no longer kept\n")
+    try context.show(json: bucket.json, table: "\(name) is no longer kept\n")
   }
 }
 

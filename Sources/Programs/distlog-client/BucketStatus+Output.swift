@@ -62,12 +62,10 @@ extension BucketStatus {
     object.set("restorePointIndex", restorePointIndex)
     object.set("restorePointTime", time: restorePointTime)
     let entries: [JSONObject] = servers.map { (server) -> JSONObject in
-      var entry = JSONObject()
-      entry.set("id", server.id)
-      entry.set("evictedIndex", server.evictedIndex)
-      entry.set("evictedBytes", server.evictedBytes)
-      entry.set("manifestIndex", server.manifestIndex)
-      return entry
+      [
+        "id": server.id, "evictedIndex": server.evictedIndex, "evictedBytes": server.evictedBytes,
+        "manifestIndex": server.manifestIndex,
+      ]
     }
     object.set("servers", entries)
     object.set("silentServers", silentServers)
@@ -89,11 +87,7 @@ extension BucketStatus.KeptPoint {
   }
 
   var json: JSONObject {
-    var object = JSONObject()
-    object.set("name", name)
-    object.set("index", index)
-    object.set("time", time: time)
-    return object
+    ["name": name, "index": index, "time": JSONTime(time)]
   }
 }
 
@@ -101,10 +95,7 @@ extension JSONObject {
   /// One for each damaged object, from its name and its fault.
   static func objects(_ damaged: [String: String]) -> [JSONObject] {
     damaged.sorted { $0.key < $1.key }.map { (name, error) -> JSONObject in
-      var entry = JSONObject()
-      entry.set("object", name)
-      entry.set("error", error)
-      return entry
+      ["object": name, "error": error]
     }
   }
 }

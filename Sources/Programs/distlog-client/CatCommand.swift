@@ -20,7 +20,6 @@ struct CatCommand: Verb {
 
   @OptionGroup var reading: ReadingOptions
 
-  @MainActor
   func run(_ context: VerbContext) async throws {
     try await reading.run(from: from ?? .earliest, to: .end, context)
   }

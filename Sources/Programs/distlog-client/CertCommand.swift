@@ -26,11 +26,10 @@ struct CertShowCommand: Verb {
   @Argument(help: "A PEM file.")
   var file: String
 
-  @MainActor
   func run(_ context: VerbContext) async throws {
     let details = try CertificateText.read(file).details
     try context.show(
-      json: CertificateText.json(details).text, table: CertificateText.table(details))
+      json: CertificateText.json(details), table: CertificateText.table(details))
   }
 }
 
@@ -70,22 +69,13 @@ struct CertCheckCommand: Verb {
     if field == nil { throw ValidationError("--subject must be cn, san-dns, san-uri or dn.") }
   }
 
-  @MainActor
   func run(_ context: VerbContext) async throws {
     let found = try CertificateText.read(file)
     let faults = try faults(found)
-    var object = JSONObject()
-    object.set("good", faults.isEmpty)
-    object.set("file", file)
-    object.set(
-      "faults",
-      faults.map { fault in
-        var one = JSONObject()
-        one.set("what", fault)
-        return one
-      })
+    let entries: [JSONObject] = faults.map { ["what": $0] }
+    let object: JSONObject = ["good": faults.isEmpty, "file": file, "faults": entries]
     let text = faults.map { "bad: \(file) \($0)\n" }.joined()
-    try context.show(json: object.text, table: faults.isEmpty ? "good: \(file)\n" : text)
+    try context.show(json: object, table: faults.isEmpty ? "good: \(file)\n" : text)
     if !faults.isEmpty {
       throw ProgramFailure(
         .unhealthy, code: .badCertificate,
@@ -138,7 +128,7 @@ struct CertCheckCommand: Verb {
       do {
         if let refusal = try found.refusal(by: ca, asServer: server) { faults.append(refusal) }
       } catch {
-        throw ProgramFailure(.configuration, code: .badCertificateFile, "\(error)")
+        throw ProgramFailure.badCertificateFile("\(error)")
       }
     }
     return faults
@@ -151,7 +141,7 @@ enum CertificateText {
     do {
       return try CertificateFile(file)
     } catch {
-      throw ProgramFailure(.configuration, code: .badCertificateFile, "\(error)")
+      throw ProgramFailure.badCertificateFile("\(error)")
     }
   }
 

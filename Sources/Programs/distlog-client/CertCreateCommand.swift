@@ -48,31 +48,28 @@ struct CertCreateCommand: Verb {
     if client, !host.isEmpty { throw ValidationError("A client certificate has no --host.") }
   }
 
-  @MainActor
   func run(_ context: VerbContext) async throws {
     let authority = AuthorityFiles(connection.ca ?? context.environment["CA"])
     let folder = authority.folder
     let (certificate, key) = ("\(folder)\(name).pem", "\(folder)\(name)-key.pem")
     guard ![certificate, key].contains(where: [authority.certificate, authority.key].contains)
     else {
-      throw ProgramFailure(
-        .usage, code: .usage, "\(certificate) is a file of the CA", hint: "choose another name")
+      throw ProgramFailure.usage("\(certificate) is a file of the CA", hint: "choose another name")
     }
     for file in [certificate, key] where !force && access(file, F_OK) == 0 {
-      throw ProgramFailure(
-        .localIO, code: .localIO, "\(file) already exists",
+      throw ProgramFailure.io(
+        "\(file) already exists",
         hint: "choose another name, or use --force")
     }
     let maker = CertificateMaker(authority: try authority.read())
     if maker.isForProduction, !client, host.isEmpty {
-      throw ProgramFailure(
-        .usage, code: .usage, "a server certificate of this CA needs --host",
+      throw ProgramFailure.usage(
+        "a server certificate of this CA needs --host",
         hint: "for a client, use --client")
     }
     let end: Int64 = try CertificateText.read(authority.certificate).details.identity.notAfter
     guard end > time(nil) else {
-      throw ProgramFailure(
-        .configuration, code: .badCertificateFile,
+      throw ProgramFailure.badCertificateFile(
         "the CA \(authority.certificate) has expired on \(end.asTime), so nobody would accept its certificates"
       )
     }
@@ -80,8 +77,7 @@ struct CertCreateCommand: Verb {
     do {
       pair = try maker.make(name, client ? .client : .node, hosts: host)
     } catch {
-      throw ProgramFailure(
-        .configuration, code: .badCertificateFile,
+      throw ProgramFailure.badCertificateFile(
         "cannot sign with \(authority.certificate): \(error)",
         hint: "check that \(authority.key) is the CA's key")
     }
@@ -96,10 +92,8 @@ struct CertCreateCommand: Verb {
       )
     }
     if let nameWarning { context.notes.warn(nameWarning) }
-    var object = JSONObject()
-    object.set("certificate", certificate)
-    object.set("key", key)
-    try context.show(json: object.text, table: "created \(certificate) and \(key)\n")
+    let object: JSONObject = ["certificate": certificate, "key": key]
+    try context.show(json: object, table: "created \(certificate) and \(key)\n")
   }
 
   /// Keeps a copy of the certificate in `path`, if there is one. Returns the path of the copy.
@@ -109,7 +103,7 @@ struct CertCreateCommand: Verb {
     do {
       return try authority.issued.record(file, as: name)
     } catch {
-      throw ProgramFailure(.localIO, code: .localIO, "\(error)")
+      throw ProgramFailure.io("\(error)")
     }
   }
 
@@ -154,7 +148,7 @@ struct CertCreateCommand: Verb {
       try OutputSink(descriptor: output).write(text)
     } catch {
       unlink(draft)
-      throw ProgramFailure(.localIO, code: .localIO, "\(draft) cannot be written: \(error)")
+      throw ProgramFailure.io("\(draft) cannot be written: \(error)")
     }
     guard rename(draft, file) == 0 else { throw .io("\(file) cannot be created", errno: errno) }
   }

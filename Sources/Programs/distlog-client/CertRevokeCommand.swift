@@ -50,7 +50,6 @@ struct CertRevokeCommand: Verb {
     }
   }
 
-  @MainActor
   func run(_ context: VerbContext) async throws {
     let authority = AuthorityFiles(connection.ca ?? context.environment["CA"])
     let (pair, file) = (try authority.read(), crl ?? authority.revocations)
@@ -80,20 +79,16 @@ struct CertRevokeCommand: Verb {
       let lists: String = try revoker.sign(at: now, until: end)
       try CertCreateCommand.write(lists, to: file, mode: 0o644)
       for warning in choice.warnings() + keep(lists, authority) { context.notes.warn(warning) }
-      var object = JSONObject()
-      object.set("crl", file)
-      object.set("revoked", revoker.count)
-      object.set("notAfter", end.asTime)
+      let object: JSONObject = ["crl": file, "revoked": revoker.count, "notAfter": end.asTime]
       try context.show(
-        json: object.text,
+        json: object,
         table: text + "wrote \(file) (entries: \(revoker.count)), valid until \(end.asTime)\n"
           + "it takes effect on each server that has it as tls.crl\n"
           + (CertificateMaker(authority: pair).isForProduction
             ? "`distlogd init --renew` puts it into the servers' folders, with new certificates for them and root; then copy those\n"
             : ""))
     } catch let error as TLSError {
-      throw ProgramFailure(
-        .configuration, code: .badCertificateFile,
+      throw ProgramFailure.badCertificateFile(
         "cannot sign a list with \(authority.certificate) and \(authority.key): \(error)")
     }
   }

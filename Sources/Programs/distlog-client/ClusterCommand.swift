@@ -28,10 +28,9 @@ struct ClusterStatusCommand: Verb {
 
   @OptionGroup(visibility: ConnectionOptions.visibility) var connection: ConnectionOptions
 
-  @MainActor
   func run(_ context: VerbContext) async throws {
     let view = try await ClusterView(context.client())
-    try context.show(json: view.json.text, table: view.table)
+    try context.show(json: view.json, table: view.table)
     // Exit with code 10, but print no error: the status printed above already contains the reason.
     if view.stallReason != nil || view.status.state == "none" {
       throw ProgramFailure.alreadyReported(.unhealthy)
@@ -66,7 +65,6 @@ struct ClusterHealthCommand: Verb {
   @Flag(help: "Only warn of alarms that applications cause, such as a blocked group.")
   var serversOnly: Bool = false
 
-  @MainActor
   func run(_ context: VerbContext) async throws {
     let client = try context.client()
     let end = ContinuousClock.now + client.configuration.timeout
@@ -98,12 +96,12 @@ struct ClusterHealthCommand: Verb {
         problems = [error.message]
       }
       if problems.isEmpty {
-        return try context.show(json: Self.json(problems).text, table: "healthy\n")
+        return try context.show(json: Self.json(problems), table: "healthy\n")
       }
       guard wait, failure.map(ExitCode.isRetryable) ?? true, ContinuousClock.now < end else {
         if let failure { throw failure }
         try context.show(
-          json: Self.json(problems).text, table: problems.map { $0 + "\n" }.joined())
+          json: Self.json(problems), table: problems.map { $0 + "\n" }.joined())
         throw ProgramFailure(
           .unhealthy, code: .unhealthy,
           "\(problems.count) problem\(problems.count == 1 ? "" : "s")")
@@ -113,10 +111,7 @@ struct ClusterHealthCommand: Verb {
   }
 
   private static func json(_ problems: [String]) -> JSONObject {
-    var object = JSONObject()
-    object.set("healthy", problems.isEmpty)
-    object.set("problems", problems)
-    return object
+    ["healthy": problems.isEmpty, "problems": problems]
   }
 }
 
@@ -145,7 +140,6 @@ struct ClusterAddCommand: Verb {
     do { _ = try ServerAddress(address) } catch { throw ValidationError("\(error)") }
   }
 
-  @MainActor
   func run(_ context: VerbContext) async throws {
     try await context.show(context.client().addServer(id, at: address, asLearner: learner))
   }
@@ -161,7 +155,6 @@ struct ClusterPromoteCommand: Verb {
   @Argument(help: "The server's node.id.", completion: Completion.servers)
   var id: String
 
-  @MainActor
   func run(_ context: VerbContext) async throws {
     try await context.show(context.client().promoteServer(id))
   }
@@ -187,7 +180,6 @@ struct ClusterRemoveCommand: Verb {
 
   @OptionGroup var confirmation: Confirmation
 
-  @MainActor
   func run(_ context: VerbContext) async throws {
     do {
       let goesOn = try await confirmation.permits(context) {
@@ -244,7 +236,6 @@ struct ClusterTransferCommand: Verb {
     completion: Completion.servers)
   var id = ""
 
-  @MainActor
   func run(_ context: VerbContext) async throws {
     try await context.show(context.client().transferLeadership(to: id))
   }
@@ -265,7 +256,6 @@ struct ClusterUpgradeCommand: Verb {
 
   @OptionGroup var confirmation: Confirmation
 
-  @MainActor
   func run(_ context: VerbContext) async throws {
     let view = try await ClusterView(context.client())
     if let old = view.tooOldToUpgrade {
@@ -291,8 +281,7 @@ struct ClusterUpgradeCommand: Verb {
     guard status.featureLevel > view.status.featureLevel || view.notUpgraded.isEmpty else {
       throw ProgramFailure(.unhealthy, code: .featureLevel, view.upgrade)
     }
-    var object = JSONObject()
-    object.set("featureLevel", status.featureLevel)
-    try context.show(json: object.text, table: "feature level \(status.featureLevel)\n")
+    try context.show(
+      json: ["featureLevel": status.featureLevel], table: "feature level \(status.featureLevel)\n")
   }
 }

@@ -23,7 +23,6 @@ struct ClusterVerifyCommand: Verb {
       "Compare only this log. (default: all that you may describe)", valueName: "log"))
   var log: String?
 
-  @MainActor
   func run(_ context: VerbContext) async throws {
     let view = try await settledView(context.client())
     // These refuse reads, and so count as missing.
@@ -76,7 +75,7 @@ struct ClusterVerifyCommand: Verb {
     let isSame = summary.isSame
     summary.missing = missing
     summary.incomplete = incomplete.map(\.server) + view.undecided
-    try context.show(json: summary.json.text, table: summary.table)
+    try context.show(json: summary.json, table: summary.table)
     guard isSame, missing.isEmpty else {
       let what =
         isSame

@@ -35,7 +35,7 @@ struct Confirmation: ParsableArguments {
     if dryRun {
       let lines = [effect.state, effect.text.map { "this would \($0)" }].compactMap { $0 }
       let text = lines.isEmpty ? "nothing would be removed" : lines.joined(separator: "\n")
-      try context.show(json: effect.json.text, table: text + "\n")
+      try context.show(json: effect.json, table: text + "\n")
       return false
     }
     if let text = effect.text { try Self.ask("this will \(text)") }

@@ -67,7 +67,6 @@ struct ConsumeCommand: Verb {
     try membership.validate(with: reading)
   }
 
-  @MainActor
   func run(_ context: VerbContext) async throws {
     let follows = follow || (from == .next && to == nil)
     if let group = membership.group {

@@ -33,7 +33,6 @@ struct ContextSaveCommand: Verb {
   @Argument(help: "The context's name.", completion: Completion.contexts)
   var name: String
 
-  @MainActor
   func run(_ context: VerbContext) async throws {
     // Reports missing files and wrong values now, not at the first use.
     _ = try DistlogClient(connection.configuration(context.environment))
@@ -57,7 +56,6 @@ struct ContextListCommand: Verb {
 
   @OptionGroup(visibility: ConnectionOptions.visibility) var connection: ConnectionOptions
 
-  @MainActor
   func run(_ context: VerbContext) async throws {
     let contexts = try Contexts()
     let current = contexts.current
@@ -66,7 +64,7 @@ struct ContextListCommand: Verb {
     let names = try contexts.names()
     object.set("contexts", names)
     let lines = names.map { ($0 == current ? "* " : "  ") + $0 + "\n" }
-    try context.show(json: object.text, table: lines.joined())
+    try context.show(json: object, table: lines.joined())
   }
 }
 
@@ -80,14 +78,11 @@ struct ContextUseCommand: Verb {
   @Argument(help: "The context's name.", completion: Completion.contexts)
   var name: String?
 
-  @MainActor
   func run(_ context: VerbContext) async throws {
     try Contexts().use(name)
     context.warnOfVariables()
-    var object = JSONObject()
-    object.set("current", name ?? "")
     try context.show(
-      json: object.text, table: name.map { "using \($0)\n" } ?? "using no context\n")
+      json: ["current": name ?? ""], table: name.map { "using \($0)\n" } ?? "using no context\n")
   }
 }
 
@@ -101,7 +96,6 @@ struct ContextShowCommand: Verb {
   @Argument(help: "The context's name. (default: the one in use)", completion: Completion.contexts)
   var name: String?
 
-  @MainActor
   func run(_ context: VerbContext) async throws {
     let contexts = try Contexts()
     guard let name = name ?? contexts.current else {
@@ -124,12 +118,9 @@ struct ContextDeleteCommand: Verb {
   @Argument(help: "The context's name.", completion: Completion.contexts)
   var name: String
 
-  @MainActor
   func run(_ context: VerbContext) async throws {
     try Contexts().delete(name)
-    var object = JSONObject()
-    object.set("deleted", name)
-    try context.show(json: object.text, table: "the context \(name) is deleted\n")
+    try context.show(json: ["deleted": name], table: "the context \(name) is deleted\n")
   }
 }
 
@@ -155,6 +146,6 @@ extension VerbContext {
       object.set(key.lowercased(), value)
       table.add([key.lowercased(), value])
     }
-    try show(json: object.text, table: table.text)
+    try show(json: object, table: table.text)
   }
 }

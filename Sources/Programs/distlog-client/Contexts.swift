@@ -82,8 +82,7 @@ struct Contexts {
       try FileManager.default.createDirectory(at: folder, withIntermediateDirectories: true)
       try text.write(to: file, atomically: true, encoding: .utf8)
     } catch {
-      throw ProgramFailure(
-        .localIO, code: .localIO, "\(file.path) cannot be written: \(error.localizedDescription)")
+      throw ProgramFailure.io("\(file.path) cannot be written: \(error.localizedDescription)")
     }
   }
 

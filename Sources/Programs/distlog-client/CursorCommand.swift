@@ -32,7 +32,6 @@ struct CursorListCommand: Verb {
 
   @OptionGroup var log: LogOption
 
-  @MainActor
   func run(_ context: VerbContext) async throws {
     let (client, name) = (try context.client(), try log.name(context))
     let isSeveral = name.hasSuffix("*")
@@ -40,8 +39,6 @@ struct CursorListCommand: Verb {
       try await log.allPartitions
       ? client.cursors(inTopic: name, prefix: prefix) : client.cursors(in: name, prefix: prefix)
     if cursors.isEmpty, !isSeveral, !log.allPartitions { await client.warnIfPartitioned(name) }
-    var object = JSONObject()
-    object.set("cursors", cursors.map(\.json))
     var table = Table(
       (isSeveral ? [("LOG", .left)] : []) + [
         ("NAME", .left), ("NEXT", .right), ("LAG", .right), ("LOST", .right), ("COMMITTED", .left),
@@ -53,7 +50,7 @@ struct CursorListCommand: Verb {
           DecimalText.grouped(cursor.lost), CalendarTime.format(cursor.updated),
         ])
     }
-    try context.show(json: object.text, table: table.text)
+    try context.show(json: ["cursors": cursors.map(\.json)], table: table.text)
   }
 }
 
@@ -69,11 +66,10 @@ struct CursorShowCommand: Verb {
 
   @OptionGroup var log: LogOption
 
-  @MainActor
   func run(_ context: VerbContext) async throws {
     let cursor = try await context.client().existingCursor(
       name, in: log.name(context), isTopic: log.allPartitions)
-    try context.show(json: cursor.json.text, table: cursor.table)
+    try context.show(json: cursor.json, table: cursor.table)
   }
 }
 
@@ -95,14 +91,11 @@ struct CursorLagCommand: Verb {
 
   @OptionGroup var log: LogOption
 
-  @MainActor
   func run(_ context: VerbContext) async throws {
     let cursor = try await context.client().existingCursor(
       name, in: log.name(context), isTopic: log.allPartitions)
-    var object = JSONObject()
-    object.set("lag", cursor.lag)
-    object.set("lost", cursor.lost)
-    try context.show(json: object.text, table: "\(cursor.lag)\n")
+    let object: JSONObject = ["lag": cursor.lag, "lost": cursor.lost]
+    try context.show(json: object, table: "\(cursor.lag)\n")
     if cursor.lost > 0 {
       let text = "\(DecimalText.grouped(cursor.lost)) records were deleted before \(name) read them"
       guard max != nil else { return context.notes.warn(text) }
@@ -150,14 +143,13 @@ struct CursorSetCommand: Verb {
   @OptionGroup var log: LogOption
   @OptionGroup var confirmation: Confirmation
 
-  @MainActor
   func run(_ context: VerbContext) async throws {
     let client = try context.client()
     let log = try log.name(context)
     // Servers refuse it, so a preview must not promise it.
     if name.hasPrefix("kafka:"), confirmation.dryRun || !confirmation.yes {
-      throw ProgramFailure(
-        .usage, code: .usage, "\(name) holds the offsets of a group of Kafka clients",
+      throw ProgramFailure.usage(
+        "\(name) holds the offsets of a group of Kafka clients",
         hint: "move them with a Kafka client, such as `kafka-consumer-groups --reset-offsets`")
     }
     if self.log.allPartitions, let to {
@@ -192,7 +184,7 @@ struct CursorSetCommand: Verb {
     guard goesOn else { return }
     let cursor = try await client.commit(
       offset, to: name, in: log, expectedRevision: revision, allowsRewind: true)
-    try context.show(json: cursor.json.text, table: cursor.table)
+    try context.show(json: cursor.json, table: cursor.table)
   }
 
   func validate() throws {
@@ -225,7 +217,7 @@ struct CursorSetCommand: Verb {
     guard goesOn else { return }
     let cursor: Cursor = try await client.moveCursor(
       name, inTopic: topic, to: position.resolved(by: client, in: topic))
-    try context.show(json: cursor.json.text, table: cursor.table)
+    try context.show(json: cursor.json, table: cursor.table)
   }
 
   /// The new position. With --by also the revision that it is based on, so that no commit in between is undone.
@@ -262,7 +254,6 @@ struct CursorDeleteCommand: Verb {
   @OptionGroup var log: LogOption
   @OptionGroup var confirmation: Confirmation
 
-  @MainActor
   func run(_ context: VerbContext) async throws {
     let client = try context.client()
     let log = try log.name(context)
@@ -283,9 +274,7 @@ struct CursorDeleteCommand: Verb {
       try await client.deleteCursor(name, in: log)
       await client.warnIfPartitioned(log)
     }
-    var object = JSONObject()
-    object.set("deleted", name)
-    try context.show(json: object.text, table: "the cursor \(name) is deleted\n")
+    try context.show(json: ["deleted": name], table: "the cursor \(name) is deleted\n")
   }
 }
 

@@ -26,13 +26,12 @@ struct DoctorCommand: Verb {
   @Option(help: ArgumentHelp("The log. (DISTLOG_LOG)", valueName: "name"))
   var log: String?
 
-  @MainActor
   func run(_ context: VerbContext) async throws {
     var options = connection
     if let address { options.servers = [address] }
     var report = DoctorReport()
     await examine(options, try context.settings, log: try context.log(log), &report)
-    try context.show(json: report.json.text, table: report.table)
+    try context.show(json: report.json, table: report.table)
     if let failure = report.failure { throw failure }
   }
 
@@ -48,9 +47,9 @@ struct DoctorCommand: Verb {
       return report.fail("settings", ProgramFailure(reporting: error))
     }
     report.ok("settings", "CA \(configuration.tls.ca)")
-    guard checkFiles(configuration, &report), checkToken(configuration, &report),
-      checkLogin(configuration, &report)
-    else { return }
+    guard checkFiles(configuration, &report), checkCredentials(configuration, &report) else {
+      return
+    }
     let reached = configuration.servers.filter { reach($0, configuration, &report) }
     guard !reached.isEmpty else { return }
     await talk(configuration, reached, log: log, &report)
@@ -89,38 +88,25 @@ struct DoctorCommand: Verb {
         "\(identity.commonName ?? identity.holder), until \(identity.notAfter.asTime)")
       return true
     } catch {
-      report.fail(
-        "client certificate",
-        error as? ProgramFailure
-          ?? ProgramFailure(.configuration, code: .badCertificateFile, "\(error)"))
+      report.fail("client certificate", error as? ProgramFailure ?? .badCertificateFile("\(error)"))
       return false
     }
   }
 
-  private func checkToken(
+  private func checkCredentials(
     _ configuration: ClientConfiguration, _ report: inout DoctorReport
   ) -> Bool {
-    guard let token = configuration.accessToken else { return true }
     do throws(DistlogError) {
-      _ = try token.current()
-      report.ok("access token", "its file can be read")
+      if let token = configuration.accessToken {
+        _ = try token.current()
+        report.ok("access token", "its file can be read")
+      } else if let login = configuration.login {
+        _ = try login.credentials()
+        report.ok("user", "\(login.user), with the password in \(login.file ?? "DISTLOG_PASSWORD")")
+      }
       return true
     } catch {
-      report.fail("access token", ProgramFailure(error))
-      return false
-    }
-  }
-
-  private func checkLogin(_ configuration: ClientConfiguration, _ report: inout DoctorReport)
-    -> Bool
-  {
-    guard let login = configuration.login else { return true }
-    do throws(DistlogError) {
-      _ = try login.credentials()
-      report.ok("user", "\(login.user), with the password in \(login.file ?? "DISTLOG_PASSWORD")")
-      return true
-    } catch {
-      report.fail("user", ProgramFailure(error))
+      report.fail(configuration.login == nil ? "access token" : "user", ProgramFailure(error))
       return false
     }
   }
@@ -331,18 +317,9 @@ struct DoctorReport {
   }
 
   var json: JSONObject {
-    var object = JSONObject()
-    object.set("healthy", failure == nil)
-    object.set(
-      "steps",
-      steps.map { step in
-        var one = JSONObject()
-        one.set("step", step.name)
-        one.set("state", step.state)
-        one.set("detail", step.detail)
-        if let hint = step.hint { one.set("hint", hint) }
-        return one
-      })
-    return object
+    let entries: [JSONObject] = steps.map {
+      ["step": $0.name, "state": $0.state, "detail": $0.detail, "hint": $0.hint]
+    }
+    return ["healthy": failure == nil, "steps": entries]
   }
 }

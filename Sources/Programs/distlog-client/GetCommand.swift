@@ -34,11 +34,11 @@ struct GetCommand: Verb {
     help: ArgumentHelp("Output format with escapes: \(RecordFormat.help).", valueName: "format"))
   var format: String?
 
-  func validate() throws { _ = try (keyBytes(), chosenWriter()) }
+  func validate() throws { _ = try (keyBytes(), RecordWriter.chosen(frame, format)) }
 
-  @MainActor
   func run(_ context: VerbContext) async throws {
-    let writer: RecordWriter = try chosenWriter() ?? .framing(context.isJSON ? .json : .lines)
+    let writer: RecordWriter =
+      try RecordWriter.chosen(frame, format) ?? .framing(context.isJSON ? .json : .lines)
     let batch: RecordBatch = try await context.client().latestBatch(
       key: keyBytes(), in: context.log(log))
     var text: OutputBuffer = OutputBuffer()
@@ -56,15 +56,5 @@ struct GetCommand: Verb {
       throw ValidationError("The key is not valid base64.")
     }
     return Array(bytes)
-  }
-
-  private func chosenWriter() throws -> RecordWriter? {
-    guard let format else { return frame.map { RecordWriter.framing($0) } }
-    guard frame == nil else { throw ValidationError("Give --frame or --format, not both.") }
-    do {
-      return .format(try RecordFormat(format))
-    } catch {
-      throw ValidationError("--format: \(error.reason).")
-    }
   }
 }

@@ -27,7 +27,6 @@ struct GroupResetCommand: Verb {
 
   @OptionGroup var confirmation: Confirmation
 
-  @MainActor
   func run(_ context: VerbContext) async throws {
     let client = try context.client()
     let before = try await client.describeGroup(name)
@@ -55,7 +54,7 @@ struct GroupResetCommand: Verb {
     }
     guard goesOn else { return }
     let group = try await client.resetGroup(name, to: start)
-    try context.show(json: group.json.text, table: group.table)
+    try context.show(json: group.json, table: group.table)
   }
 }
 
@@ -79,7 +78,6 @@ struct GroupSkipCommand: Verb {
 
   @OptionGroup var confirmation: Confirmation
 
-  @MainActor
   func run(_ context: VerbContext) async throws {
     let client = try context.client()
     let held: [GroupDescription.Slot] = try await client.describeGroup(name).slots.filter {
@@ -95,19 +93,18 @@ struct GroupSkipCommand: Verb {
         hint: hint)
     }
     guard blocked.count == 1 else {
-      throw ProgramFailure(
-        .usage, code: .usage, "\(blocked.count) slots are blocked: choose one with --slot",
+      throw ProgramFailure.usage(
+        "\(blocked.count) slots are blocked: choose one with --slot",
         hint: hint)
     }
     let record = "offset \(blocker.offset) of \(blocker.log)"
-    var object = JSONObject()
-    object.set("skipped", blocker.json)
     let goesOn = try await confirmation.permits(context) {
       Confirmation.Effect(text: "make the group \(name) skip \(record)", json: blocker.json)
     }
     guard goesOn else { return }
     try await client.skipRecord(of: target, inGroup: name)
-    try context.show(json: object.text, table: "the group \(name) has skipped \(record)\n")
+    try context.show(
+      json: ["skipped": blocker.json], table: "the group \(name) has skipped \(record)\n")
   }
 }
 
@@ -127,7 +124,6 @@ struct GroupDeleteCommand: Verb {
 
   @OptionGroup var confirmation: Confirmation
 
-  @MainActor
   func run(_ context: VerbContext) async throws {
     let client = try context.client()
     let goesOn = try await confirmation.permits(context) {
@@ -140,8 +136,6 @@ struct GroupDeleteCommand: Verb {
     }
     guard goesOn else { return }
     try await client.deleteGroup(name)
-    var object = JSONObject()
-    object.set("deleted", name)
-    try context.show(json: object.text, table: "the group \(name) is deleted\n")
+    try context.show(json: ["deleted": name], table: "the group \(name) is deleted\n")
   }
 }

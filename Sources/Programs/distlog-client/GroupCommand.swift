@@ -71,12 +71,9 @@ struct GroupCreateCommand: Verb {
   @OptionGroup var settings: GroupSettings
 
   func validate() throws {
-    guard (1...1024).contains(slots ?? 1) else {
-      throw ValidationError("--slots must be 1 to 1024.")
-    }
+    try validateCount(slots, of: "--slots", upTo: 1024)
   }
 
-  @MainActor
   func run(_ context: VerbContext) async throws {
     let (source, client) = (try SourceLogs(logs), try context.client())
     var options = settings.options
@@ -95,7 +92,7 @@ struct GroupCreateCommand: Verb {
       context.notes.warn(
         "--max-attempts auto has no effect: the group has \(count); see `group set`")
     }
-    try context.show(json: group.json.text, table: group.table)
+    try context.show(json: group.json, table: group.table)
   }
 }
 
@@ -109,11 +106,8 @@ struct GroupListCommand: Verb {
   @Argument(help: "List only groups whose names start with this.")
   var prefix = ""
 
-  @MainActor
   func run(_ context: VerbContext) async throws {
     let groups = try await context.client().groups(prefix: prefix)
-    var object = JSONObject()
-    object.set("groups", groups.map(\.json))
     var table = Table([
       ("NAME", .left), ("LOGS", .left), ("MEMBERS", .right), ("LAG", .right), ("BLOCKED", .right),
       ("DEAD LETTERS", .right), ("STATE", .left),
@@ -125,7 +119,7 @@ struct GroupListCommand: Verb {
         "\(group.blockedSlots)", DecimalText.grouped(group.deadLetters), group.state,
       ])
     }
-    try context.show(json: object.text, table: table.text)
+    try context.show(json: ["groups": groups.map(\.json)], table: table.text)
   }
 }
 
@@ -139,9 +133,8 @@ struct GroupShowCommand: Verb {
   @Argument(help: "The group's name.", completion: Completion.groups)
   var name: String
 
-  @MainActor
   func run(_ context: VerbContext) async throws {
     let group = try await context.client().describeGroup(name)
-    try context.show(json: group.json.text, table: group.table)
+    try context.show(json: group.json, table: group.table)
   }
 }

@@ -102,12 +102,7 @@ extension GroupDescription {
 
 extension GroupDescription.Member {
   fileprivate var json: JSONObject {
-    var object = JSONObject()
-    object.set("id", id)
-    object.set("name", name)
-    object.set("subject", subject)
-    object.set("slotCount", slotCount)
-    return object
+    ["id": id, "name": name, "subject": subject, "slotCount": slotCount]
   }
 }
 
@@ -115,7 +110,7 @@ extension GroupDescription.Slot {
   fileprivate var json: JSONObject {
     var object = JSONObject()
     object.set("slot", number)
-    if let owner { object.set("owner", owner) }
+    object.set("owner", owner)
     object.set("epoch", epoch)
     object.set("position", position)
     if isIsolated { object.set("isolated", true) }

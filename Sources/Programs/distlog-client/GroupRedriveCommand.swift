@@ -37,7 +37,6 @@ struct GroupRedriveCommand: Verb {
     guard all == offsets.isEmpty else { throw ValidationError("Give either offsets or --all.") }
   }
 
-  @MainActor
   func run(_ context: VerbContext) async throws {
     let client: DistlogClient = try context.client()
     let chosen: String = all ? "" : await chosenLetters(client)
@@ -50,7 +49,7 @@ struct GroupRedriveCommand: Verb {
     guard goesOn else { return }
     let count: UInt64 = try await client.redriveGroup(
       name, offsets: all ? nil : offsets, discards: discard)
-    try context.show(json: json(count).text, table: "\(outcome): \(letters(count))\(chosen)\n")
+    try context.show(json: json(count), table: "\(outcome): \(letters(count))\(chosen)\n")
   }
 
   /// Names the letters with their origins, because the two kinds of offsets are easily confused.
@@ -95,8 +94,6 @@ struct GroupRedriveCommand: Verb {
   }
 
   private func json(_ count: UInt64) -> JSONObject {
-    var object: JSONObject = JSONObject()
-    object.set(outcome, count)
-    return object
+    [outcome: count]
   }
 }

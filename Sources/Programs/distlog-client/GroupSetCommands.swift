@@ -28,18 +28,17 @@ struct GroupSetCommand: Verb {
     }
   }
 
-  @MainActor
   func run(_ context: VerbContext) async throws {
     // Not in `validate`, whose error would hide that of a misspelled flag.
     guard !settings.isEmpty || noDeadLetterLog else {
-      throw ProgramFailure(
-        .usage, code: .usage, "Name a setting to change.",
+      throw ProgramFailure.usage(
+        "Name a setting to change.",
         hint: "`distlog-client group set --help` lists the flags")
     }
     let group: GroupDescription = try await context.client().updateGroup(
       name, settings.options, clearsMaxAttempts: settings.hasAutomaticAttempts,
       clearsDeadLetterLog: noDeadLetterLog)
-    try context.show(json: group.json.text, table: group.table)
+    try context.show(json: group.json, table: group.table)
   }
 }
 
@@ -57,10 +56,9 @@ struct GroupPauseCommand: Verb {
   @Argument(help: "The group's name.", completion: Completion.groups)
   var name: String
 
-  @MainActor
   func run(_ context: VerbContext) async throws {
     let group: GroupDescription = try await context.client().pauseGroup(name)
-    try context.show(json: group.json.text, table: "the group \(name) is paused\n")
+    try context.show(json: group.json, table: "the group \(name) is paused\n")
   }
 }
 
@@ -74,9 +72,8 @@ struct GroupResumeCommand: Verb {
   @Argument(help: "The group's name.", completion: Completion.groups)
   var name: String
 
-  @MainActor
   func run(_ context: VerbContext) async throws {
     let group: GroupDescription = try await context.client().resumeGroup(name)
-    try context.show(json: group.json.text, table: "the group \(name) is resumed\n")
+    try context.show(json: group.json, table: "the group \(name) is resumed\n")
   }
 }

@@ -74,8 +74,8 @@ struct SourceLogs {
     logs = words.flatMap { $0.split(separator: ",", omittingEmptySubsequences: false) }.map(
       String.init)
     guard !logs.contains("") else {
-      throw ProgramFailure(
-        .usage, code: .usage, "a log's name is empty; nothing was done",
+      throw ProgramFailure.usage(
+        "a log's name is empty; nothing was done",
         hint: "is a shell variable unset? The default log has the name default")
     }
   }
@@ -91,8 +91,7 @@ struct SourceLogs {
     case .time(let time): return .time(time.resolved(now: WallClock.now))
     case .offset, .tail, .cursor:
       guard let single else {
-        throw ProgramFailure(
-          .usage, code: .usage,
+        throw ProgramFailure.usage(
           "with several logs, a group starts at earliest, latest or a time: each log has offsets of its own"
         )
       }

@@ -30,8 +30,8 @@ extension VerbContext {
     warnings += RepeatedOptions.warnings(in: try ArgumentRewriting.rewritten(arguments), of: verb)
     if let verb = verb as? any DestructiveVerb {
       guard verb.givenLog != "" else {
-        throw ProgramFailure(
-          .usage, code: .usage, "the log's name is empty; nothing was done",
+        throw ProgramFailure.usage(
+          "the log's name is empty; nothing was done",
           hint: "is a shell variable unset? The default log has the name default")
       }
       if verb.givenLog == nil, variables["DISTLOG_LOG"] == "" {

@@ -5,29 +5,20 @@ import LogAPI
 
 extension KafkaGroupDescription {
   func json(of group: GroupDescription) -> JSONObject {
-    var (object, kafka) = (JSONObject(), JSONObject())
-    object.set("name", group.name)
-    object.set("logs", group.logs)
-    object.set("memberCount", group.memberCount)
-    object.set("lag", group.lag)
-    if let time = group.oldestWaiting { object.set("oldestWaiting", time: time) }
-    object.set("lost", group.lost)
-    if group.updated > 0 { object.set("updated", time: group.updated) }
-    kafka.set("state", state)
-    kafka.set("protocolType", protocolType)
-    kafka.set("protocol", protocolName)
-    kafka.set("generation", generation)
-    object.set("kafka", kafka)
+    let kafka: JSONObject = [
+      "state": state, "protocolType": protocolType, "protocol": protocolName,
+      "generation": generation,
+    ]
+    var object: JSONObject = [
+      "name": group.name, "logs": group.logs, "memberCount": group.memberCount, "lag": group.lag,
+      "oldestWaiting": group.oldestWaiting.map(JSONTime.init), "lost": group.lost,
+      "updated": group.updated > 0 ? JSONTime(group.updated) : nil, "kafka": kafka,
+    ]
     guard !group.members.isEmpty || !partitions.isEmpty else { return object }
-    object.set(
-      "members",
-      group.members.map { member in
-        var entry = JSONObject()
-        entry.set("name", member.name)
-        entry.set("subject", member.subject)
-        entry.set("partitionCount", member.slotCount)
-        return entry
-      })
+    let members: [JSONObject] = group.members.map {
+      ["name": $0.name, "subject": $0.subject, "partitionCount": $0.slotCount]
+    }
+    object.set("members", members)
     object.set("partitions", partitions.map(\.json))
     return object
   }
@@ -68,12 +59,6 @@ extension KafkaGroupDescription {
 
 extension KafkaGroupDescription.Partition {
   fileprivate var json: JSONObject {
-    var object = JSONObject()
-    object.set("log", log)
-    if let nextOffset { object.set("nextOffset", nextOffset) }
-    object.set("endOffset", endOffset)
-    object.set("lag", lag)
-    if let member { object.set("member", member) }
-    return object
+    ["log": log, "nextOffset": nextOffset, "endOffset": endOffset, "lag": lag, "member": member]
   }
 }

@@ -25,12 +25,10 @@ struct LogSetCommand: Verb {
 
   @OptionGroup var confirmation: Confirmation
 
-  @MainActor
   func run(_ context: VerbContext) async throws {
     // Not in `validate`, whose error would hide that of a misspelled flag.
     guard settings.options != LogOptions() else {
-      throw ProgramFailure(
-        .usage, code: .usage,
+      throw ProgramFailure.usage(
         "nothing to set: give --retention-bytes, --retention-age or another setting",
         hint: "`distlog-client log set --help` lists the flags")
     }
@@ -117,7 +115,6 @@ struct LogTruncateCommand: Verb {
 
   @OptionGroup var confirmation: Confirmation
 
-  @MainActor
   func run(_ context: VerbContext) async throws {
     let goesOn = try await confirmation.permits(context, on: target.name(context)) {
       try await effect(context)
@@ -127,7 +124,7 @@ struct LogTruncateCommand: Verb {
       let description = try await context.client().truncateLog(target.name(context), before: before)
       let left = RecordsText.format(description.offsets, gaps: description.removedRecords)
       try context.show(
-        json: description.json.text, table: "log \"\(description.name)\" now holds \(left)\n")
+        json: description.json, table: "log \"\(description.name)\" now holds \(left)\n")
     } catch let error as DistlogError where error.reason == .offsetOutOfRange {
       throw Self.beyondEnd(before, end: error.metadata["end"].flatMap(UInt64.init))
     }

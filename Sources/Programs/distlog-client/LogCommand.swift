@@ -26,12 +26,9 @@ struct LogListCommand: Verb {
   @Argument(help: "List only logs whose names start with this.")
   var prefix = ""
 
-  @MainActor
   func run(_ context: VerbContext) async throws {
     let logs = try await context.client().logs(
       prefix: prefix.hasSuffix("*") ? String(prefix.dropLast()) : prefix)
-    var object = JSONObject()
-    object.set("logs", logs.map(\.json))
     var table = Table([
       ("NAME", .left), ("START", .right), ("END", .right), ("RECORDS", .right), ("SIZE", .right),
       ("SEGMENTS", .right), ("STATE", .left),
@@ -45,7 +42,7 @@ struct LogListCommand: Verb {
         log.compacts ? "\(state),compacted" : state,
       ])
     }
-    try context.show(json: object.text, table: table.text)
+    try context.show(json: ["logs": logs.map(\.json)], table: table.text)
   }
 }
 
@@ -79,14 +76,13 @@ struct LogShowCommand: Verb {
 
   @OptionGroup var target: LogArgument
 
-  @MainActor
   func run(_ context: VerbContext) async throws {
     let description = try await context.client().describeLog(target.name(context))
     var others: [LogDescription] = []
     if description.partitions > 1, LogName.isValid(try target.name(context)) {
       others = (try? await context.client().logs(prefix: description.name + "@")) ?? []
     }
-    try context.show(json: description.json.text, table: description.text(with: others))
+    try context.show(json: description.json, table: description.text(with: others))
   }
 }
 
@@ -109,7 +105,6 @@ struct LogOffsetCommand: Verb {
     help: ArgumentHelp("\(TimePoint.forms).", valueName: "time"), transform: TimePoint.read)
   var at: TimePoint
 
-  @MainActor
   func run(_ context: VerbContext) async throws {
     let time = at.resolved(now: WallClock.now)
     let (client, log) = (try context.client(), try target.name(context))
@@ -119,7 +114,7 @@ struct LogOffsetCommand: Verb {
     object.set("offset", found.offset)
     object.set("timestamp", timeAndUnixNano: found.timestamp)
     object.set("atEnd", found.isAtEnd)
-    try context.show(json: object.text, table: "\(found.offset)\n")
+    try context.show(json: object, table: "\(found.offset)\n")
   }
 }
 

@@ -31,7 +31,6 @@ struct LogCreateCommand: Verb {
   @Flag(help: "Succeed if the log exists. It keeps its settings.")
   var ifNotExists = false
 
-  @MainActor
   func run(_ context: VerbContext) async throws {
     context.namedLog = log
     let description = try await context.client().createLog(
@@ -56,7 +55,6 @@ struct LogCloseCommand: Verb {
 
   @OptionGroup var confirmation: Confirmation
 
-  @MainActor
   func run(_ context: VerbContext) async throws {
     context.namedLog = log
     let goesOn = try await confirmation.permits(context, on: log) {
@@ -70,7 +68,7 @@ struct LogCloseCommand: Verb {
     guard goesOn else { return }
     let description = try await context.client().closeLog(log)
     try context.show(
-      json: description.json.text,
+      json: description.json,
       table:
         "log \"\(log)\" is closed, and holds \(RecordsText.format(description.offsets, gaps: description.removedRecords))\n"
     )
@@ -90,7 +88,6 @@ struct LogDeleteCommand: Verb {
 
   @OptionGroup var confirmation: Confirmation
 
-  @MainActor
   func run(_ context: VerbContext) async throws {
     context.namedLog = log
     let goesOn = try await confirmation.permits(context, on: log) {
@@ -121,6 +118,6 @@ struct LogDeleteCommand: Verb {
     var object = JSONObject()
     object.set("deleted", log)
     groups.add(to: &object)
-    try context.show(json: object.text, table: "log \"\(log)\" is deleted\n")
+    try context.show(json: object, table: "log \"\(log)\" is deleted\n")
   }
 }

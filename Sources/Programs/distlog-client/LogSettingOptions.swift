@@ -65,7 +65,7 @@ struct LogSettingOptions: ParsableArguments {
         "retention also deletes the latest record of a key; set the log's limits to none to keep it"
       )
     }
-    try context.show(json: log.json.text, table: log.table)
+    try context.show(json: log.json, table: log.table)
   }
 }
 

@@ -45,15 +45,11 @@ struct MembershipOptions: ParsableArguments {
     guard exec != nil || concurrency == nil else {
       throw ValidationError("--concurrency needs --exec.")
     }
-    guard (1...1024).contains(concurrency ?? 1) else {
-      throw ValidationError("--concurrency must be 1 to 1024.")
-    }
+    try validateCount(concurrency, of: "--concurrency", upTo: 1024)
     guard exec != nil || (batch == nil && stopTimeout == nil) else {
       throw ValidationError("--batch and --stop-timeout need --exec.")
     }
-    guard (1...1000).contains(batch ?? 1) else {
-      throw ValidationError("--batch must be 1 to 1000.")
-    }
+    try validateCount(batch, of: "--batch", upTo: 1000)
     guard !settings.hasAutomaticAttempts else {
       throw ValidationError(
         "--max-attempts auto is the default of new groups; for others, use `group set`.")

@@ -42,11 +42,10 @@ struct NewPassword: ParsableArguments {
   ) throws {
     var object: JSONObject = object
     object.set("user", user)
-    guard newPasswordFile == nil else { return try context.show(json: object.text, table: "") }
+    guard newPasswordFile == nil else { return try context.show(json: object, table: "") }
     object.set("password", password)
     do { try context.output.write((context.isJSON ? object.text : password) + "\n") } catch {
-      throw ProgramFailure(
-        .localIO, code: .localIO,
+      throw ProgramFailure.io(
         "the new password of \(user) cannot be written to standard output",
         hint: "`distlog-client user rotate` makes another")
     }

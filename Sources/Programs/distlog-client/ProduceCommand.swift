@@ -118,9 +118,7 @@ struct ProduceCommand: Verb {
     guard (1...10_000).contains(batch) else {
       throw ValidationError("--batch must be 1 to 10000, the maximum of a request.")
     }
-    guard (1...10_000).contains(maxInFlight) else {
-      throw ValidationError("--max-in-flight must be 1 to 10000.")
-    }
+    try validateCount(maxInFlight, of: "--max-in-flight", upTo: 10_000)
     guard values.isEmpty || file.isEmpty else {
       throw ValidationError("Give values or --file, not both.")
     }
@@ -145,7 +143,6 @@ struct ProduceCommand: Verb {
     if let keySep, keySep.isEmpty { throw ValidationError("--key-sep must not be empty.") }
   }
 
-  @MainActor
   func run(_ context: VerbContext) async throws {
     var settings = ProduceSettings()
     settings.log =
@@ -154,8 +151,7 @@ struct ProduceCommand: Verb {
     if tombstone, partitioner == nil, let log, LogName.isValid(log),
       (try? await context.client().describeLog(log))?.partitions ?? 0 > 1
     {
-      throw ProgramFailure(
-        .usage, code: .usage,
+      throw ProgramFailure.usage(
         "a tombstone must go to the partition of its key: add --partitioner, or use the log that `get \(log) KEY --format %l` prints; partition 0 is \(log)@0"
       )
     }

@@ -63,16 +63,7 @@ struct ReadingOptions: ParsableArguments {
     guard logs.isEmpty || log == nil else {
       throw ValidationError("Name the logs once: as arguments or with --log.")
     }
-    guard frame == nil || format == nil else {
-      throw ValidationError("Give --frame or --format, not both.")
-    }
-    if let format {
-      do {
-        _ = try RecordFormat(format)
-      } catch {
-        throw ValidationError("--format: \(error.reason).")
-      }
-    }
+    _ = try RecordWriter.chosen(frame, format)
     if let keyFilter, keyFilter.isEmpty { throw ValidationError("--key-filter must not be empty.") }
   }
 
@@ -88,7 +79,7 @@ struct ReadingOptions: ParsableArguments {
       options.readsAllPartitions = true
       try start.checkForTopic()
       guard stop == nil || stop == .end else {
-        throw ProgramFailure(.usage, code: .usage, "with --all-partitions, --to can only be end")
+        throw ProgramFailure.usage("with --all-partitions, --to can only be end")
       }
     } else if options.logs.isEmpty {
       options.log = try context.log(named)
@@ -136,7 +127,7 @@ struct ReadingOptions: ParsableArguments {
     throws(ProgramFailure)
   {
     func refuse(_ what: String) -> ProgramFailure {
-      ProgramFailure(.usage, code: .usage, "with several logs, \(what)")
+      ProgramFailure.usage("with several logs, \(what)")
     }
     switch start {
     case .earliest, .next, .time: break
@@ -152,15 +143,23 @@ struct ReadingOptions: ParsableArguments {
   /// `-o json` also prints records as JSON, unless --frame or --format is given.
   @MainActor
   func writer(_ context: VerbContext, isForSeveral: Bool) throws -> RecordWriter {
-    // `validate` has already rejected a wrong format.
-    if let format { return .format(try RecordFormat(format)) }
-    if frame == nil, !context.isJSON, context.output.isTerminal {
-      return .format(RecordFormat(forTerminalWithLog: isForSeveral))
+    if let chosen = try RecordWriter.chosen(frame, format) { return chosen }
+    if context.isJSON { return .framing(.json) }
+    if context.output.isTerminal { return .format(RecordFormat(forTerminalWithLog: isForSeveral)) }
+    return isForSeveral ? .format(try RecordFormat("%l\t%v")) : .framing(.lines)
+  }
+}
+
+extension RecordWriter {
+  /// What --frame or --format asks for; nil without them.
+  static func chosen(_ frame: Framing?, _ format: String?) throws -> RecordWriter? {
+    guard let format else { return frame.map { RecordWriter.framing($0) } }
+    guard frame == nil else { throw ValidationError("Give --frame or --format, not both.") }
+    do {
+      return .format(try RecordFormat(format))
+    } catch {
+      throw ValidationError("--format: \(error.reason).")
     }
-    if frame == nil, !context.isJSON, isForSeveral {
-      return .format(try RecordFormat("%l\t%v"))
-    }
-    return .framing(frame ?? (context.isJSON ? .json : .lines))
   }
 }
 
@@ -169,8 +168,7 @@ extension StartPosition {
     switch self {
     case .earliest, .next, .tail, .time: return
     case .offset, .cursor:
-      throw ProgramFailure(
-        .usage, code: .usage,
+      throw ProgramFailure.usage(
         "with --all-partitions, a position is earliest, latest, tail:N or a time",
         hint: "each partition has offsets of its own; name one, as in NAME@2")
     }

@@ -28,8 +28,7 @@ struct RevocationChoice {
         files = [try CertificateText.read(word)]
         holders.formUnion(files.compactMap(\.details.identity.commonName))
       } else {
-        throw ProgramFailure(
-          .localIO, code: .localIO,
+        throw ProgramFailure.io(
           "there is no certificate of \(word.debugDescription): neither \(authority.folder)\(word).pem, nor one in \(authority.issued.folder)",
           hint: "check the name and --ca, or give the certificate's file or --serial")
       }
@@ -76,13 +75,12 @@ struct RevocationChoice {
   private func serial(of found: CertificateFile) throws(ProgramFailure) -> String {
     let own: CertificateDetails = try CertificateText.read(authority.certificate).details
     guard found.details.fingerprint != own.fingerprint else {
-      throw ProgramFailure(
-        .configuration, code: .badCertificateFile, "\(found.path) is the CA itself",
+      throw ProgramFailure.badCertificateFile(
+        "\(found.path) is the CA itself",
         hint: "to end the trust in a CA, remove it from tls.ca")
     }
     guard revoker.hasIssued(found) else {
-      throw ProgramFailure(
-        .configuration, code: .badCertificateFile,
+      throw ProgramFailure.badCertificateFile(
         "\(found.path) was not signed by \(authority.certificate)", hint: "name its CA with --ca")
     }
     return found.details.identity.serialNumber

@@ -62,28 +62,26 @@ struct RuleOptions: ParsableArguments {
 
   private static func checked(_ objects: [String], of action: String) throws -> [String] {
     guard let grant = Grant(action) else {
-      throw usage(
+      throw ProgramFailure.usage(
         "there is no action \(action.debugDescription)",
-        Nearest.name(to: action, among: Grant.names).map { "did you mean \"\($0)\"?" }
+        hint: Nearest.name(to: action, among: Grant.names).map { "did you mean \"\($0)\"?" }
           ?? "the actions are \(Grant.names.joined(separator: ", "))")
     }
     if grant.objects == .cluster {
       guard objects.allSatisfy({ $0 == "*" }) else {
-        throw usage("\(action) is about the whole cluster", "name it in a command without --on")
+        throw ProgramFailure.usage(
+          "\(action) is about the whole cluster", hint: "name it in a command without --on")
       }
       return ["*"]
     }
     guard !objects.isEmpty else {
-      throw usage("--action \(action) needs --on", "give a name, a prefix with a star, or '*'")
+      throw ProgramFailure.usage(
+        "--action \(action) needs --on", hint: "give a name, a prefix with a star, or '*'")
     }
     return try objects.map { (object: String) -> String in
       do throws(ObjectPattern.Invalid) {
         return try ObjectPattern(object, isEscaped: grant.objects == .escaped).text
-      } catch { throw usage("\(action): \(error.reason)", error.remedy) }
+      } catch { throw ProgramFailure.usage("\(action): \(error.reason)", hint: error.remedy) }
     }
-  }
-
-  private static func usage(_ message: String, _ hint: String) -> ProgramFailure {
-    ProgramFailure(.usage, code: .usage, message, hint: hint)
   }
 }

@@ -17,7 +17,6 @@ struct ServersCommand: Verb {
   @Flag(help: "Print the list again after each change, until Ctrl-C.")
   var watch = false
 
-  @MainActor
   func run(_ context: VerbContext) async throws {
     let client = try context.client()
     guard watch else { return try await context.show(client.servers()) }
@@ -29,22 +28,14 @@ struct ServersCommand: Verb {
   }
 
   static func json(_ list: ServerList) -> JSONObject {
-    var object = JSONObject()
-    object.set("clusterId", list.clusterID)
-    object.set("leaderId", list.leaderID)
-    object.set(
-      "servers",
-      list.servers.map { server in
-        var entry = JSONObject()
-        entry.set("id", server.id)
-        entry.set("rpcAddr", server.address)
-        entry.set("isLeader", server.isLeader)
-        entry.set("role", server.role)
-        entry.set("reachable", server.isReachable)
-        entry.set("zone", "")  // deprecated: servers report none
-        return entry
-      })
-    return object
+    let servers: [JSONObject] = list.servers.map {
+      [
+        "id": $0.id, "rpcAddr": $0.address, "isLeader": $0.isLeader, "role": $0.role,
+        "reachable": $0.isReachable,
+        "zone": "",  // deprecated: servers report none
+      ]
+    }
+    return ["clusterId": list.clusterID, "leaderId": list.leaderID, "servers": servers]
   }
 
   static func table(_ list: ServerList) -> String {

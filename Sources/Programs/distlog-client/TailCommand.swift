@@ -32,13 +32,11 @@ struct TailCommand: Verb {
     }
   }
 
-  @MainActor
   func run(_ context: VerbContext) async throws {
     var reading = reading
     let isSeveral = try !reading.several(context).isEmpty
     guard from != nil || !isSeveral || reading.number == nil else {
-      throw ProgramFailure(
-        .usage, code: .usage, "several logs have no last records: leave out -n, or give --from")
+      throw ProgramFailure.usage("several logs have no last records: leave out -n, or give --from")
     }
     guard from == nil, let last = reading.number else {
       return try await reading.run(from: from ?? (isSeveral ? .next : .tail(10)), to: nil, context)

@@ -61,16 +61,14 @@ struct TokenMintCommand: Verb {
     }
   }
 
-  @MainActor
   func run(_ context: VerbContext) async throws {
-    let authority = connection.ca ?? context.environment["CA"] ?? "certs/ca.pem"
-    let folder = authority.lastIndex(of: "/").map { String(authority[...$0]) } ?? ""
-    let own: String = "\(folder)tokens-key.pem"
-    if signingKey == nil, access(own, F_OK) != 0, let ca = try? CertificateFile(authority),
+    let authority = AuthorityFiles(connection.ca ?? context.environment["CA"])
+    let own: String = "\(authority.folder)tokens-key.pem"
+    if signingKey == nil, access(own, F_OK) != 0,
+      let ca = try? CertificateFile(authority.certificate),
       CertificateMaker.isForProduction(ca.details.identity)
     {
-      throw ProgramFailure(
-        .localIO, code: .localIO,
+      throw ProgramFailure.io(
         "there is no signing key \(own): `distlogd init --servers` makes none",
         hint:
           "give the client a password with `user create`, or a token of the identity provider in auth.jwt.jwks"
@@ -84,18 +82,16 @@ struct TokenMintCommand: Verb {
       token = try signer.sign(
         subject: subject, issuer: issuer, audience: audience, from: start, until: end)
     } catch {
-      throw ProgramFailure(.usage, code: .usage, "\(error)")
+      throw ProgramFailure.usage("\(error)")
     }
-    var object = JSONObject()
-    object.set("token", token)
-    object.set("expires", time: UInt64(end) * 1_000_000_000)
-    try context.show(json: object.text, table: token + "\n")
+    let object: JSONObject = ["token": token, "expires": JSONTime(UInt64(end) * 1_000_000_000)]
+    try context.show(json: object, table: token + "\n")
   }
 
   private static func signer(_ file: String) throws(ProgramFailure) -> TokenSigner {
     guard access(file, F_OK) == 0 else {
-      throw ProgramFailure(
-        .localIO, code: .localIO, "there is no signing key \(file)",
+      throw ProgramFailure.io(
+        "there is no signing key \(file)",
         hint: "`make certs` and `distlogd dev` create one beside the CA certificate;"
           + " name that certificate with --ca, or the key with --signing-key")
     }

@@ -27,13 +27,10 @@ struct TransactionListCommand: Verb {
 
   @OptionGroup(visibility: ConnectionOptions.visibility) var connection: ConnectionOptions
 
-  @MainActor
   func run(_ context: VerbContext) async throws {
     let all: [OpenTransaction] = try await context.client().transactions().sorted {
       $0.started < $1.started
     }
-    var object: JSONObject = JSONObject()
-    object.set("transactions", all.map(\.details))
     var table: Table = Table([
       ("ID", .left), ("AGE", .right), ("TIMEOUT", .right), ("SUBJECT", .left),
       ("PARTITIONS", .right), ("TOPICS", .left), ("GROUPS", .left),
@@ -45,7 +42,7 @@ struct TransactionListCommand: Verb {
         String(one.partitions), cell(one.topics), cell(one.groups),
       ])
     }
-    try context.show(json: object.text, table: table.text)
+    try context.show(json: ["transactions": all.map(\.details)], table: table.text)
   }
 }
 
@@ -71,7 +68,6 @@ struct TransactionAbortCommand: Verb {
     guard !id.isEmpty else { throw ValidationError("The id must not be empty.") }
   }
 
-  @MainActor
   func run(_ context: VerbContext) async throws {
     let client: DistlogClient = try context.client()
     let shown: OpenTransaction = try await client.transaction(id)
@@ -87,9 +83,7 @@ struct TransactionAbortCommand: Verb {
         "that transaction has ended, and its producer has begun another; nothing was done")
     }
     try await client.abortTransaction(id)
-    var object: JSONObject = JSONObject()
-    object.set("aborted", id)
-    try context.show(json: object.text, table: "the transaction \(id) is aborted\n")
+    try context.show(json: ["aborted": id], table: "the transaction \(id) is aborted\n")
   }
 }
 

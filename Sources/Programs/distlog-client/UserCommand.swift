@@ -48,7 +48,6 @@ struct UserCreateCommand: Verb {
   @OptionGroup var password: NewPassword
   @OptionGroup var options: RuleOptions
 
-  @MainActor
   func run(_ context: VerbContext) async throws {
     let subject: String = UserName.prefix + name.text
     let rules: [ACLRule] = try options.rules(of: subject)
@@ -69,11 +68,8 @@ struct UserListCommand: Verb {
 
   @OptionGroup(visibility: ConnectionOptions.visibility) var connection: ConnectionOptions
 
-  @MainActor
   func run(_ context: VerbContext) async throws {
     let users: [UserDescription] = try await context.client().users()
-    var object = JSONObject()
-    object.set("users", users.map(\.json))
     var table = Table([
       ("NAME", .left), ("RULES", .right), ("PASSWORD SET", .left), ("OLD ONE UNTIL", .left),
       ("MECHANISMS", .left),
@@ -85,7 +81,7 @@ struct UserListCommand: Verb {
         user.mechanisms.joined(separator: ","),
       ])
     }
-    try context.show(json: object.text, table: table.text)
+    try context.show(json: ["users": users.map(\.json)], table: table.text)
   }
 }
 
@@ -111,7 +107,6 @@ struct UserRotateCommand: Verb {
 
   @OptionGroup var password: NewPassword
 
-  @MainActor
   func run(_ context: VerbContext) async throws {
     let kept: Duration = keepOld?.duration ?? .zero
     let old: String = kept > .zero ? "works for \(DurationText.exact(kept))" : "has ended"
@@ -136,7 +131,6 @@ struct UserDeleteCommand: Verb {
   @Argument(help: "The user's name.", completion: Completion.users, transform: UserValue.read)
   private var name: UserValue
 
-  @MainActor
   func run(_ context: VerbContext) async throws {
     let update: AccessUpdate = try await context.client().deleteUser(name.text)
     var object: JSONObject = update.json
@@ -145,19 +139,16 @@ struct UserDeleteCommand: Verb {
       update.isUserUnchanged
       ? "there is no user \(name.text); \(ACLRule.counted(update.revoked)) for its name removed"
       : "user:\(name.text) is deleted with its stored rules"
-    try context.show(json: object.text, table: summary + "\n")
+    try context.show(json: object, table: summary + "\n")
     try update.requireConfirmation()
   }
 }
 
 extension UserDescription {
   fileprivate var json: JSONObject {
-    var object = JSONObject()
-    object.set("name", name)
-    object.set("rules", rules)
-    object.set("passwordSet", time: passwordSet)
-    object.set("oldPasswordEnd", time: oldPasswordEnd)
-    object.set("mechanisms", mechanisms)
-    return object
+    [
+      "name": name, "rules": rules, "passwordSet": JSONTime(passwordSet),
+      "oldPasswordEnd": JSONTime(oldPasswordEnd), "mechanisms": mechanisms,
+    ]
   }
 }

@@ -52,9 +52,9 @@ final class VerbContext {
     return try DistlogClient(configuration)
   }
 
-  func show(json: @autoclosure () -> String, table: @autoclosure () -> String) throws {
+  func show(json: @autoclosure () -> JSONObject, table: @autoclosure () -> String) throws {
     do throws(OutputSink.Failure) {
-      try output.write(isJSON ? json() + "\n" : table())
+      try output.write(isJSON ? json().text + "\n" : table())
     } catch {
       // The exit code is the command's verdict, whether or not its output is read.
       guard error == .readerGone else { throw error }
@@ -62,7 +62,7 @@ final class VerbContext {
   }
 
   func show(_ list: ServerList) throws {
-    try show(json: ServersCommand.json(list).text, table: ServersCommand.table(list))
+    try show(json: ServersCommand.json(list), table: ServersCommand.table(list))
   }
 
   /// The log's name from the flag or DISTLOG_LOG; empty for the default log.
@@ -76,7 +76,7 @@ final class VerbContext {
   func topic(_ flag: String?, for option: String) throws -> String {
     let name: String = try log(flag)
     do { try DistlogClient.requireTopic(name) } catch {
-      throw ProgramFailure(.usage, code: .usage, "\(option): \(error.message)")
+      throw ProgramFailure.usage("\(option): \(error.message)")
     }
     return name
   }

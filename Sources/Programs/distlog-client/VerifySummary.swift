@@ -63,12 +63,11 @@ struct VerifySummary {
   }
 
   var json: JSONObject {
-    let servers = digests.sorted { $0.key < $1.key }.map { id, digest in
-      var entry = JSONObject()
-      entry.set("id", id)
-      entry.set("crc32c", Self.text(Self.digest(first.parts[id] ?? [], after: 0)))
-      entry.set("crc32cOfAllLogs", Self.text(digest))
-      return entry
+    let servers: [JSONObject] = digests.sorted { $0.key < $1.key }.map { id, digest in
+      [
+        "id": id, "crc32c": Self.text(Self.digest(first.parts[id] ?? [], after: 0)),
+        "crc32cOfAllLogs": Self.text(digest),
+      ]
     }
     var object = JSONObject()
     object.set("same", isSame)

@@ -18,12 +18,11 @@ struct VersionCommand: Verb {
 
   @OptionGroup(visibility: ConnectionOptions.visibility) var connection: ConnectionOptions
 
-  @MainActor
   func run(_ context: VerbContext) async throws {
-    var object = JSONObject()
-    object.set("version", ClientVersion.distlog)
-    object.set("openssl", ClientVersion.openSSL)
-    object.set("nghttp2", ClientVersion.nghttp2)
-    try context.show(json: object.text, table: Self.text + "\n")
+    let object: JSONObject = [
+      "version": ClientVersion.distlog, "openssl": ClientVersion.openSSL,
+      "nghttp2": ClientVersion.nghttp2,
+    ]
+    try context.show(json: object, table: Self.text + "\n")
   }
 }

@@ -110,14 +110,10 @@ package struct BenchResult: Sendable {
       times.set(name.filter { $0 != "." }, milliseconds(share))
     }
     object.set("latencyMilliseconds", times)
-    object.set(
-      "latencyCurve",
-      Self.curve.map { percent in
-        var point = JSONObject()
-        point.set("percentile", percent)
-        point.set("milliseconds", milliseconds(percent / 100))
-        return point
-      })
+    let curve: [JSONObject] = Self.curve.map {
+      ["percentile": $0, "milliseconds": milliseconds($0 / 100)]
+    }
+    object.set("latencyCurve", curve)
   }
 
   /// Throws if records are wrong, or else if a client has failed.
@@ -146,9 +142,6 @@ extension BenchResult.Kill {
   }
 
   fileprivate var json: JSONObject {
-    var object = JSONObject()
-    object.set("server", server)
-    object.set("gapSeconds", gap.inSeconds)
-    return object
+    ["server": server, "gapSeconds": gap.inSeconds]
   }
 }

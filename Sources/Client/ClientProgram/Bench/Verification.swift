@@ -41,15 +41,10 @@ package struct Verification: Equatable, Sendable {
   }
 
   var json: JSONObject {
-    var object = JSONObject()
-    object.set("checked", checked)
-    object.set("lost", lost)
-    object.set("duplicated", duplicated)
-    object.set("reordered", reordered)
-    object.set("corrupt", corrupt)
-    object.set("clientsWithWrongOffsets", misplaced)
-    object.set("alreadyDeleted", deleted)
-    return object
+    [
+      "checked": checked, "lost": lost, "duplicated": duplicated, "reordered": reordered,
+      "corrupt": corrupt, "clientsWithWrongOffsets": misplaced, "alreadyDeleted": deleted,
+    ]
   }
 }
 
