@@ -1,7 +1,7 @@
 package import Protobuf
 
 /// google.rpc.BadRequest: which fields of the request are wrong.
-package struct BadRequest: ProtobufMessage {
+package struct BadRequest: TableDrivenMessage {
   package var fieldViolations: [FieldViolation] = []
 
   package init() {}
@@ -9,26 +9,12 @@ package struct BadRequest: ProtobufMessage {
   package init(fieldViolations: [FieldViolation]) { self.fieldViolations = fieldViolations }
 
   package static let descriptorName = "google.rpc.BadRequest"
-  package static let fields = [
-    FieldDescription(
-      1, "field_violations", .message, of: FieldViolation.descriptorName, repeated: true)
+  package static let table: [TableField<Self>] = [
+    .messages(1, "field_violations", \.fieldViolations)
   ]
 
-  package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
-    while let tag = try reader.next() {
-      switch tag {
-      case .length(1): try reader.message(appendingTo: &fieldViolations)
-      default: try reader.skip(tag)
-      }
-    }
-  }
-
-  package func write(to writer: inout WireWriter) {
-    writer.messages(1, fieldViolations)
-  }
-
   /// An invalid field of the request, and the reason.
-  package struct FieldViolation: ProtobufMessage {
+  package struct FieldViolation: TableDrivenMessage {
     /// Path of the field, such as "records[3].key".
     package var field = ""
     package var description = ""
@@ -41,24 +27,9 @@ package struct BadRequest: ProtobufMessage {
     }
 
     package static let descriptorName = "google.rpc.BadRequest.FieldViolation"
-    package static let fields = [
-      FieldDescription(1, "field", .string),
-      FieldDescription(2, "description", .string),
+    package static let table: [TableField<Self>] = [
+      .string(1, "field", \.field),
+      .string(2, "description", \.description),
     ]
-
-    package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
-      while let tag = try reader.next() {
-        switch tag {
-        case .length(1): field = try reader.string(field: 1)
-        case .length(2): description = try reader.string(field: 2)
-        default: try reader.skip(tag)
-        }
-      }
-    }
-
-    package func write(to writer: inout WireWriter) {
-      writer.string(1, field)
-      writer.string(2, description)
-    }
   }
 }

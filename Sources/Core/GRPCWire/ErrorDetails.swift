@@ -1,7 +1,7 @@
 package import Protobuf
 
 /// google.rpc.ErrorInfo: the reason for an error, in a form that programs can evaluate.
-package struct ErrorInfo: ProtobufMessage {
+package struct ErrorInfo: TableDrivenMessage {
   package var reason = ""
   package var domain = ""
   package var metadata = StringMap()
@@ -15,33 +15,15 @@ package struct ErrorInfo: ProtobufMessage {
   }
 
   package static let descriptorName = "google.rpc.ErrorInfo"
-  package static let fields = [
-    FieldDescription(1, "reason", .string),
-    FieldDescription(2, "domain", .string),
-    FieldDescription(
-      3, "metadata", .message, of: "google.rpc.ErrorInfo.MetadataEntry", repeated: true),
+  package static let table: [TableField<Self>] = [
+    .string(1, "reason", \.reason),
+    .string(2, "domain", \.domain),
+    .map(3, "metadata", of: "google.rpc.ErrorInfo.MetadataEntry", \.metadata),
   ]
-
-  package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
-    while let tag = try reader.next() {
-      switch tag {
-      case .length(1): reason = try reader.string(field: 1)
-      case .length(2): domain = try reader.string(field: 2)
-      case .length(3): try reader.entry(into: &metadata, field: 3)
-      default: try reader.skip(tag)
-      }
-    }
-  }
-
-  package func write(to writer: inout WireWriter) {
-    writer.string(1, reason)
-    writer.string(2, domain)
-    writer.map(3, metadata)
-  }
 }
 
 /// google.rpc.RetryInfo: how long to wait before a retry.
-package struct RetryInfo: ProtobufMessage {
+package struct RetryInfo: TableDrivenMessage {
   package var retryDelay: DurationMessage?
 
   package init() {}
@@ -49,22 +31,9 @@ package struct RetryInfo: ProtobufMessage {
   package init(retryDelay: DurationMessage) { self.retryDelay = retryDelay }
 
   package static let descriptorName = "google.rpc.RetryInfo"
-  package static let fields = [
-    FieldDescription(1, "retry_delay", .message, of: DurationMessage.descriptorName)
+  package static let table: [TableField<Self>] = [
+    .message(1, "retry_delay", \.retryDelay)
   ]
-
-  package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
-    while let tag = try reader.next() {
-      switch tag {
-      case .length(1): try reader.message(into: &retryDelay)
-      default: try reader.skip(tag)
-      }
-    }
-  }
-
-  package func write(to writer: inout WireWriter) {
-    writer.message(1, retryDelay)
-  }
 }
 
 /// google.protobuf.Duration.
@@ -106,7 +75,7 @@ package struct DurationMessage: ProtobufMessage {
 }
 
 /// google.rpc.LocalizedMessage: an error message for the end user.
-package struct LocalizedMessage: ProtobufMessage {
+package struct LocalizedMessage: TableDrivenMessage {
   /// Language of the message, as a BCP 47 tag.
   package var locale = ""
   package var message = ""
@@ -119,23 +88,8 @@ package struct LocalizedMessage: ProtobufMessage {
   }
 
   package static let descriptorName = "google.rpc.LocalizedMessage"
-  package static let fields = [
-    FieldDescription(1, "locale", .string),
-    FieldDescription(2, "message", .string),
+  package static let table: [TableField<Self>] = [
+    .string(1, "locale", \.locale),
+    .string(2, "message", \.message),
   ]
-
-  package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
-    while let tag = try reader.next() {
-      switch tag {
-      case .length(1): locale = try reader.string(field: 1)
-      case .length(2): message = try reader.string(field: 2)
-      default: try reader.skip(tag)
-      }
-    }
-  }
-
-  package func write(to writer: inout WireWriter) {
-    writer.string(1, locale)
-    writer.string(2, message)
-  }
 }

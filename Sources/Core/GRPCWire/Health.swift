@@ -14,7 +14,7 @@ package enum HealthMethod: String, CaseIterable, Sendable {
 }
 
 /// Requests the health of one service. An empty name means the whole server.
-package struct HealthCheckRequest: ProtobufMessage {
+package struct HealthCheckRequest: TableDrivenMessage {
   package var service = ""
 
   package init() {}
@@ -22,26 +22,15 @@ package struct HealthCheckRequest: ProtobufMessage {
   package init(service: String) { self.service = service }
 
   package static let descriptorName = "grpc.health.v1.HealthCheckRequest"
-  package static let fields = [FieldDescription(1, "service", .string)]
-
-  package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
-    while let tag = try reader.next() {
-      switch tag {
-      case .length(1): service = try reader.string(field: 1)
-      default: try reader.skip(tag)
-      }
-    }
-  }
-
-  package func write(to writer: inout WireWriter) {
-    writer.string(1, service)
-  }
+  package static let table: [TableField<Self>] = [
+    .string(1, "service", \.service)
+  ]
 }
 
-package struct HealthCheckResponse: ProtobufMessage {
+package struct HealthCheckResponse: TableDrivenMessage {
   /// Whether a service can handle requests. An open enum, as in proto3: peers may send values not listed here.
   package struct ServingStatus: RawRepresentable, Hashable, Sendable {
-    package let rawValue: Int32
+    package var rawValue: Int32
 
     package init(rawValue: Int32) { self.rawValue = rawValue }
 
@@ -59,20 +48,8 @@ package struct HealthCheckResponse: ProtobufMessage {
   package init(status: ServingStatus) { self.status = status }
 
   package static let descriptorName = "grpc.health.v1.HealthCheckResponse"
-  package static let fields = [
-    FieldDescription(1, "status", .enum, of: "grpc.health.v1.HealthCheckResponse.ServingStatus")
+  package static let table: [TableField<Self>] = [
+    .enumeration(
+      1, "status", of: "grpc.health.v1.HealthCheckResponse.ServingStatus", \.status.rawValue)
   ]
-
-  package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
-    while let tag = try reader.next() {
-      switch tag {
-      case .varint(1): status = ServingStatus(rawValue: try reader.int32())
-      default: try reader.skip(tag)
-      }
-    }
-  }
-
-  package func write(to writer: inout WireWriter) {
-    writer.signed(1, status.rawValue)
-  }
 }

@@ -40,7 +40,7 @@ package struct StatusDetails: ProtobufMessage {
 }
 
 /// google.protobuf.Any: a serialized message, with the name of its type.
-package struct AnyMessage: ProtobufMessage {
+package struct AnyMessage: TableDrivenMessage {
   package var typeURL = ""
   package var value: [UInt8] = []
 
@@ -58,23 +58,8 @@ package struct AnyMessage: ProtobufMessage {
   }
 
   package static let descriptorName = "google.protobuf.Any"
-  package static let fields = [
-    FieldDescription(1, "type_url", .string),
-    FieldDescription(2, "value", .bytes),
+  package static let table: [TableField<Self>] = [
+    .string(1, "type_url", \.typeURL),
+    .bytes(2, "value", \.value),
   ]
-
-  package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
-    while let tag = try reader.next() {
-      switch tag {
-      case .length(1): typeURL = try reader.string(field: 1)
-      case .length(2): value = try reader.byteArray()
-      default: try reader.skip(tag)
-      }
-    }
-  }
-
-  package func write(to writer: inout WireWriter) {
-    writer.string(1, typeURL)
-    writer.bytes(2, value)
-  }
 }
