@@ -17,15 +17,6 @@ package struct AgentConfiguration: Sendable {
     case json
   }
 
-  enum Switch: String, CaseIterable {
-    case on, off
-
-    init?(rawValue: String) {
-      guard let isOn = TypedText.isOn(rawValue) else { return nil }
-      self = isOn ? .on : .off
-    }
-  }
-
   package var nodeID: String
   package var dataFolder: String
   /// Number of network threads; 0 means half the cores.
@@ -141,7 +132,7 @@ package struct AgentConfiguration: Sendable {
     eventLoops = try read.integer("node.eventLoops", 0...256)
     listen = try read.address("listen.rpc", ports: 0...65535)
     listenHTTP = try read.optionalAddress("listen.http")
-    usesHTTPS = try read.choice("http.tls", Switch.self) == .on
+    usesHTTPS = try read.isOn("http.tls")
     httpMethods = try read.choice("http.methods", HTTPMethodAccess.self)
     httpHosts = TypedText.words(values["http.hosts"].text).map { $0.lowercased() }
     for name in TypedText.words(values["http.hosts"].text) {
@@ -174,7 +165,7 @@ package struct AgentConfiguration: Sendable {
     )
     maxVoters = try read.integer("join.voters", 1...9)
     promotionDelay = try read.duration("join.promoteAfter", .zero)
-    leavesOnStop = try read.choice("shutdown.leave", Switch.self) == .on
+    leavesOnStop = try read.isOn("shutdown.leave")
     try read.check(
       "advertise.rpc", advertise != nil || seeds.allSatisfy(\.isLoopback) || !listen.isWildcard,
       "must be set: other servers cannot connect to \(listen)")
@@ -187,16 +178,16 @@ package struct AgentConfiguration: Sendable {
     certificate = try read.file("tls.cert", "this node's certificate")
     key = try read.file("tls.key", "its private key")
     authority = try read.file("tls.ca", "the CA of clients and servers")
-    allowsPartialChain = try read.choice("tls.partialChain", Switch.self) == .on
-    revocations = values["tls.crl"].text.isEmpty ? nil : values["tls.crl"].text
+    allowsPartialChain = try read.isOn("tls.partialChain")
+    revocations = read.optionalText("tls.crl")
     reload = try read.duration("tls.reload", .zero)
     try read.check(
       "tls.reload", reload == .zero || reload >= .milliseconds(100), "must be 0s or at least 100ms")
     minimumTLS = try read.choice("tls.minVersion", TLSContext.MinimumVersion.self)
     rpcClientAuth = try read.clientAuth(of: "rpc", usesTLS: true)
     httpClientAuth = try read.clientAuth(of: "http", usesTLS: usesHTTPS)
-    tokenKeys = values["auth.jwt.jwks"].text.isEmpty ? nil : values["auth.jwt.jwks"].text
-    tokenKeysAuthority = values["auth.jwt.ca"].text.isEmpty ? nil : values["auth.jwt.ca"].text
+    tokenKeys = read.optionalText("auth.jwt.jwks")
+    tokenKeysAuthority = read.optionalText("auth.jwt.ca")
     tokenIssuer = values["auth.jwt.issuer"].text
     tokenAudience = values["auth.jwt.audience"].text
     for (key, text) in [("auth.jwt.issuer", tokenIssuer), ("auth.jwt.audience", tokenAudience)] {
@@ -205,7 +196,7 @@ package struct AgentConfiguration: Sendable {
     subject = try read.choice("auth.subject", PeerIdentity.SubjectSource.self)
     policy = try read.file("acl.policy", "the access rules")
     segmentBytes = try read.size("storage.segmentBytes", (1 << 20)...(1 << 32))
-    packs = try read.choice("storage.pack", Switch.self) == .on
+    packs = try read.isOn("storage.pack")
     packAfter =
       read.isOff("storage.packAfter") ? nil : try read.duration("storage.packAfter", .zero)
     compaction.keyIndexBytes = try read.size("limits.keyIndexBytes", (1 << 10)...(1 << 40))
@@ -218,10 +209,10 @@ package struct AgentConfiguration: Sendable {
     retention = Retention(
       bytes: UInt64(try read.size("logs.retentionBytes", 0...(1 << 60))),
       age: try read.duration("logs.retentionAge", .zero).nanoseconds)
-    retainsForCursors = try read.choice("logs.retainForCursors", Switch.self) == .on
-    retainsWhenFull = try read.choice("logs.retainWhenFull", Switch.self) == .on
+    retainsForCursors = try read.isOn("logs.retainForCursors")
+    retainsWhenFull = try read.isOn("logs.retainWhenFull")
     maxBytesForCursors = try read.size("logs.retainForCursorsBytes", 0...(1 << 60))
-    createsLogs = try read.choice("logs.autoCreate", Switch.self) == .on
+    createsLogs = try read.isOn("logs.autoCreate")
     recordBytes = try read.size("logs.maxRecordBytes", 1...LogAPI.Record.maxBytes)
     memoryBytes =
       values["limits.memoryBytes"].text.isEmpty
@@ -231,13 +222,13 @@ package struct AgentConfiguration: Sendable {
     groupLimits.membersPerSubject = try read.integer("limits.membersPerSubject", 0...100_000)
     groupLimits.offsetRetention = try read.duration("kafka.offsetRetention", .zero).nanoseconds
     consumerStall = try read.duration("limits.consumerStall", .seconds(1))
-    reflection = try read.choice("rpc.reflection", Switch.self) == .on
+    reflection = try read.isOn("rpc.reflection")
     logLevel = try read.choice("log.level", Logger.Level.self)
     let slow = try read.duration("log.slowRequest", .zero)
     slowRequest = slow == .zero ? nil : slow
     logFormat = try read.choice("log.format", LogFormat.self)
     collector = try read.optionalURL("trace.otlp")
-    collectorAuthority = values["trace.ca"].text.isEmpty ? nil : values["trace.ca"].text
+    collectorAuthority = read.optionalText("trace.ca")
     try read.check(
       "trace.ca", collectorAuthority == nil || collector?.usesTLS != false,
       "has no effect, because trace.otlp begins with http://, not https://")
@@ -261,7 +252,7 @@ package struct AgentConfiguration: Sendable {
   }
 
   private func kafkaSettings(_ read: SettingReader) throws(ConfigurationError) -> KafkaSettings? {
-    let usesTLS = try read.choice("kafka.tls", Switch.self) == .on
+    let usesTLS = try read.isOn("kafka.tls")
     let clientAuth = try read.clientAuth(of: "kafka", usesTLS: usesTLS)
     let connections = try read.integer("limits.kafkaConnections", 1...100_000)
     let readFrom: KafkaSettings.ReadFrom = try read.choice(

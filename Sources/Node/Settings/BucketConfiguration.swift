@@ -66,17 +66,14 @@ package struct BucketConfiguration: Sendable {
     try read.check(
       "bucket.region", options.region.wholeMatch(of: /[A-Za-z0-9_.-]+/) != nil,
       "must be a name such as eu-west-1")
-    let authority: String = read.values["bucket.ca"].text
-    options.authority = authority.isEmpty ? nil : authority
-    let credentials: String = read.values["bucket.credentials"].text
+    options.authority = read.optionalText("bucket.ca")
+    options.credentials = read.optionalText("bucket.credentials")
     try read.check(
-      "bucket.credentials", credentials != Setting.hidden,
+      "bucket.credentials", options.credentials != Setting.hidden,
       "must name an existing file with the lines aws_access_key_id = ... and aws_secret_access_key = ..."
     )
-    options.credentials = credentials.isEmpty ? nil : credentials
     options.variables = read.values.awsVariables
-    options.usesInstanceRole =
-      try read.choice("bucket.instanceRole", AgentConfiguration.Switch.self) == .on
+    options.usesInstanceRole = try read.isOn("bucket.instanceRole")
     if options.usesInstanceRole, options.credentials != nil {
       read.warn("bucket.instanceRole", "has no effect, because bucket.credentials is set")
     }
@@ -93,7 +90,8 @@ package struct BucketConfiguration: Sendable {
     }
     try read.check(
       "bucket.ca",
-      authority.isEmpty || options.address.usesTLS || options.proxy?.hasPrefix("https:") == true,
+      options.authority == nil || options.address.usesTLS
+        || options.proxy?.hasPrefix("https:") == true,
       "has no effect, because bucket.url begins with http://, not https://")
     return options
   }

@@ -43,6 +43,8 @@ final class SettingReader {
     return text
   }
 
+  func optionalText(_ key: String) -> String? { values[key].text.isEmpty ? nil : values[key].text }
+
   func file(_ key: String, _ what: String) throws(ConfigurationError) -> String {
     let path = values[key].text
     guard !path.isEmpty else {
@@ -124,6 +126,13 @@ final class SettingReader {
       throw wrong(key, "one of \(Choice.allCases.map(\.rawValue).joined(separator: ", "))")
     }
     return choice
+  }
+
+  func isOn(_ key: String) throws(ConfigurationError) -> Bool {
+    guard let isOn = TypedText.isOn(trimmed(key).lowercased()) else {
+      throw wrong(key, "one of on, off")
+    }
+    return isOn
   }
 
   /// - Parameter port: `rpc`, `http` or `kafka`.
