@@ -8,17 +8,12 @@ package enum KafkaErrorCode: Int16, Error, Sendable {
   case leaderNotAvailable = 5
   case notLeaderOrFollower = 6
   case requestTimedOut = 7
-  case brokerNotAvailable = 8
   case messageTooLarge = 10
   case offsetMetadataTooLarge = 12
-  case networkException = 13
   case coordinatorLoadInProgress = 14
   case coordinatorNotAvailable = 15
   case notCoordinator = 16
   case invalidTopicException = 17
-  case recordListTooLarge = 18
-  case notEnoughReplicas = 19
-  case notEnoughReplicasAfterAppend = 20
   case invalidRequiredAcks = 21
   case illegalGeneration = 22
   case inconsistentGroupProtocol = 23
@@ -63,7 +58,6 @@ package enum KafkaErrorCode: Int16, Error, Sendable {
   case fencedLeaderEpoch = 74
   case unknownLeaderEpoch = 75
   case unsupportedCompressionType = 76
-  case offsetNotAvailable = 78
   case memberIdRequired = 79
   case groupMaxSizeReached = 81
   case fencedInstanceId = 82
@@ -71,7 +65,6 @@ package enum KafkaErrorCode: Int16, Error, Sendable {
   case groupSubscribedToTopic = 86
   case invalidRecord = 87
   case unstableOffsetCommit = 88
-  case throttlingQuotaExceeded = 89
   case producerFenced = 90
   case resourceNotFound = 91
   case duplicateResource = 92

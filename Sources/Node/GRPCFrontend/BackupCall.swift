@@ -133,7 +133,7 @@ final class BackupCall: ServerCallHandler, OpenCall {
   func check(_ now: NIODeadline) {
     backpressure.endIfStalled(call, at: now, after: service.limits.consumerStall, release: release)
     {
-      .backupStalled(after: $0)
+      Status(reason: .backupStalled, "the client read nothing for \($0): repeat the backup")
     }
   }
 

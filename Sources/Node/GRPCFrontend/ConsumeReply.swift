@@ -64,7 +64,10 @@ struct ConsumeReply: ReadReply {
   }
 
   func stalled(_ source: LogSource, after limit: Duration) -> Status {
-    .consumerStalled(nextOffset: source.next, after: limit)
+    Status(
+      reason: .consumerStalled,
+      "the client read nothing for \(limit): resume at offset \(source.next)",
+      metadata: [("next_offset", "\(source.next)")])
   }
 
   func send(_ batch: LogSource.Batch, on call: ServerCall) {

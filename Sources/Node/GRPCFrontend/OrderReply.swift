@@ -51,15 +51,4 @@ struct OrderReply: ReadReply {
   }
 
   func endsWithPosition(_ source: OrderSource) -> Bool { hasHeartbeats }
-
-  func stalled(_ source: OrderSource, after limit: Duration) -> Status {
-    .consumerStalled(after: limit)
-  }
-}
-
-extension Status {
-  static func consumerStalled(after limit: Duration) -> Status {
-    Status(
-      reason: .consumerStalled, "the client read nothing for \(limit): resume at the last position")
-  }
 }

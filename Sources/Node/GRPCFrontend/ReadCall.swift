@@ -24,6 +24,11 @@ protocol ReadReply {
 extension ReadReply {
   var endsWhileReading: Bool { true }
   func waitsWithPosition(_ source: Source) -> Bool { false }
+
+  func stalled(_ source: Source, after limit: Duration) -> Status {
+    Status(
+      reason: .consumerStalled, "the client read nothing for \(limit): resume at the last position")
+  }
 }
 
 /// After a lost connection, a start such as "earliest" could mean a later place. So a client learns early what it means.

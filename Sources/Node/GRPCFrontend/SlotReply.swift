@@ -45,10 +45,6 @@ struct SlotReply: ReadReply {
     try source.checkProgress()
     return true
   }
-
-  func stalled(_ source: SlotSource, after limit: Duration) -> Status {
-    .consumerStalled(after: limit)
-  }
 }
 
 extension ReadGroupRequest: ReadMessage {

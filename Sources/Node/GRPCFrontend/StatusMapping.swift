@@ -36,19 +36,6 @@ extension Status {
     reason: .noLeader,
     "no leader was reached, so the newest records may be missing here: try again, or take what this server has with `backup --local`",
     retryAfter: .milliseconds(200))
-
-  static func consumerStalled(nextOffset: UInt64, after limit: Duration) -> Status {
-    Status(
-      reason: .consumerStalled,
-      "the client read nothing for \(limit): resume at offset \(nextOffset)",
-      metadata: [("next_offset", "\(nextOffset)")])
-  }
-
-  static func backupStalled(after limit: Duration) -> Status {
-    Status(
-      reason: .backupStalled, "the client read nothing for \(limit): repeat the backup")
-  }
-
 }
 
 extension OperationError {
@@ -64,7 +51,7 @@ extension ServerCall {
 func result<Value>(of operation: () async throws(OperationError) -> Value) async -> Result<
   Value, Status
 > {
-  do { return .success(try await operation()) } catch { return .failure(Status(error)) }
+  await Result.of(operation).mapError { Status($0) }
 }
 
 extension Failure {

@@ -16,8 +16,8 @@ extension HTTPFrontend {
   /// How long a client waits for its record to be committed. Then the response says that the outcome is unknown.
   static let longestWait = TimeAmount.seconds(30)
 
-  func append(_ reply: Reply, _ caller: Caller) {
-    guard let service = ready(reply, caller, for: .produce) else { return }
+  func append(_ reply: Reply, _ caller: Caller) throws(OperationError) {
+    let service: LogService = try ready(reply, caller, for: .produce)
     reply.parse { [validator = service.core.validator] body throws(OperationError) in
       var record = CheckedRecords(validator)
       try record.add(BookText.record(body))
@@ -48,14 +48,14 @@ extension HTTPFrontend {
     }
   }
 
-  func read(_ reply: Reply, _ caller: Caller) {
-    guard let service = ready(reply, caller, for: .consume) else { return }
+  func read(_ reply: Reply, _ caller: Caller) throws(OperationError) {
+    let service: LogService = try ready(reply, caller, for: .consume)
     guard reply.request.body.readableBytes > 0 || reply.request.parameter("offset") != nil else {
-      return reply.fail(.badRequest("name a record with /?offset=0; the page for browsers is /ui"))
+      throw .badRequest("name a record with /?offset=0; the page for browsers is /ui")
     }
     if let text = reply.request.parameter("offset") {
       guard let offset = UInt64(text) else {
-        return reply.fail(.badRequest("offset: \"\(text)\" is not a number from 0 on"))
+        throw .badRequest("offset: \"\(text)\" is not a number from 0 on")
       }
       if reply.request.body.readableBytes > 0 {
         reply.warnings = ["the body has no effect with offset="]
@@ -91,14 +91,12 @@ extension HTTPFrontend {
     }
   }
 
-  /// Returns the service if the caller may call `method` and the server has opened its log. Otherwise responds with the
-  /// error, and returns nil.
-  private func ready(_ reply: Reply, _ caller: Caller, for method: LogMethod) -> LogService? {
-    if let refusal = gate.denial(of: method, to: caller) {
-      reply.fail(refusal)
-      return nil
-    }
-    guard let service = service(reply) else { return nil }
+  /// Throws unless the caller may call `method` and the server has opened its log.
+  private func ready(_ reply: Reply, _ caller: Caller, for method: LogMethod) throws(OperationError)
+    -> LogService
+  {
+    if let refusal = gate.denial(of: method, to: caller) { throw refusal }
+    let service: LogService = try slot.current.get()
     reply.beginSpan(service)
     return service
   }

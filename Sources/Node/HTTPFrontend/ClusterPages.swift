@@ -10,37 +10,30 @@ import Settings
 extension HTTPFrontend {
   private static let cursorsPerLog = 20
 
-  func cluster(_ reply: Reply, _ caller: Caller) {
-    if let refusal = gate.denial(of: .getStatus, to: caller) { return reply.fail(refusal) }
-    guard let service = service(reply) else { return }
-    let notice: String? = plaintext?.notice
-    reply.later(
-      { await service.cluster().map { JSONObject($0, $1, plaintext: notice).text } },
-      then: reply.json)
+  func cluster(_ reply: Reply, _ caller: Caller) throws(OperationError) {
+    if let refusal = gate.denial(of: .getStatus, to: caller) { throw refusal }
+    let service: LogService = try slot.current.get()
+    reply.json { [notice = plaintext?.notice] () async throws(OperationError) in
+      let status: StatusResponse = try await service.core.clusterStatus(GetStatusRequest()).get()
+      return JSONObject(status, service.core.servers(includeLearners: true), plaintext: notice).text
+    }
   }
 
-  func logs(_ reply: Reply, _ caller: Caller) {
+  func logs(_ reply: Reply, _ caller: Caller) throws(OperationError) {
     var request = ListLogsRequest(prefix: reply.request.parameter("prefix") ?? "")
     request.after = reply.request.parameter("after") ?? ""
-    let places: Range<Int>
-    let order: LogOrder?
-    let joinsPartitions: Bool
-    do throws(OperationError) {
-      places = try reply.request.places()
-      order = try reply.request.logOrder()
-      joinsPartitions = try reply.request.isForWholeTopic()
-      request.limit = UInt32(places.count)
-      guard gate.permits(caller.subject, .listLogs, on: nil) else {
-        throw .aclDenied(subject: caller.subject, action: "describe", object: "*")
-      }
-    } catch {
-      return reply.fail(error)
+    let places: Range<Int> = try reply.request.places()
+    let order: LogOrder? = try reply.request.logOrder()
+    let joinsPartitions: Bool = try reply.request.isForWholeTopic()
+    request.limit = UInt32(places.count)
+    guard gate.permits(caller.subject, .listLogs, on: nil) else {
+      throw .aclDenied(subject: caller.subject, action: "describe", object: "*")
     }
-    guard let service = service(reply) else { return }
+    let service: LogService = try slot.current.get()
     let permits = { @Sendable [gate] (log: String) in
       gate.permits(caller.subject, .describeLog, on: log)
     }
-    reply.run { [request, eventLoop = reply.eventLoop] () async throws(OperationError) in
+    reply.json { [request, eventLoop = reply.eventLoop] () async throws(OperationError) in
       var object = JSONObject()
       if let order {
         let ranking = try await service.logs(
@@ -59,8 +52,6 @@ extension HTTPFrontend {
         object.set("more", page.more)
       }
       return object.text
-    } then: {
-      reply.json($0)
     }
   }
 }

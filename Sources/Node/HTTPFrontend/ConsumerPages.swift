@@ -7,22 +7,16 @@ import LogState
 
 /// Groups and cursors as JSON, for the page /ui and for scripts.
 extension HTTPFrontend {
-  func consumers(_ reply: Reply, _ caller: Caller) {
+  func consumers(_ reply: Reply, _ caller: Caller) throws(OperationError) {
     let (prefix, viewer) = (reply.request.parameter("prefix") ?? "", gate.viewer(caller))
     let topic: String? = reply.request.parameter("topic")
     if let topic, !LogName.isLog(topic) || topic.contains("@") {
-      return reply.fail(.badRequest("topic must be the name of a log, without a partition"))
+      throw .badRequest("topic must be the name of a log, without a partition")
     }
-    let places: Range<Int>
-    let joinsPartitions: Bool
-    do throws(OperationError) {
-      places = try reply.request.places()
-      joinsPartitions = try reply.request.isForWholeTopic()
-    } catch {
-      return reply.fail(error)
-    }
-    guard let service = service(reply) else { return }
-    reply.run { [eventLoop = reply.eventLoop] () async throws(OperationError) in
+    let places: Range<Int> = try reply.request.places()
+    let joinsPartitions: Bool = try reply.request.isForWholeTopic()
+    let service: LogService = try slot.current.get()
+    reply.json { [eventLoop = reply.eventLoop] () async throws(OperationError) in
       let (page, seesGroups) = try await service.consumers(
         prefix, of: topic, places: places, joinsPartitions: joinsPartitions, for: viewer,
         on: eventLoop)
@@ -32,52 +26,40 @@ extension HTTPFrontend {
       object.set("total", page.total)
       object.set("groupsHidden", !seesGroups)
       return object.text
-    } then: {
-      reply.json($0)
     }
   }
 
-  func group(_ reply: Reply, _ caller: Caller) {
+  func group(_ reply: Reply, _ caller: Caller) throws(OperationError) {
     var request = DescribeGroupRequest()
     request.group = reply.request.parameter("name") ?? ""
     guard KafkaGroupName.isValid(request.group) else {
-      return reply.fail(.badRequest("name must be that of a group, which has \(ShortName.rule)"))
+      throw .badRequest("name must be that of a group, which has \(ShortName.rule)")
     }
-    guard let service = service(reply) else { return }
-    reply.run { [request, viewer = gate.viewer(caller)] () async throws(OperationError) in
+    let service: LogService = try slot.current.get()
+    reply.json { [request, viewer = gate.viewer(caller)] () async throws(OperationError) in
       let group: GroupInfo = try await service.core.groups.describe(request, by: viewer)
       let (partitions, total) = try await service.core.groups.unread(of: group.name, by: viewer)
       var object = JSONObject(details: group, unread: total)
       object.set("unreadByPartition", partitions.map(JSONObject.init(unread:)))
       return object.text
-    } then: {
-      reply.json($0)
     }
   }
 
-  func letters(_ reply: Reply, _ caller: Caller) {
+  func letters(_ reply: Reply, _ caller: Caller) throws(OperationError) {
     let group: String = reply.request.parameter("group") ?? ""
     guard let log = reply.request.parameter("log"), LogName.isLog(log) else {
-      return reply.fail(.badRequest("log must be the name of a dead-letter log"))
+      throw .badRequest("log must be the name of a dead-letter log")
     }
-    let offsets: Range<UInt64>
-    do throws(OperationError) {
-      let first: UInt64 = try reply.request.number("from", 0...UInt64.max) ?? 0
-      let end: UInt64 = try reply.request.number("to", first...UInt64.max) ?? .max
-      offsets = first..<end
-    } catch {
-      return reply.fail(error)
-    }
-    guard let service = service(reply) else { return }
-    reply.run { [viewer = gate.viewer(caller)] () async throws(OperationError) -> String in
+    let first: UInt64 = try reply.request.number("from", 0...UInt64.max) ?? 0
+    let end: UInt64 = try reply.request.number("to", first...UInt64.max) ?? .max
+    let service: LogService = try slot.current.get()
+    reply.json { [viewer = gate.viewer(caller)] () async throws(OperationError) -> String in
       let (waiting, redriving) = try await service.core.groups.letters(
-        of: group, among: offsets, in: LogName.canonical(log), by: viewer)
+        of: group, among: first..<end, in: LogName.canonical(log), by: viewer)
       var object: JSONObject = .init()
       object.set("waiting", waiting.map(JSONObject.init(offsets:)))
       object.set("redriving", redriving.map(JSONObject.init(offsets:)))
       return object.text
-    } then: {
-      reply.json($0)
     }
   }
 }

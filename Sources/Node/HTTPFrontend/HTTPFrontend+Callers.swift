@@ -14,8 +14,8 @@ extension HTTPFrontend {
     guard case .failure = known, let login = PasswordLogin(authorization: headers) else {
       return accept(known, reply, offersPasswords: headers.isEmpty, done)
     }
-    reply.later { [gate, host = client.host] in
-      .success(await gate.passwords.check(login, from: host))
+    reply.run { [gate, host = client.host] in
+      await gate.passwords.check(login, from: host)
     } then: { [self] (result: Result<Caller, Status>) in
       guard reply.exchange.isOpen else { return }
       if case .failure = result { reply.waitsOnPurpose = true }

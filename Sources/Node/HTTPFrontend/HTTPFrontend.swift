@@ -54,7 +54,7 @@ package final class HTTPFrontend: Sendable {
     HTTPServer.Handlers { [self] exchange in
       guard let reply = reply(to: exchange) else { return }
       identify(reply) { [self] caller in
-        admit(reply, caller)
+        do throws(OperationError) { try admit(reply, caller) } catch { reply.fail(error) }
         exchange.admit()
       }
     } serve: { [self] exchange in
@@ -79,16 +79,16 @@ package final class HTTPFrontend: Sendable {
     }
   }
 
-  /// Responds if the caller may not send this request's body.
-  private func admit(_ reply: Reply, _ caller: Caller) {
-    if reply.request.streamPath != nil { return admitToStream(reply, caller) }
-    if let route = LogRoute(reply.request.path) { return admit(to: route, reply, caller) }
-    if reply.request.isForMethod { return methods.admit(reply, caller, gate) }
+  /// Throws if the caller may not send this request's body.
+  private func admit(_ reply: Reply, _ caller: Caller) throws(OperationError) {
+    if reply.request.streamPath != nil { return try admitToStream(reply, caller) }
+    if let route = LogRoute(reply.request.path) { return try admit(to: route, reply, caller) }
+    if reply.request.isForMethod { return try methods.admit(reply, caller, gate) }
     guard reply.request.path == "/" else {
-      return reply.fail(.badRequest("\(reply.request.path) takes no body: check the path"))
+      throw .badRequest("\(reply.request.path) takes no body: check the path")
     }
     let method: LogMethod = reply.request.method == "GET" ? .consume : .produce
-    if let refusal = gate.denial(of: method, to: caller) { reply.fail(refusal) }
+    if let refusal = gate.denial(of: method, to: caller) { throw refusal }
   }
 
   /// What responds on the port for probes and Prometheus, which has neither TLS nor access control, and no records.
@@ -124,16 +124,6 @@ package final class HTTPFrontend: Sendable {
     return exchange.isOpen ? reply : nil
   }
 
-  /// The log service. Responds with the error, and returns nil, until the server has opened its log.
-  func service(_ reply: Reply) -> LogService? {
-    switch slot.current {
-    case .success(let service): return service
-    case .failure(let refusal):
-      reply.fail(refusal)
-      return nil
-    }
-  }
-
   /// Lets requests other than appends, and those about the servers, pass the `AnswerBarrier`.
   private func serve(_ reply: Reply, _ caller: Caller) {
     guard reply.request.method != "POST", !Self.skipAnswerBarrier.contains(reply.request.path),
@@ -152,32 +142,34 @@ package final class HTTPFrontend: Sendable {
   }
 
   private func route(_ reply: Reply, _ caller: Caller) {
+    do { try dispatch(reply, caller) } catch { reply.fail(error) }
+  }
+
+  private func dispatch(_ reply: Reply, _ caller: Caller) throws(OperationError) {
     let request = reply.request
     if Self.readsState(request), case .success(let service) = slot.current,
       let refusal = service.core.memberRefusal
     {
-      return reply.fail(refusal)
+      throw refusal
     }
-    if request.streamPath != nil { return serveStream(reply, caller) }
-    if let route = LogRoute(request.path) { return serve(route, reply, caller) }
-    if request.isForMethod { return methods.serve(reply, caller, gate) }
+    if request.streamPath != nil { return try serveStream(reply, caller) }
+    if let route = LogRoute(request.path) { return try serve(route, reply, caller) }
+    if request.isForMethod { return try methods.serve(reply, caller, gate) }
     switch (request.method, request.path) {
     case (_, "/") where request.query.contains { $0.name == "log" && $0.value != "default" }:
-      reply.fail(
-        .badRequest("/ serves only the log \"default\"; use /v1/stream/<log> for named logs"))
-    case ("POST", "/"): append(reply, caller)
-    case ("GET", "/"): read(reply, caller)
+      throw .badRequest("/ serves only the log \"default\"; use /v1/stream/<log> for named logs")
+    case ("POST", "/"): try append(reply, caller)
+    case ("GET", "/"): try read(reply, caller)
     case ("GET", "/metrics"):
       guard let refusal = gate.refusalOfMetrics(to: caller) else { return metrics(reply) }
-      reply.fail(OperationError(refusal))
+      throw OperationError(refusal)
     case ("GET", "/v1/whoami"): reply.json(CallerText(gate.describe(caller)))
-    case ("GET", "/v1/cluster"): cluster(reply, caller)
-    case ("GET", "/v1/logs"): logs(reply, caller)
-    case ("GET", "/v1/consumers"): consumers(reply, caller)
-    case ("GET", "/v1/group"): group(reply, caller)
-    case ("GET", "/v1/letters"): letters(reply, caller)
-    case ("GET", "/v1/openapi.json"):
-      reply.later({ .success(OpenAPIDocument.text) }, then: reply.json)
+    case ("GET", "/v1/cluster"): try cluster(reply, caller)
+    case ("GET", "/v1/logs"): try logs(reply, caller)
+    case ("GET", "/v1/consumers"): try consumers(reply, caller)
+    case ("GET", "/v1/group"): try group(reply, caller)
+    case ("GET", "/v1/letters"): try letters(reply, caller)
+    case ("GET", "/v1/openapi.json"): reply.json(from: { OpenAPIDocument.text })
     default:
       refuse(
         reply, pages: "/", "/ui", "/v1/stream/<log>", "/v1/records/<log>", "/v1/cursors/<log>",
@@ -224,6 +216,6 @@ package final class HTTPFrontend: Sendable {
 
   private func metrics(_ reply: Reply) {
     // A request that is cancelled gets no response.
-    reply.later({ [self] in .success(await scrapes.next(metricsText) ?? "") }, then: reply.metrics)
+    reply.run({ [self] in await scrapes.next(metricsText) ?? "" }, then: reply.metrics)
   }
 }

@@ -90,14 +90,14 @@ final class Reply {
     return response
   }
 
-  /// Responds with the result of a task.
-  func later<Value: Sendable>(
-    _ body: @escaping @Sendable () async -> Result<Value, OperationError>,
+  /// Runs an operation in a task. Responds with its error, or else calls `done`.
+  func run<Value: Sendable>(
+    _ operation: @escaping @Sendable () async throws(OperationError) -> Value,
     then done: @escaping (Value) -> Void
   ) {
     let bound = NIOLoopBound((reply: self, done: done), eventLoop: eventLoop)
     let task = Task {
-      let result = await body()
+      let result = await Result.of(operation)
       bound.eventLoop.execute {
         let (reply, done) = bound.value
         // Hundreds of requests may share a result, and each copies it.
@@ -112,17 +112,9 @@ final class Reply {
     exchange.onCancel = { task.cancel() }
   }
 
-  /// Responds with the result of an operation.
-  func run<Value: Sendable>(
-    _ operation: @escaping @Sendable () async throws(OperationError) -> Value,
-    then done: @escaping (Value) -> Void
-  ) {
-    later(
-      {
-        do throws(OperationError) { return .success(try await operation()) } catch {
-          return .failure(error)
-        }
-      }, then: done)
+  /// Responds with the JSON text that an operation returns.
+  func json(from operation: @escaping @Sendable () async throws(OperationError) -> String) {
+    run(operation) { self.json($0) }
   }
 
   /// Responds with `status` if there is no other response in time.

@@ -224,6 +224,15 @@ class AnyKafkaCall {
     cancellations.append { task.cancel() }
   }
 
+  /// The same for an operation, which may fail.
+  func attempt<Value: Sendable>(
+    isLight: Bool = false,
+    _ operation: @escaping @Sendable () async throws(OperationError) -> Value,
+    then done: @escaping (Result<Value, OperationError>) -> Void
+  ) {
+    run(isLight: isLight, { await Result.of(operation) }, then: done)
+  }
+
   /// Calls `done` when this server has all that was acknowledged before, or with the error for partitions if it does not lead.
   func confirmLeadership(then done: @escaping (KafkaErrorCode?) -> Void) {
     guard loop.isLeading else { return done(.notLeaderOrFollower) }

@@ -22,9 +22,9 @@ struct KafkaRoutes {
     self.loop = loop
     ClusterHandlers(loop).add(to: &self)
     ProduceHandlers(loop).add(to: &self)
-    FetchHandlers(loop).add(to: &self)
-    TopicHandlers(loop).add(to: &self)
-    GroupHandlers(loop).add(to: &self)
+    FetchHandlers.add(to: &self)
+    TopicHandlers.add(to: &self)
+    GroupHandlers.add(to: &self)
     TransactionHandlers.add(to: &self)
     ACLHandlers.add(to: &self)
     CredentialHandlers.add(to: &self)

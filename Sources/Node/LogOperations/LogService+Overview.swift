@@ -9,10 +9,6 @@ import Synchronization
 extension LogService {
   package var limits: ServiceLimits { core.limits }
 
-  package func cluster() async -> Result<(StatusResponse, GetServersResponse), OperationError> {
-    await core.clusterStatus(GetStatusRequest()).map { ($0, core.servers(includeLearners: true)) }
-  }
-
   /// A page of the logs that `permits` accepts, as this server knows them.
   package func logs(
     _ request: ListLogsRequest, for subject: String, on eventLoop: any EventLoop,

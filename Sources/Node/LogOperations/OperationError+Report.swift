@@ -15,19 +15,37 @@ extension OperationError {
     case .undecodable(let message, let error):
       ErrorReport(
         reason: .malformedMessage, "the request is not a valid \(message): \(error)")
-    case .recordTooLarge(let size, let limit): .recordTooLarge(size: size, limit: limit)
+    case .recordTooLarge(let size, let limit):
+      ErrorReport(
+        reason: .recordTooLarge, "a record of \(size) bytes is over the log's limit of \(limit)",
+        metadata: [("limit", "\(limit)"), ("size", "\(size)")])
     case .checksumMismatch(let given, let computed, let field):
-      .checksumMismatch(given: given, computed: computed, field: field)
+      ErrorReport(
+        reason: .checksumMismatch,
+        "\(field): the record's checksum is \(given), its bytes give \(computed): it was damaged"
+          + " in transit, or the checksum is not CRC32C over value, key and headers",
+        metadata: [("given", "\(given)"), ("computed", "\(computed)")])
     case .noSuchLog(let name, let field): .noSuchLog(name, field: field)
-    case .logDeleted(let name): .logDeleted(name)
+    case .logDeleted(let name):
+      ErrorReport(
+        reason: .logNotFound, "the log \"\(name)\" was deleted",
+        metadata: [("log", name)])
     case .permanentLog(let field, let what): .invalid(field, "the log \"default\" cannot \(what)")
     case .offsetOutOfRange(let offset, let available):
       .offsetOutOfRange(offset: offset, available: available)
     case .offsetTruncated(let offset, let start, nil):
-      .offsetTruncated(offset: offset, start: start)
+      ErrorReport(
+        reason: .offsetTruncated, "offset \(offset) is no longer kept: the log starts at \(start)",
+        metadata: [("offset", "\(offset)"), ("start", "\(start)")])
     case .offsetTruncated(let offset, let start, let log?):
-      .offsetTruncated(offset: offset, start: start, of: log)
-    case .positionTruncated: .positionTruncated
+      ErrorReport(
+        reason: .offsetTruncated,
+        "offset \(offset) of the log \"\(log)\" is no longer kept: the log starts at \(start)",
+        metadata: [("offset", "\(offset)"), ("start", "\(start)"), ("log", log)])
+    case .positionTruncated:
+      ErrorReport(
+        reason: .offsetTruncated,
+        "the position is older than all that is kept: records after it may have been deleted")
     case .positionMismatch(let why):
       ErrorReport(reason: .positionMismatch, why)
     case .cursor(let why, let name): ErrorReport(why, name)
@@ -41,8 +59,16 @@ extension OperationError {
         metadata: [("have", "\(have)"), ("need", "\(need)")])
     case .aclDenied(let subject, let action, let object):
       .aclDenied(subject: subject, action: action, object: object)
-    case .notMember(let others): .notMember(others: others)
-    case .noLeaderToAsk: .noLeaderToAsk
+    case .notMember(let others):
+      ErrorReport(
+        reason: .notMember,
+        "this server is not a member of the cluster, or has no contact with its leader: use another one",
+        metadata: [("servers", others.joined(separator: ","))])
+    case .noLeaderToAsk:
+      ErrorReport(
+        reason: .noLeader,
+        "no leader was reached. A read needs one if it is linearizable, or if this server does not know its log or position",
+        retryAfter: .milliseconds(200))
     case .notReady:
       ErrorReport(
         reason: .notReady, "this server is starting or stopping, or has not joined a cluster yet",
@@ -59,39 +85,10 @@ extension ErrorReport {
   fileprivate static let stopping = ErrorReport(
     reason: .draining, "the server is stopping", retryAfter: .seconds(1))
 
-  fileprivate static let noLeaderToAsk = ErrorReport(
-    reason: .noLeader,
-    "no leader was reached. A read needs one if it is linearizable, or if this server does not know its log or position",
-    retryAfter: .milliseconds(200))
-
-  /// - Parameter others: addresses of the members that this server knows.
-  fileprivate static func notMember(others: [String]) -> ErrorReport {
-    ErrorReport(
-      reason: .notMember,
-      "this server is not a member of the cluster, or has no contact with its leader: use another one",
-      metadata: [("servers", others.joined(separator: ","))])
-  }
-
   fileprivate static func invalid(_ field: String, _ description: String) -> ErrorReport {
     ErrorReport(
       reason: .invalidArgument, "\(field): \(description)",
       violations: [(field: field, description: description)])
-  }
-
-  fileprivate static func recordTooLarge(size: Int, limit: Int) -> ErrorReport {
-    ErrorReport(
-      reason: .recordTooLarge, "a record of \(size) bytes is over the log's limit of \(limit)",
-      metadata: [("limit", "\(limit)"), ("size", "\(size)")])
-  }
-
-  fileprivate static func checksumMismatch(given: UInt32, computed: UInt32, field: String)
-    -> ErrorReport
-  {
-    ErrorReport(
-      reason: .checksumMismatch,
-      "\(field): the record's checksum is \(given), its bytes give \(computed): it was damaged"
-        + " in transit, or the checksum is not CRC32C over value, key and headers",
-      metadata: [("given", "\(given)"), ("computed", "\(computed)")])
   }
 
   /// - Parameter field: the field of the request that contains the name.
@@ -115,12 +112,6 @@ extension ErrorReport {
       metadata: [("subject", subject), ("resource", resource), ("limit", "\(limit)")])
   }
 
-  fileprivate static func logDeleted(_ name: String) -> ErrorReport {
-    ErrorReport(
-      reason: .logNotFound, "the log \"\(name)\" was deleted",
-      metadata: [("log", name)])
-  }
-
   fileprivate static func offsetOutOfRange(offset: UInt64, available: Range<UInt64>) -> ErrorReport
   {
     let held =
@@ -135,26 +126,6 @@ extension ErrorReport {
       ],
       localized: "The requested offset is outside the log's range: \(offset)")
   }
-
-  fileprivate static func offsetTruncated(offset: UInt64, start: UInt64) -> ErrorReport {
-    ErrorReport(
-      reason: .offsetTruncated, "offset \(offset) is no longer kept: the log starts at \(start)",
-      metadata: [("offset", "\(offset)"), ("start", "\(start)")])
-  }
-
-  /// For a consumer of several logs.
-  fileprivate static func offsetTruncated(offset: UInt64, start: UInt64, of log: String)
-    -> ErrorReport
-  {
-    ErrorReport(
-      reason: .offsetTruncated,
-      "offset \(offset) of the log \"\(log)\" is no longer kept: the log starts at \(start)",
-      metadata: [("offset", "\(offset)"), ("start", "\(start)"), ("log", log)])
-  }
-
-  fileprivate static let positionTruncated = ErrorReport(
-    reason: .offsetTruncated,
-    "the position is older than all that is kept: records after it may have been deleted")
 
   /// - Parameter isIdempotent: whether an idempotent producer has sent the request. It may repeat a request whose outcome
   ///   is unknown, and gets a code with which gRPC's retry policies do that.
@@ -357,15 +328,13 @@ extension ErrorReport {
     }
   }
 
-  fileprivate static func noSuchCursor(_ name: String) -> ErrorReport {
-    ErrorReport(
-      reason: .cursorNotFound, "no cursor \"\(name)\": a consumer creates it with its first commit",
-      metadata: [("name", name)])
-  }
-
   fileprivate init(_ why: CursorRefusal, _ name: String) {
     switch why {
-    case .notFound: self = .noSuchCursor(name)
+    case .notFound:
+      self.init(
+        reason: .cursorNotFound,
+        "no cursor \"\(name)\": a consumer creates it with its first commit",
+        metadata: [("name", name)])
     case .otherRevision(let cursor):
       self.init(
         reason: .revisionMismatch,

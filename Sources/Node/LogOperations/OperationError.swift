@@ -84,3 +84,9 @@ package indirect enum OperationError: Error, Sendable {
     }
   }
 }
+
+extension Result where Failure == OperationError {
+  package static func of(_ operation: () async throws(OperationError) -> Success) async -> Self {
+    do { return .success(try await operation()) } catch { return .failure(error) }
+  }
+}

@@ -1,6 +1,6 @@
 /// Announces that a transaction will commit offsets of a group.
 package struct KafkaAddOffsetsToTxnRequest: KafkaRequest {
-  package typealias Response = KafkaAddOffsetsToTxnResponse
+  package typealias Response = KafkaTxnResponse
 
   package static let api: APIKey = .addOffsetsToTxn
 
@@ -16,17 +16,5 @@ package struct KafkaAddOffsetsToTxnRequest: KafkaRequest {
     field(&producerId)
     field(&producerEpoch)
     field(&groupId)
-  }
-}
-
-package struct KafkaAddOffsetsToTxnResponse: KafkaResponse {
-  package var throttleTimeMs: Int32 = 0
-  package var errorCode: KafkaErrorCode = .none
-
-  package init() {}
-
-  package mutating func fields(_ field: inout KafkaCoder) {
-    field(&throttleTimeMs)
-    field(&errorCode)
   }
 }

@@ -1,6 +1,6 @@
 /// Adds partitions to a transaction. Only Kafka's brokers send the versions from 4, which are left out.
 package struct KafkaAddPartitionsToTxnRequest: KafkaRequest {
-  package typealias Response = KafkaAddPartitionsToTxnResponse
+  package typealias Response = KafkaTxnPartitionsResponse
 
   package static let api: APIKey = .addPartitionsToTxn
 
@@ -19,7 +19,8 @@ package struct KafkaAddPartitionsToTxnRequest: KafkaRequest {
   }
 }
 
-package struct KafkaAddPartitionsToTxnResponse: KafkaResponse {
+/// Also answers TxnOffsetCommit.
+package struct KafkaTxnPartitionsResponse: KafkaResponse {
   package var throttleTimeMs: Int32 = 0
   package var topics: [KafkaTopic<KafkaPartitionResult>] = []
 

@@ -2,23 +2,9 @@
 package struct KafkaAlterConfigsRequest: KafkaRequest {
   package typealias Response = KafkaAlterConfigsResponse
 
-  package struct Resource: KafkaStruct {
-    package var resourceType: Int8 = 0
-    package var resourceName: String = ""
-    package var configs: [KafkaSetting] = []
-
-    package init() {}
-
-    package mutating func fields(_ field: inout KafkaCoder) {
-      field(&resourceType)
-      field(&resourceName)
-      field(&configs)
-    }
-  }
-
   package static let api: APIKey = .alterConfigs
 
-  package var resources: [Resource] = []
+  package var resources: [KafkaResourceChange<KafkaSetting>] = []
   package var validateOnly: Bool = false
 
   package init() {}
@@ -26,6 +12,21 @@ package struct KafkaAlterConfigsRequest: KafkaRequest {
   package mutating func fields(_ field: inout KafkaCoder) {
     field(&resources)
     field(&validateOnly)
+  }
+}
+
+/// A topic, broker or group, with the settings that a request changes.
+package struct KafkaResourceChange<Config: KafkaValue>: KafkaStruct {
+  package var resourceType: Int8 = 0
+  package var resourceName: String = ""
+  package var configs: [Config] = []
+
+  package init() {}
+
+  package mutating func fields(_ field: inout KafkaCoder) {
+    field(&resourceType)
+    field(&resourceName)
+    field(&configs)
   }
 }
 

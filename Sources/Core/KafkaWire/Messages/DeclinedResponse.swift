@@ -113,7 +113,7 @@ package struct DeclinedResponse: KafkaResponse {
         throttle, version >= 1 ? noError : KafkaErrorCode?.none,
         topics.map { topic in topic.map { Row($0, code, reason) } })
     case .describeTopicPartitions:
-      let topics: [Name] = try reader.read()
+      let topics: [KafkaName] = try reader.read()
       // Id, whether internal, partitions, operations. A null cursor follows the topics.
       let results: [Row] = topics.map {
         Row(unsupported, $0.name, KafkaUUID.zero, false, empty, Int32.min)
@@ -128,12 +128,6 @@ package struct DeclinedResponse: KafkaResponse {
   {
     topics.map { topic in topic.map { KafkaPartitionResult($0, code) } }
   }
-}
-
-private struct Name: KafkaStruct {
-  var name: String = ""
-
-  mutating func fields(_ field: inout KafkaCoder) { field(&name) }
 }
 
 private struct QuotaEntry: KafkaStruct {

@@ -2,19 +2,9 @@
 package struct KafkaDescribeQuorumRequest: KafkaRequest {
   package typealias Response = KafkaDescribeQuorumResponse
 
-  package struct Partition: KafkaStruct {
-    package var partitionIndex: Int32 = 0
-
-    package init() {}
-
-    package mutating func fields(_ field: inout KafkaCoder) {
-      field(&partitionIndex)
-    }
-  }
-
   package static let api: APIKey = .describeQuorum
 
-  package var topics: [KafkaTopic<Partition>] = []
+  package var topics: [KafkaTopic<KafkaPartition>] = []
 
   package init() {}
 

@@ -2,19 +2,9 @@
 package struct KafkaDescribeUserScramCredentialsRequest: KafkaRequest {
   package typealias Response = KafkaDescribeUserScramCredentialsResponse
 
-  package struct User: KafkaStruct {
-    package var name: String = ""
-
-    package init() {}
-
-    package mutating func fields(_ field: inout KafkaCoder) {
-      field(&name)
-    }
-  }
-
   package static let api: APIKey = .describeUserScramCredentials
 
-  package var users: [User]?
+  package var users: [KafkaName]?
 
   package init() {}
 

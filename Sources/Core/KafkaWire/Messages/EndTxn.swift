@@ -1,6 +1,6 @@
 /// Commits or aborts a transaction.
 package struct KafkaEndTxnRequest: KafkaRequest {
-  package typealias Response = KafkaEndTxnResponse
+  package typealias Response = KafkaTxnResponse
 
   package static let api: APIKey = .endTxn
 
@@ -19,7 +19,8 @@ package struct KafkaEndTxnRequest: KafkaRequest {
   }
 }
 
-package struct KafkaEndTxnResponse: KafkaResponse {
+/// Also answers AddOffsetsToTxn.
+package struct KafkaTxnResponse: KafkaResponse {
   package var throttleTimeMs: Int32 = 0
   package var errorCode: KafkaErrorCode = .none
 

@@ -1,20 +1,7 @@
 /// Changes single settings. The operations are set (0), delete (1), append (2) and subtract (3).
 package struct KafkaIncrementalAlterConfigsRequest: KafkaRequest {
   package typealias Response = KafkaAlterConfigsResponse
-
-  package struct Resource: KafkaStruct {
-    package var resourceType: Int8 = 0
-    package var resourceName: String = ""
-    package var configs: [Config] = []
-
-    package init() {}
-
-    package mutating func fields(_ field: inout KafkaCoder) {
-      field(&resourceType)
-      field(&resourceName)
-      field(&configs)
-    }
-  }
+  package typealias Resource = KafkaResourceChange<Config>
 
   package struct Config: KafkaStruct {
     package var name: String = ""

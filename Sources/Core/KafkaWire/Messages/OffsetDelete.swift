@@ -2,20 +2,10 @@
 package struct KafkaOffsetDeleteRequest: KafkaRequest {
   package typealias Response = KafkaOffsetDeleteResponse
 
-  package struct Partition: KafkaStruct {
-    package var partitionIndex: Int32 = 0
-
-    package init() {}
-
-    package mutating func fields(_ field: inout KafkaCoder) {
-      field(&partitionIndex)
-    }
-  }
-
   package static let api: APIKey = .offsetDelete
 
   package var groupId: String = ""
-  package var topics: [KafkaTopic<Partition>] = []
+  package var topics: [KafkaTopic<KafkaPartition>] = []
 
   package init() {}
 

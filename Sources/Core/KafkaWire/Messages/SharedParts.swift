@@ -35,6 +35,24 @@ package struct KafkaFetchTopic<Partition: KafkaValue>: KafkaStruct {
   }
 }
 
+/// A partition's index in a structure of its own, which may have tagged fields.
+package struct KafkaPartition: KafkaStruct {
+  package var partitionIndex: Int32 = 0
+
+  package init() {}
+
+  package mutating func fields(_ field: inout KafkaCoder) { field(&partitionIndex) }
+}
+
+/// The same for a name.
+package struct KafkaName: KafkaStruct {
+  package var name: String = ""
+
+  package init() {}
+
+  package mutating func fields(_ field: inout KafkaCoder) { field(&name) }
+}
+
 package struct KafkaPartitionResult: KafkaStruct {
   package var partitionIndex: Int32 = 0
   package var errorCode: KafkaErrorCode = .none

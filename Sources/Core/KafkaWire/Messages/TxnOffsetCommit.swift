@@ -1,6 +1,6 @@
 /// Stores offsets that a group gets if the transaction commits.
 package struct KafkaTxnOffsetCommitRequest: KafkaRequest {
-  package typealias Response = KafkaTxnOffsetCommitResponse
+  package typealias Response = KafkaTxnPartitionsResponse
 
   /// Has the fields of OffsetCommit, in other versions.
   package struct Partition: KafkaStruct {
@@ -37,18 +37,6 @@ package struct KafkaTxnOffsetCommitRequest: KafkaRequest {
     field(&generationId, 3...)
     field(&memberId, 3...)
     field(&groupInstanceId, 3...)
-    field(&topics)
-  }
-}
-
-package struct KafkaTxnOffsetCommitResponse: KafkaResponse {
-  package var throttleTimeMs: Int32 = 0
-  package var topics: [KafkaTopic<KafkaPartitionResult>] = []
-
-  package init() {}
-
-  package mutating func fields(_ field: inout KafkaCoder) {
-    field(&throttleTimeMs)
     field(&topics)
   }
 }

@@ -29,17 +29,13 @@ package struct MethodService: Sendable {
   }
 
   /// Refuses a request before its body is read, if the body could not change that.
-  func admit(_ reply: Reply, _ caller: Caller, _ gate: AccessGate) {
+  func admit(_ reply: Reply, _ caller: Caller, _ gate: AccessGate) throws(OperationError) {
     let bytes: Int? = reply.request.values("content-length").first.flatMap { Int($0) }
-    do { _ = try call(reply, caller, gate, bodyBytes: bytes) } catch { reply.fail(error) }
+    _ = try call(reply, caller, gate, bodyBytes: bytes)
   }
 
-  func serve(_ reply: Reply, _ caller: Caller, _ gate: AccessGate) {
-    do {
-      try call(reply, caller, gate, bodyBytes: reply.request.body.readableBytes).run()
-    } catch {
-      reply.fail(error)
-    }
+  func serve(_ reply: Reply, _ caller: Caller, _ gate: AccessGate) throws(OperationError) {
+    try call(reply, caller, gate, bodyBytes: reply.request.body.readableBytes).run()
   }
 
   /// - Parameter bodyBytes: nil if it is not known yet.

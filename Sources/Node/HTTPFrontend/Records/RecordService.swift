@@ -12,53 +12,43 @@ import Protobuf
 /// Appends on /v1/records, look-ups on /v1/keys, and cursors on /v1/cursors (docs/http.md).
 extension HTTPFrontend {
   /// Refuses a request before its body is read, if the body could not change that.
-  func admit(to route: LogRoute, _ reply: Reply, _ caller: Caller) {
-    do throws(OperationError) {
-      let method = try authorize(route, reply, caller)
-      guard method == .produce || method == .commitCursor else { throw .noBody }
-    } catch {
-      reply.fail(error)
-    }
+  func admit(to route: LogRoute, _ reply: Reply, _ caller: Caller) throws(OperationError) {
+    let method = try authorize(route, reply, caller)
+    guard method == .produce || method == .commitCursor else { throw .noBody }
   }
 
-  func serve(_ route: LogRoute, _ reply: Reply, _ caller: Caller) {
-    do throws(OperationError) {
-      let method = try authorize(route, reply, caller)
-      let service = try slot.current.get()
-      let core = service.core
-      reply.beginSpan(service)
-      let isWhole = try reply.request.isForWholeTopic()
-      if let log = route.log, !isWhole, method != .getLatest,
-        reply.request.parameter("partitioner") == nil
-      {
-        reply.reportPartitions(of: log, core)
+  func serve(_ route: LogRoute, _ reply: Reply, _ caller: Caller) throws(OperationError) {
+    let method = try authorize(route, reply, caller)
+    let service = try slot.current.get()
+    let core = service.core
+    reply.beginSpan(service)
+    let isWhole = try reply.request.isForWholeTopic()
+    if let log = route.log, !isWhole, method != .getLatest,
+      reply.request.parameter("partitioner") == nil
+    {
+      reply.reportPartitions(of: log, core)
+    }
+    switch (route, method) {
+    case (.records(let log), _): try append(to: log, service, reply, caller)
+    case (.work(let group), _): work(in: group, service, reply, caller)
+    case (.keys(let log), _): try latest(in: log, service, reply, caller)
+    case (.cursors(let log), _): listCursors(of: log, core, reply, caller)
+    case (.cursor(let log, let name), .commitCursor):
+      commit(name, of: log, isWhole: isWhole, service, reply, caller)
+    case (.cursor(let log, let name), .deleteCursor):
+      var request = DeleteCursorRequest(log: log, name: name)
+      request.wholeTopic = isWhole
+      change(request, core, reply, caller) { _ in
+        reply.send(HTTPResponse(204))
       }
-      switch (route, method) {
-      case (.records(let log), _): try append(to: log, service, reply, caller)
-      case (.work(let group), _): work(in: group, service, reply, caller)
-      case (.keys(let log), _): try latest(in: log, service, reply, caller)
-      case (.cursors(let log), _): listCursors(of: log, core, reply, caller)
-      case (.cursor(let log, let name), .commitCursor):
-        commit(name, of: log, isWhole: isWhole, service, reply, caller)
-      case (.cursor(let log, let name), .deleteCursor):
-        var request = DeleteCursorRequest(log: log, name: name)
+    case (.cursor(let log, let name), _):
+      reply.json { [gate] () throws(OperationError) in
+        var request = GetCursorRequest(log: log, name: name)
         request.wholeTopic = isWhole
-        change(request, core, reply, caller) { _ in
-          reply.send(HTTPResponse(204))
-        }
-      case (.cursor(let log, let name), _):
-        reply.run { [gate] () throws(OperationError) in
-          var request = GetCursorRequest(log: log, name: name)
-          request.wholeTopic = isWhole
-          let cursor = try await core.cursors.get(request)
-          try gate.check(method, on: log, caller)
-          return JSONObject(cursor: cursor).text
-        } then: {
-          reply.json($0)
-        }
+        let cursor = try await core.cursors.get(request)
+        try gate.check(method, on: log, caller)
+        return JSONObject(cursor: cursor).text
       }
-    } catch {
-      reply.fail(error)
     }
   }
 
@@ -203,7 +193,7 @@ extension HTTPFrontend {
     var request = ListCursorsRequest(
       log: log, prefix: query.parameter("prefix") ?? "", after: query.parameter("after") ?? "")
     request.afterLog = query.parameter("afterLog") ?? ""
-    reply.run { [gate, request] () throws(OperationError) in
+    reply.json { [gate, request] () throws(OperationError) in
       let page = try await core.cursors.list(request) {
         gate.permits(caller.subject, .listCursors, on: $0)
       }
@@ -212,8 +202,6 @@ extension HTTPFrontend {
       object.set("cursors", page.cursors.map { JSONObject(cursor: $0) })
       object.set("more", page.more)
       return object.text
-    } then: {
-      reply.json($0)
     }
   }
 

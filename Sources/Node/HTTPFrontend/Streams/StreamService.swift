@@ -16,38 +16,30 @@ extension HTTPFrontend {
   ]
 
   /// Refuses a request before its body is read, if the body could not change that.
-  func admitToStream(_ reply: Reply, _ caller: Caller) {
-    do throws(OperationError) {
-      let name = try reply.request.streamName()
-      if ["GET", "HEAD", "DELETE"].contains(reply.request.method) { throw .noBody }
-      // This refuses the method.
-      guard ["PUT", "POST"].contains(reply.request.method) else {
-        return serveStream(reply, caller)
-      }
-      // Only a chunked body can still turn out to be empty.
-      let actions = try reply.request.streamWrite(to: name).actions(hasRecords: true)
-      if let refusal = gate.denial(of: actions, on: name, to: caller) { throw refusal }
-    } catch {
-      reply.fail(error)
+  func admitToStream(_ reply: Reply, _ caller: Caller) throws(OperationError) {
+    let name = try reply.request.streamName()
+    if ["GET", "HEAD", "DELETE"].contains(reply.request.method) { throw .noBody }
+    // This refuses the method.
+    guard ["PUT", "POST"].contains(reply.request.method) else {
+      return try serveStream(reply, caller)
     }
+    // Only a chunked body can still turn out to be empty.
+    let actions = try reply.request.streamWrite(to: name).actions(hasRecords: true)
+    if let refusal = gate.denial(of: actions, on: name, to: caller) { throw refusal }
   }
 
-  func serveStream(_ reply: Reply, _ caller: Caller) {
+  func serveStream(_ reply: Reply, _ caller: Caller) throws(OperationError) {
     reply.headers += Self.containment
-    do throws(OperationError) {
-      let name = try reply.request.streamName()
-      switch reply.request.method {
-      case "GET": try read(name, reply, caller)
-      case "HEAD": try describe(name, reply, caller)
-      case "PUT", "POST": try write(try reply.request.streamWrite(to: name), reply, caller)
-      case "DELETE": try delete(name, reply, caller)
-      default:
-        reply.headers.append(("allow", "GET, HEAD, POST, PUT, DELETE"))
-        throw OperationError(
-          reason: .wrongMethod, "a stream does not support \(reply.request.method)")
-      }
-    } catch {
-      reply.fail(error)
+    let name = try reply.request.streamName()
+    switch reply.request.method {
+    case "GET": try read(name, reply, caller)
+    case "HEAD": try describe(name, reply, caller)
+    case "PUT", "POST": try write(try reply.request.streamWrite(to: name), reply, caller)
+    case "DELETE": try delete(name, reply, caller)
+    default:
+      reply.headers.append(("allow", "GET, HEAD, POST, PUT, DELETE"))
+      throw OperationError(
+        reason: .wrongMethod, "a stream does not support \(reply.request.method)")
     }
   }
 

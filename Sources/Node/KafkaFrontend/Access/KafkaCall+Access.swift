@@ -39,10 +39,8 @@ extension KafkaCall {
         TopicError(
           .policyViolation, "\(api.name) takes up to \(items.limit) items, not \(items.count)"))
     }
-    run { [users] () -> Result<AccessTable, OperationError> in
-      do throws(OperationError) { return .success(try await users.current()) } catch {
-        return .failure(error)
-      }
+    attempt { [users] () throws(OperationError) in
+      try await users.current()
     } then: { [gate = loop.configuration.gate] result in
       switch result {
       case .success(let table):

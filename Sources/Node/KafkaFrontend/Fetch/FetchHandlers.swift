@@ -2,16 +2,14 @@ import KafkaWire
 import LogOperations
 
 /// The requests that read partitions.
-final class FetchHandlers {
-  init(_ loop: KafkaLoop) {}
-
-  func add(to routes: inout KafkaRoutes) {
+enum FetchHandlers {
+  static func add(to routes: inout KafkaRoutes) {
     routes.add(fetch)
     routes.add(listOffsets)
     routes.add(offsetForLeaderEpoch)
   }
 
-  private func fetch(_ request: KafkaFetchRequest, _ call: KafkaCall<KafkaFetchResponse>) {
+  private static func fetch(_ request: KafkaFetchRequest, _ call: KafkaCall<KafkaFetchResponse>) {
     let counts: [Int] =
       request.topics.map(\.partitions.count) + request.forgottenTopicsData.map(\.partitions.count)
     guard call.admit(partitionCounts: counts),
@@ -28,7 +26,7 @@ final class FetchHandlers {
     }
   }
 
-  private func listOffsets(
+  private static func listOffsets(
     _ request: KafkaListOffsetsRequest, _ call: KafkaCall<KafkaListOffsetsResponse>
   ) {
     guard call.admit(partitionCounts: request.topics.map(\.partitions.count)),
@@ -37,7 +35,7 @@ final class FetchHandlers {
     ListOffsetsCall(request, isolation, call).begin()
   }
 
-  private func offsetForLeaderEpoch(
+  private static func offsetForLeaderEpoch(
     _ request: KafkaOffsetForLeaderEpochRequest,
     _ call: KafkaCall<KafkaOffsetForLeaderEpochResponse>
   ) {

@@ -1,10 +1,8 @@
 import KafkaWire
 
 /// The requests about groups and their offsets.
-final class GroupHandlers {
-  init(_ loop: KafkaLoop) {}
-
-  func add(to routes: inout KafkaRoutes) {
+enum GroupHandlers {
+  static func add(to routes: inout KafkaRoutes) {
     routes.add(MemberRequests.join)
     routes.add(MemberRequests.sync)
     routes.add(MemberRequests.heartbeat)

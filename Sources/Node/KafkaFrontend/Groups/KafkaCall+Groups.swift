@@ -55,15 +55,9 @@ extension KafkaCall {
     else {
       return respond(failure(.unknownMemberId))
     }
-    run {
-      [groups = loop.core.kafkaGroups, requester] () -> Result<KafkaGroupOutcome, OperationError> in
-      do throws(OperationError) {
-        return .success(try await groups.run(action, in: name, as: claim, by: requester))
-      } catch {
-        return .failure(error)
-      }
+    attempt { [groups = loop.core.kafkaGroups, requester] () throws(OperationError) in
+      try await groups.run(action, in: name, as: claim, by: requester)
     } then: { [self] result in
-      guard !isOver else { return }
       switch result {
       case .failure(let error):
         loop.core.limitReports.note(error, of: requester)

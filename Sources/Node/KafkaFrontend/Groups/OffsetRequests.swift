@@ -28,20 +28,20 @@ enum OffsetRequests {
   }
 
   static func commitInTransaction(
-    _ request: KafkaTxnOffsetCommitRequest, _ call: KafkaCall<KafkaTxnOffsetCommitResponse>
+    _ request: KafkaTxnOffsetCommitRequest, _ call: KafkaCall<KafkaTxnPartitionsResponse>
   ) {
     let claim: KafkaMemberClaim = MemberText.claim(
       request.memberId, instance: request.groupInstanceId, generation: request.generationId)
     let asked: [KafkaTopic<KafkaOffsetCommitRequest.Partition>] = request.topics.map { topic in
       topic.map { $0.offset }
     }
-    func failure(_ code: KafkaErrorCode) -> KafkaTxnOffsetCommitResponse {
-      KafkaTxnOffsetCommitResponse { $0.topics = results(of: asked, all: code) }
+    func failure(_ code: KafkaErrorCode) -> KafkaTxnPartitionsResponse {
+      KafkaTxnPartitionsResponse { $0.topics = results(of: asked, all: code) }
     }
     guard let name = call.admit(transaction: request.transactionalId, or: failure) else { return }
     call.settleOffsets(of: name)
     check(asked, of: request.groupId, call) { topics in
-      KafkaTxnOffsetCommitResponse { $0.topics = topics }
+      KafkaTxnPartitionsResponse { $0.topics = topics }
     } then: { offsets, group, response in
       call.transact(
         .commitOffsets(offsets, group: group, claim), for: name,

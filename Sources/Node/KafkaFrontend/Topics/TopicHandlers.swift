@@ -3,10 +3,8 @@ import LogAPI
 import LogOperations
 
 /// The requests that create, grow, truncate and delete topics.
-final class TopicHandlers {
-  init(_ loop: KafkaLoop) {}
-
-  func add(to routes: inout KafkaRoutes) {
+enum TopicHandlers {
+  static func add(to routes: inout KafkaRoutes) {
     routes.add(create)
     routes.add(grow)
     routes.add(delete)
@@ -14,7 +12,7 @@ final class TopicHandlers {
     ConfigHandlers.add(to: &routes)
   }
 
-  private func create(
+  private static func create(
     _ request: KafkaCreateTopicsRequest, _ call: KafkaCall<KafkaCreateTopicsResponse>
   ) {
     typealias Created = KafkaCreateTopicsResponse.Topic
@@ -53,7 +51,7 @@ final class TopicHandlers {
     }
   }
 
-  private func grow(
+  private static func grow(
     _ request: KafkaCreatePartitionsRequest, _ call: KafkaCall<KafkaCreatePartitionsResponse>
   ) {
     guard var batch = TopicBatch<_, Void>(call, count: request.topics.count) else { return }
@@ -73,7 +71,7 @@ final class TopicHandlers {
     }
   }
 
-  private func delete(
+  private static func delete(
     _ request: KafkaDeleteTopicsRequest, _ call: KafkaCall<KafkaDeleteTopicsResponse>
   ) {
     let asked: [KafkaDeleteTopicsRequest.Topic] =
@@ -81,20 +79,20 @@ final class TopicHandlers {
     guard asked.contains(where: { $0.topicId != .zero }) else {
       return delete(asked, call, unlessBehind: nil)
     }
-    call.loop.service.catchUp { [self] refusal in
+    call.loop.service.catchUp { refusal in
       call.map(asked) { topic -> KafkaDeleteTopicsRequest.Topic in
         guard topic.topicId != .zero else { return topic }
         return .init {
           ($0.name, $0.topicId) = (call.loop.core.topic(id: topic.topicId), topic.topicId)
         }
       } then: {
-        self.delete($0, call, unlessBehind: refusal)
+        delete($0, call, unlessBehind: refusal)
       }
     }
   }
 
   /// - Parameter asked: an id has the name of its topic, if there is one.
-  private func delete(
+  private static func delete(
     _ asked: [KafkaDeleteTopicsRequest.Topic], _ call: KafkaCall<KafkaDeleteTopicsResponse>,
     unlessBehind refusal: OperationError?
   ) {
@@ -123,7 +121,7 @@ final class TopicHandlers {
     }
   }
 
-  private func truncate(
+  private static func truncate(
     _ request: KafkaDeleteRecordsRequest, _ call: KafkaCall<KafkaDeleteRecordsResponse>
   ) {
     let count = request.topics.reduce(0) { $0 + $1.partitions.count }

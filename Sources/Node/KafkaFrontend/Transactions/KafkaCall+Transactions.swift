@@ -56,17 +56,11 @@ extension KafkaCall {
       case .commitOffsets(let offsets, _, _): offsets.count
       case .initialize, .addGroup, .end, .abort: 0
       }
-    run(isLight: partitions <= 100) {
-      [transactions = loop.core.transactions, connectionStamp, requester] () -> Result<
-        TransactionOutcome, OperationError
-      > in
-      do throws(OperationError) {
-        return .success(
-          try await transactions.run(
-            action, for: name, as: producer, on: connectionStamp, by: requester))
-      } catch {
-        return .failure(error)
-      }
+    attempt(isLight: partitions <= 100) {
+      [transactions = loop.core.transactions, connectionStamp, requester] () throws(OperationError)
+      in
+      try await transactions.run(
+        action, for: name, as: producer, on: connectionStamp, by: requester)
     } then: { [self] result in
       switch result {
       case .failure(let error):

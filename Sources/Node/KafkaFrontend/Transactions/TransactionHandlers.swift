@@ -48,10 +48,10 @@ enum TransactionHandlers {
 
   /// Adds all partitions or none.
   private static func addPartitions(
-    _ request: KafkaAddPartitionsToTxnRequest, _ call: KafkaCall<KafkaAddPartitionsToTxnResponse>
+    _ request: KafkaAddPartitionsToTxnRequest, _ call: KafkaCall<KafkaTxnPartitionsResponse>
   ) {
-    func response(_ code: KafkaErrorCode) -> KafkaAddPartitionsToTxnResponse {
-      KafkaAddPartitionsToTxnResponse {
+    func response(_ code: KafkaErrorCode) -> KafkaTxnPartitionsResponse {
+      KafkaTxnPartitionsResponse {
         $0.topics = request.topics.map { topic in topic.map { KafkaPartitionResult($0, code) } }
       }
     }
@@ -65,7 +65,7 @@ enum TransactionHandlers {
       let count: Int = request.topics.reduce(0) { $0 + $1.partitions.count }
       guard logs.count == count else {
         return call.respond(
-          KafkaAddPartitionsToTxnResponse { $0.topics = topics.map { $0.results } }, elements: count
+          KafkaTxnPartitionsResponse { $0.topics = topics.map { $0.results } }, elements: count
         )
       }
       call.transact(
@@ -96,10 +96,10 @@ enum TransactionHandlers {
   }
 
   private static func addOffsets(
-    _ request: KafkaAddOffsetsToTxnRequest, _ call: KafkaCall<KafkaAddOffsetsToTxnResponse>
+    _ request: KafkaAddOffsetsToTxnRequest, _ call: KafkaCall<KafkaTxnResponse>
   ) {
-    func response(_ code: KafkaErrorCode) -> KafkaAddOffsetsToTxnResponse {
-      KafkaAddOffsetsToTxnResponse { $0.errorCode = code }
+    func response(_ code: KafkaErrorCode) -> KafkaTxnResponse {
+      KafkaTxnResponse { $0.errorCode = code }
     }
     guard let name = call.admit(transaction: request.transactionalId, or: response),
       let group = call.admit(group: request.groupId, or: response)
@@ -112,9 +112,9 @@ enum TransactionHandlers {
     }
   }
 
-  private static func end(_ request: KafkaEndTxnRequest, _ call: KafkaCall<KafkaEndTxnResponse>) {
-    func response(_ code: KafkaErrorCode) -> KafkaEndTxnResponse {
-      KafkaEndTxnResponse { $0.errorCode = code }
+  private static func end(_ request: KafkaEndTxnRequest, _ call: KafkaCall<KafkaTxnResponse>) {
+    func response(_ code: KafkaErrorCode) -> KafkaTxnResponse {
+      KafkaTxnResponse { $0.errorCode = code }
     }
     guard let name = call.admit(transaction: request.transactionalId, or: response) else { return }
     call.settleOffsets(of: name)

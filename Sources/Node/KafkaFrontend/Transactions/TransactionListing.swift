@@ -1,3 +1,4 @@
+import ClusterProtocol
 import Expressions
 import ReplicaAccess
 import KafkaWire
@@ -45,17 +46,17 @@ enum TransactionListing {
       }
       var bytes: Int = 0
       for found in all where wanted.contains(state(of: found)) {
-        let producer: Int64 = Int64(clamping: found.producerID)
-        let age: UInt64 = now - min(now, found.startedUnixNano)
+        let producer: Int64 = Int64(clamping: found.head.producer)
+        let age: UInt64 = now - min(now, found.head.started)
         guard producers.isEmpty || producers.contains(producer),
           Int64(age / 1_000_000) > request.durationFilter
         else { continue }
         response.transactionStates.append(
           .init {
-            ($0.transactionalId, $0.producerId) = (KafkaGroupName.id(of: found.name), producer)
+            ($0.transactionalId, $0.producerId) = (KafkaGroupName.id(of: found.head.id), producer)
             $0.transactionState = state(of: found)
           })
-        bytes += itemBytes + found.name.utf8.count
+        bytes += itemBytes + found.head.id.utf8.count
       }
       return (response: response, bytes: bytes)
     }
@@ -131,14 +132,14 @@ enum TransactionListing {
     }
     var new: Description = Description()
     (new.transactionalId, new.transactionState) = (
-      KafkaGroupName.id(of: found.name), state(of: found)
+      KafkaGroupName.id(of: found.head.id), state(of: found)
     )
     (new.producerId, new.producerEpoch) = (
-      Int64(clamping: found.producerID), Int16(clamping: found.epoch)
+      Int64(clamping: found.head.producer), Int16(clamping: found.head.epoch)
     )
-    new.transactionTimeoutMs = Int32(clamping: found.timeoutMs)
-    if found.phase == .open {
-      new.transactionStartTimeMs = Int64(found.startedUnixNano / 1_000_000)
+    new.transactionTimeoutMs = Int32(clamping: found.head.timeoutMs)
+    if found.head.status == .open {
+      new.transactionStartTimeMs = Int64(found.head.started / 1_000_000)
     }
     new.topics = byTopic.sorted { $0.key < $1.key }.map {
       KafkaTopic<Int32>(name: $0.key, partitions: $0.value.sorted())
@@ -147,7 +148,7 @@ enum TransactionListing {
   }
 
   private static func state(of found: TransactionSummary) -> String {
-    switch found.phase {
+    switch found.head.status {
     case .empty: "Empty"
     case .open: "Ongoing"
     case .committed: "CompleteCommit"

@@ -117,15 +117,8 @@ extension InitProducerRequest: LogCommand {
   {
     let bytes = name.utf8.count
     guard bytes <= 128 else { throw .invalid("name", "\(bytes) bytes, the limit is 128") }
-    let outcome = await core.runner.request(
-      .initProducer(subject: rights.subject, name: name), by: rights)
-    if case .producer(let id, let epoch) = outcome {
-      return InitProducerResponse(producerID: id, producerEpoch: epoch)
-    }
-    guard let failure = core.runner.failure(of: outcome) else {
-      preconditionFailure("InitProducer has the outcome \(outcome)")
-    }
-    throw OperationError(failure)
+    return try core.producer(
+      in: await core.runner.request(.initProducer(subject: rights.subject, name: name), by: rights))
   }
 }
 

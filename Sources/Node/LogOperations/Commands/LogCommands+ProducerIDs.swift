@@ -21,11 +21,16 @@ extension LogCommands {
 
   func newProducerHere(by rights: CallRights) async throws(OperationError) -> InitProducerResponse {
     try rights.check()
-    let outcome = await core.runner.request(.newProducerID, by: rights)
+    return try core.producer(in: await core.runner.request(.newProducerID, by: rights))
+  }
+}
+
+extension LogServiceCore {
+  func producer(in outcome: CommandOutcome) throws(OperationError) -> InitProducerResponse {
     if case .producer(let id, let epoch) = outcome {
       return InitProducerResponse(producerID: id, producerEpoch: epoch)
     }
-    guard let failure = core.runner.failure(of: outcome) else {
+    guard let failure = runner.failure(of: outcome) else {
       preconditionFailure("a request for a producer id has the outcome \(outcome)")
     }
     throw OperationError(failure)

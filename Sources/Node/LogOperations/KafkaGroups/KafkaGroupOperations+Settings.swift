@@ -36,16 +36,14 @@ extension KafkaGroupOperations {
     mayConfigure: @escaping @Sendable (_ subject: String, _ group: String) -> Bool
   ) async -> Result<[UInt8], OperationError>? {
     guard call.method == Self.configureMethod else { return nil }
-    do throws(OperationError) {
+    return await Result.of { () async throws(OperationError) -> [UInt8] in
       let request: KafkaGroupChange = try core.commands.decode(call.request)
       try GroupOperations.check(request.name, mayBeKafka: true)
       let caller = Requester(call.subject, at: nil, mayForward: false) { _, _ in
         mayConfigure(call.subject, request.name)
       }
       try await configure(request.name, KafkaGroupSettings(in: request), by: caller)
-      return .success([])
-    } catch {
-      return .failure(error)
+      return []
     }
   }
 

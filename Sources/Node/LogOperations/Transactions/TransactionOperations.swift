@@ -58,7 +58,8 @@ package struct TransactionOperations: Sendable {
     let table: TransactionTable = try await current().transactions
     guard caller.permits(Self.action, nil) else { return [] }
     let found: [Transaction] = openOnly ? table.open.sorted { $0.id < $1.id } : table.all
-    return found.compactMap { caller.permits(Self.action, $0.id) ? TransactionSummary($0) : nil }
+    return found.filter { caller.permits(Self.action, $0.id) }
+      .map { TransactionSummary(head: $0.head, logs: []) }
   }
 
   /// Nil for an id that is unknown, or that the caller may not use.
@@ -71,7 +72,7 @@ package struct TransactionOperations: Sendable {
       guard let found = table[name], caller.permits(Self.action, name) else { return nil }
       let all: [String] = found.logs.sorted().compactMap { logs[id: $0]?.name }
       let visible: [String] = all.filter(caller.knows(log:))
-      return TransactionSummary(found, logs: visible)
+      return TransactionSummary(head: found.head, logs: visible)
     }
   }
 
