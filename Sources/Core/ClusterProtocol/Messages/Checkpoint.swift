@@ -103,14 +103,8 @@ package struct ProducerState: ProtobufMessage {
       case .length(1): try reader.message(into: &producer)
       case .varint(2): lastIndex = try reader.varint()
       case .length(3): try reader.message(appendingTo: &appended)
-      case .varint(4): requests.append(try reader.varint())
-      case .length(4):
-        try reader.packed { number throws(ProtobufError) in
-          requests.append(try number.varint())
-        }
-      case .varint(5): logs.append(try reader.varint())
-      case .length(5):
-        try reader.packed { number throws(ProtobufError) in logs.append(try number.varint()) }
+      case .varint(4), .length(4): try reader.varints(tag, appendingTo: &requests)
+      case .varint(5), .length(5): try reader.varints(tag, appendingTo: &logs)
       default: try reader.skip(tag)
       }
     }

@@ -76,7 +76,7 @@ package struct MembersEntry: TableDrivenMessage {
 }
 
 /// Content of a log entry that registers a producer, or gives a known one its next epoch.
-package struct ProducerEntry: ProtobufMessage {
+package struct ProducerEntry: TableDrivenMessage {
   package var id: UInt64 = 0
   package var epoch: UInt32 = 0
   package var subject = ""
@@ -92,27 +92,10 @@ package struct ProducerEntry: ProtobufMessage {
   }
 
   package static let descriptorName = "raft.v1.Producer"
-  package static let fields = [
-    FieldDescription(1, "id", .uint64), FieldDescription(2, "epoch", .uint32),
-    FieldDescription(3, "subject", .string), FieldDescription(4, "name", .string),
+  package static let table: [TableField<Self>] = [
+    .uint64(1, "id", \.id),
+    .uint32(2, "epoch", \.epoch),
+    .string(3, "subject", \.subject),
+    .string(4, "name", \.name),
   ]
-
-  package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
-    while let tag = try reader.next() {
-      switch tag {
-      case .varint(1): id = try reader.varint()
-      case .varint(2): epoch = try reader.uint32()
-      case .length(3): subject = try reader.string(field: 3)
-      case .length(4): name = try reader.string(field: 4)
-      default: try reader.skip(tag)
-      }
-    }
-  }
-
-  package func write(to writer: inout WireWriter) {
-    writer.varint(1, id)
-    writer.varint(2, epoch)
-    writer.string(3, subject)
-    writer.string(4, name)
-  }
 }

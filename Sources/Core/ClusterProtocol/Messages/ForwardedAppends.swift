@@ -92,9 +92,7 @@ package struct ForwardedAppend: ProtobufMessage {
       case .length(8): log = try reader.string(field: 8)
       case .varint(9): isAtomic = try reader.bool()
       case .length(10): try reader.message(into: &stream)
-      case .varint(11): keyHashes.append(try reader.varint())
-      case .length(11):
-        try reader.packed { inner throws(ProtobufError) in keyHashes.append(try inner.varint()) }
+      case .varint(11), .length(11): try reader.varints(tag, appendingTo: &keyHashes)
       case .varint(12): partitions = try reader.uint32()
       default: try reader.skip(tag)
       }
@@ -185,15 +183,8 @@ package struct ForwardedOutcome: ProtobufMessage {
       case .varint(3): isDuplicate = try reader.bool()
       case .length(4): try reader.message(into: &failure)
       case .varint(5): partitions = try reader.uint32()
-      case .varint(6): recordPartitions.append(try reader.varint())
-      case .length(6):
-        try reader.packed { inner throws(ProtobufError) in
-          recordPartitions.append(try inner.varint())
-        }
-      case .varint(7): recordOffsets.append(try reader.varint())
-      case .length(7):
-        try reader.packed { inner throws(ProtobufError) in recordOffsets.append(try inner.varint())
-        }
+      case .varint(6), .length(6): try reader.varints(tag, appendingTo: &recordPartitions)
+      case .varint(7), .length(7): try reader.varints(tag, appendingTo: &recordOffsets)
       default: try reader.skip(tag)
       }
     }
@@ -211,7 +202,7 @@ package struct ForwardedOutcome: ProtobufMessage {
 }
 
 /// Why a forwarded request failed.
-package struct ForwardedFailure: ProtobufMessage, Equatable {
+package struct ForwardedFailure: TableDrivenMessage, Equatable {
   /// The numbers of the kinds are in `LogFailure+Forwarding.swift`.
   package var kind: UInt32 = 0
   /// What the failure tells: an offset, for example, or the name of a file.
@@ -227,31 +218,11 @@ package struct ForwardedFailure: ProtobufMessage, Equatable {
   }
 
   package static let descriptorName = "raft.v1.ForwardedFailure"
-  package static let fields = [
-    FieldDescription(1, "kind", .uint32), FieldDescription(2, "numbers", .uint64, repeated: true),
-    FieldDescription(3, "texts", .string, repeated: true),
+  package static let table: [TableField<Self>] = [
+    .uint32(1, "kind", \.kind),
+    .packed(2, "numbers", \.numbers),
+    .strings(3, "texts", \.texts),
   ]
-
-  package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
-    while let tag = try reader.next() {
-      switch tag {
-      case .varint(1): kind = try reader.uint32()
-      case .varint(2): numbers.append(try reader.varint())
-      case .length(2):
-        var numbers = numbers
-        try reader.packed { inner throws(ProtobufError) in numbers.append(try inner.varint()) }
-        self.numbers = numbers
-      case .length(3): texts.append(try reader.string(field: 3))
-      default: try reader.skip(tag)
-      }
-    }
-  }
-
-  package func write(to writer: inout WireWriter) {
-    writer.varint(1, kind)
-    writer.packed(2, numbers) { $0.rawVarint($1) }
-    for text in texts { writer.string(3, text, always: true) }
-  }
 }
 
 /// A call that a server which does not lead passes on to the leader for a client: a change of the log or the cluster.

@@ -59,13 +59,9 @@ package struct GroupChange: ProtobufMessage, Equatable {
       case .varint(8): skipped = try reader.varint()
       case .fixed64(9): updated = try reader.fixed64()
       case .length(10): try reader.message(appendingTo: &joined)
-      case .varint(11): left.append(try reader.varint())
-      case .length(11):
-        try reader.packed { number throws(ProtobufError) in left.append(try number.varint()) }
+      case .varint(11), .length(11): try reader.varints(tag, appendingTo: &left)
       case .length(12): try reader.message(appendingTo: &slots)
-      case .varint(13): positions.append(try reader.varint())
-      case .length(13):
-        try reader.packed { number throws(ProtobufError) in positions.append(try number.varint()) }
+      case .varint(13), .length(13): try reader.varints(tag, appendingTo: &positions)
       case .length(14): try reader.message(appendingTo: &suspects)
       case .length(15): try reader.message(into: &letters)
       default: try reader.skip(tag)

@@ -138,7 +138,7 @@ package struct LogChange: ProtobufMessage, Equatable {
 }
 
 /// Where a named log starts. `index`, `bytes` and `time` describe the part with the first record, or an earlier place.
-package struct NamedLogStart: ProtobufMessage, Equatable {
+package struct NamedLogStart: TableDrivenMessage, Equatable {
   /// Offset of the first record that is not deleted.
   package var offset: UInt64 = 0
   /// The log needs no entry before this one.
@@ -158,41 +158,16 @@ package struct NamedLogStart: ProtobufMessage, Equatable {
   package init() {}
 
   package static let descriptorName = "raft.v1.NamedLogStart"
-  package static let fields = [
-    FieldDescription(1, "offset", .uint64),
-    FieldDescription(2, "index", .uint64),
-    FieldDescription(3, "bytes", .uint64),
-    FieldDescription(4, "time", .fixed64),
-    FieldDescription(5, "is_rough", .bool), FieldDescription(6, "part_bytes", .uint64),
-    FieldDescription(7, "deleted_index", .uint64), FieldDescription(8, "deleted_position", .uint32),
+  package static let table: [TableField<Self>] = [
+    .uint64(1, "offset", \.offset),
+    .uint64(2, "index", \.index),
+    .uint64(3, "bytes", \.bytes),
+    .fixed64(4, "time", \.time),
+    .bool(5, "is_rough", \.isRough),
+    .uint64(6, "part_bytes", \.partBytes),
+    .uint64(7, "deleted_index", \.deletedIndex),
+    .uint32(8, "deleted_position", \.deletedPosition),
   ]
-
-  package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
-    while let tag = try reader.next() {
-      switch tag {
-      case .varint(1): offset = try reader.varint()
-      case .varint(2): index = try reader.varint()
-      case .varint(3): bytes = try reader.varint()
-      case .fixed64(4): time = try reader.fixed64()
-      case .varint(5): isRough = try reader.bool()
-      case .varint(6): partBytes = try reader.varint()
-      case .varint(7): deletedIndex = try reader.varint()
-      case .varint(8): deletedPosition = try reader.uint32()
-      default: try reader.skip(tag)
-      }
-    }
-  }
-
-  package func write(to writer: inout WireWriter) {
-    writer.varint(1, offset)
-    writer.varint(2, index)
-    writer.varint(3, bytes)
-    writer.fixed64(4, time)
-    writer.bool(5, isRough)
-    writer.varint(6, partBytes)
-    writer.varint(7, deletedIndex)
-    writer.varint(8, deletedPosition)
-  }
 }
 
 /// A named log in a checkpoint.

@@ -39,9 +39,7 @@ package struct ProducerBatches: ProtobufMessage, Equatable {
       case .length(3): subject = try reader.string(field: 3)
       case .varint(4): epoch = try reader.uint32()
       case .fixed64(5): idleFrom = try reader.fixed64()
-      case .varint(6): batches.append(try reader.varint())
-      case .length(6):
-        try reader.packed { number throws(ProtobufError) in batches.append(try number.varint()) }
+      case .varint(6), .length(6): try reader.varints(tag, appendingTo: &batches)
       case .varint(7): isTransactional = try reader.bool()
       case .varint(8): renews = try reader.bool()
       default: try reader.skip(tag)

@@ -1,7 +1,7 @@
 package import Protobuf
 
 /// A problem of a server that needs an operator's attention.
-package struct ServerAlarm: ProtobufMessage, Equatable {
+package struct ServerAlarm: TableDrivenMessage, Equatable {
   /// The name of an `AlarmKind`, or a kind of a newer server.
   package var kind = ""
   package var message = ""
@@ -33,26 +33,9 @@ package struct ServerAlarm: ProtobufMessage, Equatable {
   }
 
   package static let descriptorName = "raft.v1.ServerAlarm"
-  package static let fields = [
-    FieldDescription(1, "kind", .string),
-    FieldDescription(2, "message", .string),
-    FieldDescription(3, "since_unix_nano", .fixed64),
+  package static let table: [TableField<Self>] = [
+    .string(1, "kind", \.kind),
+    .string(2, "message", \.message),
+    .fixed64(3, "since_unix_nano", \.sinceUnixNano),
   ]
-
-  package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
-    while let tag = try reader.next() {
-      switch tag {
-      case .length(1): kind = try reader.string(field: 1)
-      case .length(2): message = try reader.string(field: 2)
-      case .fixed64(3): sinceUnixNano = try reader.fixed64()
-      default: try reader.skip(tag)
-      }
-    }
-  }
-
-  package func write(to writer: inout WireWriter) {
-    writer.string(1, kind)
-    writer.string(2, message)
-    writer.fixed64(3, sinceUnixNano)
-  }
 }
