@@ -15,9 +15,9 @@ import Testing
     var alarms = RaisedAlarms()
     let (low, lower) = (ServerAlarm("DISK_LOW", "2 left"), ServerAlarm("DISK_LOW", "1 left"))
     #expect(alarms.update([low], at: 1).map(\.sinceUnixNano) == [1])
-    alarms.replace(outside: [ServerAlarm("OTHER", "")])
+    alarms.outside = [ServerAlarm("OTHER", "")]
     #expect(alarms.update([lower], at: 2).map(\.sinceUnixNano) == [1, 2])
-    alarms.replace(outside: [])
+    alarms.outside = []
     #expect(alarms.update([], at: 3) == [])
     #expect(alarms.update([low], at: 4).map(\.sinceUnixNano) == [4])
   }

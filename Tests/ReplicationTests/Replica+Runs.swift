@@ -6,7 +6,7 @@ extension Replica {
   var isIncomplete: Bool { catchUp.fetch != nil }
 
   var lostRecords: LostRecords? {
-    if case .lost(let records) = maintenance.gapContent { records } else { nil }
+    if case .lost(let records) = maintenance.packing.gapContent { records } else { nil }
   }
 
   func retentionRun(at now: Instant) -> RetentionRun { maintenance.retentionRun(facts(at: now)) }

@@ -188,10 +188,7 @@ package struct ClusterAdministrator: ClusterOperations {
   package func add(_ request: AddServerRequest, _ rights: CallRights) async -> OperationError? {
     if let refusal = leaderRefusal() { return refusal }
     let found: Introduction
-    switch await introduction(at: request.rpcAddr) {
-    case .success(let introduction): found = introduction
-    case .failure(let refusal): return refusal
-    }
+    do { found = try await introduction(at: request.rpcAddr) } catch { return error }
     guard let server = found.sender, server.hasName(request.id) else {
       return .invalid(
         "id",
@@ -231,29 +228,22 @@ package struct ClusterAdministrator: ClusterOperations {
   }
 
   /// Calls the server at an address: only that proves that the cluster can reach it there, and who it is.
-  private func introduction(at address: String) async -> Result<Introduction, OperationError> {
-    func unreachable(_ why: String) -> Result<Introduction, OperationError> {
-      .failure(
-        OperationError(
-          reason: .serverUnreachable, "the server at \(address) \(why)",
-          metadata: [("addr", address)]))
-    }
-    guard let parsed = PeerAddress(address) else {
-      return .failure(.invalid("rpc_addr", "not host:port"))
-    }
+  private func introduction(at address: String) async throws(OperationError) -> Introduction {
+    guard let parsed = PeerAddress(address) else { throw .invalid("rpc_addr", "not host:port") }
+    var why: String = "does not identify itself"
     do throws(RPCError) {
-      let found = try await runner.meet(at: parsed)
-      return found.map { .success($0) } ?? unreachable("does not identify itself")
+      if let found = try await runner.meet(at: parsed) { return found }
     } catch .status(let status) where status.code == .permissionDenied {
-      return .failure(
-        OperationError(
-          reason: .peerRefused,
-          "the server at \(address) does not accept the certificate of \(about.nodeID): its setting tls.peerNames "
-            + "must match the certificate names of all servers (\(status.message))",
-          metadata: [("addr", address)]))
+      throw OperationError(
+        reason: .peerRefused,
+        "the server at \(address) does not accept the certificate of \(about.nodeID): its setting tls.peerNames "
+          + "must match the certificate names of all servers (\(status.message))",
+        metadata: [("addr", address)])
     } catch {
-      return unreachable("does not answer: \(error)")
+      why = "does not answer: \(error)"
     }
+    throw OperationError(
+      reason: .serverUnreachable, "the server at \(address) \(why)", metadata: [("addr", address)])
   }
 
   /// Carries out a server's request about its own membership. Returns nil on success.
@@ -261,10 +251,7 @@ package struct ClusterAdministrator: ClusterOperations {
     if let refusal = leaderRefusal() { return refusal }
     guard let server = request.server else { return .invalid("server", "missing") }
     let found: Introduction
-    switch await introduction(at: server.address) {
-    case .success(let introduction): found = introduction
-    case .failure(let refusal): return refusal
-    }
+    do { found = try await introduction(at: server.address) } catch { return error }
     guard found.sender?.id == server.id else {
       return OperationError(
         reason: .serverUnreachable,

@@ -73,7 +73,7 @@ package enum MaintenanceResult: Sendable {
 }
 
 /// What an operator should know of maintenance.
-package indirect enum MaintenanceNotice {
+package indirect enum MaintenanceNotice: Sendable {
   /// Retention removed the oldest segment.
   case removed(RetentionStep)
   /// Packs have replaced the oldest segment, which ended with this entry and had this size.

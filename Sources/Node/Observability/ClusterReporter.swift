@@ -1,5 +1,6 @@
 import ClusterProtocol
 package import CommitLog
+import Maintenance
 import ReplicaAccess
 package import ReplicaRunner
 package import Replication
@@ -84,30 +85,12 @@ package final class ClusterReporter: Sendable {
           "file": "\(file)", "byte": .stringConvertible(fault.position),
           "entry": .stringConvertible(fault.index),
         ])
-    case .removed(let step):
-      logger.info(
-        "removed the oldest segment of the log",
-        metadata: [
-          "cause": "\(step.cause.rawValue)", "records": .stringConvertible(step.removed.count),
-          "start": .stringConvertible(step.removed.upperBound),
-          "bytes": .stringConvertible(step.bytes),
-        ])
-    case .packed(let last, let bytes):
-      logger.info(
-        "packed the oldest segment of the log",
-        metadata: ["lastEntry": .stringConvertible(last), "bytes": .stringConvertible(bytes)])
+    case .maintained(let notice): maintained(notice)
     case .cleaning(let text): logger.debug("cleaning", metadata: ["plan": .string(text)])
     case .restorePoint(let index, let bytes):
       logger.info(
         "the bucket has a new restore point",
         metadata: ["lastEntry": .stringConvertible(index), "bytes": .stringConvertible(bytes)])
-    case .packFaults(let entries?):
-      logger.critical(
-        "packed records are missing or damaged: requesting them from the other servers",
-        metadata: ["entries": "\(entries.lowerBound)-\(entries.upperBound)"])
-    case .packingFailed(let error):
-      logger.error("packing failed: retrying every second", metadata: ["error": "\(error)"])
-    case .packFaults(nil): logger.notice("the packed records were restored from other servers")
     case .logDeleted(let name, let records, let hasExpired):
       logger.info(
         hasExpired ? "a log has expired and was deleted" : "a log was deleted",
@@ -122,13 +105,6 @@ package final class ClusterReporter: Sendable {
           "records": .stringConvertible(loss.records),
           "cursors": .stringConvertible(loss.cursors),
         ])
-    case .retentionFailed(let error):
-      logger.error(
-        "retention failed: retrying every second", metadata: ["error": "\(error)"])
-    case .compactionFailed(let log, let error):
-      logger.error(
-        "compaction of a log failed: retrying later",
-        metadata: ["log": "\(log)", "error": "\(error)"])
     case .tooManyReads(let limit):
       logger.info(
         "a client has reached a limit", metadata: ["limit": "\(limit) waiting linearizable reads"])
@@ -142,6 +118,41 @@ package final class ClusterReporter: Sendable {
         metadata: [
           "startsAfterEntry": .stringConvertible(index), "startOffset": .stringConvertible(start),
         ])
+    }
+  }
+
+  private func maintained(_ notice: MaintenanceNotice) {
+    switch notice {
+    case .removed(let step):
+      logger.info(
+        "removed the oldest segment of the log",
+        metadata: [
+          "cause": "\(step.cause.rawValue)", "records": .stringConvertible(step.removed.count),
+          "start": .stringConvertible(step.removed.upperBound),
+          "bytes": .stringConvertible(step.bytes),
+        ])
+    case .packed(let last, let bytes):
+      logger.info(
+        "packed the oldest segment of the log",
+        metadata: ["lastEntry": .stringConvertible(last), "bytes": .stringConvertible(bytes)])
+    case .packFaults(let entries?):
+      logger.critical(
+        "packed records are missing or damaged: requesting them from the other servers",
+        metadata: ["entries": "\(entries.lowerBound)-\(entries.upperBound)"])
+    case .packingFailed(let error):
+      logger.error("packing failed: retrying every second", metadata: ["error": "\(error)"])
+    case .packFaults(nil): logger.notice("the packed records were restored from other servers")
+    case .retentionFailed(let error):
+      logger.error(
+        "retention failed: retrying every second", metadata: ["error": "\(error)"])
+    case .compactionFailed(let log, let error):
+      logger.error(
+        "compaction of a log failed: retrying later",
+        metadata: ["log": "\(log)", "error": "\(error)"])
+    case .bucketFailed(let error):
+      logger.warning(
+        "cannot evict records or get them from the bucket; retrying",
+        metadata: ["error": "\(error)"])
     }
   }
 

@@ -17,8 +17,6 @@ final class PeerLink {
   private let calls: RPCChannel
   private var forwards: ForwardStream?
   private var spareWriter: WireWriter?
-  /// Feature level of the log, which this server announces when it opens a stream.
-  private var groupLevel: UInt32
 
   /// - Parameters:
   ///   - tls: this server's client certificate; nil for plaintext.
@@ -29,7 +27,6 @@ final class PeerLink {
     onEnd: @escaping (_ isBulk: Bool, String?) -> Void
   ) {
     self.address = address
-    groupLevel = hello.groupLevel
     func stream(_ isBulk: Bool) -> PeerStream {
       PeerStream(
         RPCChannel(address.channel(tls), on: eventLoop), hello,
@@ -90,8 +87,7 @@ final class PeerLink {
 
   /// Sets the log's feature level. Must be called before an entry that raises it is sent, and after one was withdrawn.
   func set(groupLevel: UInt32) {
-    guard groupLevel != self.groupLevel else { return }
-    self.groupLevel = groupLevel
+    guard groupLevel != urgent.hello.groupLevel else { return }
     urgent.set(groupLevel: groupLevel)
     bulk.set(groupLevel: groupLevel)
   }

@@ -1,4 +1,5 @@
 package import ClusterProtocol
+package import Maintenance
 package import ReplicaAccess
 package import Raft
 package import CommitLog
@@ -23,21 +24,13 @@ package enum RaftEvent: Sendable {
   case damaged(CommitLogError)
   /// The repair of this log file has ended, with this result.
   case repaired(String, RepairOutcome)
-  /// Retention deleted the oldest segment of the log.
-  case removed(RetentionStep)
+  case maintained(MaintenanceNotice)
   /// A named log with so many records was deleted, by a client or because it has expired.
   case logDeleted(String, records: UInt64, hasExpired: Bool)
-  /// Packs have replaced the oldest segment, which ended with this entry and had this size.
-  case packed(through: UInt64, bytes: UInt64)
   /// What cleaning does or waits for has changed.
   case cleaning(String)
-  /// The pack of these entries is missing or damaged; nil: none is any more.
-  case packFaults(ClosedRange<UInt64>?)
   /// The bucket has a new restore point, which ends with this entry and has this size.
   case restorePoint(index: UInt64, bytes: UInt64)
-  case packingFailed(CommitLogError)
-  case retentionFailed(CommitLogError)
-  case compactionFailed(log: String, CommitLogError)
   case cursorLoss(CursorLoss)
   case warning(String, fields: [String: String])
   /// A follower needs log entries that the leader has removed, so it gets a snapshot.

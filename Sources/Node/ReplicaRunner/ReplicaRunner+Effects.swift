@@ -79,7 +79,7 @@ extension ReplicaRunner {
     case .refused(let refusal, let node):
       if links.shouldReport(refusal, from: node) { notice(.refused(node, refusal)) }
     case .maintain(let job): run(job)
-    case .maintained(let news): notice(RaftEvent(news))
+    case .maintained(let news): notice(.maintained(news))
     case .askForState(let request, let node): askForState(request, from: node)
     case .askForLeader(let others): askForLeader(others)
     case .leaderAbsence(let new, let old): reportLeaderAbsence(new, before: old)
@@ -115,24 +115,6 @@ extension ReplicaRunner {
       guard isBulk else { return }
       self.step { self.replica.handle(.disconnected(node), at: $0) }
     }
-  }
-}
-
-extension RaftEvent {
-  fileprivate init(_ notice: MaintenanceNotice) {
-    self =
-      switch notice {
-      case .removed(let step): .removed(step)
-      case .packed(let last, let bytes): .packed(through: last, bytes: bytes)
-      case .packFaults(let entries): .packFaults(entries)
-      case .retentionFailed(let error): .retentionFailed(error)
-      case .packingFailed(let error): .packingFailed(error)
-      case .compactionFailed(let log, let error): .compactionFailed(log: log, error)
-      case .bucketFailed(let error):
-        .warning(
-          "cannot evict records or get them from the bucket; retrying",
-          fields: ["error": "\(error)"])
-      }
   }
 }
 

@@ -145,7 +145,7 @@ extension ReplicaRunner {
         "it is getting them from other servers, and counts as down until then: remove no server"
     }
     let lost: String =
-      switch replica.maintenance.gapContent {
+      switch replica.maintenance.packing.gapContent {
       case nil: ""
       case .lost(let records): ". If no server has them, give them up: \(records.advice)"
       case .unknown(let error):

@@ -117,10 +117,7 @@ extension ReplicaRunner {
   package func cursors(_ prefix: String, after: String, of log: UInt64 = 0, limit: Int) async
     -> [CursorState]
   {
-    let page = eventLoop.submit { [self] in
-      replica.applied.cursors.page(prefix, after: after, of: log, limit: limit)
-    }
-    return (try? await page.get()) ?? []
+    await readState { $0.cursors.page(prefix, after: after, of: log, limit: limit) } ?? []
   }
 
   /// The first cursors of each of these logs. Any thread.
@@ -133,8 +130,7 @@ extension ReplicaRunner {
 
   /// All cursors as of the last applied log entry, by name. Any thread.
   package func cursors() async -> [CursorState] {
-    let table = try? await eventLoop.submit { [self] in replica.applied.cursors }.get()
-    return table?.sorted ?? []
+    await readState { $0.cursors }?.sorted ?? []
   }
 
   /// Takes a part of the state as of the last applied log entry; nil if the server has stopped. Any thread.

@@ -11,7 +11,7 @@ extension ReplicaRunner {
       let result = Result { () throws(CommitLogError) in try disk.maintenance.applyRetention(run) }
       let (pinned, space) = (disk.maintenance.starts.pinnedSpace(run), disk.meter.measure())
       eventLoop.execute { [self] in
-        raisedAlarms.replace(pinnedSpace: pinned)
+        raisedAlarms.pinnedSpace = pinned
         replica.measured(space)
         step { replica.finish(.retention(result), at: $0) }
       }

@@ -217,7 +217,7 @@ package final class ReplicaRunner: @unchecked Sendable {
   /// Replaces the alarms about matters outside the log. Any thread.
   package func raise(_ alarms: [ServerAlarm]) {
     eventLoop.execute { [self] in
-      raisedAlarms.replace(outside: alarms)
+      raisedAlarms.outside = alarms
       if !isStopping { publish() }
     }
   }

@@ -11,8 +11,8 @@ extension Replica {
       maintenance.fetchState(uploaded: ahead.state?.bucket.index ?? applied.bucket.index)
     }
     if snapshotReceiver.postponedPosition != nil { return .snapshot(fetch) }
-    if maintenance.needsRepair(firstIndex: core.log.firstIndex) { return .repair(fetch) }
-    return maintenance.mayLackRecords ? .unverified : .complete
+    if maintenance.packing.needsRepair(firstIndex: core.log.firstIndex) { return .repair(fetch) }
+    return maintenance.packing.mayLackRecords ? .unverified : .complete
   }
 
   /// Too slow for every turn.

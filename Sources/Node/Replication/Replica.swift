@@ -81,8 +81,7 @@ package final class Replica<D: Disk> {
     guard engine.featureLevel <= settings.featureLevel else {
       throw .laterVersion(what: path, level: engine.featureLevel)
     }
-    let storage = engine.identity.storageID
-    let id = NodeID(high: storage.high, low: storage.low)
+    let id = NodeID(engine.identity.storageID)
     var hardState = try HardStateFile(in: engine.folder, of: id, disk: disk, isNew: isNew)
     var opened = try OpenedLog(engine, initialMembers: initialMembers)
     // Old checkpoints are removed only now, after the log was opened. If that had failed, the server would have

@@ -31,7 +31,7 @@ struct MemberHolds: Sendable {
   /// The ids of those of `logs` that a live member or a dead letter keeps from expiring when idle.
   ///
   /// A prefix keeps a log only until the group has passed its records. Otherwise no log under that prefix would ever expire.
-  /// - Parameter retainsForCursors: as in `ReplicaSettings`.
+  /// - Parameter retainsForCursors: as in `MaintenanceSettings`.
   /// - Parameter earlier: holds that kept none of `logs`. Groups that hold no more than they did then are passed over.
   func used(of logs: [NamedLog], retainsForCursors: Bool = false, since earlier: MemberHolds? = nil)
     -> Set<UInt64>

@@ -2,7 +2,7 @@ import ClusterProtocol
 import CommitLog
 package import LogState
 
-/// When a log expires.
+/// When a log expires. Reads are reported to the leader only now and then, so idle logs live a little longer.
 extension NamedLog {
   /// A read within this time after `lastUse` is not reported, in nanoseconds.
   private var unreported: UInt64 { UInt64(clamping: min(idleMs, 1 << 42)) * 125_000 }

@@ -7,23 +7,10 @@ import Raft
 
 /// Packing, and fetching packed records from other servers (rule 48).
 extension MaintenanceScheduler {
-  /// Whether a log without packs may lack live records before its first entry: version 1.0 dropped some on a full disk, and its
-  /// snapshots pass that on. Once that is certain, these entries become a gap, which is fetched like a missing pack.
-  package var mayLackRecords: Bool { packing.mayLackRecords }
-
-  /// Whether a pack, or a segment of a log that starts at `firstIndex`, has to be fetched.
-  package func needsRepair(firstIndex: @autoclosure () -> UInt64) -> Bool {
-    packing.needsRepair(firstIndex: firstIndex())
-  }
-
-  /// What a missing pack has, if no server has sent it.
-  package var gapContent: GapContent? { packing.gapContent }
-
-  /// Whether the last packing run has failed for lack of space.
-  package var awaitsSpace: Bool { packing.awaitsSpace }
-
   /// Whether packing can free no more space.
-  package func isExhausted(_ facts: ReplicaFacts) -> Bool { packing.isExhausted || !mayPack(facts) }
+  package func isExhausted(_ facts: @autoclosure () -> ReplicaFacts) -> Bool {
+    packing.isExhausted || !mayPack(facts())
+  }
 
   /// How much more free space cleaning needs, because the reserve is incomplete or cannot be written.
   package func lackingBytes(isFetching: Bool) -> UInt64? {
@@ -54,7 +41,7 @@ extension MaintenanceScheduler {
       || facts.has(FeatureLevel.segmentPacks) && pressure(facts) == .full
   }
 
-  /// Updates `mayLackRecords`. It is stored because this may visit all logs.
+  /// Updates `PackingSchedule.mayLackRecords`. It is stored because this may visit all logs.
   func checkMissingRecords(_ facts: ReplicaFacts) {
     // The disk thread may have replaced the log already.
     guard !facts.isInstallingSnapshot else { return }

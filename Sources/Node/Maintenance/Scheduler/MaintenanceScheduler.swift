@@ -9,11 +9,11 @@ package final class MaintenanceScheduler<D: Disk> {
   /// Keeps new jobs from starting. Only tests set it.
   package var isPaused: Bool = false
   package let keyIndexBudget: KeyIndexBudget
+  package let packing: PackingSchedule
 
   let settings: MaintenanceSettings
   let executor: MaintenanceExecutor<D>
   let retention: RetentionSchedule
-  let packing: PackingSchedule
   var compaction: CompactionSchedule
   var fetcher: PackFetcher
   /// Nil without a bucket.

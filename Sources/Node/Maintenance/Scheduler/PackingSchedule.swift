@@ -3,7 +3,7 @@ import DiskPlanner
 import Raft
 
 /// Schedules packing runs, one at a time, and keeps what they have found out about this server's disk.
-final class PackingSchedule {
+package final class PackingSchedule {
   /// Pause after a failed request, or a failed run, in nanoseconds.
   static let retryDelay: UInt64 = 200_000_000
 
@@ -12,8 +12,8 @@ final class PackingSchedule {
   private var pauseEnd = Instant.zero
   /// The failure of the last run.
   private(set) var failure: CommitLogError?
-  /// As in the result of the last run.
-  private(set) var gapContent: GapContent?
+  /// What a missing pack has, if no server has sent it.
+  package private(set) var gapContent: GapContent?
   /// The planner's last answer, and the applied entry as of which it holds.
   private(set) var planned: (plan: DiskPlan, index: UInt64)?
   /// Whether the last run has found nothing to free on a full disk.
@@ -22,8 +22,9 @@ final class PackingSchedule {
   private(set) var damaged: UInt64 = 0
   /// Whether a pack is missing or damaged.
   private var hasFaults: Bool
-  /// As in `MissingRecords.lacksRecords`. The server counts as down, but raises no alarm.
-  var mayLackRecords = false
+  /// Whether a log without packs may lack live records before its first entry: version 1.0 dropped some on a full disk, and its
+  /// snapshots pass that on. Once that is certain, these entries become a gap, which is fetched like a missing pack.
+  package internal(set) var mayLackRecords = false
 
   init(hasFaults: Bool) { self.hasFaults = hasFaults }
 
@@ -31,10 +32,11 @@ final class PackingSchedule {
   var lackingBytes: UInt64? {
     if case .wait(.space(let bytes)) = planned?.plan { bytes } else { nil }
   }
-  var awaitsSpace: Bool { failure?.isRetryable == true }
+  /// Whether the last run has failed for lack of space.
+  package var awaitsSpace: Bool { failure?.isRetryable == true }
 
   /// Whether a pack, or a segment of a log that starts at `firstIndex`, has to be fetched.
-  func needsRepair(firstIndex: @autoclosure () -> UInt64) -> Bool {
+  package func needsRepair(firstIndex: @autoclosure () -> UInt64) -> Bool {
     hasFaults || damaged > 0 && damaged >= firstIndex()
   }
 

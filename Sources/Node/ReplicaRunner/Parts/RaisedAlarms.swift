@@ -16,13 +16,9 @@ struct RaisedAlarms {
   /// Since when the clock has been wrong without interruption; nil if it is right.
   private var clockWrongSince: Instant?
   /// Found by the last retention run.
-  private var pinnedSpace: PinnedSpace?
+  var pinnedSpace: PinnedSpace?
   /// Alarms about matters outside the log, such as certificates.
-  private var outside: [ServerAlarm] = []
-
-  mutating func replace(outside alarms: [ServerAlarm]) { outside = alarms }
-
-  mutating func replace(pinnedSpace new: PinnedSpace?) { pinnedSpace = new }
+  var outside: [ServerAlarm] = []
 
   /// Returns these alarms and the outside ones, each with the time since which its kind is raised.
   mutating func update(_ found: [ServerAlarm], at wallClock: @autoclosure () -> UInt64)

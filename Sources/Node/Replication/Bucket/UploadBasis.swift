@@ -58,7 +58,7 @@ extension Replica {
 
   /// Only for a leader that has applied an entry of its term. Nil while it may lack records unnoticed.
   package func uploadBasis(at now: Instant) -> UploadBasis<D>? {
-    guard !maintenance.mayLackRecords else { return nil }
+    guard !maintenance.packing.mayLackRecords else { return nil }
     let live: Liveness = facts(at: now).liveness
     let before: EvictedEnd = engine.evictedEnd
     let reader = PieceReader<D>(engine, reach: .bucket, now: live.now, sharesCache: false)

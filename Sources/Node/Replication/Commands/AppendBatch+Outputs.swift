@@ -6,8 +6,10 @@ extension AppendBatch {
   }
 
   /// Valid while the batch lives.
-  package var atomicRequests: [AtomicRequest] {
-    requests.map { request in
+  package var atomicRequests: [AtomicRequest] { atomicRequests(in: requests.indices) }
+
+  func atomicRequests(in range: Range<Int>) -> [AtomicRequest] {
+    requests[range].map { request in
       AtomicRequest(
         log: log(of: request), condition: request.condition.map { conditions[$0] },
         records: BatchRecords(at: memory + request.start, count: request.count))

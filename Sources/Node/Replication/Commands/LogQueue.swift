@@ -28,9 +28,9 @@ final class LogQueue: Coordinator {
     try host.requireWritable()
     if request.needsRoom { try host.requireRoom() }
     let level: UInt32 = host.latest.featureLevel
-    guard host.supports(.logs), !request.setsIdleTime || level >= FeatureLevel.streams,
-      !request.setsPartitions || level >= FeatureLevel.partitions,
-      !request.setsCompaction || level >= FeatureLevel.compaction
+    guard host.supports(.logs), request.settings.idleMs <= 0 || level >= FeatureLevel.streams,
+      request.settings.partitions == 0 || level >= FeatureLevel.partitions,
+      !request.settings.setsCompaction || level >= FeatureLevel.compaction
     else { throw .featureLevel }
     add(request.limited(toLevel: level), id)
   }
@@ -71,7 +71,9 @@ final class LogQueue: Coordinator {
 
 extension LogRequest {
   /// Whether a full disk refuses it. The others can lead to free space.
-  fileprivate var needsRoom: Bool { if case .create = action { true } else { setsPartitions } }
+  fileprivate var needsRoom: Bool {
+    if case .create = action { true } else { settings.partitions > 0 }
+  }
 
   /// The size of the entry that changes a topic's settings. It repeats all of them for each partition.
   fileprivate func rewrittenBytes(of log: NamedLog) -> UInt64 {

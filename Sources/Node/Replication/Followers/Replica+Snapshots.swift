@@ -89,7 +89,7 @@ extension Replica {
     }
     let mayInstall =
       disk.maintenance.coverage.admitsSnapshot(through: position.index) && core.mayInstallSnapshot
-    let lacksSpace: Bool = maintenance.awaitsSpace && now >= snapshotReceiver.keptUntil
+    let lacksSpace: Bool = maintenance.packing.awaitsSpace && now >= snapshotReceiver.keptUntil
     perform(snapshotReceiver.resume(mayInstall: mayInstall, lacksSpace: lacksSpace))
     if !mayInstall { maintenance.retryPacking(after: now) }
   }

@@ -7,10 +7,9 @@ extension Replica {
   package var fitness: Fitness {
     let lacksAnswered: Bool = hasUnwrittenAnswers && answeredAhead == nil
     let catchUp: CatchUp = catchUp
-    return core.fitness.with(.incomplete, if: !catchUp.isComplete).with(
-      .catchingUp, if: catchUp.isSnapshot
-    )
-    .with(.stale, if: lacksAnswered || diskQueue.isLeftBehind)
+    return core.fitness.with(.incomplete, if: !catchUp.isComplete)
+      .with(.catchingUp, if: catchUp.isSnapshot)
+      .with(.stale, if: lacksAnswered || diskQueue.isLeftBehind)
   }
 
   /// On the leader, for any member.

@@ -13,14 +13,6 @@ package enum PartitionRefusal: UInt64, Sendable {
 }
 
 extension LogRequest {
-  /// Whether the request needs the feature level `FeatureLevel.partitions`, and may add logs.
-  var setsPartitions: Bool {
-    switch action {
-    case .create(let settings, _), .update(let settings): settings.partitions > 0
-    case .close, .truncate, .delete: false
-    }
-  }
-
   /// The changes that carry out the request, all for one entry. The first is that of the log which it names.
   func changes(of logs: LogTable) throws(LogRefusal) -> [LogChange] {
     if case .truncate = action { return [try change(of: logs)] }

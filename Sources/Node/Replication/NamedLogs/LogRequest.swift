@@ -27,19 +27,11 @@ package struct LogRequest: Sendable {
     self.subject = subject
   }
 
-  /// Whether the request needs the feature level `FeatureLevel.streams`.
-  var setsIdleTime: Bool {
+  /// The settings that the request states; empty for an action without any.
+  var settings: LogSettings {
     switch action {
-    case .create(let settings, _), .update(let settings): settings.idleMs > 0
-    case .close, .truncate, .delete: false
-    }
-  }
-
-  /// Whether the request needs the feature level `FeatureLevel.compaction`.
-  var setsCompaction: Bool {
-    switch action {
-    case .create(let settings, _), .update(let settings): settings.setsCompaction
-    case .close, .truncate, .delete: false
+    case .create(let settings, _), .update(let settings): settings
+    case .close, .truncate, .delete: LogSettings()
     }
   }
 

@@ -109,5 +109,3 @@ extension StreamState {
     return request.sequence - 1 == last.sequence ? nil : (.gap, last.sequence + 1)
   }
 }
-
-/// Logs that expire when they are idle. Reads are reported to the leader only now and then, so they live a little longer.

@@ -406,11 +406,7 @@ package final class AppendBatch: @unchecked Sendable {
   /// Places the requests of the atomic run `number`.
   @inline(never)
   private func placeAll(of number: Int, _ place: ([AtomicRequest]) -> [Placement]) {
-    let all: [AtomicRequest] = requests[runs[number].range].map { request in
-      AtomicRequest(
-        log: log(of: request), condition: request.condition.map { conditions[$0] },
-        records: BatchRecords(at: memory + request.start, count: request.count))
-    }
+    let all: [AtomicRequest] = atomicRequests(in: runs[number].range)
     for (index, placement) in zip(runs[number].range, place(all)) {
       settle(index, of: number, placement)
     }

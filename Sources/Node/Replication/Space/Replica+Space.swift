@@ -128,7 +128,7 @@ extension Replica {
     if diskQueue.isBlocked { dropNeedlessWrites() }
     // Cleaning comes first: it needs the reserve for this server's own state.
     if case let index = ahead.index, index != space.plannedAhead,
-      index == nil || maintenance.awaitsSpace || maintenance.isExhausted(facts(at: now))
+      index == nil || maintenance.packing.awaitsSpace || maintenance.isExhausted(facts(at: now))
     {
       space.plannedAhead = index
       disk.meter.planAhead(for: ahead.state)
@@ -141,7 +141,7 @@ extension Replica {
     }
     if core.role == .leader {
       if !room.takes(records: waitingBytes) { handOver() }
-    } else if room.commands == 0 || maintenance.awaitsSpace || snapshotAwaitsSpace {
+    } else if room.commands == 0 || maintenance.packing.awaitsSpace || snapshotAwaitsSpace {
       askForDeletions()
     }
   }
