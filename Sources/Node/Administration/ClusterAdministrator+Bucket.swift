@@ -1,11 +1,9 @@
 import Bucket
 import ClusterProtocol
 import CommitLog
-import GRPCWire
 import ReplicaAccess
 import ReplicaRunner
 package import LogAPI
-import Replication
 package import LogOperations
 import Protobuf
 import Raft

@@ -2,7 +2,6 @@ import CommitLog
 import Maintenance
 import Mutants
 import Replication
-import Raft
 
 /// Deletes expired manifests, then checks ownership, then deletes the objects that no remaining manifest lists.
 ///

@@ -3,7 +3,6 @@ import CommitLog
 import Maintenance
 import Mutants
 import Replication
-import Raft
 
 /// Finds out whether this history owns the prefix, or claims it. Ends the job if it does not.
 struct Ownership<D: Disk> {

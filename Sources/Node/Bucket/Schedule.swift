@@ -1,4 +1,3 @@
-import ClusterProtocol
 import CommitLog
 import Maintenance
 import Replication

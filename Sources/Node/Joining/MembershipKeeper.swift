@@ -6,7 +6,6 @@ package import ReplicaRunner
 import Replication
 package import Logging
 import NIOCore
-import RPC
 package import Settings
 
 /// Keeps this server in its cluster's list of members: asks the leader to add it after it has joined, and to note its

@@ -1,5 +1,4 @@
 package import ClusterProtocol
-import CommitLog
 
 /// When logs and their records were deleted. Part of the replicated state. Consumers of several logs learn from it what
 /// they have missed, also after the entries have left the disk.

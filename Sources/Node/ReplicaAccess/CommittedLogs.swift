@@ -2,7 +2,6 @@ import ClusterProtocol
 import CommitLog
 package import Replication
 package import LogState
-import Raft
 
 /// What readers may see of all logs, as of one committed entry.
 package struct CommittedLogs: Sendable {

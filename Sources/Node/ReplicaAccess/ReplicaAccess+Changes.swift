@@ -1,6 +1,3 @@
-import ClusterProtocol
-import LogState
-import CommitLog
 import LogAPI
 package import Replication
 import Raft

@@ -1,6 +1,5 @@
 import ClusterProtocol
 import GRPCWire
-import Protobuf
 import RPC
 import Raft
 import Replication

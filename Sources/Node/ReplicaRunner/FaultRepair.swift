@@ -2,13 +2,11 @@ import ClusterProtocol
 import Maintenance
 import ReplicaAccess
 import LogState
-import Raft
 import Synchronization
 package import CommitLog
 import GRPCWire
 import NIOCore
 import Protobuf
-import RPC
 import Replication
 
 /// Replaces damaged log entries with copies from other servers: a committed entry has the same bytes on every server

@@ -1,5 +1,4 @@
 import ClusterProtocol
-import GRPCWire
 import Raft
 import NIOCore
 import Protobuf

@@ -3,7 +3,6 @@ import Dispatch
 import Synchronization
 package import NIOCore
 package import RPC
-import Raft
 package import TLS
 
 /// A client for single requests to other servers, such as for their status. Each request opens its own connection.

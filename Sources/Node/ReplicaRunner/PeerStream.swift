@@ -1,9 +1,7 @@
 import ClusterProtocol
 import GRPCWire
-import ReplicaAccess
 import NIOCore
 import RPC
-import Raft
 
 /// Sends Raft messages to another server in a gRPC stream with its own connection. The stream opens with the first
 /// message and, if it ends, opens again after a pause. While there is no connection, messages are dropped: they would

@@ -1,10 +1,8 @@
 package import ClusterProtocol
 import ReplicaAccess
-import Replication
 import Raft
 package import GRPCWire
 import NIOCore
-import Protobuf
 package import RPC
 import Synchronization
 import TLS

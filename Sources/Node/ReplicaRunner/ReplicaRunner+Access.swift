@@ -2,7 +2,6 @@ package import ClusterProtocol
 package import ReplicaAccess
 package import LogAPI
 package import Replication
-import Raft
 
 extension ReplicaRunner: ReplicaAccess {
   /// Readers report to it, so that this server learns of commits at once. Any thread.

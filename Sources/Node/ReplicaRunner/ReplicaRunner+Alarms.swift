@@ -1,6 +1,5 @@
 import ClusterProtocol
 import Maintenance
-import ReplicaAccess
 import LogState
 import Raft
 import CommitLog

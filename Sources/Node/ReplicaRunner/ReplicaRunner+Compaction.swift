@@ -4,7 +4,6 @@ import Glibc
 package import Maintenance
 import Replication
 import NIOCore
-import Raft
 
 /// Compaction: `compactionThread` reads the logs, and the replica appends the entries that remove records.
 extension ReplicaRunner {

@@ -4,7 +4,6 @@ import Replication
 import LogState
 import Raft
 import CommitLog
-import GRPCWire
 import NIOCore
 import RPC
 import Serving

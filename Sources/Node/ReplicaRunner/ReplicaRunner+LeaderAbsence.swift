@@ -1,7 +1,6 @@
 package import ClusterProtocol
 import ReplicaAccess
 import LogState
-import Raft
 import CommitLog
 import NIOCore
 import Replication

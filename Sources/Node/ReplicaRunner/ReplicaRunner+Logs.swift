@@ -5,7 +5,6 @@ package import ReplicaAccess
 import Replication
 package import LogState
 import NIOCore
-import Raft
 
 extension ReplicaRunner {
   /// The logs as of the last applied entry. Any thread.

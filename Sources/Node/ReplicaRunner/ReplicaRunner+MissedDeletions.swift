@@ -6,7 +6,6 @@ import Replication
 import LogState
 import NIOCore
 import Protobuf
-import Raft
 
 /// Has the leader repeat the deletions that `accept-loss` gave up, although their records were gone already.
 extension ReplicaRunner {

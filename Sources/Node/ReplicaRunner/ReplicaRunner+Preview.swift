@@ -3,7 +3,6 @@ package import CommitLog
 import Maintenance
 import Replication
 import NIOCore
-import Raft
 
 extension ReplicaRunner {
   /// See `LogStarts.previewStart`. Waits for the event loop and the disk, so it must not run on an event loop.

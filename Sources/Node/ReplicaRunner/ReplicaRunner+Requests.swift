@@ -2,12 +2,10 @@ package import ClusterProtocol
 import Maintenance
 package import ReplicaAccess
 package import LogState
-import RPC
 package import Raft
 import CommitLog
 package import Replication
 package import NIOCore
-import Serving
 
 /// Requests to the replicated log. They can be made on any thread.
 extension ReplicaRunner {

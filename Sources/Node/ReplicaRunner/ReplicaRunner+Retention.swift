@@ -1,6 +1,5 @@
 import Maintenance
 import NIOCore
-import Raft
 package import CommitLog
 import Replication
 

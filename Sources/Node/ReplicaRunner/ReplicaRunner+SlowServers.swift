@@ -2,7 +2,6 @@ import ClusterProtocol
 package import Replication
 import LogState
 import NIOCore
-import Raft
 
 extension ReplicaRunner {
   /// The voters that this leader finds much slower than a majority. Any thread.

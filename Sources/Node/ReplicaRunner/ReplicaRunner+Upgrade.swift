@@ -1,6 +1,5 @@
 import ClusterProtocol
 import ReplicaAccess
-import Raft
 
 extension ReplicaRunner {
   /// For how long a follower that has asked the leader may tell clients that the feature level is too low.

@@ -7,7 +7,6 @@ package import LogState
 import NIOCore
 import Protobuf
 import RPC
-import Raft
 import Replication
 
 extension PeerClient {

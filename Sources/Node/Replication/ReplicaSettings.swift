@@ -1,4 +1,3 @@
-import ClusterProtocol
 package import CommitLog
 package import Maintenance
 package import Raft

@@ -3,7 +3,6 @@ import CommitLog
 package import LogState
 import Maintenance
 import Mutants
-import Raft
 
 /// The replicated state, kept twice: as of the last applied entry, and as of the log's end, against which the leader validates
 /// requests.

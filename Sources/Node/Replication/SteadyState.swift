@@ -1,4 +1,3 @@
-import CommitLog
 import Maintenance
 import Raft
 

@@ -4,7 +4,6 @@ import Mutants
 import Replication
 import LogState
 import Protobuf
-import Raft
 
 /// Validates changes of users and stored rules against the log's end, and writes one entry for each request.
 final class AccessCoordinator: Coordinator {

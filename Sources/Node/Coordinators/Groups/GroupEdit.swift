@@ -2,7 +2,6 @@ import ClusterProtocol
 import CommitLog
 import LogState
 import Mutants
-import Raft
 
 /// The rules by which one entry changes the members and slots of one group. Works on a copy, which a refusal discards.
 struct GroupEdit {

@@ -4,7 +4,6 @@ import Mutants
 import Replication
 import LogState
 import Protobuf
-import Raft
 
 /// Checks requests about groups against the log's end, and builds one entry for each that changes something.
 struct GroupWriter {

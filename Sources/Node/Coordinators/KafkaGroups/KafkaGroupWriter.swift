@@ -4,7 +4,6 @@ import Maintenance
 import Mutants
 import Replication
 import LogState
-import Raft
 
 /// Builds one entry with changes of Kafka's groups and offsets. Checks each against the log's end and the limits.
 struct KafkaGroupWriter {

@@ -3,7 +3,6 @@ import CommitLog
 import Mutants
 import Replication
 import LogState
-import Raft
 
 /// Builds one entry with changes of transactions. Checks each request against the log's end and the limits.
 struct TransactionWriter {

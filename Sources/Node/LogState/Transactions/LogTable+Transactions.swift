@@ -1,7 +1,6 @@
 import ClusterProtocol
 package import CommitLog
 import Mutants
-import Raft
 
 /// Keeps transactions, stable ends and deletion vectors in one value, so that readers see all three change at once (rule 55).
 extension LogTable {

@@ -2,7 +2,6 @@ import ClusterProtocol
 import CommitLog
 import LogState
 import Mutants
-import Raft
 
 /// One pass over one log: it maps the keys of the new records, then scans the log for the records that they supersede.
 ///

@@ -3,7 +3,6 @@ import CommitLog
 import DiskPlanner
 import LogState
 import Mutants
-import Raft
 
 /// Decides which logs are worth a pass, and how far it may go. Ages and holds are those of a retention run.
 struct CompactionPlanner {

@@ -2,7 +2,6 @@ import ClusterProtocol
 import CommitLog
 import DiskPlanner
 import Mutants
-import Raft
 
 /// Reads from the bucket what the next `BucketChange` needs. It changes nothing in the log, and holds no lock while it waits.
 struct BucketPreparation<D: Disk> {

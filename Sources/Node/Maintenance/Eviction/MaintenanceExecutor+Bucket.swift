@@ -1,7 +1,5 @@
-import ClusterProtocol
 import CommitLog
 import DiskPlanner
-import LogState
 
 /// Changes of the packs that this server reads from the bucket. A job prepares each, and a packing run makes it.
 extension MaintenanceExecutor {

@@ -1,6 +1,5 @@
 package import CommitLog
 import Protobuf
-import Raft
 
 /// The last offset of each key of one log, or of each partition of a topic, in 30 to 38 bytes a key. One thread at a time may use it.
 package final class KeyIndex: @unchecked Sendable {

@@ -1,7 +1,6 @@
 import CommitLog
 import DiskPlanner
 import Mutants
-import Raft
 
 /// Carries out the steps of `CleaningPlanner`. For the thread that packs.
 extension MaintenanceExecutor {

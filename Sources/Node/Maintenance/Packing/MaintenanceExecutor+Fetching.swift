@@ -2,7 +2,6 @@ package import CommitLog
 package import DiskPlanner
 import LogState
 import Mutants
-import Raft
 import Synchronization
 
 /// Packs that come from other servers, and live records for them (rule 48). For the thread that packs.

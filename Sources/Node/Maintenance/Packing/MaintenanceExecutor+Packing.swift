@@ -1,4 +1,3 @@
-import ClusterProtocol
 import CommitLog
 import DiskPlanner
 import LogState

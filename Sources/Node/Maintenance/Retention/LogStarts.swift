@@ -1,7 +1,6 @@
 package import ClusterProtocol
 package import CommitLog
 import LogState
-import Raft
 import Synchronization
 
 /// The log whose old records keep segments on disk that are mostly dead otherwise.

@@ -1,7 +1,6 @@
 import ClusterProtocol
 package import CommitLog
 import LogState
-import Raft
 
 /// Retention on disk. The leader appends an entry with the log's new start; each server removes older segments.
 extension MaintenanceExecutor {

@@ -1,8 +1,6 @@
 import ClusterProtocol
-import CommitLog
 import LogState
 import Mutants
-import Raft
 
 /// What groups protect by their membership, whether or not they read or commit.
 struct MemberHolds: Sendable {

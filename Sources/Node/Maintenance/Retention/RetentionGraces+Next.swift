@@ -1,5 +1,4 @@
 import ClusterProtocol
-import CommitLog
 import LogState
 
 extension RetentionGraces {

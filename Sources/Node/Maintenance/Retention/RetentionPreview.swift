@@ -1,7 +1,6 @@
 package import ClusterProtocol
 package import CommitLog
 import LogState
-import Raft
 
 /// Previews of a log's settings. They call the functions with which a retention run finds the log's start.
 extension LogStarts {

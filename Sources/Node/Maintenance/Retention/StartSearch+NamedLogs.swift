@@ -2,7 +2,6 @@ import ClusterProtocol
 import CommitLog
 import LogState
 import Mutants
-import Raft
 
 /// A change that retention proposes for a named log, and the settings and graces from which it follows.
 package struct LogTrim: Sendable {

@@ -1,7 +1,6 @@
 import ClusterProtocol
 import CommitLog
 import LogState
-import Raft
 
 /// One search for where logs have to start, as of one `RetentionRun`.
 final class StartSearch<D: Disk> {

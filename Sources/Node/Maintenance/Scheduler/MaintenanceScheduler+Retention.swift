@@ -1,9 +1,7 @@
 import ClusterProtocol
 import CommitLog
-import DiskPlanner
 import LogState
 import Mutants
-import Raft
 
 extension MaintenanceScheduler {
   /// The input of a retention run that starts now.

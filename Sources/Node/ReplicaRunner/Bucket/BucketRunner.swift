@@ -1,9 +1,7 @@
 package import Bucket
 import ClusterProtocol
 package import CommitLog
-import GRPCWire
 import Maintenance
-import ReplicaAccess
 package import LogAPI
 import Replication
 import LogState

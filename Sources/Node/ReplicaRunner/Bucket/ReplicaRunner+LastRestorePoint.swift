@@ -5,7 +5,6 @@ import ReplicaAccess
 import Replication
 import LogState
 import NIOCore
-import Raft
 
 /// A restore point needs a majority, and no server knows whether the others are about to stop. So each asks for one.
 extension ReplicaRunner {

@@ -1,6 +1,5 @@
 import ClusterProtocol
 import Maintenance
-import Replication
 import Raft
 
 /// What a server remembers of its alarms from one turn to the next.

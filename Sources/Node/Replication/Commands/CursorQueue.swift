@@ -2,7 +2,6 @@ import ClusterProtocol
 import CommitLog
 import LogState
 import Mutants
-import Raft
 
 /// Changes of cursors that are not in the log yet.
 final class CursorQueue: Coordinator {

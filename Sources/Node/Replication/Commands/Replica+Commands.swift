@@ -4,7 +4,6 @@ import Maintenance
 import Mutants
 package import Raft
 package import CommitLog
-import Protobuf
 
 extension Replica {
   /// Executes a command or rejects it. The effect `resolved` reports the outcome.

@@ -1,7 +1,6 @@
 import ClusterProtocol
 import CommitLog
 import LogState
-import Raft
 
 /// How many logs and cursors one subject may have created. 0: no limit. The leader's values decide.
 package struct SubjectLimits: Sendable {

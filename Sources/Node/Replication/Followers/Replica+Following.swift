@@ -1,8 +1,6 @@
-import ClusterProtocol
 import LogState
 package import Raft
 import CommitLog
-import Protobuf
 
 extension Replica {
   /// Handles a message from another replica. If the entries in it are damaged, not consecutive or do not match the

@@ -2,7 +2,6 @@ package import ClusterProtocol
 import CommitLog
 import LogState
 import Protobuf
-import Raft
 
 /// A client's request to create, change or delete a named log.
 package struct LogRequest: Sendable {

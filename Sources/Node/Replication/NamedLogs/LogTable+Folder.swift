@@ -2,7 +2,6 @@ import ClusterProtocol
 package import CommitLog
 import LogState
 import Maintenance
-import Raft
 
 extension LogTable {
   /// Like `CommitLog.dump`, for a named log. Returns false if the folder has no log of this name.

@@ -1,7 +1,6 @@
 import ClusterProtocol
 package import CommitLog
 package import LogState
-import Raft
 
 /// Records that a consumer of several logs does not get, and that cannot be counted. The read goes on after the report.
 package struct OrderGap: Sendable, Equatable {

@@ -2,7 +2,6 @@ import ClusterProtocol
 package import CommitLog
 package import LogState
 import Mutants
-import Raft
 
 /// A place in the order of all logs: before the record that a consumer of several logs reads next.
 package struct OrderPosition: Sendable, Equatable {

@@ -1,6 +1,5 @@
 import ClusterProtocol
 import LogState
-import Raft
 
 /// Failures in the leader's answer to another server. The numbers of the kinds must not change.
 extension LogFailure {

@@ -2,7 +2,6 @@ import ClusterProtocol
 import CommitLog
 import LogState
 import Mutants
-import Raft
 
 /// Validates the record batches of Kafka's producers against the log's end, and collects them for one entry (rule 51). Their
 /// stamps stand before their records, so the entry is built only by `flush`.

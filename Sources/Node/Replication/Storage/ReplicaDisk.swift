@@ -5,7 +5,6 @@ import Mutants
 import Raft
 package import CommitLog
 import DiskPlanner
-import Protobuf
 import Synchronization
 
 /// A replica's files. One thread performs jobs, one at a time. Another thread may save checkpoints and remove segments

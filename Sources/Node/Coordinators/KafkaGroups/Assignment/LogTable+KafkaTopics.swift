@@ -1,4 +1,3 @@
-import ClusterProtocol
 package import KafkaWire
 package import LogState
 
