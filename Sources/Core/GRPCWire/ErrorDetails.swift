@@ -37,7 +37,7 @@ package struct RetryInfo: TableDrivenMessage {
 }
 
 /// google.protobuf.Duration.
-package struct DurationMessage: ProtobufMessage {
+package struct DurationMessage: TableDrivenMessage {
   package var seconds: Int64 = 0
   /// Nanoseconds below 10^9, with the same sign as `seconds`.
   package var nanos: Int32 = 0
@@ -53,25 +53,10 @@ package struct DurationMessage: ProtobufMessage {
   package var duration: Duration { .seconds(seconds) + .nanoseconds(Int64(nanos)) }
 
   package static let descriptorName = "google.protobuf.Duration"
-  package static let fields = [
-    FieldDescription(1, "seconds", .int64),
-    FieldDescription(2, "nanos", .int32),
+  package static let table: [TableField<Self>] = [
+    .int64(1, "seconds", \.seconds),
+    .int32(2, "nanos", \.nanos),
   ]
-
-  package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
-    while let tag = try reader.next() {
-      switch tag {
-      case .varint(1): seconds = try reader.int64()
-      case .varint(2): nanos = try reader.int32()
-      default: try reader.skip(tag)
-      }
-    }
-  }
-
-  package func write(to writer: inout WireWriter) {
-    writer.signed(1, seconds)
-    writer.signed(2, nanos)
-  }
 }
 
 /// google.rpc.LocalizedMessage: an error message for the end user.

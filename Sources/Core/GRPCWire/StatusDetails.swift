@@ -1,7 +1,7 @@
 package import Protobuf
 
 /// google.rpc.Status: a status with typed details (Protos/status.proto).
-package struct StatusDetails: ProtobufMessage {
+package struct StatusDetails: TableDrivenMessage {
   package var code: Int32 = 0
   package var message = ""
   package var details: [AnyMessage] = []
@@ -15,28 +15,11 @@ package struct StatusDetails: ProtobufMessage {
   }
 
   package static let descriptorName = "google.rpc.Status"
-  package static let fields = [
-    FieldDescription(1, "code", .int32),
-    FieldDescription(2, "message", .string),
-    FieldDescription(3, "details", .message, of: AnyMessage.descriptorName, repeated: true),
+  package static let table: [TableField<Self>] = [
+    .int32(1, "code", \.code),
+    .string(2, "message", \.message),
+    .messages(3, "details", \.details),
   ]
-
-  package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
-    while let tag = try reader.next() {
-      switch tag {
-      case .varint(1): code = try reader.int32()
-      case .length(2): message = try reader.string(field: 2)
-      case .length(3): try reader.message(appendingTo: &details)
-      default: try reader.skip(tag)
-      }
-    }
-  }
-
-  package func write(to writer: inout WireWriter) {
-    writer.signed(1, code)
-    writer.string(2, message)
-    writer.messages(3, details)
-  }
 }
 
 /// google.protobuf.Any: a serialized message, with the name of its type.

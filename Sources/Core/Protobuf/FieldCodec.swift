@@ -7,7 +7,7 @@
 
   /// The type of the property, and its encoding.
   enum Storage: Sendable {
-    case bool, uint32, uint64, optionalUInt64, int32, sint64, fixed64
+    case bool, uint32, uint64, optionalUInt64, int32, int64, sint64, fixed64
     case string, strings, bytes, packed32, packed64, stringMap, numberMap
     case nested
   }
@@ -30,6 +30,7 @@
     case .uint64: value[UInt64.self] = try reader.varint()
     case .optionalUInt64: value[UInt64?.self] = try reader.varint()
     case .int32: value[Int32.self] = try reader.int32()
+    case .int64: value[Int64.self] = try reader.int64()
     case .sint64: value[Int64.self] = try reader.sint64()
     case .fixed64: value[UInt64.self] = try reader.fixed64()
     case .string: value[String.self] = try reader.string(field: number)
@@ -53,6 +54,7 @@
     case .optionalUInt64:
       if let present = value[UInt64?.self] { writer.varint(number, present, always: true) }
     case .int32: writer.signed(number, value[Int32.self])
+    case .int64: writer.signed(number, value[Int64.self])
     case .sint64: writer.varint(number, Varint.zigZag(value[Int64.self]))
     case .fixed64: writer.fixed64(number, value[UInt64.self])
     case .string: writer.string(number, value[String.self])

@@ -67,6 +67,14 @@ extension TableField {
     Self(FieldDescription(number, name, .uint64), .optionalUInt64, property)
   }
 
+  package static func int32(_ number: UInt32, _ name: String, _ property: Property<Int32>) -> Self {
+    Self(FieldDescription(number, name, .int32), .int32, property)
+  }
+
+  package static func int64(_ number: UInt32, _ name: String, _ property: Property<Int64>) -> Self {
+    Self(FieldDescription(number, name, .int64), .int64, property)
+  }
+
   package static func sint64(_ number: UInt32, _ name: String, _ property: Property<Int64>) -> Self
   {
     Self(FieldDescription(number, name, .sint64), .sint64, property)
