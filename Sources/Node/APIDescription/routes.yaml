@@ -302,7 +302,7 @@ paths:
     get:
       <<: &open {tags: [Server], security: []}
       operationId: showPage
-      responses: {"200": {description: The page for browsers., content: {text/html: {}}}, <<: *errors}
+      responses: {"200": {description: The web console., content: {text/html: {}}}, <<: *errors}
     head: &head {<<: *open, responses: {default: {description: The status of GET.}}}
   /livez:
     get:

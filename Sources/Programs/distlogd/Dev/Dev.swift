@@ -15,7 +15,7 @@ struct Dev: AsyncParsableCommand {
       certificates and access.
 
       Each server has four ports: for gRPC, for HTTP (100 higher), for health and metrics (200 higher, always on loopback), and for Kafka. The servers also \
-      accept passwords, and the tokens of `distlog-client token mint --dev`. A link opens the page /ui with a token that can read everything, and change logs and groups.
+      accept passwords, and the tokens of `distlog-client token mint --dev`. A link opens the web console with a token that can read everything, and change logs and groups.
 
       When all servers are ready, prints `ready nodes=... rpc=... http=... health=...` as the last line. Exits 0 after Ctrl-C, \
       74 if the folder cannot be used, or with the exit code of a server that does not start.
