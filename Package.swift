@@ -31,6 +31,7 @@ let core: [Target] = [
   layer(
     "Core", "ProtobufJSON",
     uses: "Protobuf", "TextFormats", "JSON"),
+  layer("Core", "Jobs", uses: "Protobuf", "JSON"),
   layer("Core", "KafkaWire"),
   layer("Core", "Mutants"),
   layer(
@@ -94,7 +95,7 @@ let client: [Target] = [
 let node: [Target] = [
   layer(
     "Node", "LogState",
-    uses: "Protobuf", "Mutants", "Raft", "ClusterProtocol", "CommitLog"),
+    uses: "Protobuf", "Jobs", "Mutants", "Raft", "ClusterProtocol", "CommitLog"),
   layer(
     "Node", "Maintenance",
     uses: "Protobuf", "Mutants", "Raft", "DiskPlanner", "ClusterProtocol", "CommitLog", "LogState"),
@@ -104,8 +105,8 @@ let node: [Target] = [
     "LogState", "Maintenance"),
   layer(
     "Node", "Coordinators",
-    uses: "Protobuf", "KafkaWire", "Mutants", "Raft", "ClusterProtocol", "CommitLog", "LogState",
-    "Maintenance", "Replication"
+    uses: "Protobuf", "Jobs", "KafkaWire", "Mutants", "Raft", "ClusterProtocol", "CommitLog",
+    "LogState", "Maintenance", "Replication"
   ),
   layer(
     "Node", "Bucket",

@@ -5026,6 +5026,816 @@ void   log__v1__group_slot_info__free_unpacked
   assert(message->base.descriptor == &log__v1__group_slot_info__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   log__v1__queue_config__init
+                     (Log__V1__QueueConfig         *message)
+{
+  static const Log__V1__QueueConfig init_value = LOG__V1__QUEUE_CONFIG__INIT;
+  *message = init_value;
+}
+size_t log__v1__queue_config__get_packed_size
+                     (const Log__V1__QueueConfig *message)
+{
+  assert(message->base.descriptor == &log__v1__queue_config__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t log__v1__queue_config__pack
+                     (const Log__V1__QueueConfig *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &log__v1__queue_config__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t log__v1__queue_config__pack_to_buffer
+                     (const Log__V1__QueueConfig *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &log__v1__queue_config__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Log__V1__QueueConfig *
+       log__v1__queue_config__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Log__V1__QueueConfig *)
+     protobuf_c_message_unpack (&log__v1__queue_config__descriptor,
+                                allocator, len, data);
+}
+void   log__v1__queue_config__free_unpacked
+                     (Log__V1__QueueConfig *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &log__v1__queue_config__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   log__v1__queue_info__init
+                     (Log__V1__QueueInfo         *message)
+{
+  static const Log__V1__QueueInfo init_value = LOG__V1__QUEUE_INFO__INIT;
+  *message = init_value;
+}
+size_t log__v1__queue_info__get_packed_size
+                     (const Log__V1__QueueInfo *message)
+{
+  assert(message->base.descriptor == &log__v1__queue_info__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t log__v1__queue_info__pack
+                     (const Log__V1__QueueInfo *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &log__v1__queue_info__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t log__v1__queue_info__pack_to_buffer
+                     (const Log__V1__QueueInfo *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &log__v1__queue_info__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Log__V1__QueueInfo *
+       log__v1__queue_info__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Log__V1__QueueInfo *)
+     protobuf_c_message_unpack (&log__v1__queue_info__descriptor,
+                                allocator, len, data);
+}
+void   log__v1__queue_info__free_unpacked
+                     (Log__V1__QueueInfo *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &log__v1__queue_info__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   log__v1__create_queue_request__init
+                     (Log__V1__CreateQueueRequest         *message)
+{
+  static const Log__V1__CreateQueueRequest init_value = LOG__V1__CREATE_QUEUE_REQUEST__INIT;
+  *message = init_value;
+}
+size_t log__v1__create_queue_request__get_packed_size
+                     (const Log__V1__CreateQueueRequest *message)
+{
+  assert(message->base.descriptor == &log__v1__create_queue_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t log__v1__create_queue_request__pack
+                     (const Log__V1__CreateQueueRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &log__v1__create_queue_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t log__v1__create_queue_request__pack_to_buffer
+                     (const Log__V1__CreateQueueRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &log__v1__create_queue_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Log__V1__CreateQueueRequest *
+       log__v1__create_queue_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Log__V1__CreateQueueRequest *)
+     protobuf_c_message_unpack (&log__v1__create_queue_request__descriptor,
+                                allocator, len, data);
+}
+void   log__v1__create_queue_request__free_unpacked
+                     (Log__V1__CreateQueueRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &log__v1__create_queue_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   log__v1__update_queue_request__init
+                     (Log__V1__UpdateQueueRequest         *message)
+{
+  static const Log__V1__UpdateQueueRequest init_value = LOG__V1__UPDATE_QUEUE_REQUEST__INIT;
+  *message = init_value;
+}
+size_t log__v1__update_queue_request__get_packed_size
+                     (const Log__V1__UpdateQueueRequest *message)
+{
+  assert(message->base.descriptor == &log__v1__update_queue_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t log__v1__update_queue_request__pack
+                     (const Log__V1__UpdateQueueRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &log__v1__update_queue_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t log__v1__update_queue_request__pack_to_buffer
+                     (const Log__V1__UpdateQueueRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &log__v1__update_queue_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Log__V1__UpdateQueueRequest *
+       log__v1__update_queue_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Log__V1__UpdateQueueRequest *)
+     protobuf_c_message_unpack (&log__v1__update_queue_request__descriptor,
+                                allocator, len, data);
+}
+void   log__v1__update_queue_request__free_unpacked
+                     (Log__V1__UpdateQueueRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &log__v1__update_queue_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   log__v1__describe_queue_request__init
+                     (Log__V1__DescribeQueueRequest         *message)
+{
+  static const Log__V1__DescribeQueueRequest init_value = LOG__V1__DESCRIBE_QUEUE_REQUEST__INIT;
+  *message = init_value;
+}
+size_t log__v1__describe_queue_request__get_packed_size
+                     (const Log__V1__DescribeQueueRequest *message)
+{
+  assert(message->base.descriptor == &log__v1__describe_queue_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t log__v1__describe_queue_request__pack
+                     (const Log__V1__DescribeQueueRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &log__v1__describe_queue_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t log__v1__describe_queue_request__pack_to_buffer
+                     (const Log__V1__DescribeQueueRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &log__v1__describe_queue_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Log__V1__DescribeQueueRequest *
+       log__v1__describe_queue_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Log__V1__DescribeQueueRequest *)
+     protobuf_c_message_unpack (&log__v1__describe_queue_request__descriptor,
+                                allocator, len, data);
+}
+void   log__v1__describe_queue_request__free_unpacked
+                     (Log__V1__DescribeQueueRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &log__v1__describe_queue_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   log__v1__list_queues_request__init
+                     (Log__V1__ListQueuesRequest         *message)
+{
+  static const Log__V1__ListQueuesRequest init_value = LOG__V1__LIST_QUEUES_REQUEST__INIT;
+  *message = init_value;
+}
+size_t log__v1__list_queues_request__get_packed_size
+                     (const Log__V1__ListQueuesRequest *message)
+{
+  assert(message->base.descriptor == &log__v1__list_queues_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t log__v1__list_queues_request__pack
+                     (const Log__V1__ListQueuesRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &log__v1__list_queues_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t log__v1__list_queues_request__pack_to_buffer
+                     (const Log__V1__ListQueuesRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &log__v1__list_queues_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Log__V1__ListQueuesRequest *
+       log__v1__list_queues_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Log__V1__ListQueuesRequest *)
+     protobuf_c_message_unpack (&log__v1__list_queues_request__descriptor,
+                                allocator, len, data);
+}
+void   log__v1__list_queues_request__free_unpacked
+                     (Log__V1__ListQueuesRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &log__v1__list_queues_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   log__v1__list_queues_response__init
+                     (Log__V1__ListQueuesResponse         *message)
+{
+  static const Log__V1__ListQueuesResponse init_value = LOG__V1__LIST_QUEUES_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t log__v1__list_queues_response__get_packed_size
+                     (const Log__V1__ListQueuesResponse *message)
+{
+  assert(message->base.descriptor == &log__v1__list_queues_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t log__v1__list_queues_response__pack
+                     (const Log__V1__ListQueuesResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &log__v1__list_queues_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t log__v1__list_queues_response__pack_to_buffer
+                     (const Log__V1__ListQueuesResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &log__v1__list_queues_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Log__V1__ListQueuesResponse *
+       log__v1__list_queues_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Log__V1__ListQueuesResponse *)
+     protobuf_c_message_unpack (&log__v1__list_queues_response__descriptor,
+                                allocator, len, data);
+}
+void   log__v1__list_queues_response__free_unpacked
+                     (Log__V1__ListQueuesResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &log__v1__list_queues_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   log__v1__work_queue_request__init
+                     (Log__V1__WorkQueueRequest         *message)
+{
+  static const Log__V1__WorkQueueRequest init_value = LOG__V1__WORK_QUEUE_REQUEST__INIT;
+  *message = init_value;
+}
+size_t log__v1__work_queue_request__get_packed_size
+                     (const Log__V1__WorkQueueRequest *message)
+{
+  assert(message->base.descriptor == &log__v1__work_queue_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t log__v1__work_queue_request__pack
+                     (const Log__V1__WorkQueueRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &log__v1__work_queue_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t log__v1__work_queue_request__pack_to_buffer
+                     (const Log__V1__WorkQueueRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &log__v1__work_queue_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Log__V1__WorkQueueRequest *
+       log__v1__work_queue_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Log__V1__WorkQueueRequest *)
+     protobuf_c_message_unpack (&log__v1__work_queue_request__descriptor,
+                                allocator, len, data);
+}
+void   log__v1__work_queue_request__free_unpacked
+                     (Log__V1__WorkQueueRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &log__v1__work_queue_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   log__v1__job_result__init
+                     (Log__V1__JobResult         *message)
+{
+  static const Log__V1__JobResult init_value = LOG__V1__JOB_RESULT__INIT;
+  *message = init_value;
+}
+size_t log__v1__job_result__get_packed_size
+                     (const Log__V1__JobResult *message)
+{
+  assert(message->base.descriptor == &log__v1__job_result__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t log__v1__job_result__pack
+                     (const Log__V1__JobResult *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &log__v1__job_result__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t log__v1__job_result__pack_to_buffer
+                     (const Log__V1__JobResult *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &log__v1__job_result__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Log__V1__JobResult *
+       log__v1__job_result__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Log__V1__JobResult *)
+     protobuf_c_message_unpack (&log__v1__job_result__descriptor,
+                                allocator, len, data);
+}
+void   log__v1__job_result__free_unpacked
+                     (Log__V1__JobResult *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &log__v1__job_result__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   log__v1__job_output__init
+                     (Log__V1__JobOutput         *message)
+{
+  static const Log__V1__JobOutput init_value = LOG__V1__JOB_OUTPUT__INIT;
+  *message = init_value;
+}
+size_t log__v1__job_output__get_packed_size
+                     (const Log__V1__JobOutput *message)
+{
+  assert(message->base.descriptor == &log__v1__job_output__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t log__v1__job_output__pack
+                     (const Log__V1__JobOutput *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &log__v1__job_output__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t log__v1__job_output__pack_to_buffer
+                     (const Log__V1__JobOutput *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &log__v1__job_output__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Log__V1__JobOutput *
+       log__v1__job_output__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Log__V1__JobOutput *)
+     protobuf_c_message_unpack (&log__v1__job_output__descriptor,
+                                allocator, len, data);
+}
+void   log__v1__job_output__free_unpacked
+                     (Log__V1__JobOutput *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &log__v1__job_output__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   log__v1__work_queue_response__init
+                     (Log__V1__WorkQueueResponse         *message)
+{
+  static const Log__V1__WorkQueueResponse init_value = LOG__V1__WORK_QUEUE_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t log__v1__work_queue_response__get_packed_size
+                     (const Log__V1__WorkQueueResponse *message)
+{
+  assert(message->base.descriptor == &log__v1__work_queue_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t log__v1__work_queue_response__pack
+                     (const Log__V1__WorkQueueResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &log__v1__work_queue_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t log__v1__work_queue_response__pack_to_buffer
+                     (const Log__V1__WorkQueueResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &log__v1__work_queue_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Log__V1__WorkQueueResponse *
+       log__v1__work_queue_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Log__V1__WorkQueueResponse *)
+     protobuf_c_message_unpack (&log__v1__work_queue_response__descriptor,
+                                allocator, len, data);
+}
+void   log__v1__work_queue_response__free_unpacked
+                     (Log__V1__WorkQueueResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &log__v1__work_queue_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   log__v1__job__init
+                     (Log__V1__Job         *message)
+{
+  static const Log__V1__Job init_value = LOG__V1__JOB__INIT;
+  *message = init_value;
+}
+size_t log__v1__job__get_packed_size
+                     (const Log__V1__Job *message)
+{
+  assert(message->base.descriptor == &log__v1__job__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t log__v1__job__pack
+                     (const Log__V1__Job *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &log__v1__job__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t log__v1__job__pack_to_buffer
+                     (const Log__V1__Job *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &log__v1__job__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Log__V1__Job *
+       log__v1__job__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Log__V1__Job *)
+     protobuf_c_message_unpack (&log__v1__job__descriptor,
+                                allocator, len, data);
+}
+void   log__v1__job__free_unpacked
+                     (Log__V1__Job *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &log__v1__job__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   log__v1__job_request__init
+                     (Log__V1__JobRequest         *message)
+{
+  static const Log__V1__JobRequest init_value = LOG__V1__JOB_REQUEST__INIT;
+  *message = init_value;
+}
+size_t log__v1__job_request__get_packed_size
+                     (const Log__V1__JobRequest *message)
+{
+  assert(message->base.descriptor == &log__v1__job_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t log__v1__job_request__pack
+                     (const Log__V1__JobRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &log__v1__job_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t log__v1__job_request__pack_to_buffer
+                     (const Log__V1__JobRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &log__v1__job_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Log__V1__JobRequest *
+       log__v1__job_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Log__V1__JobRequest *)
+     protobuf_c_message_unpack (&log__v1__job_request__descriptor,
+                                allocator, len, data);
+}
+void   log__v1__job_request__free_unpacked
+                     (Log__V1__JobRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &log__v1__job_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   log__v1__job_info__init
+                     (Log__V1__JobInfo         *message)
+{
+  static const Log__V1__JobInfo init_value = LOG__V1__JOB_INFO__INIT;
+  *message = init_value;
+}
+size_t log__v1__job_info__get_packed_size
+                     (const Log__V1__JobInfo *message)
+{
+  assert(message->base.descriptor == &log__v1__job_info__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t log__v1__job_info__pack
+                     (const Log__V1__JobInfo *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &log__v1__job_info__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t log__v1__job_info__pack_to_buffer
+                     (const Log__V1__JobInfo *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &log__v1__job_info__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Log__V1__JobInfo *
+       log__v1__job_info__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Log__V1__JobInfo *)
+     protobuf_c_message_unpack (&log__v1__job_info__descriptor,
+                                allocator, len, data);
+}
+void   log__v1__job_info__free_unpacked
+                     (Log__V1__JobInfo *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &log__v1__job_info__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   log__v1__list_jobs_request__init
+                     (Log__V1__ListJobsRequest         *message)
+{
+  static const Log__V1__ListJobsRequest init_value = LOG__V1__LIST_JOBS_REQUEST__INIT;
+  *message = init_value;
+}
+size_t log__v1__list_jobs_request__get_packed_size
+                     (const Log__V1__ListJobsRequest *message)
+{
+  assert(message->base.descriptor == &log__v1__list_jobs_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t log__v1__list_jobs_request__pack
+                     (const Log__V1__ListJobsRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &log__v1__list_jobs_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t log__v1__list_jobs_request__pack_to_buffer
+                     (const Log__V1__ListJobsRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &log__v1__list_jobs_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Log__V1__ListJobsRequest *
+       log__v1__list_jobs_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Log__V1__ListJobsRequest *)
+     protobuf_c_message_unpack (&log__v1__list_jobs_request__descriptor,
+                                allocator, len, data);
+}
+void   log__v1__list_jobs_request__free_unpacked
+                     (Log__V1__ListJobsRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &log__v1__list_jobs_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   log__v1__list_jobs_response__init
+                     (Log__V1__ListJobsResponse         *message)
+{
+  static const Log__V1__ListJobsResponse init_value = LOG__V1__LIST_JOBS_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t log__v1__list_jobs_response__get_packed_size
+                     (const Log__V1__ListJobsResponse *message)
+{
+  assert(message->base.descriptor == &log__v1__list_jobs_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t log__v1__list_jobs_response__pack
+                     (const Log__V1__ListJobsResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &log__v1__list_jobs_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t log__v1__list_jobs_response__pack_to_buffer
+                     (const Log__V1__ListJobsResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &log__v1__list_jobs_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Log__V1__ListJobsResponse *
+       log__v1__list_jobs_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Log__V1__ListJobsResponse *)
+     protobuf_c_message_unpack (&log__v1__list_jobs_response__descriptor,
+                                allocator, len, data);
+}
+void   log__v1__list_jobs_response__free_unpacked
+                     (Log__V1__ListJobsResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &log__v1__list_jobs_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   log__v1__redrive_jobs_request__init
+                     (Log__V1__RedriveJobsRequest         *message)
+{
+  static const Log__V1__RedriveJobsRequest init_value = LOG__V1__REDRIVE_JOBS_REQUEST__INIT;
+  *message = init_value;
+}
+size_t log__v1__redrive_jobs_request__get_packed_size
+                     (const Log__V1__RedriveJobsRequest *message)
+{
+  assert(message->base.descriptor == &log__v1__redrive_jobs_request__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t log__v1__redrive_jobs_request__pack
+                     (const Log__V1__RedriveJobsRequest *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &log__v1__redrive_jobs_request__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t log__v1__redrive_jobs_request__pack_to_buffer
+                     (const Log__V1__RedriveJobsRequest *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &log__v1__redrive_jobs_request__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Log__V1__RedriveJobsRequest *
+       log__v1__redrive_jobs_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Log__V1__RedriveJobsRequest *)
+     protobuf_c_message_unpack (&log__v1__redrive_jobs_request__descriptor,
+                                allocator, len, data);
+}
+void   log__v1__redrive_jobs_request__free_unpacked
+                     (Log__V1__RedriveJobsRequest *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &log__v1__redrive_jobs_request__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   log__v1__redrive_jobs_response__init
+                     (Log__V1__RedriveJobsResponse         *message)
+{
+  static const Log__V1__RedriveJobsResponse init_value = LOG__V1__REDRIVE_JOBS_RESPONSE__INIT;
+  *message = init_value;
+}
+size_t log__v1__redrive_jobs_response__get_packed_size
+                     (const Log__V1__RedriveJobsResponse *message)
+{
+  assert(message->base.descriptor == &log__v1__redrive_jobs_response__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t log__v1__redrive_jobs_response__pack
+                     (const Log__V1__RedriveJobsResponse *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &log__v1__redrive_jobs_response__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t log__v1__redrive_jobs_response__pack_to_buffer
+                     (const Log__V1__RedriveJobsResponse *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &log__v1__redrive_jobs_response__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Log__V1__RedriveJobsResponse *
+       log__v1__redrive_jobs_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Log__V1__RedriveJobsResponse *)
+     protobuf_c_message_unpack (&log__v1__redrive_jobs_response__descriptor,
+                                allocator, len, data);
+}
+void   log__v1__redrive_jobs_response__free_unpacked
+                     (Log__V1__RedriveJobsResponse *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &log__v1__redrive_jobs_response__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 static const ProtobufCFieldDescriptor log__v1__record__field_descriptors[10] =
 {
   {
@@ -9734,7 +10544,7 @@ const ProtobufCMessageDescriptor log__v1__log_config__descriptor =
   (ProtobufCMessageInit) log__v1__log_config__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor log__v1__log_info__field_descriptors[20] =
+static const ProtobufCFieldDescriptor log__v1__log_info__field_descriptors[21] =
 {
   {
     "name",
@@ -9976,6 +10786,18 @@ static const ProtobufCFieldDescriptor log__v1__log_info__field_descriptors[20] =
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "is_queue",
+    29,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__LogInfo, is_queue),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned log__v1__log_info__field_indices_by_name[] = {
   4,   /* field[4] = bytes */
@@ -9986,6 +10808,7 @@ static const unsigned log__v1__log_info__field_indices_by_name[] = {
   7,   /* field[7] = first_timestamp_unix_nano */
   19,   /* field[19] = grace_records */
   9,   /* field[9] = instance_id */
+  20,   /* field[20] = is_queue */
   8,   /* field[8] = last_timestamp_unix_nano */
   0,   /* field[0] = name */
   18,   /* field[18] = open_transaction */
@@ -10004,7 +10827,7 @@ static const ProtobufCIntRange log__v1__log_info__number_ranges[3 + 1] =
   { 1, 0 },
   { 11, 9 },
   { 20, 11 },
-  { 0, 20 }
+  { 0, 21 }
 };
 const ProtobufCMessageDescriptor log__v1__log_info__descriptor =
 {
@@ -10014,7 +10837,7 @@ const ProtobufCMessageDescriptor log__v1__log_info__descriptor =
   "Log__V1__LogInfo",
   "log.v1",
   sizeof(Log__V1__LogInfo),
-  20,
+  21,
   log__v1__log_info__field_descriptors,
   log__v1__log_info__field_indices_by_name,
   3,  log__v1__log_info__number_ranges,
@@ -14709,6 +15532,1535 @@ const ProtobufCMessageDescriptor log__v1__group_slot_info__descriptor =
   (ProtobufCMessageInit) log__v1__group_slot_info__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
+static const ProtobufCFieldDescriptor log__v1__queue_config__field_descriptors[7] =
+{
+  {
+    "max_attempts",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__QueueConfig, max_attempts),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "retry_delay_ms",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__QueueConfig, retry_delay_ms),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "processing_limit_ms",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__QueueConfig, processing_limit_ms),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "id_window_ms",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_SINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__QueueConfig, id_window_ms),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "max_jobs",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__QueueConfig, max_jobs),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "paused",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__QueueConfig, paused),
+    &log__v1__toggle__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "content_type",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__QueueConfig, content_type),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned log__v1__queue_config__field_indices_by_name[] = {
+  6,   /* field[6] = content_type */
+  3,   /* field[3] = id_window_ms */
+  0,   /* field[0] = max_attempts */
+  4,   /* field[4] = max_jobs */
+  5,   /* field[5] = paused */
+  2,   /* field[2] = processing_limit_ms */
+  1,   /* field[1] = retry_delay_ms */
+};
+static const ProtobufCIntRange log__v1__queue_config__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 7 }
+};
+const ProtobufCMessageDescriptor log__v1__queue_config__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "log.v1.QueueConfig",
+  "QueueConfig",
+  "Log__V1__QueueConfig",
+  "log.v1",
+  sizeof(Log__V1__QueueConfig),
+  7,
+  log__v1__queue_config__field_descriptors,
+  log__v1__queue_config__field_indices_by_name,
+  1,  log__v1__queue_config__number_ranges,
+  (ProtobufCMessageInit) log__v1__queue_config__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor log__v1__queue_info__field_descriptors[15] =
+{
+  {
+    "name",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__QueueInfo, name),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "config",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__QueueInfo, config),
+    &log__v1__queue_config__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "ready",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__QueueInfo, ready),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "delayed",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__QueueInfo, delayed),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "running",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__QueueInfo, running),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "dead",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__QueueInfo, dead),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "oldest_ready_ms",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__QueueInfo, oldest_ready_ms),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "workers",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__QueueInfo, workers),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "bytes",
+    9,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__QueueInfo, bytes),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "handled",
+    10,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__QueueInfo, handled),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "failures",
+    11,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__QueueInfo, failures),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "duplicates",
+    12,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__QueueInfo, duplicates),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "counting",
+    13,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__QueueInfo, counting),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "id_window_shrunk",
+    14,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__QueueInfo, id_window_shrunk),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "created_unix_nano",
+    15,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_FIXED64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__QueueInfo, created_unix_nano),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned log__v1__queue_info__field_indices_by_name[] = {
+  8,   /* field[8] = bytes */
+  1,   /* field[1] = config */
+  12,   /* field[12] = counting */
+  14,   /* field[14] = created_unix_nano */
+  5,   /* field[5] = dead */
+  3,   /* field[3] = delayed */
+  11,   /* field[11] = duplicates */
+  10,   /* field[10] = failures */
+  9,   /* field[9] = handled */
+  13,   /* field[13] = id_window_shrunk */
+  0,   /* field[0] = name */
+  6,   /* field[6] = oldest_ready_ms */
+  2,   /* field[2] = ready */
+  4,   /* field[4] = running */
+  7,   /* field[7] = workers */
+};
+static const ProtobufCIntRange log__v1__queue_info__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 15 }
+};
+const ProtobufCMessageDescriptor log__v1__queue_info__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "log.v1.QueueInfo",
+  "QueueInfo",
+  "Log__V1__QueueInfo",
+  "log.v1",
+  sizeof(Log__V1__QueueInfo),
+  15,
+  log__v1__queue_info__field_descriptors,
+  log__v1__queue_info__field_indices_by_name,
+  1,  log__v1__queue_info__number_ranges,
+  (ProtobufCMessageInit) log__v1__queue_info__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor log__v1__create_queue_request__field_descriptors[3] =
+{
+  {
+    "queue",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__CreateQueueRequest, queue),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "config",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__CreateQueueRequest, config),
+    &log__v1__queue_config__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "if_not_exists",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__CreateQueueRequest, if_not_exists),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned log__v1__create_queue_request__field_indices_by_name[] = {
+  1,   /* field[1] = config */
+  2,   /* field[2] = if_not_exists */
+  0,   /* field[0] = queue */
+};
+static const ProtobufCIntRange log__v1__create_queue_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor log__v1__create_queue_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "log.v1.CreateQueueRequest",
+  "CreateQueueRequest",
+  "Log__V1__CreateQueueRequest",
+  "log.v1",
+  sizeof(Log__V1__CreateQueueRequest),
+  3,
+  log__v1__create_queue_request__field_descriptors,
+  log__v1__create_queue_request__field_indices_by_name,
+  1,  log__v1__create_queue_request__number_ranges,
+  (ProtobufCMessageInit) log__v1__create_queue_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor log__v1__update_queue_request__field_descriptors[2] =
+{
+  {
+    "queue",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__UpdateQueueRequest, queue),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "config",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__UpdateQueueRequest, config),
+    &log__v1__queue_config__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned log__v1__update_queue_request__field_indices_by_name[] = {
+  1,   /* field[1] = config */
+  0,   /* field[0] = queue */
+};
+static const ProtobufCIntRange log__v1__update_queue_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor log__v1__update_queue_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "log.v1.UpdateQueueRequest",
+  "UpdateQueueRequest",
+  "Log__V1__UpdateQueueRequest",
+  "log.v1",
+  sizeof(Log__V1__UpdateQueueRequest),
+  2,
+  log__v1__update_queue_request__field_descriptors,
+  log__v1__update_queue_request__field_indices_by_name,
+  1,  log__v1__update_queue_request__number_ranges,
+  (ProtobufCMessageInit) log__v1__update_queue_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor log__v1__describe_queue_request__field_descriptors[1] =
+{
+  {
+    "queue",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__DescribeQueueRequest, queue),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned log__v1__describe_queue_request__field_indices_by_name[] = {
+  0,   /* field[0] = queue */
+};
+static const ProtobufCIntRange log__v1__describe_queue_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 1 }
+};
+const ProtobufCMessageDescriptor log__v1__describe_queue_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "log.v1.DescribeQueueRequest",
+  "DescribeQueueRequest",
+  "Log__V1__DescribeQueueRequest",
+  "log.v1",
+  sizeof(Log__V1__DescribeQueueRequest),
+  1,
+  log__v1__describe_queue_request__field_descriptors,
+  log__v1__describe_queue_request__field_indices_by_name,
+  1,  log__v1__describe_queue_request__number_ranges,
+  (ProtobufCMessageInit) log__v1__describe_queue_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor log__v1__list_queues_request__field_descriptors[3] =
+{
+  {
+    "prefix",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__ListQueuesRequest, prefix),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "after",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__ListQueuesRequest, after),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "limit",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__ListQueuesRequest, limit),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned log__v1__list_queues_request__field_indices_by_name[] = {
+  1,   /* field[1] = after */
+  2,   /* field[2] = limit */
+  0,   /* field[0] = prefix */
+};
+static const ProtobufCIntRange log__v1__list_queues_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor log__v1__list_queues_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "log.v1.ListQueuesRequest",
+  "ListQueuesRequest",
+  "Log__V1__ListQueuesRequest",
+  "log.v1",
+  sizeof(Log__V1__ListQueuesRequest),
+  3,
+  log__v1__list_queues_request__field_descriptors,
+  log__v1__list_queues_request__field_indices_by_name,
+  1,  log__v1__list_queues_request__number_ranges,
+  (ProtobufCMessageInit) log__v1__list_queues_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor log__v1__list_queues_response__field_descriptors[2] =
+{
+  {
+    "queues",
+    1,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Log__V1__ListQueuesResponse, n_queues),
+    offsetof(Log__V1__ListQueuesResponse, queues),
+    &log__v1__queue_info__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "more",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__ListQueuesResponse, more),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned log__v1__list_queues_response__field_indices_by_name[] = {
+  1,   /* field[1] = more */
+  0,   /* field[0] = queues */
+};
+static const ProtobufCIntRange log__v1__list_queues_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor log__v1__list_queues_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "log.v1.ListQueuesResponse",
+  "ListQueuesResponse",
+  "Log__V1__ListQueuesResponse",
+  "log.v1",
+  sizeof(Log__V1__ListQueuesResponse),
+  2,
+  log__v1__list_queues_response__field_descriptors,
+  log__v1__list_queues_response__field_indices_by_name,
+  1,  log__v1__list_queues_response__number_ranges,
+  (ProtobufCMessageInit) log__v1__list_queues_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor log__v1__work_queue_request__field_descriptors[10] =
+{
+  {
+    "queue",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__WorkQueueRequest, queue),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "worker",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__WorkQueueRequest, worker),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "instance",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__WorkQueueRequest, instance),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "receipt",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__WorkQueueRequest, receipt),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "results",
+    5,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Log__V1__WorkQueueRequest, n_results),
+    offsetof(Log__V1__WorkQueueRequest, results),
+    &log__v1__job_result__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "max",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__WorkQueueRequest, max),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "wait_ms",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__WorkQueueRequest, wait_ms),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "lease_ms",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__WorkQueueRequest, lease_ms),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "extend",
+    9,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__WorkQueueRequest, extend),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "leave",
+    10,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__WorkQueueRequest, leave),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned log__v1__work_queue_request__field_indices_by_name[] = {
+  8,   /* field[8] = extend */
+  2,   /* field[2] = instance */
+  7,   /* field[7] = lease_ms */
+  9,   /* field[9] = leave */
+  5,   /* field[5] = max */
+  0,   /* field[0] = queue */
+  3,   /* field[3] = receipt */
+  4,   /* field[4] = results */
+  6,   /* field[6] = wait_ms */
+  1,   /* field[1] = worker */
+};
+static const ProtobufCIntRange log__v1__work_queue_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 10 }
+};
+const ProtobufCMessageDescriptor log__v1__work_queue_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "log.v1.WorkQueueRequest",
+  "WorkQueueRequest",
+  "Log__V1__WorkQueueRequest",
+  "log.v1",
+  sizeof(Log__V1__WorkQueueRequest),
+  10,
+  log__v1__work_queue_request__field_descriptors,
+  log__v1__work_queue_request__field_indices_by_name,
+  1,  log__v1__work_queue_request__number_ranges,
+  (ProtobufCMessageInit) log__v1__work_queue_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor log__v1__job_result__field_descriptors[5] =
+{
+  {
+    "offset",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__JobResult, offset),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "outputs",
+    2,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Log__V1__JobResult, n_outputs),
+    offsetof(Log__V1__JobResult, outputs),
+    &log__v1__job_output__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "error",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__JobResult, error),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "retry_after_ms",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__JobResult, retry_after_ms),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "never_retry",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__JobResult, never_retry),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned log__v1__job_result__field_indices_by_name[] = {
+  2,   /* field[2] = error */
+  4,   /* field[4] = never_retry */
+  0,   /* field[0] = offset */
+  1,   /* field[1] = outputs */
+  3,   /* field[3] = retry_after_ms */
+};
+static const ProtobufCIntRange log__v1__job_result__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 5 }
+};
+const ProtobufCMessageDescriptor log__v1__job_result__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "log.v1.JobResult",
+  "JobResult",
+  "Log__V1__JobResult",
+  "log.v1",
+  sizeof(Log__V1__JobResult),
+  5,
+  log__v1__job_result__field_descriptors,
+  log__v1__job_result__field_indices_by_name,
+  1,  log__v1__job_result__number_ranges,
+  (ProtobufCMessageInit) log__v1__job_result__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor log__v1__job_output__field_descriptors[3] =
+{
+  {
+    "log",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__JobOutput, log),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "record",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__JobOutput, record),
+    &log__v1__record__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "partitioner",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__JobOutput, partitioner),
+    &log__v1__partitioner__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned log__v1__job_output__field_indices_by_name[] = {
+  0,   /* field[0] = log */
+  2,   /* field[2] = partitioner */
+  1,   /* field[1] = record */
+};
+static const ProtobufCIntRange log__v1__job_output__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor log__v1__job_output__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "log.v1.JobOutput",
+  "JobOutput",
+  "Log__V1__JobOutput",
+  "log.v1",
+  sizeof(Log__V1__JobOutput),
+  3,
+  log__v1__job_output__field_descriptors,
+  log__v1__job_output__field_indices_by_name,
+  1,  log__v1__job_output__number_ranges,
+  (ProtobufCMessageInit) log__v1__job_output__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor log__v1__work_queue_response__field_descriptors[5] =
+{
+  {
+    "receipt",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__WorkQueueResponse, receipt),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "jobs",
+    2,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Log__V1__WorkQueueResponse, n_jobs),
+    offsetof(Log__V1__WorkQueueResponse, jobs),
+    &log__v1__job__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "not_accepted",
+    3,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_UINT64,
+    offsetof(Log__V1__WorkQueueResponse, n_not_accepted),
+    offsetof(Log__V1__WorkQueueResponse, not_accepted),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "notes",
+    4,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_STRING,
+    offsetof(Log__V1__WorkQueueResponse, n_notes),
+    offsetof(Log__V1__WorkQueueResponse, notes),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "lease_ended",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__WorkQueueResponse, lease_ended),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned log__v1__work_queue_response__field_indices_by_name[] = {
+  1,   /* field[1] = jobs */
+  4,   /* field[4] = lease_ended */
+  2,   /* field[2] = not_accepted */
+  3,   /* field[3] = notes */
+  0,   /* field[0] = receipt */
+};
+static const ProtobufCIntRange log__v1__work_queue_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 5 }
+};
+const ProtobufCMessageDescriptor log__v1__work_queue_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "log.v1.WorkQueueResponse",
+  "WorkQueueResponse",
+  "Log__V1__WorkQueueResponse",
+  "log.v1",
+  sizeof(Log__V1__WorkQueueResponse),
+  5,
+  log__v1__work_queue_response__field_descriptors,
+  log__v1__work_queue_response__field_indices_by_name,
+  1,  log__v1__work_queue_response__number_ranges,
+  (ProtobufCMessageInit) log__v1__work_queue_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor log__v1__job__field_descriptors[2] =
+{
+  {
+    "record",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__Job, record),
+    &log__v1__record__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "attempt",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__Job, attempt),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned log__v1__job__field_indices_by_name[] = {
+  1,   /* field[1] = attempt */
+  0,   /* field[0] = record */
+};
+static const ProtobufCIntRange log__v1__job__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor log__v1__job__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "log.v1.Job",
+  "Job",
+  "Log__V1__Job",
+  "log.v1",
+  sizeof(Log__V1__Job),
+  2,
+  log__v1__job__field_descriptors,
+  log__v1__job__field_indices_by_name,
+  1,  log__v1__job__number_ranges,
+  (ProtobufCMessageInit) log__v1__job__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor log__v1__job_request__field_descriptors[3] =
+{
+  {
+    "queue",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__JobRequest, queue),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "id",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__JobRequest, id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "offset",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__JobRequest, offset),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned log__v1__job_request__field_indices_by_name[] = {
+  1,   /* field[1] = id */
+  2,   /* field[2] = offset */
+  0,   /* field[0] = queue */
+};
+static const ProtobufCIntRange log__v1__job_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 3 }
+};
+const ProtobufCMessageDescriptor log__v1__job_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "log.v1.JobRequest",
+  "JobRequest",
+  "Log__V1__JobRequest",
+  "log.v1",
+  sizeof(Log__V1__JobRequest),
+  3,
+  log__v1__job_request__field_descriptors,
+  log__v1__job_request__field_indices_by_name,
+  1,  log__v1__job_request__number_ranges,
+  (ProtobufCMessageInit) log__v1__job_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor log__v1__job_info__field_descriptors[9] =
+{
+  {
+    "offset",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__JobInfo, offset),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "id",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__JobInfo, id),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "state",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__JobInfo, state),
+    &log__v1__job_state__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "attempts",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__JobInfo, attempts),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "error",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__JobInfo, error),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "due_unix_nano",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_FIXED64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__JobInfo, due_unix_nano),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "changed_unix_nano",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_FIXED64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__JobInfo, changed_unix_nano),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "worker",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__JobInfo, worker),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "record",
+    9,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__JobInfo, record),
+    &log__v1__record__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned log__v1__job_info__field_indices_by_name[] = {
+  3,   /* field[3] = attempts */
+  6,   /* field[6] = changed_unix_nano */
+  5,   /* field[5] = due_unix_nano */
+  4,   /* field[4] = error */
+  1,   /* field[1] = id */
+  0,   /* field[0] = offset */
+  8,   /* field[8] = record */
+  2,   /* field[2] = state */
+  7,   /* field[7] = worker */
+};
+static const ProtobufCIntRange log__v1__job_info__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 9 }
+};
+const ProtobufCMessageDescriptor log__v1__job_info__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "log.v1.JobInfo",
+  "JobInfo",
+  "Log__V1__JobInfo",
+  "log.v1",
+  sizeof(Log__V1__JobInfo),
+  9,
+  log__v1__job_info__field_descriptors,
+  log__v1__job_info__field_indices_by_name,
+  1,  log__v1__job_info__number_ranges,
+  (ProtobufCMessageInit) log__v1__job_info__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor log__v1__list_jobs_request__field_descriptors[4] =
+{
+  {
+    "queue",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__ListJobsRequest, queue),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "state",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_ENUM,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__ListJobsRequest, state),
+    &log__v1__job_state__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "from_offset",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__ListJobsRequest, from_offset),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "limit",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__ListJobsRequest, limit),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned log__v1__list_jobs_request__field_indices_by_name[] = {
+  2,   /* field[2] = from_offset */
+  3,   /* field[3] = limit */
+  0,   /* field[0] = queue */
+  1,   /* field[1] = state */
+};
+static const ProtobufCIntRange log__v1__list_jobs_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 4 }
+};
+const ProtobufCMessageDescriptor log__v1__list_jobs_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "log.v1.ListJobsRequest",
+  "ListJobsRequest",
+  "Log__V1__ListJobsRequest",
+  "log.v1",
+  sizeof(Log__V1__ListJobsRequest),
+  4,
+  log__v1__list_jobs_request__field_descriptors,
+  log__v1__list_jobs_request__field_indices_by_name,
+  1,  log__v1__list_jobs_request__number_ranges,
+  (ProtobufCMessageInit) log__v1__list_jobs_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor log__v1__list_jobs_response__field_descriptors[2] =
+{
+  {
+    "jobs",
+    1,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Log__V1__ListJobsResponse, n_jobs),
+    offsetof(Log__V1__ListJobsResponse, jobs),
+    &log__v1__job_info__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "more",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__ListJobsResponse, more),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned log__v1__list_jobs_response__field_indices_by_name[] = {
+  0,   /* field[0] = jobs */
+  1,   /* field[1] = more */
+};
+static const ProtobufCIntRange log__v1__list_jobs_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor log__v1__list_jobs_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "log.v1.ListJobsResponse",
+  "ListJobsResponse",
+  "Log__V1__ListJobsResponse",
+  "log.v1",
+  sizeof(Log__V1__ListJobsResponse),
+  2,
+  log__v1__list_jobs_response__field_descriptors,
+  log__v1__list_jobs_response__field_indices_by_name,
+  1,  log__v1__list_jobs_response__number_ranges,
+  (ProtobufCMessageInit) log__v1__list_jobs_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor log__v1__redrive_jobs_request__field_descriptors[5] =
+{
+  {
+    "queue",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__RedriveJobsRequest, queue),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "offsets",
+    2,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_UINT64,
+    offsetof(Log__V1__RedriveJobsRequest, n_offsets),
+    offsetof(Log__V1__RedriveJobsRequest, offsets),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "ids",
+    3,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_STRING,
+    offsetof(Log__V1__RedriveJobsRequest, n_ids),
+    offsetof(Log__V1__RedriveJobsRequest, ids),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "all",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__RedriveJobsRequest, all),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "discard",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__RedriveJobsRequest, discard),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned log__v1__redrive_jobs_request__field_indices_by_name[] = {
+  3,   /* field[3] = all */
+  4,   /* field[4] = discard */
+  2,   /* field[2] = ids */
+  1,   /* field[1] = offsets */
+  0,   /* field[0] = queue */
+};
+static const ProtobufCIntRange log__v1__redrive_jobs_request__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 5 }
+};
+const ProtobufCMessageDescriptor log__v1__redrive_jobs_request__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "log.v1.RedriveJobsRequest",
+  "RedriveJobsRequest",
+  "Log__V1__RedriveJobsRequest",
+  "log.v1",
+  sizeof(Log__V1__RedriveJobsRequest),
+  5,
+  log__v1__redrive_jobs_request__field_descriptors,
+  log__v1__redrive_jobs_request__field_indices_by_name,
+  1,  log__v1__redrive_jobs_request__number_ranges,
+  (ProtobufCMessageInit) log__v1__redrive_jobs_request__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor log__v1__redrive_jobs_response__field_descriptors[2] =
+{
+  {
+    "count",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__RedriveJobsResponse, count),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "queue",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Log__V1__RedriveJobsResponse, queue),
+    &log__v1__queue_info__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned log__v1__redrive_jobs_response__field_indices_by_name[] = {
+  0,   /* field[0] = count */
+  1,   /* field[1] = queue */
+};
+static const ProtobufCIntRange log__v1__redrive_jobs_response__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 2 }
+};
+const ProtobufCMessageDescriptor log__v1__redrive_jobs_response__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "log.v1.RedriveJobsResponse",
+  "RedriveJobsResponse",
+  "Log__V1__RedriveJobsResponse",
+  "log.v1",
+  sizeof(Log__V1__RedriveJobsResponse),
+  2,
+  log__v1__redrive_jobs_response__field_descriptors,
+  log__v1__redrive_jobs_response__field_indices_by_name,
+  1,  log__v1__redrive_jobs_response__number_ranges,
+  (ProtobufCMessageInit) log__v1__redrive_jobs_response__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
 static const ProtobufCEnumValue log__v1__durability__enum_values_by_number[2] =
 {
   { "DURABILITY_UNSPECIFIED", "LOG__V1__DURABILITY__DURABILITY_UNSPECIFIED", 0 },
@@ -14951,6 +17303,48 @@ const ProtobufCEnumDescriptor log__v1__toggle__descriptor =
   log__v1__toggle__enum_values_by_name,
   1,
   log__v1__toggle__value_ranges,
+  NULL,NULL,NULL,NULL   /* reserved[1234] */
+};
+static const ProtobufCEnumValue log__v1__job_state__enum_values_by_number[9] =
+{
+  { "JOB_STATE_UNSPECIFIED", "LOG__V1__JOB_STATE__JOB_STATE_UNSPECIFIED", 0 },
+  { "JOB_READY", "LOG__V1__JOB_STATE__JOB_READY", 1 },
+  { "JOB_DELAYED", "LOG__V1__JOB_STATE__JOB_DELAYED", 2 },
+  { "JOB_RUNNING", "LOG__V1__JOB_STATE__JOB_RUNNING", 3 },
+  { "JOB_DEAD", "LOG__V1__JOB_STATE__JOB_DEAD", 4 },
+  { "JOB_HANDLED", "LOG__V1__JOB_STATE__JOB_HANDLED", 5 },
+  { "JOB_CANCELLED", "LOG__V1__JOB_STATE__JOB_CANCELLED", 6 },
+  { "JOB_DISCARDED", "LOG__V1__JOB_STATE__JOB_DISCARDED", 7 },
+  { "JOB_FINISHED", "LOG__V1__JOB_STATE__JOB_FINISHED", 8 },
+};
+static const ProtobufCIntRange log__v1__job_state__value_ranges[] = {
+{0, 0},{0, 9}
+};
+static const ProtobufCEnumValueIndex log__v1__job_state__enum_values_by_name[9] =
+{
+  { "JOB_CANCELLED", 6 },
+  { "JOB_DEAD", 4 },
+  { "JOB_DELAYED", 2 },
+  { "JOB_DISCARDED", 7 },
+  { "JOB_FINISHED", 8 },
+  { "JOB_HANDLED", 5 },
+  { "JOB_READY", 1 },
+  { "JOB_RUNNING", 3 },
+  { "JOB_STATE_UNSPECIFIED", 0 },
+};
+const ProtobufCEnumDescriptor log__v1__job_state__descriptor =
+{
+  PROTOBUF_C__ENUM_DESCRIPTOR_MAGIC,
+  "log.v1.JobState",
+  "JobState",
+  "Log__V1__JobState",
+  "log.v1",
+  9,
+  log__v1__job_state__enum_values_by_number,
+  9,
+  log__v1__job_state__enum_values_by_name,
+  1,
+  log__v1__job_state__value_ranges,
   NULL,NULL,NULL,NULL   /* reserved[1234] */
 };
 static const ProtobufCMethodDescriptor log__v1__log__method_descriptors[7] =
@@ -15728,5 +18122,118 @@ void log__v1__groups__init (Log__V1__Groups_Service *service,
 {
   protobuf_c_service_generated_init (&service->base,
                                      &log__v1__groups__descriptor,
+                                     (ProtobufCServiceDestroy) destroy);
+}
+static const ProtobufCMethodDescriptor log__v1__queues__method_descriptors[9] =
+{
+  { "CreateQueue", &log__v1__create_queue_request__descriptor, &log__v1__queue_info__descriptor },
+  { "UpdateQueue", &log__v1__update_queue_request__descriptor, &log__v1__queue_info__descriptor },
+  { "DescribeQueue", &log__v1__describe_queue_request__descriptor, &log__v1__queue_info__descriptor },
+  { "ListQueues", &log__v1__list_queues_request__descriptor, &log__v1__list_queues_response__descriptor },
+  { "WorkQueue", &log__v1__work_queue_request__descriptor, &log__v1__work_queue_response__descriptor },
+  { "GetJob", &log__v1__job_request__descriptor, &log__v1__job_info__descriptor },
+  { "ListJobs", &log__v1__list_jobs_request__descriptor, &log__v1__list_jobs_response__descriptor },
+  { "CancelJob", &log__v1__job_request__descriptor, &log__v1__job_info__descriptor },
+  { "RedriveJobs", &log__v1__redrive_jobs_request__descriptor, &log__v1__redrive_jobs_response__descriptor },
+};
+const unsigned log__v1__queues__method_indices_by_name[] = {
+  7,        /* CancelJob */
+  0,        /* CreateQueue */
+  2,        /* DescribeQueue */
+  5,        /* GetJob */
+  6,        /* ListJobs */
+  3,        /* ListQueues */
+  8,        /* RedriveJobs */
+  1,        /* UpdateQueue */
+  4         /* WorkQueue */
+};
+const ProtobufCServiceDescriptor log__v1__queues__descriptor =
+{
+  PROTOBUF_C__SERVICE_DESCRIPTOR_MAGIC,
+  "log.v1.Queues",
+  "Queues",
+  "Log__V1__Queues",
+  "log.v1",
+  9,
+  log__v1__queues__method_descriptors,
+  log__v1__queues__method_indices_by_name
+};
+void log__v1__queues__create_queue(ProtobufCService *service,
+                                   const Log__V1__CreateQueueRequest *input,
+                                   Log__V1__QueueInfo_Closure closure,
+                                   void *closure_data)
+{
+  assert(service->descriptor == &log__v1__queues__descriptor);
+  service->invoke(service, 0, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void log__v1__queues__update_queue(ProtobufCService *service,
+                                   const Log__V1__UpdateQueueRequest *input,
+                                   Log__V1__QueueInfo_Closure closure,
+                                   void *closure_data)
+{
+  assert(service->descriptor == &log__v1__queues__descriptor);
+  service->invoke(service, 1, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void log__v1__queues__describe_queue(ProtobufCService *service,
+                                     const Log__V1__DescribeQueueRequest *input,
+                                     Log__V1__QueueInfo_Closure closure,
+                                     void *closure_data)
+{
+  assert(service->descriptor == &log__v1__queues__descriptor);
+  service->invoke(service, 2, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void log__v1__queues__list_queues(ProtobufCService *service,
+                                  const Log__V1__ListQueuesRequest *input,
+                                  Log__V1__ListQueuesResponse_Closure closure,
+                                  void *closure_data)
+{
+  assert(service->descriptor == &log__v1__queues__descriptor);
+  service->invoke(service, 3, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void log__v1__queues__work_queue(ProtobufCService *service,
+                                 const Log__V1__WorkQueueRequest *input,
+                                 Log__V1__WorkQueueResponse_Closure closure,
+                                 void *closure_data)
+{
+  assert(service->descriptor == &log__v1__queues__descriptor);
+  service->invoke(service, 4, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void log__v1__queues__get_job(ProtobufCService *service,
+                              const Log__V1__JobRequest *input,
+                              Log__V1__JobInfo_Closure closure,
+                              void *closure_data)
+{
+  assert(service->descriptor == &log__v1__queues__descriptor);
+  service->invoke(service, 5, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void log__v1__queues__list_jobs(ProtobufCService *service,
+                                const Log__V1__ListJobsRequest *input,
+                                Log__V1__ListJobsResponse_Closure closure,
+                                void *closure_data)
+{
+  assert(service->descriptor == &log__v1__queues__descriptor);
+  service->invoke(service, 6, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void log__v1__queues__cancel_job(ProtobufCService *service,
+                                 const Log__V1__JobRequest *input,
+                                 Log__V1__JobInfo_Closure closure,
+                                 void *closure_data)
+{
+  assert(service->descriptor == &log__v1__queues__descriptor);
+  service->invoke(service, 7, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void log__v1__queues__redrive_jobs(ProtobufCService *service,
+                                   const Log__V1__RedriveJobsRequest *input,
+                                   Log__V1__RedriveJobsResponse_Closure closure,
+                                   void *closure_data)
+{
+  assert(service->descriptor == &log__v1__queues__descriptor);
+  service->invoke(service, 8, (const ProtobufCMessage *) input, (ProtobufCClosure) closure, closure_data);
+}
+void log__v1__queues__init (Log__V1__Queues_Service *service,
+                            Log__V1__Queues_ServiceDestroy destroy)
+{
+  protobuf_c_service_generated_init (&service->base,
+                                     &log__v1__queues__descriptor,
                                      (ProtobufCServiceDestroy) destroy);
 }

@@ -2989,6 +2989,186 @@ void   raft__v1__suspect_record__free_unpacked
   assert(message->base.descriptor == &raft__v1__suspect_record__descriptor);
   protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
 }
+void   raft__v1__queue_settings__init
+                     (Raft__V1__QueueSettings         *message)
+{
+  static const Raft__V1__QueueSettings init_value = RAFT__V1__QUEUE_SETTINGS__INIT;
+  *message = init_value;
+}
+size_t raft__v1__queue_settings__get_packed_size
+                     (const Raft__V1__QueueSettings *message)
+{
+  assert(message->base.descriptor == &raft__v1__queue_settings__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raft__v1__queue_settings__pack
+                     (const Raft__V1__QueueSettings *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raft__v1__queue_settings__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raft__v1__queue_settings__pack_to_buffer
+                     (const Raft__V1__QueueSettings *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raft__v1__queue_settings__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raft__V1__QueueSettings *
+       raft__v1__queue_settings__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raft__V1__QueueSettings *)
+     protobuf_c_message_unpack (&raft__v1__queue_settings__descriptor,
+                                allocator, len, data);
+}
+void   raft__v1__queue_settings__free_unpacked
+                     (Raft__V1__QueueSettings *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raft__v1__queue_settings__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raft__v1__queue_change__init
+                     (Raft__V1__QueueChange         *message)
+{
+  static const Raft__V1__QueueChange init_value = RAFT__V1__QUEUE_CHANGE__INIT;
+  *message = init_value;
+}
+size_t raft__v1__queue_change__get_packed_size
+                     (const Raft__V1__QueueChange *message)
+{
+  assert(message->base.descriptor == &raft__v1__queue_change__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raft__v1__queue_change__pack
+                     (const Raft__V1__QueueChange *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raft__v1__queue_change__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raft__v1__queue_change__pack_to_buffer
+                     (const Raft__V1__QueueChange *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raft__v1__queue_change__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raft__V1__QueueChange *
+       raft__v1__queue_change__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raft__V1__QueueChange *)
+     protobuf_c_message_unpack (&raft__v1__queue_change__descriptor,
+                                allocator, len, data);
+}
+void   raft__v1__queue_change__free_unpacked
+                     (Raft__V1__QueueChange *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raft__v1__queue_change__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raft__v1__queue_worker__init
+                     (Raft__V1__QueueWorker         *message)
+{
+  static const Raft__V1__QueueWorker init_value = RAFT__V1__QUEUE_WORKER__INIT;
+  *message = init_value;
+}
+size_t raft__v1__queue_worker__get_packed_size
+                     (const Raft__V1__QueueWorker *message)
+{
+  assert(message->base.descriptor == &raft__v1__queue_worker__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raft__v1__queue_worker__pack
+                     (const Raft__V1__QueueWorker *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raft__v1__queue_worker__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raft__v1__queue_worker__pack_to_buffer
+                     (const Raft__V1__QueueWorker *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raft__v1__queue_worker__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raft__V1__QueueWorker *
+       raft__v1__queue_worker__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raft__V1__QueueWorker *)
+     protobuf_c_message_unpack (&raft__v1__queue_worker__descriptor,
+                                allocator, len, data);
+}
+void   raft__v1__queue_worker__free_unpacked
+                     (Raft__V1__QueueWorker *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raft__v1__queue_worker__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
+void   raft__v1__job_note__init
+                     (Raft__V1__JobNote         *message)
+{
+  static const Raft__V1__JobNote init_value = RAFT__V1__JOB_NOTE__INIT;
+  *message = init_value;
+}
+size_t raft__v1__job_note__get_packed_size
+                     (const Raft__V1__JobNote *message)
+{
+  assert(message->base.descriptor == &raft__v1__job_note__descriptor);
+  return protobuf_c_message_get_packed_size ((const ProtobufCMessage*)(message));
+}
+size_t raft__v1__job_note__pack
+                     (const Raft__V1__JobNote *message,
+                      uint8_t       *out)
+{
+  assert(message->base.descriptor == &raft__v1__job_note__descriptor);
+  return protobuf_c_message_pack ((const ProtobufCMessage*)message, out);
+}
+size_t raft__v1__job_note__pack_to_buffer
+                     (const Raft__V1__JobNote *message,
+                      ProtobufCBuffer *buffer)
+{
+  assert(message->base.descriptor == &raft__v1__job_note__descriptor);
+  return protobuf_c_message_pack_to_buffer ((const ProtobufCMessage*)message, buffer);
+}
+Raft__V1__JobNote *
+       raft__v1__job_note__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data)
+{
+  return (Raft__V1__JobNote *)
+     protobuf_c_message_unpack (&raft__v1__job_note__descriptor,
+                                allocator, len, data);
+}
+void   raft__v1__job_note__free_unpacked
+                     (Raft__V1__JobNote *message,
+                      ProtobufCAllocator *allocator)
+{
+  if(!message)
+    return;
+  assert(message->base.descriptor == &raft__v1__job_note__descriptor);
+  protobuf_c_message_free_unpacked ((ProtobufCMessage*)message, allocator);
+}
 #define raft__v1__deliver_response__field_descriptors NULL
 #define raft__v1__deliver_response__field_indices_by_name NULL
 #define raft__v1__deliver_response__number_ranges NULL
@@ -5589,7 +5769,7 @@ const ProtobufCMessageDescriptor raft__v1__members__descriptor =
   (ProtobufCMessageInit) raft__v1__members__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raft__v1__checkpoint__field_descriptors[26] =
+static const ProtobufCFieldDescriptor raft__v1__checkpoint__field_descriptors[27] =
 {
   {
     "index",
@@ -5903,6 +6083,18 @@ static const ProtobufCFieldDescriptor raft__v1__checkpoint__field_descriptors[26
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "queues",
+    33,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raft__V1__Checkpoint, n_queues),
+    offsetof(Raft__V1__Checkpoint, queues),
+    &raft__v1__queue_change__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raft__v1__checkpoint__field_indices_by_name[] = {
   25,   /* field[25] = access */
@@ -5926,6 +6118,7 @@ static const unsigned raft__v1__checkpoint__field_indices_by_name[] = {
   2,   /* field[2] = next_offset */
   22,   /* field[22] = open_records */
   6,   /* field[6] = producers */
+  26,   /* field[26] = queues */
   17,   /* field[17] = sequences */
   8,   /* field[8] = settings */
   7,   /* field[7] = start */
@@ -5939,7 +6132,7 @@ static const ProtobufCIntRange raft__v1__checkpoint__number_ranges[5 + 1] =
   { 20, 15 },
   { 23, 17 },
   { 25, 18 },
-  { 0, 26 }
+  { 0, 27 }
 };
 const ProtobufCMessageDescriptor raft__v1__checkpoint__descriptor =
 {
@@ -5949,7 +6142,7 @@ const ProtobufCMessageDescriptor raft__v1__checkpoint__descriptor =
   "Raft__V1__Checkpoint",
   "raft.v1",
   sizeof(Raft__V1__Checkpoint),
-  26,
+  27,
   raft__v1__checkpoint__field_descriptors,
   raft__v1__checkpoint__field_indices_by_name,
   5,  raft__v1__checkpoint__number_ranges,
@@ -6225,7 +6418,7 @@ const ProtobufCMessageDescriptor raft__v1__log_settings__labels_entry__descripto
   (ProtobufCMessageInit) raft__v1__log_settings__labels_entry__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raft__v1__log_settings__field_descriptors[15] =
+static const ProtobufCFieldDescriptor raft__v1__log_settings__field_descriptors[17] =
 {
   {
     "retention_bytes",
@@ -6407,6 +6600,30 @@ static const ProtobufCFieldDescriptor raft__v1__log_settings__field_descriptors[
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "queue",
+    16,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_MESSAGE,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__LogSettings, queue),
+    &raft__v1__queue_settings__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "is_notes",
+    17,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__LogSettings, is_notes),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raft__v1__log_settings__field_indices_by_name[] = {
   12,   /* field[12] = compact */
@@ -6415,9 +6632,11 @@ static const unsigned raft__v1__log_settings__field_indices_by_name[] = {
   7,   /* field[7] = expires */
   9,   /* field[9] = idle_ms */
   8,   /* field[8] = is_closed */
+  16,   /* field[16] = is_notes */
   11,   /* field[11] = keep_batches */
   6,   /* field[6] = labels */
   10,   /* field[10] = partitions */
+  15,   /* field[15] = queue */
   4,   /* field[4] = read_only */
   2,   /* field[2] = retain_for_cursors */
   0,   /* field[0] = retention_bytes */
@@ -6428,7 +6647,7 @@ static const unsigned raft__v1__log_settings__field_indices_by_name[] = {
 static const ProtobufCIntRange raft__v1__log_settings__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 15 }
+  { 0, 17 }
 };
 const ProtobufCMessageDescriptor raft__v1__log_settings__descriptor =
 {
@@ -6438,14 +6657,14 @@ const ProtobufCMessageDescriptor raft__v1__log_settings__descriptor =
   "Raft__V1__LogSettings",
   "raft.v1",
   sizeof(Raft__V1__LogSettings),
-  15,
+  17,
   raft__v1__log_settings__field_descriptors,
   raft__v1__log_settings__field_indices_by_name,
   1,  raft__v1__log_settings__number_ranges,
   (ProtobufCMessageInit) raft__v1__log_settings__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
-static const ProtobufCFieldDescriptor raft__v1__log_changes__field_descriptors[5] =
+static const ProtobufCFieldDescriptor raft__v1__log_changes__field_descriptors[6] =
 {
   {
     "changes",
@@ -6507,18 +6726,31 @@ static const ProtobufCFieldDescriptor raft__v1__log_changes__field_descriptors[5
     0,             /* flags */
     0,NULL,NULL    /* reserved1,reserved2, etc */
   },
+  {
+    "queues",
+    6,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raft__V1__LogChanges, n_queues),
+    offsetof(Raft__V1__LogChanges, queues),
+    &raft__v1__queue_change__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
 };
 static const unsigned raft__v1__log_changes__field_indices_by_name[] = {
   4,   /* field[4] = access */
   3,   /* field[3] = bucket */
   0,   /* field[0] = changes */
   1,   /* field[1] = groups */
+  5,   /* field[5] = queues */
   2,   /* field[2] = sequences */
 };
 static const ProtobufCIntRange raft__v1__log_changes__number_ranges[1 + 1] =
 {
   { 1, 0 },
-  { 0, 5 }
+  { 0, 6 }
 };
 const ProtobufCMessageDescriptor raft__v1__log_changes__descriptor =
 {
@@ -6528,7 +6760,7 @@ const ProtobufCMessageDescriptor raft__v1__log_changes__descriptor =
   "Raft__V1__LogChanges",
   "raft.v1",
   sizeof(Raft__V1__LogChanges),
-  5,
+  6,
   raft__v1__log_changes__field_descriptors,
   raft__v1__log_changes__field_indices_by_name,
   1,  raft__v1__log_changes__number_ranges,
@@ -10854,6 +11086,535 @@ const ProtobufCMessageDescriptor raft__v1__suspect_record__descriptor =
   raft__v1__suspect_record__field_indices_by_name,
   1,  raft__v1__suspect_record__number_ranges,
   (ProtobufCMessageInit) raft__v1__suspect_record__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raft__v1__queue_settings__field_descriptors[8] =
+{
+  {
+    "max_attempts",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__QueueSettings, max_attempts),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "retry_delay_ms",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__QueueSettings, retry_delay_ms),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "processing_limit_ms",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__QueueSettings, processing_limit_ms),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "id_window_ms",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_SINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__QueueSettings, id_window_ms),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "max_jobs",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__QueueSettings, max_jobs),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "paused",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_SINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__QueueSettings, paused),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "secret_low",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_FIXED64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__QueueSettings, secret_low),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "secret_high",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_FIXED64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__QueueSettings, secret_high),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raft__v1__queue_settings__field_indices_by_name[] = {
+  3,   /* field[3] = id_window_ms */
+  0,   /* field[0] = max_attempts */
+  4,   /* field[4] = max_jobs */
+  5,   /* field[5] = paused */
+  2,   /* field[2] = processing_limit_ms */
+  1,   /* field[1] = retry_delay_ms */
+  7,   /* field[7] = secret_high */
+  6,   /* field[6] = secret_low */
+};
+static const ProtobufCIntRange raft__v1__queue_settings__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 8 }
+};
+const ProtobufCMessageDescriptor raft__v1__queue_settings__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raft.v1.QueueSettings",
+  "QueueSettings",
+  "Raft__V1__QueueSettings",
+  "raft.v1",
+  sizeof(Raft__V1__QueueSettings),
+  8,
+  raft__v1__queue_settings__field_descriptors,
+  raft__v1__queue_settings__field_indices_by_name,
+  1,  raft__v1__queue_settings__number_ranges,
+  (ProtobufCMessageInit) raft__v1__queue_settings__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raft__v1__queue_change__field_descriptors[8] =
+{
+  {
+    "queue",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__QueueChange, queue),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "plain_from",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__QueueChange, plain_from),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "removed_jobs",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__QueueChange, removed_jobs),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "removed_notes",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BYTES,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__QueueChange, removed_notes),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "workers",
+    5,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_MESSAGE,
+    offsetof(Raft__V1__QueueChange, n_workers),
+    offsetof(Raft__V1__QueueChange, workers),
+    &raft__v1__queue_worker__descriptor,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "handled",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__QueueChange, handled),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "failures",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__QueueChange, failures),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "duplicates",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__QueueChange, duplicates),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raft__v1__queue_change__field_indices_by_name[] = {
+  7,   /* field[7] = duplicates */
+  6,   /* field[6] = failures */
+  5,   /* field[5] = handled */
+  1,   /* field[1] = plain_from */
+  0,   /* field[0] = queue */
+  2,   /* field[2] = removed_jobs */
+  3,   /* field[3] = removed_notes */
+  4,   /* field[4] = workers */
+};
+static const ProtobufCIntRange raft__v1__queue_change__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 8 }
+};
+const ProtobufCMessageDescriptor raft__v1__queue_change__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raft.v1.QueueChange",
+  "QueueChange",
+  "Raft__V1__QueueChange",
+  "raft.v1",
+  sizeof(Raft__V1__QueueChange),
+  8,
+  raft__v1__queue_change__field_descriptors,
+  raft__v1__queue_change__field_indices_by_name,
+  1,  raft__v1__queue_change__number_ranges,
+  (ProtobufCMessageInit) raft__v1__queue_change__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raft__v1__queue_worker__field_descriptors[6] =
+{
+  {
+    "id",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_FIXED64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__QueueWorker, id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "turn",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__QueueWorker, turn),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "previous_turn",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__QueueWorker, previous_turn),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "lease_ms",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__QueueWorker, lease_ms),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "name",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__QueueWorker, name),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "jobs",
+    6,
+    PROTOBUF_C_LABEL_REPEATED,
+    PROTOBUF_C_TYPE_UINT64,
+    offsetof(Raft__V1__QueueWorker, n_jobs),
+    offsetof(Raft__V1__QueueWorker, jobs),
+    NULL,
+    NULL,
+    0 | PROTOBUF_C_FIELD_FLAG_PACKED,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raft__v1__queue_worker__field_indices_by_name[] = {
+  0,   /* field[0] = id */
+  5,   /* field[5] = jobs */
+  3,   /* field[3] = lease_ms */
+  4,   /* field[4] = name */
+  2,   /* field[2] = previous_turn */
+  1,   /* field[1] = turn */
+};
+static const ProtobufCIntRange raft__v1__queue_worker__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 6 }
+};
+const ProtobufCMessageDescriptor raft__v1__queue_worker__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raft.v1.QueueWorker",
+  "QueueWorker",
+  "Raft__V1__QueueWorker",
+  "raft.v1",
+  sizeof(Raft__V1__QueueWorker),
+  6,
+  raft__v1__queue_worker__field_descriptors,
+  raft__v1__queue_worker__field_indices_by_name,
+  1,  raft__v1__queue_worker__number_ranges,
+  (ProtobufCMessageInit) raft__v1__queue_worker__init,
+  NULL,NULL,NULL    /* reserved[123] */
+};
+static const ProtobufCFieldDescriptor raft__v1__job_note__field_descriptors[11] =
+{
+  {
+    "offset",
+    1,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__JobNote, offset),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "state",
+    2,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__JobNote, state),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "attempts",
+    3,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__JobNote, attempts),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "until",
+    4,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_FIXED64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__JobNote, until),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "error",
+    5,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_STRING,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__JobNote, error),
+    NULL,
+    &protobuf_c_empty_string,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "bytes",
+    6,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT32,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__JobNote, bytes),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "id_low",
+    7,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_FIXED64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__JobNote, id_low),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "id_high",
+    8,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_FIXED64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__JobNote, id_high),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "runs_alone",
+    9,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__JobNote, runs_alone),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "log_end",
+    10,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_UINT64,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__JobNote, log_end),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+  {
+    "frees_id",
+    11,
+    PROTOBUF_C_LABEL_NONE,
+    PROTOBUF_C_TYPE_BOOL,
+    0,   /* quantifier_offset */
+    offsetof(Raft__V1__JobNote, frees_id),
+    NULL,
+    NULL,
+    0,             /* flags */
+    0,NULL,NULL    /* reserved1,reserved2, etc */
+  },
+};
+static const unsigned raft__v1__job_note__field_indices_by_name[] = {
+  2,   /* field[2] = attempts */
+  5,   /* field[5] = bytes */
+  4,   /* field[4] = error */
+  10,   /* field[10] = frees_id */
+  7,   /* field[7] = id_high */
+  6,   /* field[6] = id_low */
+  9,   /* field[9] = log_end */
+  0,   /* field[0] = offset */
+  8,   /* field[8] = runs_alone */
+  1,   /* field[1] = state */
+  3,   /* field[3] = until */
+};
+static const ProtobufCIntRange raft__v1__job_note__number_ranges[1 + 1] =
+{
+  { 1, 0 },
+  { 0, 11 }
+};
+const ProtobufCMessageDescriptor raft__v1__job_note__descriptor =
+{
+  PROTOBUF_C__MESSAGE_DESCRIPTOR_MAGIC,
+  "raft.v1.JobNote",
+  "JobNote",
+  "Raft__V1__JobNote",
+  "raft.v1",
+  sizeof(Raft__V1__JobNote),
+  11,
+  raft__v1__job_note__field_descriptors,
+  raft__v1__job_note__field_indices_by_name,
+  1,  raft__v1__job_note__number_ranges,
+  (ProtobufCMessageInit) raft__v1__job_note__init,
   NULL,NULL,NULL    /* reserved[123] */
 };
 static const ProtobufCEnumValue raft__v1__message_kind__enum_values_by_number[15] =

@@ -1,6 +1,6 @@
 /// How a record's key chooses its partition: `log.v1.Partitioner`. An open enum, as in proto3.
 @usableFromInline package struct KeyPartitioner: RawRepresentable, Hashable, Sendable {
-  @usableFromInline package let rawValue: Int32
+  @usableFromInline package var rawValue: Int32
 
   @inlinable package init(rawValue: Int32) { self.rawValue = rawValue }
 

@@ -52,6 +52,7 @@ package struct LogInfo: APIMessage {
   package var openTransaction: TransactionInfo?
   /// Number of the last records that retention spares for now, because a transaction has outlasted the limits.
   package var graceRecords: UInt64 = 0
+  package var isQueue: Bool = false
 
   /// Number of records that the log has.
   package var records: UInt64 {
@@ -82,6 +83,7 @@ package struct LogInfo: APIMessage {
     .uint64(26, "stable_offset", \.stableOffset),
     .message(27, "open_transaction", \.openTransaction),
     .uint64(28, "grace_records", \.graceRecords),
+    .bool(29, "is_queue", \.isQueue),
   ]
 }
 

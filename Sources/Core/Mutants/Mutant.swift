@@ -235,6 +235,22 @@ package enum Mutant: String, CaseIterable, Codable, Sendable {
   case delayedEndAccepted
   /// Breaks rule 56: transactions and their producer ids outlive a restore or a recovery.
   case historyKeepsTransactions
+  /// Breaks the queues' invariant 1: a new leader looks for plain jobs only among those that are written later.
+  case newLeaderSkipsJobs
+  /// Breaks the queues' invariant 2: the outputs of a job that the worker has lost are stored.
+  case lostJobKeepsOutputs
+  /// Breaks the queues' invariant 2: a repeated request ends the lease that its first copy has got.
+  case repeatTakesNewJobs
+  /// Breaks the queues' invariant 3: a snapshot lacks the leases.
+  case snapshotWithoutLeases
+  /// Breaks the queues' invariant 3: leases outlive a restore or a recovery.
+  case historyKeepsLeases
+  /// Breaks the queues' invariant 4: jobs are due by the log's time.
+  case jobsDueByLogTime
+  /// Breaks the queues' invariant 5: an id is free as soon as its job has ended.
+  case idsWithoutWindow
+  /// Breaks the queues' invariant 6: no job ends while the disks are full.
+  case jobEndNeedsSpace
   /// Breaks the bucket's invariant 3: a manifest lists objects that the leader has not read back.
   case uploadsWithoutReadBack
   /// Breaks the bucket's invariant 3: a server evicts packs without reading the tables of their objects itself.

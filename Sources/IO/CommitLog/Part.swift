@@ -151,7 +151,7 @@ package struct PartHeader: Sendable, Equatable {
   }
 
   /// A record's share of `bytes`. The shares of all records add up to it.
-  func bytes(ofRecord offset: UInt64, size: Int) -> UInt64 {
+  package func bytes(ofRecord offset: UInt64, size: Int) -> UInt64 {
     let (number, overhead): (UInt64, UInt64) = (offset - baseOffset, overheadBytes)
     return overhead * (number + 1) / UInt64(recordCount) - overhead * number / UInt64(recordCount)
       + UInt64(overhead == bytes ? 0 : size)

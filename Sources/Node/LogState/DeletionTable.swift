@@ -86,7 +86,9 @@ package struct DeletionTable: Sendable {
     _ change: LogChange, of table: LogTable, _ groups: GroupTable, in index: UInt64
   ) {
     if !change.name.isEmpty, names.contains(change.name) { successors.insert(change.log) }
-    guard change.deletes || change.start != nil, let log = table[id: change.log] else { return }
+    guard change.deletes || change.start != nil, let log = table[id: change.log],
+      !log.belongsToQueue
+    else { return }
     if change.deletes {
       noteDeletion(of: log, in: index)
       if logs.count >= 2 * Self.keptLogs { forgetOlderHalf(groups) }

@@ -36,8 +36,11 @@ package struct LogTable: Sendable, Equatable {
   private var limitedCount = 0
   /// Number of logs that await compaction.
   private var awaitingCount: Int = 0
-  /// The encoded size of all deletion vectors.
+  /// The encoded size of all deletion vectors, but for those of queues.
   package private(set) var vectorBytes: Int = 0
+  /// Number of unfinished jobs in all queues.
+  package private(set) var jobs: UInt64 = 0
+  package private(set) var queueCount: Int = 0
   /// The sum of `NamedLog.producerCount`.
   private var producerCount = 0
   package private(set) var creators = SubjectCounts()
@@ -157,14 +160,17 @@ package struct LogTable: Sendable, Equatable {
       settle()
       guard let log = logs[change.log] else { return }
       producerCount -= log.producerCount
-      creators.add(-1, to: log.creator)
-      names.remove(log.name)
       logs.remove(log.id)
-      count -= 1
+      if !log.isNotes {
+        creators.add(-1, to: log.creator)
+        names.remove(log.name)
+        count -= 1
+      }
+      if log.isQueue { (jobs, queueCount) = (jobs - log.jobs, queueCount - 1) }
       bytes -= log.bytes
       if log.isLimited { limitedCount -= 1 }
       if log.awaitsCompaction { awaitingCount -= 1 }
-      vectorBytes -= log.removed.encodedBytes
+      vectorBytes -= log.limitedVectorBytes
     } else {
       let room = StreamState.room(ifAllLogsHave: producerCount, logs: count)
       updateWithVector(change.log) { log in
@@ -186,9 +192,9 @@ package struct LogTable: Sendable, Equatable {
   mutating func updateWithVector(_ id: UInt64, _ body: (inout NamedLog) -> Void) {
     var growth: Int = 0
     update(id) { log in
-      growth -= log.removed.encodedBytes
+      growth -= log.limitedVectorBytes
       body(&log)
-      growth += log.removed.encodedBytes
+      growth += log.limitedVectorBytes
     }
     vectorBytes += growth
   }
@@ -222,10 +228,12 @@ package struct LogTable: Sendable, Equatable {
   /// Changes a log, if it exists, and the sums over all logs.
   mutating func update(_ id: UInt64, _ body: (inout NamedLog) -> Void) {
     var (sum, count, producers) = (bytes, limitedCount, producerCount)
-    var awaiting: Int = awaitingCount
+    var (awaiting, unfinished): (Int, UInt64) = (awaitingCount, jobs)
     func counting(_ log: inout NamedLog) {
       if log.awaitsCompaction { awaiting -= 1 }
       defer { if log.awaitsCompaction { awaiting += 1 } }
+      unfinished -= log.jobs
+      defer { unfinished += log.jobs }
       producers -= log.producerCount
       defer { producers += log.producerCount }
       (sum, count) = (sum - log.bytes, count - (log.isLimited ? 1 : 0))
@@ -239,7 +247,7 @@ package struct LogTable: Sendable, Equatable {
       logs.change(id, counting)
     }
     (bytes, limitedCount, producerCount) = (sum, count, producers)
-    awaitingCount = awaiting
+    (awaitingCount, jobs) = (awaiting, unfinished)
   }
 
   /// Gives the logs the deletion vectors that they have in `other`. Only for deliberate bugs.
@@ -279,11 +287,14 @@ package struct LogTable: Sendable, Equatable {
     producerCount += log.producerCount
     if log.isLimited { limitedCount += 1 }
     if log.awaitsCompaction { awaitingCount += 1 }
-    vectorBytes += log.removed.encodedBytes
-    creators.add(1, to: log.creator)
+    vectorBytes += log.limitedVectorBytes
+    if log.isQueue { (jobs, queueCount) = (jobs + log.jobs, queueCount + 1) }
     logs.insert(log)
+    lastID = max(lastID, log.id)
+    // Notes can be found only by their id, and count for no limit.
+    guard !log.isNotes else { return }
+    creators.add(1, to: log.creator)
     count += 1
     names.insert(Name(key: log.name, id: log.id))
-    lastID = max(lastID, log.id)
   }
 }

@@ -55,6 +55,9 @@ package struct NamedLog: Keyed, Equatable {
   /// Whether no setting can refuse an append.
   private(set) var isWritable: Bool
   package private(set) var compacts: Bool = false
+  package private(set) var isQueue: Bool = false
+  /// Whether it is a queue, or has the notes of one.
+  package private(set) var belongsToQueue: Bool = false
   /// Whether compaction is on, and there are records that no pass has seen, tombstones, or spared dead letters.
   package private(set) var awaitsCompaction: Bool = false
   /// The codec of the last compressed batch; 0 if there was none. A pack that cuts a batch forgets its codec.
@@ -81,7 +84,7 @@ package struct NamedLog: Keyed, Equatable {
     hasLimits = settings.hasLimits
     isWritable = settings.isWritable
     parts = PartTree(log: id)
-    (compacts, partitions) = (settings.compacts, settings.partitions)
+    copyFacts()
   }
 
   /// Counted from 1. A name that is created again gets a new id.
@@ -98,6 +101,7 @@ package struct NamedLog: Keyed, Equatable {
   package var stableEnd: UInt64 { min(openOffset, parts.endOffset) }
   /// The entry with the first open record; nil if there is none. It may be an earlier one if open records were truncated.
   package var firstOpenIndex: UInt64? { openIndex == 0 ? nil : openIndex }
+  package var isNotes: Bool { belongsToQueue && !isQueue }
   package var isClosed: Bool { facts.settings.isClosed }
   /// As in `settings`, which are slow to copy.
   package var idleMs: Int64 { facts.settings.idleMs }
@@ -108,6 +112,10 @@ package struct NamedLog: Keyed, Equatable {
   package var records: UInt64 { parts.endOffset - start.offset - removed.count }
   /// Their size, as they were appended.
   package var bytes: UInt64 { max(totalBytes - start.bytes, removed.bytes) - removed.bytes }
+  /// What counts for `limits.deletionVectorBytes`. The end of a job is never refused, and a queue's own limit bounds its vectors.
+  var limitedVectorBytes: Int { belongsToQueue ? 0 : removed.encodedBytes }
+  /// Number of unfinished jobs; 0 unless it is a queue.
+  var jobs: UInt64 { isQueue ? records : 0 }
   /// Whether the log has limits of its own, or a start to look up.
   package var isLimited: Bool { hasLimits || start.isRough }
 
@@ -156,6 +164,8 @@ package struct NamedLog: Keyed, Equatable {
   private mutating func copyFacts() {
     hasLimits = facts.settings.hasLimits || facts.graces != nil
     (compacts, partitions) = (facts.settings.compacts, facts.settings.partitions)
+    isQueue = facts.settings.queue != nil
+    belongsToQueue = isQueue || facts.settings.isNotes
     awaitsCompaction =
       compacts
       && (compactedEnd < parts.endOffset || !compaction.tombstones.isEmpty
@@ -250,7 +260,7 @@ package struct NamedLog: Keyed, Equatable {
 }
 
 extension LogSettings {
-  fileprivate var isWritable: Bool { !isClosed && readOnly <= 0 && expires == 0 }
+  fileprivate var isWritable: Bool { !isClosed && readOnly <= 0 && expires == 0 && queue == nil }
   fileprivate var hasLimits: Bool {
     retentionBytes > 0 || retentionMs > 0 || retentionRecords > 0 || expires > 0 || idleMs > 0
   }

@@ -21,7 +21,9 @@ extension ReplicatedState {
     cursors = CursorTable(checkpoint.cursors)
     logs = LogTable(checkpoint.logs, lastID: checkpoint.lastLog)
     // A log does not take an invalid deletion vector. Without one, it would serve removed records.
-    guard logs.vectorBytes == checkpoint.logs.reduce(0, { $0 + $1.removed.count }),
+    var vectorBytes: Int = 0
+    logs.scan { vectorBytes += $0.pointee.removed.encodedBytes }
+    guard vectorBytes == checkpoint.logs.reduce(0, { $0 + $1.removed.count }),
       logs.restoreTransactions(from: checkpoint)
     else {
       throw .malformedVarint
@@ -32,6 +34,7 @@ extension ReplicatedState {
     deletions = DeletionTable(checkpoint.deletions)
     groups = GroupTable(checkpoint.groups)
     kafkaGroups = KafkaGroupTable(checkpoint.kafkaGroups)
+    queues = QueueTable(checkpoint.queues)
     idleTime = checkpoint.idleTime
     if let saved = checkpoint.access { access = AccessTable(saved: saved) }
     (bucket, lastChange) = (checkpoint.bucket ?? BucketState(), checkpoint.lastChange)
@@ -58,6 +61,7 @@ extension ReplicatedState {
     checkpoint.deletions = deletions.saved
     checkpoint.groups = groups.states
     checkpoint.kafkaGroups = kafkaGroups.states
+    checkpoint.queues = queues.saved
     checkpoint.idleTime = idleTime
     checkpoint.access = access.saved
     checkpoint.transactions = transactions.states

@@ -15,6 +15,7 @@ package struct ReplicatedState: Sendable {
   package internal(set) var deletions = DeletionTable()
   package internal(set) var groups = GroupTable()
   package internal(set) var kafkaGroups = KafkaGroupTable()
+  package internal(set) var queues = QueueTable()
   package internal(set) var access: AccessTable = .init()
   /// The last stored time of the leaders' `IdleClock`, in nanoseconds.
   package internal(set) var idleTime: UInt64 = 0
@@ -70,7 +71,7 @@ package struct ReplicatedState: Sendable {
   }
 
   /// Updates the state with the next entry.
-  /// - Parameter skipsParts: whether the caller brings `logs`, `deletions` and `cursors` up to date with `shareTables`.
+  /// - Parameter skipsParts: whether the caller brings `logs`, `deletions`, `queues` and `cursors` up to date with `shareTables`.
   /// - Returns: `PendingEntry.endedLogs`, unless it `skipsParts`.
   @discardableResult
   package mutating func apply(
@@ -145,7 +146,7 @@ package struct ReplicatedState: Sendable {
           }
         }
       }
-    case .logs, .groups: _ = applyChanges(in: entry, skipsLogs: false)
+    case .logs, .groups: _ = applyChanges(in: entry, skipsLogs: skipsParts)
     default: break
     }
     return ended
@@ -157,6 +158,7 @@ package struct ReplicatedState: Sendable {
     if hasSkippedParts {
       logs = other.logs
       deletions = other.deletions
+      queues = other.queues
       // Commits were skipped, too. An id is forgotten only for another, so none can have come and gone.
       if logs.hasTransactionalIDs { cursors = other.cursors }
     } else {
@@ -169,6 +171,7 @@ package struct ReplicatedState: Sendable {
   /// Does what a deliberate bug does to a state outside of `apply`.
   package mutating func damageByMutant(latest: ReplicatedState) {
     if Mutant.snapshotWithoutProducers.isOn { producers = ProducerTable() }
+    if Mutant.snapshotWithoutLeases.isOn { queues = QueueTable(queues.ids) }
     if Mutant.snapshotWithoutUsers.isOn { access = AccessTable() }
     if Mutant.snapshotWithoutSequences.isOn { sequences = SequenceTable() }
     if Mutant.snapshotWithoutTransactions.isOn {
@@ -240,6 +243,10 @@ package struct ReplicatedState: Sendable {
     for change in all.groups { groups.apply(change) }
     for change in all.sequences { sequences.apply(change) }
     guard !skipsLogs else { return all.sequences }
+    for change in all.queues {
+      queues.apply(change)
+      logs.apply(change)
+    }
     if !groups.isEmpty { groups.removeAll(of: Set(all.changes.filter(\.deletes).map(\.log))) }
     for change in all.changes {
       if featureLevel >= FeatureLevel.deletions {
@@ -249,7 +256,9 @@ package struct ReplicatedState: Sendable {
         deletions.completeTrim(of: change.log, end: change.deletedEnd)
       }
       logs.apply(change, in: entry.header.index, at: entry.header.logTime)
+      if !change.name.isEmpty, change.settings?.queue != nil { queues.create(change.log) }
       guard change.deletes else { continue }
+      queues.remove(change.log)
       cursors.removeAll(of: change.log)
       sequences.removeAll(of: change.log)
     }

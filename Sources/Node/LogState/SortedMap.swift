@@ -14,6 +14,16 @@ package struct SortedMap<Key: Comparable & Sendable, Value: Sendable>: Sendable 
   package var keys: [Key] { pairs.all.map(\.key) }
   package var values: [Value] { pairs.all.map(\.value) }
 
+  /// The first values from `key` on.
+  package func values(from key: Key, limit: Int) -> [Value] {
+    var found: [Value] = []
+    pairs.forEach(from: key) { pair in
+      if found.count < limit { found.append(pair.value) }
+      return found.count < limit
+    }
+    return found
+  }
+
   package subscript(key: Key) -> Value? {
     get { pairs.find(key) { $0.pointee.value } }
     set {

@@ -130,6 +130,24 @@ typedef struct Log__V1__KafkaGroupInfo Log__V1__KafkaGroupInfo;
 typedef struct Log__V1__KafkaPartitionInfo Log__V1__KafkaPartitionInfo;
 typedef struct Log__V1__GroupMemberInfo Log__V1__GroupMemberInfo;
 typedef struct Log__V1__GroupSlotInfo Log__V1__GroupSlotInfo;
+typedef struct Log__V1__QueueConfig Log__V1__QueueConfig;
+typedef struct Log__V1__QueueInfo Log__V1__QueueInfo;
+typedef struct Log__V1__CreateQueueRequest Log__V1__CreateQueueRequest;
+typedef struct Log__V1__UpdateQueueRequest Log__V1__UpdateQueueRequest;
+typedef struct Log__V1__DescribeQueueRequest Log__V1__DescribeQueueRequest;
+typedef struct Log__V1__ListQueuesRequest Log__V1__ListQueuesRequest;
+typedef struct Log__V1__ListQueuesResponse Log__V1__ListQueuesResponse;
+typedef struct Log__V1__WorkQueueRequest Log__V1__WorkQueueRequest;
+typedef struct Log__V1__JobResult Log__V1__JobResult;
+typedef struct Log__V1__JobOutput Log__V1__JobOutput;
+typedef struct Log__V1__WorkQueueResponse Log__V1__WorkQueueResponse;
+typedef struct Log__V1__Job Log__V1__Job;
+typedef struct Log__V1__JobRequest Log__V1__JobRequest;
+typedef struct Log__V1__JobInfo Log__V1__JobInfo;
+typedef struct Log__V1__ListJobsRequest Log__V1__ListJobsRequest;
+typedef struct Log__V1__ListJobsResponse Log__V1__ListJobsResponse;
+typedef struct Log__V1__RedriveJobsRequest Log__V1__RedriveJobsRequest;
+typedef struct Log__V1__RedriveJobsResponse Log__V1__RedriveJobsResponse;
 
 
 /* --- enums --- */
@@ -245,6 +263,24 @@ typedef enum _Log__V1__Toggle {
   LOG__V1__TOGGLE__TOGGLE_OFF = 2
     PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(LOG__V1__TOGGLE)
 } Log__V1__Toggle;
+typedef enum _Log__V1__JobState {
+  LOG__V1__JOB_STATE__JOB_STATE_UNSPECIFIED = 0,
+  LOG__V1__JOB_STATE__JOB_READY = 1,
+  LOG__V1__JOB_STATE__JOB_DELAYED = 2,
+  LOG__V1__JOB_STATE__JOB_RUNNING = 3,
+  LOG__V1__JOB_STATE__JOB_DEAD = 4,
+  /*
+   * this and the next two are known only for a job with an id, within the queue's window
+   */
+  LOG__V1__JOB_STATE__JOB_HANDLED = 5,
+  LOG__V1__JOB_STATE__JOB_CANCELLED = 6,
+  LOG__V1__JOB_STATE__JOB_DISCARDED = 7,
+  /*
+   * the job at this offset has left the queue
+   */
+  LOG__V1__JOB_STATE__JOB_FINISHED = 8
+    PROTOBUF_C__FORCE_ENUM_TO_BE_INT_SIZE(LOG__V1__JOB_STATE)
+} Log__V1__JobState;
 
 /* --- messages --- */
 
@@ -1554,10 +1590,14 @@ struct  Log__V1__LogInfo
    * the last records, which retention spares for now because a transaction has outlasted the limits
    */
   uint64_t grace_records;
+  /*
+   * see the service Queues
+   */
+  protobuf_c_boolean is_queue;
 };
 #define LOG__V1__LOG_INFO__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&log__v1__log_info__descriptor) \
-    , (char *)protobuf_c_empty_string, NULL, 0, 0, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, 0, 0, 0, NULL, 0 }
+    , (char *)protobuf_c_empty_string, NULL, 0, 0, 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, 0, 0, 0, NULL, 0, 0 }
 
 
 struct  Log__V1__CreateLogRequest
@@ -2852,6 +2892,416 @@ struct  Log__V1__GroupSlotInfo
 #define LOG__V1__GROUP_SLOT_INFO__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&log__v1__group_slot_info__descriptor) \
     , NULL, 0, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string, NULL, 0, 0, 0, 0 }
+
+
+/*
+ * In a request, 0 means the default, or no change.
+ */
+struct  Log__V1__QueueConfig
+{
+  ProtobufCMessage base;
+  /*
+   * a job that has failed so often is dead; default 20
+   */
+  uint32_t max_attempts;
+  /*
+   * the pause after the first failure, which doubles up to 4 hours; default 1 second
+   */
+  uint32_t retry_delay_ms;
+  /*
+   * a lease is not extended beyond this; default 1 hour
+   */
+  uint32_t processing_limit_ms;
+  /*
+   * how long after its job's end an id drops further jobs; default 1 hour; -1 = not at all
+   */
+  int64_t id_window_ms;
+  /*
+   * producers are refused at so many unfinished jobs; default 10 million
+   */
+  uint64_t max_jobs;
+  /*
+   * workers get no jobs
+   */
+  Log__V1__Toggle paused;
+  /*
+   * as in LogConfig
+   */
+  char *content_type;
+};
+#define LOG__V1__QUEUE_CONFIG__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&log__v1__queue_config__descriptor) \
+    , 0, 0, 0, 0, 0, LOG__V1__TOGGLE__TOGGLE_UNSPECIFIED, (char *)protobuf_c_empty_string }
+
+
+struct  Log__V1__QueueInfo
+{
+  ProtobufCMessage base;
+  char *name;
+  /*
+   * the settings in effect
+   */
+  Log__V1__QueueConfig *config;
+  /*
+   * jobs that are due, and wait for a worker
+   */
+  uint64_t ready;
+  /*
+   * jobs that wait for their time, or for their next attempt
+   */
+  uint64_t delayed;
+  uint64_t running;
+  uint64_t dead;
+  /*
+   * how long the first ready job has been due
+   */
+  uint64_t oldest_ready_ms;
+  /*
+   * those that hold jobs, or wait for some
+   */
+  uint32_t workers;
+  /*
+   * of the unfinished jobs
+   */
+  uint64_t bytes;
+  /*
+   * this and the next two count from the queue's creation
+   */
+  uint64_t handled;
+  /*
+   * failed attempts
+   */
+  uint64_t failures;
+  /*
+   * jobs that were dropped because of their id
+   */
+  uint64_t duplicates;
+  /*
+   * the leader has not read all jobs yet; `ready` includes those
+   */
+  protobuf_c_boolean counting;
+  /*
+   * there are too many ids, so some were forgotten before their window had ended
+   */
+  protobuf_c_boolean id_window_shrunk;
+  uint64_t created_unix_nano;
+};
+#define LOG__V1__QUEUE_INFO__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&log__v1__queue_info__descriptor) \
+    , (char *)protobuf_c_empty_string, NULL, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0 }
+
+
+struct  Log__V1__CreateQueueRequest
+{
+  ProtobufCMessage base;
+  char *queue;
+  Log__V1__QueueConfig *config;
+  /*
+   * a log of this name that is no queue still fails the call
+   */
+  protobuf_c_boolean if_not_exists;
+};
+#define LOG__V1__CREATE_QUEUE_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&log__v1__create_queue_request__descriptor) \
+    , (char *)protobuf_c_empty_string, NULL, 0 }
+
+
+struct  Log__V1__UpdateQueueRequest
+{
+  ProtobufCMessage base;
+  char *queue;
+  Log__V1__QueueConfig *config;
+};
+#define LOG__V1__UPDATE_QUEUE_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&log__v1__update_queue_request__descriptor) \
+    , (char *)protobuf_c_empty_string, NULL }
+
+
+struct  Log__V1__DescribeQueueRequest
+{
+  ProtobufCMessage base;
+  char *queue;
+};
+#define LOG__V1__DESCRIBE_QUEUE_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&log__v1__describe_queue_request__descriptor) \
+    , (char *)protobuf_c_empty_string }
+
+
+/*
+ * By name, in pages of at most 100: if the response has `more`, call again with the last name in `after`.
+ */
+struct  Log__V1__ListQueuesRequest
+{
+  ProtobufCMessage base;
+  char *prefix;
+  char *after;
+  uint32_t limit;
+};
+#define LOG__V1__LIST_QUEUES_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&log__v1__list_queues_request__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0 }
+
+
+struct  Log__V1__ListQueuesResponse
+{
+  ProtobufCMessage base;
+  size_t n_queues;
+  Log__V1__QueueInfo **queues;
+  protobuf_c_boolean more;
+};
+#define LOG__V1__LIST_QUEUES_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&log__v1__list_queues_response__descriptor) \
+    , 0,NULL, 0 }
+
+
+/*
+ * One turn of a worker's loop. A worker has one turn at a time, besides those with `extend`.
+ */
+struct  Log__V1__WorkQueueRequest
+{
+  ProtobufCMessage base;
+  char *queue;
+  /*
+   * a name for people; several workers may share it
+   */
+  char *worker;
+  /*
+   * random, and new at each start of the loop; lets a first request be repeated
+   */
+  ProtobufCBinaryData instance;
+  /*
+   * from the last response; empty in the first request
+   */
+  ProtobufCBinaryData receipt;
+  /*
+   * a job without a result comes again, and has used no attempt
+   */
+  size_t n_results;
+  Log__V1__JobResult **results;
+  /*
+   * the most jobs to return, up to 1,000; 0 = 1
+   */
+  uint32_t max;
+  /*
+   * the most time to wait for a job, up to a minute
+   */
+  uint32_t wait_ms;
+  /*
+   * how long the worker may be silent before its jobs have failed; 0 = as before, or 30 seconds
+   */
+  uint32_t lease_ms;
+  /*
+   * only renews the lease
+   */
+  protobuf_c_boolean extend;
+  /*
+   * stores the results, and takes no jobs
+   */
+  protobuf_c_boolean leave;
+};
+#define LOG__V1__WORK_QUEUE_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&log__v1__work_queue_request__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, {0,NULL}, {0,NULL}, 0,NULL, 0, 0, 0, 0, 0 }
+
+
+/*
+ * With none of the last three fields, the job is handled.
+ */
+struct  Log__V1__JobResult
+{
+  ProtobufCMessage base;
+  uint64_t offset;
+  /*
+   * stored together with the job's end
+   */
+  size_t n_outputs;
+  Log__V1__JobOutput **outputs;
+  /*
+   * the attempt has failed; with one of the next two, the reason for it
+   */
+  char *error;
+  /*
+   * the job comes again after up to 7 days, and has used no attempt
+   */
+  uint32_t retry_after_ms;
+  /*
+   * the job is dead at once
+   */
+  protobuf_c_boolean never_retry;
+};
+#define LOG__V1__JOB_RESULT__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&log__v1__job_result__descriptor) \
+    , 0, 0,NULL, (char *)protobuf_c_empty_string, 0, 0 }
+
+
+struct  Log__V1__JobOutput
+{
+  ProtobufCMessage base;
+  /*
+   * as in ProduceRequest
+   */
+  char *log;
+  Log__V1__Record *record;
+  Log__V1__Partitioner partitioner;
+};
+#define LOG__V1__JOB_OUTPUT__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&log__v1__job_output__descriptor) \
+    , (char *)protobuf_c_empty_string, NULL, LOG__V1__PARTITIONER__PARTITIONER_UNSPECIFIED }
+
+
+struct  Log__V1__WorkQueueResponse
+{
+  ProtobufCMessage base;
+  ProtobufCBinaryData receipt;
+  size_t n_jobs;
+  Log__V1__Job **jobs;
+  /*
+   * offsets of results that were stored before, or whose jobs the worker has lost
+   */
+  size_t n_not_accepted;
+  uint64_t *not_accepted;
+  /*
+   * sentences for the worker's log
+   */
+  size_t n_notes;
+  char **notes;
+  /*
+   * answers `extend`: the worker has no jobs any more
+   */
+  protobuf_c_boolean lease_ended;
+};
+#define LOG__V1__WORK_QUEUE_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&log__v1__work_queue_response__descriptor) \
+    , {0,NULL}, 0,NULL, 0,NULL, 0,NULL, 0 }
+
+
+struct  Log__V1__Job
+{
+  ProtobufCMessage base;
+  /*
+   * its timestamp is the time of the write
+   */
+  Log__V1__Record *record;
+  /*
+   * counts from 1
+   */
+  uint32_t attempt;
+};
+#define LOG__V1__JOB__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&log__v1__job__descriptor) \
+    , NULL, 0 }
+
+
+/*
+ * Names a job by its id, or without one, by its offset.
+ */
+struct  Log__V1__JobRequest
+{
+  ProtobufCMessage base;
+  char *queue;
+  char *id;
+  uint64_t offset;
+};
+#define LOG__V1__JOB_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&log__v1__job_request__descriptor) \
+    , (char *)protobuf_c_empty_string, (char *)protobuf_c_empty_string, 0 }
+
+
+struct  Log__V1__JobInfo
+{
+  ProtobufCMessage base;
+  uint64_t offset;
+  char *id;
+  Log__V1__JobState state;
+  /*
+   * the failed ones
+   */
+  uint32_t attempts;
+  /*
+   * the last one
+   */
+  char *error;
+  /*
+   * of a ready or delayed job
+   */
+  uint64_t due_unix_nano;
+  /*
+   * when its last attempt has ended; 0 if none has
+   */
+  uint64_t changed_unix_nano;
+  /*
+   * of a running job
+   */
+  char *worker;
+  /*
+   * unless the job has left the queue
+   */
+  Log__V1__Record *record;
+};
+#define LOG__V1__JOB_INFO__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&log__v1__job_info__descriptor) \
+    , 0, (char *)protobuf_c_empty_string, LOG__V1__JOB_STATE__JOB_STATE_UNSPECIFIED, 0, (char *)protobuf_c_empty_string, 0, 0, (char *)protobuf_c_empty_string, NULL }
+
+
+/*
+ * By offset, in pages of at most 100. To see all unfinished jobs, read the queue as a log.
+ */
+struct  Log__V1__ListJobsRequest
+{
+  ProtobufCMessage base;
+  char *queue;
+  /*
+   * JOB_DEAD, JOB_RUNNING, or JOB_DELAYED for those that wait for another attempt
+   */
+  Log__V1__JobState state;
+  uint64_t from_offset;
+  uint32_t limit;
+};
+#define LOG__V1__LIST_JOBS_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&log__v1__list_jobs_request__descriptor) \
+    , (char *)protobuf_c_empty_string, LOG__V1__JOB_STATE__JOB_STATE_UNSPECIFIED, 0, 0 }
+
+
+struct  Log__V1__ListJobsResponse
+{
+  ProtobufCMessage base;
+  size_t n_jobs;
+  Log__V1__JobInfo **jobs;
+  protobuf_c_boolean more;
+};
+#define LOG__V1__LIST_JOBS_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&log__v1__list_jobs_response__descriptor) \
+    , 0,NULL, 0 }
+
+
+/*
+ * Takes either `all`, or up to 10,000 offsets and ids. If one of those is no dead job, nothing is changed.
+ */
+struct  Log__V1__RedriveJobsRequest
+{
+  ProtobufCMessage base;
+  char *queue;
+  size_t n_offsets;
+  uint64_t *offsets;
+  size_t n_ids;
+  char **ids;
+  protobuf_c_boolean all;
+  protobuf_c_boolean discard;
+};
+#define LOG__V1__REDRIVE_JOBS_REQUEST__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&log__v1__redrive_jobs_request__descriptor) \
+    , (char *)protobuf_c_empty_string, 0,NULL, 0,NULL, 0, 0 }
+
+
+struct  Log__V1__RedriveJobsResponse
+{
+  ProtobufCMessage base;
+  uint64_t count;
+  Log__V1__QueueInfo *queue;
+};
+#define LOG__V1__REDRIVE_JOBS_RESPONSE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&log__v1__redrive_jobs_response__descriptor) \
+    , 0, NULL }
 
 
 /* Log__V1__Record methods */
@@ -4975,6 +5425,348 @@ Log__V1__GroupSlotInfo *
 void   log__v1__group_slot_info__free_unpacked
                      (Log__V1__GroupSlotInfo *message,
                       ProtobufCAllocator *allocator);
+/* Log__V1__QueueConfig methods */
+void   log__v1__queue_config__init
+                     (Log__V1__QueueConfig         *message);
+size_t log__v1__queue_config__get_packed_size
+                     (const Log__V1__QueueConfig   *message);
+size_t log__v1__queue_config__pack
+                     (const Log__V1__QueueConfig   *message,
+                      uint8_t             *out);
+size_t log__v1__queue_config__pack_to_buffer
+                     (const Log__V1__QueueConfig   *message,
+                      ProtobufCBuffer     *buffer);
+Log__V1__QueueConfig *
+       log__v1__queue_config__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   log__v1__queue_config__free_unpacked
+                     (Log__V1__QueueConfig *message,
+                      ProtobufCAllocator *allocator);
+/* Log__V1__QueueInfo methods */
+void   log__v1__queue_info__init
+                     (Log__V1__QueueInfo         *message);
+size_t log__v1__queue_info__get_packed_size
+                     (const Log__V1__QueueInfo   *message);
+size_t log__v1__queue_info__pack
+                     (const Log__V1__QueueInfo   *message,
+                      uint8_t             *out);
+size_t log__v1__queue_info__pack_to_buffer
+                     (const Log__V1__QueueInfo   *message,
+                      ProtobufCBuffer     *buffer);
+Log__V1__QueueInfo *
+       log__v1__queue_info__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   log__v1__queue_info__free_unpacked
+                     (Log__V1__QueueInfo *message,
+                      ProtobufCAllocator *allocator);
+/* Log__V1__CreateQueueRequest methods */
+void   log__v1__create_queue_request__init
+                     (Log__V1__CreateQueueRequest         *message);
+size_t log__v1__create_queue_request__get_packed_size
+                     (const Log__V1__CreateQueueRequest   *message);
+size_t log__v1__create_queue_request__pack
+                     (const Log__V1__CreateQueueRequest   *message,
+                      uint8_t             *out);
+size_t log__v1__create_queue_request__pack_to_buffer
+                     (const Log__V1__CreateQueueRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Log__V1__CreateQueueRequest *
+       log__v1__create_queue_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   log__v1__create_queue_request__free_unpacked
+                     (Log__V1__CreateQueueRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Log__V1__UpdateQueueRequest methods */
+void   log__v1__update_queue_request__init
+                     (Log__V1__UpdateQueueRequest         *message);
+size_t log__v1__update_queue_request__get_packed_size
+                     (const Log__V1__UpdateQueueRequest   *message);
+size_t log__v1__update_queue_request__pack
+                     (const Log__V1__UpdateQueueRequest   *message,
+                      uint8_t             *out);
+size_t log__v1__update_queue_request__pack_to_buffer
+                     (const Log__V1__UpdateQueueRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Log__V1__UpdateQueueRequest *
+       log__v1__update_queue_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   log__v1__update_queue_request__free_unpacked
+                     (Log__V1__UpdateQueueRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Log__V1__DescribeQueueRequest methods */
+void   log__v1__describe_queue_request__init
+                     (Log__V1__DescribeQueueRequest         *message);
+size_t log__v1__describe_queue_request__get_packed_size
+                     (const Log__V1__DescribeQueueRequest   *message);
+size_t log__v1__describe_queue_request__pack
+                     (const Log__V1__DescribeQueueRequest   *message,
+                      uint8_t             *out);
+size_t log__v1__describe_queue_request__pack_to_buffer
+                     (const Log__V1__DescribeQueueRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Log__V1__DescribeQueueRequest *
+       log__v1__describe_queue_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   log__v1__describe_queue_request__free_unpacked
+                     (Log__V1__DescribeQueueRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Log__V1__ListQueuesRequest methods */
+void   log__v1__list_queues_request__init
+                     (Log__V1__ListQueuesRequest         *message);
+size_t log__v1__list_queues_request__get_packed_size
+                     (const Log__V1__ListQueuesRequest   *message);
+size_t log__v1__list_queues_request__pack
+                     (const Log__V1__ListQueuesRequest   *message,
+                      uint8_t             *out);
+size_t log__v1__list_queues_request__pack_to_buffer
+                     (const Log__V1__ListQueuesRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Log__V1__ListQueuesRequest *
+       log__v1__list_queues_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   log__v1__list_queues_request__free_unpacked
+                     (Log__V1__ListQueuesRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Log__V1__ListQueuesResponse methods */
+void   log__v1__list_queues_response__init
+                     (Log__V1__ListQueuesResponse         *message);
+size_t log__v1__list_queues_response__get_packed_size
+                     (const Log__V1__ListQueuesResponse   *message);
+size_t log__v1__list_queues_response__pack
+                     (const Log__V1__ListQueuesResponse   *message,
+                      uint8_t             *out);
+size_t log__v1__list_queues_response__pack_to_buffer
+                     (const Log__V1__ListQueuesResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Log__V1__ListQueuesResponse *
+       log__v1__list_queues_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   log__v1__list_queues_response__free_unpacked
+                     (Log__V1__ListQueuesResponse *message,
+                      ProtobufCAllocator *allocator);
+/* Log__V1__WorkQueueRequest methods */
+void   log__v1__work_queue_request__init
+                     (Log__V1__WorkQueueRequest         *message);
+size_t log__v1__work_queue_request__get_packed_size
+                     (const Log__V1__WorkQueueRequest   *message);
+size_t log__v1__work_queue_request__pack
+                     (const Log__V1__WorkQueueRequest   *message,
+                      uint8_t             *out);
+size_t log__v1__work_queue_request__pack_to_buffer
+                     (const Log__V1__WorkQueueRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Log__V1__WorkQueueRequest *
+       log__v1__work_queue_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   log__v1__work_queue_request__free_unpacked
+                     (Log__V1__WorkQueueRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Log__V1__JobResult methods */
+void   log__v1__job_result__init
+                     (Log__V1__JobResult         *message);
+size_t log__v1__job_result__get_packed_size
+                     (const Log__V1__JobResult   *message);
+size_t log__v1__job_result__pack
+                     (const Log__V1__JobResult   *message,
+                      uint8_t             *out);
+size_t log__v1__job_result__pack_to_buffer
+                     (const Log__V1__JobResult   *message,
+                      ProtobufCBuffer     *buffer);
+Log__V1__JobResult *
+       log__v1__job_result__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   log__v1__job_result__free_unpacked
+                     (Log__V1__JobResult *message,
+                      ProtobufCAllocator *allocator);
+/* Log__V1__JobOutput methods */
+void   log__v1__job_output__init
+                     (Log__V1__JobOutput         *message);
+size_t log__v1__job_output__get_packed_size
+                     (const Log__V1__JobOutput   *message);
+size_t log__v1__job_output__pack
+                     (const Log__V1__JobOutput   *message,
+                      uint8_t             *out);
+size_t log__v1__job_output__pack_to_buffer
+                     (const Log__V1__JobOutput   *message,
+                      ProtobufCBuffer     *buffer);
+Log__V1__JobOutput *
+       log__v1__job_output__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   log__v1__job_output__free_unpacked
+                     (Log__V1__JobOutput *message,
+                      ProtobufCAllocator *allocator);
+/* Log__V1__WorkQueueResponse methods */
+void   log__v1__work_queue_response__init
+                     (Log__V1__WorkQueueResponse         *message);
+size_t log__v1__work_queue_response__get_packed_size
+                     (const Log__V1__WorkQueueResponse   *message);
+size_t log__v1__work_queue_response__pack
+                     (const Log__V1__WorkQueueResponse   *message,
+                      uint8_t             *out);
+size_t log__v1__work_queue_response__pack_to_buffer
+                     (const Log__V1__WorkQueueResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Log__V1__WorkQueueResponse *
+       log__v1__work_queue_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   log__v1__work_queue_response__free_unpacked
+                     (Log__V1__WorkQueueResponse *message,
+                      ProtobufCAllocator *allocator);
+/* Log__V1__Job methods */
+void   log__v1__job__init
+                     (Log__V1__Job         *message);
+size_t log__v1__job__get_packed_size
+                     (const Log__V1__Job   *message);
+size_t log__v1__job__pack
+                     (const Log__V1__Job   *message,
+                      uint8_t             *out);
+size_t log__v1__job__pack_to_buffer
+                     (const Log__V1__Job   *message,
+                      ProtobufCBuffer     *buffer);
+Log__V1__Job *
+       log__v1__job__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   log__v1__job__free_unpacked
+                     (Log__V1__Job *message,
+                      ProtobufCAllocator *allocator);
+/* Log__V1__JobRequest methods */
+void   log__v1__job_request__init
+                     (Log__V1__JobRequest         *message);
+size_t log__v1__job_request__get_packed_size
+                     (const Log__V1__JobRequest   *message);
+size_t log__v1__job_request__pack
+                     (const Log__V1__JobRequest   *message,
+                      uint8_t             *out);
+size_t log__v1__job_request__pack_to_buffer
+                     (const Log__V1__JobRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Log__V1__JobRequest *
+       log__v1__job_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   log__v1__job_request__free_unpacked
+                     (Log__V1__JobRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Log__V1__JobInfo methods */
+void   log__v1__job_info__init
+                     (Log__V1__JobInfo         *message);
+size_t log__v1__job_info__get_packed_size
+                     (const Log__V1__JobInfo   *message);
+size_t log__v1__job_info__pack
+                     (const Log__V1__JobInfo   *message,
+                      uint8_t             *out);
+size_t log__v1__job_info__pack_to_buffer
+                     (const Log__V1__JobInfo   *message,
+                      ProtobufCBuffer     *buffer);
+Log__V1__JobInfo *
+       log__v1__job_info__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   log__v1__job_info__free_unpacked
+                     (Log__V1__JobInfo *message,
+                      ProtobufCAllocator *allocator);
+/* Log__V1__ListJobsRequest methods */
+void   log__v1__list_jobs_request__init
+                     (Log__V1__ListJobsRequest         *message);
+size_t log__v1__list_jobs_request__get_packed_size
+                     (const Log__V1__ListJobsRequest   *message);
+size_t log__v1__list_jobs_request__pack
+                     (const Log__V1__ListJobsRequest   *message,
+                      uint8_t             *out);
+size_t log__v1__list_jobs_request__pack_to_buffer
+                     (const Log__V1__ListJobsRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Log__V1__ListJobsRequest *
+       log__v1__list_jobs_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   log__v1__list_jobs_request__free_unpacked
+                     (Log__V1__ListJobsRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Log__V1__ListJobsResponse methods */
+void   log__v1__list_jobs_response__init
+                     (Log__V1__ListJobsResponse         *message);
+size_t log__v1__list_jobs_response__get_packed_size
+                     (const Log__V1__ListJobsResponse   *message);
+size_t log__v1__list_jobs_response__pack
+                     (const Log__V1__ListJobsResponse   *message,
+                      uint8_t             *out);
+size_t log__v1__list_jobs_response__pack_to_buffer
+                     (const Log__V1__ListJobsResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Log__V1__ListJobsResponse *
+       log__v1__list_jobs_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   log__v1__list_jobs_response__free_unpacked
+                     (Log__V1__ListJobsResponse *message,
+                      ProtobufCAllocator *allocator);
+/* Log__V1__RedriveJobsRequest methods */
+void   log__v1__redrive_jobs_request__init
+                     (Log__V1__RedriveJobsRequest         *message);
+size_t log__v1__redrive_jobs_request__get_packed_size
+                     (const Log__V1__RedriveJobsRequest   *message);
+size_t log__v1__redrive_jobs_request__pack
+                     (const Log__V1__RedriveJobsRequest   *message,
+                      uint8_t             *out);
+size_t log__v1__redrive_jobs_request__pack_to_buffer
+                     (const Log__V1__RedriveJobsRequest   *message,
+                      ProtobufCBuffer     *buffer);
+Log__V1__RedriveJobsRequest *
+       log__v1__redrive_jobs_request__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   log__v1__redrive_jobs_request__free_unpacked
+                     (Log__V1__RedriveJobsRequest *message,
+                      ProtobufCAllocator *allocator);
+/* Log__V1__RedriveJobsResponse methods */
+void   log__v1__redrive_jobs_response__init
+                     (Log__V1__RedriveJobsResponse         *message);
+size_t log__v1__redrive_jobs_response__get_packed_size
+                     (const Log__V1__RedriveJobsResponse   *message);
+size_t log__v1__redrive_jobs_response__pack
+                     (const Log__V1__RedriveJobsResponse   *message,
+                      uint8_t             *out);
+size_t log__v1__redrive_jobs_response__pack_to_buffer
+                     (const Log__V1__RedriveJobsResponse   *message,
+                      ProtobufCBuffer     *buffer);
+Log__V1__RedriveJobsResponse *
+       log__v1__redrive_jobs_response__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   log__v1__redrive_jobs_response__free_unpacked
+                     (Log__V1__RedriveJobsResponse *message,
+                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Log__V1__Record_Closure)
@@ -5321,6 +6113,60 @@ typedef void (*Log__V1__GroupMemberInfo_Closure)
                   void *closure_data);
 typedef void (*Log__V1__GroupSlotInfo_Closure)
                  (const Log__V1__GroupSlotInfo *message,
+                  void *closure_data);
+typedef void (*Log__V1__QueueConfig_Closure)
+                 (const Log__V1__QueueConfig *message,
+                  void *closure_data);
+typedef void (*Log__V1__QueueInfo_Closure)
+                 (const Log__V1__QueueInfo *message,
+                  void *closure_data);
+typedef void (*Log__V1__CreateQueueRequest_Closure)
+                 (const Log__V1__CreateQueueRequest *message,
+                  void *closure_data);
+typedef void (*Log__V1__UpdateQueueRequest_Closure)
+                 (const Log__V1__UpdateQueueRequest *message,
+                  void *closure_data);
+typedef void (*Log__V1__DescribeQueueRequest_Closure)
+                 (const Log__V1__DescribeQueueRequest *message,
+                  void *closure_data);
+typedef void (*Log__V1__ListQueuesRequest_Closure)
+                 (const Log__V1__ListQueuesRequest *message,
+                  void *closure_data);
+typedef void (*Log__V1__ListQueuesResponse_Closure)
+                 (const Log__V1__ListQueuesResponse *message,
+                  void *closure_data);
+typedef void (*Log__V1__WorkQueueRequest_Closure)
+                 (const Log__V1__WorkQueueRequest *message,
+                  void *closure_data);
+typedef void (*Log__V1__JobResult_Closure)
+                 (const Log__V1__JobResult *message,
+                  void *closure_data);
+typedef void (*Log__V1__JobOutput_Closure)
+                 (const Log__V1__JobOutput *message,
+                  void *closure_data);
+typedef void (*Log__V1__WorkQueueResponse_Closure)
+                 (const Log__V1__WorkQueueResponse *message,
+                  void *closure_data);
+typedef void (*Log__V1__Job_Closure)
+                 (const Log__V1__Job *message,
+                  void *closure_data);
+typedef void (*Log__V1__JobRequest_Closure)
+                 (const Log__V1__JobRequest *message,
+                  void *closure_data);
+typedef void (*Log__V1__JobInfo_Closure)
+                 (const Log__V1__JobInfo *message,
+                  void *closure_data);
+typedef void (*Log__V1__ListJobsRequest_Closure)
+                 (const Log__V1__ListJobsRequest *message,
+                  void *closure_data);
+typedef void (*Log__V1__ListJobsResponse_Closure)
+                 (const Log__V1__ListJobsResponse *message,
+                  void *closure_data);
+typedef void (*Log__V1__RedriveJobsRequest_Closure)
+                 (const Log__V1__RedriveJobsRequest *message,
+                  void *closure_data);
+typedef void (*Log__V1__RedriveJobsResponse_Closure)
+                 (const Log__V1__RedriveJobsResponse *message,
                   void *closure_data);
 
 /* --- services --- */
@@ -5946,6 +6792,99 @@ void log__v1__groups__read_redriven(ProtobufCService *service,
                                     const Log__V1__ReadGroupRequest *input,
                                     Log__V1__ReadGroupResponse_Closure closure,
                                     void *closure_data);
+typedef struct Log__V1__Queues_Service Log__V1__Queues_Service;
+struct Log__V1__Queues_Service
+{
+  ProtobufCService base;
+  void (*create_queue)(Log__V1__Queues_Service *service,
+                       const Log__V1__CreateQueueRequest *input,
+                       Log__V1__QueueInfo_Closure closure,
+                       void *closure_data);
+  void (*update_queue)(Log__V1__Queues_Service *service,
+                       const Log__V1__UpdateQueueRequest *input,
+                       Log__V1__QueueInfo_Closure closure,
+                       void *closure_data);
+  void (*describe_queue)(Log__V1__Queues_Service *service,
+                         const Log__V1__DescribeQueueRequest *input,
+                         Log__V1__QueueInfo_Closure closure,
+                         void *closure_data);
+  void (*list_queues)(Log__V1__Queues_Service *service,
+                      const Log__V1__ListQueuesRequest *input,
+                      Log__V1__ListQueuesResponse_Closure closure,
+                      void *closure_data);
+  void (*work_queue)(Log__V1__Queues_Service *service,
+                     const Log__V1__WorkQueueRequest *input,
+                     Log__V1__WorkQueueResponse_Closure closure,
+                     void *closure_data);
+  void (*get_job)(Log__V1__Queues_Service *service,
+                  const Log__V1__JobRequest *input,
+                  Log__V1__JobInfo_Closure closure,
+                  void *closure_data);
+  void (*list_jobs)(Log__V1__Queues_Service *service,
+                    const Log__V1__ListJobsRequest *input,
+                    Log__V1__ListJobsResponse_Closure closure,
+                    void *closure_data);
+  void (*cancel_job)(Log__V1__Queues_Service *service,
+                     const Log__V1__JobRequest *input,
+                     Log__V1__JobInfo_Closure closure,
+                     void *closure_data);
+  void (*redrive_jobs)(Log__V1__Queues_Service *service,
+                       const Log__V1__RedriveJobsRequest *input,
+                       Log__V1__RedriveJobsResponse_Closure closure,
+                       void *closure_data);
+};
+typedef void (*Log__V1__Queues_ServiceDestroy)(Log__V1__Queues_Service *);
+void log__v1__queues__init (Log__V1__Queues_Service *service,
+                            Log__V1__Queues_ServiceDestroy destroy);
+#define LOG__V1__QUEUES__BASE_INIT \
+    { &log__v1__queues__descriptor, protobuf_c_service_invoke_internal, NULL }
+#define LOG__V1__QUEUES__INIT(function_prefix__) \
+    { LOG__V1__QUEUES__BASE_INIT,\
+      function_prefix__ ## create_queue,\
+      function_prefix__ ## update_queue,\
+      function_prefix__ ## describe_queue,\
+      function_prefix__ ## list_queues,\
+      function_prefix__ ## work_queue,\
+      function_prefix__ ## get_job,\
+      function_prefix__ ## list_jobs,\
+      function_prefix__ ## cancel_job,\
+      function_prefix__ ## redrive_jobs  }
+void log__v1__queues__create_queue(ProtobufCService *service,
+                                   const Log__V1__CreateQueueRequest *input,
+                                   Log__V1__QueueInfo_Closure closure,
+                                   void *closure_data);
+void log__v1__queues__update_queue(ProtobufCService *service,
+                                   const Log__V1__UpdateQueueRequest *input,
+                                   Log__V1__QueueInfo_Closure closure,
+                                   void *closure_data);
+void log__v1__queues__describe_queue(ProtobufCService *service,
+                                     const Log__V1__DescribeQueueRequest *input,
+                                     Log__V1__QueueInfo_Closure closure,
+                                     void *closure_data);
+void log__v1__queues__list_queues(ProtobufCService *service,
+                                  const Log__V1__ListQueuesRequest *input,
+                                  Log__V1__ListQueuesResponse_Closure closure,
+                                  void *closure_data);
+void log__v1__queues__work_queue(ProtobufCService *service,
+                                 const Log__V1__WorkQueueRequest *input,
+                                 Log__V1__WorkQueueResponse_Closure closure,
+                                 void *closure_data);
+void log__v1__queues__get_job(ProtobufCService *service,
+                              const Log__V1__JobRequest *input,
+                              Log__V1__JobInfo_Closure closure,
+                              void *closure_data);
+void log__v1__queues__list_jobs(ProtobufCService *service,
+                                const Log__V1__ListJobsRequest *input,
+                                Log__V1__ListJobsResponse_Closure closure,
+                                void *closure_data);
+void log__v1__queues__cancel_job(ProtobufCService *service,
+                                 const Log__V1__JobRequest *input,
+                                 Log__V1__JobInfo_Closure closure,
+                                 void *closure_data);
+void log__v1__queues__redrive_jobs(ProtobufCService *service,
+                                   const Log__V1__RedriveJobsRequest *input,
+                                   Log__V1__RedriveJobsResponse_Closure closure,
+                                   void *closure_data);
 
 /* --- descriptors --- */
 
@@ -5957,6 +6896,7 @@ extern const ProtobufCEnumDescriptor    log__v1__read_consistency__descriptor;
 extern const ProtobufCEnumDescriptor    log__v1__on_truncated__descriptor;
 extern const ProtobufCEnumDescriptor    log__v1__server_role__descriptor;
 extern const ProtobufCEnumDescriptor    log__v1__toggle__descriptor;
+extern const ProtobufCEnumDescriptor    log__v1__job_state__descriptor;
 extern const ProtobufCMessageDescriptor log__v1__record__descriptor;
 extern const ProtobufCMessageDescriptor log__v1__header__descriptor;
 extern const ProtobufCMessageDescriptor log__v1__produce_request__descriptor;
@@ -6072,6 +7012,24 @@ extern const ProtobufCMessageDescriptor log__v1__kafka_group_info__descriptor;
 extern const ProtobufCMessageDescriptor log__v1__kafka_partition_info__descriptor;
 extern const ProtobufCMessageDescriptor log__v1__group_member_info__descriptor;
 extern const ProtobufCMessageDescriptor log__v1__group_slot_info__descriptor;
+extern const ProtobufCMessageDescriptor log__v1__queue_config__descriptor;
+extern const ProtobufCMessageDescriptor log__v1__queue_info__descriptor;
+extern const ProtobufCMessageDescriptor log__v1__create_queue_request__descriptor;
+extern const ProtobufCMessageDescriptor log__v1__update_queue_request__descriptor;
+extern const ProtobufCMessageDescriptor log__v1__describe_queue_request__descriptor;
+extern const ProtobufCMessageDescriptor log__v1__list_queues_request__descriptor;
+extern const ProtobufCMessageDescriptor log__v1__list_queues_response__descriptor;
+extern const ProtobufCMessageDescriptor log__v1__work_queue_request__descriptor;
+extern const ProtobufCMessageDescriptor log__v1__job_result__descriptor;
+extern const ProtobufCMessageDescriptor log__v1__job_output__descriptor;
+extern const ProtobufCMessageDescriptor log__v1__work_queue_response__descriptor;
+extern const ProtobufCMessageDescriptor log__v1__job__descriptor;
+extern const ProtobufCMessageDescriptor log__v1__job_request__descriptor;
+extern const ProtobufCMessageDescriptor log__v1__job_info__descriptor;
+extern const ProtobufCMessageDescriptor log__v1__list_jobs_request__descriptor;
+extern const ProtobufCMessageDescriptor log__v1__list_jobs_response__descriptor;
+extern const ProtobufCMessageDescriptor log__v1__redrive_jobs_request__descriptor;
+extern const ProtobufCMessageDescriptor log__v1__redrive_jobs_response__descriptor;
 extern const ProtobufCServiceDescriptor log__v1__log__descriptor;
 extern const ProtobufCServiceDescriptor log__v1__producers__descriptor;
 extern const ProtobufCServiceDescriptor log__v1__logs__descriptor;
@@ -6081,6 +7039,7 @@ extern const ProtobufCServiceDescriptor log__v1__transactions__descriptor;
 extern const ProtobufCServiceDescriptor log__v1__access__descriptor;
 extern const ProtobufCServiceDescriptor log__v1__users__descriptor;
 extern const ProtobufCServiceDescriptor log__v1__groups__descriptor;
+extern const ProtobufCServiceDescriptor log__v1__queues__descriptor;
 
 PROTOBUF_C__END_DECLS
 

@@ -83,6 +83,10 @@ typedef struct Raft__V1__GroupSettings Raft__V1__GroupSettings;
 typedef struct Raft__V1__GroupMemberState Raft__V1__GroupMemberState;
 typedef struct Raft__V1__GroupSlotState Raft__V1__GroupSlotState;
 typedef struct Raft__V1__SuspectRecord Raft__V1__SuspectRecord;
+typedef struct Raft__V1__QueueSettings Raft__V1__QueueSettings;
+typedef struct Raft__V1__QueueChange Raft__V1__QueueChange;
+typedef struct Raft__V1__QueueWorker Raft__V1__QueueWorker;
+typedef struct Raft__V1__JobNote Raft__V1__JobNote;
 
 
 /* --- enums --- */
@@ -948,10 +952,12 @@ struct  Raft__V1__Checkpoint
    * from feature level 8 on: each subject, with its rules in `granted`
    */
   Raft__V1__AccessChanges *access;
+  size_t n_queues;
+  Raft__V1__QueueChange **queues;
 };
 #define RAFT__V1__CHECKPOINT__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__checkpoint__descriptor) \
-    , 0, 0, 0, 0, 0, 0,NULL, 0,NULL, NULL, NULL, 0, 0,NULL, 0,NULL, 0,NULL, 0, 0, NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, 0,NULL, 0,NULL, NULL, 0, NULL }
+    , 0, 0, 0, 0, 0, 0,NULL, 0,NULL, NULL, NULL, 0, 0,NULL, 0,NULL, 0,NULL, 0, 0, NULL, 0,NULL, 0,NULL, 0,NULL, 0, 0, 0,NULL, 0,NULL, NULL, 0, NULL, 0,NULL }
 
 
 /*
@@ -1096,10 +1102,18 @@ struct  Raft__V1__LogSettings
    * 0 = a day, -1 = none
    */
   int64_t tombstone_retention_ms;
+  /*
+   * the log is a queue
+   */
+  Raft__V1__QueueSettings *queue;
+  /*
+   * the log has the notes of a queue, and cannot be found by name
+   */
+  protobuf_c_boolean is_notes;
 };
 #define RAFT__V1__LOG_SETTINGS__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__log_settings__descriptor) \
-    , 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, 0,NULL, 0, 0, 0, 0, 0, 0, 0, 0 }
+    , 0, 0, 0, 0, 0, (char *)protobuf_c_empty_string, 0,NULL, 0, 0, 0, 0, 0, 0, 0, 0, NULL, 0 }
 
 
 /*
@@ -1128,10 +1142,12 @@ struct  Raft__V1__LogChanges
    * from feature level 8 on; alone in an entry of the kind logs
    */
   Raft__V1__AccessChanges *access;
+  size_t n_queues;
+  Raft__V1__QueueChange **queues;
 };
 #define RAFT__V1__LOG_CHANGES__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__log_changes__descriptor) \
-    , 0,NULL, 0,NULL, 0,NULL, NULL, NULL }
+    , 0,NULL, 0,NULL, 0,NULL, NULL, NULL, 0,NULL }
 
 
 /*
@@ -2358,6 +2374,126 @@ struct  Raft__V1__SuspectRecord
 #define RAFT__V1__SUSPECT_RECORD__INIT \
  { PROTOBUF_C_MESSAGE_INIT (&raft__v1__suspect_record__descriptor) \
     , 0, (char *)protobuf_c_empty_string, 0, (char *)protobuf_c_empty_string }
+
+
+/*
+ * The settings of a queue, in its log's LogSettings. 0 means the default. All about queues needs feature level 9.
+ */
+struct  Raft__V1__QueueSettings
+{
+  ProtobufCMessage base;
+  uint32_t max_attempts;
+  uint32_t retry_delay_ms;
+  uint32_t processing_limit_ms;
+  int64_t id_window_ms;
+  uint64_t max_jobs;
+  int64_t paused;
+  /*
+   * the key of the hashes of ids and workers
+   */
+  uint64_t secret_low;
+  uint64_t secret_high;
+};
+#define RAFT__V1__QUEUE_SETTINGS__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raft__v1__queue_settings__descriptor) \
+    , 0, 0, 0, 0, 0, 0, 0, 0 }
+
+
+/*
+ * A change of a queue, or in a checkpoint, its state. The log of its notes has the id after the queue's.
+ */
+struct  Raft__V1__QueueChange
+{
+  ProtobufCMessage base;
+  uint64_t queue;
+  /*
+   * each earlier job without id and delay has been leased or removed
+   */
+  uint64_t plain_from;
+  /*
+   * deletion vectors
+   */
+  ProtobufCBinaryData removed_jobs;
+  ProtobufCBinaryData removed_notes;
+  size_t n_workers;
+  Raft__V1__QueueWorker **workers;
+  /*
+   * these three are added to the queue's counts
+   */
+  uint64_t handled;
+  uint64_t failures;
+  uint64_t duplicates;
+};
+#define RAFT__V1__QUEUE_CHANGE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raft__v1__queue_change__descriptor) \
+    , 0, 0, {0,NULL}, {0,NULL}, 0,NULL, 0, 0, 0 }
+
+
+/*
+ * Replaces the worker with this id.
+ */
+struct  Raft__V1__QueueWorker
+{
+  ProtobufCMessage base;
+  uint64_t id;
+  /*
+   * of its newest receipt; 0 removes the worker
+   */
+  uint64_t turn;
+  /*
+   * of the request that has got that receipt
+   */
+  uint64_t previous_turn;
+  uint32_t lease_ms;
+  char *name;
+  /*
+   * Seven numbers for each job that it holds: offset, bytes, attempts, the two halves of the id's hash or zeros, and its
+   * note's offset + 1 and bytes, or zeros.
+   */
+  size_t n_jobs;
+  uint64_t *jobs;
+};
+#define RAFT__V1__QUEUE_WORKER__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raft__v1__queue_worker__descriptor) \
+    , 0, 0, 0, 0, (char *)protobuf_c_empty_string, 0,NULL }
+
+
+/*
+ * The value of a record in the log of a queue's notes.
+ */
+struct  Raft__V1__JobNote
+{
+  ProtobufCMessage base;
+  uint64_t offset;
+  /*
+   * 0 waiting, 1 dead, 2 handled, 3 cancelled, 4 discarded
+   */
+  uint32_t state;
+  uint32_t attempts;
+  /*
+   * when a waiting job is due, or the window of a finished one ends
+   */
+  uint64_t until;
+  char *error;
+  /*
+   * the job's share of the bytes of its log
+   */
+  uint32_t bytes;
+  uint64_t id_low;
+  uint64_t id_high;
+  /*
+   * a worker has died with it
+   */
+  protobuf_c_boolean runs_alone;
+  /*
+   * the jobs before this offset were written while this one was unfinished
+   */
+  uint64_t log_end;
+  protobuf_c_boolean frees_id;
+};
+#define RAFT__V1__JOB_NOTE__INIT \
+ { PROTOBUF_C_MESSAGE_INIT (&raft__v1__job_note__descriptor) \
+    , 0, 0, 0, 0, (char *)protobuf_c_empty_string, 0, 0, 0, 0, 0, 0 }
 
 
 /* Raft__V1__DeliverResponse methods */
@@ -3620,6 +3756,82 @@ Raft__V1__SuspectRecord *
 void   raft__v1__suspect_record__free_unpacked
                      (Raft__V1__SuspectRecord *message,
                       ProtobufCAllocator *allocator);
+/* Raft__V1__QueueSettings methods */
+void   raft__v1__queue_settings__init
+                     (Raft__V1__QueueSettings         *message);
+size_t raft__v1__queue_settings__get_packed_size
+                     (const Raft__V1__QueueSettings   *message);
+size_t raft__v1__queue_settings__pack
+                     (const Raft__V1__QueueSettings   *message,
+                      uint8_t             *out);
+size_t raft__v1__queue_settings__pack_to_buffer
+                     (const Raft__V1__QueueSettings   *message,
+                      ProtobufCBuffer     *buffer);
+Raft__V1__QueueSettings *
+       raft__v1__queue_settings__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raft__v1__queue_settings__free_unpacked
+                     (Raft__V1__QueueSettings *message,
+                      ProtobufCAllocator *allocator);
+/* Raft__V1__QueueChange methods */
+void   raft__v1__queue_change__init
+                     (Raft__V1__QueueChange         *message);
+size_t raft__v1__queue_change__get_packed_size
+                     (const Raft__V1__QueueChange   *message);
+size_t raft__v1__queue_change__pack
+                     (const Raft__V1__QueueChange   *message,
+                      uint8_t             *out);
+size_t raft__v1__queue_change__pack_to_buffer
+                     (const Raft__V1__QueueChange   *message,
+                      ProtobufCBuffer     *buffer);
+Raft__V1__QueueChange *
+       raft__v1__queue_change__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raft__v1__queue_change__free_unpacked
+                     (Raft__V1__QueueChange *message,
+                      ProtobufCAllocator *allocator);
+/* Raft__V1__QueueWorker methods */
+void   raft__v1__queue_worker__init
+                     (Raft__V1__QueueWorker         *message);
+size_t raft__v1__queue_worker__get_packed_size
+                     (const Raft__V1__QueueWorker   *message);
+size_t raft__v1__queue_worker__pack
+                     (const Raft__V1__QueueWorker   *message,
+                      uint8_t             *out);
+size_t raft__v1__queue_worker__pack_to_buffer
+                     (const Raft__V1__QueueWorker   *message,
+                      ProtobufCBuffer     *buffer);
+Raft__V1__QueueWorker *
+       raft__v1__queue_worker__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raft__v1__queue_worker__free_unpacked
+                     (Raft__V1__QueueWorker *message,
+                      ProtobufCAllocator *allocator);
+/* Raft__V1__JobNote methods */
+void   raft__v1__job_note__init
+                     (Raft__V1__JobNote         *message);
+size_t raft__v1__job_note__get_packed_size
+                     (const Raft__V1__JobNote   *message);
+size_t raft__v1__job_note__pack
+                     (const Raft__V1__JobNote   *message,
+                      uint8_t             *out);
+size_t raft__v1__job_note__pack_to_buffer
+                     (const Raft__V1__JobNote   *message,
+                      ProtobufCBuffer     *buffer);
+Raft__V1__JobNote *
+       raft__v1__job_note__unpack
+                     (ProtobufCAllocator  *allocator,
+                      size_t               len,
+                      const uint8_t       *data);
+void   raft__v1__job_note__free_unpacked
+                     (Raft__V1__JobNote *message,
+                      ProtobufCAllocator *allocator);
 /* --- per-message closures --- */
 
 typedef void (*Raft__V1__DeliverResponse_Closure)
@@ -3826,6 +4038,18 @@ typedef void (*Raft__V1__GroupSlotState_Closure)
 typedef void (*Raft__V1__SuspectRecord_Closure)
                  (const Raft__V1__SuspectRecord *message,
                   void *closure_data);
+typedef void (*Raft__V1__QueueSettings_Closure)
+                 (const Raft__V1__QueueSettings *message,
+                  void *closure_data);
+typedef void (*Raft__V1__QueueChange_Closure)
+                 (const Raft__V1__QueueChange *message,
+                  void *closure_data);
+typedef void (*Raft__V1__QueueWorker_Closure)
+                 (const Raft__V1__QueueWorker *message,
+                  void *closure_data);
+typedef void (*Raft__V1__JobNote_Closure)
+                 (const Raft__V1__JobNote *message,
+                  void *closure_data);
 
 /* --- services --- */
 
@@ -3986,6 +4210,10 @@ extern const ProtobufCMessageDescriptor raft__v1__group_settings__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__group_member_state__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__group_slot_state__descriptor;
 extern const ProtobufCMessageDescriptor raft__v1__suspect_record__descriptor;
+extern const ProtobufCMessageDescriptor raft__v1__queue_settings__descriptor;
+extern const ProtobufCMessageDescriptor raft__v1__queue_change__descriptor;
+extern const ProtobufCMessageDescriptor raft__v1__queue_worker__descriptor;
+extern const ProtobufCMessageDescriptor raft__v1__job_note__descriptor;
 extern const ProtobufCServiceDescriptor raft__v1__raft__descriptor;
 
 PROTOBUF_C__END_DECLS

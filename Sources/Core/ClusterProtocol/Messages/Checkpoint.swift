@@ -30,6 +30,7 @@ package struct Checkpoint: TableDrivenMessage {
   package var bucket: BucketState?
   package var lastChange: UInt64 = 0
   package var access: AccessChanges?
+  package var queues: [QueueChange] = []
 
   package init() {}
 
@@ -64,6 +65,7 @@ package struct Checkpoint: TableDrivenMessage {
     .message(30, "bucket", \.bucket),
     .uint64(31, "last_change", \.lastChange),
     .message(32, "access", \.access),
+    .messages(33, "queues", \.queues),
   ]
 
   /// Field number of `logs`.

@@ -78,6 +78,10 @@ package struct LogSettings: TableDrivenMessage, Equatable {
   package var compactAfterMs: Int64 = 0
   /// How long a tombstone stays after it has deleted its key, in milliseconds: 0 = the default, -1 = not at all.
   package var tombstoneRetentionMs: Int64 = 0
+  /// Nil unless the log is a queue. This and the next need feature level 9.
+  package var queue: QueueSettings?
+  /// Whether the log has the notes of the queue with the id before its own.
+  package var isNotes: Bool = false
 
   package static let defaultCompactAfterMs: Int64 = 600_000
   package static let defaultTombstoneRetentionMs: Int64 = 86_400_000
@@ -121,6 +125,8 @@ package struct LogSettings: TableDrivenMessage, Equatable {
     .sint64(13, "compact", \.compact),
     .sint64(14, "compact_after_ms", \.compactAfterMs),
     .sint64(15, "tombstone_retention_ms", \.tombstoneRetentionMs),
+    .message(16, "queue", \.queue),
+    .bool(17, "is_notes", \.isNotes),
   ]
 }
 

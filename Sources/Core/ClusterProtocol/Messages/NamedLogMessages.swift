@@ -9,6 +9,8 @@ package struct LogChanges: ProtobufMessage, Equatable {
   package var bucket: BucketState?
   /// Needs feature level 8.
   package var access: AccessChanges?
+  /// Needs feature level 9.
+  package var queues: [QueueChange] = []
 
   package init() {}
 
@@ -23,6 +25,7 @@ package struct LogChanges: ProtobufMessage, Equatable {
     FieldDescription(3, "sequences", .message, of: "raft.v1.ProducerBatches", repeated: true),
     FieldDescription(4, "bucket", .message, of: "raft.v1.BucketState"),
     FieldDescription(5, "access", .message, of: "raft.v1.AccessChanges"),
+    FieldDescription(6, "queues", .message, of: "raft.v1.QueueChange", repeated: true),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -33,6 +36,7 @@ package struct LogChanges: ProtobufMessage, Equatable {
       case .length(3): try reader.message(appendingTo: &sequences)
       case .length(4): try reader.message(into: &bucket)
       case .length(5): try reader.message(into: &access)
+      case .length(6): try reader.message(appendingTo: &queues)
       default: try reader.skip(tag)
       }
     }
@@ -44,6 +48,7 @@ package struct LogChanges: ProtobufMessage, Equatable {
     writer.messages(3, sequences)
     writer.message(4, bucket)
     writer.message(5, access)
+    writer.messages(6, queues)
   }
 }
 

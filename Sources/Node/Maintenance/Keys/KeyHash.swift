@@ -1,8 +1,8 @@
 /// SipHash-1-3 with 128 bits of output (Aumasson and Bernstein, 2012). It stands for a record's key: without the secret,
 /// no producer can choose a key that replaces another one.
-struct KeyHash: Equatable {
-  var low: UInt64 = 0
-  var high: UInt64 = 0
+package struct KeyHash: Equatable {
+  package var low: UInt64 = 0
+  package var high: UInt64 = 0
 
   private struct State {
     var v0: UInt64 = 0x736F_6D65_7073_6575
@@ -57,7 +57,7 @@ struct KeyHash: Equatable {
 
   init() {}
 
-  init(_ bytes: UnsafeRawBufferPointer, secret: (UInt64, UInt64)) {
+  package init(_ bytes: UnsafeRawBufferPointer, secret: (UInt64, UInt64)) {
     var state: State = State()
     state.v0 ^= secret.0
     state.v1 ^= secret.1 ^ 0xEE

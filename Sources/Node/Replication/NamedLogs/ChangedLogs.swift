@@ -30,7 +30,7 @@ struct ChangedLogs {
     return log
   }
 
-  /// - Parameter extra: bytes before the part that count for its log, unless it is compacted: no removal would subtract them.
+  /// - Parameter extra: bytes before the part that count for its log, unless it is compacted or a queue's: no removal would subtract them.
   mutating func beginPart(
     of id: UInt64, in table: borrowing LogTable, _ batch: FrameBatch, afterBytes extra: UInt64
   ) {
@@ -39,7 +39,8 @@ struct ChangedLogs {
       count = log.pointee.partitions
       batch.beginPart(
         after: log.pointee.parts,
-        bytesBefore: log.pointee.totalBytes + (log.pointee.compacts ? 0 : extra),
+        bytesBefore: log.pointee.totalBytes
+          + (log.pointee.compacts || log.pointee.belongsToQueue ? 0 : extra),
         maxTimestampSoFar: log.pointee.timestampOfNextPart)
     }
     open = places[id] ?? changes.count

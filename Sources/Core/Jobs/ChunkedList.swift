@@ -1,0 +1,25 @@
+/// A first-in, first-out list of millions of elements that never copies them all. Each element keeps its number.
+struct ChunkedList<Element: Sendable>: Sendable {
+  private static var chunkSize: Int { 1_024 }
+
+  /// Invariant: the first chunk has the element with the number `numbers.lowerBound`, at its remainder by `chunkSize`.
+  private var chunks: [[Element]] = []
+  private(set) var numbers: Range<Int> = 0..<0
+
+  var first: Element? { numbers.isEmpty ? nil : self[numbers.lowerBound] }
+
+  subscript(number: Int) -> Element {
+    chunks[number / Self.chunkSize - numbers.lowerBound / Self.chunkSize][number % Self.chunkSize]
+  }
+
+  mutating func append(_ element: Element) {
+    if numbers.upperBound % Self.chunkSize == 0 { chunks.append([]) }
+    chunks[chunks.count - 1].append(element)
+    numbers = numbers.lowerBound..<numbers.upperBound + 1
+  }
+
+  mutating func removeFirst() {
+    numbers.removeFirst()
+    if numbers.lowerBound % Self.chunkSize == 0 { chunks.removeFirst() }
+  }
+}

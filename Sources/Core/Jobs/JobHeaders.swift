@@ -1,0 +1,128 @@
+import JSON
+import Protobuf
+
+/// The headers of a record that a queue acts on. Stored jobs are parsed again, so a valid value must never change its meaning.
+package struct JobHeaders {
+  package static let idName: String = "distlog-id"
+  package static let delayName: String = "distlog-delay"
+  package static let atName: String = "distlog-at"
+  package static let maxIDBytes: Int = 256
+  /// A hundred years, in nanoseconds.
+  private static let maxDelay: UInt64 = 36_525 * 86_400_000_000_000
+
+  /// Points into the record.
+  package private(set) var id: UnsafeRawBufferPointer?
+  /// In nanoseconds.
+  package private(set) var delay: UInt64?
+  /// In nanoseconds since 1970.
+  package private(set) var at: UInt64?
+  /// The record's timestamp; 0 if `fields` has none.
+  package private(set) var written: UInt64 = 0
+  /// Why a queue refuses the record; nil if it does not.
+  package private(set) var flaw: String?
+
+  /// - Parameter fields: an encoded log.v1.Record, or only its headers.
+  package init(_ fields: UnsafeRawBufferPointer) {
+    var reader = WireReader(fields)
+    do throws(ProtobufError) {
+      while let tag = try reader.next() {
+        switch tag {
+        case .fixed64(9): written = try reader.fixed64()
+        case .length(10): try add(reader.content())
+        default: try reader.skip(tag)
+        }
+      }
+    } catch {
+      flaw = "its headers cannot be decoded"
+    }
+    if delay != nil, at != nil { flaw = "it has both \(Self.delayName) and \(Self.atName)" }
+  }
+
+  /// When the job is due; nil if that is at once. A time in the past does not move a job ahead of others.
+  package var due: UInt64? {
+    let time: UInt64 = at ?? min(written, .max - Self.maxDelay) + (delay ?? 0)
+    return time > written ? time : nil
+  }
+
+  private mutating func add(_ header: UnsafeRawBufferPointer) throws(ProtobufError) {
+    var reader = WireReader(header)
+    var name = UnsafeRawBufferPointer(start: nil, count: 0)
+    var value: UnsafeRawBufferPointer = name
+    while let tag = try reader.next() {
+      switch tag {
+      case .length(1): name = try reader.content()
+      case .length(2): value = try reader.content()
+      default: try reader.skip(tag)
+      }
+    }
+    if Self.matches(name, Self.idName) {
+      if id != nil { flaw = "it has \(Self.idName) twice" }
+      id = value
+      guard !(1...Self.maxIDBytes).contains(value.count) || !Self.isText(value) else { return }
+      flaw = "\(Self.idName) must be 1 to \(Self.maxIDBytes) bytes of UTF-8"
+    } else if Self.matches(name, Self.delayName) {
+      if delay != nil { flaw = "it has \(Self.delayName) twice" }
+      delay = Self.duration(value)
+      guard delay == nil else { return }
+      flaw = "\(Self.delayName) must be a duration with a unit, as in 1500ms, 90s, 10m, 1h30m or 7d"
+    } else if Self.matches(name, Self.atName) {
+      if at != nil { flaw = "it has \(Self.atName) twice" }
+      at = value.count <= 64 ? CalendarTime.parse(String(decoding: value, as: UTF8.self)) : nil
+      guard at == nil else { return }
+      flaw = "\(Self.atName) must be a time with a zone in RFC 3339, as in 2030-01-31T12:00:00Z"
+    }
+  }
+
+  /// Ignores case: a header that is missed would make its job run early, or twice.
+  private static func matches(_ name: UnsafeRawBufferPointer, _ known: String) -> Bool {
+    name.count == known.utf8.count
+      && name.elementsEqual(known.utf8) { $0 == $1 || $0 &+ 32 == $1 && $1 != UInt8(ascii: "-") }
+  }
+
+  private static func isText(_ bytes: UnsafeRawBufferPointer) -> Bool {
+    bytes.allSatisfy { $0 < 0x80 } || String(validating: bytes, as: UTF8.self) != nil
+  }
+
+  /// Numbers with the units ms, s, m, min, h, d or w. Zero needs no unit.
+  private static func duration(_ text: UnsafeRawBufferPointer) -> UInt64? {
+    var (rest, total): (Slice<UnsafeRawBufferPointer>, UInt64) = (text[...], 0)
+    func take(_ range: ClosedRange<UInt8>) -> Slice<UnsafeRawBufferPointer> {
+      let found: Slice<UnsafeRawBufferPointer> = rest.prefix { range.contains($0) }
+      rest = rest.dropFirst(found.count)
+      return found
+    }
+    let (digits, space): (ClosedRange<UInt8>, ClosedRange<UInt8>) = (0x30...0x39, 0x20...0x20)
+    _ = take(space)
+    repeat {
+      let whole: Slice<UnsafeRawBufferPointer> = take(digits)
+      guard (1...15).contains(whole.count) else { return nil }
+      let fraction: Slice<UnsafeRawBufferPointer>? =
+        rest.first == UInt8(ascii: ".") ? rest.dropFirst().prefix { digits.contains($0) } : nil
+      if let fraction { rest = rest.dropFirst(1 + fraction.count) }
+      _ = take(space)
+      let name: Slice<UnsafeRawBufferPointer> = take(0x61...0x7A)
+      _ = take(space)
+      guard var unit = unit(name) else { return text.elementsEqual("0".utf8) ? 0 : nil }
+      let count: UInt64 = whole.reduce(0) { 10 * $0 + UInt64($1 - 0x30) }
+      guard count <= (maxDelay - min(maxDelay, total)) / unit else { return nil }
+      total += count * unit
+      for digit in fraction ?? text[..<0] {
+        unit /= 10
+        total += UInt64(digit - 0x30) * unit
+      }
+    } while !rest.isEmpty
+    return total <= maxDelay ? total : nil
+  }
+
+  private static func unit(_ name: Slice<UnsafeRawBufferPointer>) -> UInt64? {
+    switch String(decoding: UnsafeRawBufferPointer(rebasing: name), as: UTF8.self) {
+    case "ms": 1_000_000
+    case "s": 1_000_000_000
+    case "m", "min": 60_000_000_000
+    case "h": 3_600_000_000_000
+    case "d": 86_400_000_000_000
+    case "w": 604_800_000_000_000
+    default: nil
+    }
+  }
+}

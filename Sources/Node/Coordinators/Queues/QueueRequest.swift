@@ -1,0 +1,179 @@
+package import ClusterProtocol
+package import Jobs
+import Maintenance
+package import Replication
+
+/// A request to the `QueueCoordinator`. Its answer is a `QueueOutcome` or a `QueueRefusal`.
+package struct QueueRequest: Sendable {
+  package enum Action: Sendable {
+    /// The outcome is `work`.
+    case work(QueueTurn)
+    /// Ends the wait of the turn with this `QueueTurn.call`, whose caller has gone. The outcome is `changed`.
+    case withdraw(call: UInt64)
+    /// The outcome is `counts`.
+    case count
+    /// The outcome is `found`, with one element for each name, or with none for an id or offset that the queue does not know.
+    case find([JobName])
+    /// The outcome is `found`: the first jobs from this offset on.
+    case list(JobList, from: UInt64, limit: Int)
+    /// Takes the job as `QueueSettings.job` makes it from its record. The outcome is `changed`, with 0 if it had ended before.
+    case cancel(WaitingJob)
+    /// Takes those of at most `maxChosen` jobs that are dead. The outcome is `changed`.
+    case redrive([UInt64], discards: Bool)
+  }
+
+  package static let maxChosen: Int = 10_000
+
+  /// The id of the queue's log.
+  package let queue: UInt64
+  package let action: Action
+
+  package init(_ queue: UInt64, _ action: Action) { (self.queue, self.action) = (queue, action) }
+}
+
+/// One turn of a worker's loop.
+package struct QueueTurn: Sendable {
+  package enum Purpose: Sendable { case next, extend, leave }
+
+  package static let maxJobs: Int = 1_000
+  package static let defaultLeaseMs: UInt32 = 30_000
+
+  package let subject: String
+  /// The worker's name, for people.
+  package let name: String
+  /// Differs for each start of the worker's loop.
+  package let instance: UInt64
+  /// From the receipt: `QueueGrant.turn` of the last response; 0 in the first request.
+  package var turn: UInt64 = 0
+  package var purpose: Purpose = .next
+  /// Each for another job.
+  package var results: [JobVerdict] = []
+  /// The records to which the results refer.
+  package var outputs: GroupOutputs?
+  package var maxJobs: Int = 1
+  package var waitMs: UInt32 = 0
+  /// Nil keeps the lease that the worker has.
+  package var leaseMs: UInt32?
+  /// Tells this request from all others, for `withdraw`.
+  package var call: UInt64 = 0
+
+  package init(subject: String, name: String, instance: UInt64) {
+    (self.subject, self.name, self.instance) = (subject, name, instance)
+  }
+}
+
+/// What a worker says about one job.
+package struct JobVerdict: Sendable {
+  package enum Kind: Sendable {
+    /// With the places of its outputs among the requests of `QueueTurn.outputs`.
+    case handled(outputs: Range<Int>)
+    case failed(String)
+    case retryAfter(milliseconds: UInt32, String)
+    case rejected(String)
+  }
+
+  package let offset: UInt64
+  package let kind: Kind
+
+  package init(_ offset: UInt64, _ kind: Kind) { (self.offset, self.kind) = (offset, kind) }
+}
+
+package enum JobName: Sendable {
+  case offset(UInt64)
+  case id(JobID)
+}
+
+package enum JobList: Sendable {
+  case dead
+  /// Those that have run before, and wait for another attempt.
+  case retrying
+  case running
+}
+
+package enum QueueOutcome: Equatable, Sendable {
+  case work(QueueGrant)
+  case counts(QueueCounts)
+  case found([FoundJob])
+  case changed(jobs: Int)
+}
+
+/// The answer to a `QueueTurn`. All that it rests on is committed.
+package struct QueueGrant: Equatable, Sendable {
+  /// For the worker's next request.
+  package var turn: UInt64
+  /// In the order in which they became due. A cancellation may have removed their records since.
+  package var jobs: [TakenJob] = []
+  /// The offsets of the results that this request has not stored.
+  package var notAccepted: [UInt64] = []
+  /// The offsets of the jobs that the results have made dead.
+  package var died: [UInt64] = []
+  /// How many jobs come again because they had no result.
+  package var unanswered: Int = 0
+  /// For `extend`: whether the worker has no jobs any more.
+  package var hasLeaseEnded: Bool = false
+}
+
+package struct QueueCounts: Equatable, Sendable {
+  package var ready: UInt64 = 0
+  package var delayed: UInt64 = 0
+  package var running: UInt64 = 0
+  package var dead: UInt64 = 0
+  /// In nanoseconds.
+  package var oldestWait: UInt64 = 0
+  /// Those that hold jobs or wait for some.
+  package var workers: Int = 0
+  package var handled: UInt64 = 0
+  package var failures: UInt64 = 0
+  package var duplicates: UInt64 = 0
+  /// Whether the leader has not read all jobs yet. `ready` includes those.
+  package var isCounting: Bool = false
+  /// Whether ids were forgotten early, within the length of the window.
+  package var hasShrunkWindow: Bool = false
+}
+
+/// Where to read what became of a job. Its record or note may be removed before they are read: then ask again.
+package struct FoundJob: Equatable, Sendable {
+  package enum State: Equatable, Sendable {
+    /// With the cluster's time, to tell whether it is due. Its note says when, or else its record.
+    case waiting(at: UInt64)
+    case running(worker: String)
+    case dead
+    /// Its note, if there is one, says how.
+    case finished
+  }
+
+  /// Nil for a finished job that was found by its id: its note has the offset.
+  package let offset: UInt64?
+  package let state: State
+  /// The offset of its `JobNote` in the log of the notes.
+  package let note: UInt64?
+}
+
+package enum QueueRefusal: Error, Equatable, Sendable {
+  case notFound
+  /// The cluster has so many workers of queues.
+  case tooManyWorkers(limit: Int)
+  /// The outputs of this job are refused. The worker keeps it and its lease, and its other results may be stored.
+  case outputs(of: UInt64, LogFailure)
+  /// The leader has not read the queue yet, or cannot read it.
+  case notReady
+}
+
+extension QueueSettings {
+  package func id(_ text: UnsafeRawBufferPointer) -> JobID {
+    let hash = KeyHash(text, secret: (secretLow, secretHigh))
+    return JobID(low: hash.low, high: hash.high)
+  }
+
+  /// - Parameter headers: from the stored record.
+  package func job(_ headers: JobHeaders, at place: RecordPlace) -> WaitingJob {
+    let due: UInt64? = headers.due
+    return WaitingJob(
+      place, id: headers.id.map(id) ?? .missing, due: due ?? headers.written,
+      isImmediate: due == nil)
+  }
+}
+
+extension Command {
+  package static func queue(_ request: QueueRequest) -> Command { .coordinated(request) }
+}
