@@ -2,7 +2,7 @@
 
     upgrade_workers.py --old FOLDER
 
-FOLDER has `distlogd` of 1.3.0; `make old VERSION=1.3.0` builds it.
+FOLDER has the programs of 1.3.0; `make old VERSION=1.3.0` builds them.
 """
 
 # no test: `make test-upgrade` runs it
@@ -109,8 +109,11 @@ if __name__ == "__main__":
     folder = parser.parse_args().old
     checks.give_up_after(300)
     with servers.Workspace() as workspace:
-        cluster = streams.cluster(workspace)
-        cluster.nodes[0].terminate()
+        # A cluster that this build has formed has a feature level that 1.3.0 refuses.
         with mock.patch.dict(os.environ, DISTLOG_BIN_DIR=folder):
-            cluster.nodes[0].start()
+            cluster = streams.cluster(workspace)
+        for node in cluster.nodes[1:]:
+            node.terminate()
+            node.start()
+            cluster.await_followers()
         sys.exit(check.run(cluster.await_followers()))
