@@ -101,8 +101,8 @@ let node: [Target] = [
     uses: "Protobuf", "Mutants", "Raft", "DiskPlanner", "ClusterProtocol", "CommitLog", "LogState"),
   layer(
     "Node", "Replication",
-    uses: "Protobuf", "GRPCWire", "Mutants", "Raft", "DiskPlanner", "ClusterProtocol", "CommitLog",
-    "LogState", "Maintenance"),
+    uses: "Protobuf", "GRPCWire", "Jobs", "Mutants", "Raft", "DiskPlanner", "ClusterProtocol",
+    "CommitLog", "LogState", "Maintenance"),
   layer(
     "Node", "Coordinators",
     uses: "Protobuf", "Jobs", "KafkaWire", "Mutants", "Raft", "ClusterProtocol", "CommitLog",

@@ -146,6 +146,20 @@ extension ErrorReason {
       "The slot has advanced, so nothing was skipped or reset.", "Look again. Pause the group before a reset.")
     case .nothingToSkip: Row("NOTHING_TO_SKIP", .failedPrecondition, "The slot has no waiting record.")
 
+    // MARK: Queues
+    case .notAQueue: Row("NOT_A_QUEUE", .failedPrecondition, isRefusal: true,
+      "The request needs a queue, and the `log` is not one.",
+      hint: "`distlog-client queue list` shows the queues, and `queue create` creates one")
+    case .isAQueue: Row("IS_A_QUEUE", .failedPrecondition, isRefusal: true,
+      "The `log` is a queue, and queues lack the feature that the message names.", "Use the `queue` commands, or an ordinary log.")
+    case .queueFull: Row("QUEUE_FULL", .resourceExhausted, isRefusal: true,
+      "The unfinished jobs of the queue, or of all queues, have reached the `limit`.",
+      hint: "run more workers, discard dead jobs, or raise the queue's limit with `distlog-client queue set`")
+    case .jobNotFound: Row("JOB_NOT_FOUND", .notFound, isRefusal: true,
+      "The queue has no such job.", hint: "`distlog-client queue jobs` shows the unfinished jobs")
+    case .jobNotDead: Row("JOB_NOT_DEAD", .failedPrecondition, isRefusal: true,
+      "Only a dead job can be redriven or discarded.", hint: "`distlog-client queue cancel` removes a job that is not dead")
+
     // MARK: HTTP only
     case .crossSite: Row("CROSS_SITE", .permissionDenied,
       "The request comes from another site, or names an unknown host without TLS.", "List it in `http.origins` or `http.hosts`.")

@@ -18,6 +18,8 @@ package enum ErrorReason: CaseIterable, Sendable {
   case fenced, groupNotFound, groupExists, groupMismatch, groupNotEmpty, notADeadLetter
   case tooManyDeadLetters, slotMoved, nothingToSkip
 
+  case notAQueue, isAQueue, queueFull, jobNotFound, jobNotDead
+
   case crossSite, methodsOff, noPage, wrongMethod, contentTypeMismatch, logDiffers, outOfOrder
   case duplicate, tooManyRecords, unsupportedEncoding, notImplemented
 

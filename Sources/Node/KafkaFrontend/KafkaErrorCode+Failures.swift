@@ -51,7 +51,10 @@ extension KafkaErrorCode {
       case .log(.beyondEnd): .offsetOutOfRange
       case .log(.tooManyLabels), .log(.defaultNotCompacted): .invalidConfig
       case .log(.partitions): .invalidPartitions
-      case .log(.tooMany), .log(.subjectLimit), .log(.readOnly), .log(.closed), .log(.stream):
+      case .log(.queue(_, .badJob)): .invalidRecord
+      case .log(.queue(_, .unconverted)): addressee.busy
+      case .log(.tooMany), .log(.subjectLimit), .log(.readOnly), .log(.closed), .log(.stream),
+        .log(.queue):
         .policyViolation
       }
   }

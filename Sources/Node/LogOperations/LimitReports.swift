@@ -31,7 +31,8 @@ package final class LimitReports: Sendable {
   /// The same for an append. It is cheap for other failures, which may come in floods.
   package func note(_ failure: LogFailure, of subject: String) {
     switch failure {
-    case .overloaded, .producerTooFast, .outOfFiles, .log(.tooMany), .log(.subjectLimit):
+    case .overloaded, .producerTooFast, .outOfFiles, .log(.tooMany), .log(.subjectLimit),
+      .log(.queue(_, .full)), .log(.queue(_, .clusterFull)):
       note(OperationError(failure).message, reachedBy: subject)
     default: break
     }

@@ -208,6 +208,7 @@ extension ErrorReport {
     case .beyondEnd(let offset, let offsets):
       self = .offsetOutOfRange(offset: offset, available: offsets)
     case .partitions(let name, let why): self.init(why, of: name)
+    case .queue(let name, let why): self.init(why, of: name)
     case .defaultNotCompacted:
       self = .invalid(
         "config.compact", "the log \"default\" cannot be compacted: create a named log")
@@ -231,6 +232,38 @@ extension ErrorReport {
       case .expiry: "a log with partitions cannot expire: limit the retention of \(topic) instead"
       }
     self.init(reason: .logPartitions, message, metadata: [("log", log)])
+  }
+
+  private init(_ why: QueueRefusal, of log: String) {
+    func limit(_ reason: ErrorReason, _ limit: UInt64, _ message: String) -> ErrorReport {
+      ErrorReport(reason: reason, message, metadata: [("log", log), ("limit", "\(limit)")])
+    }
+    func report(_ reason: ErrorReason, _ message: String) -> ErrorReport {
+      ErrorReport(reason: reason, message, metadata: [("log", log)])
+    }
+    let (queues, jobs) = (UInt64(QueueSettings.maxQueues), QueueSettings.maxJobsInCluster)
+    self =
+      switch why {
+      case .notAQueue: report(.notAQueue, "\"\(log)\" is not a queue")
+      case .lacks(let feature):
+        report(.isAQueue, "\"\(log)\" is a queue, and a queue has no \(feature)")
+      case .tooManyQueues:
+        limit(.tooManyLogs, queues, "the cluster has \(queues) queues, which is the limit")
+      case .full(let most):
+        limit(
+          .queueFull, most,
+          "the queue \"\(log)\" would exceed its limit of \(most) unfinished jobs: nothing was written"
+        )
+      case .clusterFull:
+        limit(
+          .queueFull, jobs,
+          "all queues together would exceed the limit of \(jobs) unfinished jobs: nothing was written"
+        )
+      case .badJob(let flaw):
+        report(.invalidArgument, "the queue \"\(log)\" refuses a job: \(flaw)")
+      case .unconverted:
+        report(.notReady, "\"\(log)\" has just become a queue: send the records again")
+      }
   }
 
   private init(_ why: StreamRefusal) {

@@ -1,4 +1,4 @@
-package import ClusterProtocol
+import ClusterProtocol
 import CommitLog
 package import LogState
 import Maintenance
@@ -23,35 +23,37 @@ package struct EntryBuilder {
     var log: UInt64
   }
 
-  private let batch: FrameBatch
+  let batch: FrameBatch
   private let term: UInt64
   private let committed: UInt64
-  private var tail: LogTail
+  private(set) var tail: LogTail
   private var open: Open?
   /// The log of the open part; nil if no part is open.
-  private var partLog: UInt64?
+  private(set) var partLog: UInt64?
   /// The finished parts of the open entry.
   private var parts: [PartHeader] = []
   /// The change of a log with which the open entry begins; empty if there is none.
   private var control: [UInt8] = []
   private var producers: ChangedProducers
   /// The named logs, without the parts of this batch.
-  private var logs: LogTable
+  private(set) var logs: LogTable
   /// The logs with parts in this batch. Kept apart, because a change of `logs` would copy their neighbors.
-  private var changed = ChangedLogs()
+  private(set) var changed = ChangedLogs()
+  /// Number of jobs in this batch.
+  private(set) var newJobs: UInt64 = 0
   /// Why the default log takes no records; nil if it does.
-  private let defaultRefusal: LogRefusal?
-  /// The last request's `log`, and the id of that log, which takes records. Saves the search for the next request.
-  private var lastTarget: (place: Int32?, log: UInt64)?
+  let defaultRefusal: LogRefusal?
+  /// The last request's `log`, and the id of that log, which takes any records. Saves the search for the next request.
+  var lastTarget: (place: Int32?, log: UInt64)?
   /// The append time of this batch's entries, in nanoseconds since 1970. Never earlier than that of previous entries.
   package let logTime: UInt64
   /// The cluster time, by which logs expire; 0 if it is unknown. `logTime` is later if a clock was wrong.
-  let clock: UInt64
+  package let clock: UInt64
   /// The finished entries.
   package private(set) var entries: [PendingEntry] = []
   /// Whether a client, given by its subject, creates a log by appending to it.
   package let mayCreate: (_ subject: String, _ log: String) -> Bool
-  private let limits: SubjectLimits
+  let limits: SubjectLimits
   /// Finds an entry before this batch.
   private let earlierEntry: (_ index: UInt64) -> RepeatedEntries.Lookup
 
@@ -77,6 +79,9 @@ package struct EntryBuilder {
     self.earlierEntry = earlierEntry
     logTime = max(clock, tail.lastLogTime)
   }
+
+  /// The timestamp of this batch's jobs.
+  package var jobTime: UInt64 { clock == 0 ? logTime : clock }
 
   /// Appends the requests to the entries being built, or records why a request is rejected.
   mutating func place(_ batch: AppendBatch) {
@@ -121,13 +126,18 @@ package struct EntryBuilder {
       target = Target(log: lastTarget.log)
     } else {
       target = self.target(requests.log(of: request), for: subject)
-      if target.refusal == nil, !target.isMissing { lastTarget = (request.log, target.log) }
+      if target.refusal == nil, !target.isMissing, target.maxJobs == 0 {
+        lastTarget = (request.log, target.log)
+      }
     }
     let stamp = condition?.producer
     if let stamp, let known = producers.validate(stamp, request.count, subject, log: target.log) {
       return known
     }
     if let failure = failure(of: target, expecting: condition?.expectedOffset) {
+      return .refused(failure)
+    }
+    if target.maxJobs > 0, let failure = refusal(ofJobs: records, in: target) {
       return .refused(failure)
     }
     if target.isMissing { target = create(requests.log(of: request) ?? "", by: subject) }
@@ -157,7 +167,8 @@ package struct EntryBuilder {
     {
       createLog(name, by: subject)
     }
-    let offset = unexpired(name).map { nextOffset(of: $0.id) } ?? 0
+    let log: NamedLog? = unexpired(name)
+    let offset = log.map { nextOffset(of: $0.id) } ?? 0
     let change: LogChange
     do throws(LogRefusal) {
       change = try limits.admitting(
@@ -167,6 +178,11 @@ package struct EntryBuilder {
       // Clients do not repeat a refused request.
       ensureEntry()
       return .refused(.log(error))
+    }
+    if log?.isQueue == true, let failure = refusal(ofJobs: records, in: target(name, for: subject))
+    {
+      ensureEntry()
+      return .refused(failure)
     }
     let (next, isPlain) = (
       Open(isNamed: true, stamp: nil, log: 0), change == LogChange(of: change.log)
@@ -233,25 +249,6 @@ package struct EntryBuilder {
     return placements
   }
 
-  /// Checks requests that are appended together. If none is refused, creates their missing logs.
-  private mutating func prepare(
-    _ targets: inout [Target], for requests: [AppendBatch.AtomicRequest], by subject: String
-  ) -> LogFailure? {
-    var failures = zip(targets, requests).compactMap {
-      failure(of: $0, expecting: $1.condition?.expectedOffset)?.naming($1.log)
-    }
-    let missing = Set(zip(targets, requests).compactMap { $0.isMissing ? $1.log : nil })
-    if let refusal = limits.refusal(ofLogs: missing.count, in: logs, by: subject) {
-      failures.append(.log(refusal))
-    }
-    if let failure = failures.first { return failure }
-    for place in targets.indices where targets[place].isMissing {
-      let name = requests[place].log ?? ""
-      targets[place] = logs[name].map { Target(log: $0.id) } ?? create(name, by: subject)
-    }
-    return nil
-  }
-
   /// The offsets of an atomic append that is in the log already. They are read from its entry.
   private func repeated(
     _ requests: [AppendBatch.AtomicRequest], _ targets: [Target], _ stamp: ProducerStamp
@@ -264,41 +261,6 @@ package struct EntryBuilder {
     let entry: RepeatedEntries.Lookup =
       entries.last { $0.header.index == index }.map { .known($0) } ?? earlierEntry(index)
     return entry.placements(of: requests, in: targets.map(\.log), logs)
-  }
-
-  // MARK: Consumer groups
-
-  /// Index of the next entry, or of the open one.
-  package var nextIndex: UInt64 { tail.nextIndex }
-
-  /// Id and end offset of a log; nil if it does not exist.
-  package func find(_ name: String) -> (id: UInt64, end: UInt64)? {
-    (name == GroupSource.defaultLog ? 0 : logs[name]?.id).map { ($0, nextOffset(of: $0)) }
-  }
-
-  package func refusalOfNewLog(by subject: String) -> LogRefusal? {
-    limits.refusal(ofLogs: 1, in: logs, by: subject)
-  }
-
-  /// The log must be missing, and `refusalOfNewLog` nil.
-  package mutating func createLog(_ name: String, by subject: String) {
-    _ = create(name, by: subject)
-  }
-
-  /// Appends changes of groups and the records of these requests as one entry, or returns why it appends neither.
-  package mutating func place(
-    _ groups: [GroupChange], with requests: [AppendBatch.AtomicRequest], by subject: String
-  ) -> LogFailure? {
-    var changes = LogChanges()
-    changes.groups = groups
-    guard !requests.isEmpty else {
-      append(changes, as: .groups)
-      return nil
-    }
-    var targets = requests.map { target($0.log, for: subject) }
-    if let failure = prepare(&targets, for: requests, by: subject) { return failure }
-    append(zip(targets, requests).flatMap { runs(of: $1, in: $0.log) }, with: changes)
-    return nil
   }
 
   /// Appends validated records and the changes that belong to them as one entry.
@@ -323,69 +285,13 @@ package struct EntryBuilder {
     end()
   }
 
-  // MARK: Validation
+  // MARK: Building
 
   /// Makes the answers wait for a commit. It proves that this server still leads, and so knows the current state.
   mutating func ensureEntry() { if entries.isEmpty, open == nil { append(LogChanges()) } }
 
-  /// A log's id and end offset, and why it takes no records; nil if it does not exist. `name` is nil for the default log.
-  package mutating func existingLog(_ name: String?) -> (
-    id: UInt64, end: UInt64, refusal: LogRefusal?
-  )? {
-    guard let name else { return (0, tail.nextOffset, defaultRefusal) }
-    return unexpired(name).map { ($0.id, nextOffset(of: $0.id), $0.settings.appendRefusal(name)) }
-  }
-
-  /// The log that a request is for.
-  private struct Target {
-    /// 0 for the default log. For a log that does not exist, an id that no request has had.
-    var log: UInt64
-    var refusal: LogRefusal?
-    /// Whether the log has to be created first.
-    var isMissing = false
-  }
-
-  private mutating func target(_ name: String?, for subject: String) -> Target {
-    guard let name else { return Target(log: 0, refusal: defaultRefusal) }
-    if let id = logs.id(ifWritable: name) { return Target(log: id) }
-    guard let log = unexpired(name) else {
-      let refusal: LogRefusal? =
-        !mayCreate(subject, name)
-        ? .notFound(name) : limits.refusal(ofLogs: 1, in: logs, by: subject)
-      return Target(log: logs.lastID + 1, refusal: refusal, isMissing: true)
-    }
-    return Target(log: log.id, refusal: log.settings.appendRefusal(name))
-  }
-
-  /// Finds a log. One that has expired is deleted here: until the next retention run, it would take records only to lose them.
-  private mutating func unexpired(_ name: String) -> NamedLog? {
-    guard let log = logs[name] else { return nil }
-    guard log.hasExpired(at: clock) else { return log }
-    var change = LogChange(of: log.id)
-    change.deletes = true
-    append(LogChanges([change]))
-    lastTarget = nil
-    return nil
-  }
-
-  private func log(_ id: UInt64) -> NamedLog? { changed.log(id, in: logs) }
-
-  private func failure(of target: Target, expecting expected: UInt64?) -> LogFailure? {
-    if let refusal = target.refusal { return .log(refusal) }
-    guard let expected else { return nil }
-    let next = nextOffset(of: target.log)
-    return expected == next ? nil : .offsetMismatch(next: next)
-  }
-
-  private func nextOffset(of id: UInt64) -> UInt64 {
-    id == 0
-      ? tail.nextOffset : id == partLog ? batch.nextOffsetInPart : log(id)?.parts.endOffset ?? 0
-  }
-
-  // MARK: Building
-
   /// Appends the entry that creates a log.
-  private mutating func create(_ name: String, by subject: String) -> Target {
+  mutating func create(_ name: String, by subject: String) -> Target {
     var change = logs.creation(of: name)
     change.creator = limits.creator(subject)
     append(LogChanges([change]))
@@ -404,7 +310,7 @@ package struct EntryBuilder {
   }
 
   /// A request's records with their logs, as they go to the open entry or else the next one.
-  private func runs(of request: AppendBatch.AtomicRequest, in log: UInt64)
+  func runs(of request: AppendBatch.AtomicRequest, in log: UInt64)
     -> [(log: UInt64, records: BatchRecords)]
   {
     request.routed(in: log, logs, entry: tail.nextIndex)?.map { ($0.log, $0.records) }
@@ -443,6 +349,7 @@ package struct EntryBuilder {
   ) -> (firstOffset: UInt64, timestamp: UInt64) {
     var records = records
     if log != 0, log != partLog { beginPart(of: log) }
+    if log != 0, changed.isQueue { return append(jobs: records) }
     let first: UInt64 = log == 0 ? tail.nextOffset : batch.nextOffsetInPart
     if log == 0 { tail.nextOffset += UInt64(records.count) }
     var timestamp: UInt64?
@@ -451,6 +358,19 @@ package struct EntryBuilder {
       if log == 0 { batch.append(record) } else { batch.appendToPart(record) }
     }
     return (first, timestamp ?? 0)
+  }
+
+  /// Adds records to the open part of a queue. Their delays count from their timestamps, so those are the cluster's.
+  @inline(never)
+  private mutating func append(jobs: BatchRecords) -> (firstOffset: UInt64, timestamp: UInt64) {
+    let first: UInt64 = batch.nextOffsetInPart
+    var rest: BatchRecords = jobs
+    while var job = rest.next() {
+      job.timestamp = jobTime
+      batch.appendToPart(job)
+    }
+    newJobs += UInt64(jobs.count)
+    return (first, jobTime)
   }
 
   private mutating func append(_ sent: SentBatch, to log: UInt64) {

@@ -30,7 +30,8 @@ final class LogQueue: Coordinator {
     let level: UInt32 = host.latest.featureLevel
     guard host.supports(.logs), request.settings.idleMs <= 0 || level >= FeatureLevel.streams,
       request.settings.partitions == 0 || level >= FeatureLevel.partitions,
-      !request.settings.setsCompaction || level >= FeatureLevel.compaction
+      !request.settings.setsCompaction || level >= FeatureLevel.compaction,
+      request.settings.queue == nil || level >= FeatureLevel.queues
     else { throw .featureLevel }
     add(request.limited(toLevel: level), id)
   }
@@ -98,7 +99,8 @@ extension LogRequest {
         $0 + 8 + $1.key.utf8.count + $1.value.utf8.count
       }
       let names: Int = name.utf8.count + subject.utf8.count + settings.contentType.utf8.count
-      return max(1, Int(settings.partitions)) * (Int(StateSize.bytesOfLog) + names + labels)
+      let logs: Int = settings.queue == nil ? max(1, Int(settings.partitions)) : 2
+      return logs * (Int(StateSize.bytesOfLog) + names + labels)
     }
     return max(0, bytes(new) - (old.map { bytes($0.settings) } ?? 0))
   }

@@ -44,7 +44,7 @@ package struct SubjectLimits: Sendable {
   func admitting(_ changes: [LogChange], to table: LogTable, by subject: String) throws(LogRefusal)
     -> [LogChange]
   {
-    let count = changes.count { !$0.name.isEmpty }
+    let count = changes.count { !$0.name.isEmpty && $0.settings?.isNotes != true }
     if let refusal = refusal(ofLogs: count, in: table, by: subject) { throw refusal }
     return try changes.map { change throws(LogRefusal) in
       try admitting(change, to: table, by: subject)

@@ -20,6 +20,8 @@ struct ChangedLogs {
   private var open = 0
   /// The number of partitions of that log's topic.
   private(set) var partitions: UInt32 = 0
+  /// Whether that log is a queue.
+  private(set) var isQueue: Bool = false
 
   /// A log of the table, with its complete parts.
   func log(_ id: UInt64, in table: borrowing LogTable) -> NamedLog? {
@@ -34,9 +36,9 @@ struct ChangedLogs {
   mutating func beginPart(
     of id: UInt64, in table: borrowing LogTable, _ batch: FrameBatch, afterBytes extra: UInt64
   ) {
-    var count: UInt32 = 0
+    var (count, takesJobs): (UInt32, Bool) = (0, false)
     func begin(_ log: UnsafePointer<NamedLog>) {
-      count = log.pointee.partitions
+      (count, takesJobs) = (log.pointee.partitions, log.pointee.isQueue)
       batch.beginPart(
         after: log.pointee.parts,
         bytesBefore: log.pointee.totalBytes
@@ -55,7 +57,7 @@ struct ChangedLogs {
       (changes[open].copy, changes[open].index) = (copy, 0)
       withUnsafePointer(to: &copies[copy], begin)
     }
-    partitions = count
+    (partitions, isQueue) = (count, takesJobs)
   }
 
   mutating func endPart(_ batch: FrameBatch, in index: UInt64) -> PartHeader {

@@ -15,6 +15,7 @@ package enum PartitionRefusal: UInt64, Sendable {
 extension LogRequest {
   /// The changes that carry out the request, all for one entry. The first is that of the log which it names.
   func changes(of logs: LogTable) throws(LogRefusal) -> [LogChange] {
+    if let changes = try queueChanges(of: logs) { return changes }
     if case .truncate = action { return [try change(of: logs)] }
     guard LogTable.topic(ofPartition: name) == nil else { throw .partitions(name, .alone) }
     let first = try change(of: logs)

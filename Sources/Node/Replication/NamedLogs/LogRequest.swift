@@ -94,6 +94,7 @@ package enum LogRefusal: Error, Hashable, Sendable {
   case defaultNotCompacted
   case partitions(String, PartitionRefusal)
   case stream(StreamRefusal)
+  case queue(String, QueueRefusal)
 }
 
 extension LogSettings {
@@ -118,6 +119,7 @@ extension LogSettings {
     if change.expires != 0 { expires = change.expires == .max ? 0 : change.expires }
     if change.idleMs != 0 { idleMs = max(0, change.idleMs) }
     if change.partitions != 0 { partitions = change.partitions }
+    if let new = change.queue { queue?.apply(new) }
     for (name, value) in change.labels.pairs { labels[name] = value.isEmpty ? nil : value }
     func fit(settings: Bool, count: Int, bytes: Int) -> Bool {
       let sizes: [Int] = labels.pairs.filter { (Self.topicSetting($0.key) != nil) == settings }.map

@@ -34,7 +34,14 @@ extension LogFailure {
       .init(22, [why.kind.rawValue, why.number, why.end, why.isClosed ? 1 : 0], [why.contentType])
     case .log(.subjectLimit(let subject, let limit)): .init(23, [UInt64(limit)], [subject])
     case .log(.partitions(let name, let why)): .init(30, [why.rawValue], [name])
-    case .log(.exists), .log(.beyondEnd), .log(.tooManyLabels), .log(.defaultNotCompacted):
+    case .log(.queue(let name, .notAQueue)): .init(32, [], [name])
+    case .log(.queue(let name, .lacks(let feature))): .init(33, [], [name, feature])
+    case .log(.queue(let name, .full(let limit))): .init(34, [limit], [name])
+    case .log(.queue(let name, .clusterFull)): .init(35, [], [name])
+    case .log(.queue(let name, .badJob(let flaw))): .init(36, [], [name, flaw])
+    case .log(.queue(let name, .unconverted)): .init(37, [], [name])
+    case .log(.exists), .log(.beyondEnd), .log(.tooManyLabels), .log(.defaultNotCompacted),
+      .log(.queue(_, .tooManyQueues)):
       preconditionFailure("an append cannot fail with \(self)")
     }
   }
@@ -70,6 +77,12 @@ extension LogFailure {
     case 30: self = .log(.partitions(text(0), PartitionRefusal(rawValue: number(0)) ?? .alone))
     case 31:
       self = .producer(.transaction(TransactionalBatchRefusal(rawValue: number(0)) ?? .unknownID))
+    case 32: self = .log(.queue(text(0), .notAQueue))
+    case 33: self = .log(.queue(text(0), .lacks(text(1))))
+    case 34: self = .log(.queue(text(0), .full(limit: number(0))))
+    case 35: self = .log(.queue(text(0), .clusterFull))
+    case 36: self = .log(.queue(text(0), .badJob(text(1))))
+    case 37: self = .log(.queue(text(0), .unconverted))
     default:
       if failure.kind == 22, let kind = StreamRefusal.Kind(rawValue: number(0)) {
         let why = StreamRefusal(

@@ -68,14 +68,20 @@ struct SequenceWriter {
     _ records: BatchRecords, _ name: String?, _ condition: AppendBatch.Condition?,
     _ subject: String, transactionalID id: String?, _ builder: inout EntryBuilder
   ) -> AppendBatch.Placement {
-    guard let log = builder.existingLog(name) else { return .refused(.log(.notFound(name ?? ""))) }
-    let (offset, count) = (log.end + counts[log.id, default: 0], UInt64(records.count))
+    guard let (target, end) = builder.targetAndEnd(name) else {
+      return .refused(.log(.notFound(name ?? "")))
+    }
+    let pending: UInt64 = counts[target.log, default: 0]
+    let refusal: LogFailure? =
+      target.refusal.map(LogFailure.log)
+      ?? builder.refusal(ofJobs: records, in: target, pending: pending)
+    let (offset, count) = (end + pending, UInt64(records.count))
     if let stamp = condition?.producer {
-      let producer = table[.init(log: log.id, producer: stamp.id, subject: subject)]
+      let producer = table[.init(log: target.log, producer: stamp.id, subject: subject)]
       var sequence: UInt64 = producer.next(in: stamp.epoch)
       let failure: LogFailure? =
-        transactions.refusal(of: stamp, in: log.id, id: id, histories).map(LogFailure.producer)
-        ?? log.refusal.map(LogFailure.log)
+        transactions.refusal(of: stamp, in: target.log, id: id, histories).map(LogFailure.producer)
+        ?? refusal
       switch (producer.validate(stamp, count: count), failure) {
       case (.duplicate(let offset), _): return .duplicate(firstOffset: offset)
       case (.refuse(.tooOld), _): return .refused(.producer(.tooOld))
@@ -106,12 +112,13 @@ struct SequenceWriter {
       add(change)
     } else if id != nil {
       return .refused(.producer(.transaction(.unknownID)))
-    } else if let refusal = log.refusal {
-      return .refused(.log(refusal))
+    } else if let refusal {
+      return .refused(refusal)
     }
-    batches.append((log.id, records))
-    counts[log.id, default: 0] += count
-    return .placed(firstOffset: offset, timestamp: builder.logTime)
+    batches.append((target.log, records))
+    counts[target.log, default: 0] += count
+    return .placed(
+      firstOffset: offset, timestamp: target.maxJobs > 0 ? builder.jobTime : builder.logTime)
   }
 
   /// Forgets idle producers for a new one. If it has to wait, forgets none and returns the limit that is reached.

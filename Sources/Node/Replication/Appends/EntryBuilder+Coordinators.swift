@@ -1,0 +1,74 @@
+package import ClusterProtocol
+import CommitLog
+import LogState
+
+/// The entries of groups and queues, which hold changes of their state together with outputs.
+extension EntryBuilder {
+  /// Index of the next entry, or of the open one.
+  package var nextIndex: UInt64 { tail.nextIndex }
+
+  /// Id and end offset of a log; nil if it does not exist.
+  package func find(_ name: String) -> (id: UInt64, end: UInt64)? {
+    (name == GroupSource.defaultLog ? 0 : logs[name]?.id).map { ($0, nextOffset(of: $0)) }
+  }
+
+  /// A log's id and end offset, and why it takes no records; nil if it does not exist. `name` is nil for the default log.
+  package mutating func existingLog(_ name: String?) -> (
+    id: UInt64, end: UInt64, refusal: LogRefusal?
+  )? {
+    targetAndEnd(name).map { ($0.target.log, $0.end, $0.target.refusal) }
+  }
+
+  package func refusalOfNewLog(by subject: String) -> LogRefusal? {
+    limits.refusal(ofLogs: 1, in: logs, by: subject)
+  }
+
+  /// The log must be missing, and `refusalOfNewLog` nil.
+  package mutating func createLog(_ name: String, by subject: String) {
+    _ = create(name, by: subject)
+  }
+
+  /// Appends changes of groups and the records of these requests as one entry, or returns why it appends neither.
+  package mutating func place(
+    _ groups: [GroupChange], with requests: [AppendBatch.AtomicRequest], by subject: String
+  ) -> LogFailure? {
+    var changes = LogChanges()
+    changes.groups = groups
+    guard !requests.isEmpty else {
+      append(changes, as: .groups)
+      return nil
+    }
+    var targets = requests.map { target($0.log, for: subject) }
+    if let failure = prepare(&targets, for: requests, by: subject, as: .worker(of: nil)) {
+      return failure
+    }
+    append(zip(targets, requests).flatMap { runs(of: $1, in: $0.log) }, with: changes)
+    return nil
+  }
+
+  /// Why the outputs of a job of `queue` are refused. If they are not, creates their missing logs.
+  package mutating func refusal(
+    ofOutputs requests: [AppendBatch.AtomicRequest], by subject: String, of queue: UInt64
+  ) -> LogFailure? {
+    var targets: [Target] = requests.map { target($0.log, for: subject) }
+    return prepare(&targets, for: requests, by: subject, as: .worker(of: queue))
+  }
+
+  /// Appends a change of a queue, its notes and outputs as one entry.
+  /// - Parameter outputs: have passed this builder's `refusal(ofOutputs:by:of:)`.
+  package mutating func append(
+    _ change: QueueChange, outputs: [AppendBatch.AtomicRequest], notes: BatchRecords?
+  ) {
+    var changes = LogChanges()
+    changes.queues = [change]
+    var all: [(log: UInt64, records: BatchRecords)] = []
+    for output in outputs {
+      all += runs(of: output, in: target(output.log, for: "").log)
+    }
+    // The sort is stable. Neighbors in the same log share a part.
+    all.sort { $0.log < $1.log }
+    if let notes { all.append((LogTable.notesID(of: change.queue), notes)) }
+    all.removeAll { $0.records.count == 0 }
+    if all.isEmpty { append(changes, as: .groups) } else { append(all, with: changes) }
+  }
+}

@@ -1,0 +1,125 @@
+import ClusterProtocol
+import CommitLog
+import Jobs
+import LogState
+import Maintenance
+
+/// Finds the log of a request, and checks that it takes the records.
+extension EntryBuilder {
+  /// A log and its end offset; nil if it does not exist. `name` is nil for the default log.
+  mutating func targetAndEnd(_ name: String?) -> (target: Target, end: UInt64)? {
+    guard let name else { return (Target(log: 0, refusal: defaultRefusal), tail.nextOffset) }
+    return existingTarget(name).map { ($0, nextOffset(of: $0.log)) }
+  }
+
+  /// The log that a request is for.
+  struct Target {
+    /// 0 for the default log. For a log that does not exist, an id that no request has had.
+    var log: UInt64
+    var refusal: LogRefusal?
+    /// Whether the log has to be created first.
+    var isMissing = false
+    /// The limit of unfinished jobs; 0 unless the log is a queue.
+    var maxJobs: UInt64 = 0
+  }
+
+  /// Who writes to a queue.
+  enum Writer {
+    case producer
+    /// A worker of this queue, or of a group. It cannot split its outputs, so they may exceed a limit that is not reached yet.
+    case worker(of: UInt64?)
+  }
+
+  mutating func target(_ name: String?, for subject: String) -> Target {
+    guard let name else { return Target(log: 0, refusal: defaultRefusal) }
+    if let found = existingTarget(name) { return found }
+    let refusal: LogRefusal? =
+      !mayCreate(subject, name) ? .notFound(name) : limits.refusal(ofLogs: 1, in: logs, by: subject)
+    return Target(log: logs.lastID + 1, refusal: refusal, isMissing: true)
+  }
+
+  @inline(__always)
+  private mutating func existingTarget(_ name: String) -> Target? {
+    if let id = logs.id(ifWritable: name) { return Target(log: id) }
+    guard let log = unexpired(name) else { return nil }
+    let settings: LogSettings = log.settings
+    return Target(
+      log: log.id, refusal: settings.appendRefusal(name),
+      maxJobs: settings.queue?.effective.maxJobs ?? 0)
+  }
+
+  /// Why a queue refuses these jobs; nil if it does not, or if the log is not a queue.
+  /// - Parameter pending: number of jobs that are accepted, but not appended yet.
+  func refusal(
+    ofJobs records: BatchRecords, in target: Target, from writer: Writer = .producer,
+    pending: UInt64 = 0
+  ) -> LogFailure? {
+    guard target.maxJobs > 0, records.count > 0 else { return nil }
+    func refused(_ why: QueueRefusal) -> LogFailure {
+      .log(.queue(logs[id: target.log]?.name ?? "", why))
+    }
+    guard records.batch == nil else { return refused(.unconverted) }
+    var rest: BatchRecords = records
+    while let job = rest.next() {
+      if let flaw = JobHeaders(job.headers).flaw { return refused(.badJob(flaw)) }
+    }
+    var added: UInt64 = pending + UInt64(records.count)
+    if case .worker(let own) = writer {
+      guard own != target.log else { return nil }
+      added = 1
+    }
+    var ended: UInt64 = 0
+    _ = logs.visit(target.log) { ended = $0.pointee.removed.count }
+    guard nextOffset(of: target.log) - ended + added <= target.maxJobs else {
+      return refused(.full(limit: target.maxJobs))
+    }
+    return logs.jobs + newJobs + added > QueueSettings.maxJobsInCluster
+      ? refused(.clusterFull) : nil
+  }
+
+  /// Finds a log. One that has expired is deleted here: until the next retention run, it would take records only to lose them.
+  mutating func unexpired(_ name: String) -> NamedLog? {
+    guard let log = logs[name] else { return nil }
+    guard log.hasExpired(at: clock) else { return log }
+    var change = LogChange(of: log.id)
+    change.deletes = true
+    append(LogChanges([change]))
+    lastTarget = nil
+    return nil
+  }
+
+  private func log(_ id: UInt64) -> NamedLog? { changed.log(id, in: logs) }
+
+  func failure(of target: Target, expecting expected: UInt64?) -> LogFailure? {
+    if let refusal = target.refusal { return .log(refusal) }
+    guard let expected else { return nil }
+    let next = nextOffset(of: target.log)
+    return expected == next ? nil : .offsetMismatch(next: next)
+  }
+
+  func nextOffset(of id: UInt64) -> UInt64 {
+    id == 0
+      ? tail.nextOffset : id == partLog ? batch.nextOffsetInPart : log(id)?.parts.endOffset ?? 0
+  }
+
+  /// Checks requests that are appended together. If none is refused, creates their missing logs.
+  mutating func prepare(
+    _ targets: inout [Target], for requests: [AppendBatch.AtomicRequest], by subject: String,
+    as writer: Writer = .producer
+  ) -> LogFailure? {
+    var failures = zip(targets, requests).compactMap {
+      failure(of: $0, expecting: $1.condition?.expectedOffset)?.naming($1.log)
+        ?? refusal(ofJobs: $1.records, in: $0, from: writer)
+    }
+    let missing = Set(zip(targets, requests).compactMap { $0.isMissing ? $1.log : nil })
+    if let refusal = limits.refusal(ofLogs: missing.count, in: logs, by: subject) {
+      failures.append(.log(refusal))
+    }
+    if let failure = failures.first { return failure }
+    for place in targets.indices where targets[place].isMissing {
+      let name = requests[place].log ?? ""
+      targets[place] = logs[name].map { Target(log: $0.id) } ?? create(name, by: subject)
+    }
+    return nil
+  }
+}
