@@ -166,7 +166,8 @@ let node: [Target] = [
     "Page/group.js", "Page/group-actions.js", "Page/letters.js", "Page/lists.js", "Page/logs.js",
     "Page/page.js", "Page/record.js", "Page/records.js", "Page/reset.js", "Page/retention.js",
     "Page/router.js", "Page/server.js", "Page/session.js", "Page/sources.js", "Page/topic.js",
-    "Page/topic-actions.js", "Page/users.js", "Page/view.js", "Page/waiting.js"),
+    "Page/topic-actions.js", "Page/users.js", "Page/view.js", "Page/waiting.js", "Page/jobs.js",
+    "Page/queue.js", "Page/queue-actions.js", "Page/queues.js"),
   layer(
     "Node", "KafkaFrontend",
     uses: "Protobuf", "GRPCWire", "AccessControl", "Metrics", "KafkaWire", "Raft",

@@ -191,7 +191,7 @@ schemas:
     properties:
       {name: *text, partitionCount: *count, contentType: *text, startOffset: *count, endOffset: *count, stableOffset: *count,
        records: *count, bytes: *count, closed: *flag, lastTimestamp: *optionalTime, compact: *flag, compactAfterMs: *count,
-       tombstoneRetentionMs: *count,
+       tombstoneRetentionMs: *count, queue: *flag,
        openTransaction: {type: object, properties: {id: *text, started: *optionalTime, openMs: *count, timeoutMs: *count}},
        cursors: {type: array, items: {type: object, properties: {name: *text, nextOffset: *count, lag: *count, lost: *count}}}}
   ConsumerPage:

@@ -45,9 +45,9 @@ export function pagedTable(name, { route = name, query, size = ROWS, signal, com
 }
 
 /** The same for a list that the browser has whole. Returns a function that sets its items. */
-export function localTable(name, rowOf, matches = () => true) {
+export function localTable(name, rowOf, matches = () => true, size = ROWS) {
   let [items, remark] = [[], ""];
-  const controls = pager(name, ROWS, draw);
+  const controls = pager(name, size, draw);
   function draw() {
     const { prefix, skip, limit } = controls.wanted();
     const found = items.filter((item) => matches(item, prefix));

@@ -9,6 +9,7 @@ let ends = new Map();
 const query = { sort: "name" };
 
 function extent(log) {
+  if (log.queue) return { text: "queue", title: "Show its jobs", link: { queue: log.name } };
   const state = (log.compact ? ", compacted" : "") + (log.closed ? ", closed" : "");
   return (log.partitionCount ? plural(log.partitionCount, "partition") : range(log.startOffset, log.endOffset)) + state;
 }

@@ -63,7 +63,8 @@ export const isError = (header) => header.name === "distlog-error";
 /** An error stays text even with control characters, which a program's standard error may have. */
 export const errorText = (header) => new TextDecoder().decode(bytesOf(header));
 
-export function openRecord(log, record, actions = []) {
+/** Shows the value in the format that suits it. Returns the other facts of the record. */
+function showValue(record) {
   const bytes = bytesOf(record);
   const text = textOf(bytes);
   const json = text && indented(text);
@@ -73,13 +74,19 @@ export function openRecord(log, record, actions = []) {
     const format = $("record-format").value;
     put($("record-value"), format === "hex" ? hexDump(bytes) : (format === "JSON" && json) || new TextDecoder().decode(bytes));
   };
-  put($("record-title"), `${log}, offset ${record.offset}`);
-  describe($("record-facts"), [
+  Object.assign($("record-format"), { value: text === null ? "hex" : json ? "JSON" : "text", onchange: draw });
+  draw();
+  return [
     ["Time", record.time], ["Size", plural(bytes.length, "byte")], ...(record.key ? [["Key", whole(record.key)]] : []),
     ...(record.headers ?? []).map((header) => [`Header ${header.name}`, isError(header) ? errorText(header) : whole(header)]),
-  ]);
-  Object.assign($("record-format"), { value: text === null ? "hex" : json ? "JSON" : "text", onchange: draw });
+  ];
+}
+
+/** A job has its own `title` and further `facts`. Once it has ended, it has no record. */
+export function openRecord(log, record, actions = [], title = `${log}, offset ${record.offset}`, facts = []) {
+  put($("record-title"), title);
+  $("record-value").hidden = $("record-format").parentElement.hidden = !record;
+  describe($("record-facts"), [...facts.filter(([, text]) => text), ...(record ? showValue(record) : [])]);
   putAll($("record-actions"), actions);
-  draw();
   $("record").showModal();
 }

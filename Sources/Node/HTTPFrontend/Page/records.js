@@ -4,7 +4,7 @@ import { letterActions, letterState, watchLetters } from "./letters.js";
 import { bytesOf, errorText, isError, openRecord, preview } from "./record.js";
 import { ask, pause } from "./server.js";
 import { PAGE, findSource } from "./sources.js";
-import { showTitle } from "./topic.js";
+import { contents, showTitle } from "./topic.js";
 import { $, fill, number, plural, put } from "./view.js";
 
 /** Records in one request of a search. */
@@ -174,6 +174,7 @@ async function show(position = "") {
   };
   history.replaceState(null, "", `?${new URLSearchParams({ log })}`);
   showTitle(log, "records");
+  contents(log, signal).then(({ queue }) => signal.aborted || showTitle(log, "records", !!queue), () => {});
   [source, records] = [null, []];
   draw();
   while (!signal.aborted) {

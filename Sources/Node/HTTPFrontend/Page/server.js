@@ -39,6 +39,16 @@ export async function call(method, request, signal = AbortSignal.timeout(CALL_MS
   return (await ask(`/log.v1.${method}`, { method: "POST", headers, body: JSON.stringify(request), signal })).json();
 }
 
+/** All pages of a list, which is sorted by `key`. */
+export async function wholeList(method, field, key, signal) {
+  for (let items = [], warnings = []; ; ) {
+    const page = await call(method, { after: items.at(-1)?.[key] }, signal);
+    items = items.concat(page[field] ?? []);
+    warnings = warnings.concat(page.warnings ?? []);
+    if (!page.more) return { items, warnings };
+  }
+}
+
 /** Like `map`, with a few requests at a time. */
 export async function inTurns(items, request) {
   const results = [];

@@ -49,13 +49,15 @@ function planWrite(log, isJSON, { key, value, headers, partitioner }) {
   return { command: command("produce", [value], { log, partitioner, "record-key": key, header: lines }), run };
 }
 
-export async function writeRecord(log) {
+export async function writeRecord(log, isQueue) {
   // If the viewer may only write, the partitions are unknown. A partitioner suits any number of them.
   const head = await ask(stream(log), { method: "HEAD", signal: AbortSignal.timeout(10000) }).then(({ headers }) => headers, () => null);
   const isTopic = !log.includes("@") && (!head || head.get("distlog-partitions") > 1);
   const choices = [["murmur2", "murmur2: Java, kafka-python"], ["crc32", "crc32: librdkafka, kcat"]];
+  const about = isQueue ? "One worker gets this record as a job. It may have the headers distlog-id, and distlog-delay (such as 10m) or distlog-at."
+    : "All consumers get this record, and it cannot be taken back.";
   act({
-    title: `Write to ${log}`, verb: "Write", about: "All consumers get this record, and it cannot be taken back.", needs: [["produce", topicOf(log)]],
+    title: `Write to ${log}`, verb: "Write", about, needs: [["produce", topicOf(log)]],
     fields: [
       { name: "key", label: "Key" }, ...(isTopic ? [{ name: "partitioner", label: "Partitioner of the other producers", choices }] : []),
       { name: "value", label: "Value", rows: 5 }, { name: "headers", label: "Headers", rows: 2, placeholder: "name=value" },

@@ -8,16 +8,28 @@ import { call, json, poll, refusal } from "./server.js";
 import { heldBy, writeRecord } from "./topic-actions.js";
 import { $, TIME_UNITS, ago, bytes, exact, facts, number, plural, putAll, range, settle, timeText, topicOf } from "./view.js";
 
-/** The heading that a topic shares with the view of its records. */
-export function showTitle(log, view) {
-  const topic = topicOf(log);
-  setTitle(log);
-  putAll($("tabs"), [{ text: "Details", link: { topic } }, { text: "Records", link: { log } }]);
-  $("tabs").querySelectorAll("a")[view === "topic" ? 0 : 1].ariaCurrent = "page";
-  putAll($("actions"), [{ text: "Change retention", action: () => changeRetention(topic) }, { text: "Write a record", action: () => writeRecord(log) }]);
+/** The queue that was shown last. Its other views have the right heading before the server has described it. */
+let lastQueue = null;
+
+export function showTabs(log, view, isQueue) {
+  lastQueue = isQueue ? log : null;
+  const tabs = [isQueue && ["queue", "Jobs", { queue: log }], ["topic", "Details", { topic: topicOf(log) }], ["records", "Records", { log }]].filter(Boolean);
+  putAll($("tabs"), tabs.map(([, text, link]) => ({ text, link })));
+  $("tabs").querySelectorAll("a").forEach((link, place) => (link.ariaCurrent = tabs[place][0] === view ? "page" : null));
+}
+
+/** The heading that a topic shares with the view of its records. A queue has no retention. */
+export function showTitle(log, view, isQueue = log === lastQueue) {
+  setTitle(isQueue ? `Queue ${log}` : log);
+  showTabs(log, view, isQueue);
+  const write = { text: isQueue ? "Add a job" : "Write a record", action: () => writeRecord(log, isQueue) };
+  putAll($("actions"), isQueue ? [write] : [{ text: "Change retention", action: () => changeRetention(topicOf(log)) }, write]);
 }
 
 function showContents(log) {
+  showTitle(log.name, "topic", !!log.queue);
+  // A queue has no consumers or partitions, and its own view has its settings.
+  for (const id of ["settings-facts", "consumers", "partitions"]) $(id).closest("section").hidden = !!log.queue;
   facts($("topic-facts"), [
     ["Records", { text: number(log.records), link: { log: log.name } }], ["Size", bytes(log.bytes)], ["Partitions", number(log.partitionCount ?? 1)],
     ["Last write", ago(log.lastTimestamp) || "none"], ["Content type", log.contentType], ["Readers", heldBy(log)],
@@ -59,7 +71,7 @@ function showSettings({ config, closed }) {
   settle($("settings-facts"));
 }
 
-async function contents(name, signal) {
+export async function contents(name, signal) {
   const { logs: [log] } = await json("/v1/logs", { prefix: name, partitions: "all", limit: 1 }, signal);
   if (log?.name !== name) throw Object.assign(refusal(`there is no log “${name}” that you may describe`), { status: 404 });
   return log;

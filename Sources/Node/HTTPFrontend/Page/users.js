@@ -1,23 +1,13 @@
 // The view of users and stored rules, and the check of a right.
 import { command } from "./command.js";
 import { localTable } from "./lists.js";
-import { call, poll } from "./server.js";
+import { call, poll, wholeList } from "./server.js";
 import { subject as viewer } from "./session.js";
 import { $, number, putAll, settle, timeText } from "./view.js";
 
-const ACTIONS = "consume produce describe create delete configure truncate cursor group transaction backup cluster.read cluster.admin access metrics";
+const ACTIONS = "consume produce describe create delete configure truncate cursor group work transaction backup cluster.read cluster.admin access metrics";
 
 const MAX_WARNINGS = 20;
-
-/** All pages of a list, which is sorted by `key`. */
-async function whole(method, field, key, signal) {
-  for (let items = [], warnings = []; ; ) {
-    const page = await call(method, { after: items.at(-1)?.[key] }, signal);
-    items = items.concat(page[field] ?? []);
-    warnings = warnings.concat(page.warnings ?? []);
-    if (!page.more) return { items, warnings };
-  }
-}
 
 function userRow({ name, rules = 0, passwordSetUnixNano, oldPasswordEndUnixNano, mechanisms = [] }) {
   const action = () => {
@@ -36,7 +26,7 @@ function showWarnings(all) {
 }
 
 export function openUsers(signal) {
-  const watch = (name, method, key, verb, show, remark) => poll({ get: (signal) => whole(method, name, key, signal), every: 5000, signal }, ({ items, warnings }) => {
+  const watch = (name, method, key, verb, show, remark) => poll({ get: (signal) => wholeList(method, name, key, signal), every: 5000, signal }, ({ items, warnings }) => {
     show(items, remark);
     if (name === "rules") showWarnings(warnings);
     settle($(name));

@@ -11,13 +11,15 @@ export function bytes(count) {
 export const range = (start, end) => (end > start ? `${number(start)} – ${number(end - 1)}` : "empty");
 export const plural = (count, word) => `${number(count)} ${word}${count === 1 ? "" : "s"}`;
 
-/** How long ago a time was; empty without one. */
-export function ago(time) {
-  if (!time) return "";
-  const seconds = Math.max(0, (Date.now() - Date.parse(time)) / 1000);
+/** A length of time, rounded down. */
+export function duration(milliseconds) {
+  const seconds = Math.max(0, milliseconds / 1000);
   const [size, unit] = [[86400, "days"], [3600, "h"], [60, "min"]].find(([size]) => seconds >= 2 * size) ?? [1, "s"];
-  return `${number(Math.floor(seconds / size))} ${unit} ago`;
+  return `${number(Math.floor(seconds / size))} ${unit}`;
 }
+
+/** How long ago a time was; empty without one. */
+export const ago = (time) => (time ? `${duration(Date.now() - Date.parse(time))} ago` : "");
 
 export const TIME_UNITS = { d: 86400e3, h: 3600e3, m: 60e3, s: 1000, ms: 1 };
 export const SIZE_UNITS = { TiB: 2 ** 40, GiB: 2 ** 30, MiB: 2 ** 20, KiB: 1024, B: 1 };
