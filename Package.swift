@@ -229,7 +229,8 @@ let programs: [Target] = [
     uses: "Mutants", "Raft", "Simulator", products: arguments),
   program(
     "distlog-bench",
-    uses: "Protobuf", "GRPCWire", "Metrics", "LogAPI", "CommitLog", "TLS", "RPC", "DistlogClient",
+    uses: "Protobuf", "GRPCWire", "Metrics", "Jobs", "LogAPI", "CommitLog", "TLS", "RPC",
+    "DistlogClient",
     products: nio + arguments),
 ]
 
