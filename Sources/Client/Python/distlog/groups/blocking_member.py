@@ -8,8 +8,8 @@ from collections.abc import Callable, Generator
 from typing import TYPE_CHECKING, Any
 
 from . import interrupts
+from .base_session import BaseSession
 from .member import prepare_run, prepare_stop
-from .session import Session
 from .threads import ThreadPool, ThreadTaker
 from .work import Work
 
@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 class Member:
     """A worker of a group; see `aio.Member`. Heartbeats and commits run in the client's thread."""
 
-    def __init__(self, client: Client, session: Session) -> None:
+    def __init__(self, client: Client, session: BaseSession) -> None:
         self._client, self._session = client, session
         self._is_entered = False
 

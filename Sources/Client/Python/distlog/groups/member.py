@@ -7,7 +7,7 @@ from collections.abc import AsyncGenerator, Awaitable, Callable
 from typing import Any
 
 from .. import forks
-from .session import Session
+from .base_session import BaseSession
 from .tasks import TaskPool, TaskTaker, guard_event_loop
 from .watchdog import MAX_ABANDONED
 from .work import Work
@@ -23,7 +23,7 @@ class Member:
     Without `with` they look the same, and all count.
     """
 
-    def __init__(self, session: Session) -> None:
+    def __init__(self, session: BaseSession) -> None:
         self._session = session
         self._is_entered = self._is_guarded = False
 
@@ -101,7 +101,8 @@ class Member:
         await self._session.close()
 
 
-def prepare_run(session: Session, handler: object, max_records: int | None, concurrency: int, max_abandoned: int | None) -> None:
+def prepare_run(session: BaseSession, handler: object, max_records: int | None, concurrency: int,
+                max_abandoned: int | None) -> None:
     if not callable(handler) or inspect.isgeneratorfunction(handler) or inspect.isasyncgenfunction(handler):
         raise TypeError("the handler must be a function that takes a distlog.Work, and does not yield")
     if not 1 <= concurrency <= 1024:
@@ -113,7 +114,7 @@ def prepare_run(session: Session, handler: object, max_records: int | None, conc
     session.watchdog.max_abandoned = MAX_ABANDONED if max_abandoned is None else max_abandoned
 
 
-def prepare_stop(session: Session, timeout: float | None) -> None:
+def prepare_stop(session: BaseSession, timeout: float | None) -> None:
     forks.end_child(session.process)
     if timeout is not None and not timeout >= 0:
         raise ValueError(f"`timeout` is {timeout}, not 0 or more")

@@ -5,10 +5,7 @@ from __future__ import annotations
 import asyncio
 import inspect
 import logging
-import os
-import re
 import secrets
-import socket
 import time
 from collections.abc import Callable, Collection, Coroutine
 from contextlib import suppress
@@ -16,17 +13,15 @@ from typing import TYPE_CHECKING, Any
 
 import grpc
 
-from .. import forks
 from ..cluster import is_temporary
 from ..losses import check_has_run
 from ..topics import warn_of_plain_name
 from ..transactions import TransactionWait
 from ..types import DistlogError, Gap, record_of
+from .base_session import BaseSession, process_name
 from .calls import warn_of_kept_settings, warn_of_unused_start
 from .ledger import MAX_UNCOMMITTED, Commit, Ledger, Slot
-from .tracebacks import Tracebacks
-from .turn import Taker, Turn, is_interruption
-from .watchdog import Watchdog
+from .turn import Taker, Turn
 from .work import name_of, naming, text_of
 
 if TYPE_CHECKING:
@@ -40,19 +35,15 @@ _MAX_CHECKED_LOGS: int = 1000  # a handler with a log for each customer must not
 _log = logging.getLogger("distlog")
 
 
-class Session:
-    """A membership in a group, which is renewed when the servers end it. It belongs to the client's event loop."""
+class Session(BaseSession):
+    """A membership in a group, which is renewed when the servers end it."""
 
     def __init__(self, client: Client, group: str, join: dict[str, Any], stops_at_end: bool,
                  on_gap: Callable[[Gap], object] | None) -> None:
-        self._client, self.group, self._stops_at_end, self._on_gap = client, group, stops_at_end, on_gap
-        host = re.sub(r"[^A-Za-z0-9._-]", "-", socket.gethostname())[:64]
-        self._join_fields: dict[str, Any] = dict(join, member_name=f"{host}-{os.getpid()}-{secrets.token_hex(4)}")
+        super().__init__(client, "group", group)
+        self.group, self._stops_at_end, self._on_gap = group, stops_at_end, on_gap
+        self._join_fields: dict[str, Any] = dict(join, member_name=f"{process_name()}-{secrets.token_hex(4)}")
         self._ledger = Ledger(client._message)
-        self.watchdog = Watchdog(self)
-        self.process = os.getpid()
-        self.lent: Turn | None = None  # what the body of a loop has
-        self.has_crashed = False  # a handler ends the member
         self._level, self._is_paused = 0, False
         self._group_id = self._member = self._generation = 0  # `_member` is 0 between two memberships
         self._duration = self._expiry = 0.0
@@ -61,14 +52,9 @@ class Session:
         self._takers: list[Taker] = []
         self._waiters: dict[asyncio.Future[None], Callable[[], object]] = {}
         self._tasks: list[asyncio.Task[None]] = []
-        self._closing: asyncio.Task[None] | None = None
-        self.is_stopping = False
         self._sent: tuple[Commit, int] | None = None  # the commit without a response, and its member
         self._is_sent_outdated: bool = False  # a slot of that commit is lost or has a new epoch
         self._drops: int = 0  # how often a refused commit has made the member forget its positions
-        self._failure: BaseException | None = None
-        self.dead_letters: int = 0
-        self._tracebacks: Tracebacks = Tracebacks()
         self._look_ups: dict[str, asyncio.Task[None]] = {}  # by the log of an output
         self._has_warned_of_wait: bool = False
 
@@ -89,12 +75,7 @@ class Session:
     def turns(self) -> Collection[Turn]:
         return self._ledger.running
 
-    @property
-    def has_left(self) -> bool:
-        return self._closing is not None and self._closing.done()
-
     def exchange(self, ended: Turn | None, taker: Taker) -> None:
-        """Takes the outcome of one turn. `taker` gets the next, or None when the member stops; `close` has the error."""
         self._takers.append(taker)
         self.finish(ended)
 
@@ -110,75 +91,14 @@ class Session:
             if work._failure.keys() - {"error"} or any(partitioner for _, partitioner in work._outputs):
                 work._has_ended = False
                 text = f"`retry_after`, `reject` and `partitioner` need servers of version 1.2 at feature level {_LEVEL}"
-                self.fail(naming(DistlogError(grpc.StatusCode.FAILED_PRECONDITION, "FEATURE_LEVEL", text), self.group, work))
+                self.fail(naming(DistlogError(grpc.StatusCode.FAILED_PRECONDITION, "FEATURE_LEVEL", text), self.title, work))
 
     def dismiss(self, taker: Taker) -> None:
-        """Ends the wait of a taker, if it waits."""
         if taker in self._takers:
             self._takers.remove(taker)
             taker.give(None)
 
-    def desert(self, taker: Taker) -> None:
-        """A taker was interrupted in its wait, and may have been given a turn that nobody will handle."""
-        self.stop()
-        for turn in self.turns:
-            turn.has_returned |= turn.taker is taker
-
-    def stop(self, timeout: float | None = None) -> None:
-        self.is_stopping = True
-        if timeout is not None:
-            self.watchdog.stop_deadline = min(self.watchdog.stop_deadline, time.monotonic() + timeout)
-        self._changed()
-
-    def fail(self, error: BaseException) -> None:
-        self._failure = self._failure or error
-        self.stop()
-
-    # For the threads of handlers, too
-
-    def hang_text(self, turn: Turn) -> str:
-        return f'group "{self.group}": the handler has taken too long at {turn}'
-
-    def raised(self, turn: Turn, error: BaseException) -> bool:
-        """Takes what a handler has raised. Returns whether that ends the worker."""
-        is_fatal = turn.raised(error, self.group, self._tracebacks)
-        if is_fatal and not is_interruption(error):
-            self.has_crashed = True
-        return is_fatal
-
-    def settle_loop(self, error: BaseException | None) -> None:
-        """Ends the turn of a loop whose `with` ends."""
-        turn, self.lent = self.lent, None
-        if turn:
-            turn.has_returned = True
-            if error is not None:
-                turn.raised(error, self.group, self._tracebacks, is_loop=True)
-
-    def take_back(self) -> Turn | None:
-        """Ends the turn of a loop that was left. An iterator cannot tell `break` from an exception, which has to count."""
-        turn, self.lent = self.lent, None
-        if turn and not turn.is_abandoned:
-            turn.has_returned = True
-            if not turn.works[0]._has_ended:
-                _log.warning('group "%s": the loop was left at %s, which counts as a failed attempt', self.group, turn)
-                turn.works[0].fail("the loop was left while it had this record, "
-                                   "by an exception or by `break` without `work.done()`")
-        return turn
-
     # Leaving
-
-    def begin_close(self) -> asyncio.Task[None]:
-        self._closing = self._closing or asyncio.create_task(self._leave())
-        return self._closing
-
-    async def close(self) -> None:
-        """Commits what is handled, and leaves. Raises the error that has stopped the member, once."""
-        if forks.is_grpc_broken():
-            return
-        await asyncio.shield(self.begin_close())
-        failure, self._failure = self._failure, None
-        if failure:
-            raise failure
 
     async def _leave(self) -> None:
         self.take_back()
@@ -380,7 +300,7 @@ class Session:
         causes = [slot.failed for slot, progress in commit.progress.items() if slot.failed and "error" in progress]
         if commit.appends and (not causes or any(log in error.metadata.values() for log, _ in commit.steps[0].work._outputs)):
             causes = commit.steps
-        raise naming(error, self.group, causes[0].work) if causes else error
+        raise naming(error, self.title, causes[0].work) if causes else error
 
     def _warn_after(self, commit: Commit) -> None:
         for log in (append["log"] for append in commit.appends):

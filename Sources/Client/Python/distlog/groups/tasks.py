@@ -12,7 +12,7 @@ from typing import Any
 
 from ..losses import check_has_run
 from . import interrupts
-from .session import Session
+from .base_session import BaseSession
 from .turn import Turn
 
 _GUARD_POLL: float = 1.0  # seconds
@@ -21,8 +21,8 @@ _GUARD_POLL: float = 1.0  # seconds
 class TaskTaker:
     """The task of an `async for` loop. A cancellation would end the loop, so it comes only when the member has left."""
 
-    def __init__(self, session: Session) -> None:
-        self._session: Session = session
+    def __init__(self, session: BaseSession) -> None:
+        self._session: BaseSession = session
         self._answer: asyncio.Future[Turn | None] | None = None
         self.task: asyncio.Task[Any] | None = None
         self.is_replaceable: bool = False
@@ -88,8 +88,8 @@ class _HandlerTask(TaskTaker):
 class TaskPool:
     """The tasks of one call of `run`. It does not wait for abandoned ones."""
 
-    def __init__(self, session: Session, handler: Callable[[Any], object], max_records: int | None) -> None:
-        self.session: Session = session
+    def __init__(self, session: BaseSession, handler: Callable[[Any], object], max_records: int | None) -> None:
+        self.session: BaseSession = session
         self.handler: Callable[[Any], object] = handler
         self.max_records: int | None = max_records
         self._live: set[asyncio.Task[None]] = set()
@@ -142,7 +142,7 @@ class TaskPool:
             await self._changed.wait()
 
 
-def guard_event_loop(session: Session) -> None:
+def guard_event_loop(session: BaseSession) -> None:
     """Interrupts a handler that blocks the main thread's event loop, and with it the watchdog, for the processing limit."""
     loop: asyncio.AbstractEventLoop = asyncio.get_running_loop()
 
@@ -166,4 +166,4 @@ def guard_event_loop(session: Session) -> None:
                 blocked = 0
 
     if interrupts.prepare():
-        threading.Thread(target=guard, name=f"distlog {session.group}", daemon=True).start()
+        threading.Thread(target=guard, name=f"distlog {session.name}", daemon=True).start()

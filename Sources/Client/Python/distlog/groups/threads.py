@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 from ..losses import check_has_run
 from . import interrupts
-from .session import Session
+from .base_session import BaseSession
 from .turn import Turn
 
 if TYPE_CHECKING:
@@ -21,9 +21,9 @@ _LAST_CHANCE: float = 2.0  # seconds for the main thread, after its member has l
 class ThreadTaker:
     """The thread of a `for` loop. An interruption would end the loop, so it comes only when the member has left."""
 
-    def __init__(self, client: Client, session: Session, is_main: bool) -> None:
+    def __init__(self, client: Client, session: BaseSession, is_main: bool) -> None:
         self._client: Client = client
-        self._session: Session = session
+        self._session: BaseSession = session
         self._is_main: bool = is_main
         self._answers: queue.SimpleQueue[Turn | None] = queue.SimpleQueue()
         self.is_replaceable: bool = False
@@ -115,9 +115,9 @@ class _HandlerThread(ThreadTaker):
 class ThreadPool:
     """The threads of one call of `run`. It does not wait for abandoned ones."""
 
-    def __init__(self, client: Client, session: Session, handler: Callable[[Any], object], max_records: int | None) -> None:
+    def __init__(self, client: Client, session: BaseSession, handler: Callable[[Any], object], max_records: int | None) -> None:
         self.client: Client = client
-        self.session: Session = session
+        self.session: BaseSession = session
         self.handler: Callable[[Any], object] = handler
         self.max_records: int | None = max_records
         self.errors: list[BaseException] = []
@@ -135,7 +135,7 @@ class ThreadPool:
         taker: _HandlerThread = _HandlerThread(self, is_main=False)
         with self._changed:
             try:
-                threading.Thread(target=self._serve, args=[taker], name=f"distlog {self.session.group}", daemon=True).start()
+                threading.Thread(target=self._serve, args=[taker], name=f"distlog {self.session.name}", daemon=True).start()
                 self._live.add(taker)
             except RuntimeError as error:  # the system has no more threads
                 self._fail(error)

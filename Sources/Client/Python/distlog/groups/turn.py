@@ -61,7 +61,7 @@ class Turn:
             # Halving would wait for the processing limit again at each step.
             self.narrowed_to = 1 if isinstance(error, HandlerTimeout) else (len(self.works) + 1) // 2
 
-    def raised(self, error: BaseException, group: str, tracebacks: Tracebacks, *, is_loop: bool = False) -> bool:
+    def raised(self, error: BaseException, title: str, tracebacks: Tracebacks, *, is_loop: bool = False) -> bool:
         """Takes what the handler has raised. Returns whether that ends the worker."""
         if self.is_abandoned:
             self.has_returned = True
@@ -70,15 +70,15 @@ class Turn:
         if not is_interruption(error):
             self.fail(error)
             if is_fatal and sys.version_info >= (3, 11):
-                error.add_note(f'group "{group}" was handling {self}')
+                error.add_note(f"{title} was handling {self}")
             if is_fatal:
-                _log.error('group "%s": the worker ends with %r at %s', group, error, self)
+                _log.error("%s: the worker ends with %r at %s", title, error, self)
             elif self.narrowed_to:
-                _log.warning('group "%s": %s has failed, and is divided: %r', group, self, error)
+                _log.warning("%s: %s has failed, and is divided: %r", title, self, error)
             elif isinstance(error, NeverRetry):
-                _log.warning('group "%s": %s is rejected: %s', group, self, error)
+                _log.warning("%s: %s is rejected: %s", title, self, error)
             elif not isinstance(error, RetryAfter):
-                _log.warning('group "%s": attempt %d at %s has failed: %r', group, self.works[0].attempt, self, error,
+                _log.warning("%s: attempt %d at %s has failed: %r", title, self.works[0].attempt, self, error,
                              exc_info=error if tracebacks.is_new(error) else None)
         self.has_returned = True
         return is_fatal

@@ -16,7 +16,7 @@ from .turn import Taker, Turn
 from .work import naming
 
 if TYPE_CHECKING:
-    from .session import Session
+    from .base_session import BaseSession
 
 MAX_ABANDONED: int = 16
 _TICK: float = 0.1  # seconds, as are the next two
@@ -28,8 +28,8 @@ _log: logging.Logger = logging.getLogger("distlog")
 class Watchdog:
     """A timer in the client's event loop, which runs while handlers do. It outlasts the session's tasks."""
 
-    def __init__(self, session: Session) -> None:
-        self._session: Session = session
+    def __init__(self, session: BaseSession) -> None:
+        self._session: BaseSession = session
         self.limit: float = math.inf
         self.max_abandoned: int = MAX_ABANDONED
         self.stop_deadline: float = math.inf
@@ -67,7 +67,7 @@ class Watchdog:
             text = f"the handler has exceeded the processing limit of {self.limit:g} s"
             turn.fail(interrupts.HandlerTimeout(text))
         self._session.finish(turn)
-        _log.warning('group "%s": %s at %s', self._session.group, text, turn)
+        _log.warning("%s: %s at %s", self._session.title, text, turn)
         if turn.taker:
             turn.taker.abandon(turn)
 
@@ -87,6 +87,6 @@ class Watchdog:
 
     def _end(self, turn: Turn, text: str) -> None:
         error: DistlogError = DistlogError(grpc.StatusCode.ABORTED, "HANDLER_STUCK", text)
-        _log.error("%s", naming(error, self._session.group, turn.works[0]))
+        _log.error("%s", naming(error, self._session.title, turn.works[0]))
         self._session.has_crashed = True
         self._session.fail(error)

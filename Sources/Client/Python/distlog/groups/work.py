@@ -108,9 +108,9 @@ def name_of(record: Record) -> str:
     return f'offset {record.offset} of "{record.log}"'
 
 
-def naming(error: DistlogError, group: str, record: Record) -> DistlogError:
+def naming(error: DistlogError, title: str, record: Record) -> DistlogError:
     """Adds to an error that ends a member which record has caused it."""
-    error.args = (f'{error} (group "{group}", {name_of(record)})',)
+    error.args = (f"{error} ({title}, {name_of(record)})",)
     error.metadata.update(record_log=record.log, record_offset=str(record.offset))
     return error
 

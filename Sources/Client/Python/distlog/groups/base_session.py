@@ -1,0 +1,141 @@
+"""What the threads and tasks of a `Member` need from a group or a queue."""
+
+from __future__ import annotations
+
+import abc
+import asyncio
+import logging
+import os
+import re
+import socket
+import time
+from collections.abc import Collection
+from typing import TYPE_CHECKING
+
+from .. import forks
+from .tracebacks import Tracebacks
+from .turn import Taker, Turn, is_interruption
+from .watchdog import Watchdog
+
+if TYPE_CHECKING:
+    from ..aio import Client
+
+_log: logging.Logger = logging.getLogger("distlog")
+
+
+class BaseSession(abc.ABC):
+    """Gives turns to takers, and stores their outcomes. It belongs to the client's event loop."""
+
+    def __init__(self, client: Client, kind: str, name: str) -> None:
+        self._client: Client = client
+        self.name: str = name
+        self.title: str = f'{kind} "{name}"'
+        self.watchdog: Watchdog = Watchdog(self)
+        self.process: int = os.getpid()
+        self.lent: Turn | None = None  # what the body of a loop has
+        self.has_crashed: bool = False  # a handler ends the member
+        self.is_stopping: bool = False
+        self.dead_letters: int = 0
+        self._closing: asyncio.Task[None] | None = None
+        self._failure: BaseException | None = None
+        self._tracebacks: Tracebacks = Tracebacks()
+
+    @abc.abstractmethod
+    async def open(self) -> None:
+        """May be called again, until the member leaves."""
+
+    @property
+    @abc.abstractmethod
+    def turns(self) -> Collection[Turn]:
+        """Those that were given, and are not finished."""
+
+    @abc.abstractmethod
+    def exchange(self, ended: Turn | None, taker: Taker) -> None:
+        """Takes the outcome of one turn. `taker` gets the next, or None when the member stops; `close` has the error."""
+
+    @abc.abstractmethod
+    def finish(self, turn: Turn | None) -> None:
+        """Takes the outcome of a turn whose taker asks for no other."""
+
+    @abc.abstractmethod
+    def dismiss(self, taker: Taker) -> None:
+        """Ends the wait of a taker, if it waits."""
+
+    @abc.abstractmethod
+    def _changed(self) -> None:
+        """Acts on a change of state, such as `is_stopping`."""
+
+    @abc.abstractmethod
+    async def _leave(self) -> None:
+        """Stores the outcomes, and gives up all else."""
+
+    @property
+    def has_left(self) -> bool:
+        return self._closing is not None and self._closing.done()
+
+    def desert(self, taker: Taker) -> None:
+        """A taker was interrupted in its wait, and may have been given a turn that nobody will handle."""
+        self.stop()
+        for turn in self.turns:
+            turn.has_returned |= turn.taker is taker
+
+    def stop(self, timeout: float | None = None) -> None:
+        self.is_stopping = True
+        if timeout is not None:
+            self.watchdog.stop_deadline = min(self.watchdog.stop_deadline, time.monotonic() + timeout)
+        self._changed()
+
+    def fail(self, error: BaseException) -> None:
+        self._failure = self._failure or error
+        self.stop()
+
+    # For the threads of handlers, too
+
+    def hang_text(self, turn: Turn) -> str:
+        return f"{self.title}: the handler has taken too long at {turn}"
+
+    def raised(self, turn: Turn, error: BaseException) -> bool:
+        """Takes what a handler has raised. Returns whether that ends the worker."""
+        is_fatal = turn.raised(error, self.title, self._tracebacks)
+        if is_fatal and not is_interruption(error):
+            self.has_crashed = True
+        return is_fatal
+
+    def settle_loop(self, error: BaseException | None) -> None:
+        """Ends the turn of a loop whose `with` ends."""
+        turn, self.lent = self.lent, None
+        if turn:
+            turn.has_returned = True
+            if error is not None:
+                turn.raised(error, self.title, self._tracebacks, is_loop=True)
+
+    def take_back(self) -> Turn | None:
+        """Ends the turn of a loop that was left. An iterator cannot tell `break` from an exception, which has to count."""
+        turn, self.lent = self.lent, None
+        if turn and not turn.is_abandoned:
+            turn.has_returned = True
+            if not turn.works[0]._has_ended:
+                _log.warning("%s: the loop was left at %s, which counts as a failed attempt", self.title, turn)
+                turn.works[0].fail("the loop was left while it had this record, "
+                                   "by an exception or by `break` without `work.done()`")
+        return turn
+
+    # Leaving
+
+    def begin_close(self) -> asyncio.Task[None]:
+        self._closing = self._closing or asyncio.create_task(self._leave())
+        return self._closing
+
+    async def close(self) -> None:
+        """Commits what is handled, and leaves. Raises the error that has stopped the member, once."""
+        if forks.is_grpc_broken():
+            return
+        await asyncio.shield(self.begin_close())
+        failure, self._failure = self._failure, None
+        if failure:
+            raise failure
+
+
+def process_name() -> str:
+    """Says to an operator where a worker runs."""
+    return f"{re.sub(r'[^A-Za-z0-9._-]', '-', socket.gethostname())[:64]}-{os.getpid()}"
