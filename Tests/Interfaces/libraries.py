@@ -89,7 +89,7 @@ def python(folder: pathlib.Path) -> Iterator[str]:
         attributes |= {name for name, member in vars(kind).items() if isinstance(member, property)}
         yield f"python {owner}: {' '.join(sorted(attributes))}".removesuffix(": ")
         for name, function in inspect.getmembers(kind, lambda member: inspect.isfunction(member) or inspect.ismethod(member)):
-            if name == "__init__" and owner in ("Member", "aio.Member", "Work"):  # only the library creates these
+            if name == "__init__" and owner in ("Member", "aio.Member", "Work", "Job"):  # only the library creates these
                 continue
             if re.fullmatch(r"[a-z]\w*|__(init|a?enter|a?exit|a?iter)__", name):
                 yield f"python {owner}.{name}: {' '.join(_arguments(function))}"

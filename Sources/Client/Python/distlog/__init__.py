@@ -7,13 +7,15 @@ from .groups.calls import GroupInfo
 from .groups.interrupts import HandlerTimeout
 from .groups.work import NeverRetry, RetryAfter, Work
 from .logs import LogInfo
+from .queues.calls import JobInfo, QueueInfo
+from .queues.job import Job
 from .reading import Batch
 from .status import AccessDecision, BucketStatus, BucketVerification, Checksum, ClusterStatus, Identity
 from .transactions import OpenTransaction
-from .types import NULL, Acknowledgement, Append, Cursor, DistlogError, Gap, PartitionOffset, Record, Server, Tail
+from .types import NULL, Acknowledgement, Append, Cursor, DistlogError, Gap, PartitionOffset, QueueFull, Record, Server, Tail
 from .users import AccessUpdate, Rule, UserInfo, random_password
 
 __all__ = ["NULL", "AccessDecision", "AccessUpdate", "Acknowledgement", "Append", "Batch", "BucketStatus", "BucketVerification",
            "Checksum", "Client", "ClusterStatus", "Cursor", "DistlogError", "Gap", "GroupInfo", "HandlerTimeout", "Identity",
-           "LogInfo", "Member", "NeverRetry", "OpenTransaction", "PartitionOffset", "Producer", "Record", "RetryAfter", "Rule",
-           "Server", "Tail", "UserInfo", "Work", "aio", "random_password"]
+           "Job", "JobInfo", "LogInfo", "Member", "NeverRetry", "OpenTransaction", "PartitionOffset", "Producer", "QueueFull",
+           "QueueInfo", "Record", "RetryAfter", "Rule", "Server", "Tail", "UserInfo", "Work", "aio", "random_password"]

@@ -9,6 +9,7 @@
 from __future__ import annotations
 
 import asyncio
+import datetime
 import importlib
 import logging
 import os
@@ -20,15 +21,21 @@ from typing import TYPE_CHECKING, Any, Literal
 
 import grpc
 
-from . import forks, losses, topics
+from . import forks, jobs, losses, topics
 from .administration import AdministrationCalls
 from .cluster import Cluster, is_temporary, trace_metadata
+from .groups.base_session import BaseSession
 from .groups.calls import GroupCalls, GroupOptions, config_of, start_of
 from .groups.member import Member as Member
 from .groups.session import Session
+from .jobs import Delay
 from .logs import LogCalls
 from .messages import method
 from .producing import Producer as Producer, Writer
+from .queues import termination
+from .queues.calls import QueueCalls
+from .queues.job import Job
+from .queues.session import QueueSession
 from .reading import Batch, Read, ReadOptions, follow, locate, locate_in_topic
 from .settings import Settings
 from .transactions import TransactionCalls
@@ -42,7 +49,7 @@ _MAX_PRODUCE_CALLS = 64  # at the same time; each needs a producer id
 _log = logging.getLogger("distlog")
 
 
-class Client(LogCalls, GroupCalls, TransactionCalls, UserCalls, AdministrationCalls):
+class Client(LogCalls, GroupCalls, QueueCalls, TransactionCalls, UserCalls, AdministrationCalls):
     """A client of one cluster. Goes on at another server when one fails. Can be shared by any number of tasks.
 
     `servers` is a list of host:port, separated by commas, or its parts; others are learned from them. What is not given
@@ -68,7 +75,7 @@ class Client(LogCalls, GroupCalls, TransactionCalls, UserCalls, AdministrationCa
         self._cluster = Cluster(settings)
         self._call = self._cluster.call
         self._tracing = importlib.import_module(".tracing", __package__) if tracing else None
-        self._open: set[Producer | CursorKeeper | Session] = set()
+        self._open: set[Producer | CursorKeeper | BaseSession] = set()
         self._writers: asyncio.LifoQueue[Writer] = asyncio.LifoQueue()
         for _ in range(_MAX_PRODUCE_CALLS):
             self._writers.put_nowait(Writer(self._cluster))
@@ -91,12 +98,16 @@ class Client(LogCalls, GroupCalls, TransactionCalls, UserCalls, AdministrationCa
     # Records
 
     async def produce(self, *records: Record | str | bytes, log: str | None = None,
-                      expected_offset: int | None = None, partitioner: topics.Partitioner | None = None) -> Acknowledgement:
+                      expected_offset: int | None = None, partitioner: topics.Partitioner | None = None, id: str | None = None,
+                      delay: Delay | None = None, at: datetime.datetime | None = None) -> Acknowledgement:
         """Appends records, all or none, and returns the offset of the first one. They are on disk on a majority then.
 
         They are written once, even if servers fail meanwhile. If an error has `is_outcome_unknown`, they may be in the log.
         With `expected_offset`, it fails with OFFSET_MISMATCH unless the first record gets that offset.
         With a `partitioner`, each record goes to the partition of its key, which the result has in `places`.
+
+        In a queue, the records are jobs. They are due after `delay` seconds, or `at` a time. One with an `id` is dropped if
+        another with that id is unfinished or has ended lately. For any other log, these arguments fail with NOT_A_QUEUE.
         """
         log = self._cluster.log(log)
         with ExitStack() as traced:
@@ -104,6 +115,8 @@ class Client(LogCalls, GroupCalls, TransactionCalls, UserCalls, AdministrationCa
                 traced.enter_context(self._tracing.send_span(log, len(records)))
                 traced.callback(trace_metadata.reset, trace_metadata.set(self._tracing.headers()))
             messages = [self._message(record) for record in records]
+            if jobs.add_headers(messages, id, delay, at):
+                log = jobs.destination(log, partitioner)
             async with self._writer() as writer:
                 return await writer.write(topics.destination(log, partitioner), messages, expected_offset)
 
@@ -111,10 +124,15 @@ class Client(LogCalls, GroupCalls, TransactionCalls, UserCalls, AdministrationCa
         """Like `produce`, for up to 1,000 logs: appends to all of them or to none. Returns the first offset in each."""
         if not appends or not all(isinstance(append, Append) for append in appends):
             raise TypeError("`produce_all` takes one distlog.Append for each log")
-        requests = [{"log": self._cluster.log(append.log), "records": [self._message(record) for record in append.records],
-                     "expected_offset": append.expected_offset} for append in appends]
+        requests = [self._request(append) for append in appends]
         async with self._writer() as writer:
             return await writer.write_all(requests)
+
+    def _request(self, append: Append) -> dict[str, Any]:
+        log, messages = self._cluster.log(append.log), [self._message(record) for record in append.records]
+        if jobs.add_headers(messages, append.id, append.delay, append.at):
+            log = jobs.destination(log)
+        return {"log": log, "records": messages, "expected_offset": append.expected_offset}
 
     @asynccontextmanager
     async def _writer(self) -> AsyncIterator[Writer]:
@@ -203,6 +221,16 @@ class Client(LogCalls, GroupCalls, TransactionCalls, UserCalls, AdministrationCa
             raise ValueError('`stop` must be "end" or None')
         return Member(Session(self, name, {"config": config_of(logs, options), "start": start_of(start)}, stop == "end", on_gap))
 
+    def queue(self, name: str, *, lease: float = 30, worker: str = "") -> Member[Job]:
+        """A worker of a queue, with the loop, handlers, outputs and outcomes of a group's member. It does not create the queue.
+
+        `lease`: its jobs have failed when it has been silent for so many seconds. It renews the lease while a handler runs.
+        `worker`: its name for operators; by default host and process.
+        Unless the application handles SIGTERM, that signal gives the running jobs back before it ends the process.
+        """
+        termination.prepare()
+        return Member(QueueSession(self, name, lease, worker))
+
     # Cursors
 
     async def cursor(self, name: str, *, log: str | None = None, all_partitions: bool = False) -> Cursor | None:
@@ -282,7 +310,7 @@ class CursorKeeper:
         self.processed = cursor.next_offset
         # `processed` and its history: one value, because another thread sets it.
         self._reached: tuple[int, int | None] = (cursor.next_offset, None)
-        self._tried = self._reached  # the same for the last commit, which may have got no response
+        self._tried: tuple[int, int | None] = self._reached  # the same for the last commit, which may have got no response
         self._failure: Exception | None = None
         self._lock = asyncio.Lock()
         self._work = asyncio.create_task(self._run(interval))

@@ -11,6 +11,7 @@ from __future__ import annotations
 import asyncio
 import atexit
 import concurrent.futures
+import datetime
 import logging
 import os
 import threading
@@ -23,6 +24,8 @@ from . import aio, blocking, forks
 from .futures import OffsetFuture
 from .groups.blocking_member import Member
 from .groups.calls import GroupOptions
+from .jobs import Delay
+from .queues.job import Job
 from .reading import Batch, Read, ReadOptions
 from .topics import Partitioner
 from .types import Cursor, Gap, OnLost, Record, Start, Stop
@@ -158,6 +161,10 @@ class Client:
         """A worker that shares `logs` with the other members of a group; see `aio.Client.group`."""
         return Member(self, self._client.group(name, logs, start=start, stop=stop, on_gap=on_gap, **options)._session)
 
+    def queue(self, name: str, *, lease: float = 30, worker: str = "") -> Member[Job]:
+        """A worker of a queue; see `aio.Client.queue`."""
+        return Member(self, self._client.queue(name, lease=lease, worker=worker)._session)
+
     def commit(self, name: str, next_offset: int, **options: Unpack[blocking.CommitOptions]) -> Cursor:
         """Moves a cursor, or creates it; see `aio.Client.commit`."""
         return self._run(self._client.commit(name, next_offset, **options))
@@ -199,6 +206,19 @@ class Client:
     skip_group_record = blocking.call(aio.Client.skip_group_record)
     delete_group = blocking.call(aio.Client.delete_group)
 
+    create_queue = blocking.call(aio.Client.create_queue)
+    update_queue = blocking.call(aio.Client.update_queue)
+    pause_queue = blocking.call(aio.Client.pause_queue)
+    resume_queue = blocking.call(aio.Client.resume_queue)
+    describe_queue = blocking.call(aio.Client.describe_queue)
+    queues = blocking.call(aio.Client.queues)
+    delete_queue = blocking.call(aio.Client.delete_queue)
+    job = blocking.call(aio.Client.job)
+    jobs = blocking.call(aio.Client.jobs)
+    cancel_job = blocking.call(aio.Client.cancel_job)
+    redrive_jobs = blocking.call(aio.Client.redrive_jobs)
+    discard_jobs = blocking.call(aio.Client.discard_jobs)
+
     servers = blocking.call(aio.Client.servers)
     watch_servers = blocking.stream(aio.Client.watch_servers)
     cluster_status = blocking.call(aio.Client.cluster_status)
@@ -237,7 +257,7 @@ async def _next(responses: AsyncIterator[Any]) -> Any:
     return await anext(responses, None)
 
 
-async def _close(responses: Any) -> None:
+async def _close(responses: AsyncGenerator[Any, None]) -> None:
     while True:
         try:
             return await responses.aclose()
@@ -267,11 +287,15 @@ class Producer:
     def __exit__(self, *_: object) -> None:
         self.close()
 
-    def send(self, record: Record | str | bytes) -> concurrent.futures.Future[int]:
-        """Adds a record. The result has its offset when it is on disk on a majority. Waits while too much is queued."""
+    def send(self, record: Record | str | bytes, *, id: str | None = None, delay: Delay | None = None,
+             at: datetime.datetime | None = None) -> concurrent.futures.Future[int]:
+        """Adds a record. The result has its offset when it is on disk on a majority. Waits while too much is queued.
+
+        `id`, `delay` and `at` are as in `Client.produce`. If the log is no queue, they stop the producer.
+        """
         forks.check_owner(self._process)
         future = OffsetFuture(self._process)
-        message = self._client._client._message(record)
+        message = self._producer._message(record, id, delay, at)
         with self._changed:
             # A future's callback may send, too. It would wait for its own thread.
             while self._open >= self._max_open and threading.current_thread() is not self._client._thread:

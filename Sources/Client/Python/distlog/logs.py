@@ -84,6 +84,7 @@ class LogInfo:
     stable_offset: int = 0
     """Readers get the records before it: the first offset in `open_transaction`, or else the end."""
     open_transaction: OpenTransaction | None = None
+    is_queue: bool = False
 
     @property
     def records(self) -> int:
@@ -238,4 +239,4 @@ def _info(info: Any) -> LogInfo:
         compact_after_seconds=max(config.compact_after_ms, 0) / 1000,
         tombstone_retention_seconds=max(config.tombstone_retention_ms, 0) / 1000, removed_records=info.removed_records,
         stable_offset=info.stable_offset if is_held else info.end_offset,
-        open_transaction=transaction_of(info.open_transaction) if is_held else None)
+        open_transaction=transaction_of(info.open_transaction) if is_held else None, is_queue=info.is_queue)

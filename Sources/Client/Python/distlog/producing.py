@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import asyncio
+import datetime
 import itertools
 import math
 import os
+import re
 import time
 from collections.abc import Callable, Iterable
 from contextlib import closing
@@ -13,9 +15,10 @@ from typing import TYPE_CHECKING, Any
 
 import grpc
 
-from . import denials, forks, topics
+from . import denials, forks, jobs, topics
 from .cluster import Cluster, in_doubt
 from .futures import AsyncOffsetFuture
+from .jobs import Delay
 from .messages import message
 from .pipeline import Pending, Pipeline
 from .types import Acknowledgement, DistlogError, PartitionOffset, Record, acknowledgement_of
@@ -28,6 +31,7 @@ _ProduceAllRequest = message("log.v1.ProduceAllRequest")
 _MAX_BATCH_BYTES, _MAX_BATCH_RECORDS = 1 << 20, 10_000
 _MAX_IN_FLIGHT = 64  # servers recognize only so many of a producer's latest requests
 _MAX_KEYED_IN_FLIGHT: int = 32  # the same with a partitioner
+_REFUSALS: tuple[str, ...] = ("OFFSET_MISMATCH", "LOG_", "QUEUE_FULL", "NOT_A_QUEUE")  # they use no sequence number
 
 
 class Writer:
@@ -82,7 +86,10 @@ class Writer:
                 error.is_outcome_unknown |= is_in_doubt
                 if first.partitioner and str(error).startswith("INVALID_ARGUMENT: log") and not error.is_outcome_unknown:
                     raise topics.unsupported() from error
-                is_refused = _is_fault_of_a_record(error) or error.reason.startswith(("OFFSET_MISMATCH", "LOG_"))
+                if _lacks_queues(error, appends):
+                    raise DistlogError(grpc.StatusCode.UNIMPLEMENTED, "UNIMPLEMENTED",
+                                       "`id`, `delay` and `at` are for queues, which need servers of version 1.4") from error
+                is_refused = _is_fault_of_a_record(error) or error.reason.startswith(_REFUSALS)
                 if is_refused and not error.is_outcome_unknown:
                     self._identity = identity
                 # The servers remember only the latest producers. They say so before they write anything.
@@ -141,13 +148,17 @@ class Producer:
     async def __aexit__(self, *_: object) -> None:
         await self.close()
 
-    async def send(self, record: Record | str | bytes) -> asyncio.Future[int]:
-        """Adds a record. The result has its offset when it is on disk on a majority. Waits while too much is queued."""
+    async def send(self, record: Record | str | bytes, *, id: str | None = None, delay: Delay | None = None,
+                   at: datetime.datetime | None = None) -> asyncio.Future[int]:
+        """Adds a record. The result has its offset when it is on disk on a majority. Waits while too much is queued.
+
+        `id`, `delay` and `at` are as in `Client.produce`. If the log is no queue, they stop the producer.
+        """
         forks.check_owner(self._process)
         await self._wait(lambda: len(self._waiting) < self._max_waiting)
         self._check_running()
         future = AsyncOffsetFuture()
-        self._add([(self._client._message(record), future)])
+        self._add([(self._message(record, id, delay, at), future)])
         return future
 
     async def flush(self) -> None:
@@ -167,6 +178,13 @@ class Producer:
         finally:
             self._client._open.discard(self)
         self._report()
+
+    def _message(self, record: Record | str | bytes, id: str | None, delay: Delay | None, at: datetime.datetime | None) -> Any:
+        """For any thread. From the first record with one of these arguments on, requests say that the log must be a queue."""
+        message: Any = self._client._message(record)
+        if jobs.add_headers([message], id, delay, at) and not self._to["log"].endswith(jobs.SUFFIX):
+            self._to = {"log": jobs.destination(self._to["log"].removesuffix(jobs.SUFFIX), self._to.get("partitioner"))}
+        return message
 
     def _report(self) -> None:
         refusal, self._refusal = self._refusal, None
@@ -338,6 +356,12 @@ def _count(batches: Iterable[Pending]) -> int:
 def _is_fault_of_a_record(error: DistlogError) -> bool:
     # The message of INVALID_ARGUMENT begins with the field.
     return error.reason in ("RECORD_TOO_LARGE", "MESSAGE_TOO_LARGE") or str(error).startswith("INVALID_ARGUMENT: records[")
+
+
+def _lacks_queues(error: DistlogError, appends: Any) -> bool:
+    """Whether servers have refused a name from `jobs.destination` as invalid."""
+    field: re.Match[str] | None = re.match(r"INVALID_ARGUMENT: (?:requests\[(\d+)\]\.)?log: .*characters", str(error))
+    return bool(field and appends[int(field[1] or 0)].log.endswith(jobs.SUFFIX) and not error.is_outcome_unknown)
 
 
 def _not_sent(cause: BaseException) -> DistlogError:

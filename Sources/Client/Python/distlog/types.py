@@ -5,12 +5,13 @@ from __future__ import annotations
 import datetime
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import AbstractContextManager
-from dataclasses import dataclass, field
+from dataclasses import KW_ONLY, dataclass, field
 from typing import Any, Literal, Union
 
 import grpc
 
 from . import denials
+from .jobs import Delay
 from .messages import message
 
 
@@ -91,11 +92,18 @@ class Record:
 
 @dataclass(frozen=True)
 class Append:
-    """The records for one of the logs of `produce_all`, and the offset that the first one must get."""
+    """The records for one of the logs of `produce_all`, and the offset that the first one must get.
+
+    `id`, `delay` and `at` are for a queue, as in `produce`.
+    """
 
     log: str
     records: Sequence[Record | str | bytes]
     expected_offset: int | None = None
+    _: KW_ONLY
+    id: str | None = None
+    delay: Delay | None = None
+    at: datetime.datetime | None = None
 
     def __post_init__(self) -> None:
         if isinstance(self.records, (Record, str, bytes)):
@@ -199,7 +207,12 @@ class DistlogError(Exception):
                 details = f"{server} refuses this client's certificate: is it from the CA that the servers trust?"
             elif "CERTIFICATE_VERIFY_FAILED" in details:
                 details = f"the certificate of {server} is not from the CA that this client trusts: check `ca` or DISTLOG_CA"
-        return cls(error.code(), reason, details if reason else f"{server}: {details}", metadata)
+        kind: type[DistlogError] = QueueFull if reason == "QUEUE_FULL" else cls
+        return kind(error.code(), reason, details if reason else f"{server}: {details}", metadata)
+
+
+class QueueFull(DistlogError):
+    """The queue has as many unfinished jobs as it takes, so nothing was written. It has room again once workers catch up."""
 
 
 def _error(kind: type[DistlogError], *args: object) -> DistlogError:

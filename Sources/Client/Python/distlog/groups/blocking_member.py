@@ -1,30 +1,30 @@
-"""A worker of a group, for the blocking client."""
+"""A worker of a group or a queue, for the blocking client."""
 
 from __future__ import annotations
 
 import threading
 import weakref
 from collections.abc import Callable, Generator
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Generic, cast
 
 from . import interrupts
 from .base_session import BaseSession
 from .member import prepare_run, prepare_stop
 from .threads import ThreadPool, ThreadTaker
-from .work import Work
+from .work import AnyWork
 
 if TYPE_CHECKING:
     from ..client import Client
 
 
-class Member:
-    """A worker of a group; see `aio.Member`. Heartbeats and commits run in the client's thread."""
+class Member(Generic[AnyWork]):
+    """A worker of a group or a queue; see `aio.Member`. Heartbeats and commits run in the client's thread."""
 
     def __init__(self, client: Client, session: BaseSession) -> None:
         self._client, self._session = client, session
         self._is_entered = False
 
-    def __enter__(self) -> Member:
+    def __enter__(self) -> Member[AnyWork]:
         self._client._run(self._session.open())
         self._is_entered = True
         return self
@@ -33,7 +33,7 @@ class Member:
         self._session.settle_loop(error)
         self.close()
 
-    def __iter__(self) -> Generator[Work, None, None]:
+    def __iter__(self) -> Generator[AnyWork, None, None]:
         self._client._run(self._session.open())
         taker, turn = ThreadTaker(self._client, self._session, interrupts.prepare()), self._session.take_back()
         # As in `Client.consume`: the cycle collector must not wait.
@@ -42,7 +42,7 @@ class Member:
         try:
             while turn := taker.next(turn):
                 self._session.lent = turn
-                yield turn.works[0]
+                yield cast("AnyWork", turn.works[0])
                 turn.done()
         finally:
             if turn:
@@ -53,16 +53,16 @@ class Member:
                 else:
                     self.close()
 
-    def run(self, handler: Callable[[Work], object], *, concurrency: int = 1, max_abandoned: int | None = None) -> None:
-        """Calls `handler` for each record, for up to `concurrency` slots at a time. An exception is a failed attempt.
+    def run(self, handler: Callable[[AnyWork], object], *, concurrency: int = 1, max_abandoned: int | None = None) -> None:
+        """Calls `handler` for each record, for up to `concurrency` slots or jobs at a time. An exception is a failed attempt.
 
-        So is a handler that exceeds the group's processing limit. The main thread is interrupted then, and any other is
+        So is a handler that exceeds the processing limit. The main thread is interrupted then, and any other is
         abandoned. If more than `max_abandoned` (16) go on running, the member ends with HANDLER_STUCK.
         With a `concurrency` of 1 and no `max_abandoned`, the handler runs in the calling thread.
         """
         self._run(handler, None, concurrency, max_abandoned)
 
-    def run_batches(self, handler: Callable[[list[Work]], object], *, max_records: int = 100, concurrency: int = 1,
+    def run_batches(self, handler: Callable[[list[AnyWork]], object], *, max_records: int = 100, concurrency: int = 1,
                     max_abandoned: int | None = None) -> None:
         """Like `run`, with lists of up to `max_records`; see `aio.Member.run_batches`."""
         self._run(handler, max_records, concurrency, max_abandoned)
@@ -89,7 +89,7 @@ class Member:
 
     @property
     def dead_letters(self) -> int:
-        """How many records have become dead letters through this member's commits."""
+        """How many records have become dead letters through this member's commits. A queue has none."""
         return self._session.dead_letters
 
     def stop(self, *, timeout: float | None = None) -> None:
@@ -98,6 +98,6 @@ class Member:
         self._client._loop.call_soon_threadsafe(self._session.stop, timeout)
 
     def close(self) -> None:
-        """Commits what is handled, and hands the slots over."""
+        """Commits what is handled, and hands the slots or the other jobs over."""
         if self._client._thread.is_alive():
             self._client._run(self._session.close())

@@ -9,10 +9,9 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
-from ..topics import destination
 from ..types import Record
 from .turn import Turn
-from .work import Outputs, Work
+from .work import Outputs, Work, output_destination
 
 # Of one commit. Its request may have 4 MiB, with the progress of 1,024 slots.
 MAX_LOGS, MAX_RECORDS, MAX_BYTES = 100, 10_000, 7 << 19
@@ -293,7 +292,8 @@ class Ledger:
                 flag, self.is_commit_due = {}, True  # each may add a dead letter to the entry
             if flag or to > slot.committed:
                 progress[slot] = dict(slot=number, epoch=slot.state.epoch, from_position=slot.committed, to_position=to, **flag)
-        return Commit(steps, progress, [{**destination(*log), "records": records} for log, records in outputs.items()])
+        queues: set[str] = {log for step in steps for log in step.work._queues}
+        return Commit(steps, progress, [{**output_destination(*to, queues), "records": each} for to, each in outputs.items()])
 
     def _is_on_trial(self) -> bool:
         if not (self._trial and self._trial.is_announced):

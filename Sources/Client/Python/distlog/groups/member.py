@@ -1,22 +1,22 @@
-"""A worker of a group, for asyncio."""
+"""A worker of a group or a queue, for asyncio."""
 
 from __future__ import annotations
 
 import inspect
 from collections.abc import AsyncGenerator, Awaitable, Callable
-from typing import Any
+from typing import Any, Generic, cast
 
 from .. import forks
 from .base_session import BaseSession
 from .tasks import TaskPool, TaskTaker, guard_event_loop
 from .watchdog import MAX_ABANDONED
-from .work import Work
+from .work import AnyWork
 
 _MAX_BATCH = 1000
 
 
-class Member:
-    """A worker of a group. Loop over it, or `run` a handler. It leaves the group when that ends, or else with its `with`.
+class Member(Generic[AnyWork]):
+    """A worker of a group or a queue. Loop over it, or `run` a handler. It leaves when that ends, or else with its `with`.
 
     In a loop, a record is handled when the loop asks for the next one, or after `work.done()`. Otherwise it comes again, and
     its outputs are dropped. Inside `with`, an exception counts as a failed attempt, and `break` or cancellation does not.
@@ -27,7 +27,7 @@ class Member:
         self._session = session
         self._is_entered = self._is_guarded = False
 
-    async def __aenter__(self) -> Member:
+    async def __aenter__(self) -> Member[AnyWork]:
         await self._session.open()
         self._is_entered = True
         return self
@@ -36,13 +36,13 @@ class Member:
         self._session.settle_loop(error)
         await self.close()
 
-    async def __aiter__(self) -> AsyncGenerator[Work, None]:
+    async def __aiter__(self) -> AsyncGenerator[AnyWork, None]:
         await self._open()
         taker, turn = TaskTaker(self._session), self._session.take_back()
         try:
             while turn := await taker.next(turn):
                 self._session.lent = turn
-                yield turn.works[0]
+                yield cast("AnyWork", turn.works[0])
                 turn.done()
         finally:
             if turn:
@@ -50,16 +50,16 @@ class Member:
             if turn is None or not (self._is_entered or self._session.has_left):
                 await self.close()
 
-    async def run(self, handler: Callable[[Work], Awaitable[object]], *, concurrency: int = 1,
+    async def run(self, handler: Callable[[AnyWork], Awaitable[object]], *, concurrency: int = 1,
                   max_abandoned: int | None = None) -> None:
-        """Calls `handler` for each record, for up to `concurrency` slots at a time. An exception is a failed attempt.
+        """Calls `handler` for each record, for up to `concurrency` slots or jobs at a time. An exception is a failed attempt.
 
-        So is a handler that exceeds the group's processing limit. It is cancelled, and another takes its place. If more than
+        So is a handler that exceeds the processing limit. It is cancelled, and another takes its place. If more than
         `max_abandoned` (16) such handlers go on running, the member ends with HANDLER_STUCK.
         """
         await self._run(handler, None, concurrency, max_abandoned)
 
-    async def run_batches(self, handler: Callable[[list[Work]], Awaitable[object]], *, max_records: int = 100,
+    async def run_batches(self, handler: Callable[[list[AnyWork]], Awaitable[object]], *, max_records: int = 100,
                           concurrency: int = 1, max_abandoned: int | None = None) -> None:
         """Like `run`, with lists of up to `max_records` that are ready. They are handled when `handler` returns.
 
@@ -85,7 +85,7 @@ class Member:
 
     @property
     def dead_letters(self) -> int:
-        """How many records have become dead letters through this member's commits."""
+        """How many records have become dead letters through this member's commits. A queue has none."""
         return self._session.dead_letters
 
     def stop(self, *, timeout: float | None = None) -> None:
@@ -97,7 +97,7 @@ class Member:
         self._session.stop(timeout)
 
     async def close(self) -> None:
-        """Commits what is handled, and hands the slots over."""
+        """Commits what is handled, and hands the slots or the other jobs over."""
         await self._session.close()
 
 

@@ -22,14 +22,14 @@ from .base_session import BaseSession, process_name
 from .calls import warn_of_kept_settings, warn_of_unused_start
 from .ledger import MAX_UNCOMMITTED, Commit, Ledger, Slot
 from .turn import Taker, Turn
-from .work import name_of, naming, text_of
+from .work import REFUSED_OUTPUT, name_of, naming, text_of
 
 if TYPE_CHECKING:
     from ..aio import Client
 
 _READ_WAIT, _POLL = 2.0, 0.1  # seconds
-_REFUSED_OUTPUT = ("RECORD_TOO_LARGE", "MESSAGE_TOO_LARGE", "INVALID_ARGUMENT")
 _LEVEL = 7  # below this feature level, servers would count `retry_after`, `reject` and a `partitioner` as plain failures
+_QUEUE_LEVEL: int = 9
 _LONG_WAIT_MS: int = 10_000
 _MAX_CHECKED_LOGS: int = 1000  # a handler with a log for each customer must not cause look-ups for ever
 _log = logging.getLogger("distlog")
@@ -81,17 +81,21 @@ class Session(BaseSession):
 
     def finish(self, turn: Turn | None) -> None:
         if turn and turn in self._ledger.running:
-            if self._level < _LEVEL:
+            if self._level < _QUEUE_LEVEL:
                 self._refuse_unsupported(turn)
             self._ledger.finish(turn)
         self._changed()
 
     def _refuse_unsupported(self, turn: Turn) -> None:
         for work in turn.works:
-            if work._failure.keys() - {"error"} or any(partitioner for _, partitioner in work._outputs):
-                work._has_ended = False
+            if self._level < _LEVEL and (work._failure.keys() - {"error"} or any(each for _, each in work._outputs)):
                 text = f"`retry_after`, `reject` and `partitioner` need servers of version 1.2 at feature level {_LEVEL}"
-                self.fail(naming(DistlogError(grpc.StatusCode.FAILED_PRECONDITION, "FEATURE_LEVEL", text), self.title, work))
+            elif work._queues and not work._failure:
+                text = f"`id`, `delay` and `at` need servers of version 1.4 at feature level {_QUEUE_LEVEL}"
+            else:
+                continue
+            work._has_ended = False
+            self.fail(naming(DistlogError(grpc.StatusCode.FAILED_PRECONDITION, "FEATURE_LEVEL", text), self.title, work))
 
     def dismiss(self, taker: Taker) -> None:
         if taker in self._takers:
@@ -293,7 +297,7 @@ class Session(BaseSession):
         """Searches for the record whose outputs are refused. Raises the error unless it is that record's own fault."""
         if is_temporary(error) or error.reason == "GROUP_NOT_FOUND":
             raise error
-        if commit.appends and (error.reason in _REFUSED_OUTPUT or len(commit.steps) > 1):
+        if commit.appends and (error.reason in REFUSED_OUTPUT or len(commit.steps) > 1):
             if len(commit.steps) == 1:
                 _log.warning('group "%s": an output of %s was refused: %s', self.group, name_of(commit.steps[0].work), error)
             return self._ledger.refused(commit, text_of(f"an output was refused: {error}"))

@@ -2,14 +2,25 @@
 
 from __future__ import annotations
 
+import datetime
 import logging
 import math
-from collections.abc import Callable
-from typing import Any
+from collections.abc import Callable, Collection
+from typing import TYPE_CHECKING, Any
 
+from .. import jobs
+from ..jobs import Delay
 from ..topics import Partitioner, destination
 from ..types import DistlogError, Record, headers_of
 
+if TYPE_CHECKING:
+    from typing_extensions import TypeVar
+    AnyWork = TypeVar("AnyWork", bound="Work", default="Work")
+else:
+    from typing import TypeVar
+    AnyWork = TypeVar("AnyWork", bound="Work")
+
+REFUSED_OUTPUT: tuple[str, ...] = ("RECORD_TOO_LARGE", "MESSAGE_TOO_LARGE", "INVALID_ARGUMENT")  # these fail only their record
 # Of the outputs of one record, as in the Swift library.
 _MAX_LOGS, _MAX_RECORDS, _MAX_BYTES = 50, 5000, 3 << 20
 _MAX_ERROR_BYTES = 1024
@@ -49,14 +60,17 @@ class Work(Record):
         self.slot, self.epoch, self.attempt = slot, epoch, attempt
         self._encode = encode
         self._outputs: Outputs = {}
+        self._queues: set[str] = set()  # the logs of `_outputs` that must be queues
         self._count = self._bytes = 0
         self._has_ended = self._is_abandoned = False
         self._failure: dict[str, Any] = {}  # fields of GroupProgress
 
-    def produce(self, log: str, *records: Record | str | bytes, partitioner: Partitioner | None = None) -> None:
+    def produce(self, log: str, *records: Record | str | bytes, partitioner: Partitioner | None = None,
+                id: str | None = None, delay: Delay | None = None, at: datetime.datetime | None = None) -> None:
         """Adds outputs. They are stored in the commit that passes this record, or not at all. Does not wait.
 
         With a `partitioner`, `log` is a topic, and each record goes to the partition of its key; without, to partition 0.
+        `id`, `delay` and `at` are for a queue, as in `Client.produce`. An output may reuse the id of the job that it ends.
         """
         if self._has_ended:
             if self._is_abandoned:  # a warning has said so, and an error would end a loop that can go on
@@ -67,12 +81,15 @@ class Work(Record):
         if partitioner is not None:
             destination(log, partitioner)  # validates both
         messages = [self._encode(record) for record in records]
+        is_job: bool = jobs.add_headers(messages, id, delay, at) and bool(jobs.destination(log, partitioner))
         count, size = self._count + len(messages), self._bytes + sum(map(_framed_size, messages))
         if count > _MAX_RECORDS or size > _MAX_BYTES or len({(log, partitioner), *self._outputs}) > _MAX_LOGS:
             raise ValueError(f"the outputs of one record are limited to {_MAX_RECORDS} records, {_MAX_BYTES} bytes "
                              f"and {_MAX_LOGS} logs")
         self._outputs.setdefault((log, partitioner), []).extend(messages)
         self._count, self._bytes = count, size
+        if is_job:
+            self._queues.add(log)
 
     def done(self) -> None:
         """Marks the record as handled, unless it has failed. Needed only before `break`: the next turn of a loop does it."""
@@ -102,6 +119,11 @@ class Work(Record):
         else:
             self._failure = {"error": text_of(error)}
         self._has_ended = True
+
+
+def output_destination(log: str, partitioner: Partitioner | None, queues: Collection[str]) -> dict[str, Any]:
+    """Where the outputs of one request to a log go. `queues`: the logs for which a handler has given `id`, `delay` or `at`."""
+    return destination(log + jobs.SUFFIX if log in queues and not partitioner else log, partitioner)
 
 
 def name_of(record: Record) -> str:

@@ -1,0 +1,73 @@
+"""Turns the arguments `id`, `delay` and `at` of a write into the headers that a queue acts on."""
+
+from __future__ import annotations
+
+import datetime
+import math
+import re
+from collections.abc import Sequence
+from typing import Any
+
+Delay = float | datetime.timedelta
+"""How long a job waits: seconds, or a timedelta."""
+
+ID_HEADER: str = "distlog-id"
+_DELAY_HEADER: str = "distlog-delay"
+_AT_HEADER: str = "distlog-at"
+_MAX_ID_BYTES: int = 256
+_MAX_DELAY: int = 36_525 * 86_400  # seconds
+SUFFIX: str = "@queue"
+
+
+def add_headers(messages: Sequence[Any], id: str | None, delay: Delay | None, at: datetime.datetime | None) -> bool:
+    """Replaces the headers that the records may have for these arguments. Returns whether any is given."""
+    if id is None and delay is None and at is None:
+        return False
+    headers: dict[str, bytes] = _schedule(delay, at)
+    replaced: set[str] = {_DELAY_HEADER, _AT_HEADER} if headers else set()
+    if id is not None:
+        if len(messages) > 1:
+            raise ValueError(f"`id` names one job, so the queue would drop {len(messages) - 1} of these {len(messages)} records")
+        headers[ID_HEADER] = checked_id(id).encode()
+        replaced.add(ID_HEADER)
+    for message in messages:
+        for place in reversed(range(len(message.headers))):
+            if message.headers[place].name.lower() in replaced:
+                del message.headers[place]
+        for name, value in headers.items():
+            message.headers.add(name=name, value=value)
+    return True
+
+
+def checked_id(id: str) -> str:
+    if not isinstance(id, str):
+        raise TypeError(f"a job's id is a str, not {type(id).__name__}")
+    if not 1 <= len(id.encode()) <= _MAX_ID_BYTES:
+        raise ValueError(f"a job's id has 1 to {_MAX_ID_BYTES} bytes, not {len(id.encode())}")
+    return id
+
+
+def destination(log: str, partitioner: str | None = None) -> str:
+    """The name that makes servers refuse a write unless `log` is a queue. Those without queues refuse it, too."""
+    if partitioner is not None:
+        raise ValueError("`id`, `delay` and `at` are for queues, which have one partition and take no `partitioner`")
+    if not re.fullmatch(r"[A-Za-z0-9._-]{1,249}", log):
+        raise ValueError(f"`id`, `delay` and `at` are for queues, and {log!r} cannot be the name of one")
+    return log + SUFFIX
+
+
+def _schedule(delay: Delay | None, at: datetime.datetime | None) -> dict[str, bytes]:
+    if at is not None:
+        if delay is not None:
+            raise ValueError("a job has either `delay` or `at`, not both")
+        if not isinstance(at, datetime.datetime):
+            raise TypeError(f"`at` is a datetime, not {type(at).__name__}")
+        return {_AT_HEADER: at.astimezone(datetime.timezone.utc).isoformat().replace("+00:00", "Z").encode()}
+    if delay is None:
+        return {}
+    seconds: float = delay.total_seconds() if isinstance(delay, datetime.timedelta) else delay
+    if not isinstance(seconds, (int, float)):
+        raise TypeError(f"`delay` is a number of seconds or a timedelta, not {type(delay).__name__}")
+    if not 0 <= seconds <= _MAX_DELAY:
+        raise ValueError(f"`delay` is {seconds} seconds, not 0 to a hundred years")
+    return {_DELAY_HEADER: b"%dms" % math.ceil(seconds * 1000)}

@@ -1,0 +1,157 @@
+"""The leases of one worker of a queue: one for each handler that waits or runs."""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import math
+import time
+from collections.abc import Collection
+from contextlib import suppress
+from typing import TYPE_CHECKING, Any
+
+from ..cluster import is_temporary
+from ..groups.base_session import BaseSession, process_name
+from ..groups.turn import Taker, Turn
+from ..types import DistlogError
+from . import termination
+from .calls import call, is_paused
+from .job import Job
+from .lease import Lease
+
+if TYPE_CHECKING:
+    from ..aio import Client
+
+_PAUSE: float = 0.1  # seconds, as is the next
+_SETTINGS_INTERVAL: float = 10
+_log: logging.Logger = logging.getLogger("distlog")
+
+
+class QueueSession(BaseSession):
+    """Asks for jobs only when a taker waits, so none waits here that another worker could begin."""
+
+    def __init__(self, client: Client, queue: str, lease_seconds: float, worker: str) -> None:
+        if not 0.001 <= lease_seconds <= 0xFFFF_FFFF / 1000:
+            raise ValueError(f"`lease` is {lease_seconds}: it must be a finite number of seconds, more than 0")
+        super().__init__(client, "queue", queue)
+        self.lease_seconds: float = lease_seconds
+        self.worker: str = worker or process_name()
+        self._waiting: dict[Taker, tuple[Lease, asyncio.Task[None]]] = {}
+        self._running: dict[Turn, Lease] = {}
+        self._renewals: dict[Lease, asyncio.Task[None]] = {}  # for each lease that is waiting or running
+        self._leaving: dict[Lease, asyncio.Task[None]] = {}
+        self._settings: asyncio.Task[None] | None = None
+        self._is_paused: bool = False
+
+    async def open(self) -> None:
+        if self._closing:
+            raise ValueError("the worker has left its queue: call `queue` again")
+        if not self._settings:
+            await self._read_settings()
+        if not (self._settings or self._closing):
+            self._settings = asyncio.create_task(self._follow_settings())
+            self._client._open.add(self)
+            termination.sessions[self] = asyncio.get_running_loop()
+
+    @property
+    def turns(self) -> Collection[Turn]:
+        return self._running
+
+    def exchange(self, ended: Turn | None, taker: Taker) -> None:
+        if self.is_stopping:
+            self.finish(ended)
+            return taker.give(None)
+        if ended and (lease := self._running.pop(ended, None)):
+            lease.settle(ended)
+        else:
+            lease = Lease(self)
+            self._renewals[lease] = asyncio.create_task(lease.keep())
+        self._waiting[taker] = lease, asyncio.create_task(self._serve(taker, lease))
+
+    def finish(self, turn: Turn | None) -> None:
+        if turn and (lease := self._running.pop(turn, None)):
+            lease.settle(turn)
+            self._release(lease)
+
+    def dismiss(self, taker: Taker) -> None:
+        if taker in self._waiting:
+            lease, request = self._waiting.pop(taker)
+            request.cancel()
+            self._release(lease)
+            taker.give(None)
+
+    def job(self, taken: Any) -> Job:
+        return Job(taken, self.name, self._client._message)
+
+    async def call(self, method: str, **fields: Any) -> Any:
+        """Outlasts an outage of any length, once the worker has begun and until it stops."""
+        has_warned: bool = False
+        while True:
+            try:
+                return await call(self._client._cluster, method, queue=self.name, **fields)
+            except DistlogError as error:
+                if not (is_temporary(error) and self._settings) or self.is_stopping and not fields.get("extend"):
+                    raise
+                if not has_warned:
+                    _log.warning("%s: %s has failed, and is repeated: %s", self.title, method, error)
+                has_warned = True
+            await asyncio.sleep(_PAUSE)
+
+    async def _serve(self, taker: Taker, lease: Lease) -> None:
+        try:
+            jobs: list[Job] = await lease.take(taker.max_records or 1)
+        except Exception as error:
+            return self.fail(error)
+        del self._waiting[taker]
+        turn = Turn(list(jobs), time.monotonic(), taker)
+        self._running[turn] = lease
+        self.watchdog.watch(turn.began)
+        taker.give(turn)
+
+    def _changed(self) -> None:
+        for taker in list(self._waiting) if self.is_stopping else ():
+            self.dismiss(taker)
+
+    def _release(self, lease: Lease) -> None:
+        async def leave() -> None:
+            await lease.leave()
+            del self._leaving[lease]
+
+        if renewal := self._renewals.pop(lease, None):
+            renewal.cancel()
+        self._leaving[lease] = asyncio.create_task(leave())
+
+    async def _leave(self) -> None:
+        self.take_back()
+        self.stop()
+        for turn in list(self._running):
+            self.finish(turn)
+        if self._settings:
+            self._settings.cancel()
+        try:
+            await asyncio.gather(*self._leaving.values(), return_exceptions=True)
+            for lease in list(self._leaving):  # at its end, `asyncio.run` cancels all tasks
+                await lease.leave()
+        finally:
+            self._client._open.discard(self)
+            termination.sessions.pop(self, None)
+
+    async def _follow_settings(self) -> None:
+        with suppress(DistlogError):  # WorkQueue reports it, too
+            while True:
+                await asyncio.sleep(_SETTINGS_INTERVAL)
+                await self._read_settings()
+
+    async def _read_settings(self) -> None:
+        """Without the action `describe`, a handler that hangs loses its jobs, but is not interrupted."""
+        try:
+            info: Any = await self.call("DescribeQueue")
+        except DistlogError as error:
+            if error.reason != "ACL_DENIED":
+                raise
+            self.watchdog.limit = math.inf
+            return
+        self.watchdog.limit = info.config.processing_limit_ms / 1000
+        was_paused, self._is_paused = self._is_paused, is_paused(info)
+        if self._is_paused and not was_paused:
+            _log.warning("%s is paused: its workers wait for `resume_queue`", self.title)

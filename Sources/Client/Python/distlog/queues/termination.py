@@ -1,0 +1,48 @@
+"""Gives running jobs back before SIGTERM ends the process. Otherwise each would wait for its lease, and lose an attempt."""
+
+from __future__ import annotations
+
+import asyncio
+import concurrent.futures
+import os
+import signal
+import threading
+from contextlib import suppress
+
+from ..groups.base_session import BaseSession
+
+_MAX_WAIT: float = 5  # seconds
+
+sessions: dict[BaseSession, asyncio.AbstractEventLoop] = {}
+"""The open workers of queues."""
+
+
+def prepare() -> None:
+    """Does nothing if the application handles or ignores the signal. Only the main thread can set a handler."""
+    if threading.current_thread() is threading.main_thread() and signal.getsignal(signal.SIGTERM) == signal.SIG_DFL:
+        signal.signal(signal.SIGTERM, _terminate)
+
+
+def _terminate(_signal: int, _frame: object) -> None:
+    signal.signal(signal.SIGTERM, signal.SIG_DFL)
+    own: dict[BaseSession, asyncio.AbstractEventLoop] = {
+        session: loop for session, loop in sessions.copy().items() if session.process == os.getpid()}
+    if asyncio._get_running_loop() in own.values():  # it needs this thread
+        threading.Thread(target=_end, args=[own], name="distlog termination").start()
+    else:
+        _end(own)
+
+
+def _end(own: dict[BaseSession, asyncio.AbstractEventLoop]) -> None:
+    leaving: list[concurrent.futures.Future[None]] = []
+    for session, loop in own.items():
+        with suppress(RuntimeError):  # the loop is closed
+            leaving.append(asyncio.run_coroutine_threadsafe(_leave(session), loop))
+    concurrent.futures.wait(leaving, _MAX_WAIT)
+    os.kill(os.getpid(), signal.SIGTERM)
+    os._exit(128 + signal.SIGTERM)  # the first process of a container gets no signal that it does not handle
+
+
+async def _leave(session: BaseSession) -> None:
+    session.lent = None  # its loop was not left by an exception
+    await asyncio.shield(session.begin_close())
