@@ -2,11 +2,13 @@ package import Replication
 
 extension ReplicaSettings {
   /// Gives the replica all coordinators of this module. In each turn, they write in this order.
-  package mutating func useCoordinators(groups: GroupLimits = GroupLimits()) {
+  package mutating func useCoordinators(
+    groups: GroupLimits = GroupLimits(), queues: QueueLimits = QueueLimits()
+  ) {
     coordinators = { (settings: ReplicaSettings) -> [any Coordinator] in
       [
         GroupCoordinator(groups), KafkaCoordinator(groups, settings),
-        TransactionCoordinator(groups, settings), AccessCoordinator(),
+        TransactionCoordinator(groups, settings), AccessCoordinator(), QueueCoordinator(queues),
       ]
     }
   }

@@ -40,6 +40,8 @@ extension ReplicaRunner {
       if isLeader { links.flushEntries() }
     case .readSnapshot(let node, let session): readSnapshot(for: node, session)
     case .readEntries(let read): perform(read)
+    case .readForCoordinator(let read):
+      eventLoop.assumeIsolated().execute { self.perform(read, reach: .memory) }
     case .proposed(let batch, let index):
       writeTracer?.proposed(
         batch, through: index, to: replica.latest.members.filter { $0.id != id })

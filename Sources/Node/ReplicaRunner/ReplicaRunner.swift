@@ -62,6 +62,8 @@ package final class ReplicaRunner: @unchecked Sendable {
   package let maintenanceThread = DiskThread()
   /// Reads entries that the page cache lacks. On the other two, a slow read would delay writes, or wait for a checkpoint.
   let readerThread: DiskThread = .init()
+  /// For the reads of coordinators.
+  let scanThreads = JobThreads()
   /// Those for which a repair or another server waits. Packing makes no pauses then.
   let awaitedJobs: Atomic<Int> = Atomic<Int>(0)
   /// Nil until this server first compacts a log.
@@ -296,6 +298,7 @@ package final class ReplicaRunner: @unchecked Sendable {
     }
     maintenanceThread.stop()
     readerThread.stop()
+    scanThreads.stop()
     compactionThread?.stop()
     let failure = replica.diskFailure == nil ? writeFinalCheckpoint() : nil
     try replica.engine.close()

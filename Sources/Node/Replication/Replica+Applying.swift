@@ -53,6 +53,7 @@ extension Replica {
     appends.committed(after: before, through: index, at: now)
     if !waiters.isEmpty { effects += waiters.committed(through: index) }
     answerReads()
+    if found.changesLogs || hasQueues { tellCoordinators(ofChanged: found.changed) }
   }
 
   // MARK: Linearizable reads

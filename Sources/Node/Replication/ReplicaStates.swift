@@ -65,7 +65,7 @@ package struct ReplicaStates {
   mutating func apply(
     through index: UInt64, _ effects: inout [ReplicaEffect],
     onEntry: ((PendingEntry, _ isApplied: Bool) -> Void)? = nil
-  ) -> (movesStart: Bool, changesLogs: Bool) {
+  ) -> (movesStart: Bool, changesLogs: Bool, changed: [UInt64]) {
     var found = (movesStart: false, changesLogs: false)
     var count = 0
     var changed: [UInt64] = []
@@ -104,7 +104,7 @@ package struct ReplicaStates {
     if !changed.isEmpty { effects.append(.logsChanged(changed)) }
     if applied.start.offset > defaultStart { oldStarts[0] = defaultStart }
     if !oldStarts.isEmpty { reportCursorLoss(since: oldStarts, &effects) }
-    return found
+    return (found.movesStart, found.changesLogs, changed)
   }
 
   /// Reports cursors that the starts of logs have just passed. One that was behind already is not reported again.

@@ -161,6 +161,8 @@ package enum ReplicaEffect {
   case readSnapshot(for: NodeID, session: UInt64)
   /// Run `EntryRead.perform` on a thread for which no write waits. `Replica.finish` takes the outcome.
   indirect case readEntries(EntryRead)
+  /// Run `CoordinatorRead.perform` until it returns true. `Replica.finish` takes the read back.
+  indirect case readForCoordinator(any CoordinatorRead)
   /// Run this job as its case says. `Replica.finish` takes the result.
   case maintain(MaintenanceJob)
   case maintained(MaintenanceNotice)

@@ -31,7 +31,7 @@ extension Simulation {
       case .proposed, .logsChanged, .logDeleted, .cursorLoss: break
       case .probe(let other): probe(node, other)
       case .resolved(let id, let outcome): resolved(id, outcome)
-      case .parked, .warning: break
+      case .parked, .warning, .readForCoordinator: break
       case .committed: if isLeader(node) { ambush(.committed, node) }
       case .read(let id, let end): readAnswered(node, id, end)
       case .roleChanged:

@@ -2,9 +2,9 @@ import CommitLog
 import Glibc
 import Synchronization
 
-/// The threads that wait for the bucket: one for each kind of work, so that none delays another. Each starts with its first job.
+/// Threads for long work, such as waiting for the bucket: one for each kind of work, so that none delays another. Each starts with its first job.
 final class JobThreads: Sendable {
-  enum Work { case upload, localCopy, retention, truncation, check }
+  enum Work { case upload, localCopy, retention, truncation, check, scan, scanOfEvicted }
 
   /// Nil after `stop`.
   private let threads: Mutex<[Work: DiskThread]?> = Mutex([:])
@@ -16,7 +16,7 @@ final class JobThreads: Sendable {
       if threads?[work] == nil {
         let thread: DiskThread = DiskThread()
         // On Linux this concerns one thread. At the lowest priority, a busy server would never upload.
-        thread.run { _ = nice(10) }
+        if work != .scan { thread.run { _ = nice(10) } }
         threads?[work] = thread
       }
       threads?[work]?.run(job)

@@ -27,6 +27,19 @@ package protocol Coordinator: AnyObject {
   func write(on host: any CoordinatorHost)
   /// Drops all that rests on the log's end: the role has changed, or entries were withdrawn.
   func stop(on host: any CoordinatorHost)
+  /// Called on the leader with the named logs that newly applied entries have changed; for appends, only if there are queues.
+  func applied(changing logs: [UInt64], on host: any CoordinatorHost)
+  /// Takes back a read. It may be another coordinator's, or from before `stop`.
+  func finish(_ read: any CoordinatorRead, on host: any CoordinatorHost)
+}
+
+/// Committed records that a coordinator needs. One thread at a time uses it.
+package protocol CoordinatorRead: AnyObject, Sendable {
+  /// What has stopped it.
+  var failure: CommitLogError? { get }
+
+  /// Reads a bounded amount. Returns false if it should go on with a longer reach.
+  func perform(_ reader: LogReader<some Disk>, reach: Reach) -> Bool
 }
 
 extension Coordinator {
@@ -35,6 +48,8 @@ extension Coordinator {
   package var due: Instant { .never }
   package func updateTimers(on host: any CoordinatorHost) {}
   package func stop(on host: any CoordinatorHost) {}
+  package func applied(changing logs: [UInt64], on host: any CoordinatorHost) {}
+  package func finish(_ read: any CoordinatorRead, on host: any CoordinatorHost) {}
 
   /// Returns false if the request is of another kind.
   func accept(_ request: any Sendable, id: UInt64, on host: any CoordinatorHost)
@@ -50,13 +65,14 @@ extension Coordinator {
 
 /// What a coordinator may ask of its `Replica`, which documents the members.
 package protocol CoordinatorHost: AnyObject {
-  // A use can copy the whole state in spite of the attribute, so regular checks ask the four properties after these.
+  // A use can copy the whole state in spite of the attribute, so regular checks ask the properties after these.
   @_borrowed var latest: ReplicatedState { get }
   @_borrowed var applied: ReplicatedState { get }
   var hasGroups: Bool { get }
   var hasKafkaGroups: Bool { get }
   var hasKafkaProducers: Bool { get }
   var hasOpenTransactions: Bool { get }
+  var hasQueues: Bool { get }
   var hasCommittedInTerm: Bool { get }
 
   var now: Instant { get }

@@ -1,6 +1,6 @@
 import CommitLog
 package import LogState
-import Raft
+package import Raft
 
 /// What the coordinators wait for, so that a turn without work asks none of them.
 struct CoordinatorWork {
@@ -68,6 +68,24 @@ extension Replica {
     }
   }
 
+  func tellCoordinators(ofChanged logs: [UInt64]) {
+    guard core.role == .leader else { return }
+    for coordinator in coordinators {
+      coordinator.applied(changing: logs, on: self)
+      work.add(coordinator)
+    }
+  }
+
+  /// Takes the result of the effect `readForCoordinator`.
+  package func finish(_ read: any CoordinatorRead, at now: Instant) -> [ReplicaEffect] {
+    within(now) {
+      for coordinator in coordinators {
+        coordinator.finish(read, on: self)
+        work.add(coordinator)
+      }
+    }
+  }
+
   func stopCoordinators() {
     for coordinator in coordinators { coordinator.stop(on: self) }
     work.due = .never
@@ -82,6 +100,7 @@ extension Replica: CoordinatorHost {
     states.latest.sequences.count > 0 || states.latest.logs.hasTransactionalIDs
   }
   package var hasOpenTransactions: Bool { states.latest.logs.hasOpenTransactions }
+  package var hasQueues: Bool { !states.latest.queues.isEmpty }
   package var hasCommittedInTerm: Bool { core.hasCommittedInTerm }
   /// The append time of the next entry, in nanoseconds since 1970.
   package var logTime: UInt64 { max(time(at: now) ?? 0, latest.tail.lastLogTime) }

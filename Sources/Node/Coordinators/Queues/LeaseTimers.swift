@@ -1,0 +1,62 @@
+import ClusterProtocol
+import Raft
+
+/// When the workers of one queue count as gone. Renewals stay in the leader's memory, and a new leader starts all timers anew.
+struct LeaseTimers {
+  private struct Timer {
+    var deadline: Instant
+    /// When the worker has got its jobs.
+    var began: Instant
+    /// In nanoseconds.
+    let length: UInt64
+  }
+
+  /// How long a worker without jobs is remembered, so that late copies of its requests take none. Longer than any wait.
+  private static let idleLength: UInt64 = 120_000_000_000
+  /// Least time between two searches of the timers.
+  private static let checkInterval: UInt64 = 20_000_000
+
+  /// By the id of the worker.
+  private var timers: [UInt64: Timer] = [:]
+  /// No timer ends earlier. A renewal does not move this.
+  private(set) var due: Instant = .never
+
+  var isEmpty: Bool { timers.isEmpty }
+
+  /// Starts the timer of a worker that has changed.
+  mutating func follow(_ worker: QueueWorker, at now: Instant, continues: Bool = false) {
+    guard worker.turn != 0 else { return timers[worker.id] = nil }
+    let length: UInt64 = worker.jobs.isEmpty ? Self.idleLength : UInt64(worker.leaseMs) * 1_000_000
+    let began: Instant = continues ? timers[worker.id]?.began ?? now : now
+    timers[worker.id] = Timer(deadline: now + length, began: began, length: length)
+    due = min(due, now + length)
+  }
+
+  mutating func end(_ id: UInt64) {
+    timers[id]?.deadline = .zero
+    due = .zero
+  }
+
+  /// - Parameter limitMs: the processing limit; nil if the worker's handler has ended, or it has no jobs.
+  mutating func renew(_ id: UInt64, at now: Instant, limitMs: UInt32?) {
+    guard var timer = timers[id] else { return }
+    if limitMs == nil { timer.began = now }
+    let limit: UInt64 = max(timer.length, UInt64(limitMs ?? 0) * 1_000_000)
+    timer.deadline = min(now + timer.length, timer.began + limit)
+    (timers[id], due) = (timer, min(due, timer.deadline))
+  }
+
+  /// For a time in which workers could not reach this server, or store their results.
+  mutating func renewAll(at now: Instant) {
+    for id in Array(timers.keys) { renew(id, at: now, limitMs: nil) }
+  }
+
+  /// The workers whose time is over, and for how long each has had its jobs. The caller must `follow` or `end` them.
+  mutating func expired(at now: Instant) -> [(id: UInt64, busy: UInt64)] {
+    guard due <= now else { return [] }
+    let found: [UInt64] = timers.filter { $0.value.deadline <= now }.keys.sorted()
+    let next: Instant? = timers.values.lazy.map(\.deadline).filter { $0 > now }.min()
+    due = max(next ?? .never, now + Self.checkInterval)
+    return found.map { ($0, now.since(timers[$0]?.began ?? now)) }
+  }
+}

@@ -1,0 +1,252 @@
+import ClusterProtocol
+import CommitLog
+import Jobs
+import LogState
+import Mutants
+import Raft
+import Replication
+
+/// The leader's part in all queues: it scans their logs, holds the workers that wait, and turns their requests into entries.
+///
+/// A waiting turn may have stored its results before it is refused because the leader changes. Repeating it is always safe.
+final class QueueCoordinator: Coordinator {
+  /// A queue with timers gets a write at least so often, in nanoseconds, which notices a change of the clock. If one is late
+  /// by as much, this server has stood still, and workers could not reach it.
+  private static let maxInterval: UInt64 = 1_000_000_000
+  private static let pauseAfterFailedScan: UInt64 = 200_000_000
+  /// How long a command waits for scans. Counts are then answered as far as they are known.
+  private static let patience: (counts: UInt64, others: UInt64) = (500_000_000, 20_000_000_000)
+  /// Size in bytes at which a write takes no more requests.
+  private static let maxWriteBytes: UInt64 = 16 << 20
+
+  /// By the id of the queue's log.
+  private var queues: [UInt64: ServedQueue] = [:]
+  private var requests: [(id: UInt64, request: QueueRequest)] = []
+  /// Whether `queues` has all queues.
+  private var isStarted: Bool = false
+  /// No queue is due earlier.
+  private(set) var due: Instant = .never
+  /// The sum of `JobIDs.endCount`.
+  private var endedIDs: Int = 0
+  private let limits: QueueLimits
+
+  init(_ limits: QueueLimits) { self.limits = limits }
+
+  var hasRequests: Bool { !requests.isEmpty }
+  var addsState: Bool { false }
+  var nextBytes: UInt64 { requests.first?.request.recordBytes ?? 0 }
+
+  // MARK: Requests
+
+  func begin(_ request: QueueRequest, id: UInt64, on host: any CoordinatorHost)
+    throws(CommandRefusal)
+  {
+    guard let queue = served(request.queue, on: host) else {
+      // A new leader may not know yet that it has been deposed again.
+      throw host.hasCommittedInTerm ? .queue(.notFound) : .raft(.notReady)
+    }
+    if case .work(let turn) = request.action {
+      let limit: UInt32? = turn.results.isEmpty ? queue.settings.processingLimitMs : nil
+      queue.leases.renew(queue.workerID(of: turn), at: host.now, limitMs: limit)
+    }
+    try host.requireWritable()
+    requests.append((id, request))
+  }
+
+  /// No entry can be written for now, so the waiting workers ask again, maybe another leader.
+  func takeAll() -> [UInt64] {
+    var ids: [UInt64] = exchange(&requests, with: []).map(\.id)
+    for id in queues.keys.sorted() { ids += queues[id]?.takeWaiting() ?? [] }
+    return ids
+  }
+
+  func stop(on host: any CoordinatorHost) {
+    for id in takeAll() { host.emit(.resolved(id: id, .refused(.raft(.notLeader(nil))))) }
+    (queues, isStarted, due, endedIDs) = ([:], false, .never, 0)
+  }
+
+  /// Nil if the queue does not exist.
+  private func served(_ id: UInt64, on host: any CoordinatorHost) -> ServedQueue? {
+    if let queue = queues[id] { return queue }
+    guard let state = host.latest.queues[id], let log = host.latest.logs[id: id] else { return nil }
+    queues[id] = ServedQueue(log, state, history: host.latest.histories.current, at: host.now)
+    due = min(due, host.now)
+    return queues[id]
+  }
+
+  // MARK: Scans
+
+  func updateTimers(on host: any CoordinatorHost) {
+    // Scans must see all that earlier leaders have done.
+    guard !isStarted, host.hasQueues, host.hasCommittedInTerm,
+      host.applied.tail.lastTerm == host.latest.tail.lastTerm
+    else { return }
+    isStarted = true
+    for id in host.latest.queues.ids { served(id, on: host).map { wake($0, on: host) } }
+  }
+
+  func applied(changing logs: [UInt64], on host: any CoordinatorHost) {
+    updateTimers(on: host)
+    let table: LogTable = host.applied.logs
+    for id in logs {
+      let log: NamedLog? = table[id: id]
+      guard log?.belongsToQueue ?? (queues[id] != nil),
+        let queue = served(log?.isNotes == true ? id - 1 : id, on: host)
+      else { continue }
+      // Without new records, the settings may have changed.
+      if !scan(queue, on: host) { wake(queue, on: host) }
+    }
+  }
+
+  func finish(_ read: any CoordinatorRead, on host: any CoordinatorHost) {
+    guard let done = read as? QueueScan, let queue = queues[done.queue] else { return }
+    let (isUsable, ends): (Bool, Int) = (done.isUsable, queue.index.ids.endCount)
+    guard queue.index.finish(done, isUsable: isUsable) else { return }
+    endedIDs += queue.index.ids.endCount - ends
+    if !isUsable { queue.nextScan = host.now + Self.pauseAfterFailedScan }
+    if let failure = done.failure, queue.nextWarning <= host.now {
+      queue.nextWarning = host.now + 60 * Self.maxInterval
+      let name: String = host.applied.logs[id: queue.id]?.name ?? ""
+      host.emit(
+        .warning("cannot read the jobs of a queue", fields: ["queue": name, "error": "\(failure)"]))
+    }
+    queue.waiters.scanned()
+    scan(queue, on: host)
+    wake(queue, on: host)
+  }
+
+  /// Returns whether a scan has begun.
+  @discardableResult private func scan(_ queue: ServedQueue, on host: any CoordinatorHost) -> Bool {
+    guard isStarted, queue.nextScan <= host.now else { return false }
+    let table: LogTable = host.applied.logs
+    guard let jobs = table[id: queue.id], let notes = table[id: LogTable.notesID(of: queue.id)]
+    else { return false }
+    let scans: [QueueScan] = queue.index.beginScans(jobs, notes, queue.settings)
+    for scan in scans { host.emit(.readForCoordinator(scan)) }
+    return !scans.isEmpty
+  }
+
+  private func wake(_ queue: ServedQueue, on host: any CoordinatorHost) {
+    (queue.due, due) = (min(queue.due, host.now), min(due, host.now))
+  }
+
+  // MARK: Writing
+
+  func write(on host: any CoordinatorHost) {
+    let now: Instant = host.now
+    var outcomes: [(id: UInt64, outcome: CommandOutcome)] = []
+    let active: [ServedQueue] = activeQueues(on: host, &outcomes)
+    let arrived: [UInt64] = active.flatMap { $0.arrivals.map(\.id) }
+    host.proposeEntries { (builder: EntryBuilder) -> [PendingEntry] in
+      let state: ReplicatedState = host.latest
+      var write = QueueWrite(builder, after: state, on: host, limits)
+      for queue in active { serve(queue, after: state, &write) }
+      outcomes += write.outcomes
+      return write.builder.entries
+    }
+    let answered = Set<UInt64>(outcomes.map(\.id))
+    for id in arrived where !answered.contains(id) { host.emit(.parked(id: id)) }
+    host.answerWhenCommitted(outcomes)
+    for queue in active {
+      scan(queue, on: host)
+      if queue.nextScan > now { queue.due = min(queue.due, queue.nextScan) }
+      due = min(due, queue.due)
+    }
+  }
+
+  /// The queues that are due, or have requests in this write.
+  private func activeQueues(
+    on host: any CoordinatorHost, _ outcomes: inout [(id: UInt64, outcome: CommandOutcome)]
+  ) -> [ServedQueue] {
+    var active: [UInt64: ServedQueue] = [:]
+    if due <= host.now {
+      active = queues.filter { $0.value.due <= host.now }
+      due = queues.values.reduce(.never) { $1.due <= host.now ? $0 : min($0, $1.due) }
+    }
+    var (count, bytes): (Int, UInt64) = (0, 0)
+    for (id, request) in host.delays(records: nextBytes) ? [] : requests {
+      bytes += request.recordBytes
+      guard count == 0 || bytes <= min(host.window, Self.maxWriteBytes) else { break }
+      count += 1
+      active[request.queue] = queues[request.queue]
+      if queues[request.queue]?.arrivals.append((id, request.action)) == nil {
+        outcomes.append((id, .refused(.queue(.notFound))))
+      }
+    }
+    requests.removeFirst(count)
+    return active.values.sorted { $0.id < $1.id }
+  }
+
+  private func serve(_ queue: ServedQueue, after latest: ReplicatedState, _ write: inout QueueWrite)
+  {
+    let (now, ends): (Instant, Int) = (write.host.now, queue.index.ids.endCount)
+    guard let log = latest.logs[id: queue.id], let state = latest.queues[queue.id],
+      let notes = latest.logs[id: LogTable.notesID(of: queue.id)], let settings = log.settings.queue
+    else {
+      for id in queue.takeWaiting() { write.refuse(id, .queue(.notFound)) }
+      (queues[queue.id], queue.due, endedIDs) = (nil, .never, endedIDs - ends)
+      return
+    }
+    queue.settings = settings.effective
+    if !write.takesCommands || now.since(queue.due) > Self.maxInterval {
+      queue.leases.renewAll(at: now)
+    }
+    let clock: UInt64 = Mutant.jobsDueByLogTime.isOn ? write.builder.logTime : write.builder.clock
+    var edit = QueueEdit(
+      queue, log, state, time: clock > 0 ? clock : write.builder.logTime, at: now)
+    let mark = QueueIndex.Mark(jobs: log.stableEnd, notes: notes.stableEnd)
+    let arrivals: [(id: UInt64, action: QueueRequest.Action)] = exchange(&queue.arrivals, with: [])
+    addCommands(among: arrivals, to: queue, mark, at: now)
+    edit.runCommands(at: clock, &write)
+    edit.serveWorkers(among: arrivals, mark, &write)
+    var hasMore: Bool = false
+    if write.takesCommands {
+      edit.expireLeases(&write)
+      if !settings.isPaused { edit.grantJobs(at: clock, &write) }
+      let share: Int = max(limits.endedIDs - (endedIDs - ends), limits.endedIDs / queues.count)
+      hasMore = edit.cleanIDs(at: clock, maxIDs: share)
+      edit.flush(to: &write.builder)
+    }
+    for waiter in queue.waiters.removeExpired(at: now, queue.index) {
+      write.answer(waiter.id, .work(waiter.grant))
+    }
+    endedIDs += queue.index.ids.endCount - ends
+    queue.due = hasMore ? now : nextWrite(of: queue, at: clock, now, write.takesCommands)
+  }
+
+  private func addCommands(
+    among arrivals: [(id: UInt64, action: QueueRequest.Action)], to queue: ServedQueue,
+    _ mark: QueueIndex.Mark, at now: Instant
+  ) {
+    for (id, action) in arrivals {
+      var patience: UInt64 = Self.patience.others
+      switch action {
+      case .work, .withdraw: continue
+      case .count: patience = Self.patience.counts
+      case .find, .list, .cancel, .redrive: break
+      }
+      queue.commands.append(.init(id: id, action: action, mark: mark, deadline: now + patience))
+    }
+  }
+
+  private func nextWrite(of queue: ServedQueue, at clock: UInt64, _ now: Instant, _ hasRoom: Bool)
+    -> Instant
+  {
+    let index: QueueIndex = queue.index
+    var next: Instant = queue.commands.reduce(queue.waiters.due) { min($0, $1.deadline) }
+    if hasRoom { next = min(next, queue.leases.due) }
+    if !queue.waiters.isEmpty, let time = index.schedule.nextDue, time > clock {
+      next = min(next, now + min(time - clock, Self.maxInterval))
+    }
+    let isIdle: Bool =
+      queue.waiters.isEmpty && queue.leases.isEmpty && index.ids.endCount == 0
+      && index.duplicates.isEmpty
+    return isIdle ? next : min(next, now + Self.maxInterval)
+  }
+}
+
+extension QueueRequest {
+  fileprivate var recordBytes: UInt64 {
+    if case .work(let turn) = action { turn.recordBytes } else { 0 }
+  }
+}

@@ -1,0 +1,283 @@
+import ClusterProtocol
+import CommitLog
+import Jobs
+import LogState
+import Mutants
+import Raft
+import Replication
+
+/// The workers' turns. A request names the turn of the worker's last response:
+///
+/// - The worker's newest turn: its results count, and it may get new jobs, with a new turn.
+/// - The turn before that: it is a repeat, and gets the same jobs again.
+/// - Any other: it is a late copy, and changes nothing.
+extension QueueEdit {
+  /// A grant has no further job once it has so many bytes.
+  private static let maxGrantBytes: Int = 2 << 20
+  /// A write ends no further leases once they have had so many jobs.
+  private static let maxExpiredJobs: Int = 10_000
+
+  mutating func serveWorkers(
+    among requests: [(id: UInt64, action: QueueRequest.Action)], _ mark: QueueIndex.Mark,
+    _ write: inout QueueWrite
+  ) {
+    for (id, action) in requests {
+      if case .work(let turn) = action {
+        do throws(CommandRefusal) { try serve(turn, id: id, mark: mark, &write) } catch {
+          write.refuse(id, error)
+        }
+        flushIfLarge(to: &write.builder)
+      } else if case .withdraw(let call) = action {
+        if let waiter = queue.waiters.remove(call: call) {
+          write.answer(waiter.id, .work(waiter.grant))
+        }
+        write.answer(id, .changed(jobs: 0))
+      }
+    }
+  }
+
+  private mutating func serve(
+    _ turn: QueueTurn, id: UInt64, mark: QueueIndex.Mark, _ write: inout QueueWrite
+  ) throws(CommandRefusal) {
+    let key: UInt64 = queue.workerID(of: turn)
+    guard turn.purpose != .extend else { return write.answer(id, .work(extend(key, turn, write))) }
+    guard write.takesCommands else { throw .diskFull }
+    if let old = worker(key), old.isVoid(in: write.histories.current) {
+      expire(old, busy: 0, &write)
+    }
+    var grant = QueueGrant(turn: turn.turn, notAccepted: turn.results.map(\.offset))
+    if let known = worker(key) {
+      let isRepeat: Bool = turn.turn == known.previousTurn
+      if turn.turn == known.turn || isRepeat && Mutant.repeatTakesNewJobs.isOn {
+        try settle(known, turn, &grant, &write)
+      } else if isRepeat, turn.purpose == .leave {
+        // The worker has not seen these jobs.
+        for job in known.held { putBack(job) }
+      } else {
+        // If a late copy has taken the worker's place, the receipt leads the worker to the jobs of that copy.
+        grant.turn = isRepeat || known.jobs.isEmpty ? known.turn : known.previousTurn
+        if isRepeat { grant.jobs = known.held }
+        return write.answer(id, .work(grant))
+      }
+    } else if write.totals.workers + queue.waiters.count >= write.limits.workers,
+      queue.waiters[key] == nil
+    {
+      throw .queue(.tooManyWorkers(limit: write.limits.workers))
+    }
+    if let earlier = queue.waiters.remove(key) { write.answer(earlier.id, .work(earlier.grant)) }
+    guard turn.purpose == .leave else {
+      var waiting: QueueTurn = turn
+      (waiting.results, waiting.outputs) = ([], nil)
+      let deadline: Instant = now + UInt64(turn.waitMs) * 1_000_000
+      return queue.waiters.add(
+        .init(id: id, worker: key, turn: waiting, grant: grant, deadline: deadline, mark: mark))
+    }
+    // It stays for a while, with a turn that no request on its way has.
+    var left = QueueWorker()
+    (left.id, left.turn, left.previousTurn, grant.turn) = (
+      key, write.newTurn, write.newTurn, write.newTurn
+    )
+    store(left)
+    write.answer(id, .work(grant))
+  }
+
+  /// The lease was renewed when the request arrived.
+  private mutating func extend(_ key: UInt64, _ turn: QueueTurn, _ write: QueueWrite) -> QueueGrant
+  {
+    guard var known = worker(key), known.turn == turn.turn, !known.jobs.isEmpty,
+      !known.isVoid(in: write.histories.current)
+    else { return QueueGrant(turn: turn.turn, hasLeaseEnded: true) }
+    if let lease = turn.leaseMs, lease != known.leaseMs, write.takesCommands {
+      known.leaseMs = lease
+      store(known, continues: true)
+    }
+    return QueueGrant(turn: turn.turn)
+  }
+
+  // MARK: Results
+
+  /// Stores the results, and gives back the worker's other jobs. If it throws, the worker keeps the jobs that have not ended.
+  private mutating func settle(
+    _ worker: QueueWorker, _ turn: QueueTurn, _ grant: inout QueueGrant, _ write: inout QueueWrite
+  ) throws(CommandRefusal) {
+    let requests: [AppendBatch.AtomicRequest] = turn.outputs?.requests ?? []
+    if Mutant.lostJobKeepsOutputs.isOn, worker.jobs.isEmpty, let owner = turn.outputs,
+      write.builder.refusal(ofOutputs: requests, by: turn.subject, of: log.id) == nil
+    {
+      add(requests, from: owner)
+    }
+    guard !worker.jobs.isEmpty else { return }
+    var held = [UInt64: TakenJob](worker.held.map { ($0.place.offset, $0) }) { first, _ in first }
+    let accepted: [JobVerdict] = turn.results.filter { held[$0.offset] != nil }
+    grant.notAccepted.removeAll { held[$0] != nil }
+    let refusal: CommandRefusal? = refusal(of: accepted, requests, in: turn, &write)
+    var stored: [AppendBatch.AtomicRequest] = []
+    for result in accepted where refusal == nil || !result.needsRoom {
+      guard let job = held.removeValue(forKey: result.offset) else { continue }
+      stored += requests[result.outputs]
+      if store(result.kind, of: job, outputs: requests[result.outputs], write.builder) {
+        grant.died.append(result.offset)
+      }
+    }
+    if let owner = turn.outputs, !stored.isEmpty { add(stored, from: owner) }
+    var rest: QueueWorker = worker
+    rest.held = held.values.sorted { $0.place.offset < $1.place.offset }
+    if let refusal {
+      if rest.jobCount < worker.jobCount { store(rest) }
+      throw refusal
+    }
+    for job in rest.held { putBack(job) }
+    (grant.unanswered, rest.jobs) = (rest.jobCount, [])
+    store(rest)
+  }
+
+  /// Why the results that need room cannot be stored.
+  private func refusal(
+    of results: [JobVerdict], _ requests: [AppendBatch.AtomicRequest], in turn: QueueTurn,
+    _ write: inout QueueWrite
+  ) -> CommandRefusal? {
+    guard let first = results.first(where: \.needsRoom) else { return nil }
+    guard write.admit(records: turn.recordBytes) else { return .diskFull }
+    func failure(_ some: [JobVerdict]) -> LogFailure? {
+      let outputs: [AppendBatch.AtomicRequest] = some.flatMap { requests[$0.outputs] }
+      return outputs.isEmpty
+        ? nil : write.builder.refusal(ofOutputs: outputs, by: turn.subject, of: log.id)
+    }
+    guard let found = failure(results) else { return nil }
+    return .queue(.outputs(of: (results.first { failure([$0]) == found } ?? first).offset, found))
+  }
+
+  /// Returns whether the job is dead.
+  private mutating func store(
+    _ kind: JobVerdict.Kind, of job: TakenJob, outputs: ArraySlice<AppendBatch.AtomicRequest>,
+    _ builder: borrowing EntryBuilder
+  ) -> Bool {
+    switch kind {
+    case .handled:
+      let reuses: Bool = job.id != .missing && outputs.contains { has(job.id, $0) }
+      end(job, as: .handled, freesID: reuses, builder)
+    case .retryAfter(let milliseconds, let reason):
+      putBack(job, after: UInt64(milliseconds) * 1_000_000, reason)
+    case .failed(let error): return fail(job, error)
+    case .rejected(let error): return fail(job, error, isFinal: true)
+    }
+    return false
+  }
+
+  /// Whether an output is a job of this queue with the id.
+  private func has(_ id: JobID, _ output: AppendBatch.AtomicRequest) -> Bool {
+    guard output.log == log.name else { return false }
+    var records: BatchRecords = output.records
+    while let record = records.next() {
+      if JobHeaders(record.headers).id.map(queue.settings.id) == id { return true }
+    }
+    return false
+  }
+
+  // MARK: Leases
+
+  mutating func expireLeases(_ write: inout QueueWrite) {
+    var jobs: Int = 0
+    for (id, busy) in queue.leases.expired(at: now) {
+      guard jobs < Self.maxExpiredJobs else { return queue.leases.end(id) }
+      guard let worker = worker(id) else { continue }
+      jobs += 1 + worker.jobCount
+      expire(worker, busy: busy, &write)
+      flushIfLarge(to: &write.builder)
+    }
+  }
+
+  private mutating func expire(_ worker: QueueWorker, busy: UInt64, _ write: inout QueueWrite) {
+    let isVoid: Bool = worker.isVoid(in: write.histories.current)
+    let cause: String =
+      busy >= UInt64(queue.settings.processingLimitMs) * 1_000_000
+      ? "took longer than the processing limit of \(queue.settings.processingLimitMs) ms"
+      : "was silent for longer than its lease of \(worker.leaseMs) ms"
+    let error: String = "the worker \"\(worker.name)\" \(cause)"
+    for job in worker.held {
+      if isVoid {
+        putBack(job)
+      } else if worker.jobCount == 1 {
+        _ = fail(job, error, hasKilled: true)
+      } else {
+        // Any job of the batch may be the cause.
+        putBack(job, error, runsAlone: true)
+      }
+    }
+    var rest: QueueWorker = worker
+    if isVoid || worker.jobs.isEmpty { rest.turn = 0 }
+    rest.jobs = []
+    store(rest)
+  }
+
+  /// Gives the due jobs to the workers that wait.
+  /// - Parameter clock: the cluster's time; 0 while it is unknown.
+  mutating func grantJobs(at clock: UInt64, _ write: inout QueueWrite) {
+    while !queue.waiters.isEmpty, write.totals.running < write.limits.runningJobs,
+      firstDue(at: clock) != nil, let waiter = queue.waiters.removeFirst()
+    {
+      var grant: QueueGrant = waiter.grant
+      (grant.turn, grant.jobs) = (write.newTurn, take(waiter.turn.maxJobs, at: clock))
+      var new = QueueWorker()
+      (new.id, new.name, new.held) = (waiter.worker, waiter.turn.name, grant.jobs)
+      (new.turn, new.previousTurn) = (grant.turn, waiter.turn.turn)
+      let kept: UInt32 = waiter.turn.leaseMs ?? worker(waiter.worker)?.leaseMs ?? 0
+      new.leaseMs = kept > 0 ? kept : QueueTurn.defaultLeaseMs
+      store(new)
+      write.totals.running += grant.jobs.count
+      write.answer(waiter.id, .work(grant))
+      flushIfLarge(to: &write.builder)
+    }
+  }
+
+  func firstDue(at clock: UInt64) -> WaitingJob? {
+    while let job = queue.index.schedule.first(at: clock) {
+      guard isGone(job.place.offset) else { return job }
+      queue.index.schedule.removeFirst(job)
+    }
+    return nil
+  }
+
+  private func take(_ count: Int, at clock: UInt64) -> [TakenJob] {
+    let index: QueueIndex = queue.index
+    var (jobs, bytes): ([TakenJob], Int) = ([], 0)
+    while jobs.count < max(1, count), let next = firstDue(at: clock) {
+      let retry: QueueIndex.Retry? =
+        next.isImmediate || index.retries.isEmpty ? nil : index.retries[next.place.offset]
+      bytes += Int(next.place.bytes)
+      guard jobs.isEmpty || retry?.runsAlone != true && bytes <= Self.maxGrantBytes else { break }
+      index.schedule.removeFirst(next)
+      jobs.append(retry?.job ?? TakenJob(next.place, id: next.id))
+      guard let retry else { continue }
+      index.retries[next.place.offset] = nil
+      if retry.runsAlone { break }
+    }
+    return jobs
+  }
+}
+
+extension JobVerdict {
+  fileprivate var outputs: Range<Int> {
+    if case .handled(let outputs) = kind { outputs } else { 0..<0 }
+  }
+
+  /// Whether a full disk refuses it. The other results free space.
+  fileprivate var needsRoom: Bool {
+    guard case .handled = kind, !Mutant.jobEndNeedsSpace.isOn else { return true }
+    return !outputs.isEmpty
+  }
+}
+
+extension QueueTurn {
+  /// About the disk space of its outputs and errors.
+  var recordBytes: UInt64 {
+    results.reduce(UInt64(outputs?.batch.maxEntryBytes ?? 0)) {
+      (sum: UInt64, result: JobVerdict) -> UInt64 in
+      switch result.kind {
+      case .handled: sum + (Mutant.jobEndNeedsSpace.isOn ? 1 : 0)
+      case .failed(let text), .rejected(let text), .retryAfter(_, let text):
+        sum + 128 + UInt64(text.utf8.count)
+      }
+    }
+  }
+}

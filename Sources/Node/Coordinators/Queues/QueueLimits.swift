@@ -1,0 +1,10 @@
+/// Limits for all queues of a cluster together. They bound the leader's memory, and the replicated state.
+package struct QueueLimits: Sendable {
+  package var workers: Int = 50_000
+  /// Beyond this, workers wait.
+  package var runningJobs: Int = 1_000_000
+  /// The ids of finished jobs. Beyond this, the queues with the most ids forget their oldest ones early.
+  package var endedIDs: Int = 6_000_000
+
+  package init() {}
+}

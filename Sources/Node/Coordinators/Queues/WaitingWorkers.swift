@@ -1,0 +1,75 @@
+import Raft
+
+/// The turns that wait for a job of one queue, in the order of their arrival. A worker has at most one.
+struct WaitingWorkers {
+  struct Waiter {
+    /// The id of the command.
+    let id: UInt64
+    let worker: UInt64
+    /// Without its results.
+    let turn: QueueTurn
+    /// Its answer if no job comes.
+    let grant: QueueGrant
+    let deadline: Instant
+    /// It is not told that there is no job before these are scanned.
+    let mark: QueueIndex.Mark
+  }
+
+  /// How much longer a turn waits for a scan, in nanoseconds.
+  private static let patience: UInt64 = 5_000_000_000
+
+  private var byWorker: [UInt64: Waiter] = [:]
+  /// Also has turns that have ended.
+  private var order: ArraySlice<(worker: UInt64, id: UInt64)> = []
+  /// When `removeExpired` must be called.
+  private(set) var due: Instant = .never
+  /// Whether a turn waits only for a scan.
+  private var awaitsScan: Bool = false
+
+  var count: Int { byWorker.count }
+  var isEmpty: Bool { byWorker.isEmpty }
+  var all: [Waiter] { byWorker.values.sorted { $0.id < $1.id } }
+
+  subscript(worker: UInt64) -> Waiter? { byWorker[worker] }
+
+  /// The worker must have no other turn here.
+  mutating func add(_ waiter: Waiter) {
+    byWorker[waiter.worker] = waiter
+    order.append((waiter.worker, waiter.id))
+    due = min(due, waiter.deadline)
+    if order.count > 2 * count + 64 {
+      order = order.filter { byWorker[$0.worker]?.id == $0.id }[...]
+    }
+  }
+
+  mutating func remove(_ worker: UInt64) -> Waiter? { byWorker.removeValue(forKey: worker) }
+
+  mutating func remove(call: UInt64) -> Waiter? {
+    byWorker.first { $0.value.turn.call == call }.flatMap { remove($0.key) }
+  }
+
+  mutating func removeFirst() -> Waiter? {
+    while let next = order.popFirst() {
+      if byWorker[next.worker]?.id == next.id { return remove(next.worker) }
+    }
+    return nil
+  }
+
+  mutating func scanned() { if awaitsScan { due = .zero } }
+
+  mutating func removeExpired(at now: Instant, _ index: QueueIndex) -> [Waiter] {
+    guard due <= now else { return [] }
+    var (expired, next): ([Waiter], Instant) = ([], .never)
+    awaitsScan = false
+    for waiter in byWorker.values {
+      let isHeld: Bool = waiter.deadline <= now && !index.hasScanned(waiter.mark)
+      let end: Instant = isHeld ? waiter.deadline + Self.patience : waiter.deadline
+      if end <= now { expired.append(waiter) } else { next = min(next, end) }
+      awaitsScan = awaitsScan || isHeld
+    }
+    for waiter in expired { byWorker[waiter.worker] = nil }
+    // The search takes a small share of the time, however many wait.
+    due = max(next, now + UInt64(count) * 20_000)
+    return expired.sorted { $0.id < $1.id }
+  }
+}
