@@ -157,7 +157,8 @@ let node: [Target] = [
     "components.yaml"),
   layer(
     "Node", "HTTPFrontend",
-    uses: "Protobuf", "GRPCWire", "AccessControl", "JSON", "ProtobufJSON", "ClusterProtocol",
+    uses: "Protobuf", "GRPCWire", "AccessControl", "JSON", "ProtobufJSON", "Jobs",
+    "ClusterProtocol",
     "LogAPI", "TLS", "Serving", "RPC", "HTTP1", "LogState", "Replication", "LogOperations",
     "GRPCFrontend", "Settings", "AccessGate", "Observability", "APIDescription",
     products: nio + logging,

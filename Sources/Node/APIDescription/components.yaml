@@ -88,6 +88,9 @@ schemas:
       time: &anyTime {type: [string, "null"], description: RFC 3339; by default the time of the append.}
       hasEmptyKey: &optionalFlag {type: [boolean, "null"]}
       hasNullValue: *optionalFlag
+      id: {type: [string, number, "null"], description: Only for a queue. It drops a job whose id it knows.}
+      delay: &delay {type: [number, string, "null"], description: "Only for a queue. Seconds until the job is due, or a text such as 10m."}
+      at: &at {type: [string, "null"], description: Only for a queue. When the job is due; RFC 3339.}
       offset: &ignored {description: "Has no effect, so that a Record is valid input."}
       log: *ignored
       partition: *ignored
@@ -147,7 +150,8 @@ schemas:
       {log: *text, value: {description: "As in NewRecord, but in a JSON log a string keeps its quotes."}, encoding: *anyEncoding,
        key: *key, headers: *headers, time: *anyTime, hasEmptyKey: *optionalFlag, hasNullValue: *optionalFlag,
        partitioner: {<<: *optionalText, description: "Write by key: murmur2 or crc32."},
-       id: *ignored, attempt: *ignored, offset: *ignored, slot: *ignored, epoch: *ignored}
+       id: {description: "As in NewRecord. Has no effect beside attempt, or unless the log is a queue."}, delay: *delay, at: *at,
+       jobId: *ignored, attempt: *ignored, offset: *ignored, slot: *ignored, epoch: *ignored}
   Work:
     type: object
     required: [receipt, records, notAccepted, notes]

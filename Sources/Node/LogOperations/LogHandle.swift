@@ -46,6 +46,7 @@ package struct LogHandle: Sendable {
   /// The first offset in an open transaction, or else the end. Readers get only the records before it.
   package var stableEnd: UInt64 { max(offsets.lowerBound, named?.stableEnd ?? offsets.upperBound) }
   package var isStable: Bool { stableEnd == offsets.upperBound }
+  package var isQueue: Bool { named?.isQueue ?? false }
   package var isClosed: Bool { named?.isClosed ?? false }
   /// Number of partitions, of which this log is one; 0 for a plain log.
   package var partitions: UInt32 { named?.partitions ?? 0 }

@@ -132,7 +132,7 @@ extension LogServiceCore {
     var info = LogInfo()
     info.name = log.name
     info.config = config(log.settings)
-    info.closed = log.isClosed
+    (info.closed, info.isQueue) = (log.isClosed, log.isQueue)
     info.startOffset = log.offsets.lowerBound
     info.endOffset = log.offsets.upperBound
     info.stableOffset = info.endOffset

@@ -11,6 +11,10 @@ extension LogServiceCore {
     guard await runner.linearizableEnd() != nil else { throw .noLeaderToAsk }
   }
 
+  package func isQueue(_ name: String) -> Bool {
+    runner.logs.named[LogName.canonical(name)]?.isQueue ?? false
+  }
+
   /// Nil if there is no such topic.
   package func partitionCount(of topic: String) -> Int32? {
     guard LogName.isValid(topic) else { return nil }

@@ -259,8 +259,9 @@ extension ErrorReport {
           .queueFull, jobs,
           "all queues together would exceed the limit of \(jobs) unfinished jobs: nothing was written"
         )
-      case .badJob(let flaw):
-        report(.invalidArgument, "the queue \"\(log)\" refuses a job: \(flaw)")
+      // With this field, the libraries fail only that record of a batch.
+      case .badJob(let place, let flaw):
+        .invalid("records[\(place)].headers", "the queue \"\(log)\" refuses the job: \(flaw)")
       case .unconverted:
         report(.notReady, "\"\(log)\" has just become a queue: send the records again")
       }

@@ -23,11 +23,19 @@ extension LogName {
       "\"\(name)\" is one partition, but the request is for all: name \"\(partition.topic)\"")
   }
 
+  /// Whether the field of a produce request ends with `queueSuffix`.
+  @inline(__always)
+  static func needsQueue(_ log: UnsafeRawBufferPointer) -> Bool {
+    log.count >= 6 && log[log.count - 6] == UInt8(ascii: "@")
+      && log.suffix(6).elementsEqual(queueSuffix.utf8)
+  }
+
   /// The log that the field of a produce request means; with a partitioner, its topic.
   static func produced(
     to log: UnsafeRawBufferPointer, with partitioner: KeyPartitioner,
     field: @autoclosure () -> String = "log"
   ) throws(OperationError) -> String {
+    let log = needsQueue(log) ? UnsafeRawBufferPointer(rebasing: log.dropLast(6)) : log
     guard log.count <= TopicPartition.maxNameBytes else {
       throw .invalid(field(), "a log name has \(LogName.rule)")
     }

@@ -211,13 +211,14 @@ struct GroupWriter {
     return count
   }
 
-  /// Drops the letters whose log takes no records. Their records then block their slots, and the rest of the commit is stored.
+  /// Drops the letters that their log would refuse. Their records then block their slots, and the rest of the commit is stored.
   private mutating func withholdLetters(of commit: inout GroupCommit, by subject: String) {
     for place in commit.steps.indices {
-      guard let name = commit.steps[place].record?.letter?.log else { continue }
+      guard let letter = commit.steps[place].record?.letter else { continue }
+      let name: String = letter.log
       let isWritable: Bool
       if let log = builder.existingLog(name == GroupSource.defaultLog ? nil : name) {
-        isWritable = log.refusal == nil
+        isWritable = log.refusal == nil && !builder.refusesJob(letter.record, in: name)
       } else {
         isWritable = builder.mayCreate(subject, name) && builder.refusalOfNewLog(by: subject) == nil
       }

@@ -31,6 +31,7 @@ struct JSONPart {
   var isString: Bool { bytes.first == UInt8(ascii: "\"") }
   var isObject: Bool { bytes.first == UInt8(ascii: "{") }
   var isArray: Bool { bytes.first == UInt8(ascii: "[") }
+  var decimal: Double? { bytes.count > 32 ? nil : Double(String(decoding: bytes, as: UTF8.self)) }
   var unlessNull: JSONPart? { bytes.elementsEqual("null".utf8) ? nil : self }
 
   func wrong(_ why: String) -> OperationError { .badRequest("\(name) \(why)") }

@@ -12,7 +12,7 @@ enum RecordLines {
   private static let byteOrderMark: [UInt8] = [0xEF, 0xBB, 0xBF]
   /// These say where a record was read, not where it goes.
   private static let placeNames: [String] = [
-    "offset", "log", "partition", "position", "id", "attempt", "slot", "epoch",
+    "offset", "log", "partition", "position", "id", "attempt", "slot", "epoch", "jobId",
   ]
 
   static func records(in body: UnsafeRawBufferPointer, for core: LogServiceCore)
@@ -32,8 +32,15 @@ enum RecordLines {
       if line.allSatisfy({ $0 == 0x20 || $0 == 0x09 || $0 == 0x0D }) { continue }
       do {
         let text = JSONPart(bytes: UnsafeRawBufferPointer(rebasing: line), name: "the line")
-        let record: Record = try record(
-          members(of: text), of: text, maxHeaders: core.limits.headers, ignored: &ignored)
+        var members: [String: JSONPart] = try members(of: text)
+        let ofJob: [Header] = try takeJobHeaders(from: &members)
+        var record: Record = try record(
+          members, of: text, maxHeaders: core.limits.headers, ignored: &ignored)
+        if !ofJob.isEmpty {
+          record.headers += ofJob
+          records.needsQueue = true
+          try checkJob(record.headers)
+        }
         try records.add(record)
         if notJSON == nil, !record.hasNullValue, !record.value.withUnsafeBytes(JSONSyntax.isValid) {
           notJSON = number
@@ -105,7 +112,7 @@ enum RecordLines {
     do {
       return try line.members(
         "value", "key", "headers", "time", "encoding", "offset", "hasEmptyKey", "hasNullValue",
-        "log", "partition", "position")
+        "log", "partition", "position", "id", "delay", "at")
     } catch {
       guard try line.members(limit: 10).contains(where: { $0.name == "term" }) else { throw error }
       return try line.members(
@@ -114,14 +121,15 @@ enum RecordLines {
     }
   }
 
+  static func header(_ name: String, _ value: [UInt8]) -> Header {
+    var header = Header()
+    (header.name, header.value) = (name, value)
+    return header
+  }
+
   private static func headers(_ list: JSONPart, limit: Int, _ isBase64: Bool)
     throws(OperationError) -> [Header]
   {
-    func header(_ name: String, _ value: [UInt8]) -> Header {
-      var header = Header()
-      (header.name, header.value) = (name, value)
-      return header
-    }
     guard list.isArray else {
       return try list.members(limit: limit).map { member throws(OperationError) in
         header(member.name, try member.value.unlessNull == nil ? [] : bytes(member.value, isBase64))

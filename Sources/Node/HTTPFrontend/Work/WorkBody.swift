@@ -14,7 +14,16 @@ struct WorkBody: Sendable {
   private static let maxInstanceBytes: Int = 128
   private static let maxRetryAfterMs: UInt32 = 7 * 86_400_000
 
+  /// What an output with headers says about a queue.
+  private enum JobHint {
+    case none
+    /// Its last header stands for "id". That member has no effect in other logs.
+    case id
+    case needsQueue
+  }
+
   private var request: WorkRequest
+  private var withHeaders: [(result: Int, output: Int, hint: JobHint)] = []
   /// The outputs whose value is a string without an encoding, each with that string as JSON.
   private var strings: [(result: Int, output: Int, quoted: [UInt8])] = []
   /// The logs that outputs name without a partitioner.
@@ -27,7 +36,6 @@ struct WorkBody: Sendable {
   private var adjustments: Set<String> = []
 
   var waitMs: UInt32 { request.waitMs }
-  var warnings: [String] { adjustments.sorted() + RecordLines.warnings(about: ignored) }
 
   init(_ bytes: UnsafeRawBufferPointer, group: String, _ limits: ServiceLimits)
     throws(OperationError)
@@ -68,16 +76,39 @@ struct WorkBody: Sendable {
     try readPurpose(members)
   }
 
-  /// The request, in which strings for a JSON log have their quotes.
+  func warnings(on core: LogServiceCore) -> [String] {
+    let ignoresID: Bool = withHeaders.contains {
+      $0.hint == .id && !core.isQueue(request.results[$0.result].outputs[$0.output].log)
+    }
+    return adjustments.sorted()
+      + RecordLines.warnings(about: ignored.union(ignoresID ? ["id"] : []))
+  }
+
+  /// The request, in which strings for a JSON log have their quotes, and outputs for queues are checked.
   func completed(on core: LogServiceCore) async throws(OperationError) -> WorkRequest {
-    guard !strings.isEmpty else { return request }
+    guard !strings.isEmpty || !withHeaders.isEmpty else { return request }
     var request: WorkRequest = request
-    let logs = Set(strings.map { request.results[$0.result].outputs[$0.output].log })
+    let places: [(Int, Int)] =
+      strings.map { ($0.result, $0.output) } + withHeaders.map { ($0.result, $0.output) }
+    let logs = Set(places.map { request.results[$0].outputs[$1].log })
     try await core.catchUp(unlessItKnows: logs)
     let jsonLogs: Set<String> = logs.filter(core.holdsJSON)
     for (result, output, quoted) in strings
     where jsonLogs.contains(request.results[result].outputs[output].log) {
       request.results[result].outputs[output].record.value = quoted
+    }
+    let queues: Set<String> = logs.filter(core.isQueue)
+    for (result, place, hint) in withHeaders {
+      var output: WorkResult.Output = request.results[result].outputs[place]
+      if queues.contains(output.log) {
+        do { try RecordLines.checkJob(output.record.headers) } catch {
+          try fail(&request.results[result], by: error)
+        }
+      } else if hint == .id {
+        output.record.headers.removeLast()
+      }
+      if hint == .needsQueue { output.log += LogName.queueSuffix }
+      request.results[result].outputs[place] = output
     }
     return request
   }
@@ -178,7 +209,7 @@ struct WorkBody: Sendable {
   ) throws(OperationError) {
     var members: [String: JSONPart] = try output.members(
       "log", "value", "key", "headers", "partitioner", "time", "encoding", "hasEmptyKey",
-      "hasNullValue", "id", "attempt", "offset", "slot", "epoch")
+      "hasNullValue", "id", "delay", "at", "attempt", "offset", "slot", "epoch", "jobId")
     let needsLog: () -> OperationError = {
       output.wrong("needs a \"log\", whose name has \(LogName.rule)")
     }
@@ -198,12 +229,22 @@ struct WorkBody: Sendable {
     } else {
       plainLogs.insert(log)
     }
-    let record: Record
+    // A worker may pass on a record as it got it, with the id for its result.
+    if members["attempt"] != nil, members.removeValue(forKey: "id") != nil { ignored.insert("id") }
+    let needsQueue: Bool = (members["delay"]?.unlessNull ?? members["at"]?.unlessNull) != nil
+    var record: Record
+    let ofJob: [Header]
     do {
+      ofJob = try RecordLines.takeJobHeaders(from: &members)
       record = try RecordLines.record(
         members, of: output, maxHeaders: limits.headers, ignored: &ignored)
     } catch {
       return try fail(&result, by: error)
+    }
+    record.headers += ofJob
+    if !record.headers.isEmpty {
+      let hint: JobHint = needsQueue ? .needsQueue : ofJob.isEmpty ? .none : .id
+      withHeaders.append((request.results.count, result.outputs.count, hint))
     }
     if let value = members["value"], value.isString, members["encoding"]?.unlessNull == nil,
       !record.hasNullValue
@@ -221,10 +262,6 @@ struct WorkBody: Sendable {
 }
 
 extension JSONPart {
-  fileprivate var decimal: Double? {
-    bytes.count > 32 ? nil : Double(String(decoding: bytes, as: UTF8.self))
-  }
-
   /// The text of a failure. If it is no valid Unicode, it keeps its escapes.
   fileprivate func cause() throws(OperationError) -> String {
     guard isString else { throw wrong("must be a string") }

@@ -20,7 +20,7 @@ extension HTTPFrontend {
   }
 
   private func run(_ body: WorkBody, _ loop: ServiceLoop, _ reply: Reply, _ caller: Caller) {
-    reply.warnings = body.warnings
+    reply.warnings = body.warnings(on: loop.core)
     reply.exchange.isLive = true
     guard reply.exchange.isOpen else { return }
     let address: String = reply.exchange.client.address

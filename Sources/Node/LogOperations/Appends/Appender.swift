@@ -189,17 +189,20 @@ package final class Appender: @unchecked Sendable {
       }
     }
     guard records.count > 0 else { throw .invalid("records", "the request has no record") }
+    if records.needsQueue { try requireQueues(for: log) }
     if !core.runner.isMember, let refusal = core.memberRefusal { throw refusal }
     let batch = currentBatch(isStream: false)
     records.withViews { views in
       batch.begin()
       for record in views { batch.add(view: record) }
+      var condition: AppendBatch.Condition = condition(views)
+      condition.needsQueue = records.needsQueue
       if let producer, let log {
         var write = StreamWrite()
         write.producer = producer
-        batch.keep(write, bytes: 0, log: log, condition: condition(views), for: caller)
+        batch.keep(write, bytes: 0, log: log, condition: condition, for: caller)
       } else {
-        batch.keep(bytes: 0, log: log, condition: condition(views), for: caller)
+        batch.keep(bytes: 0, log: log, condition: condition, for: caller)
       }
       tracer?.added(views, to: batch, by: caller.subject, call: span)
     }
@@ -308,6 +311,7 @@ package final class Appender: @unchecked Sendable {
     let name =
       partitioner == .unspecified && LogName.isDefault(bytes) ? nil : try log(bytes, partitioner)
     if let refusal = rights?.refusal(ofAppendingTo: name ?? LogName.default) { throw refusal }
+    if LogName.needsQueue(bytes) { try requireQueues(for: name) }
     return name
   }
 
@@ -327,6 +331,13 @@ package final class Appender: @unchecked Sendable {
   private func requireTopics(for what: String) throws(OperationError) {
     guard runner.logs.featureLevel < FeatureLevel.topics else { return }
     throw refusal(below: FeatureLevel.topics, core.needsLevel(FeatureLevel.topics, for: what))
+  }
+
+  /// A leader of an earlier version would create a log whose name has `LogName.queueSuffix`.
+  private func requireQueues(for log: String?) throws(OperationError) {
+    guard runner.logs.featureLevel < FeatureLevel.queues else { return }
+    let final = OperationError(.log(.queue(log ?? LogName.default, .notAQueue)))
+    throw refusal(below: FeatureLevel.queues, final)
   }
 
   /// - Parameter name: one that `LogName.isLog` accepts.

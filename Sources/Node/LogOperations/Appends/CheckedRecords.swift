@@ -33,6 +33,8 @@ package struct CheckedRecords: Sendable {
   private let validator: RequestValidator
   private var bytes: [UInt8] = []
   private var entries: [Entry] = []
+  /// Whether their log must be a queue.
+  package var needsQueue: Bool = false
 
   package init(_ validator: RequestValidator) { self.validator = validator }
 

@@ -53,6 +53,7 @@ package final class RequestValidator: Sendable {
       }
     }
     var condition = AppendBatch.Condition(expectedOffset: parsed.view.expectedOffset)
+    condition.needsQueue = LogName.needsQueue(parsed.view.log)
     if parsed.view.producerID != 0 {
       condition.producer = ProducerStamp(
         id: parsed.view.producerID, epoch: parsed.view.producerEpoch, sequence: parsed.view.sequence
@@ -79,6 +80,7 @@ package final class RequestValidator: Sendable {
       parsed.view.producerID == 0, parsed.view.producerEpoch == 0, parsed.view.sequence == 0,
       parsed.view.expectedOffset == nil, parsed.view.partitioner == .unspecified,
       !parsed.view.record.hasEmptyKey, !parsed.view.record.hasNullValue,
+      !LogName.needsQueue(parsed.view.log),
       refusal(of: parsed.view.record, at: nil) == nil
     else { return false }
     batch.add(

@@ -75,7 +75,13 @@ extension OperationError {
         reason: .subjectLimit,
         "\"\(subject)\" has reached its limit of \(limit) \(resource.rawValue) (limits.\(resource.rawValue)PerSubject)",
         metadata: [("subject", subject), ("limit", "\(limit)"), ("resource", resource.rawValue)])
-    case .log(let failure): self.init(failure)
+    case .log(let failure):
+      switch failure {
+      // Members of all versions wait and repeat their commit after this reason. Another would end them, and their successors.
+      case .log(.queue(_, .full)), .log(.queue(_, .clusterFull)):
+        self.init(reason: .rateLimited, OperationError(failure).message, retryAfter: .seconds(1))
+      default: self.init(failure)
+      }
     }
   }
 }

@@ -97,7 +97,9 @@ struct ParsedCommit {
       var field: String { "appends[\(place)].log" }
       let name = try LogName.produced(
         to: request.view.log, with: request.view.partitioner, field: field)
-      try distinct.add(name, request.view.partitioner, field: field)
+      // A queue may get outputs under both of its names.
+      let suffix: String = LogName.needsQueue(request.view.log) ? LogName.queueSuffix : ""
+      try distinct.add(name + suffix, request.view.partitioner, field: field)
       guard request.view.producerID == 0, !request.view.inlineFailures else {
         throw .invalid(
           "appends[\(place)]", "producer_id and inline_failures cannot be set in a commit")

@@ -42,7 +42,8 @@ package struct WorkResult: Sendable {
   }
 
   package struct Output: Sendable {
-    package let log: String
+    /// As in `ProduceRequest`.
+    package var log: String
     package let partitioner: KeyPartitioner
     package var record: Record
 

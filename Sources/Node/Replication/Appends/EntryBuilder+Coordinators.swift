@@ -1,5 +1,6 @@
 package import ClusterProtocol
-import CommitLog
+package import CommitLog
+import Jobs
 import LogState
 
 /// The entries of groups and queues, which hold changes of their state together with outputs.
@@ -17,6 +18,14 @@ extension EntryBuilder {
     id: UInt64, end: UInt64, refusal: LogRefusal?
   )? {
     targetAndEnd(name).map { ($0.target.log, $0.end, $0.target.refusal) }
+  }
+
+  /// Whether a log is a queue that would refuse this dead letter.
+  package mutating func refusesJob(_ letter: Record, in name: String) -> Bool {
+    guard let target = targetAndEnd(name)?.target, target.maxJobs > 0 else { return false }
+    var isFlawed: Bool = false
+    letter.withFields { isFlawed = JobHeaders($0.headers).flaw != nil }
+    return isFlawed || limit(reachedBy: 1, in: target) != nil
   }
 
   package func refusalOfNewLog(by subject: String) -> LogRefusal? {
@@ -38,7 +47,7 @@ extension EntryBuilder {
       append(changes, as: .groups)
       return nil
     }
-    var targets = requests.map { target($0.log, for: subject) }
+    var targets = requests.map { target(of: $0, for: subject) }
     if let failure = prepare(&targets, for: requests, by: subject, as: .worker(of: nil)) {
       return failure
     }
@@ -50,7 +59,7 @@ extension EntryBuilder {
   package mutating func refusal(
     ofOutputs requests: [AppendBatch.AtomicRequest], by subject: String, of queue: UInt64
   ) -> LogFailure? {
-    var targets: [Target] = requests.map { target($0.log, for: subject) }
+    var targets: [Target] = requests.map { target(of: $0, for: subject) }
     return prepare(&targets, for: requests, by: subject, as: .worker(of: queue))
   }
 

@@ -38,6 +38,15 @@ extension EntryBuilder {
     return Target(log: logs.lastID + 1, refusal: refusal, isMissing: true)
   }
 
+  /// The same for a request that may need a queue.
+  mutating func target(of request: AppendBatch.AtomicRequest, for subject: String) -> Target {
+    var found: Target = target(request.log, for: subject)
+    guard request.condition?.needsQueue == true, found.maxJobs == 0 else { return found }
+    let name: String = request.log ?? GroupSource.defaultLog
+    found.refusal = found.isMissing ? .notFound(name) : .queue(name, .notAQueue)
+    return found
+  }
+
   @inline(__always)
   private mutating func existingTarget(_ name: String) -> Target? {
     if let id = logs.id(ifWritable: name) { return Target(log: id) }
@@ -61,20 +70,23 @@ extension EntryBuilder {
     guard records.batch == nil else { return refused(.unconverted) }
     var rest: BatchRecords = records
     while let job = rest.next() {
-      if let flaw = JobHeaders(job.headers).flaw { return refused(.badJob(flaw)) }
+      guard let flaw = JobHeaders(job.headers).flaw else { continue }
+      return refused(.badJob(records.count - rest.count - 1, flaw: flaw))
     }
-    var added: UInt64 = pending + UInt64(records.count)
-    if case .worker(let own) = writer {
-      guard own != target.log else { return nil }
-      added = 1
+    guard case .worker(let own) = writer else {
+      return limit(reachedBy: pending + UInt64(records.count), in: target).map(refused)
     }
+    return own == target.log ? nil : limit(reachedBy: 1, in: target).map(refused)
+  }
+
+  /// The limit that so many more jobs in a queue would exceed.
+  func limit(reachedBy count: UInt64, in queue: Target) -> QueueRefusal? {
     var ended: UInt64 = 0
-    _ = logs.visit(target.log) { ended = $0.pointee.removed.count }
-    guard nextOffset(of: target.log) - ended + added <= target.maxJobs else {
-      return refused(.full(limit: target.maxJobs))
+    _ = logs.visit(queue.log) { ended = $0.pointee.removed.count }
+    guard nextOffset(of: queue.log) - ended + count <= queue.maxJobs else {
+      return .full(limit: queue.maxJobs)
     }
-    return logs.jobs + newJobs + added > QueueSettings.maxJobsInCluster
-      ? refused(.clusterFull) : nil
+    return logs.jobs + newJobs + count > QueueSettings.maxJobsInCluster ? .clusterFull : nil
   }
 
   /// Finds a log. One that has expired is deleted here: until the next retention run, it would take records only to lose them.

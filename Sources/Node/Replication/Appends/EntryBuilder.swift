@@ -122,7 +122,11 @@ package struct EntryBuilder {
       return place([.init(log: log, condition: condition, records: records)], subject)[0]
     }
     var target: Target
-    if let lastTarget, lastTarget.place == request.log {
+    if condition?.needsQueue == true {
+      let log: String? = requests.log(of: request)
+      target = self.target(
+        of: .init(log: log, condition: condition, records: records), for: subject)
+    } else if let lastTarget, lastTarget.place == request.log {
       target = Target(log: lastTarget.log)
     } else {
       target = self.target(requests.log(of: request), for: subject)
@@ -161,6 +165,13 @@ package struct EntryBuilder {
     _ records: BatchRecords
   ) -> AppendBatch.Placement {
     let (write, name) = (requests.streams[Int(stream)], requests.log(of: request) ?? "")
+    let whole = AppendBatch.AtomicRequest(log: name, condition: condition, records: records)
+    if condition?.needsQueue == true, case let found = target(of: whole, for: subject),
+      found.maxJobs == 0, let refusal = found.refusal
+    {
+      ensureEntry()
+      return .refused(.log(refusal))
+    }
     // A write that takes any content type creates its log as a plain append does.
     if write.contentType.isEmpty, write.producer?.sequence == 0,
       case let found = target(name, for: subject), found.isMissing, found.refusal == nil
@@ -200,14 +211,14 @@ package struct EntryBuilder {
       logs.apply(change, in: tail.nextIndex, at: logTime)
     }
     defer { if !isPlain { end() } }
-    return append(.init(log: name, condition: condition, records: records), to: change.log)
+    return append(whole, to: change.log)
   }
 
   /// Appends requests for different logs as one entry, or rejects all. The stamp of the first counts all their records.
   private mutating func place(
     _ requests: [AppendBatch.AtomicRequest], _ subject: String
   ) -> [AppendBatch.Placement] {
-    var targets = requests.map { target($0.log, for: subject) }
+    var targets = requests.map { target(of: $0, for: subject) }
     let (stamp, count) = (
       requests[0].condition?.producer, requests.reduce(0) { $0 + $1.records.count }
     )

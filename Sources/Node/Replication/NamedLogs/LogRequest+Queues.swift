@@ -11,8 +11,8 @@ package enum QueueRefusal: Hashable, Sendable {
   case full(limit: UInt64)
   /// All queues together have none.
   case clusterFull
-  /// See `JobHeaders.flaw`.
-  case badJob(String)
+  /// The record at this place in its request has a `JobHeaders.flaw`.
+  case badJob(Int, flaw: String)
   /// A Kafka producer's batch was not converted, because its log became a queue only after it arrived.
   case unconverted
 }

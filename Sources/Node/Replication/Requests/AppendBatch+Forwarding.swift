@@ -8,6 +8,9 @@ extension AppendBatch {
   /// Maximum number of traces that the leader continues for one message of another server.
   private static let maxForwardedTraces = 256
 
+  /// Follows the name of a forwarded request's log for `Condition.needsQueue`.
+  private static let queueMark: String = "@queue"
+
   /// Whether each request has an outcome, so that the batch can be answered.
   var isSettled: Bool { !runs.contains(where: \.isOpen) }
 
@@ -69,6 +72,7 @@ extension AppendBatch {
     forwarded.isAtomic = request.isAtomic
     if let stream = request.stream { forwarded.stream = streams[Int(stream)] }
     guard let condition = request.condition.map({ conditions[$0] }) else { return forwarded }
+    if condition.needsQueue { forwarded.log += Self.queueMark }
     forwarded.producerID = condition.producer?.id ?? 0
     forwarded.producerEpoch = condition.producer?.epoch ?? 0
     forwarded.sequence = condition.producer?.sequence ?? 0
@@ -118,9 +122,7 @@ extension AppendBatch {
     traces = message.traces.prefix(Self.maxForwardedTraces).compactMap(TraceContext.init(text:))
     let callers = message.callers.map { ForwardedCaller($0, answers) }
     for request in message.requests where request.caller < callers.count {
-      let (caller, log) = (
-        callers[Int(request.caller)], request.log.isEmpty ? "default" : request.log
-      )
+      let (caller, log) = (callers[Int(request.caller)], Self.log(of: request).name ?? "default")
       if let stream = request.stream {
         for action in stream.actions(hasRecords: request.recordCount > 0) {
           caller.check(action, log, permits)
@@ -136,6 +138,14 @@ extension AppendBatch {
     guard isValid, !isEmpty, runs.allSatisfy(isWellFormed) else { return nil }
   }
 
+  /// The name is nil for the default log.
+  private static func log(of request: ForwardedAppend) -> (name: String?, needsQueue: Bool) {
+    let isMarked: Bool =
+      request.log.utf8.last == queueMark.utf8.last && request.log.hasSuffix(queueMark)
+    let name: String = isMarked ? String(request.log.dropLast(queueMark.count)) : request.log
+    return (name.isEmpty ? nil : name, isMarked)
+  }
+
   /// Whether a run is no atomic append, or a whole one for different logs.
   private func isWellFormed(_ run: Run) -> Bool {
     let own = requests[run.range]
@@ -149,8 +159,9 @@ extension AppendBatch {
     _ request: ForwardedAppend, _ records: inout UnsafeRawBufferPointer,
     _ callers: [ForwardedCaller]
   ) -> Bool {
+    let (log, needsQueue): (String?, Bool) = Self.log(of: request)
     guard request.caller < callers.count,
-      request.stream == nil ? request.recordCount > 0 : !request.log.isEmpty
+      request.stream == nil ? request.recordCount > 0 : log != nil
     else { return false }
     let size = records.count
     begin()
@@ -159,6 +170,7 @@ extension AppendBatch {
       add(record)
     }
     var condition = Condition(expectedOffset: request.expectedOffset)
+    condition.needsQueue = needsQueue
     let route =
       request.keyHashes.isEmpty
       ? nil : KeyRoute(hashes: request.keyHashes, among: request.partitions)
@@ -167,9 +179,9 @@ extension AppendBatch {
       guard route.hashes.count == request.recordCount else { return false }
       condition.route = .passUnretained(route)
     }
-    if let stream = request.stream {
+    if let stream = request.stream, let log {
       keep(
-        stream, bytes: size - records.count, log: request.log, condition: condition,
+        stream, bytes: size - records.count, log: log, condition: condition,
         for: callers[Int(request.caller)])
       return !stream.isRead || request.recordCount == 0 && stream.creates == nil
     }
@@ -178,7 +190,7 @@ extension AppendBatch {
         id: request.producerID, epoch: request.producerEpoch, sequence: request.sequence)
     }
     keep(
-      bytes: size - records.count, log: request.log.isEmpty ? nil : request.log,
+      bytes: size - records.count, log: log,
       isAtomic: request.isAtomic, wantsInlineFailure: request.inlineFailures,
       condition: condition, for: callers[Int(request.caller)])
     return true

@@ -60,6 +60,8 @@ package final class AppendBatch: @unchecked Sendable {
     package var isOldest: Bool = false
     /// For a transactional batch of a Kafka producer: the result of `place(ofTransactionalID:)`.
     package var transaction: Int32?
+    /// Whether the log must exist, and be a queue.
+    package var needsQueue: Bool = false
 
     package init(producer: ProducerStamp? = nil, expectedOffset: UInt64? = nil) {
       self.producer = producer
@@ -67,7 +69,7 @@ package final class AppendBatch: @unchecked Sendable {
     }
 
     package var isNone: Bool {
-      producer == nil && expectedOffset == nil && route == nil && transaction == nil
+      producer == nil && expectedOffset == nil && route == nil && transaction == nil && !needsQueue
     }
   }
 
@@ -261,7 +263,7 @@ package final class AppendBatch: @unchecked Sendable {
 
   /// Completes the current request as one of the Durable Streams protocol, which may have no records. The cluster must
   /// have the feature level `FeatureLevel.streams`.
-  /// - Parameter condition: only its route counts.
+  /// - Parameter condition: only its route and `needsQueue` count.
   package func keep(
     _ stream: StreamWrite, bytes: Int, log: String, condition: Condition = Condition(),
     for caller: any AppendCaller

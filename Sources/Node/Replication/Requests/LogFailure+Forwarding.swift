@@ -38,7 +38,8 @@ extension LogFailure {
     case .log(.queue(let name, .lacks(let feature))): .init(33, [], [name, feature])
     case .log(.queue(let name, .full(let limit))): .init(34, [limit], [name])
     case .log(.queue(let name, .clusterFull)): .init(35, [], [name])
-    case .log(.queue(let name, .badJob(let flaw))): .init(36, [], [name, flaw])
+    case .log(.queue(let name, .badJob(let place, let flaw))):
+      .init(36, [UInt64(place)], [name, flaw])
     case .log(.queue(let name, .unconverted)): .init(37, [], [name])
     case .log(.exists), .log(.beyondEnd), .log(.tooManyLabels), .log(.defaultNotCompacted),
       .log(.queue(_, .tooManyQueues)):
@@ -81,7 +82,7 @@ extension LogFailure {
     case 33: self = .log(.queue(text(0), .lacks(text(1))))
     case 34: self = .log(.queue(text(0), .full(limit: number(0))))
     case 35: self = .log(.queue(text(0), .clusterFull))
-    case 36: self = .log(.queue(text(0), .badJob(text(1))))
+    case 36: self = .log(.queue(text(0), .badJob(Int(clamping: number(0)), flaw: text(1))))
     case 37: self = .log(.queue(text(0), .unconverted))
     default:
       if failure.kind == 22, let kind = StreamRefusal.Kind(rawValue: number(0)) {
