@@ -17,7 +17,7 @@ OPTIMIZED := DISTLOG_BIN_DIR="$(CURDIR)/.build/release"
 # AREA and ONLY select tests.
 RUN_TESTS = $(PYTHON) Tests/Python/run.py $(if $(AREA),--area '$(AREA)') $(if $(ONLY),'$(ONLY)')
 
-.PHONY: help deps deps-run deps-test deps-bucket test-bucket build release run up down test test-release test-long test-go test-kafka test-kafka-java check fix ci simulator simulations test-sim release-check certs protos docs bench bench-cold bench-bucket bench-kafka bench-zones bench-passwords bench-workers bench-stalls bench-counts bench-logs old dist install \
+.PHONY: help deps deps-run deps-test deps-bucket test-bucket build release run up down test test-release test-long test-go test-kafka test-kafka-java check fix ci simulator simulations test-sim release-check certs protos docs bench bench-cold bench-bucket bench-kafka bench-zones bench-passwords bench-workers bench-queues bench-stalls bench-counts bench-logs old dist install \
 	uninstall test-dist test-deploy test-kubernetes soak chaos test-upgrade fuzz sim test-tsan test-asan clean
 
 # Where the simulator is built.
@@ -189,6 +189,10 @@ bench-passwords: deps-test release ## measure clients with a password, also unde
 bench-workers: deps-test release ## measure workers over HTTP beside JetStream, whose installation needs root
 	scripts/build/release.sh distlog-bench
 	@scripts/bench/http-workers.sh
+
+bench-queues: deps-test release ## measure queues beside JetStream and RabbitMQ, which needs micromamba, mamba or conda; OPTIONS=--help
+	scripts/build/release.sh distlog-bench
+	@$(OPTIMIZED) $(PYTHON) -B scripts/bench/queue_rows.py $(OPTIONS)
 
 bench-stalls: deps-test release certs ## hold stalls, latencies and CPU costs to their targets; ONLY=<pattern> of scripts; needs an idle machine
 	$(OPTIMIZED) $(RUN_TESTS) --tier bench

@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
 # Installs the system packages that are missing: `deps.sh run` for what building and running needs, `deps.sh dist` for the Debian package,
 # `deps.sh test` for what tests, checks and benchmarks need besides, `deps.sh go` for the Go example and its test, `deps.sh deploy` for the
-# tests of the folder deploy, `deps.sh kafka` and `deps.sh java` for those of Tests/Kafka, `test-long`, `bench-kafka` and `bench-counts` for those targets.
+# tests of the folder deploy, `deps.sh kafka` and `deps.sh java` for those of Tests/Kafka, `test-long`, `bench-kafka`, `bench-queues` and `bench-counts` for those targets.
 # Says nothing and changes nothing when all is there.
 set -euo pipefail
 
 scope=${1:-test}
-case $scope in run | dist | test | test-long | go | deploy | kafka | java | bench-kafka | bench-counts) ;; *) echo "usage: $0 run|dist|test|test-long|go|deploy|kafka|java|bench-kafka|bench-counts" >&2; exit 64 ;; esac
+case $scope in run | dist | test | test-long | go | deploy | kafka | java | bench-kafka | bench-queues | bench-counts) ;; *) echo "usage: $0 run|dist|test|test-long|go|deploy|kafka|java|bench-kafka|bench-queues|bench-counts" >&2; exit 64 ;; esac
 
 missing=()
 # need <package> <command...>: the package is missing when the command fails.
@@ -94,6 +94,11 @@ find_missing() {
   fi
   if [ "$scope" = bench-kafka ]; then
     need librdkafka-dev cc -E -include librdkafka/rdkafka.h -x c /dev/null
+  fi
+  if [ "$scope" = bench-queues ]; then
+    need golang-go has go
+    need golang-github-nats-io-go-nats-dev go_source github.com/nats-io/nats.go
+    need golang-github-rabbitmq-amqp091-go-dev go_source github.com/rabbitmq/amqp091-go
   fi
   if [ "$scope" = bench-counts ]; then
     need valgrind has vgdb

@@ -3,6 +3,8 @@
 //   http_workers CA CERT KEY PORT GROUP LOG drain WORKERS BATCH RECORDS   prints the seconds until all are committed, and its CPU time
 //   http_workers CA CERT KEY PORT GROUP LOG idle WORKERS                  waits for records until it is killed
 //   http_workers CA CERT KEY PORT GROUP LOG delay TURNS OTHER_LOG         prints the seconds of a write and of a delivery, for each turn
+//
+// If GROUP is "-", LOG is a queue.
 #define _GNU_SOURCE
 #include <arpa/inet.h>
 #include <err.h>
@@ -84,7 +86,10 @@ static int has_records(const Connection *own) { return *after(own->response, "\"
 // Reports all records of the last response as handled.
 static void ask_for_work(Connection *own, double wait) {
   char *body = own->out + HEAD_BYTES, *end = body;
-  end += sprintf(end, "{\"worker\":\"w%ld\",\"logs\":[\"%.128s\"],\"max\":%ld,\"wait\":%.3f,\"receipt\":\"", own->number, source, batch, wait);
+  int is_queue = !strcmp(group, "-");
+  end += sprintf(end, "{\"worker\":\"w%ld\",\"max\":%ld,\"wait\":%.3f,", own->number, batch, wait);
+  if (!is_queue) end += sprintf(end, "\"logs\":[\"%.128s\"],", source);
+  end = stpcpy(end, "\"receipt\":\"");
   end = stpcpy(copy_string(end, after(own->response, "\"receipt\":\"")), "\",\"results\":[");
   own->results = own->offset_sum = 0;
   for (const char *id = own->response, *offset = id; (id = strstr(id, "\"id\":\""));) {
@@ -92,7 +97,7 @@ static void ask_for_work(Connection *own, double wait) {
     end = stpcpy(copy_string(end, id += strlen("\"id\":\"")), "\"}");
     own->offset_sum += atol(offset = after(offset, "\"offset\":"));
   }
-  post(own, "groups", group, "/work", stpcpy(end, "]}") - body);
+  post(own, is_queue ? "queues" : "groups", is_queue ? source : group, "/work", stpcpy(end, "]}") - body);
 }
 
 static void receive_work(Connection *own) {
