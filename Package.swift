@@ -124,8 +124,9 @@ let node: [Target] = [
     products: nio),
   layer(
     "Node", "LogOperations",
-    uses: "Protobuf", "TextFormats", "KafkaWire", "Raft", "ClusterProtocol", "LogAPI", "CommitLog",
-    "Serving", "LogState", "Maintenance", "Replication", "Coordinators", "ReplicaAccess",
+    uses: "Protobuf", "TextFormats", "Jobs", "KafkaWire", "Raft", "ClusterProtocol", "LogAPI",
+    "CommitLog", "Serving", "LogState", "Maintenance", "Replication", "Coordinators",
+    "ReplicaAccess",
     products: [nioCore]),
   layer(
     "Node", "GRPCFrontend",

@@ -82,6 +82,8 @@ policy: |
   p, root, *, cluster.admin
   p, root, *, backup
   p, root, *, metrics
+  # Versions before 1.4 do not start with the next rule: in an upgrade, add it last.
+  p, root, *, work
 # More files for /etc/distlog/config, by name: a JWK set, or revocation lists.
 files: {}
 # More volumes of the pods, and where the server sees them, as in a pod's `volumes` and `volumeMounts`.

@@ -38,3 +38,5 @@ data:
     # Versions before 1.3 do not start with both of the next rules: in an upgrade, add them last.
     p, root, *, transaction
     p, root, *, access
+    # Nor do versions before 1.4 with this one.
+    p, root, *, work

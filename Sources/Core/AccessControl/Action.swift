@@ -17,6 +17,8 @@ package enum Action: String, CaseIterable, Sendable {
   case transaction
   /// Change users and stored rules.
   case access
+  /// Take the jobs of a queue, and end them.
+  case work
 
   /// Whether its object is a group or a transactional id, whose name may have any character.
   package var hasEscapedObject: Bool { self == .group || self == .transaction }

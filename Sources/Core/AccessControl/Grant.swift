@@ -31,7 +31,7 @@ package struct Grant: Sendable {
   private static let actions: [Action] = Action.allCases.filter { $0 != .peer }
 
   package init?(_ name: String) {
-    if let action = Action(exactly: name), action != .peer {
+    if let action = Action(exactly: name), action != .peer, action != .work {
       self.init(
         action.isAboutCluster ? .cluster : action.hasEscapedObject ? .escaped : .logs, [action])
     } else if let known = Self.table.first(where: { ExactName($0.key) == ExactName(name) }) {
@@ -59,6 +59,7 @@ package struct Grant: Sendable {
   private static let table: KeyValuePairs<String, Grant> = [
     "read": Grant(.logs, [.consume, .cursor], implies: [.describe]),
     "write": Grant(.logs, [.produce], implies: [.describe, .create]),
+    "work": Grant(.logs, [.work], implies: [.describe]),
     "admin": Grant(.cluster, actions),
 
     "kafka:Topic:Read": Grant(.logs, [.consume], parts: [.offsets], impliesParts: [.describeTopic]),
@@ -72,7 +73,7 @@ package struct Grant: Sendable {
     "kafka:Topic:AlterConfigs": Grant(
       .logs, parts: [.changeSettings], impliesParts: [.describeSettings]),
     "kafka:Topic:All": Grant(
-      .logs, [.consume, .produce, .create, .delete, .truncate, .describe, .configure],
+      .logs, [.consume, .produce, .create, .delete, .truncate, .describe, .configure, .work],
       parts: [.offsets]),
 
     "kafka:Group:Read": Grant(.escaped, parts: [.readGroup], impliesParts: [.describeGroup]),

@@ -11,7 +11,8 @@ extension Status {
   /// The access rules do not allow what the caller asked for. `object` is `*` if the request names none.
   package static func aclDenied(subject: String, action: String, object: String) -> Status {
     let object: String = clusterDeeds[action] == nil ? object : "*"
-    let what: String = clusterDeeds[action] ?? "\(action) to \(object)"
+    let what: String =
+      clusterDeeds[action] ?? "\(action) \(action == "work" ? "on" : "to") \(object)"
     let message: String =
       subject.isEmpty
       ? "not permitted to \(what): the client certificate has no usable name in the field that the server's setting auth.subject selects"

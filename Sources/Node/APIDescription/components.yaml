@@ -151,7 +151,7 @@ schemas:
        key: *key, headers: *headers, time: *anyTime, hasEmptyKey: *optionalFlag, hasNullValue: *optionalFlag,
        partitioner: {<<: *optionalText, description: "Write by key: murmur2 or crc32."},
        id: {description: "As in NewRecord. Has no effect beside attempt, or unless the log is a queue."}, delay: *delay, at: *at,
-       jobId: *ignored, attempt: *ignored, offset: *ignored, slot: *ignored, epoch: *ignored}
+       jobId: *ignored, attempt: *ignored, offset: *ignored, slot: *ignored, epoch: *ignored, jobId: *ignored}
   Work:
     type: object
     required: [receipt, records, notAccepted, notes]
@@ -162,7 +162,8 @@ schemas:
         items:
           type: object
           required: [id, log, attempt, offset, time, encoding, value]
-          properties: {<<: *record, id: *text, log: *text, attempt: *count, slot: *count, epoch: *count}
+          properties: {<<: *record, id: *text, log: *text, attempt: *count, slot: *count, epoch: *count, jobId: *text}
+      leaseEnded: {<<: *flag, description: "Answers extend in a queue: the worker has no jobs any more."}
       notAccepted: {type: array, items: {type: object, required: [id, reason], properties: {id: *text, reason: *text}}}
       notes: &texts {type: array, items: *text}
 

@@ -179,6 +179,19 @@ paths:
       responses:
         "200": {description: The next records., content: {application/json: {schema: {$ref: "#/components/schemas/Work"}}}}
         <<: *errors
+  /v1/queues/{name}/work:
+    post:
+      operationId: workOnQueue
+      tags: [Workers]
+      summary: Store the results of a worker's jobs, and get its next ones
+      description: As for a group, but without logs, and max is 1 by default. A record's id is its offset.
+      parameters: [{<<: *name, example: emails}]
+      requestBody:
+        required: true
+        content: {application/json: {schema: {$ref: "#/components/schemas/WorkRequest"}, example: {worker: w1, wait: 0}}}
+      responses:
+        "200": {description: The next jobs., content: {application/json: {schema: {$ref: "#/components/schemas/Work"}}}}
+        <<: *errors
 
   /v1/cursors/{log}:
     get:

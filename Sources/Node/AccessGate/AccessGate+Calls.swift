@@ -25,7 +25,17 @@ extension AccessGate {
   /// The access check for calls about consumer groups, whose objects are names of groups. The operations check the rights
   /// on logs.
   @Sendable package func groupRefusal(of call: ServerCall) -> Status? {
-    let (rights, action) = (rights(of: call), RequiredAction(.group))
+    refusal(of: RequiredAction(.group), to: call)
+  }
+
+  /// Returns the access check for calls about queues.
+  @Sendable package func queueRefusal(of method: QueueMethod) -> @Sendable (ServerCall) -> Status? {
+    let action: RequiredAction? = RequiredAction(method.actions, of: method.path)
+    return { [self] call in action.flatMap { refusal(of: $0, to: call) } }
+  }
+
+  private func refusal(of action: RequiredAction, to call: ServerCall) -> Status? {
+    let rights: CallerRights = rights(of: call)
     guard let refusal = rights.refusal(of: action) else {
       return rights.refusal(of: action, on: call.objects)
     }

@@ -188,11 +188,13 @@ struct RequiredAction {
   init(_ action: Action) { (actions, bits) = ([action], Self.bit(of: action)) }
 
   /// Returns nil if every caller may call the method.
-  init?(of method: LogMethod) {
-    guard !method.actions.isEmpty else { return nil }
-    actions = method.actions.map { name in
+  init?(of method: LogMethod) { self.init(method.actions, of: method.path) }
+
+  init?(_ names: [String], of path: String) {
+    guard !names.isEmpty else { return nil }
+    actions = names.map { name in
       guard let action = Action(exactly: name) else {
-        preconditionFailure("\(method.path) needs the unknown action \(name)")
+        preconditionFailure("\(path) needs the unknown action \(name)")
       }
       return action
     }

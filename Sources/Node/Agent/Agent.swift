@@ -226,7 +226,9 @@ package final class Agent: Sendable {
   /// Opens the ports for clients and other servers. Returns the advertised address.
   private func listen(_ certificates: Certificates, segments: Int) async throws -> PeerAddress {
     let methods =
-      GRPCService.methods(of: slot, groups: groupService, refusal: gate.refusal) + gate.methods
+      GRPCService.methods(
+        of: slot, groups: groupService, queues: gate.queueRefusal, refusal: gate.refusal)
+      + gate.methods
       + endpoint.methods + UserService(gate).methods(of: slot)
       + readiness.methods
       + (configuration.reflection ? try GRPCService.reflection() : [])

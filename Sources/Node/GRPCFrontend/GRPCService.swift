@@ -46,9 +46,11 @@ package final class GRPCService: Sendable {
   /// The methods to register with the RPC server.
   /// - Parameters:
   ///   - groups: without it, consumer groups and transactions are not served.
+  ///   - queues: like `refusal`, for queues. They are served only with it, and with `groups`.
   ///   - refusal: returns the access check for calls to a method; see `RPCMethod.refusal`.
   package static func methods(
     of operations: LogServiceSlot, groups: GroupService? = nil,
+    queues: ((QueueMethod) -> @Sendable (ServerCall) -> Status?)? = nil,
     refusal: (LogMethod) -> @Sendable (ServerCall) -> Status?
   ) -> [RPCMethod] {
     let slot = Slot(operations)
@@ -78,7 +80,22 @@ package final class GRPCService: Sendable {
         return service.startAsMember(call) { groups.start(method, $0, call) }
       }
     }
-    return ofLogs + ofTransactions
+    let ofQueues: [RPCMethod] = QueueMethod.allCases.compactMap { method in
+      guard let refusal = queues?(method) else { return nil }
+      return RPCMethod(
+        path: method.path, shape: .unary, maxMessageBytes: method.maxRequestBytes,
+        object: method == .list ? nil : .firstField, refusal: refusal
+      ) { call in
+        guard let service = slot.service(of: call) else {
+          return RejectedCall(Status(OperationError.notReady), call)
+        }
+        if let tracer = service.core.tracer {
+          call.beginSpan(tracer, server: service.core.about.advertisedAddress)
+        }
+        return service.startAsMember(call) { groups.start(method, $0, call) }
+      }
+    }
+    return ofLogs + ofTransactions + ofQueues
       + GroupMethod.allCases.map { method in
         RPCMethod(
           path: method.path, shape: .unary, maxMessageBytes: method == .commit ? nil : 64 << 10,

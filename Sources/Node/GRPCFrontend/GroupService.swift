@@ -26,6 +26,12 @@ package struct GroupService: Sendable {
         try await TransactionAdministration(on: core, by: caller).run(method, call.request)
       }
     }
+    if let method = QueueMethod(rawValue: call.method) {
+      let caller: Requester = requester(call.subject, at: nil, mayForward: false)
+      return await result { () throws(OperationError) in
+        try await core.queues.run(method, call.request, by: caller)
+      }
+    }
     guard let method = GroupMethod(rawValue: call.method) else { return nil }
     if method != .heartbeat { await core.runner.awaitAnswered() }
     return await result { () throws(OperationError) in
@@ -35,7 +41,7 @@ package struct GroupService: Sendable {
   }
 
   /// - Parameter isValid: whether the caller's access token is still accepted.
-  private func requester(
+  func requester(
     _ subject: String, at peer: String?, mayForward: Bool,
     isValid: (@Sendable (String?) -> Bool)? = nil
   ) -> Requester {

@@ -21,9 +21,12 @@ extension LogMethod {
 }
 
 extension GroupMethod {
-  var objectField: ObjectField? {
-    self == .list ? nil : ObjectField([1]) { $1.isEmpty ? $0 : $0.naming($1) }
-  }
+  var objectField: ObjectField? { self == .list ? nil : .firstField }
+}
+
+extension ObjectField {
+  /// The name of a group or a queue.
+  static var firstField: ObjectField { ObjectField([1]) { $1.isEmpty ? $0 : $0.naming($1) } }
 }
 
 extension Status {

@@ -173,7 +173,8 @@ package final class HTTPFrontend: Sendable {
     default:
       refuse(
         reply, pages: "/", "/ui", "/v1/stream/<log>", "/v1/records/<log>", "/v1/cursors/<log>",
-        "/v1/keys/<log>", "/v1/groups/<name>/work", "/log.v1.<Service>/<Method>", "/v1/logs",
+        "/v1/keys/<log>", "/v1/groups/<name>/work", "/v1/queues/<name>/work",
+        "/log.v1.<Service>/<Method>", "/v1/logs",
         "/v1/consumers", "/v1/group", "/v1/letters", "/v1/cluster", "/v1/whoami",
         "/v1/openapi.json", "/livez", "/readyz", "/leader", "/version", "/metrics")
     }

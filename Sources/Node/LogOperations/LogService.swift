@@ -1,3 +1,4 @@
+import ReplicaAccess
 package import NIOCore
 
 /// The operations on logs that a server offers to the front ends of all protocols.
@@ -32,12 +33,14 @@ package final class LogService: Sendable {
 
   /// Sends the new list of servers to the clients that watch it. Any thread.
   package func serversChanged() {
+    core.openTurns.note(leader: core.runner.status.leader)
     for loop in loops { loop.eventLoop.execute { loop.serversChanged() } }
   }
 
   /// Ends the open streams. Requests that were accepted before still get their responses. Any thread.
   package func drain() {
     core.assignments.drain()
+    core.openTurns.drain()
     for loop in loops { loop.eventLoop.execute { loop.drain() } }
   }
 

@@ -34,6 +34,8 @@ package final class LogServiceCore: Sendable {
   let groupRate: CursorRateLimit
   let missedRecords: MissedRecords = MissedRecords()
   let assignments: AssignmentWatch
+  let openTurns = OpenTurns()
+  let jobReaders = JobReaders()
   /// Called with the times that a batch of write requests took, when its outcome is known. Runs on the event loop that
   /// received the batch.
   let onWrite: @Sendable (WriteTimes) -> Void

@@ -23,6 +23,7 @@ package final class HTTPStatistics: Sendable {
     "/", "/metrics", "/v1/whoami", "/v1/stream/{log}", "/v1/cluster", "/v1/logs", "/ui", "/livez",
     "/readyz", "/leader", "/version", "/v1/records/{log}", "/v1/cursors/{log}",
     "/v1/cursors/{log}/{name}", "/v1/keys/{log}", "/v1/groups/{name}/work",
+    "/v1/queues/{name}/work",
   ]
   private static let methods = ["GET", "HEAD", "POST", "PUT", "DELETE"]
 

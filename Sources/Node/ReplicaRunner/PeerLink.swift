@@ -14,6 +14,7 @@ final class PeerLink {
   private let bulk: PeerStream
   /// The connection for calls that clients of this server make, and only the leader can run.
   private let calls: RPCChannel
+  var workChannels: WorkChannels
   private var forwards: ForwardStream?
   private var spareWriter: WireWriter?
 
@@ -33,6 +34,7 @@ final class PeerLink {
       ) { onEnd(isBulk, $0) }
     }
     calls = RPCChannel(address.channel(tls), on: eventLoop)
+    workChannels = WorkChannels(to: address, tls: tls, on: eventLoop)
     urgent = stream(false)
     bulk = stream(true)
     // The other server has a new certificate. `close` ends these reference cycles.
@@ -108,6 +110,7 @@ final class PeerLink {
     urgent.renew()
     renewBulk()
     for channel in [urgent.channel, bulk.channel, calls] { channel.replaceTLS(context) }
+    workChannels.replaceTLS(context)
   }
 
   func close() {

@@ -34,7 +34,8 @@ extension ReplicaRunner {
   /// Has the leader run a call that this server cannot run. Returns nil if the caller should try again: this server
   /// leads now, or the other one no longer does. Any thread.
   package func askLeader(_ call: ForwardedCall) async -> Result<[UInt8], Status>? {
-    if let link = await linkToLeader() {
+    if let link = await linkToLeader(isWork: call.method == QueueMethod.work.path) {
+      defer { link.shared?.release() }
       do throws(RPCError) {
         let answer = try await link.channel.unary(
           RaftMethod.call.path, call.serialized(), metadata: link.metadata, timeout: .seconds(60))
@@ -55,9 +56,14 @@ extension ReplicaRunner {
     return nil
   }
 
-  private func linkToLeader() async -> (channel: RPCChannel, metadata: [(String, String)])? {
+  private func linkToLeader(isWork: Bool) async -> (
+    channel: RPCChannel, metadata: [(String, String)], shared: WorkChannels.Shared?
+  )? {
     try? await eventLoop.submit { [self] in
-      replica.core.leader.flatMap { links[$0]?.forCalls }
+      guard let link = replica.core.leader.flatMap({ links[$0] }) else { return nil }
+      let shared: WorkChannels.Shared? = isWork ? link.workChannels.take() : nil
+      let (channel, metadata) = link.forCalls
+      return (shared?.channel ?? channel, metadata, shared)
     }.get()
   }
 }

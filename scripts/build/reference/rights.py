@@ -15,7 +15,7 @@ ALLOWS: dict[str, str] = {
     "describe": "`log show`, `log list`, showing cursors; over HTTP also `HEAD`",
     "create": "`log create`; over HTTP, `PUT` of a stream",
     "configure": "`log set`, which can delete records by retention or [compaction](../compaction.md); closing a log",
-    "truncate": "`log truncate`",
+    "truncate": "`log truncate`, `queue cancel`, `queue discard`",
     "delete": "`log delete`; over HTTP, `DELETE` of a stream",
     "cursor": "`consume --cursor`, `cursor`, `/v1/cursors`",
     "cluster.read": "`cluster status`, `cluster health`, `bucket status`, `user list`, `acl list`, "
@@ -26,6 +26,7 @@ ALLOWS: dict[str, str] = {
     "group": "`consume --group`, `group`. The object is the group's name",
     "transaction": "Kafka's transactions, `transaction list`, `transaction abort`. The object is the transactional id",
     "access": "`user`, `acl grant`, `acl revoke`, `acl list`",
+    "work": "`queue work`, `queue redrive`, `queue job`, `queue jobs`; over HTTP, `/v1/queues/<name>/work`",
 }
 PAGE: str = """# Rights
 

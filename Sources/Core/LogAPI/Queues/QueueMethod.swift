@@ -11,4 +11,17 @@ package enum QueueMethod: String, CaseIterable, Sendable {
   case redrive = "/log.v1.Queues/RedriveJobs"
 
   package var path: String { rawValue }
+
+  /// The access rules must allow one of these on the queue. A redrive needs the first, and a discard the second.
+  package var actions: [String] {
+    switch self {
+    case .create: ["create"]
+    case .update: ["configure"]
+    case .describe, .list: ["describe"]
+    case .work: ["work"]
+    case .getJob, .listJobs: ["consume", "work"]
+    case .cancel: ["truncate"]
+    case .redrive: ["work", "truncate"]
+    }
+  }
 }

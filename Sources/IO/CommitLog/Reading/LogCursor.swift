@@ -34,6 +34,11 @@ package struct LogCursor: Sendable, Equatable {
     self.nextOffset = nextOffset
   }
 
+  /// Goes to any offset of a named log. On the way forward, it keeps what it knows about the log's parts.
+  package mutating func seek(to offset: UInt64) {
+    if offset < nextOffset { self = LogCursor(nextOffset: offset) } else { move(to: offset, nil) }
+  }
+
   mutating func move(to offset: UInt64, _ place: Place?) {
     nextOffset = offset
     self.place = place

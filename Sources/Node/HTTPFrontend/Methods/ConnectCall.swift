@@ -105,6 +105,8 @@ struct ConnectCall {
       case .ended(.failure(let status)): reply.fail(OperationError(status))
       }
     }
+    // No job may go to a worker that has left.
+    if method.path == QueueMethod.work.path { reply.exchange.isLive = true }
   }
 
   private func respond(_ message: [UInt8]) {

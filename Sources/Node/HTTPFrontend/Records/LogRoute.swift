@@ -2,24 +2,24 @@ import HTTP1
 import LogAPI
 import LogOperations
 
-/// A path below /v1/records, /v1/keys, /v1/cursors or /v1/groups.
+/// A path below /v1/records, /v1/keys, /v1/cursors, /v1/groups or /v1/queues.
 enum LogRoute {
   case records(log: String)
   case keys(log: String)
   case cursors(log: String)
   case cursor(log: String, name: String)
-  case work(group: String)
+  case work(WorkSource, name: String)
 
   init?(_ path: String) {
     if path.utf8.starts(with: "/v1/keys/".utf8) {
       self = .keys(log: String(path.dropFirst("/v1/keys/".count)))
       return
     }
-    if path.utf8.starts(with: "/v1/groups/".utf8) {
-      guard case let rest = path.dropFirst("/v1/groups/".count), rest.hasSuffix("/work") else {
+    for source in WorkSource.allCases where path.utf8.starts(with: source.prefix.utf8) {
+      guard case let rest = path.dropFirst(source.prefix.count), rest.hasSuffix("/work") else {
         return nil
       }
-      self = .work(group: String(rest.dropLast("/work".count)))
+      self = .work(source, name: String(rest.dropLast("/work".count)))
       return
     }
     let isRecords = path.utf8.starts(with: "/v1/records/".utf8)
@@ -43,7 +43,8 @@ enum LogRoute {
     case .keys: "/v1/keys/{log}"
     case .cursors: "/v1/cursors/{log}"
     case .cursor: "/v1/cursors/{log}/{name}"
-    case .work: "/v1/groups/{name}/work"
+    case .work(.group, _): "/v1/groups/{name}/work"
+    case .work(.queue, _): "/v1/queues/{name}/work"
     }
   }
 
@@ -76,4 +77,11 @@ enum LogRoute {
     case .work: []
     }
   }
+}
+
+/// From where a worker takes its records.
+enum WorkSource: CaseIterable {
+  case group, queue
+
+  var prefix: String { self == .group ? "/v1/groups/" : "/v1/queues/" }
 }

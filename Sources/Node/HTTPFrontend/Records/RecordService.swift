@@ -30,7 +30,7 @@ extension HTTPFrontend {
     }
     switch (route, method) {
     case (.records(let log), _): try append(to: log, service, reply, caller)
-    case (.work(let group), _): work(in: group, service, reply, caller)
+    case (.work(let source, let name), _): work(for: source, name, service, reply, caller)
     case (.keys(let log), _): try latest(in: log, service, reply, caller)
     case (.cursors(let log), _): listCursors(of: log, core, reply, caller)
     case (.cursor(let log, let name), .commitCursor):
@@ -64,11 +64,14 @@ extension HTTPFrontend {
         reason: .wrongMethod, "\(route.pattern) supports only \(allowed)")
     }
     if let log = route.log, TopicPartition(log) == nil { throw .noSuchLog(log) }
-    if case .work(let group) = route {
-      guard ShortName.isValid(group) else {
-        throw .badRequest("a group name has \(ShortName.rule)")
+    if case .work(let source, let name) = route {
+      let isGroup: Bool = source == .group
+      guard isGroup ? ShortName.isValid(name) : LogName.isValid(name) else {
+        throw .badRequest("a \(source) name has \(isGroup ? ShortName.rule : LogName.rule)")
       }
-      if let denial = gate.denial(to: caller) ?? gate.denial(of: ["group"], on: group, to: caller) {
+      if let denial = gate.denial(to: caller)
+        ?? gate.denial(of: [isGroup ? "group" : "work"], on: name, to: caller)
+      {
         throw denial
       }
     } else {

@@ -6,12 +6,7 @@ import LogOperations
 /// The decoded body of a worker's request.
 struct WorkBody: Sendable {
   private static let maxLogs: Int = 100
-  /// Decoded outputs take several times the memory that was counted for the body.
-  private static let maxOutputs: Int = 50_000
-  /// A request holds its memory while it waits, so one of more bytes waits no longer than this.
-  private static let large: (bytes: Int, waitMs: UInt32) = (64 << 10, 1_000)
   private static let maxIDBytes: Int = 64
-  private static let maxInstanceBytes: Int = 128
   private static let maxRetryAfterMs: UInt32 = 7 * 86_400_000
 
   /// What an output with headers says about a queue.
@@ -22,7 +17,10 @@ struct WorkBody: Sendable {
     case needsQueue
   }
 
+  let source: WorkSource
   private var request: WorkRequest
+  /// As it was sent; empty in the first request. `request` has that of a group.
+  private(set) var receipt: [UInt8] = []
   private var withHeaders: [(result: Int, output: Int, hint: JobHint)] = []
   /// The outputs whose value is a string without an encoding, each with that string as JSON.
   private var strings: [(result: Int, output: Int, quoted: [UInt8])] = []
@@ -37,9 +35,12 @@ struct WorkBody: Sendable {
 
   var waitMs: UInt32 { request.waitMs }
 
-  init(_ bytes: UnsafeRawBufferPointer, group: String, _ limits: ServiceLimits)
+  init(
+    _ bytes: UnsafeRawBufferPointer, for source: WorkSource, _ name: String, _ limits: ServiceLimits
+  )
     throws(OperationError)
   {
+    self.source = source
     try RecordLines.refuseWideText(bytes)
     let body = JSONPart(bytes: bytes, name: "the body")
     let members: [String: JSONPart] = try body.members(
@@ -49,28 +50,34 @@ struct WorkBody: Sendable {
     guard let worker = members["worker"] else {
       throw body.wrong("has no \"worker\": give each worker a name of its own")
     }
-    request = WorkRequest(group: group, worker: try worker.string())
+    request = WorkRequest(group: name, worker: try worker.string())
+    if source == .queue {
+      if let logs = members["logs"] {
+        throw logs.wrong("is only for groups: a queue is its own log")
+      }
+      request.records = 1
+    }
     for log in try members["logs"]?.elements(atMost: Self.maxLogs) ?? [] {
       request.logs.append(try log.string())
     }
     if let instance = members["instance"] {
       let text: [UInt8] = Array(try instance.string().utf8)
-      guard (1...Self.maxInstanceBytes).contains(text.count) else {
-        throw instance.wrong("must have 1 to \(Self.maxInstanceBytes) bytes")
+      guard (1...WorkRequest.maxInstanceBytes).contains(text.count) else {
+        throw instance.wrong("must have 1 to \(WorkRequest.maxInstanceBytes) bytes")
       }
       request.instance = text
     }
-    try readWishes(members, isLarge: bytes.count > Self.large.bytes)
+    try readWishes(members, isLarge: bytes.count > WorkRequest.large.bytes)
     request.leaseMs = try members["lease"]?.milliseconds(WorkRequest.leasesMs)
-    request.receipt = try members["receipt"]?.receipt()
+    if let given = members["receipt"] { try readReceipt(given) }
     var outputs: Int = 0
     for result in try members["results"]?.elements(atMost: WorkRequest.maxRecords) ?? [] {
       let parsed: WorkResult = try self.result(result, limits)
       request.results.append(parsed)
       outputs += parsed.outputs.count
-      guard outputs <= Self.maxOutputs else {
+      guard outputs <= WorkRequest.maxOutputs else {
         throw body.wrong(
-          "has more than \(Self.maxOutputs) outputs: send fewer results, and lower \"max\"")
+          "has more than \(WorkRequest.maxOutputs) outputs: send fewer results, and lower \"max\"")
       }
     }
     try readPurpose(members)
@@ -113,6 +120,15 @@ struct WorkBody: Sendable {
     return request
   }
 
+  private mutating func readReceipt(_ part: JSONPart) throws(OperationError) {
+    guard case let text = try part.string(), !text.isEmpty else { return }
+    receipt = text.utf8.count <= 2 * WorkReceipt.maxBytes ? Base64.decode(text) ?? [] : []
+    if source == .group { request.receipt = WorkReceipt(receipt) }
+    guard source == .group ? request.receipt != nil : !receipt.isEmpty else {
+      throw part.wrong(WorkRequest.damagedReceipt)
+    }
+  }
+
   /// Reads how the worker wants its next batch.
   private mutating func readWishes(_ members: [String: JSONPart], isLarge: Bool)
     throws(OperationError)
@@ -130,8 +146,8 @@ struct WorkBody: Sendable {
       guard encoding != nil else { throw name.wrong("must be json, text or base64") }
     }
     request.waitMs = try members["wait"]?.milliseconds(0...WorkRequest.maxWaitMs) ?? request.waitMs
-    guard isLarge, request.waitMs > Self.large.waitMs else { return }
-    request.waitMs = Self.large.waitMs
+    guard isLarge, request.waitMs > WorkRequest.large.waitMs else { return }
+    request.waitMs = WorkRequest.large.waitMs
     if members["wait"] != nil {
       adjustments.insert("the member wait counts as 1 in a request of over 64 KiB")
     }
@@ -256,7 +272,7 @@ struct WorkBody: Sendable {
 
   /// A value, a time or a log's name comes from one record's data, so only that record fails. Without a receipt there is none.
   private func fail(_ result: inout WorkResult, by error: OperationError) throws(OperationError) {
-    guard request.receipt != nil else { throw error }
+    guard !receipt.isEmpty else { throw error }
     result.failure = .invalidOutput(error.message)
   }
 }
@@ -284,15 +300,5 @@ extension JSONPart {
     let found: [JSONPart] = try elements(limit: limit)
     guard found.count <= limit else { throw wrong("has more than \(limit) elements") }
     return found
-  }
-
-  fileprivate func receipt() throws(OperationError) -> WorkReceipt? {
-    guard case let text = try string(), !text.isEmpty else { return nil }
-    guard text.utf8.count <= 2 * WorkReceipt.maxBytes,
-      let receipt = Base64.decode(text).flatMap(WorkReceipt.init)
-    else {
-      throw wrong("is damaged: send it as the last response had it, or begin without one")
-    }
-    return receipt
   }
 }

@@ -6,16 +6,18 @@ import LogAPI
 import LogOperations
 import NIOCore
 
-/// POST /v1/groups/<name>/work (docs/http-workers.md).
+/// POST /v1/groups/<name>/work and /v1/queues/<name>/work (docs/http-workers.md).
 extension HTTPFrontend {
-  func work(in group: String, _ service: LogService, _ reply: Reply, _ caller: Caller) {
+  func work(
+    for source: WorkSource, _ name: String, _ service: LogService, _ reply: Reply, _ caller: Caller
+  ) {
     reply.examineBody { [self] (parsed: Result<WorkBody, OperationError>) in
       switch parsed {
       case .success(let body): run(body, service.loop(on: reply.eventLoop), reply, caller)
       case .failure(let error): reply.fail(error)
       }
     } _: { bytes, _ throws(OperationError) in
-      try WorkBody(bytes, group: group, service.core.limits)
+      try WorkBody(bytes, for: source, name, service.core.limits)
     }
   }
 
@@ -35,18 +37,24 @@ extension HTTPFrontend {
     reply.run { [gate] () throws(OperationError) -> [UInt8] in
       defer { timer.cancel() }
       do throws(OperationError) {
-        var response: WorkResponse = try await WorkTurn.run(
-          body.completed(on: loop.core), by: gate.requester(caller, at: address), on: loop,
-          address: address)
-        for log in body.plainLogs.sorted()
-        where LogName.isValid(log) && loop.core.partitionCount(of: log) ?? 0 > 1
-          && gate.permits(caller.subject, action: "produce", on: log)
-        {
-          response.notes.append(
-            "outputs for \(log) go to its first partition: name a \"partitioner\", or write \(log)@0"
-          )
+        let (core, requester) = (loop.core, gate.requester(caller, at: address))
+        let request: WorkRequest = try await body.completed(on: core)
+        func notes() -> [String] {
+          body.plainLogs.sorted().filter {
+            LogName.isValid($0) && core.partitionCount(of: $0) ?? 0 > 1
+              && gate.permits(caller.subject, action: "produce", on: $0)
+          }.map {
+            "outputs for \($0) go to its first partition: name a \"partitioner\", or write \($0)@0"
+          }
         }
-        return response.json(loop.core, preferring: body.encoding)
+        guard body.source == .group else {
+          return try await QueueWork(request, receipt: body.receipt)
+            .run(on: core, by: requester, preferring: body.encoding, notes: notes)
+        }
+        var response: WorkResponse = try await WorkTurn.run(
+          request, by: requester, on: loop, address: address)
+        response.notes += notes()
+        return response.json(core, preferring: body.encoding)
       } catch {
         guard error.report.kind != .aborted else {
           throw OperationError(
@@ -71,17 +79,12 @@ extension WorkResponse {
     body.append("\",\"records\":[")
     var (log, text): (String?, RecordText) = (nil, RecordText(preferring: nil, in: ""))
     batch?.forEachItem { item in
-      body.append(log == nil ? "{\"id\":\"" : ",{\"id\":\"")
+      if log != nil { body.append(",") }
       if item.log != log {
         let usual: RecordText.Encoding = core.holdsJSON(item.log) ? .json : .text
         (log, text) = (item.log, RecordText(preferring: encoding ?? usual, in: ""))
       }
-      body.append(item.id)
-      // A log's name needs no escapes.
-      body.append("\",\"log\":\"")
-      body.append(item.log)
-      body.append("\",\"attempt\":")
-      body.append(item.attempt == 1 ? "1," : "\(item.attempt),")
+      body.beginItem(id: item.id, log: item.log, attempt: item.attempt)
       body.append("\"slot\":")
       body.append(String(item.slot))
       body.append(",\"epoch\":")
@@ -90,11 +93,29 @@ extension WorkResponse {
       text.writeMembers(item.record, at: item.offset, to: &body)
       body.append("}")
     }
+    body.append("]")
+    return json(after: &body)
+  }
+
+  /// Adds the last members to the object in `body`.
+  func json(after body: inout OutputBuffer) -> [UInt8] {
     let refusals: [String] = notAccepted.map {
       "{\"id\":\(JSONText.quoted($0.id)),\"reason\":\(JSONText.quoted($0.reason))}"
     }
-    body.append("],\"notAccepted\":[\(refusals.joined(separator: ","))],")
+    body.append(",\"notAccepted\":[\(refusals.joined(separator: ","))],")
     body.append("\"notes\":[\(notes.map { JSONText.quoted($0) }.joined(separator: ","))]}\n")
     return body.withUnsafeBytes { Array($0) }
+  }
+}
+
+extension OutputBuffer {
+  /// Opens the object of a record for a worker. Neither its id nor a log's name needs escapes.
+  mutating func beginItem(id: String, log: String, attempt: UInt64) {
+    append("{\"id\":\"")
+    append(id)
+    append("\",\"log\":\"")
+    append(log)
+    append("\",\"attempt\":")
+    append(attempt == 1 ? "1," : "\(attempt),")
   }
 }

@@ -62,6 +62,19 @@ extension GroupCommand {
   }
 }
 
+extension QueueMethod {
+  package var isAdministrative: Bool {
+    switch self {
+    case .create, .update, .cancel, .redrive: true
+    case .describe, .list, .work, .getJob, .listJobs: false
+    }
+  }
+
+  func changes(of queue: String, by request: [UInt8]) -> [AdministrativeChange] {
+    isAdministrative ? [AdministrativeChange(path, of: queue, .request(request, path: path))] : []
+  }
+}
+
 extension KafkaGroupRequest.Action {
   func changes(of group: String) -> [AdministrativeChange] {
     switch self {

@@ -86,35 +86,9 @@ struct ParsedCommit {
       throw .invalid(
         "appends", "no slot advances, so a repeat of the request would append them again")
     }
-    let (outputs, caller, limits) = (GroupOutputs(), GroupOutputs.caller(), validator.limits)
-    let reader = ProduceRequestReader(.init(records: limits.batchRecords, headers: limits.headers))
-    defer { withExtendedLifetime(reader) {} }
-    var records = 0
-    var distinct: DistinctLogs = DistinctLogs()
-    for (place, bytes) in appends.enumerated() {
-      var request = ParsedRequest(bytes, reader)
-      if let error = request.error { throw .undecodable("ProduceRequest", error) }
-      var field: String { "appends[\(place)].log" }
-      let name = try LogName.produced(
-        to: request.view.log, with: request.view.partitioner, field: field)
-      // A queue may get outputs under both of its names.
-      let suffix: String = LogName.needsQueue(request.view.log) ? LogName.queueSuffix : ""
-      try distinct.add(name + suffix, request.view.partitioner, field: field)
-      guard request.view.producerID == 0, !request.view.inlineFailures else {
-        throw .invalid(
-          "appends[\(place)]", "producer_id and inline_failures cannot be set in a commit")
-      }
-      records += max(1, request.view.recordCount)
-      guard records <= limits.batchRecords else {
-        throw .invalid("appends", "more than \(limits.batchRecords) records in all")
-      }
-      if let refusal = validator.add(
-        &request, log: LogName.stored(name), to: outputs.batch, for: caller)
-      {
-        throw refusal
-      }
-      logs.append(name)
-    }
-    commit.outputs = outputs
+    let outputs = GroupOutputs()
+    var parsed = ParsedAppends(into: outputs, validator)
+    for append in appends { try parsed.add(append) }
+    (commit.outputs, logs) = (outputs, parsed.logs)
   }
 }

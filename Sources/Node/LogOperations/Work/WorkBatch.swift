@@ -1,5 +1,5 @@
 package import LogAPI
-import Protobuf
+package import Protobuf
 
 /// The records of a `SlotPage` that a worker gets, and their receipt. Without I/O.
 package struct WorkBatch: Sendable {
@@ -98,7 +98,15 @@ package struct WorkBatch: Sendable {
     RecordView, offset: UInt64
   ) {
     _ = try reader.next()
-    let content: UnsafeRawBufferPointer = try reader.content()
+    return try RecordView.withOffset(stored: reader.content())
+  }
+}
+
+extension RecordView {
+  /// - Parameter content: a verified record.
+  package static func withOffset(stored content: UnsafeRawBufferPointer) throws(ProtobufError)
+    -> (RecordView, offset: UInt64)
+  {
     guard let record = RecordView(stored: content) else { throw .truncated }
     var fields = WireReader(content)
     while let tag = try fields.next() {

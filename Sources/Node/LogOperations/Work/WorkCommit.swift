@@ -112,19 +112,23 @@ extension GroupProgress {
 }
 
 extension WorkResult.Failure {
-  fileprivate func write(to step: inout GroupProgress) {
+  /// What is stored as the record's error. It is never empty: that would be no failure.
+  package var text: String {
+    let error: String
     switch self {
-    case .error(let text): step.error = text
-    case .invalidOutput(let why): step.error = "invalid output: \(why)"
+    case .error(let text), .rejected(let text): error = text
+    case .invalidOutput(let why): error = "invalid output: \(why)"
     case .retryAfter(let milliseconds, let text):
       let fraction = Double(milliseconds) / 1_000
       let seconds: String = milliseconds % 1_000 == 0 ? "\(milliseconds / 1_000)" : "\(fraction)"
-      step.error = text.isEmpty ? "the handler has asked for a retry after \(seconds) s" : text
-      step.retryAfterMs = max(1, milliseconds)
-    case .rejected(let text): (step.error, step.neverRetry) = (text, true)
+      error = text.isEmpty ? "the handler has asked for a retry after \(seconds) s" : text
     }
-    // A step without a text would be no failure.
-    step.error =
-      step.error.isEmpty ? "the worker has named no cause" : ParsedCommit.shortened(step.error)
+    return error.isEmpty ? "the worker has named no cause" : ParsedCommit.shortened(error)
+  }
+
+  fileprivate func write(to step: inout GroupProgress) {
+    step.error = text
+    if case .retryAfter(let milliseconds, _) = self { step.retryAfterMs = max(1, milliseconds) }
+    if case .rejected = self { step.neverRetry = true }
   }
 }

@@ -13,7 +13,15 @@ package struct WorkRequest: Sendable {
   package static let maxRecords: Int = 1_000
   package static let maxWaitMs: UInt32 = 60_000
   package static let leasesMs: ClosedRange<UInt32> = 100...3_000_000
+  package static let maxInstanceBytes: Int = 128
+  /// Decoded outputs take several times the memory that was counted for the request.
+  package static let maxOutputs: Int = 50_000
+  /// A request holds its memory while it waits, so one of more bytes waits no longer than this.
+  package static let large: (bytes: Int, waitMs: UInt32) = (64 << 10, 1_000)
+  package static let damagedReceipt: String =
+    "is damaged: send it as the last response had it, or begin without one"
 
+  /// Or the queue.
   package let group: String
   package let worker: String
   /// Differs for each start of the worker; empty if it has named none.
@@ -64,7 +72,9 @@ package struct WorkResponse: Sendable {
   /// Nil if the worker is no member.
   package internal(set) var receipt: WorkReceipt?
   package internal(set) var batch: WorkBatch?
-  package internal(set) var notAccepted: [(id: String, reason: String)] = []
+  package var notAccepted: [(id: String, reason: String)] = []
   /// Sentences for whoever runs the worker.
   package var notes: [String] = []
+
+  package init() {}
 }

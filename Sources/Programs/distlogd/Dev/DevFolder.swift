@@ -156,7 +156,7 @@ final class DevFolder {
     if !policy.contains("token:\(subject)") {
       let rules = [
         "consume", "describe", "cluster.read", "group", "cursor", "produce", "create", "configure",
-        "transaction",
+        "transaction", "work",
       ].map {
         "p, token:\(subject), *, \($0)\n"
       }

@@ -1,0 +1,222 @@
+import ClusterProtocol
+import CommitLog
+import Coordinators
+import Jobs
+import ReplicaAccess
+import LogAPI
+import LogState
+import Protobuf
+
+/// One request about the jobs of a queue, on the leader, which has applied all acknowledged changes.
+struct JobCommands {
+  private typealias Described = (info: JobInfo, job: WaitingJob?)
+
+  /// Default and maximum number of jobs in a response, which takes no further ones after so many bytes.
+  private static let page: (jobs: Int, bytes: Int) = (100, 2 << 20)
+  /// How often a job is looked up that keeps changing before it is read.
+  private static let maxLookups: Int = 8
+  private static let lists: [JobState: JobList] = [
+    .dead: .dead, .running: .running, .delayed: .retrying,
+  ]
+
+  let queue: QueueHandle
+  let caller: Requester
+
+  func get(_ request: JobRequest) async throws(OperationError) -> JobInfo {
+    try await lookUp(request).info
+  }
+
+  func list(_ request: ListJobsRequest) async throws(OperationError) -> ListJobsResponse {
+    guard let list = Self.lists[request.state] else {
+      throw .invalid(
+        "state", "must be JOB_DEAD, JOB_RUNNING or JOB_DELAYED; to see all jobs, read the queue")
+    }
+    let limit: Int = min(Self.page.jobs, request.limit == 0 ? .max : Int(request.limit))
+    var (response, bytes, next) = (ListJobsResponse(), 0, request.fromOffset)
+    // Jobs can change before they are read, and a page with `more` needs a last one to go on from.
+    repeat {
+      let found: [FoundJob] = try await find(.list(list, from: next, limit: limit + 1))
+      response.more = found.count > limit
+      for job in found.prefix(limit) {
+        next = job.offset.map { $0 + 1 } ?? next
+        guard let info = try await describe(job)?.info else { continue }
+        bytes += info.serialized().count
+        guard bytes <= Self.page.bytes || response.jobs.isEmpty else {
+          response.more = true
+          break
+        }
+        response.jobs.append(info)
+      }
+    } while response.more && response.jobs.isEmpty
+    return response
+  }
+
+  /// A job that has ended already is only described.
+  func cancel(_ request: JobRequest) async throws(OperationError) -> JobInfo {
+    var (info, job): Described = try await lookUp(request)
+    guard let job else { return info }
+    if try await queue.submit(.cancel(job)) == .changed(jobs: 1) {
+      info.state = .cancelled
+    } else {
+      if let newer = try? await get(request), newer.offset == info.offset { return newer }
+      info.state = .finished
+    }
+    (info.record, info.worker, info.dueUnixNano) = (nil, "", 0)
+    return info
+  }
+
+  func redrive(_ request: RedriveJobsRequest) async throws(OperationError) -> RedriveJobsResponse {
+    let (count, most) = (request.offsets.count + request.ids.count, QueueRequest.maxChosen)
+    guard request.all == (count == 0), count <= most else {
+      throw .invalid("offsets", "give either `all`, or 1 to \(most) offsets and ids")
+    }
+    var response = RedriveJobsResponse()
+    func change(_ jobs: [FoundJob]) async throws(OperationError) {
+      let offsets: [UInt64] = Set(jobs.compactMap(\.offset)).sorted()
+      guard !offsets.isEmpty,
+        case .changed(let jobs) = try await queue.submit(
+          .redrive(offsets, discards: request.discard))
+      else { return }
+      response.count += UInt64(jobs)
+    }
+    if request.all {
+      var rest: Range<UInt64> = try queue.log().offsets
+      do throws(OperationError) {
+        while !rest.isEmpty {
+          let dead: [FoundJob] = try await find(.list(.dead, from: rest.lowerBound, limit: most))
+          try await change(dead)
+          rest = min(dead.last?.offset.map { $0 + 1 } ?? .max, rest.upperBound)..<rest.upperBound
+        }
+      } catch {
+        guard response.count > 0 else { throw error }
+        throw OperationError(
+          reason: .outcomeUnknown, "stopped after \(response.count) jobs: \(error.message)")
+      }
+    } else {
+      try await change(deadJobs(request.offsets.map { ("", $0) } + request.ids.map { ($0, 0) }))
+    }
+    response.queue = try await queue.infoAfterChange()
+    return response
+  }
+
+  // MARK: Finding jobs
+
+  private func deadJobs(_ chosen: [(id: String, offset: UInt64)]) async throws(OperationError)
+    -> [FoundJob]
+  {
+    var names: [JobName] = []
+    for (id, offset) in chosen { names.append(try name(id, offset)) }
+    let found: [FoundJob] = try await find(.find(names))
+    for (place, (id, offset)) in chosen.enumerated() {
+      // The answer does not say which names it has left out.
+      let job: FoundJob? =
+        found.count == names.count ? found[place] : try await find(.find([names[place]])).first
+      guard let job else { throw missing(id, offset) }
+      guard job.state != .dead else { continue }
+      throw OperationError(
+        reason: .jobNotDead, "the job \(Self.text(id, offset)) is not dead: nothing was changed",
+        metadata: [("log", queue.name)])
+    }
+    return found.count == names.count ? found : try await find(.find(names))
+  }
+
+  private func lookUp(_ request: JobRequest) async throws(OperationError) -> Described {
+    guard request.id.isEmpty || request.offset == 0 else {
+      throw .invalid("offset", "cannot be combined with `id`")
+    }
+    let name: JobName = try name(request.id, request.offset)
+    for _ in 0..<Self.maxLookups {
+      guard let found = try await find(.find([name])).first else {
+        throw missing(request.id, request.offset)
+      }
+      guard var described = try await describe(found) else { continue }
+      if !request.id.isEmpty { described.info.id = request.id }
+      return described
+    }
+    throw OperationError(
+      reason: .notReady, "the job changes faster than it can be read",
+      retryAfter: .milliseconds(200))
+  }
+
+  private func name(_ id: String, _ offset: UInt64) throws(OperationError) -> JobName {
+    guard !id.isEmpty else { return .offset(offset) }
+    guard id.utf8.count <= JobHeaders.maxIDBytes else {
+      throw .invalid("id", "a job's id has at most \(JobHeaders.maxIDBytes) bytes")
+    }
+    let settings: QueueSettings = try queue.log().settings.queue ?? QueueSettings()
+    return .id(Array(id.utf8).withUnsafeBytes(settings.id))
+  }
+
+  private func find(_ action: QueueRequest.Action) async throws(OperationError) -> [FoundJob] {
+    guard case .found(let jobs) = try await queue.submit(action) else { throw .notReady }
+    return jobs
+  }
+
+  private func missing(_ id: String, _ offset: UInt64) -> OperationError {
+    let why: String = id.isEmpty ? "" : ": it was never added, or has ended before the id window"
+    return OperationError(
+      reason: .jobNotFound, "the queue \"\(queue.name)\" has no job \(Self.text(id, offset))\(why)",
+      metadata: [("log", queue.name)])
+  }
+
+  private static func text(_ id: String, _ offset: UInt64) -> String {
+    id.isEmpty ? "at offset \(offset)" : "with the id \(id.debugDescription)"
+  }
+
+  // MARK: Reading them
+
+  /// Nil if the job's record or note has been removed since it was found.
+  private func describe(_ found: FoundJob) async throws(OperationError) -> Described? {
+    var (info, note): (JobInfo, JobNote) = (JobInfo(), JobNote())
+    if let offset = found.note {
+      guard let stored = try await read(offset, of: LogTable.notesID(of: queue.id)),
+        let decoded = try? JobNote(serialized: stored.record.value)
+      else { return nil }
+      (note, info.changedUnixNano) = (decoded, stored.record.timestampUnixNano)
+    }
+    (info.offset, info.attempts) = (found.offset ?? note.offset, note.attempts)
+    // Errors often quote their job.
+    let mayRead: Bool = QueueMethod.getJob.actions.contains { caller.permits($0, queue.name) }
+    if mayRead { info.error = note.error }
+    guard found.state != .finished else {
+      let ends: [JobNote.Fate: JobState] = [
+        .handled: .handled, .cancelled: .cancelled, .discarded: .discarded,
+      ]
+      info.state = ends[note.fate] ?? .finished
+      return (info, nil)
+    }
+    guard let stored = try await read(info.offset, of: queue.id) else { return nil }
+    let settings: QueueSettings = try queue.log().settings.queue ?? QueueSettings()
+    let job: WaitingJob = stored.content.withUnsafeBytes { content in
+      let headers = JobHeaders(content)
+      if mayRead, let id = headers.id { info.id = String(decoding: id, as: UTF8.self) }
+      return settings.job(headers, at: RecordPlace(offset: info.offset, bytes: stored.bytes))
+    }
+    if mayRead { info.record = stored.record }
+    switch found.state {
+    case .waiting(let now):
+      let isAtOnce: Bool = found.note == nil && job.isImmediate
+      info.dueUnixNano = found.note == nil ? job.due : note.until
+      info.state = isAtOnce || info.dueUnixNano <= now ? .ready : .delayed
+    case .running(let worker): (info.state, info.worker) = (.running, worker)
+    case .dead, .finished: info.state = .dead
+    }
+    return (info, job)
+  }
+
+  private func read(_ offset: UInt64, of log: UInt64) async throws(OperationError)
+    -> (record: LogAPI.Record, content: [UInt8], bytes: UInt32)?
+  {
+    let found: ([UInt8], UInt64)? = try await queue.core.jobReaders.read(
+      log, on: queue.core, upTo: offset, for: caller.subject
+    ) { (reader, log) throws(JobReader.Failure) in
+      var found: ([UInt8], UInt64)?
+      try reader.read(offset..<offset + 1, of: log) { found = (Array($0.content), $1) }
+      return found
+    }.mapError { queue.core.failure(of: $0.error) }.get()
+    guard let (content, bytes) = found, let record = try? LogAPI.Record(serialized: content) else {
+      return nil
+    }
+    return (record, content, UInt32(clamping: bytes))
+  }
+}

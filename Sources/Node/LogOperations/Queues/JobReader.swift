@@ -1,0 +1,78 @@
+import CommitLog
+import ReplicaAccess
+import LogState
+import Synchronization
+
+/// Reads the records of jobs and notes by their offsets. One thread at a time may use it.
+final class JobReader: @unchecked Sendable {
+  /// The record at this offset cannot be read.
+  struct Failure: Error, ReadResult {
+    let offset: UInt64
+    /// Nil if it is not in memory.
+    let cause: CommitLogError?
+
+    var error: CommitLogError { cause ?? .needsStore }
+    var needsBucket: Bool { cause == .needsStore }
+  }
+
+  private let reader: LogReader<LinuxDisk>
+  /// Jobs mostly follow each other, so the next read goes on from here.
+  private var cursor = LogCursor(nextOffset: 0)
+  private var cursorLog: UInt64 = 0
+
+  init(_ reader: LogReader<LinuxDisk>) { self.reader = reader }
+
+  /// Passes the records that are not removed to `body`, each with its share of the log's bytes.
+  func read(
+    _ offsets: Range<UInt64>, of log: NamedLog, _ body: (StoredRecords.Element, UInt64) -> Void
+  ) throws(Failure) {
+    if exchange(&cursorLog, with: log.id) != log.id { cursor = LogCursor(nextOffset: 0) }
+    cursor.seek(to: offsets.lowerBound)
+    while cursor.nextOffset < offsets.upperBound {
+      let outcome: ReadOutcome
+      do {
+        outcome = try reader.readSized(
+          &cursor, of: log.parts, limit: offsets.upperBound, maxBytes: 1 << 20, body)
+      } catch {
+        throw Failure(offset: cursor.nextOffset, cause: error)
+      }
+      if outcome == .atEnd { return }
+      if outcome == .wouldBlock { throw Failure(offset: cursor.nextOffset, cause: nil) }
+    }
+  }
+}
+
+/// Lends readers to the tasks that serve queues, so that a record in memory needs no other thread. Any thread.
+final class JobReaders: Sendable {
+  /// Has at most one for each thread that runs tasks.
+  private let idle: Mutex<[JobReader]> = Mutex([])
+
+  /// Runs `work` with the committed state of a log: at once if its records are in memory, and otherwise again on a reader thread.
+  /// - Parameter last: the highest offset that `work` reads.
+  /// - Returns: nil as the value if the log was deleted.
+  func read<Value: Sendable>(
+    _ id: UInt64, on core: LogServiceCore, upTo last: UInt64, for subject: String,
+    _ work: @escaping @Sendable (JobReader, NamedLog) throws(JobReader.Failure) -> Value?
+  ) async -> Result<Value?, JobReader.Failure> {
+    guard var known = core.runner.log(id: id) else { return .success(nil) }
+    if known.offsets.upperBound <= last {
+      // An answer can be ahead of the state that readers see.
+      _ = await core.runner.linearizableEnd()
+      known = core.runner.log(id: id) ?? known
+      guard last < known.offsets.upperBound else {
+        return .failure(.init(offset: last, cause: nil))
+      }
+    }
+    let reader: JobReader =
+      idle.withLock { $0.popLast() } ?? JobReader(LogReader(log: core.runner.log, reach: .memory))
+    let quick = Result { () throws(JobReader.Failure) in try work(reader, known) }
+    idle.withLock { $0.append(reader) }
+    guard case .failure = quick else { return quick }
+    return await core.coldReads.run(for: subject, until: .now + BucketThreads.patience) {
+      [known] attempt in
+      Result { () throws(JobReader.Failure) in
+        try work(JobReader(attempt.readers.logReader), known)
+      }
+    }
+  }
+}

@@ -1,0 +1,148 @@
+import ClusterProtocol
+import CommitLog
+import Coordinators
+import Jobs
+import ReplicaAccess
+import LogAPI
+import Replication
+import LogState
+import Protobuf
+
+/// One turn of a queue's worker on the leader: submits its results, waits for its next jobs, and reads them.
+struct LeaderTurn {
+  /// How long a job waits whose record cannot be read.
+  private static let unreadablePauseMs: UInt32 = 5_000
+
+  let queue: QueueHandle
+  let caller: Requester
+  /// Without its results.
+  let turn: QueueTurn
+
+  /// Returns the encoded response.
+  /// - Parameter call: from `OpenTurns`.
+  func run(_ request: [UInt8], call: UInt64) async throws(OperationError) -> [UInt8] {
+    var results: JobResults = try request.withUnsafeBytes { bytes in
+      Result { () throws(OperationError) in try JobResults(bytes, queue.core.validator) }
+    }.get()
+    var grant: QueueGrant = try await submit(&results, call: call)
+    var notes: [String] = results.notes + grant.died.map { "the job at offset \($0) is dead" }
+    if grant.unanswered > 0, turn.purpose == .next {
+      notes.append("jobs without a result are not handled, and come again")
+    }
+    var jobs: [UInt8] = []
+    switch await encoded(grant.jobs) {
+    case .success(let found): jobs = found ?? []
+    case .failure(let failure):
+      let why: String = "the job cannot be read: " + queue.core.failure(of: failure.error).message
+      let delay: JobVerdict.Kind = .retryAfter(
+        milliseconds: Self.unreadablePauseMs, ParsedCommit.shortened(why))
+      grant.turn = try await leave(at: grant.turn, [JobVerdict(failure.offset, delay)]).turn
+      notes.append("at offset \(failure.offset), \(why)")
+    }
+    if jobs.isEmpty, turn.purpose == .next, (try? queue.log())?.settings.queue?.isPaused == true {
+      notes.append("the queue is paused")
+    }
+    var writer = WireWriter(capacity: 64)
+    QueueReceipt(instance: turn.instance, turn: grant.turn).write(to: &writer, as: 1)
+    if !grant.notAccepted.isEmpty || !notes.isEmpty || grant.hasLeaseEnded {
+      var rest = WorkQueueResponse()
+      (rest.notAccepted, rest.notes, rest.leaseEnded) = (
+        grant.notAccepted, notes, grant.hasLeaseEnded
+      )
+      rest.write(to: &writer)
+    }
+    writer.withUnsafeBytes { jobs += $0 }
+    return jobs
+  }
+
+  private func submit(_ results: inout JobResults, call: UInt64) async throws(OperationError)
+    -> QueueGrant
+  {
+    if let (log, job) = results.logs.first(where: { !caller.permits("produce", $0.key) }) {
+      // An expired token denies everything, and its worker repeats the request with a new one.
+      try queue.rights?.check()
+      let denial: OperationError = .aclDenied(
+        subject: caller.subject, action: "produce", object: log)
+      throw await end(by: denial, inOutputOf: job, results)
+    }
+    var next: QueueTurn = turn
+    (next.outputs, next.call) = (results.outputs, call)
+    while true {
+      next.results = results.verdicts
+      let outcome: CommandOutcome = await withTaskCancellationHandler {
+        await queue.request(.work(next))
+      } onCancel: { [runner = queue.core.runner, id = queue.id] in
+        Task { await runner.request(.queue(QueueRequest(id, .withdraw(call: call))), by: nil) }
+      }
+      do throws(OperationError) {
+        guard case .work(let grant) = try queue.result(of: outcome, of: .work(next)) else {
+          throw .notReady
+        }
+        return grant
+      } catch {
+        guard case .outputs(let job, _)? = outcome.answer(as: Coordinators.QueueRefusal.self) else {
+          throw error
+        }
+        if error.endsWorker { throw await end(by: error, inOutputOf: job, results) }
+        guard error.report.kind == .invalidArgument, results.fail(job, byOutput: error.message)
+        else { throw error }
+      }
+    }
+  }
+
+  /// A missing log or right ends the worker. Its jobs must neither wait for its lease, nor be blamed.
+  private func end(by error: OperationError, inOutputOf job: UInt64, _ results: JobResults) async
+    -> OperationError
+  {
+    let withoutOutputs: [JobVerdict] = results.verdicts.filter {
+      if case .handled(let outputs) = $0.kind { outputs.isEmpty } else { true }
+    }
+    _ = try? await leave(at: turn.turn, withoutOutputs)
+    var report: ErrorReport = error.report
+    report.message += " (an output of the job at offset \(job) of \"\(queue.name)\")"
+    report.metadata += [("record_log", queue.name), ("record_offset", "\(job)")]
+    return .reported(report)
+  }
+
+  private func leave(at number: UInt64, _ results: [JobVerdict]) async throws(OperationError)
+    -> QueueGrant
+  {
+    var last: QueueTurn = turn
+    (last.turn, last.purpose, last.results) = (number, .leave, results)
+    guard case .work(let grant) = try await queue.submit(.work(last)) else { throw .notReady }
+    return grant
+  }
+
+  /// The field `jobs` of the response, with the records as they are stored. Leaves out those that are cancelled.
+  private func encoded(_ jobs: [TakenJob]) async -> Result<[UInt8]?, JobReader.Failure> {
+    guard let last = jobs.lazy.map(\.place.offset).max() else { return .success(nil) }
+    return await queue.core.jobReaders.read(
+      queue.id, on: queue.core, upTo: last, for: caller.subject
+    ) { (reader, log) throws(JobReader.Failure) in
+      var writer = WireWriter(capacity: jobs.reduce(0) { $0 + Int($1.place.bytes) + 32 })
+      var start: Int = 0
+      while start < jobs.count {
+        let first: UInt64 = jobs[start].place.offset
+        var count: Int = 1
+        while start + count < jobs.count, jobs[start + count].place.offset == first + UInt64(count)
+        {
+          count += 1
+        }
+        try reader.read(first..<first + UInt64(count), of: log) { record, _ in
+          writer.nested(2) {
+            $0.bytes(1, record.content, always: true)
+            $0.varint(2, UInt64(jobs[start + Int(record.offset - first)].attempts) + 1)
+          }
+        }
+        start += count
+      }
+      return writer.withUnsafeBytes { written in
+        var bytes: [UInt8] = []
+        // The other fields follow.
+        bytes.reserveCapacity(written.count + 32)
+        bytes += written
+        return bytes
+      }
+    }
+  }
+}

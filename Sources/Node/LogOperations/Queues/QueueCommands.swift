@@ -1,0 +1,68 @@
+import ClusterProtocol
+import ReplicaAccess
+import LogAPI
+import Replication
+import LogState
+
+/// One request about queues as a whole, on the leader, which has applied all acknowledged changes.
+struct QueueCommands {
+  /// Default and maximum number of queues in a response.
+  private static let queuesPerPage: Int = 100
+
+  let core: LogServiceCore
+  let caller: Requester
+  let rights: CallRights
+
+  func queue(_ name: String) throws(OperationError) -> QueueHandle {
+    try QueueHandle(name, core, rights: rights)
+  }
+
+  func jobs(of name: String) throws(OperationError) -> JobCommands {
+    JobCommands(queue: try queue(name), caller: caller)
+  }
+
+  func create(_ request: CreateQueueRequest) async throws(OperationError) -> QueueInfo {
+    guard !LogName.isReserved(request.queue), !LogName.isPermanent(request.queue) else {
+      throw .invalid("queue", "the name \"\(request.queue)\" is reserved")
+    }
+    let settings: LogSettings = try (request.config ?? QueueConfig()).settings(isNew: true)
+    return try await change(request.queue, .create(settings, ifNotExists: request.ifNotExists))
+  }
+
+  func update(_ request: UpdateQueueRequest) async throws(OperationError) -> QueueInfo {
+    let settings: LogSettings = try (request.config ?? QueueConfig()).settings(isNew: false)
+    return try await change(queue(request.queue).name, .update(settings))
+  }
+
+  func list(_ request: ListQueuesRequest) async throws(OperationError) -> ListQueuesResponse {
+    guard LogName.isLogPrefix(request.after) else {
+      throw .invalid("after", "a queue's name has \(LogName.rule)")
+    }
+    var response = ListQueuesResponse()
+    guard LogName.isLogPrefix(request.prefix) else { return response }
+    let limit: Int = min(Self.queuesPerPage, request.limit == 0 ? .max : Int(request.limit))
+    var found: [QueueHandle] = []
+    core.runner.logs.named.forEach(request.prefix, after: request.after) { log in
+      if log.isQueue, caller.permits("describe", log.name) {
+        found.append(QueueHandle(log, core, rights: rights))
+      }
+      return found.count <= limit
+    }
+    response.queues = try await QueueHandle.infos(of: Array(found.prefix(limit)))
+    response.more = found.count > limit
+    return response
+  }
+
+  private func change(_ name: String, _ action: LogRequest.Action) async throws(OperationError)
+    -> QueueInfo
+  {
+    let outcome: CommandOutcome = await core.runner.change(
+      LogRequest(name, action, by: caller.subject), by: rights)
+    switch (outcome, core.runner.failure(of: outcome)) {
+    case (.log(let log), _): return try await QueueHandle(log, core, rights: nil).infoAfterChange()
+    case (_, .log(.queue(_, .notAQueue))?): throw .notAQueue(name)
+    case (_, let failure?): throw OperationError(failure)
+    case (_, nil): return try await queue(name).info()
+    }
+  }
+}

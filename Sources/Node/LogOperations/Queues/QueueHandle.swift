@@ -1,0 +1,125 @@
+import ClusterProtocol
+import Coordinators
+import ReplicaAccess
+import LogAPI
+import Replication
+import LogState
+
+/// One queue on the leader, as one caller uses it: submits requests to its coordinator.
+struct QueueHandle: Sendable {
+  /// Leaves room for other commands.
+  private static let maxCountsAtOnce: Int = 25
+
+  let id: UInt64
+  let name: String
+  let core: LogServiceCore
+  /// Nil for the server itself.
+  let rights: CallRights?
+
+  init(_ log: NamedLog, _ core: LogServiceCore, rights: CallRights?) {
+    (id, name, self.core, self.rights) = (log.id, log.name, core, rights)
+  }
+
+  /// Looks the name up in this server's committed state.
+  init(_ name: String, _ core: LogServiceCore, rights: CallRights?) throws(OperationError) {
+    guard let log = core.runner.logs.named[name], log.isQueue else {
+      guard !core.mayBeNew(name) else {
+        throw OperationError(
+          reason: .logNotFound,
+          "no queue \"\(name)\": check the name with `queue list`, or create it with `queue create`",
+          metadata: [("log", name)])
+      }
+      throw .notAQueue(name)
+    }
+    self.init(log, core, rights: rights)
+  }
+
+  /// The log of its jobs, as it is committed now.
+  func log() throws(OperationError) -> NamedLog {
+    guard let log = core.runner.log(id: id) else { throw .logDeleted(name) }
+    return log
+  }
+
+  func info() async throws(OperationError) -> QueueInfo {
+    guard case .counts(let counts) = try await submit(.count) else { throw .notReady }
+    let log: NamedLog = try log()
+    var info = QueueInfo()
+    (info.name, info.config) = (name, QueueConfig(log.settings))
+    (info.ready, info.delayed) = (counts.ready, counts.delayed)
+    (info.running, info.dead) = (counts.running, counts.dead)
+    (info.oldestReadyMs, info.workers) = (counts.oldestWait / 1_000_000, UInt32(counts.workers))
+    (info.handled, info.failures) = (counts.handled, counts.failures)
+    (info.duplicates, info.bytes) = (counts.duplicates, log.bytes)
+    (info.counting, info.idWindowShrunk) = (counts.isCounting, counts.hasShrunkWindow)
+    info.createdUnixNano = log.created
+    return info
+  }
+
+  /// By name, and without those that were deleted meanwhile. Several share each wait for a write.
+  static func infos(of queues: [QueueHandle]) async throws(OperationError) -> [QueueInfo] {
+    var all: [QueueInfo] = []
+    for start in stride(from: 0, to: queues.count, by: maxCountsAtOnce) {
+      let results = await withTaskGroup(of: Result<QueueInfo, OperationError>.self) { group in
+        for queue in queues[start...].prefix(maxCountsAtOnce) {
+          group.addTask { await .of(queue.info) }
+        }
+        return await group.reduce(into: []) { $0.append($1) }
+      }
+      for result in results {
+        do { all.append(try result.get()) } catch {
+          guard error.reason == .logNotFound else { throw error }
+        }
+      }
+    }
+    return all.sorted { $0.name < $1.name }
+  }
+
+  /// Its error does not say that nothing was changed, so the request is not sent to the next leader.
+  func infoAfterChange() async throws(OperationError) -> QueueInfo {
+    do { return try await info() } catch {
+      throw OperationError(
+        reason: .outcomeUnknown,
+        "the change is stored, but the queue cannot be described: \(error.message)")
+    }
+  }
+
+  func submit(_ action: QueueRequest.Action) async throws(OperationError) -> QueueOutcome {
+    try result(of: await request(action), of: action)
+  }
+
+  func request(_ action: QueueRequest.Action) async -> CommandOutcome {
+    await core.runner.request(.queue(QueueRequest(id, action)), by: rights)
+  }
+
+  func result(of outcome: CommandOutcome, of action: QueueRequest.Action) throws(OperationError)
+    -> QueueOutcome
+  {
+    if let result = outcome.answer(as: QueueOutcome.self) { return result }
+    switch outcome.answer(as: Coordinators.QueueRefusal.self) {
+    case .notFound?: throw .logDeleted(name)
+    case .tooManyWorkers(let limit)?:
+      throw OperationError(
+        reason: .tooManyMembers, "the queues have \(limit) workers, which is the limit",
+        metadata: [("limit", "\(limit)")], retryAfter: .seconds(5))
+    case .outputs(_, let failure)?: throw OperationError(failure, isIdempotent: true)
+    case .notReady?:
+      throw OperationError(
+        reason: .notReady, "the leader has not read the queue \"\(name)\" yet",
+        retryAfter: .milliseconds(200))
+    case nil:
+      // A repeated redrive would fail, or take jobs that have died again.
+      let mayBeRepeated: Bool = if case .redrive = action { false } else { true }
+      throw OperationError(
+        core.runner.failure(of: outcome) ?? .noLeader, isIdempotent: mayBeRepeated)
+    }
+  }
+}
+
+extension OperationError {
+  static func notAQueue(_ name: String) -> Self {
+    Self(
+      reason: .notAQueue,
+      "\"\(name)\" is a log, not a queue: read it with a group, or create a queue with another name",
+      metadata: [("log", name)])
+  }
+}

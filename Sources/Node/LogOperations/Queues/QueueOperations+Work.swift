@@ -1,0 +1,63 @@
+import Coordinators
+import ReplicaAccess
+import LogAPI
+import Replication
+import Protobuf
+
+extension QueueOperations {
+  /// Runs an encoded `WorkQueueRequest`, and returns the encoded response. If the task is cancelled, the wait ends.
+  package func work(_ bytes: [UInt8], by caller: Requester) async throws(OperationError) -> [UInt8]
+  {
+    let request = try SerializedTurn(bytes, by: caller.subject)
+    let rights: CallRights = try await admit(caller, to: QueueMethod.work.actions, request.queue)
+    guard let call = core.openTurns.begin() else { throw .stopping }
+    defer { core.openTurns.end(call) }
+    let response: [UInt8]
+    do throws(OperationError) {
+      response = try await run(request, call: call, by: caller, rights)
+    } catch {
+      guard Task.isCancelled || error.report.kind == .aborted else { throw error }
+      throw OperationError(
+        reason: .outcomeUnknown, as: .unavailable,
+        "the leader has changed, or this server is stopping: repeat the request")
+    }
+    // The rules may have changed during the wait, or the token may have expired.
+    do { try rights.check() } catch {
+      await giveBack(response, of: request)
+      throw error
+    }
+    return response
+  }
+
+  private func run(
+    _ request: SerializedTurn, call: UInt64, by caller: Requester, _ rights: CallRights
+  ) async throws(OperationError) -> [UInt8] {
+    try await core.commands.anywhere(
+      QueueMethod.work.path, request.bytes, making: [], by: caller, rights
+    ) { (caller: Requester) throws(OperationError) in
+      guard core.runner.isLeader else { throw OperationError(core.runner.changeRefusal) }
+      let queue: QueueHandle? = try? QueueHandle(request.queue, core, rights: rights)
+      // A new leader may not have applied its creation.
+      if queue == nil, await core.runner.linearizableEnd() == nil {
+        throw OperationError(.noLeader)
+      }
+      let found: QueueHandle =
+        if let queue { queue } else { try QueueHandle(request.queue, core, rights: rights) }
+      return try await LeaderTurn(queue: found, caller: caller, turn: request.turn).run(
+        request.bytes, call: call)
+    } decode: {
+      $0
+    }
+  }
+
+  /// Lets the worker leave with the receipt of a response that it will not get. If that fails, its lease ends.
+  private func giveBack(_ response: [UInt8], of request: SerializedTurn) async {
+    guard let lost = try? WorkQueueResponse(serialized: response), !lost.jobs.isEmpty else {
+      return
+    }
+    var leave = WorkQueueRequest()
+    (leave.queue, leave.worker) = (request.queue, request.turn.name)
+    (leave.receipt, leave.leave) = (lost.receipt, true)
+    _ = try? await work(leave.serialized(), by: Requester(request.turn.subject) { _, _ in true })
+  }
+}

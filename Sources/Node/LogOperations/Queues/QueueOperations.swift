@@ -1,0 +1,109 @@
+import ClusterProtocol
+import CommitLog
+import ReplicaAccess
+package import LogAPI
+import Replication
+import LogState
+import Protobuf
+
+/// The methods of the service log.v1.Queues, on any server. The leader runs them all. Any thread.
+package struct QueueOperations: Sendable {
+  let core: LogServiceCore
+
+  /// Runs a serialized request. The leader gets the same bytes, and its response is returned unchanged.
+  package func run(_ method: QueueMethod, _ request: [UInt8], by caller: Requester)
+    async throws(OperationError) -> [UInt8]
+  {
+    func run<Request: ProtobufMessage>(
+      of queue: KeyPath<Request, String>?, actions: (Request) -> [String]? = { _ in nil },
+      _ body: (QueueCommands, Request) async throws(OperationError) -> some ProtobufMessage
+    ) async throws(OperationError) -> [UInt8] {
+      let decoded: Request = try core.commands.decode(request)
+      let name: String? = queue.map { decoded[keyPath: $0] }
+      let rights: CallRights = try await admit(caller, to: actions(decoded) ?? method.actions, name)
+      return try await core.commands.anywhere(
+        method.path, request, making: method.changes(of: name ?? "", by: request), by: caller,
+        rights
+      ) { (caller: Requester) throws(OperationError) in
+        guard core.runner.isLeader else { throw OperationError(core.runner.changeRefusal) }
+        guard await core.runner.linearizableEnd() != nil else { throw OperationError(.noLeader) }
+        return try await body(QueueCommands(core: core, caller: caller, rights: rights), decoded)
+          .serialized()
+      } decode: {
+        $0
+      }
+    }
+    typealias Failure = OperationError
+    switch method {
+    case .work: return try await work(request, by: caller)
+    case .create:
+      return try await run(of: \CreateQueueRequest.queue) { on, request throws(Failure) in
+        try await on.create(request)
+      }
+    case .update:
+      return try await run(of: \UpdateQueueRequest.queue) { on, request throws(Failure) in
+        try await on.update(request)
+      }
+    case .describe:
+      return try await run(of: \DescribeQueueRequest.queue) { on, request throws(Failure) in
+        try await on.queue(request.queue).info()
+      }
+    case .list:
+      return try await run(of: nil) { (on, request: ListQueuesRequest) throws(Failure) in
+        try await on.list(request)
+      }
+    case .getJob:
+      return try await run(of: \JobRequest.queue) { on, request throws(Failure) in
+        try await on.jobs(of: request.queue).get(request)
+      }
+    case .listJobs:
+      return try await run(of: \ListJobsRequest.queue) { on, request throws(Failure) in
+        try await on.jobs(of: request.queue).list(request)
+      }
+    case .cancel:
+      return try await run(of: \JobRequest.queue) { on, request throws(Failure) in
+        try await on.jobs(of: request.queue).cancel(request)
+      }
+    case .redrive:
+      return try await run(of: \RedriveJobsRequest.queue) {
+        [$0.discard ? "truncate" : "work"]
+      } _: { on, request throws(Failure) in
+        try await on.jobs(of: request.queue).redrive(request)
+      }
+    }
+  }
+
+  /// The first queues, for the metrics and the alarms. Empty unless this server leads.
+  package func summaries(limit: Int) async -> [QueueInfo] {
+    guard core.runner.isLeader, let ids = await core.runner.readState({ $0.queues.ids }) else {
+      return []
+    }
+    let queues: [QueueHandle] = ids.prefix(limit).compactMap(core.runner.log(id:)).map {
+      QueueHandle($0, core, rights: nil)
+    }
+    return (try? await QueueHandle.infos(of: queues)) ?? []
+  }
+
+  /// Checks the name, the caller's right and the feature level.
+  /// - Parameters:
+  ///   - actions: the rules must allow one of them.
+  ///   - queue: nil for a request about all queues.
+  func admit(_ caller: Requester, to actions: [String], _ queue: String?)
+    async throws(OperationError) -> CallRights
+  {
+    if let queue, !LogName.isValid(queue) {
+      throw .invalid("queue", "a queue's name has \(LogName.rule)")
+    }
+    let rights = CallRights(subject: caller.subject) {
+      actions.contains { caller.permits($0, queue) }
+        ? nil : .denied(subject: caller.subject, action: actions[0], object: queue ?? "*")
+    }
+    try rights.check()
+    try await core.groups.requireLevel(FeatureLevel.queues, for: "queues")
+    return rights
+  }
+}
+
+extension LogServiceCore {
+  package var queues: QueueOperations { QueueOperations(core: self) }
+}
