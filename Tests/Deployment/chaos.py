@@ -7,8 +7,8 @@ Each server has a network namespace, a file system (tmpfs) and a wall clock of i
 begin and end independently, so they overlap. Then everything is healed, and the cluster must recover without an operator.
 
 The default log keeps everything, and "busy" keeps three minutes, so segments are packed. A consumer follows "busy" all the time.
-Uploads begin at feature level 7, and the loads of chaos_loads.py after the upgrade. Every tenth round and at the end, a restore
-from the bucket is compared with what clients were told. --local-bytes is bucket.localBytes.
+Uploads begin at feature level 7, and the loads of chaos_loads.py and chaos_jobs.py after the upgrade. Every tenth round and at
+the end, a restore from the bucket is compared with what clients were told. --local-bytes is bucket.localBytes.
 With --old, restarted servers change between that version and this one during the first quarter of the run; then the
 feature level is raised, if this one has a higher. Versions before 0.13 can miss a SIGTERM, which fails the run.
 A restart would hide a leak, so node1 has all faults but slow syncs and those that end its process.
@@ -45,6 +45,7 @@ import kafkas
 import network
 import powercut
 import servers
+from chaos_jobs import Jobs
 from chaos_loads import Invoices, Logins, Transfers, Updates
 from chaos_machine import DISK, MIB, Machine
 from checks import equal, true, within
@@ -249,6 +250,7 @@ class Run:
         self.cluster, self.machines, self.bucket, self.options = cluster, machines, bucket, options
         self.nemesis = Nemesis(cluster, machines, bucket, options)
         self.stack, self.logins, self.updates, self.transfers, self.invoices = contextlib.ExitStack(), None, None, None, None
+        self.jobs = None
         for machine in machines:
             self.nemesis.begin(machine, self.nemesis.versions[-1 if machine is not machines[0] else 0])
         Client(cluster.leader(60)).create("busy", retention_ms=1000 * AGE)
@@ -274,9 +276,9 @@ class Run:
     def add_loads(self):
         self.cluster.await_brokers()
         self.logins, self.updates, self.transfers = Logins(self.cluster), Updates(self.cluster), Transfers(self.cluster, self.stack)
-        self.invoices = Invoices(self.cluster, self.stack)
+        self.invoices, self.jobs = Invoices(self.cluster, self.stack), Jobs(self.cluster, self.stack)
         self.threads += [self._repeat(self.updates.write, 0.2), self._repeat(self.transfers.order, 2), self._repeat(self.invoices.order, 0.5),
-                         self._repeat(self.logins.attempt, 0.5)]
+                         self._repeat(self.logins.attempt, 0.5), self._repeat(self.jobs.add, 0.5), self._repeat(self.jobs.disturb, 4)]
 
     def bucket_status(self):
         return json.loads(self.cluster.client("-o", "json", "bucket", "status"))
@@ -305,6 +307,7 @@ class Run:
         self.transfers.bank.compare(self.transfers.ledger(node), node.id)
         exampleworkers.audit(node, self.invoices.orders)
         self.logins.compare(node)
+        self.jobs.compare(node)
 
     def _repeat(self, function, pause):
         def run():
@@ -346,6 +349,7 @@ class Run:
         if self.transfers:
             self.transfers.audit()
             self.invoices.await_invoices()
+            self.jobs.await_results()
             self.await_restore_point()
 
     def check_retention(self):
@@ -401,6 +405,7 @@ def nothing_is_lost_repeated_or_reordered(run):
     run.transfers.audit()
     run.transfers.await_both_protocols()
     run.invoices.await_invoices()
+    queue = run.jobs.await_empty_queue()
     true(run.cluster.verify()["same"], "all servers have the same records")
     for node in run.cluster.nodes:
         run.compare(node)
@@ -408,6 +413,7 @@ def nothing_is_lost_repeated_or_reordered(run):
     true(removed, "nothing was compacted")
     print(f"  {run.updates.acknowledged} updates, {removed} of them compacted; {len(run.transfers.bank.expected) // 2} transfers; "
           f"{run.invoices.orders} invoices; {run.logins.answered} logins")
+    print(f"  {queue.handled} jobs, {queue.failures} failed attempts, {queue.duplicates} duplicates; {dict(run.jobs.counts)}")
     equal(run.errors, [], "errors of clients")
     print(f"  acknowledged: {len(run.kept.acknowledged)} records that are kept, {len(run.busy.acknowledged)} that expire; MiB on the disks: "
           f"{[(DISK - ext4.free_bytes(machine.mount.folder)) // MIB for machine in run.machines]}", flush=True)
@@ -467,8 +473,8 @@ def main():
         bucket = store.bucket(host=network.HOST)
         flags = [*FLAGS, "--storage-pack-after", "10s", *bucket.flags(interval="3s", keep="1min", local_bytes=options.local_bytes)]
         cluster = kafkas.Cluster(workspace, flags=flags, places=[network.Place(number) for number in (1, 2, 3)])
-        # 1.2 refuses a policy with the action `access`.
-        cluster.policy.write_text("".join(line for line in cluster.policy.read_text().splitlines(True) if not line.endswith(", access\n")))
+        # 1.2 refuses a policy with the action `access`, and 1.3 one with `work`.
+        cluster.policy.write_text("".join(line for line in cluster.policy.read_text().splitlines(True) if not line.endswith((", access\n", ", work\n"))))
         servers.POLICY = servers.OLD_POLICY
         machines = [Machine(node, restarts=node.number > 1) for node in cluster.nodes]
         try:
