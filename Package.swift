@@ -83,8 +83,8 @@ let io: [Target] = [
 let client: [Target] = [
   layer(
     "Client", "DistlogClient",
-    uses: "Protobuf", "Diagnostics", "GRPCWire", "SavedText", "AccessControl", "LogAPI", "TLS",
-    "RPC",
+    uses: "Protobuf", "Diagnostics", "GRPCWire", "SavedText", "AccessControl", "JSON", "Jobs",
+    "LogAPI", "TLS", "RPC",
     products: nio + [tracing]),
   layer(
     "Client", "ClientProgram",

@@ -7,11 +7,12 @@ import Synchronization
 final class ScriptedWorker: Sendable {
   private struct Setup: Decodable {
     let server: String, ca: String, cert: String, key: String
-    let group: String, logs: [String], batch: Int?
+    /// Without `logs`, `group` names a queue.
+    let group: String, logs: [String]?, batch: Int?
   }
 
   private struct Output: Decodable {
-    let log: String, value: String, key: String?, partitioner: String?
+    let log: String, value: String, key: String?, partitioner: String?, id: String?, delay: Double?
   }
 
   private struct Outcome: Decodable {
@@ -38,10 +39,16 @@ final class ScriptedWorker: Sendable {
     configuration.timeout = .seconds(3600)
     configuration.onWarning = { say(["note": $0]) }
     let client: DistlogClient = try .init(configuration)
-    var options: GroupMember.Options = .init()
-    options.onEvent = { say(["note": $0.warning]) }
     do {
-      try await ScriptedWorker().run(client.group(setup.group, logs: setup.logs, options), setup)
+      if let logs = setup.logs {
+        var options: GroupMember.Options = .init()
+        options.onEvent = { say(["note": $0.warning]) }
+        try await ScriptedWorker().run(client.group(setup.group, logs: logs, options), setup)
+      } else {
+        var options: QueueWorker.Options = .init()
+        options.onEvent = { say(["note": "\($0)"]) }
+        try await ScriptedWorker().run(client.queue(setup.group, options), setup)
+      }
       say(["end": [String: String]()])
     } catch {
       say(["end": error.metadata.merging(["reason": error.reason, "text": error.message]) { $1 }])
@@ -49,7 +56,7 @@ final class ScriptedWorker: Sendable {
   }
 
   private func run(_ member: GroupMember, _ setup: Setup) async throws(DistlogError) {
-    Thread.detachNewThread { self.listen(member) }
+    Thread.detachNewThread { self.listen(stop: member.stop) }
     guard let size = setup.batch else {
       return try await member.run { work in
         guard let outcome = await self.ask([work]).first else { return }
@@ -62,50 +69,70 @@ final class ScriptedWorker: Sendable {
     try await member.runBatches(maxRecords: size) { batch in
       for (work, outcome) in zip(batch, await self.ask(batch)) {
         Self.produce(outcome, in: work)
-        if let seconds = outcome.retryAfter { work.retry(after: .seconds(seconds)) }
-        if let text = outcome.reject { work.reject(Failure(description: text)) }
-        if let text = outcome.error { work.fail(Failure(description: text)) }
+        Self.fail(outcome, work)
       }
     }
   }
 
-  private func listen(_ member: GroupMember) {
+  /// A single result for a batch of several is thrown.
+  private func run(_ worker: QueueWorker, _ setup: Setup) async throws(DistlogError) {
+    Thread.detachNewThread { self.listen(stop: worker.stop) }
+    try await worker.runBatches(maxJobs: setup.batch ?? 1, maxAbandoned: 0) { jobs in
+      let outcomes: [Outcome] = await self.ask(jobs)
+      for (job, outcome) in zip(jobs, outcomes) {
+        Self.produce(outcome, in: job)
+        if let text = outcome.error, outcomes.count == 1 { throw Failure(description: text) }
+        Self.fail(outcome, job)
+      }
+    }
+  }
+
+  private func listen(stop: () -> Void) {
     while let line = readLine(),
       let answer = try? JSONDecoder().decode(Answer.self, from: Data(line.utf8))
     {
       if let call = answer.call {
         answers.withLock { $0[call] }.yield(answer.results ?? [])
       } else {
-        member.stop()
+        stop()
       }
     }
     exit(1)
   }
 
   /// Ignores cancellation, as a handler that hangs does.
-  private func ask(_ batch: [GroupWork]) async -> [Outcome] {
+  private func ask(_ batch: [some Work]) async -> [Outcome] {
     let (stream, continuation) = AsyncStream.makeStream(of: [Outcome].self)
     let call: Int = answers.withLock { answers in
       answers.append(continuation)
       return answers.count - 1
     }
-    Self.say(["call": call, "records": batch.map(Self.fields)])
+    Self.say(["call": call, "records": batch.map { Self.fields(of: $0) }])
     return await Task { await stream.first { _ in true } ?? [] }.value
   }
 
-  private static func fields(of work: GroupWork) -> [String: Any] {
+  private static func fields(of work: some Work) -> [String: Any] {
     func text(_ bytes: [UInt8]) -> String { String(decoding: bytes, as: UTF8.self) }
     return [
       "log": work.log, "offset": work.record.offset, "key": text(work.record.key),
       "value": text(work.record.value), "seconds": work.record.timestamp / 1_000_000_000,
       "headers": work.record.headers.map { [$0.name, text($0.value)] },
-      "slot": work.slot, "epoch": work.epoch, "attempt": work.attempt,
-    ]
+      "attempt": work.attempt,
+    ].merging((work as? GroupWork).map { ["slot": $0.slot, "epoch": $0.epoch] } ?? [:]) { $1 }
   }
 
-  private static func produce(_ outcome: Outcome, in work: GroupWork) {
+  private static func fail(_ outcome: Outcome, _ work: some Work) {
+    if let seconds = outcome.retryAfter { work.retry(after: .seconds(seconds)) }
+    if let text = outcome.reject { work.reject(Failure(description: text)) }
+    if let text = outcome.error { work.fail(Failure(description: text)) }
+  }
+
+  private static func produce(_ outcome: Outcome, in work: some Work) {
     for output in outcome.outputs ?? [] {
-      let record: Record = .init(output.value, key: output.key ?? "")
+      var record: Record = .init(output.value, key: output.key ?? "")
+      if output.id != nil || output.delay != nil {
+        record = record.asJob(id: output.id, delay: output.delay.map { .seconds($0) })
+      }
       if let name = output.partitioner {
         work.produce(record, to: output.log, partitioner: name == "crc32" ? .crc32 : .murmur2)
       } else {
@@ -121,3 +148,18 @@ final class ScriptedWorker: Sendable {
     output.withLock { $0.write(line + [UInt8(ascii: "\n")]) }
   }
 }
+
+private protocol Work: Sendable {
+  var record: Record { get }
+  var log: String { get }
+  var attempt: Int { get }
+
+  func produce(_ output: Record, to log: String)
+  func produce(_ output: Record, to topic: String, partitioner: Partitioner)
+  func retry(after delay: Duration)
+  func reject(_ error: any Error)
+  func fail(_ error: any Error)
+}
+
+extension GroupWork: Work {}
+extension QueueWork: Work {}

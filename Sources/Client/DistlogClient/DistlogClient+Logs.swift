@@ -40,7 +40,14 @@ extension DistlogClient {
       batches.append(batch)
       batch.withUnsafeBytes { writer.bytes(1, $0, always: true) }
     }
-    let answer: ProduceAllResponse = try await callLeader(.produceAll, writer.bytes())
+    let answer: ProduceAllResponse
+    do {
+      answer = try await callLeader(.produceAll, writer.bytes())
+    } catch {
+      let hasValidNames: Bool = appends.allSatisfy { LogName.isLog(LogName.meant(by: $0.log)) }
+      guard hasValidNames, let jobs = batches.first(where: \.needsQueue) else { throw error }
+      throw error.concerning(jobs)
+    }
     guard answer.responses.count == appends.count else {
       var error = DistlogError.unexpectedResponse(
         "\(answer.responses.count) acknowledgements for \(appends.count) logs")

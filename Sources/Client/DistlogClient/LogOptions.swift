@@ -144,6 +144,8 @@ public struct LogDescription: Sendable, Equatable {
   public var stableOffset: UInt64
   /// The transaction that readers wait for at `stableOffset`.
   public var openTransaction: OpenTransaction?
+  /// Whether the log is a queue, whose records are the unfinished jobs.
+  public var isQueue: Bool
   /// As in `LogInfo`.
   package var graceRecords: UInt64
 
@@ -164,6 +166,7 @@ public struct LogDescription: Sendable, Equatable {
     segmentBytes = info.config?.segmentBytes ?? 0
     instanceID = info.instanceId
     isClosed = info.closed
+    isQueue = info.isQueue
     expires = info.config?.expiresUnixNano ?? 0
     expiresWhenIdle = info.config.flatMap {
       $0.expireIdleMs > 0 ? .milliseconds($0.expireIdleMs) : nil

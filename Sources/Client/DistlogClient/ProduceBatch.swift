@@ -10,6 +10,10 @@ package final class ProduceBatch: @unchecked Sendable {
   let isForDefaultLog: Bool
   /// Whether each record goes to the partition of its key.
   let isKeyed: Bool
+  /// Whether the server is to refuse the batch unless its log is a queue.
+  private(set) var needsQueue: Bool = false
+  /// Where the field with the log's name ends.
+  private let nameEnd: Int
   package private(set) var count = 0
   /// Total size of the values, without keys and headers.
   package private(set) var valueBytes: UInt64 = 0
@@ -28,7 +32,8 @@ package final class ProduceBatch: @unchecked Sendable {
     isKeyed = partitioner != nil
     isForDefaultLog = LogName.isDefault(log)
     writer = WireWriter(capacity: capacity)
-    writer.string(Self.logField, isKeyed ? LogName.meant(by: log) + KeyPartitioner.nameSuffix : log)
+    writer.string(Self.logField, LogName.inRequest(log, isKeyed: isKeyed, needsQueue: false))
+    nameEnd = writer.count
     if let partitioner { writer.varint(16, UInt64(partitioner.message.rawValue)) }
   }
 
@@ -55,7 +60,16 @@ package final class ProduceBatch: @unchecked Sendable {
     valueBytes += UInt64(value.count)
   }
 
+  package func requireQueue() {
+    guard !exchange(&needsQueue, with: true) else { return }
+    let rest: [UInt8] = writer.withUnsafeBytes { Array($0[nameEnd...]) }
+    writer.truncate(to: 0)
+    writer.string(Self.logField, LogName.inRequest(log, isKeyed: isKeyed, needsQueue: true))
+    rest.withUnsafeBytes { writer.raw($0) }
+  }
+
   package func append(_ record: Record) {
+    if record.needsQueue { requireQueue() }
     var headers = Self.encode(record.headers)
     if record.hasEmptyKey || record.hasNullValue {
       var flags = LogAPI.Record()
@@ -149,5 +163,13 @@ package final class ProduceBatch: @unchecked Sendable {
   /// The encoded size of a bytes field with a one-byte tag; 0 if the field is empty and therefore omitted.
   private static func size(of count: Int) -> Int {
     count == 0 ? 0 : 1 + Varint.size(UInt64(count)) + count
+  }
+}
+
+extension LogName {
+  /// How a write names its log. Servers that would ignore a partitioner, or the headers of a job, refuse the suffix.
+  static func inRequest(_ log: String, isKeyed: Bool, needsQueue: Bool) -> String {
+    guard isKeyed || needsQueue else { return log }
+    return meant(by: log) + (needsQueue ? queueSuffix : KeyPartitioner.nameSuffix)
   }
 }

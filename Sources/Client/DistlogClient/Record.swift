@@ -34,6 +34,8 @@ public struct Record: Sendable, Equatable {
   public internal(set) var partition: UInt32?
   /// The Raft term of the leader that appended the record. Set by the server; ignored when producing.
   public internal(set) var term: UInt64 = 0
+  /// Whether only a queue may take the record.
+  var needsQueue: Bool = false
 
   /// Creates a record to write.
   public init(

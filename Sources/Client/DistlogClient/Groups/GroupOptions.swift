@@ -41,11 +41,11 @@ public struct GroupOptions: Sendable, Equatable {
     config.logs = logs.map { $0.isEmpty ? LogName.default : $0 }
     config.byLog = ordersByLog
     config.deadLetterLog = deadLetterLog ?? ""
-    config.slots = try Self.field(slots, "the number of slots")
-    config.maxAttempts = try Self.field(maxAttempts, "the number of attempts")
-    config.sessionMs = try Self.field(session, "the session")
-    config.processingLimitMs = try Self.field(processingLimit, "the processing limit")
-    config.retryMs = try Self.field(retryDelay, "the retry delay")
+    config.slots = try .setting(slots, "the number of slots")
+    config.maxAttempts = try .setting(maxAttempts, "the number of attempts")
+    config.sessionMs = try .setting(session, "the session")
+    config.processingLimitMs = try .setting(processingLimit, "the processing limit")
+    config.retryMs = try .setting(retryDelay, "the retry delay")
     return config
   }
 
@@ -62,20 +62,6 @@ public struct GroupOptions: Sendable, Equatable {
       differing(\.maxAttempts, "max attempts"),
       differing(\.retryDelay, "retry delay"),
     ].compactMap { $0 }
-  }
-
-  /// Refuses 0, which a server would take for "not set".
-  private static func field(_ value: Int?, _ name: String) throws(DistlogError) -> UInt32 {
-    guard let value else { return 0 }
-    guard let field = UInt32(exactly: value), field > 0 else {
-      throw .invalidArgument("\(name) is too \(value > 0 ? "large" : "small"): \(value)")
-    }
-    return field
-  }
-
-  private static func field(_ value: Duration?, _ name: String) throws(DistlogError) -> UInt32 {
-    let milliseconds = value.map { Int(clamping: $0.attoseconds / 1_000_000_000_000_000) }
-    return try field(milliseconds, "\(name) in milliseconds")
   }
 }
 

@@ -36,6 +36,7 @@ struct GroupOutputs: Sendable {
     let number: Int32
     /// An index of `logs`.
     let log: Int
+    let needsQueue: Bool
     let bytes: Range<Int>
   }
 
@@ -65,7 +66,9 @@ struct GroupOutputs: Sendable {
     let start = encoded.bytes
     encoded.append(record)
     outputs.append(
-      Output(slot: slot, number: Int32(number), log: place, bytes: start..<encoded.bytes))
+      Output(
+        slot: slot, number: Int32(number), log: place, needsQueue: record.needsQueue,
+        bytes: start..<encoded.bytes))
   }
 
   /// The number of logs appended to since `size` had this value, including those that were used before.
@@ -84,9 +87,10 @@ struct GroupOutputs: Sendable {
         _ = try? reader.next()
         return try? RecordView(reader.content()).copy()
       }
-      guard let record else {
+      guard var record else {
         preconditionFailure("an output that this library has encoded is malformed")
       }
+      record.needsQueue = output.needsQueue
       rest.append(
         record, to: logs[output.log].name, partitioner: logs[output.log].partitioner,
         slot: output.slot, number: Int(output.number), cause: causes[output.log])
@@ -122,6 +126,10 @@ struct GroupOutputs: Sendable {
     }
   }
 
+  fileprivate func needsQueue(_ log: Target) -> Bool {
+    outputs.contains { $0.needsQueue && logs[$0.log] == log }
+  }
+
   fileprivate var usedLogs: [Target] {
     logs.indices.filter { place in outputs.contains { $0.log == place } }.map { logs[$0] }
   }
@@ -134,7 +142,9 @@ extension CommitGroupRequest {
     write(to: &writer)
     for log in Set(outputs.flatMap(\.usedLogs)).sorted(by: { $0.name < $1.name }) {
       writer.nested(4) { request in
-        request.string(8, log.partitioner == nil ? log.name : log.name + KeyPartitioner.nameSuffix)
+        let needsQueue: Bool = outputs.contains { $0.needsQueue(log) }
+        request.string(
+          8, LogName.inRequest(log.name, isKeyed: log.partitioner != nil, needsQueue: needsQueue))
         if let partitioner = log.partitioner {
           request.varint(16, UInt64(partitioner.message.rawValue))
         }

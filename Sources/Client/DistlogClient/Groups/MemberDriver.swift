@@ -62,7 +62,7 @@ final class MemberDriver: Sendable {
     state = Monitor(State(core: MemberCore(join, options, concurrency: 1)))
   }
 
-  private static func newName() -> String {
+  static func newName() -> String {
     var bytes = [CChar](repeating: 0, count: Int(HOST_NAME_MAX) + 1)
     gethostname(&bytes, bytes.count)
     let host = String(validating: bytes.prefix { $0 != 0 }, as: UTF8.self) ?? ""
@@ -103,10 +103,7 @@ final class MemberDriver: Sendable {
 
   @discardableResult
   func endStuck(_ message: String, at record: RecordName?) -> DistlogError {
-    let error: DistlogError = DistlogError(
-      .client, reason: .handlerStuck, message,
-      hint: "restart the worker, and give the handler's calls a timeout"
-    ).naming(record, inGroup: group)
+    let error: DistlogError = .handlerStuck(message).naming(record, inGroup: group)
     send(.stop(awaitsTurns: true, error))
     return error
   }

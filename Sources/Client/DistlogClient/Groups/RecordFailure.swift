@@ -1,6 +1,6 @@
 internal import LogAPI
 
-/// Thrown by a group's handler, has the effect of `GroupWork.retry(after:)`.
+/// Thrown by the handler of a group or queue, has the effect of `GroupWork.retry(after:)`.
 public struct RetryAfter: Error, Equatable, CustomStringConvertible {
   /// One below zero counts as zero, and one above 7 days as 7 days.
   public var delay: Duration
@@ -11,7 +11,7 @@ public struct RetryAfter: Error, Equatable, CustomStringConvertible {
   public var description: String { "the handler has asked for a retry after \(delay)" }
 }
 
-/// Thrown by a group's handler, has the effect of `GroupWork.reject(_:)`.
+/// Thrown by the handler of a group or queue, has the effect of `GroupWork.reject(_:)`.
 public struct NeverRetry: Error, CustomStringConvertible {
   /// What is wrong with the record.
   public var cause: any Error
@@ -60,5 +60,10 @@ struct RecordFailure: Sendable {
     progress.error = text
     progress.neverRetry = retry == .never
     if case .after(let milliseconds) = retry { progress.retryAfterMs = milliseconds }
+  }
+
+  func write(to result: inout JobResult) {
+    (result.outputs, result.error, result.neverRetry) = ([], text, retry == .never)
+    if case .after(let milliseconds) = retry { result.retryAfterMs = milliseconds }
   }
 }

@@ -1,3 +1,5 @@
+internal import LogAPI
+
 /// Identifies a record of a group's source in errors and events.
 struct RecordName: Sendable, CustomStringConvertible {
   let log: String
@@ -14,6 +16,12 @@ extension GroupBatch {
 }
 
 extension DistlogError {
+  static func handlerStuck(_ message: String) -> DistlogError {
+    DistlogError(
+      .client, reason: .handlerStuck, message,
+      hint: "restart the worker, and give the handler's calls a timeout")
+  }
+
   func naming(_ record: RecordName?, inGroup group: String) -> DistlogError {
     guard let record else { return self }
     var error: DistlogError = self

@@ -18,7 +18,7 @@ final class WorkerPool: Sendable {
   }
 
   /// Runs jobs outside Swift's fixed number of threads: Dispatch starts a thread for a serial queue if none is free.
-  private final class SpareThreads: TaskExecutor {
+  final class SpareThreads: TaskExecutor {
     static let shared: SpareThreads = SpareThreads()
 
     func enqueue(_ job: consuming ExecutorJob) {
@@ -31,7 +31,7 @@ final class WorkerPool: Sendable {
 
   static let checkInterval: Duration = .milliseconds(200)
   /// A cancelled handler counts as abandoned after this time.
-  private static let cancellationGrace: TimeAmount = .seconds(1)
+  static let cancellationGrace: Duration = .seconds(1)
 
   private let driver: MemberDriver
   private let handler: Handler
@@ -126,7 +126,9 @@ final class WorkerPool: Sendable {
     }
     let abandoned: [GroupWorker.Overdue] = state.read { Array($0.abandoned.values) }
     if abandoned.isEmpty { usesSpareThreads.store(false, ordering: .relaxed) }
-    let stuck: [GroupWorker.Overdue] = abandoned.filter { now - $0.since >= Self.cancellationGrace }
+    let stuck: [GroupWorker.Overdue] = abandoned.filter {
+      now - $0.since >= TimeAmount(Self.cancellationGrace)
+    }
     guard stuck.count > maxAbandoned, now < limits.stop else { return }
     driver.endStuck(
       "more than \(maxAbandoned) handlers have exceeded the processing limit, and ignore their cancellation",

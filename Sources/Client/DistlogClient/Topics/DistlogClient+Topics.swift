@@ -153,9 +153,15 @@ extension DistlogError {
     DistlogError(.configuration, reason: .invalidArgument, message)
   }
 
-  /// What the failure of a batch means. Servers before 1.2 refuse the name in a request with a partitioner.
+  /// What the failure of a batch means. Servers before 1.2 refuse the name in a request with a partitioner, and those before 1.4 in one with jobs.
   func concerning(_ batch: ProduceBatch) -> DistlogError {
-    let isName: Bool = reason == .invalidArgument && message.hasPrefix("log")
-    return batch.isKeyed && isName && !isOutcomeUnknown ? .withoutTopics : self
+    let field: Substring = message.prefix { $0 != ":" }
+    let isName: Bool =
+      reason == .invalidArgument && (field.hasPrefix("log") || field.hasSuffix("].log"))
+    guard isName, !isOutcomeUnknown else { return self }
+    if batch.needsQueue {
+      return LogName.isValid(LogName.meant(by: batch.log)) ? .withoutQueues : self
+    }
+    return batch.isKeyed ? .withoutTopics : self
   }
 }
