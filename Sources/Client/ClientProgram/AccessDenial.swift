@@ -21,6 +21,7 @@ struct AccessDenial {
       case "configure": "change the settings of \(log)"
       case "truncate": "delete records of \(log)"
       case "cursor": "use cursors of \(log)"
+      case "work": object == "*" ? "take jobs" : "take the jobs of the queue \"\(object)\""
       case "group": object == "*" ? "use consumer groups" : "use the group \"\(object)\""
       case "transaction":
         object == "*" ? "use transactions" : "use the transactional id \"\(object)\""

@@ -22,7 +22,7 @@ package enum ArgumentRewriting {
   private static let counts: Set = [
     "-n", "--max", "--lag", "--batch", "--rate", "--max-in-flight", "--in-flight", "--clients",
     "--kills", "--days", "--before", "--expect-offset", "--records",
-    "--slots", "--max-attempts", "--concurrency",
+    "--slots", "--max-attempts", "--concurrency", "--max-jobs", "--offset",
   ]
   private static let paths: Set = [
     "--ca", "--tls-ca", "--cert", "--tls-cert", "--tls-key", "--token-file", "--file",

@@ -51,13 +51,8 @@ package final class GroupRun {
     let command: RecordCommand = prepare(text, concurrency)
     try await summarizing {
       try await member.run(concurrency: concurrency) { [self] work in
-        let variables: RecordVariables = RecordVariables(work)
-        if variables.lacksHeaders {
-          notes.warnNow(
-            "the headers of offset \(work.record.offset) of \(work.log) are too large for variables; --batch with --frame json passes them"
-          )
-        }
-        try await run(command, for: [work], input: work.record.value, variables.values)
+        try await command.run(for: work)
+        await count([work])
       }
     }
   }
@@ -75,38 +70,14 @@ package final class GroupRun {
           try writer.write(record, of: log, isOneOfSeveral: namesLogs, to: &input)
           return true
         }
-        try await run(
-          command, for: batch, input: input.withUnsafeBytes { Array($0) },
-          ["RECORD_COUNT": "\(batch.count)", "RECORD_ATTEMPT": "\(batch[0].attempt)"])
+        try await command.run(for: batch, input: input.withUnsafeBytes { Array($0) })
+        await count(batch)
       }
     }
   }
 
   private func prepare(_ text: String, _ concurrency: Int) -> RecordCommand {
-    ShellProcess.reserveDescriptors(forCommands: concurrency)
-    Interrupt.shared.beforeExit { ShellProcess.killAll() }
-    return RecordCommand(text: text)
-  }
-
-  private nonisolated func run(
-    _ command: RecordCommand, for batch: [GroupWork], input: [UInt8], _ variables: [String: String]
-  ) async throws {
-    do {
-      try await command.run(for: batch[0], input: input, variables: variables)
-    } catch {
-      // After `--exec cat | head`, every command would fail.
-      let fault: ProgramFailure? =
-        OutputSink.standardOutput.isReaderGone
-        ? .output(.readerGone)
-        : (error as? ProgramFailure)?.naming(offset: "\(batch[0].record.offset)", of: batch[0].log)
-      if let fault {
-        await stop(after: fault)
-        // In a cancelled task, an error does not count against the record.
-        withUnsafeCurrentTask { $0?.cancel() }
-      }
-      throw error
-    }
-    await count(batch)
+    RecordCommand(text, concurrency: concurrency, notes: notes) { [self] in stop(after: $0) }
   }
 
   private func count(_ batch: [GroupWork]) {
@@ -171,7 +142,7 @@ package final class GroupRun {
 }
 
 extension ProgramFailure {
-  fileprivate func naming(offset: String, of log: String) -> ProgramFailure {
+  func naming(offset: String, of log: String) -> ProgramFailure {
     var failure: ProgramFailure = self
     failure.message += ", at offset \(offset) of \"\(log)\""
     failure.metadata.merge(["record_log": log, "record_offset": offset]) { $1 }

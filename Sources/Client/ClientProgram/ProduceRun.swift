@@ -25,6 +25,8 @@ package final class ProduceRun {
   private var base64Check: Base64InputCheck = .init()
   private var keyCheck: KeyedInputCheck = KeyedInputCheck()
   private var isOutputClosed = false
+  /// Whether no batch is sent before the input's end, because a second record must fail the run.
+  private var awaitsEnd: Bool
   private let began = ContinuousClock.now
 
   package init(
@@ -36,9 +38,10 @@ package final class ProduceRun {
     self.output = output
     self.notes = notes
     self.interrupt = interrupt
+    awaitsEnd = settings.job.id != nil
     bell = try Bell()
     tally = ProduceTally(keepsAcknowledgements: settings.ackOutput != .none)
-    headers = ProduceBatch.encode(settings.headers)
+    headers = ProduceBatch.encode(settings.headers + settings.job.headers)
     pacer = settings.rate.map { Pacer(perSecond: $0) }
     batch = ProduceBatch(log: settings.log, partitioner: settings.partitioner)
   }
@@ -59,6 +62,7 @@ package final class ProduceRun {
       } else {
         for value in values where !interrupt.isRaised { try await send(value: value, to: stream) }
       }
+      awaitsEnd = false
       try await submit(to: stream)
     } catch {
       failure = error
@@ -123,7 +127,7 @@ package final class ProduceRun {
       }
       if isOver { return true }
       if !batch.isEmpty, lingerLeft <= .zero { try await submit(to: stream) }
-      let wait = batch.isEmpty ? nil : lingerLeft
+      let wait = batch.isEmpty || awaitsEnd ? nil : lingerLeft
       switch try input.read(into: splitter.space(), wait: wait, bell: bell) {
       case .bytes(let count): splitter.filled(count)
       case .end:
@@ -159,7 +163,15 @@ package final class ProduceRun {
   private func append(
     _ record: UnsafeRawBufferPointer, of name: String = "", line: Int = 0
   ) throws(ProgramFailure) {
+    guard settings.job.id == nil || nextNumber == 1 else {
+      throw .usage(
+        "--id names one job, but there are several records, and the queue would drop all but the first",
+        hint:
+          "use --frame whole for one job of several lines, or --frame json with an \"id\" in each line"
+      )
+    }
     if batch.isEmpty {
+      if !settings.job.isEmpty { batch.requireQueue() }
       batchBegan = .now
       batch.firstNumber = nextNumber
     }
@@ -191,7 +203,7 @@ package final class ProduceRun {
     _ text: UnsafeRawBufferPointer, of name: String, _ line: Int
   ) throws(ProgramFailure) {
     do {
-      var record = try RecordJSON.read(text) { warning in
+      var record = try RecordJSON.read(text, job: settings.job) { warning in
         guard warnedMembers.insert(warning.prefix { $0 != " " }).inserted else { return }
         notes.warn("line \(line) of \(name): \(warning)")
       } onBase64: { json in
@@ -213,7 +225,7 @@ package final class ProduceRun {
   }
 
   private func submit(to stream: ProduceStream) async throws {
-    guard !batch.isEmpty else { return }
+    guard !batch.isEmpty, !awaitsEnd else { return }
     let full = batch
     if let first = settings.expectedOffset { full.expectedOffset = first + full.firstNumber - 1 }
     let size = min(full.bytes + 4096, ProduceSettings.batchBytes + (16 << 10))

@@ -20,6 +20,8 @@ package struct ProduceSettings: Sendable {
   package var headers: [Record.Header] = []
   /// Timestamp for records without one in the input, in nanoseconds since 1970; 0 for the time of the append.
   package var timestamp: UInt64 = 0
+  /// For records without their own. With an id, the input must have only one record.
+  package var job = JobFields()
   /// Maximum number of records per request.
   package var maxRecords = 10_000
   package var linger: Duration = .milliseconds(5)
@@ -44,6 +46,6 @@ package struct ProduceSettings: Sendable {
   var tombstone: Record {
     var record: Record = Record.tombstone(key: key)
     (record.headers, record.timestamp) = (headers, timestamp)
-    return record
+    return job.isEmpty ? record : record.asJob(job)
   }
 }

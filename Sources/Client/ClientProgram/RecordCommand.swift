@@ -3,7 +3,7 @@ internal import Glibc
 internal import Foundation
 internal import LogAPI
 
-/// The shell command of `consume --exec`. A record reaches it only as standard input and environment, never as shell text.
+/// The shell command of `--exec`. A record reaches it only as standard input and environment, never as shell text.
 struct RecordCommand: Sendable {
   /// The command has run, and failed.
   struct Failure: Error, CustomStringConvertible {
@@ -14,14 +14,64 @@ struct RecordCommand: Sendable {
   /// this long for the task's cancellation, after which it does not count: if the status names such a signal, and otherwise.
   private static let (signalGrace, failureGrace) = (Duration.seconds(2), Duration.milliseconds(20))
 
-  let text: String
+  private let text: String
+  private let notes: Notes
+  /// Stops the worker after a failure that is not the record's fault.
+  private let stop: @MainActor (ProgramFailure) -> Void
   /// Inherited headers would look like the record's own.
   private let environment: [String: String] = ProcessInfo.processInfo.environment.filter {
     !$0.key.hasPrefix("RECORD_HEADER")
   }
 
+  init(
+    _ text: String, concurrency: Int, notes: Notes,
+    stop: @escaping @MainActor (ProgramFailure) -> Void
+  ) {
+    (self.text, self.notes, self.stop) = (text, notes, stop)
+    ShellProcess.reserveDescriptors(forCommands: concurrency)
+    Interrupt.shared.beforeExit { ShellProcess.killAll() }
+  }
+
+  func run(for work: some CommandWork) async throws {
+    let variables: RecordVariables = RecordVariables(work)
+    if variables.lacksHeaders {
+      notes.warnNow(
+        "the headers of offset \(work.record.offset) of \(work.log) are too large for variables; --batch with --frame json passes them"
+      )
+    }
+    try await run(for: work, input: work.record.value, variables: variables.values)
+  }
+
+  func run(for batch: [some CommandWork], input: [UInt8]) async throws {
+    try await run(
+      for: batch[0], input: input,
+      variables: ["RECORD_COUNT": "\(batch.count)", "RECORD_ATTEMPT": "\(batch[0].attempt)"])
+  }
+
+  private func run(for work: some CommandWork, input: [UInt8], variables: [String: String])
+    async throws
+  {
+    do {
+      try await execute(for: work, input: input, variables: variables)
+    } catch {
+      // After `--exec cat | head`, every command would fail.
+      let fault: ProgramFailure? =
+        OutputSink.standardOutput.isReaderGone
+        ? .output(.readerGone)
+        : (error as? ProgramFailure)?.naming(offset: "\(work.record.offset)", of: work.log)
+      if let fault {
+        await stop(fault)
+        // In a cancelled task, an error does not count against the record.
+        withUnsafeCurrentTask { $0?.cancel() }
+      }
+      throw error
+    }
+  }
+
   /// Throws `ProgramFailure` if the command cannot be started, which is not the record's fault.
-  func run(for work: GroupWork, input: [UInt8], variables: [String: String]) async throws {
+  private func execute(for work: some CommandWork, input: [UInt8], variables: [String: String])
+    async throws
+  {
     var variables: [String: String] = environment.merging(variables) { $1 }
     variables["RECORD_OUTCOME"] = "/dev/fd/\(ShellProcess.outcomeDescriptor)"
     let process: ShellProcess = try await ShellProcess(text, environment: variables)

@@ -19,7 +19,7 @@ package enum RecordJSON {
   /// All accepted member names. `log`, `offset` and `term`, which `consume` prints, are accepted and ignored.
   private static let recordNames =
     ["value", "key", "headers", "offset", "term", "type", "log"] + timeNames + emptyKeyNames
-    + nullValueNames
+    + nullValueNames + JobJSON.names
   private static let emptyKeyNames = ["hasEmptyKey", "has_empty_key"]
   private static let nullValueNames = ["hasNullValue", "has_null_value"]
 
@@ -35,21 +35,25 @@ package enum RecordJSON {
   /// ignoring it would silently lose data.
   ///
   /// - Parameters:
+  ///   - job: the id and the due time of a record without its own.
   ///   - warn: called if the line is valid, but probably meant otherwise. The text begins with the member's name.
   ///   - onBase64: gets a valid line that names no encoding.
   package static func read(
-    _ bytes: UnsafeRawBufferPointer, warn: (String) -> Void = { _ in },
+    _ bytes: UnsafeRawBufferPointer, job: JobFields = JobFields(),
+    warn: (String) -> Void = { _ in },
     onBase64: (JSONValue) -> Void = { _ in }
   ) throws(Unreadable) -> Record {
     do {
       let (record, json) = try readBase64(bytes, warn: warn)
+      let fields: JobFields = try JobJSON.fields({ json[$0] }, defaults: job)
       warnOfPlace(has: { json[$0] != nil }, warn)
       onBase64(json)
-      return record
+      return fields.isEmpty ? record : record.asJob(fields)
     } catch {
       guard let view = RecordsViewJSON(bytes) else { throw error }
       warnOfPlace(has: { view.text($0) != nil }, warn)
-      return try view.record()
+      let (record, fields) = try (view.record(), JobJSON.fields(view.value, defaults: job))
+      return fields.isEmpty ? record : record.asJob(fields)
     }
   }
 

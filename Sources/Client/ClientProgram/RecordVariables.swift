@@ -11,12 +11,11 @@ struct RecordVariables {
   /// Whether the headers are left out for their size.
   private(set) var lacksHeaders: Bool = false
 
-  init(_ work: GroupWork) {
+  init(_ work: some CommandWork) {
     values = [
       "RECORD_LOG": work.log, "RECORD_OFFSET": "\(work.record.offset)",
       "RECORD_KEY": Self.text(work.record.key), "RECORD_ATTEMPT": "\(work.attempt)",
-      "RECORD_SLOT": "\(work.slot)", "RECORD_EPOCH": "\(work.epoch)",
-    ]
+    ].merging(work.ownVariables) { $1 }
     if work.record.isTombstone { values["RECORD_TOMBSTONE"] = "1" }
     let list: String = "[" + work.record.headers.map(Self.json).joined(separator: ",") + "]"
     lacksHeaders = list.utf8.count > Self.maxBytes
@@ -30,7 +29,7 @@ struct RecordVariables {
     }
   }
 
-  private static func text(_ bytes: [UInt8]) -> String {
+  static func text(_ bytes: [UInt8]) -> String {
     bytes.contains(0) || bytes.count > maxBytes
       ? "" : String(validating: bytes, as: UTF8.self) ?? ""
   }

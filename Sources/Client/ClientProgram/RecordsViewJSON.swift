@@ -27,7 +27,7 @@ struct RecordsViewJSON {
       [
         "key", "headers", "time", "offset", "log", "partition", "position", "hasEmptyKey",
         "hasNullValue",
-      ],
+      ] + JobJSON.names,
       in: "a record with \"encoding\"")
     var record: Record = Record(value: try content())
     record.timestamp = try RecordJSON.time(value("time"))
@@ -76,7 +76,7 @@ struct RecordsViewJSON {
       .text
   }
 
-  private func value(_ name: String) throws(Unreadable) -> JSONValue? {
+  func value(_ name: String) throws(RecordJSON.Unreadable) -> JSONValue? {
     guard let text = text(name) else { return nil }
     do { return try JSONValue(parsing: text) } catch {
       throw Unreadable(reason: "\"\(name)\": \(error.reason)")

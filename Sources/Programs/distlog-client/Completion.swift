@@ -8,6 +8,7 @@ import Synchronization
 enum Completion {
   static let cursors = live { try await $0.cursors().map(\.name) }
   static let groups = live { try await $0.groups().map(\.name) }
+  static let queues: CompletionKind = live { try await $0.queues().map(\.name) }
   static let transactions: CompletionKind = live { try await $0.transactions().map(\.id) }
   static let users: CompletionKind = live { try await $0.users().map(\.name) }
   static let subjects: CompletionKind = live {

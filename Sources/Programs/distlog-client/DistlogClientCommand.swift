@@ -17,7 +17,8 @@ struct DistlogClientCommand: ParsableCommand {
     subcommands: [
       ProduceCommand.self, ConsumeCommand.self, CatCommand.self, TailCommand.self, GetCommand.self,
       ServersCommand.self, ClusterCommand.self, LogCommand.self, CursorCommand.self,
-      GroupCommand.self, TransactionCommand.self, BackupCommand.self, BucketCommand.self,
+      GroupCommand.self, QueueCommand.self, TransactionCommand.self, BackupCommand.self,
+      BucketCommand.self,
       BenchCommand.self, ContextCommand.self,
       UserCommand.self, AclCommand.self, VersionCommand.self,
       DoctorCommand.self, CertCommand.self, TokenCommand.self, ConnectionCommand.self,

@@ -39,7 +39,7 @@ struct LogListCommand: Verb {
         log.name, String(log.offsets.lowerBound), String(log.offsets.upperBound),
         DecimalText.grouped(log.records), ByteCountText.format(log.bytes),
         log.segments == 0 ? "-" : String(log.segments),
-        log.compacts ? "\(state),compacted" : state,
+        state + (log.compacts ? ",compacted" : "") + (log.isQueue ? ",queue" : ""),
       ])
     }
     try context.show(json: ["logs": logs.map(\.json)], table: table.text)
@@ -145,6 +145,7 @@ extension LogDescription {
     object.set("records", records)
     object.set("removedRecords", removedRecords)
     object.set("closed", isClosed)
+    if isQueue { object.set("queue", true) }
     object.set("expires", time: expires)
     if let expiresWhenIdle { object.set("expireIdleMs", expiresWhenIdle.inNanoseconds / 1_000_000) }
     if partitions > 0 { object.set("partitions", partitions) }
@@ -229,6 +230,7 @@ extension LogDescription {
     }
     var table = Table([("FIELD", .left), ("VALUE", .left)])
     table.add(["name", name])
+    if isQueue { table.add(["kind", "queue; see `queue show \(name)`"]) }
     table.add(["instance", instanceID])
     table.add(["start offset", String(offsets.lowerBound)])
     table.add(["end offset", String(offsets.upperBound)])

@@ -19,11 +19,15 @@ struct ProduceCommand: Verb {
         distlog-client produce --file orders.txt --key-sep :
         distlog-client produce --log payments --partitioner murmur2 --key-sep : alice:12 bob:7
         distlog-client produce --log prices --key apple --tombstone
+        distlog-client produce --log emails --id welcome-17 --delay 10m '{"user":17}'
 
       --frame sets the input format. lines: one record per line, including empty lines. nul: records end with a zero \
       byte. length: a 4-byte big-endian length before each record, for binary data. json: one object per line, as \
       `consume --frame json` prints it (key, value and header values in base64), or as HTTP's ?view=ndjson does: \
       {"encoding":"text","value":"paid"}. whole: one record per file.
+
+      --id, --delay and --at need a queue; see `help queue`. A JSON line can have its own "id", "delay" (seconds, or as in \
+      "10m") or "at".
 
       Records are written in order; after a failure, no later record is written. -o json prints the result on standard \
       output, with `offset` and `lastOffset`.
@@ -76,6 +80,22 @@ struct ProduceCommand: Verb {
     transform: TimePoint.read)
   var timestamp: TimePoint?
 
+  @Option(
+    help: "The id of a single job. The queue drops the job if it knows an earlier one with this id."
+  )
+  var id: String?
+
+  @Option(
+    help: ArgumentHelp("The jobs are due this long after their write.", valueName: "duration"),
+    transform: DurationValue.read)
+  var delay: DurationValue?
+
+  @Option(
+    help: ArgumentHelp(
+      "The jobs are due at this time: RFC 3339 (2030-01-31T12:00:00Z), or seconds since 1970.",
+      valueName: "time"), transform: DueTime.read)
+  var at: DueTime?
+
   @Option(help: ArgumentHelp("Maximum records per request, up to 10000.", valueName: "n"))
   var batch = 10_000
 
@@ -114,6 +134,10 @@ struct ProduceCommand: Verb {
     return options.usableInFlight
   }
 
+  private var job: JobFields {
+    JobFields(id: id, due: delay.map { .after($0.duration) } ?? at.map { .at($0.nanoseconds) })
+  }
+
   func validate() throws {
     guard (1...10_000).contains(batch) else {
       throw ValidationError("--batch must be 1 to 10000, the maximum of a request.")
@@ -139,6 +163,14 @@ struct ProduceCommand: Verb {
           "A tombstone has no value: --tombstone excludes values, --file, --frame and --key-sep.")
       }
     }
+    guard id != "" else { throw ValidationError("--id must not be empty.") }
+    guard delay == nil || at == nil else {
+      throw ValidationError("Give --delay or --at, not both.")
+    }
+    guard partitioner == nil || job.isEmpty else {
+      throw ValidationError(
+        "--partitioner excludes --id, --delay and --at: a queue has one partition.")
+    }
     if let rate, rate <= 0 { throw ValidationError("--rate must be above 0.") }
     if let keySep, keySep.isEmpty { throw ValidationError("--key-sep must not be empty.") }
   }
@@ -162,6 +194,7 @@ struct ProduceCommand: Verb {
     settings.keySeparator = Array((keySep ?? "").utf8)
     settings.headers = header.map(\.header)
     settings.timestamp = timestamp?.resolved(now: WallClock.now) ?? 0
+    settings.job = job
     settings.maxRecords = batch
     if let linger { settings.linger = linger.duration }
     settings.maxInFlight = usableInFlight

@@ -16,6 +16,12 @@ struct RuleOptions: ParsableArguments {
   )
   var group: [String] = []
 
+  @Option(
+    help: ArgumentHelp("Take the jobs of this queue.", valueName: "queue"),
+    completion: Completion.queues
+  )
+  var work: [String] = []
+
   @Option(help: ArgumentHelp("Use this transactional id.", valueName: "id"))
   var transaction: [String] = []
 
@@ -34,7 +40,9 @@ struct RuleOptions: ParsableArguments {
   @Flag(help: "The rules deny. A denial wins over any permission.")
   var deny: Bool = false
 
-  var isEmpty: Bool { !admin && [read, write, group, transaction, action].allSatisfy(\.isEmpty) }
+  var isEmpty: Bool {
+    !admin && [read, write, group, work, transaction, action].allSatisfy(\.isEmpty)
+  }
 
   func validate() throws {
     guard on.isEmpty || !action.isEmpty else { throw ValidationError("--on needs --action.") }
@@ -50,7 +58,8 @@ struct RuleOptions: ParsableArguments {
   /// The rules, each once, and spelled as servers store them.
   func rules(of subject: String) throws -> [ACLRule] {
     var wanted: [(action: String, objects: [String])] = [
-      ("read", read), ("write", write), ("group", group), ("transaction", transaction),
+      ("read", read), ("write", write), ("group", group), ("work", work),
+      ("transaction", transaction),
     ].filter { !$1.isEmpty }
     wanted += action.map { ($0, on) }
     if admin { wanted.append(("admin", [])) }

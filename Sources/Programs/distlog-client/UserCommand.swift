@@ -131,6 +131,9 @@ struct UserDeleteCommand: Verb {
   @Argument(help: "The user's name.", completion: Completion.users, transform: UserValue.read)
   private var name: UserValue
 
+  @Flag(help: "Has no effect: this command does not ask for confirmation.")
+  var yes: Bool = false
+
   func run(_ context: VerbContext) async throws {
     let update: AccessUpdate = try await context.client().deleteUser(name.text)
     var object: JSONObject = update.json

@@ -1,0 +1,128 @@
+import ArgumentParser
+import ClientProgram
+import DistlogClient
+import JSON
+
+extension JobDescription.List: ArgumentValue {
+  static let forms: String = "dead, running or retrying"
+
+  static func parse(_ text: String) -> Self? { Self(rawValue: text) }
+}
+
+/// The job that a command is about.
+struct JobArgument: ParsableArguments {
+  @Argument(
+    help: ArgumentHelp("The queue's name.", valueName: "name"), completion: Completion.queues)
+  var queue: String
+
+  @Argument(help: "The job's id.")
+  var id: String?
+
+  @Option(help: "Instead of an id: the job's offset.")
+  var offset: UInt64?
+
+  /// Not checked in `validate`, whose error would hide that of a misspelled flag.
+  func name() throws(ProgramFailure) -> JobDescription.Name {
+    switch (id, offset) {
+    case (let id?, nil): .id(id)
+    case (nil, let offset?): .offset(offset)
+    default: throw .usage("Give either an id or --offset.")
+    }
+  }
+}
+
+struct QueueJobCommand: Verb {
+  static let configuration: CommandConfiguration = .init(
+    commandName: "job", abstract: "Show what became of a job, with its attempts and last error.",
+    discussion: """
+        distlog-client queue job emails welcome-17
+        distlog-client queue job emails --offset 42
+
+      A queue knows how a job has ended only if it has an id, and only for the time of --id-window.
+      """)
+
+  @OptionGroup(visibility: ConnectionOptions.visibility) var connection: ConnectionOptions
+
+  @OptionGroup var target: JobArgument
+
+  func run(_ context: VerbContext) async throws {
+    let name: JobDescription.Name = try target.name()
+    let job: JobDescription = try await context.client().describeJob(name, in: target.queue)
+    let json: JSONObject = try job.json()
+    try context.show(json: json, table: job.table)
+  }
+}
+
+struct QueueJobsCommand: Verb {
+  static let configuration: CommandConfiguration = .init(
+    commandName: "jobs", abstract: "List the dead, running or retrying jobs of a queue.",
+    discussion: """
+        distlog-client queue jobs emails
+        distlog-client queue jobs emails --state retrying -n 1000
+
+      `distlog-client cat emails` prints all unfinished jobs, and takes none.
+      """)
+
+  @OptionGroup(visibility: ConnectionOptions.visibility) var connection: ConnectionOptions
+
+  @Argument(help: "The queue's name.", completion: Completion.queues)
+  var name: String
+
+  @Option(
+    help: "Which jobs to list: \(JobDescription.List.forms).",
+    completion: .list(JobDescription.List.allCases.map(\.rawValue)),
+    transform: JobDescription.List.read)
+  var state: JobDescription.List = .dead
+
+  @Option(help: ArgumentHelp("Begin at this offset.", valueName: "offset"))
+  var from: UInt64 = 0
+
+  @Option(name: .short, help: ArgumentHelp("List at most this many jobs.", valueName: "n"))
+  var number: Int = 100
+
+  func validate() throws { try validateCount(number, of: "-n", upTo: 100_000) }
+
+  func run(_ context: VerbContext) async throws {
+    let found: [JobDescription] = try await context.client().jobs(
+      state, in: name, from: from, limit: number + 1)
+    let jobs: [JobDescription] = Array(found.prefix(number))
+    let next: UInt64? = found.dropFirst(number).first?.offset
+    let json: JSONObject = ["jobs": try jobs.map { try $0.json() }, "nextOffset": next]
+    try context.show(json: json, table: JobDescription.table(of: jobs, in: state))
+    if let next { context.notes.prompt("There are more: use --from \(next).") }
+  }
+}
+
+struct QueueCancelCommand: Verb {
+  static let configuration: CommandConfiguration = .init(
+    commandName: "cancel", abstract: "Remove an unfinished job, and free its id.",
+    discussion: """
+        distlog-client queue cancel emails welcome-17 --yes
+
+      If the job is running, its outputs are not stored. Exits with 12 if it has ended otherwise.
+      """)
+
+  @OptionGroup(visibility: ConnectionOptions.visibility) var connection: ConnectionOptions
+
+  @OptionGroup var target: JobArgument
+  @OptionGroup var confirmation: Confirmation
+
+  func run(_ context: VerbContext) async throws {
+    var name: JobDescription.Name = try target.name()
+    let client: DistlogClient = try context.client()
+    let goesOn: Bool = try await confirmation.permits(context) {
+      let job: JobDescription = try await client.describeJob(name, in: target.queue)
+      let json: JSONObject = try job.json()
+      guard job.record != nil else { return Confirmation.Effect(state: job.sentence, json: json) }
+      // Another job may get the id while the prompt waits.
+      name = .offset(job.offset)
+      return Confirmation.Effect(
+        text: "cancel \(job.title), which is \(job.state.rawValue)", json: json)
+    }
+    guard goesOn else { return }
+    let job: JobDescription = try await client.cancelJob(name, in: target.queue)
+    let json: JSONObject = try job.json()
+    try context.show(json: json, table: job.sentence + "\n")
+    guard job.state == .cancelled else { throw ProgramFailure.alreadyReported(.precondition) }
+  }
+}
