@@ -16,6 +16,9 @@ METHODS = {
         "AddServer", "PromoteServer", "RemoveServer", "TransferLeadership", "FinishUpgrade", "VerifyBucket", "TakeOverBucket",
         "SaveBucket", "DiscardRestorePoint")},
     "Users/ListUsers": ["access", "cluster.read"], "Users/ListRules": ["access", "cluster.read"],
+    "Queues/CreateQueue": ["create"], "Queues/UpdateQueue": ["configure"], "Queues/DescribeQueue": ["describe"],
+    "Queues/ListQueues": ["describe"], "Queues/GetJob": ["consume", "work"], "Queues/ListJobs": ["consume", "work"],
+    "Queues/CancelJob": ["truncate"], "Queues/RedriveJobs": ["work", "truncate"],  # the second one discards
 }
 # For the other methods of these services.
-SERVICES = {"Groups": ["group"], "Transactions": ["transaction"], "Users": ["access"]}
+SERVICES = {"Groups": ["group"], "Transactions": ["transaction"], "Users": ["access"], "Queues": ["work"]}

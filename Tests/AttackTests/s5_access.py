@@ -50,6 +50,8 @@ GROUPS = {f"/log.v1.Groups/{method.name}" for method in log_pb2.DESCRIPTOR.servi
 # ProcessTests/clients/client_transactions.py has the rights of these.
 TRANSACTIONS = {"/log.v1.Transactions/ListTransactions", "/log.v1.Transactions/AbortTransaction"}
 USERS = {f"/log.v1.Users/{method.name}" for method in log_pb2.DESCRIPTOR.services_by_name["Users"].methods}
+# ProcessTests/queues/queue_rights.py tests these with the same table.
+QUEUES = {f"/log.v1.Queues/{method.name}" for method in log_pb2.DESCRIPTOR.services_by_name["Queues"].methods}
 ACTIONS = sorted({action for actions in RULES.values() for action in actions})
 ODD_NAMES = ["other", "Default", "DEFAULT", "default ", " default", "default.", ".default", "default\0", "default/", "/default",
              "../default", "..", ".", "*", "def*", "d\u0435fault", "\uff44efault", "default\u200b", "defaul\u0074\u0301", "log:default",
@@ -129,7 +131,7 @@ def random_policy(rng):
 def the_tested_access_rules_cover_every_method(target):
     found = {f"/{service.full_name}/{method.name}" for service in log_pb2.DESCRIPTOR.services_by_name.values()
              for method in service.methods}
-    equal(found, set(RULES) | GROUPS | TRANSACTIONS | USERS, "methods")
+    equal(found, set(RULES) | GROUPS | TRANSACTIONS | USERS | QUEUES, "methods")
     health = {method.name for service in health_pb2.DESCRIPTOR.services_by_name.values() for method in service.methods}
     equal(health <= {"Check", "Watch", "List"}, True, f"methods of health, {health},")
 

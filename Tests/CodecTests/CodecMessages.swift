@@ -63,6 +63,11 @@ let codecMessages: [any ProtobufMessage.Type] = [
   ChangeRulesRequest.self, ChangeAccessResponse.self, ListUsersRequest.self, ListUsersResponse.self,
   UserInfo.self, ListRulesRequest.self, ListRulesResponse.self,
   AccessChanges.self, AccessChange.self, StoredRule.self, PasswordVerifier.self,
+  QueueConfig.self, QueueInfo.self, CreateQueueRequest.self, UpdateQueueRequest.self,
+  DescribeQueueRequest.self, ListQueuesRequest.self, ListQueuesResponse.self, WorkQueueRequest.self,
+  JobResult.self, JobOutput.self, WorkQueueResponse.self, Job.self, JobRequest.self, JobInfo.self,
+  ListJobsRequest.self, ListJobsResponse.self, RedriveJobsRequest.self, RedriveJobsResponse.self,
+  QueueSettings.self, QueueChange.self, QueueWorker.self, JobNote.self,
   Kinds.self,
 ]
 

@@ -26,6 +26,7 @@ import web
 from checks import equal, within
 from loneworker import Worker
 from manifests import RULES
+from queueworkers import Queue, done, rejected
 from rawtransactions import Producer
 from stubs import log_pb2 as pb
 
@@ -90,6 +91,7 @@ def each_query_of_the_dashboard_has_data(cluster, prometheus):
     cluster.client("cursor", "set", "billing", "--to", "0")
     cluster.client("log", "create", "jobs")
     cluster.client("group", "create", "workers", "jobs")
+    cluster.client("queue", "create", "idle")
     for panel in json.loads((servers.REPOSITORY / "deploy/grafana/dashboard.json").read_text())["panels"]:
         for target in panel["targets"]:
             query = target["expr"].replace("$namespace", "").replace("$job", "distlog").replace("$__rate_interval", "1m")
@@ -192,6 +194,18 @@ def a_worker_that_passes_lost_records_between_two_scrapes(cluster, prometheus):
 def a_group_whose_workers_are_gone(cluster, prometheus):
     prometheus.prove("GroupWithoutMembers", lambda: cluster.client("produce", "--log", "jobs", "one"),
                      lambda: cluster.client("consume", "jobs", "--group", "workers"))
+
+
+@check
+def queues_that_need_an_operator(cluster, prometheus):
+    queue = Queue(cluster, max_jobs=3)
+    worker = queue.worker(lease_ms=3_000_000)
+    prometheus.prove("QueuePaused", lambda: queue.update(paused=pb.TOGGLE_ON), lambda: queue.update(paused=pb.TOGGLE_OFF))
+    prometheus.prove("QueueWithoutWorkers QueueFull", lambda: queue.add(b"a", b"b", b"c"),
+                     lambda: [worker.take(), queue.update(max_jobs=100)])
+    prometheus.prove("QueueJobsWait", lambda: testclock.sleep(61), lambda: worker.take([done(worker.jobs[0])], max=2))
+    prometheus.prove("QueueDeadJobs", lambda: worker.ask([rejected(job) for job in worker.jobs], leave=True),
+                     lambda: queue.redrive(all=True, discard=True))
 
 
 @check

@@ -265,3 +265,56 @@ tests:
     promql_expr_test:
       - {expr: 'count by (alertname) (ALERTS{alertname!="DistlogServerDown", alertstate="firing"})', eval_time: 2m,
          exp_samples: [{labels: '{alertname="DistlogBucketDamaged"}', value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'distlog_queue_jobs{job="distlog", instance="a", queue="q", state="dead"}', values: 2x5 0}
+      - {series: 'distlog_queue_jobs{job="distlog", instance="a", queue="q", state="delayed"}', values: 9x6}
+    alert_rule_test:
+      - {alertname: DistlogQueueDeadJobs, eval_time: 4m, exp_alerts: []}
+      - {alertname: DistlogQueueDeadJobs, eval_time: 6m, exp_alerts: []}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertname!="DistlogServerDown", alertstate="firing"})', eval_time: 5m,
+         exp_samples: [{labels: '{alertname="DistlogQueueDeadJobs"}', value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'distlog_queue_oldest_ready_seconds{job="distlog", instance="a", queue="q"}', values: 300 301x10 300}
+      - {series: 'distlog_queue_workers{job="distlog", instance="a", queue="q"}', values: 2x12}
+      - {series: 'distlog_queue_jobs{job="distlog", instance="a", queue="q", state="ready"}', values: 5x12}
+    alert_rule_test:
+      - {alertname: DistlogQueueJobsWait, eval_time: 10m, exp_alerts: []}
+      - {alertname: DistlogQueueJobsWait, eval_time: 12m, exp_alerts: []}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertname!="DistlogServerDown", alertstate="firing"})', eval_time: 11m,
+         exp_samples: [{labels: '{alertname="DistlogQueueJobsWait"}', value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'distlog_queue_jobs{job="distlog", instance="a", queue="q", state="ready"}', values: 5x11}
+      - {series: 'distlog_queue_workers{job="distlog", instance="a", queue="q"}', values: 0x10 1}
+      - {series: 'distlog_queue_oldest_ready_seconds{job="distlog", instance="a", queue="q"}', values: 900x10 0}
+    alert_rule_test:
+      - {alertname: DistlogQueueWithoutWorkers, eval_time: 9m, exp_alerts: []}
+      - {alertname: DistlogQueueWithoutWorkers, eval_time: 11m, exp_alerts: []}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertname!="DistlogServerDown", alertstate="firing"})', eval_time: 10m,
+         exp_samples: [{labels: '{alertname="DistlogQueueWithoutWorkers"}', value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'distlog_queue_paused{job="distlog", instance="a", queue="q"}', values: 1x61 0}
+      - {series: 'distlog_queue_jobs{job="distlog", instance="a", queue="q", state="ready"}', values: 5x62}
+      - {series: 'distlog_queue_workers{job="distlog", instance="a", queue="q"}', values: 0x30 1x31}
+      - {series: 'distlog_queue_oldest_ready_seconds{job="distlog", instance="a", queue="q"}', values: 900x62}
+    alert_rule_test:
+      - {alertname: DistlogQueuePaused, eval_time: 59m, exp_alerts: []}
+      - {alertname: DistlogQueuePaused, eval_time: 62m, exp_alerts: []}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertname!="DistlogServerDown", alertstate="firing"})', eval_time: 60m,
+         exp_samples: [{labels: '{alertname="DistlogQueuePaused"}', value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'distlog_alarm{job="distlog", instance="a", kind="QUEUE_FULL"}', values: 1x3 stale}
+    alert_rule_test:
+      - {alertname: DistlogQueueFull, eval_time: 0m, exp_alerts: []}
+      - {alertname: DistlogQueueFull, eval_time: 4m, exp_alerts: []}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertname!="DistlogServerDown", alertstate="firing"})', eval_time: 3m,
+         exp_samples: [{labels: '{alertname="DistlogQueueFull"}', value: 1}]}

@@ -19,7 +19,7 @@ from checks import equal, true
 
 LONG = checks.HANG
 SERVICES = {
-    "log.v1.Groups", "log.v1.Transactions", "log.v1.Users",
+    "log.v1.Groups", "log.v1.Transactions", "log.v1.Users", "log.v1.Queues",
     "log.v1.Log", "log.v1.Logs", "log.v1.Cluster", "log.v1.Producers", "log.v1.Cursors", "log.v1.Access", "grpc.health.v1.Health",
     "grpc.reflection.v1.ServerReflection", "grpc.reflection.v1alpha.ServerReflection"}
 check = checks.Checks()

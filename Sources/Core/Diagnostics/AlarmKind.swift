@@ -4,6 +4,7 @@ package enum AlarmKind: CaseIterable, Sendable {
   case slowServer, slowDisk, storageFailed, commitStalled, corruption, incomplete, lossInDoubt
   case stopHeld, newDataFolder, otherCluster, clusterSplit, oldVersion, clock
   case bucketBehind, bucketNotOwned, bucketDamaged, groupBlocked, groupFailing
+  case queueFull, idWindowShrunk
   case certificateExpires, crlExpires, crlOutdated, rulesDiffer, rulesIneffective
   case retentionDiffers, reloadFailed
 
@@ -109,6 +110,12 @@ package enum AlarmKind: CaseIterable, Sendable {
     case .groupFailing: Row("GROUP_FAILING", .application,
       "The named record keeps failing, or many fail and none succeeds. After ten minutes they are given up.",
       "[Repair the worker](operations.md#a-group-is-blocked). `group pause` stops that clock.")
+    case .queueFull: Row("QUEUE_FULL", .application,
+      "A queue, or all together, have nine tenths of their limit of unfinished jobs. At the limit, producers are refused.",
+      "[Add workers, or raise the limit](operations.md#a-queue-is-full).")
+    case .idWindowShrunk: Row("ID_WINDOW_SHRUNK", .warning,
+      "A queue has too many ids, and forgets them before their window ends. A late repeat of a job can run again.",
+      "Shorten the id window with `queue set`, or give ids only to jobs that need one.")
 
     // MARK: Certificates, rules and settings
     case .certificateExpires: Row("CERTIFICATE_EXPIRES", .problem,

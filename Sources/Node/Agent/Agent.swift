@@ -243,8 +243,9 @@ package final class Agent: Sendable {
     let rest = await service?.core.groups.total(after: GroupHealth.maxSeries).map { [$0] } ?? []
     let missed: [String: UInt64] =
       service?.core.groups.missedRecords(ofFirst: GroupHealth.maxSeries) ?? [:]
+    let queues: String = await QueueHealth.metrics(service?.core.queues.summaries() ?? [])
     return await metrics.text(ports.rpc, runner, version: configuration.version)
-      + ports.kafkaMetrics
+      + ports.kafkaMetrics + queues
       + GroupHealth.metrics(groups + rest, missed: missed, at: wallClock())
   }
 
@@ -353,9 +354,13 @@ package final class Agent: Sendable {
     async
   {
     let split = SplitCheck(seeds: configuration.seeds, runner) { alarms.replace(.seeds, with: $0) }
-    let surroundings = Task { [gate, endpoint] in
+    let surroundings = Task { [gate, endpoint, slot] in
       async let seeds: Void = split.run(endpoint)
-      var check = SurroundingsCheck(runner, alarms) { gate.rulesHash }
+      var check = SurroundingsCheck(runner, alarms) {
+        gate.rulesHash
+      } queues: {
+        await (try? slot.current.get())?.core.queues.summaries() ?? []
+      }
       await check.run()
       await seeds
     }

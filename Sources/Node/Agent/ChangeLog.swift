@@ -8,7 +8,9 @@ import ProtobufJSON
 struct ChangeLog: Sendable {
   /// An application may call these for each record, also without changing anything. So many lines would make a journal drop
   /// those that matter.
-  private static let routine: Set<String> = ["CommitCursor", "CreateLog", "CreateGroup"]
+  private static let routine: Set<String> = [
+    "CommitCursor", "CreateLog", "CreateGroup", "CreateQueue", "CancelJob",
+  ]
 
   private let logger: Logger
   private let repeated: RepeatedMessages

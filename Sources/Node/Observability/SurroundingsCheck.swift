@@ -1,9 +1,10 @@
 import ClusterProtocol
 import ReplicaAccess
+package import LogAPI
 package import ReplicaRunner
 import Synchronization
 
-/// Raises an alarm if the access rules differ between servers, or a record blocks a group. Checks at the start and every 10 s.
+/// Raises an alarm if the access rules differ between servers, a record blocks a group, or a queue is at a limit. Checks at the start and every 10 s.
 package struct SurroundingsCheck {
   private static let interval = Duration.seconds(10)
   /// How long a changed file may take to reach all servers. Kubernetes needs up to 90 s for a Secret.
@@ -12,16 +13,19 @@ package struct SurroundingsCheck {
   private let runner: ReplicaRunner
   private let alarms: OutsideAlarms
   private let rulesHash: @Sendable () -> UInt64
+  private let queues: @Sendable () async -> [QueueInfo]
   /// Since when the rules of other servers have differed from the current ones, by their names.
   private var differing: [String: ContinuousClock.Instant] = [:]
 
   /// - Parameter rulesHash: returns the hash of the access rules in force.
   package init(
-    _ runner: ReplicaRunner, _ alarms: OutsideAlarms, rulesHash: @escaping @Sendable () -> UInt64
+    _ runner: ReplicaRunner, _ alarms: OutsideAlarms, rulesHash: @escaping @Sendable () -> UInt64,
+    queues: @escaping @Sendable () async -> [QueueInfo]
   ) {
     self.runner = runner
     self.alarms = alarms
     self.rulesHash = rulesHash
+    self.queues = queues
   }
 
   /// Runs until its task is cancelled.
@@ -33,7 +37,8 @@ package struct SurroundingsCheck {
       differing = Dictionary(uniqueKeysWithValues: names.map { ($0, differing[$0] ?? .now) })
       let alarm = rulesAlarm(Set(differing.filter { $0.value + Self.timeToSpread <= .now }.keys))
       alarms.replace(.otherServers, with: alarm.map { [$0] } ?? [])
-      alarms.replace(.groups, with: runner.isLeader ? GroupHealth.alarms(runner.logs) : [])
+      let ofGroups: [ServerAlarm] = runner.isLeader ? GroupHealth.alarms(runner.logs) : []
+      alarms.replace(.groups, with: await ofGroups + QueueHealth.alarms(queues()))
       try? await Task.sleep(for: Self.interval)
     }
   }

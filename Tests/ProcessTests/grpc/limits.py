@@ -74,7 +74,7 @@ def set_field(message, path, value):
 
 
 def valid_request(path, end, member):
-    """A valid request. `end` is the log's next offset, `member` the result of `join`."""
+    """A valid request. `end` is the log's next offset, `member` the result of `join` or `take_job`."""
     found = shapes.new_request(path)
     method = path.rpartition("/")[2]
     if method in ("Produce", "ProduceStream"):
@@ -95,6 +95,16 @@ def valid_request(path, end, member):
         elif method in ("ReadGroup", "ReadRedriven"):
             found.slots.append(0)
             found.positions.append(0)
+    elif method == "CreateQueue":
+        found.queue = f"limits-{next(NUMBER)}"
+    elif "Queues/" in path and method != "ListQueues":
+        found.queue, receipt = member
+        if method == "WorkQueue":
+            found.worker, found.receipt = "w", receipt
+        elif method == "ListJobs":
+            found.state = log_pb2.JOB_RUNNING
+        elif method == "RedriveJobs":
+            found.all = next(NUMBER) % 2 == 0
     elif method == "ConsumeStream":
         found.start, found.stop = log_pb2.START_TAIL, log_pb2.STOP_END
     elif method == "Consume":
@@ -207,6 +217,18 @@ def join(node):
     return name, node.call(calls)
 
 
+def take_job(node):
+    """Takes the first job of a new queue. Returns its name and the receipt."""
+    name = f"limits-{next(NUMBER)}"
+
+    def calls(channel):
+        queues = log_pb2_grpc.QueuesStub(channel)
+        queues.CreateQueue(log_pb2.CreateQueueRequest(queue=name), timeout=clusters.LONG)
+        log_pb2_grpc.LogStub(channel).Produce(log_pb2.ProduceRequest(log=name, record={"value": b"x"}), timeout=clusters.LONG)
+        return queues.WorkQueue(log_pb2.WorkQueueRequest(queue=name, worker="w"), timeout=clusters.LONG).receipt
+    return name, node.call(calls)
+
+
 def end_of(node):
     return node.call(lambda channel: log_pb2_grpc.LogsStub(channel).DescribeLog(
         log_pb2.DescribeLogRequest(), timeout=clusters.LONG)).end_offset
@@ -231,7 +253,7 @@ def no_field_at_its_limits_crashes_a_server(cluster):
                 with cluster.raw() as connection:
                     producer = rawtransactions.Producer(connection, "a")
                     equal([producer.init(), producer.add_group()], [None, None], "errors of opening a transaction")
-            member = join(leader) if "Group" in path else None
+            member = join(leader) if "Group" in path else take_job(leader) if "Queues/" in path else None
             cases = list(requests(path, end_of(leader), member, rng))
             try:
                 statuses, found = call_all(cluster, node, path, cases)

@@ -38,7 +38,7 @@ METHODS = {method.name: method for service in pb.DESCRIPTOR.services_by_name.val
 CHANGE_NOTHING = """Produce ProduceStream ProduceAll InitProducer Consume ConsumeStream GetLatest GetServers WatchServers
     DescribeLog ListLogs FindOffset GetCursor ListCursors GetStatus Checksum Backup VerifyBucket ListTransactions WhoAmI
     CheckAccess ListUsers ListRules JoinGroup HeartbeatGroup ReadGroup CommitGroup LeaveGroup DescribeGroup ListGroups
-    ReadRedriven""".split()
+    ReadRedriven DescribeQueue ListQueues WorkQueue GetJob ListJobs""".split()
 TESTED_WITH_A_BUCKET = ["SaveBucket", "TakeOverBucket", "DiscardRestorePoint"]
 KAFKA_CHANGES_NOTHING = """ApiVersions Fetch FindCoordinator Heartbeat InitProducerId JoinGroup LeaveGroup OffsetCommit
     OffsetFetch OffsetForLeaderEpoch Produce SaslAuthenticate SaslHandshake SyncGroup AddOffsetsToTxn AddPartitionsToTxn EndTxn
@@ -111,6 +111,13 @@ def change_everything(cluster, lines, node, name):
     call("DeleteGroup", "of-kafka", group="of-kafka")
     call("TruncateLog", name, name=name, before_offset=1)
     call("CloseLog", name, name=name)
+    call("DeleteLog", name, name=name)
+    call("CreateQueue", name, queue=name)
+    call("UpdateQueue", name, queue=name, config={"max_attempts": 3})
+    call("Produce", log=name, record={"value": b"x"})
+    call("WorkQueue", queue=name, worker="w")
+    call("CancelJob", name, queue=name, offset=0)
+    call("RedriveJobs", name, queue=name, all=True)
     call("DeleteLog", name, name=name)
     call("CreateUser", "user:boss", name="boss", password="s3cret", grant=[rule("user:boss", "admin")])
     equal(lines.details, "grant admin on *")

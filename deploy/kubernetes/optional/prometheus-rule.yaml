@@ -161,6 +161,50 @@ spec:
             summary: "The group {{ $labels.group }} is still paused."
             runbook: docs/operations.md#a-group-is-blocked
 
+        - alert: DistlogQueueDeadJobs
+          expr: max by (namespace, job, queue) (distlog_queue_jobs{state="dead"}) > 0
+          for: 5m
+          labels: {severity: warning}
+          annotations:
+            summary: "{{ $value }} dead jobs of the queue {{ $labels.queue }} wait to be redriven or discarded."
+            runbook: docs/operations.md#dead-jobs
+
+        - alert: DistlogQueueJobsWait
+          expr: max by (namespace, job, queue) (distlog_queue_oldest_ready_seconds) > 300
+            and max by (namespace, job, queue) (distlog_queue_workers) > 0
+            unless on (namespace, job, queue) distlog_queue_paused == 1
+          for: 10m
+          labels: {severity: warning}
+          annotations:
+            summary: "The workers of the queue {{ $labels.queue }} are behind: a job has been due for {{ $value | humanizeDuration }}."
+            runbook: docs/operations.md#jobs-wait
+
+        - alert: DistlogQueueWithoutWorkers
+          expr: max by (namespace, job, queue) (distlog_queue_jobs{state="ready"}) > 0
+            and max by (namespace, job, queue) (distlog_queue_workers) == 0
+            unless on (namespace, job, queue) distlog_queue_paused == 1
+          for: 10m
+          labels: {severity: warning}
+          annotations:
+            summary: "The queue {{ $labels.queue }} has no workers, and {{ $value }} jobs wait."
+            runbook: docs/operations.md#jobs-wait
+
+        - alert: DistlogQueuePaused
+          expr: max by (namespace, job, queue) (distlog_queue_paused) == 1
+          for: 1h
+          labels: {severity: warning}
+          annotations:
+            summary: "The queue {{ $labels.queue }} is still paused."
+            runbook: docs/operations.md#jobs-wait
+
+        - alert: DistlogQueueFull
+          expr: max by (namespace, job) (distlog_alarm{kind="QUEUE_FULL"}) == 1
+          for: 1m
+          labels: {severity: warning}
+          annotations:
+            summary: "A queue is at or near its limit of unfinished jobs, at which producers are refused."
+            runbook: docs/operations.md#a-queue-is-full
+
         - alert: DistlogTransactionOpen
           # Flink keeps a transaction open from one checkpoint to the next: stay above that interval.
           expr: max by (namespace, job, transaction) (distlog_transaction_open_seconds) > 300
@@ -194,7 +238,7 @@ spec:
             runbook: docs/operations.md#the-bucket-is-damaged
 
         - alert: DistlogAlarm
-          expr: distlog_alarm{kind!~"DISK_LOW|DISK_FULL|STORAGE_FAILED|CERTIFICATE_EXPIRES|GROUP_BLOCKED|GROUP_FAILING|BUCKET_.*"} == 1
+          expr: distlog_alarm{kind!~"DISK_LOW|DISK_FULL|STORAGE_FAILED|CERTIFICATE_EXPIRES|GROUP_BLOCKED|GROUP_FAILING|QUEUE_FULL|BUCKET_.*"} == 1
           for: 2m
           labels: {severity: warning}
           annotations:

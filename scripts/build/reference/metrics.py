@@ -12,6 +12,7 @@ LABEL: re.Pattern[str] = re.compile(r'(?<!\w)\((?:name: (?="[a-z]+", value:))?"(
 # Labels that the code attaches outside of the call that names the metric, by the beginning of its name.
 SHARED_LABELS: dict[str, list[str]] = {
     "distlog_rpc_server_": ["service", "method"], "distlog_group_": ["group"], "distlog_cursor_": ["cursor", "log"],
+    "distlog_queue_": ["queue"],
     "distlog_raft_peer_": ["peer"], "distlog_bucket_requests_": ["operation"], "distlog_bucket_failures_": ["operation"],
 }
 # A section has the metrics whose names begin with one of its prefixes, after `distlog_`. A note follows its table.
@@ -30,6 +31,8 @@ The deletion vectors count towards [`limits.deletionVectorBytes`](../limits.md#k
 - In `distlog_group_missed_records_total`, a loss of unknown size counts as 1. Several servers may report the same loss.
 - `distlog_transaction_open_seconds` names the ten oldest [open transactions](../operations.md#a-transaction-stays-open),
   from an age of 60 s on."""),
+    "Queues": ("queue_", "Only the leader reports these, for the first 1,000 [queues](../queues.md) by name. "
+               "The `state` of a job is `ready`, `delayed`, `running` or `dead`."),
     "Replication": ("raft_ slow_", "The `cause` of a slow server is `disk` or `link`."),
     "The bucket": ("bucket_", "These exist only with a [bucket](../bucket.md). An idle cluster makes no new restore point. "
                    "`operation` is `put`, `get`, `list` or `delete`."),

@@ -8,6 +8,9 @@ import Protobuf
 
 /// The methods of the service log.v1.Queues, on any server. The leader runs them all. Any thread.
 package struct QueueOperations: Sendable {
+  /// Counts wait for a write, and a slow disk must not hold back the other metrics.
+  private static let longestSummary: Duration = .seconds(3)
+
   let core: LogServiceCore
 
   /// Runs a serialized request. The leader gets the same bytes, and its response is returned unchanged.
@@ -73,15 +76,26 @@ package struct QueueOperations: Sendable {
     }
   }
 
-  /// The first queues, for the metrics and the alarms. Empty unless this server leads.
-  package func summaries(limit: Int) async -> [QueueInfo] {
-    guard core.runner.isLeader, let ids = await core.runner.readState({ $0.queues.ids }) else {
-      return []
+  /// All queues by name, for the metrics and the alarms. Empty unless this server leads, and can count them in time.
+  package func summaries() async -> [QueueInfo] {
+    guard core.runner.isLeader, core.runner.logs.named.queueCount > 0 else { return [] }
+    return await withTaskGroup(of: [QueueInfo]?.self) { group in
+      group.addTask {
+        await core.queueSummaries.next { [core] in
+          let ids: [UInt64] = await core.runner.readState { $0.queues.ids } ?? []
+          let queues: [QueueHandle] = ids.compactMap(core.runner.log(id:)).map {
+            QueueHandle($0, core, rights: nil)
+          }
+          return (try? await QueueHandle.infos(of: queues)) ?? []
+        }
+      }
+      group.addTask {
+        try? await Task.sleep(for: Self.longestSummary)
+        return nil
+      }
+      defer { group.cancelAll() }
+      return await group.next()?.flatMap(\.self) ?? []
     }
-    let queues: [QueueHandle] = ids.prefix(limit).compactMap(core.runner.log(id:)).map {
-      QueueHandle($0, core, rights: nil)
-    }
-    return (try? await QueueHandle.infos(of: queues)) ?? []
   }
 
   /// Checks the name, the caller's right and the feature level.

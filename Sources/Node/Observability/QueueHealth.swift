@@ -1,0 +1,74 @@
+import ClusterProtocol
+import ReplicaAccess
+package import LogAPI
+import Metrics
+
+/// The metrics and the alarms of queues. Only the leader has them.
+package enum QueueHealth {
+  /// Maximum number of queues with metrics: each is ten time series in the monitoring system.
+  private static let maxSeries: Int = 1_000
+
+  package static func metrics(_ all: [QueueInfo]) -> String {
+    guard case let queues = all.prefix(maxSeries), !queues.isEmpty else { return "" }
+    var text = MetricsText()
+    func write(_ name: String, _ help: String, _ value: (QueueInfo) -> UInt64) {
+      text.begin(name, name.hasSuffix("_total") ? .counter : .gauge, help)
+      for queue in queues { text.add(name, [("queue", queue.name)], value(queue)) }
+    }
+    text.begin("distlog_queue_jobs", .gauge, "Unfinished jobs of a queue.")
+    for queue in queues {
+      let counts: KeyValuePairs<String, UInt64> = [
+        "ready": queue.ready, "delayed": queue.delayed, "running": queue.running,
+        "dead": queue.dead,
+      ]
+      for (state, count) in counts {
+        text.add("distlog_queue_jobs", [("queue", queue.name), ("state", state)], count)
+      }
+    }
+    write("distlog_queue_oldest_ready_seconds", "How long the first ready job has been due.") {
+      $0.oldestReadyMs / 1_000
+    }
+    write("distlog_queue_workers", "Workers that hold jobs, or wait for some.") {
+      UInt64($0.workers)
+    }
+    write("distlog_queue_paused", "1 while a queue is paused.") { $0.config?.paused == .on ? 1 : 0 }
+    write("distlog_queue_handled_total", "Jobs that workers have handled.", \.handled)
+    write("distlog_queue_failures_total", "Failed attempts.", \.failures)
+    write("distlog_queue_duplicates_total", "Jobs dropped because of their id.", \.duplicates)
+    return text.text
+  }
+
+  static func alarms(_ queues: [QueueInfo]) -> [ServerAlarm] {
+    [full(queues), shrunkWindow(queues)].compactMap { $0 }
+  }
+
+  /// A batch is refused before its queue is at the limit, so the alarm comes at nine tenths.
+  private static func full(_ queues: [QueueInfo]) -> ServerAlarm? {
+    func jobs(_ queue: QueueInfo) -> UInt64 {
+      queue.ready + queue.delayed + queue.running + queue.dead
+    }
+    func isNear(_ count: UInt64, _ limit: UInt64) -> Bool { 10 * count >= 9 * limit }
+    for queue in queues {
+      guard let limit = queue.config?.maxJobs, isNear(jobs(queue), limit) else { continue }
+      return ServerAlarm(
+        .queueFull,
+        "the queue \"\(queue.name)\" is at or near its limit of \(limit) unfinished jobs: "
+          + "see \"distlog-client queue show \(queue.name)\", then add workers or raise --max-jobs")
+    }
+    let limit: UInt64 = QueueSettings.maxJobsInCluster
+    guard isNear(queues.reduce(0) { $0 + jobs($1) }, limit) else { return nil }
+    return ServerAlarm(
+      .queueFull,
+      "all queues together are at or near the limit of \(limit) unfinished jobs: "
+        + "see \"distlog-client queue list\", then add workers")
+  }
+
+  private static func shrunkWindow(_ queues: [QueueInfo]) -> ServerAlarm? {
+    guard let name = queues.first(where: \.idWindowShrunk)?.name else { return nil }
+    return ServerAlarm(
+      .idWindowShrunk,
+      "the queue \"\(name)\" has too many ids, and forgets them before their window ends: "
+        + "shorten the window with \"distlog-client queue set \(name)\", or add fewer jobs with ids"
+    )
+  }
+}
