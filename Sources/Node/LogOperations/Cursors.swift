@@ -25,6 +25,7 @@ package struct Cursors: Sendable {
   /// Asks the leader first how far the log is committed: an older position would make the consumer repeat records.
   package func get(_ request: GetCursorRequest) async throws(OperationError) -> CursorInfo {
     if !Self.isOffset(request.name) { try Self.check(request.log, request.name) }
+    try core.refuseQueue(request.log, lacking: "cursors")
     if request.wholeTopic {
       return try await TopicCursor.newest(request.name, of: request.log, core).info()
     }

@@ -74,7 +74,7 @@ package struct LogHandle: Sendable {
   package var removed: DeletionVector { named?.removed ?? DeletionVector() }
   /// Whether records before the stable end have been removed, or may be.
   package var mayHaveGaps: Bool {
-    named.map { $0.settings.compacts || !$0.removed.isEmpty } ?? false
+    named.map { $0.compacts || $0.isQueue || !$0.removed.isEmpty } ?? false
   }
   package var keepsBatches: Bool { named?.settings.keepsBatches ?? false }
 

@@ -108,7 +108,7 @@ extension LogService {
     }
     if let topic {
       guard let source = kafka.core.runner.logs.groups[info.name]?.source,
-        topic.logs.contains(where: { source.contains($0.name) })
+        topic.logs.contains(where: { !$0.isQueue && source.contains($0.name) })
       else { return nil }
     }
     return .group(info, unread: nil)

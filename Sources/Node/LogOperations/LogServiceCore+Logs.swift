@@ -52,6 +52,9 @@ extension LogServiceCore {
     var info = describe(log, attempt)
     let change: LogSettings? = try request.preview?.settings(isNew: false, now: clock())
     guard change != nil || request.previewBeforeOffset > 0 else { return info }
+    if let feature = change == nil ? "truncation" : change?.featureThatQueuesLack {
+      try refuseQueue(log.name, lacking: feature)
+    }
     if request.preview?.setsCompaction == true {
       guard log.id != 0 else { throw OperationError(.log(.defaultNotCompacted)) }
       guard runner.logs.featureLevel >= FeatureLevel.compaction else {

@@ -2,6 +2,7 @@ import ClusterProtocol
 import ReplicaAccess
 import LogAPI
 import LogState
+import Replication
 
 /// Logs as topics, according to this server's committed state. A plain log is a topic with one partition.
 extension LogServiceCore {
@@ -12,7 +13,14 @@ extension LogServiceCore {
   }
 
   package func isQueue(_ name: String) -> Bool {
-    runner.logs.named[LogName.canonical(name)]?.isQueue ?? false
+    LogName.isLog(LogName.canonical(name))
+      && runner.logs.named[LogName.canonical(name)]?.isQueue == true
+  }
+
+  /// - Parameter feature: as in `QueueRefusal.lacks`.
+  func refuseQueue(_ name: String, lacking feature: String) throws(OperationError) {
+    guard isQueue(name) else { return }
+    throw OperationError(.log(.queue(LogName.canonical(name), .lacks(feature))))
   }
 
   /// Nil if there is no such topic.

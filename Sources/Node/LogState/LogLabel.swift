@@ -4,11 +4,14 @@ package struct LogLabel: Sendable {
 
   package let id: UInt64
   package let name: String
+  /// Then no prefix matches it, and no group reads it.
+  package let belongsToQueue: Bool
 
   /// - Parameter named: nil for the default log.
   package init(_ named: NamedLog?) {
     id = named?.id ?? 0
     name = named?.name ?? "default"
+    belongsToQueue = named?.belongsToQueue ?? false
   }
 }
 
@@ -16,6 +19,15 @@ package struct LogLabel: Sendable {
 extension LogTable {
   package func name(of id: UInt64) -> String? {
     id == LogLabel.default.id ? LogLabel.default.name : self[id: id]?.name
+  }
+
+  package func label(of id: UInt64) -> LogLabel? {
+    id == LogLabel.default.id ? LogLabel.default : self[id: id].map(LogLabel.init)
+  }
+
+  /// The name for a message to people, in which a queue stands for its notes.
+  package func shownName(of log: NamedLog) -> String {
+    log.isNotes ? self[id: log.id - 1]?.name ?? log.name : log.name
   }
 
   package func id(of name: String) -> UInt64? {

@@ -61,7 +61,9 @@ package struct LogTable: Sendable, Equatable {
   package var nextID: UInt64 { max(lastID + 1, firstID) }
   /// Whether a named log has ever existed. Until then, all records on disk belong to the default log.
   package var wasUsed: Bool { lastID > 0 }
-  /// In the order of their creation.
+  /// False if no log has removed records.
+  package var mayHaveRemovals: Bool { vectorBytes > 0 || queueCount > 0 }
+  /// In the order of their creation, with the notes of queues.
   package var all: FlattenSequence<[[NamedLog]]> { settled.all }
 
   package subscript(id id: UInt64) -> NamedLog? { isBusy(id) ? busy : logs[id] }

@@ -29,7 +29,7 @@ package final class MaintenanceExecutor<D: Disk>: @unchecked Sendable {
     starts = LogStarts(engine, meter)
     (missing, gaps) = (MissingRecords(engine), GapSearches(engine))
     survey = DiskSurvey(engine, meter, missing)
-    if applied.logs.vectorBytes > 0 {
+    if applied.logs.mayHaveRemovals {
       engine.liveLogs =
         Liveness(of: applied, applied: applied.position.index, now: nil, sorts: true).all
     }

@@ -76,7 +76,7 @@ package final class ServerMetrics: Sendable {
     let named = runner.logs.named
     let logs =
       [(name: "default", offsets: runner.available, bytes: runner.defaultBytes)]
-      + named.all.prefix(Self.maxSeries).map {
+      + named.all.lazy.filter { !$0.isNotes }.prefix(Self.maxSeries).map {
         (name: $0.name, offsets: $0.offsets, bytes: $0.bytes)
       }
     text.begin("distlog_log_start_offset", .gauge, "Offset of the oldest record.")

@@ -19,13 +19,14 @@ extension ReplicaAccess {
     return !named.removed.contains(named.offsets.lowerBound) || log.engine.lastPacked == 0
   }
 
-  /// The names of the logs whose oldest records this server lacks. May wait for the disk.
+  /// The names of the logs whose oldest records this server lacks, without queues. May wait for the disk.
   package func incompleteLogs(in logs: CommittedLogs, where isWanted: (String) -> Bool) -> [String]
   {
     var names =
       log.engine.offsets.lowerBound > logs.defaultStart
       ? [LogLabel.default.name].filter(isWanted) : []
-    for log in logs.named.all where isWanted(log.name) && available(log) != log.offsets {
+    for log in logs.named.all
+    where !log.belongsToQueue && isWanted(log.name) && available(log) != log.offsets {
       names.append(log.name)
     }
     return names

@@ -134,7 +134,7 @@ package struct ReplicaStates {
   ) {
     let changes = entry.changes?.changes ?? []
     for change in changes where change.deletes {
-      guard let log = applied.logs[id: change.log] else { continue }
+      guard let log = applied.logs[id: change.log], !log.isNotes else { continue }
       effects.append(
         .logDeleted(
           log.name, records: log.records,

@@ -117,9 +117,8 @@ extension RestoreCommand {
       LogSink.standardError.flush(seconds: 1)
     }
     let (manifest, state): (Manifest, ReplicatedState) = (point.manifest, point.state)
-    let records: UInt64 = state.logs.all.reduce(
-      state.tail.nextOffset - min(state.start.offset, state.tail.nextOffset)
-    ) { $0 + $1.records }
+    let records: UInt64 =
+      state.logs.records + state.tail.nextOffset - min(state.start.offset, state.tail.nextOffset)
     Exit.write(
       "\(dryRun ? "checked" : "restored") \(CalendarTime.format(manifest.time)), entry \(manifest.lastIndex): "
         + "\(RecordsText.count(records)), \(manifest.bytes) bytes in the bucket, from cluster \(manifest.cluster)\n"

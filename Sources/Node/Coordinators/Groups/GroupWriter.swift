@@ -149,6 +149,7 @@ struct GroupWriter {
     (origin.id, origin.subject) = (number, request.subject)
     for name in origin.logs where !name.hasSuffix("*") {
       guard let log = builder.find(name) else { throw .log(.log(.notFound(name))) }
+      guard logs[name]?.isQueue != true else { throw .log(.log(.queue(name, .lacks("groups")))) }
       guard origin.logs.count == 1 else { continue }
       // The log that the request means was deleted, and one of the other kind has its name.
       guard logs.isPartitioned(name) == origin.isPartitioned else {

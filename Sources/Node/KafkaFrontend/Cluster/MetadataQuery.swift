@@ -61,8 +61,9 @@ struct MetadataQuery: Sendable {
       response.clusterAuthorizedOperations = KafkaOperation.bitsOnCluster(rights)
     }
     guard request.topics != nil else {
+      // Clients match their regular expressions with this list, so it has no queues.
       response.topics = core.topics(where: isListed).compactMap { name, _ in
-        core.log(topic: name, partition: 0).map { topic($0, brokers) }
+        core.log(topic: name, partition: 0).flatMap { $0.isQueue ? nil : topic($0, brokers) }
       }
       return response
     }

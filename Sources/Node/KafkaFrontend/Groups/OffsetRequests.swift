@@ -100,7 +100,8 @@ enum OffsetRequests {
     _ call: AnyKafkaCall
   ) -> [KafkaOffset] {
     let denial: KafkaErrorCode? =
-      call.authorize("cursor", on: topic.name) ? nil : .topicAuthorizationFailed
+      !call.authorize("cursor", on: topic.name)
+      ? .topicAuthorizationFailed : call.loop.core.isQueue(topic.name) ? .policyViolation : nil
     return topic.partitions.compactMap { partition in
       let metadata = partition.committedMetadata ?? ""
       let refusal =

@@ -18,14 +18,14 @@ struct TopicMatches: Sendable {
   /// Returns their names.
   mutating func update(_ logs: LogTable) throws(RegularExpression.Failure) -> [String] {
     if lastID != logs.lastID {
-      var new: [(id: UInt64, name: String)]
+      var new: [LogLabel]
       if let lastID, lastID < logs.lastID, logs.lastID - lastID <= logs.count {
-        new = (lastID + 1...logs.lastID).compactMap { logs[id: $0] }.map { ($0.id, $0.name) }
+        new = (lastID + 1...logs.lastID).compactMap(logs.label)
       } else {
         ids = []
-        new = [(0, GroupSource.defaultLog)] + logs.all.map { ($0.id, $0.name) }
+        new = [.default] + logs.all.map(LogLabel.init)
       }
-      new.removeAll { LogTable.topic(ofPartition: $0.name) != nil }
+      new.removeAll { $0.belongsToQueue || LogTable.topic(ofPartition: $0.name) != nil }
       ids += try RegularExpression(pattern).filter(new, by: \.name).map(\.id)
       lastID = logs.lastID
     }

@@ -34,7 +34,7 @@ package struct GroupChanges {
   /// denial, not for each log.
   private func needs(_ action: String, onEachLogOf source: GroupSource) -> [Requester.Right] {
     func names(_ prefix: String, limit: Int) -> [String] {
-      core.logs(prefix, after: "", limit: limit) { _ in true }.map(\.name)
+      core.logs(prefix, after: "", limit: limit) { !core.isQueue($0) }.map(\.name)
     }
     var objects = source.patterns
     guard objects.count > source.names.count else { return objects.map { (action, $0) } }
@@ -42,7 +42,7 @@ package struct GroupChanges {
     where source.contains(denied) {
       if denied.hasSuffix("*") {
         objects += names(String(denied.dropLast()), limit: 1)
-      } else if core.runner.logs.named.id(of: denied) != nil {
+      } else if core.runner.logs.named.id(of: denied) != nil, !core.isQueue(denied) {
         objects.append(denied)
       }
     }

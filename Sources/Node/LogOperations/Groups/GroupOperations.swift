@@ -221,7 +221,7 @@ package struct GroupOperations: Sendable {
     }
     let table: LogTable = core.runner.logs.named
     let held: [UInt64] = table.idsWithOpenRecords.filter { id in
-      table[id: id].map { group.source.contains($0.name) && caller.permits("consume", $0.name) }
+      table.label(of: id).map { group.source.contains($0) && caller.permits("consume", $0.name) }
         ?? false
     }
     if let oldest = core.oldestTransaction(holding: held, in: table), oldest.openMs >= 1_000 {

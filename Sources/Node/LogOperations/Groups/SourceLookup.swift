@@ -213,7 +213,7 @@ struct SourceLookup {
     let index = GroupPosition.index(position)
     let reader = reader()
     try reader.forEachRun(in: index) { id, _ in
-      state.named.name(of: id).map(source.contains) ?? false
+      state.named.label(of: id).map(source.contains) ?? false
     } _: { (run) throws(CommitLogError) in
       guard let log = log(id: run.log) else { return }
       let start = GroupPosition.of(index: index, record: run.recordsBefore)

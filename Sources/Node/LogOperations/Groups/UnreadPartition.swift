@@ -93,12 +93,12 @@ extension SourceLookup {
     if source.contains(LogLabel.default.name) { ids.insert(LogLabel.default.id) }
     for prefix in source.prefixes where ids.count < limit {
       state.named.forEach(prefix) { log in
-        if isWanted(log.name) { ids.insert(log.id) }
+        if !log.isQueue, isWanted(log.name) { ids.insert(log.id) }
         return ids.count < limit
       }
     }
     let logs: [LogHandle] = ids.compactMap { LogHandle(id: $0, asOf: state, in: runner) }
-      .filter { isWanted($0.name) }
+      .filter { !$0.isQueue && isWanted($0.name) }
     return logs.sorted { LogName.split($0.name) < LogName.split($1.name) }
   }
 }

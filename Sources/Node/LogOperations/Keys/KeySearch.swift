@@ -43,6 +43,7 @@ final class KeySearch: @unchecked Sendable {
 
   init(_ request: GetLatestRequest, _ core: LogServiceCore) throws(OperationError) {
     let log: LogHandle = try core.log(named: request.log)
+    try core.refuseQueue(log.name, lacking: "look-ups by key")
     scope = KeyMaps.Scope(log: log.id, isTopic: log.partitions > 1 && LogName.isValid(request.log))
     self.core = core
     name = log.name

@@ -187,6 +187,7 @@ package final class LogSource: ReadSource {
       guard context.mayReadCursors(log) else {
         throw .aclDenied(subject: context.subject, action: "cursor", object: log)
       }
+      try core.refuseQueue(log, lacking: "cursors")
     }
     // Only a server that is behind the others does not know the id.
     guard request.logID == 0 || request.logID < core.runner.logs.named.nextID else {

@@ -111,7 +111,7 @@ struct OrderScan: Sendable {
   private func wanted(_ permitted: PermittedLogs) -> (LogLabel) -> Bool {
     var last: (id: UInt64, isWanted: Bool)?
     return { log in
-      if last?.id != log.id { last = (log.id, permitted.contains(log.name)) }
+      if last?.id != log.id { last = (log.id, permitted.contains(log)) }
       return last?.isWanted == true
     }
   }

@@ -108,6 +108,7 @@ package final class OrderSource: ReadSource {
       return findStart()
     }
     try Cursors.check(topic, name, field: "cursor")
+    try core.refuseQueue(topic, lacking: "cursors")
     guard context.mayReadCursors(topic) else {
       throw .aclDenied(subject: context.subject, action: "cursor", object: topic)
     }
@@ -198,7 +199,7 @@ package final class OrderSource: ReadSource {
     if !hasNewRules,
       let open = logs.named.firstOpen(
         from: position.index, names: scan.selection.names, prefixes: scan.selection.prefixes,
-        where: { former.contains($0.name) }),
+        where: { former.contains($0) }),
       open.index <= position.index
     {
       transactionWait = TransactionWait(in: open.log, of: logs.named)

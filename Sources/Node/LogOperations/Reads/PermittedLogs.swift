@@ -26,6 +26,11 @@ struct PermittedLogs: Sendable {
 
   func contains(_ name: String) -> Bool { selection.contains(name) && rights.permits(name) }
 
+  /// Only its full name selects a queue.
+  func contains(_ log: LogLabel) -> Bool {
+    (!log.belongsToQueue || selection.names.contains(log.name)) && contains(log.name)
+  }
+
   /// The logs that leave the read at `position`, and those that join it without their earlier records. Names only logs that
   /// the consumer may read now, or could read under `former`.
   func gaps(
@@ -37,8 +42,8 @@ struct PermittedLogs: Sendable {
     guard position.rights == former.fingerprint else { return [OrderGap(.accessChanged)] }
     var gaps: [OrderGap] = []
     for log in logs.labels {
-      let wasPermitted = former.contains(log.name)
-      guard wasPermitted != contains(log.name) else { continue }
+      let wasPermitted = former.contains(log)
+      guard wasPermitted != contains(log) else { continue }
       if !wasPermitted, try !reader.hasRecords(of: log, before: position, logs) { continue }
       gaps.append(OrderGap(.accessChanged, log: log.name, logID: log.id))
     }

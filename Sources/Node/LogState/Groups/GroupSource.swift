@@ -32,6 +32,9 @@ package final class GroupSource: Sendable, Equatable {
 
   package var patterns: [String] { origin.logs }
 
+  package func contains(_ log: LogLabel) -> Bool { !log.belongsToQueue && contains(log.name) }
+
+  /// For a log that is not a queue.
   package func contains(_ name: String) -> Bool {
     givenPrefixes.contains { name.hasPrefix($0) } || names.contains(name)
       || !names.isEmpty && LogTable.topic(ofPartition: name).map(names.contains) == true
@@ -51,6 +54,7 @@ package final class GroupSource: Sendable, Equatable {
   ) {
     func isRecent(_ log: UnsafePointer<NamedLog>) -> Bool {
       log.pointee.parts.lastEntry ?? 0 >= index && !log.pointee.offsets.isEmpty
+        && !log.pointee.belongsToQueue
     }
     guard let few = fewLogs(in: table) else {
       return table.scan { if isRecent($0), contains($0.pointee.name) { body($0) } }

@@ -38,7 +38,7 @@ extension LogTable {
     index: UInt64, log: NamedLog
   )? {
     firstOpen(from: GroupPosition.index(position), names: source.names, prefixes: source.prefixes) {
-      source.contains($0.name)
+      source.contains($0)
     }
   }
 }

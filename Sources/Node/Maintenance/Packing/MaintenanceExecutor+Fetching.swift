@@ -89,7 +89,7 @@ extension MaintenanceExecutor {
   func closeDeadGaps(_ run: PackingRun) throws(CommitLogError) -> GapContent? {
     func nothing(_ indexes: ClosedRange<UInt64>) -> Pieces {
       Pieces(
-        indexes, asOfIndex: run.liveness.index, lacksRemoved: run.liveness.logs.vectorBytes > 0)
+        indexes, asOfIndex: run.liveness.index, lacksRemoved: run.liveness.logs.mayHaveRemovals)
     }
     for pack in engine.localPacks
     where !pack.isSound && pack.indexes.upperBound < engine.firstIndex

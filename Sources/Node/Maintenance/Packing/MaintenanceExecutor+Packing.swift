@@ -90,7 +90,7 @@ extension MaintenanceExecutor {
     var (logs, least): (LiveLogs, UInt64) = (liveness.all, .max)
     // Retention may have removed whole segments by the later state, and the first pack covers their entries.
     let earlier: LiveLogs? = run.applied.flatMap { missing.lacksRecords($0) ? nil : $0.all }
-    let hasRemovals: Bool = liveness.logs.vectorBytes > 0
+    let hasRemovals: Bool = liveness.logs.mayHaveRemovals
     if Mutant.stateAheadCountsAsApplied.isOn { logs.asOfIndex = liveness.index }
     if Mutant.cutCountsAsCurrent.isOn, hasRemovals { logs.asOfIndex = 0 }
     // The rest of a batch can take more space than the batch.

@@ -103,7 +103,7 @@ package final class LogStarts<D: Disk>: Sendable {
       // Otherwise the oldest segment is about to be removed.
       min(ofDefault, run.logs.lastUnneeded) < engine.segmentEnds.first ?? 0
     else { return nil }
-    let name = ofDefault < run.logs.lastUnneeded ? nil : run.logs.oldest?.name
+    let name = ofDefault < run.logs.lastUnneeded ? nil : run.logs.oldest.map(run.logs.shownName)
     return PinnedSpace(log: name ?? "", bytes: dead)
   }
 

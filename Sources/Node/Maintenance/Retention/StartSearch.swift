@@ -59,7 +59,7 @@ final class StartSearch<D: Disk> {
     let hasGroups: Bool = !run.basis.groups.isEmpty
     guard hasGroups || run.basis.members.hasSubscriptions else { return }
     let held: [NamedLog] = (limitsAll ? Array(run.logs.all) : run.logs.limited).filter {
-      $0.settings.retainsForCursors(orElse: run.retainsForCursors)
+      !$0.belongsToQueue && $0.settings.retainsForCursors(orElse: run.retainsForCursors)
     }
     for log in held where hasGroups { addGroupHold(on: log) }
     if hasGroups, run.settings.retainsForCursors(orElse: run.retainsForCursors) {

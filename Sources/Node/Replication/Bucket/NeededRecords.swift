@@ -6,7 +6,7 @@ package import LogState
 package struct NeededRecords: Sendable, CustomStringConvertible {
   private static let maxNamed: Int = 10
 
-  /// For each log's name, the offset after those records; `.max` if it takes the bucket to find it.
+  /// For each log's name, the offset after those records; `.max` if it takes the bucket to find it, and for a queue.
   private var ends: [String: UInt64] = [:]
 
   package init() {}
@@ -38,7 +38,8 @@ package struct NeededRecords: Sendable, CustomStringConvertible {
       } else if let log = logs[id: id], log.records > 0, log.start.index <= last {
         let end: UInt64 =
           (try? reader.firstOffset(of: log.parts, in: log.offsets, fromEntry: last + 1)) ?? .max
-        if log.removed.firstKept(from: log.offsets.lowerBound) < end { ends[log.name] = end }
+        guard log.removed.firstKept(from: log.offsets.lowerBound) < end else { return true }
+        ends[logs.shownName(of: log)] = log.belongsToQueue ? .max : end
       }
       return true
     }

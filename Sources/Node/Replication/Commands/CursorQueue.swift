@@ -62,6 +62,10 @@ final class CursorQueue: Coordinator {
         outcomes.append((id, .refused(.log(.notFound(name)))))
         continue
       }
+      if let log, log.isQueue {
+        outcomes.append((id, .refused(.log(.queue(log.name, .lacks("cursors"))))))
+        continue
+      }
       if let held = change.history, let offset = change.nextOffset,
         latest.histories.isAbandoned(batch: held, at: offset, of: log?.id ?? 0)
       {

@@ -94,7 +94,7 @@ struct HoleSearch<D: Disk> {
     let mayBeAborted: Bool = state.logs.openRecords(in: id).keptCount(in: last) == 0
     // A truncation to the end of a hole at the log's start deletes nothing else, and tells readers of their loss.
     guard
-      log.settings.compacts
+      log.settings.compacts || log.belongsToQueue
         || mayLackRemovals && (mayBeAborted || last.lowerBound > track.offsets.lowerBound)
     else {
       return MissedDeletion(log: id, name: log.name, start: last.upperBound)
@@ -103,7 +103,8 @@ struct HoleSearch<D: Disk> {
     let runs: [DeletionVector.Run] = holes.map {
       DeletionVector.Run($0, bytes: average * UInt64($0.count))
     }
-    return MissedDeletion(log: id, name: log.name, removed: DeletionVector(runs))
+    return MissedDeletion(
+      log: id, name: state.logs.shownName(of: log), removed: DeletionVector(runs))
   }
 
   /// Segments have all their records, so only their headers are read.

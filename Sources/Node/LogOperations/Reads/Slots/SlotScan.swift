@@ -78,7 +78,7 @@ struct SlotScan: Sendable {
     func pass(_ count: UInt64, of log: UInt64, before end: UInt64) {
       if count > 0 { passed.append((log, end - count..<end)) }
     }
-    func isWanted(_ log: LogLabel) -> Bool { source.contains(log.name) }
+    func isWanted(_ log: LogLabel) -> Bool { source.contains(log) }
     do throws(CommitLogError) {
       _ = try reader.skipRemoved(&place, logs, isWanted)
       let only = topics(from: first, committed)
