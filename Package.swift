@@ -273,6 +273,7 @@ let tests: [Target] = [
     uses: "Raft", "ClusterProtocol", "CommitLog", "LogState", "Maintenance", "Replication",
     "Bucket", "SimulatedDisk"),
   test("DiskPlannerTests", uses: "DiskPlanner"),
+  test("JobsTests", uses: "Protobuf", "Jobs"),
   test("MetricsTests", uses: "Metrics"),
   test(
     "LogStateTests",

@@ -1,0 +1,56 @@
+import Jobs
+import Testing
+
+@Suite struct JobIDsTests {
+  private let id = JobID(low: 1, high: 2)
+
+  /// Its window ends at 100, when the queue ends at 10.
+  private func end(_ id: JobID, freesID: Bool = false) -> JobIDs.End {
+    .init(id, note: RecordPlace(offset: 0, bytes: 1), until: 100, logEnd: 10, freesID: freesID)
+  }
+
+  @Test func `an unfinished job drops others with its id, but not itself`() {
+    var ids = JobIDs()
+    #expect(!ids.drops(id, at: 3, written: 0))
+    ids.add(id, at: 3)
+    #expect(ids[id] == .unfinished(offset: 3))
+    #expect(!ids.drops(id, at: 3, written: 0))
+    #expect(ids.drops(id, at: 4, written: .max))
+    #expect(!ids.drops(JobID(low: 1, high: 258), at: 4, written: 0))
+  }
+
+  @Test(arguments: [false, true])
+  func
+    `an ended job drops those written before its end, and within its window unless it frees its id`(
+      _ freesID: Bool
+    )
+  {
+    var ids = JobIDs()
+    ids.add(id, at: 3)
+    ids.add(end(id, freesID: freesID), of: 3)
+    #expect(ids.drops(id, at: 9, written: 500))
+    #expect(ids.drops(id, at: 10, written: 99) == !freesID)
+    #expect(!ids.drops(id, at: 10, written: 100))
+  }
+
+  @Test func `an old end neither replaces nor removes a newer job with its id`() {
+    var ids = JobIDs()
+    ids.add(id, at: 20)
+    ids.add(end(id), of: 3)
+    #expect(ids[id] == .unfinished(offset: 20))
+    ids.removeOldestEnd()
+    #expect(ids[id] == .unfinished(offset: 20) && ids.endCount == 0)
+  }
+
+  @Test func `ends are forgotten in their order`() {
+    var ids = JobIDs()
+    let all = (1...3_000).map { JobID(low: $0, high: $0 % 3) }
+    for id in all { ids.add(end(id), of: id.low) }
+    for id in all {
+      #expect(ids.oldestEnd == end(id) && ids[id] == .ended(end(id)))
+      ids.removeOldestEnd()
+      #expect(ids[id] == nil)
+    }
+    #expect(ids.oldestEnd == nil)
+  }
+}
