@@ -11,7 +11,7 @@ AREAS = {
     "logs": ["ReplicationTests", "LogOperationsTests", "LogStateTests"],
     "manual": [],
     "operations": ["MetricsTests", "ObservabilityTests", "PortsTests", "SettingsTests"],
-    "queues": ["ReplicationTests", "LogStateTests"],
+    "queues": ["JobsTests", "ReplicationTests", "LogStateTests"],
     "recovery": ["CommitLogTests", "ReplicationTests"],
     "security": ["AccessControlTests", "AccessGateTests", "AccessTokensTests", "AttackTests", "FuzzTests", "TLSTests"],
     "storage": ["CommitLogTests", "DiskPlannerTests"],
