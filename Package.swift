@@ -209,8 +209,9 @@ let simulation: [Target] = [
   layer("Simulation", "SimulatedDisk", uses: "CommitLog"),
   layer(
     "Simulation", "Simulator",
-    uses: "Protobuf", "GRPCWire", "KafkaWire", "Mutants", "Raft", "ClusterProtocol", "CommitLog",
-    "LogState", "Maintenance", "Replication", "Coordinators", "Bucket", "SimulatedDisk"),
+    uses: "Protobuf", "JSON", "GRPCWire", "KafkaWire", "Mutants", "Raft", "ClusterProtocol", "Jobs",
+    "CommitLog", "LogState", "Maintenance", "Replication", "Coordinators", "Bucket", "SimulatedDisk"
+  ),
 ]
 
 let programs: [Target] = [

@@ -251,6 +251,17 @@ package final class FrameBatch {
     FrameHeader(verified: memory + finished[place].start)
   }
 
+  /// Passes each part of that frame with its records, unless it has a `SentBatch`.
+  package func namedRecords(_ place: Int, _ visit: (PartHeader, RecordRun) -> Void) {
+    let (frame, header): (Frame, FrameHeader) = (finished[place], header(place))
+    let body: UnsafeRawBufferPointer =
+      frame.sharedBody
+      ?? .init(start: memory + frame.start + FrameHeader.size, count: Int(header.bodyLength))
+    for part in header.parts(in: body) ?? [] where part.batch == nil {
+      visit(part, RecordRun(part.content(in: body), part.offsets))
+    }
+  }
+
   /// Finishes the open frame and sets its checksums. Returns false if it is a data frame without records: it is
   /// dropped.
   @discardableResult

@@ -13,6 +13,7 @@ struct EventQueue {
     case timer(node: Int, incarnation: Int)
     case diskDone(node: Int, incarnation: Int)
     indirect case readEntries(node: Int, incarnation: Int, EntryRead)
+    indirect case readForCoordinator(node: Int, incarnation: Int, PendingRead)
     case nemesis(Int)
     case producer(Int)
     case reader(Int)
@@ -25,6 +26,7 @@ struct EventQueue {
     case group
     case kafkaConsumers
     case topics
+    case queues
     case keyedLogs
     case transactions
     case bucketTick

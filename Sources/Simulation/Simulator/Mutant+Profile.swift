@@ -5,7 +5,7 @@ extension Mutant {
     [
       .packsByUncommitted, .packsBeyondApplied, .fetchedCountsAsCurrent, .snapshotBeforeFetch,
       .incompleteCountsAsUp,
-    ].contains(self) || profile == .space || profile.hasKeyedLogs
+    ].contains(self) || profile == .space || profile == .queues || profile.hasKeyedLogs
   }
 
   /// For a mutant that few runs detect: a seed whose run of 20 s does. It only saves time, and may become outdated.
@@ -86,6 +86,9 @@ extension Mutant {
     case .takeOverKeepsNothing, .garbageIgnoresKeptPoints, .movedClusterOwnsAlone,
       .bucketIgnoresOwner:
       .prefix
+    case .newLeaderSkipsJobs, .lostJobKeepsOutputs, .repeatTakesNewJobs, .snapshotWithoutLeases,
+      .historyKeepsLeases, .jobsDueByLogTime, .idsWithoutWindow, .jobEndNeedsSpace:
+      .queues
     case .onlyOffsetsHold: .topics
     case .offsetsIgnoreGeneration, .generationBeforeCommit, .rebalanceEndsEarly,
       .failoverEndsSessions:

@@ -47,12 +47,14 @@ package enum Profile: String, CaseIterable, Codable, Sendable {
   case slow
   /// Hanging disks and stopping servers, during changes of the members and of the leader.
   case sick
+  /// Queues with their producers, workers and operator, under the faults of another profile: `QueueClients`. One run in four has those of `history`.
+  case queues
 
   var hasKeyedLogs: Bool { self == .compaction || self == .transactions || self == .bucket }
 
   /// Whether it adds clients, which need the latest feature level, to the faults of another profile.
   var addsClients: Bool {
-    self == .groups || self == .producers || self == .topics || hasKeyedLogs
+    self == .groups || self == .producers || self == .topics || self == .queues || hasKeyedLogs
   }
 
   /// Picks the faults of the servers for a profile that adds clients.
@@ -67,6 +69,7 @@ package enum Profile: String, CaseIterable, Codable, Sendable {
 
   /// Picks a profile by seed. Profiles that need a rare combination of faults are listed more than once.
   static func chosen(for seed: UInt64, _ random: inout SeededRandom) -> Profile {
+    if seed % 31 < 4, seed >= 2_000_000_000 { return .queues }
     // Seeds that have failed before there was this profile keep theirs.
     if seed % 7 == 6, !(100_000..<4_000_000).contains(seed) { return .space }
     if seed % 17 == 16, !(100_000..<4_000_000).contains(seed) { return .producers }
@@ -97,7 +100,7 @@ extension Plan {
     let hasTrials: Bool = profile == .slow
     var profile: Profile = profile
     if leadersMayLag, profile.addsClients, random.oneIn(4) { profile = .slow }
-    if profile.hasKeyedLogs, random.oneIn(2) {
+    if profile.hasKeyedLogs || profile == .queues, random.oneIn(2) {
       profile = [.trims, .trims, .space, .space, .rot][random.below(5)]
     }
     if profile.addsClients { profile = Profile.underGroups(&random) }
@@ -105,7 +108,7 @@ extension Plan {
     if writer.random.oneIn(5) { writer.plan.conditions.largestRecord = 256 << 10 }
     switch profile {
     case .calm, .history, .groups, .producers, .topics, .compaction, .transactions, .bucket,
-      .prefix:
+      .prefix, .queues:
       break
     case .net, .crash, .disk, .leader, .all: writer.independentFaults(profile)
     case .elections: writer.elections()

@@ -59,6 +59,22 @@ struct ReplayedLogs {
     logs[change.log] = log
   }
 
+  /// Removes jobs and notes, which must be those of earlier entries.
+  mutating func apply(_ changes: [QueueChange]) {
+    for change in changes {
+      for (id, encoded) in [
+        (change.queue, change.removedJobs), (change.queue + 1, change.removedNotes),
+      ] {
+        for offset in DeletionVector.offsets(in: encoded)
+        where logs[id]?.offsets.contains(offset) != true
+          || logs[id]?.removed.insert(offset).inserted != true
+        {
+          fault = fault ?? "log \(id) has no offset \(offset) to remove"
+        }
+      }
+    }
+  }
+
   /// Applies an entry with records. A change in it that closes a log takes effect after them.
   mutating func apply(_ changes: [LogChange], _ parts: [PartHeader]) {
     for change in changes {
@@ -86,14 +102,18 @@ struct ReplayedLogs {
 
   /// The first difference between `table` and the expected logs; nil if there is none.
   func difference(from table: LogTable) -> String? {
-    guard table.count == logs.count else {
-      return "it has \(table.count) named logs, not \(logs.count)"
+    let count: Int = logs.values.count { !$0.settings.isNotes }
+    guard table.count == count, table.all.count == logs.count else {
+      return "it has \(table.count) named logs, not \(count)"
     }
     guard table.bytes == table.all.reduce(0, { $0 + $1.bytes }),
-      table.limited == table.all.filter(\.isLimited)
+      table.limited == table.all.filter(\.isLimited),
+      table.jobs == table.all.filter(\.isQueue).reduce(0, { $0 + $1.records })
     else { return "its sums over the named logs are wrong" }
     for found in table.all {
-      guard let log = logs[found.id], table[log.name]?.id == found.id, found.offsets == log.offsets,
+      guard let log = logs[found.id],
+        table[log.name]?.id == (log.settings.isNotes ? nil : found.id),
+        found.offsets == log.offsets,
         found.settings == log.settings, found.stream.producers.last == log.producer,
         found.stream.order == log.order,
         found.removed.runs().flatMap(\.offsets) == log.removed.sorted()
@@ -130,6 +150,7 @@ extension Oracle {
     let decoded: DecodedEntry = self.entry(index)
     let changes: [LogChange] = decoded.logs.changes
     newest.applyTransactions(in: decoded)
+    newest.apply(decoded.logs.queues)
     if !entry.parts.isEmpty { newest.apply(changes, entry.parts) }
     for change in changes {
       if let start = change.start {
@@ -182,7 +203,13 @@ extension Oracle {
 }
 
 extension LogChange {
-  var removedOffsets: [UInt64] { DeletionVector(encoded: removed)?.runs().flatMap(\.offsets) ?? [] }
+  var removedOffsets: [UInt64] { DeletionVector.offsets(in: removed) }
+}
+
+extension DeletionVector {
+  static func offsets(in encoded: [UInt8]) -> [UInt64] {
+    DeletionVector(encoded: encoded)?.runs().flatMap(\.offsets) ?? []
+  }
 }
 
 extension LogChanges {

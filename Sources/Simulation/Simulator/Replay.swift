@@ -29,6 +29,7 @@ struct Replay {
   private(set) var manifest: String = ""
   private var sequences = ReplayedSequences()
   private var group = ReplayedGroup()
+  private var queues = ReplayedQueues()
   private var kafkaGroup = ReplayedKafkaGroup()
   private(set) var users: ReplayedUsers = .init()
   /// Whether the members come from an entry. If not, they are the initial members.
@@ -42,6 +43,8 @@ struct Replay {
     let decoded: DecodedEntry = DecodedEntry(entry, body)
     let changes: LogChanges = decoded.logs
     logs.applyTransactions(in: decoded)
+    logs.apply(changes.queues)
+    queues.apply(changes)
     manifest = changes.bucket?.manifest ?? manifest
     if let access = changes.access { users.apply(access) }
     for change in changes.groups where change.name == GroupJob.name { group.apply(change) }
@@ -118,6 +121,7 @@ struct Replay {
     }
     guard state.bucket.manifest == manifest else { return "the manifest differs" }
     guard group.matches(state.groups[GroupJob.name]) else { return "the consumer group differs" }
+    guard queues.matches(state.queues) else { return "the leases or counts of the queues differ" }
     guard kafkaGroup.matches(state) else { return "the group of Kafka clients differs" }
     guard sequences.matches(state.sequences) else { return "the batches of Kafka producers differ" }
     guard users.matches(state.access) else { return "the users or stored rules differ" }

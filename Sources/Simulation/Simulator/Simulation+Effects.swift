@@ -16,6 +16,7 @@ extension Simulation {
         send(node, packet, to: target)
         hasSent(node, packet.message)
       case .disk(let jobs):
+        if let replica = nodes[node].replica { queues?.archive.noteWrites(jobs, of: replica) }
         addDiskWork(.jobs(jobs), node)
         if jobs.contains(where: \.isWrite), isLeader(node) { ambush(.wrote, node) }
         guard jobs.contains(where: \.isInstallation) else { break }
@@ -31,7 +32,8 @@ extension Simulation {
       case .proposed, .logsChanged, .logDeleted, .cursorLoss: break
       case .probe(let other): probe(node, other)
       case .resolved(let id, let outcome): resolved(id, outcome)
-      case .parked, .warning, .readForCoordinator: break
+      case .readForCoordinator(let read): begin(PendingRead(read: read, reach: .memory), node)
+      case .parked, .warning: break
       case .committed: if isLeader(node) { ambush(.committed, node) }
       case .read(let id, let end): readAnswered(node, id, end)
       case .roleChanged:

@@ -288,7 +288,9 @@ extension Simulation {
   mutating func check(_ records: [Record], from offset: UInt64, of log: NamedLog) {
     if SequenceClients.logs.contains(log.name) { return checkSequences(records, of: log.id) }
     if TopicClients.owns(log.name) { return checkTopics(records, of: log.id) }
-    guard !GroupJob.owns(log.name), log.name != StateKind.log else { return }
+    guard !GroupJob.owns(log.name), !JobBook.owns(log.name), log.name != StateKind.log else {
+      return
+    }
     for (place, record) in records.enumerated() {
       let value = record.value.withUnsafeBytes { $0.loadUnaligned(as: UInt64.self) }
       guard record.offset == offset + UInt64(place),
@@ -308,7 +310,8 @@ extension Simulation {
     guard let replica = nodes[node].replica else { return }
     let reader = LogReader(replica.engine, reach: .bucket)
     readKeyedLogs(node, mustBeComplete: mustBeComplete)
-    for log in replica.applied.logs.all where !KeyedClients.owns(log.name) {
+    readQueues(node, mustBeComplete: mustBeComplete)
+    for log in replica.applied.logs.all where !KeyedClients.owns(log.name) && !log.belongsToQueue {
       var cursor = LogCursor(nextOffset: log.offsets.lowerBound)
       while cursor.nextOffset < log.offsets.upperBound {
         let offset = cursor.nextOffset
@@ -358,8 +361,10 @@ extension Simulation {
     let logs = OrderReader<SimulatedDisk>.Logs(
       replica.applied.logs, index: replica.applied.position.index,
       default: start..<max(start, replica.committedEnd))
-    // Compacted logs have `KeyedConsumer`.
-    func isWanted(_ log: LogLabel) -> Bool { !KeyedClients.owns(log.name) }
+    // Compacted logs have `KeyedConsumer`, and no prefix matches a queue.
+    func isWanted(_ log: LogLabel) -> Bool {
+      !KeyedClients.owns(log.name) && !JobBook.owns(log.name)
+    }
     var found: [(log: LogLabel, lost: UInt64, first: UInt64, records: [Record], index: UInt64)] =
       []
     do throws(CommitLogError) {

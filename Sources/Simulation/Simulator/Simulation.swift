@@ -34,6 +34,8 @@ package struct Simulation {
   var keyed: KeyedClients?
   /// Nil unless `hasTransactions`.
   var transactions: TransactionClients?
+  /// Nil outside the profile `queues`.
+  var queues: QueueClients?
   /// Nil outside the profile `bucket`.
   let bucket: SimulatedBucket?
   /// Whether a node has sent a later snapshot than it should, because its earlier checkpoints were damaged.
@@ -80,11 +82,12 @@ package struct Simulation {
     random = root.fork()
     named = NamedClients(random: root.fork())
     let profile = options.profile ?? Profile.chosen(for: options.seed, &planRandom)
-    if profile.hasKeyedLogs || profile == .slow { options.profile = profile }
+    if profile.hasKeyedLogs || profile == .slow || profile == .queues { options.profile = profile }
     self.options = options
     sequences =
       profile == .producers ? SequenceClients(seed: options.seed) : nil
     group = profile == .groups ? GroupClients(seed: options.seed) : nil
+    queues = profile == .queues ? QueueClients(seed: options.seed) : nil
     var plan =
       options.plan
       ?? Plan(
@@ -112,7 +115,9 @@ package struct Simulation {
   package mutating func run() -> Verdict { Mutant.with(options.mutant) { runProfile() } }
 
   private mutating func runProfile() -> Verdict {
-    if verdict.profile == .history || verdict.profile == .transactions && options.seed % 7 == 4 {
+    if verdict.profile == .history || verdict.profile == .transactions && options.seed % 7 == 4
+      || verdict.profile == .queues && options.seed / 2 % 4 == 1
+    {
       return HistorySimulation(options).run()
     }
     if verdict.profile == .prefix { return PrefixSimulation(options).run() }
@@ -133,6 +138,7 @@ package struct Simulation {
     if hasUsers { queue.add(.users(isSecond: false), at: 500_000_000) }
     if hasNamedLogs { queue.add(.namedLogs, at: 1_000_000_000) }
     if group != nil { queue.add(.group, at: 500_000_000) }
+    if queues != nil { queue.add(.queues, at: 500_000_000) }
     startKafkaConsumers()
     startTopics()
     startKeyedLogs()
@@ -167,6 +173,7 @@ package struct Simulation {
 
   private mutating func waitForProgress() {
     waitForGroup()
+    waitForQueues()
     waitForKafkaConsumers()
     waitForSequences()
     waitForTopics()
@@ -219,12 +226,15 @@ package struct Simulation {
     case .sequences: useSequences()
     case .group: useGroup()
     case .topics: useTopics()
+    case .queues: useQueues()
     case .keyedLogs: useKeyedLogs()
     case .users(let isSecond): changeUsers(isSecond: isSecond)
     case .transactions: useTransactions()
     case .bucketTick: tickBucket()
     case .bucket(let node, let incarnation, let event): handle(event, node, incarnation)
     case .readEntries(let node, let incarnation, let read): finish(read, node, incarnation)
+    case .readForCoordinator(let node, let incarnation, let read):
+      goOn(with: read, node, incarnation)
     case .compact(let node, let incarnation, let run): compact(node, incarnation, run)
     case .compacted(let node, let incarnation, let result): compacted(node, incarnation, result)
     case .kafkaConsumers: useKafkaConsumers()
@@ -291,7 +301,7 @@ package struct Simulation {
     settings.upgradeDelay = startsUpgraded ? 0 : 2_000_000_000
     settings.promotionDelay = 500_000_000
     settings.forwardBytes = 64
-    if verdict.profile != .topics, !verdict.profile.hasKeyedLogs {
+    if verdict.profile != .topics, verdict.profile != .queues, !verdict.profile.hasKeyedLogs {
       settings.sequenceLimits = SequenceClients.limits
     }
     var groups: GroupLimits = GroupLimits()
@@ -379,7 +389,7 @@ package struct Simulation {
   private mutating func watch(_ node: Int) {
     damaged[node] = false
     guard let replica = nodes[node].replica else { return }
-    let watcher = watcher
+    let (watcher, archive): (OracleRef, EntryArchive?) = (watcher, queues?.archive)
     replica.onEntry = { [unowned replica] entry, isApplied in
       if isApplied {
         watcher.oracle.noteApplied(node, entry, in: replica.core.hard.term)
@@ -387,6 +397,7 @@ package struct Simulation {
         // The core has appended all entries of a message before `onEntry` is called for the first of them.
         let before = replica.core.log.term(at: entry.header.index - 1)
         watcher.oracle.noteAppended(node, entry, behind: before)
+        archive?.noteAppended(entry.header, by: replica)
       }
     }
   }

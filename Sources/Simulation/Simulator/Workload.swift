@@ -55,6 +55,7 @@ struct Workload {
     /// A command of `TopicClients`, with its number.
     case topics(UInt64)
     case transaction(TransactionCall)
+    case queue(QueueCall)
   }
 
   var producers: [Producer]
@@ -247,6 +248,7 @@ extension Simulation {
     case .group(let message)?: group?.answered(message, outcome, at: now)
     case .kafkaGroup(let call)?: answered(call, outcome)
     case .transaction(let call)?: answered(call, outcome)
+    case .queue(let call)?: answered(call, outcome)
     case .topics(let number)?: topics?.answered(number, outcome, at: now)
     case .change?: if outcome == .done { verdict.changes += 1 }
     case .moveStart?, nil: break
@@ -356,7 +358,7 @@ extension Simulation {
       answered(producer)
     case .read, .change, .moveStart, .cursor, .users, .initNamedProducer, .sequences, .group,
       .kafkaGroup,
-      .topics, .transaction:
+      .topics, .transaction, .queue:
       break
     }
   }

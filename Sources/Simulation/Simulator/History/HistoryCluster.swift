@@ -25,11 +25,14 @@ final class HistoryCluster {
   /// As in `ReplicaSettings`.
   var ownWriteGrace: UInt64?
   var pacePeriod: UInt64?
+  /// Gets the entries of the servers that start from now on.
+  var archive: EntryArchive?
   private(set) var events = 0
   private let store: StoreClient?
   private var random: SeededRandom
   private var effects: [(node: Node, effect: ReplicaEffect)] = []
-  private var outcome: CommandOutcome?
+  private var lastRequest: UInt64 = 0
+  private var callers: [UInt64: (CommandOutcome) -> Void] = [:]
 
   init(random: SeededRandom, store: StoreClient? = nil) {
     self.store = store
@@ -111,6 +114,10 @@ final class HistoryCluster {
         Self.path, disk: disk, settings: settings,
         initialMembers: state.initialCluster?.members ?? [],
         isNew: false, random: random.fork(), at: instant))
+    guard let archive, let node = nodes.last else { return }
+    node.onEntry = { [unowned node] entry, isApplied in
+      if !isApplied { archive.noteAppended(entry.header, by: node) }
+    }
   }
 
   /// Waits for a leader.
@@ -137,11 +144,16 @@ final class HistoryCluster {
   }
 
   func request(_ command: Command) throws -> CommandOutcome? {
-    let node = try leader()
-    outcome = nil
-    carryOut(node, node.request(command, id: 1, at: instant))
+    var outcome: CommandOutcome?
+    submit(command, to: try leader()) { outcome = $0 }
     try wait(for: "an answer") { outcome != nil }
     return outcome
+  }
+
+  func submit(_ command: Command, to node: Node, then caller: @escaping (CommandOutcome) -> Void) {
+    lastRequest += 1
+    callers[lastRequest] = caller
+    carryOut(node, node.request(command, id: lastRequest, at: instant))
   }
 
   func append(_ value: [UInt8], to log: String?, as stamp: ProducerStamp?) throws -> ProduceOutcome
@@ -174,7 +186,9 @@ final class HistoryCluster {
       let (node, effect) = effects.removeFirst()
       events += 1
       switch effect {
-      case .disk(let jobs): add(node, node.done(node.disk.perform(jobs), at: instant))
+      case .disk(let jobs):
+        archive?.noteWrites(jobs, of: node)
+        add(node, node.done(node.disk.perform(jobs), at: instant))
       case .send(let packet, let id):
         for other in nodes where other.id == id {
           add(other, other.receive(packet, from: node.id, at: instant))
@@ -184,8 +198,11 @@ final class HistoryCluster {
         add(node, node.read(snapshot, for: id, at: instant))
       case .readEntries(let read):
         add(node, node.finish(read, read.perform(node.engine), at: instant))
+      case .readForCoordinator(let read):
+        _ = read.perform(LogReader(node.engine, reach: .bucket), reach: .bucket)
+        add(node, node.finish(read, at: instant))
       case .answer(let batch, let term): batch.answer(term: term)
-      case .resolved(_, let resolved): outcome = resolved
+      case .resolved(let id, let outcome): callers.removeValue(forKey: id)?(outcome)
       case .maintain(.retention(let run)) where store != nil:
         let result: Result<RetentionResult, CommitLogError> = Result { () throws(CommitLogError) in
           try node.disk.maintenance.applyRetention(run)

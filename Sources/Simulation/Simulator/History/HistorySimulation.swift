@@ -17,6 +17,7 @@ final class HistorySimulation {
     let contents: HistoryClients.Contents
     let group: GroupChecker
     let transactions: HistoryTransactions?
+    let queues: HistoryQueues?
   }
 
   private static let requestsPerRound = 50
@@ -27,6 +28,8 @@ final class HistorySimulation {
   private var group: GroupClients
   /// Takes the group's place in the profile `transactions`.
   private var transactions: HistoryTransactions?
+  /// The same in the profile `queues`.
+  private var queues: HistoryQueues?
   private var random: SeededRandom
   private var remains: [Remains] = []
   private var hadWrongClock: Bool = false
@@ -39,8 +42,11 @@ final class HistorySimulation {
     clients = HistoryClients(cluster, random: random.fork())
     group = GroupClients(seed: options.seed)
     transactions = options.profile == .transactions ? HistoryTransactions(seed: options.seed) : nil
+    queues = options.profile == .queues ? HistoryQueues(seed: options.seed, on: cluster) : nil
     self.random = random
   }
+
+  private var hasGroup: Bool { transactions == nil && queues == nil }
 
   /// Sends 100 requests for each second of the run's length. Elections take extra time.
   func run() -> Simulation.Verdict {
@@ -63,18 +69,23 @@ final class HistorySimulation {
         }
         for _ in 0..<Self.requestsPerRound {
           try clients.act(&verdict)
-          if transactions == nil { try useGroup() } else { try transactions?.act(on: cluster) }
+          if hasGroup { try useGroup() }
+          try transactions?.act(on: cluster)
+          try queues?.act(on: cluster)
           cluster.tick()
         }
         try transactions?.checkRecords(cluster)
+        try queues?.checkRecords(cluster)
         if round % 2 == 0 { try save() }
       }
       let last = try cluster.leader().applied.position.index
-      while transactions == nil, !group.finish(through: last, at: cluster.now) {
+      while hasGroup, !group.finish(through: last, at: cluster.now) {
         try useGroup()
         cluster.tick()
       }
       try checkGroup()
+      try queues?.finish(on: cluster)
+      verdict.jobs = queues?.handled ?? 0
       verdict.groupOutputs = group.checker.outputs
       verdict.transactions = transactions?.commits ?? 0
     } catch {
@@ -101,7 +112,7 @@ final class HistorySimulation {
   }
 
   private func checkGroup() throws {
-    guard transactions == nil else { return }
+    guard hasGroup else { return }
     let leader = try cluster.leader()
     let (first, last) = (group.checker.index + 1, leader.applied.position.index)
     var entries: [GroupChecker.Entry] = []
@@ -127,7 +138,7 @@ final class HistorySimulation {
     remains.append(
       Remains(
         backup: backup, disks: nodes.map { copy($0.engine.disk) }, contents: clients.contents,
-        group: group.checker, transactions: transactions)
+        group: group.checker, transactions: transactions, queues: queues)
     )
   }
 
@@ -141,6 +152,7 @@ final class HistorySimulation {
     let old: HistoryClients.Contents = exchange(&clients.contents, with: remains.contents)
     group.goBack(to: remains.group)
     if let saved = remains.transactions { transactions?.goBack(to: saved) }
+    if let saved = remains.queues { queues?.goBack(to: saved) }
     try cluster.replaceServers(
       by: random.oneIn(2) ? [restore(remains.backup)] : recover(remains.disks.map(copy)))
     try clients.kafka.restored(

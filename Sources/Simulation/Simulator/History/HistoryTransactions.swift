@@ -56,16 +56,23 @@ struct HistoryTransactions {
   }
 
   private mutating func check(_ cluster: HistoryCluster) throws {
+    try oracle.follow(cluster)
+    try clients.check(oracle, cluster.nodes)
+  }
+}
+
+extension Oracle {
+  /// Takes the entries that the leader has applied since the last call.
+  mutating func follow(_ cluster: HistoryCluster) throws {
     let leader: HistoryCluster.Node = try cluster.leader()
-    let (first, last): (UInt64, UInt64) = (oracle.lastCommitted + 1, leader.applied.position.index)
-    oracle.now = cluster.now
+    let (first, last): (UInt64, UInt64) = (lastCommitted + 1, leader.applied.position.index)
+    now = cluster.now
     if first <= last {
       try leader.engine.entries(from: first, through: last) { entry in
-        oracle.noteAppended(0, entry, behind: nil)
-        oracle.noteApplied(0, entry, in: entry.header.term)
+        noteAppended(0, entry, behind: nil)
+        noteApplied(0, entry, in: entry.header.term)
       }
     }
-    if let breach = oracle.breach { throw Breach(breach) }
-    try clients.check(oracle, cluster.nodes)
+    if let breach { throw Breach(breach) }
   }
 }

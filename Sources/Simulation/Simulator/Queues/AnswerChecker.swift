@@ -1,0 +1,173 @@
+import ClusterProtocol
+import CommitLog
+import Coordinators
+import Jobs
+import Raft
+import Replication
+import SimulatedDisk
+
+/// Compares what a client of the queues is told with the committed entries.
+struct AnswerChecker {
+  /// A worker that has waited for so long gets a job if one is ready. A new leader has read the queue by then.
+  static let longWaitMs: UInt32 = 400
+
+  let checker: QueueChecker
+  let book: JobBook
+  let now: UInt64
+  /// Until when a fault may have kept a leader from reading its queues, or from writing.
+  let troubledUntil: UInt64
+  /// Whether no fault has taken the space that full disks keep for leases and ends.
+  let hasAllowance: Bool
+
+  func check(_ call: QueueCall) throws {
+    try checkAppend(call)
+    guard let asked = call.asked, let queue = checker.queues[asked.queue],
+      let arrival = call.arrival
+    else { return }
+    switch (asked.action, call.answer) {
+    case (.work(let turn), .work(let grant)?): try check(grant, for: turn, queue, arrival)
+    case (.work(let turn), nil): try checkRefusal(call, of: turn, queue)
+    case (.count, .counts(let counts)?): try check(counts, queue, arrival)
+    case (.find(let names), .found(let found)?): try check(found, for: names, queue, arrival)
+    case (.list(let list, let from, let limit), .found(let found)?) where isQuiet(queue, arrival):
+      let expected: [UInt64] = queue.jobs.filter { $0 >= from && Self.list(of: $1) == list }.keys
+        .sorted()
+      guard found.map(\.offset) == Array(expected.prefix(limit)) else {
+        throw Breach("\(queue.name) lists \(found) as \(list), not \(expected)")
+      }
+    case (.cancel(let job), .changed?) where queue.jobs[job.place.offset] != nil:
+      throw Breach("job \(job.place.offset) of \(queue.name) is cancelled, and stays")
+    default: break
+    }
+  }
+
+  private static func list(of job: QueueModel.Job) -> JobList? {
+    job.isDead ? .dead : job.holder != nil ? .running : job.note != nil ? .retrying : nil
+  }
+
+  private func checkAppend(_ call: QueueCall) throws {
+    for (label, offset) in zip(call.firstLabels, call.offsets) where checker.places[label] != offset
+    {
+      throw Breach("record \(label) is acknowledged at offset \(offset), where it is not")
+    }
+    guard call.failure?.isNotWritten == true else { return }
+    for label in call.labels {
+      book.sent[Int(label)].isRefused = true
+      if checker.places[label] != nil { throw Breach("the refused record \(label) is stored") }
+    }
+  }
+
+  // MARK: Workers
+
+  private func check(
+    _ grant: QueueGrant, for turn: QueueTurn, _ queue: QueueModel, _ arrival: QueueCall.Arrival
+  ) throws {
+    let receipt = JobBook.Receipt(instance: turn.instance, turn: turn.turn)
+    guard turn.purpose != .extend else {
+      if !grant.hasLeaseEnded { book.renewals[receipt] = (arrival.time, arrival.term) }
+      return
+    }
+    for result in turn.results
+    where !grant.notAccepted.contains(result.offset)
+      && queue.accepted[receipt]?.contains(result.offset) != true
+    {
+      throw Breach("the result of \(receipt) for job \(result.offset) is accepted, but not stored")
+    }
+    let leased: [TakenJob] = queue.granted[.init(instance: turn.instance, turn: grant.turn)] ?? []
+    guard grant.jobs.allSatisfy(leased.contains), grant.jobs.count <= turn.maxJobs else {
+      throw Breach("\(receipt) gets \(grant), but the committed lease has \(leased)")
+    }
+    guard grant.jobs.isEmpty, turn.purpose == .next, arrival.time > troubledUntil,
+      now >= arrival.time + UInt64(Self.longWaitMs) * 1_000_000, turn.waitMs >= Self.longWaitMs,
+      let times = times(since: arrival), let server = arrival.server,
+      checker.isCurrent(queue, on: server),
+      queue.leases.values.allSatisfy({
+        $0.receipt.instance != turn.instance || $0.receipt == receipt
+      }),
+      let offset = queue.ready(at: times.lowerBound, since: arrival.applied).first
+    else { return }
+    throw Breach("left waiting: job \(offset) of \(queue.name) is ready, and \(receipt) gets none")
+  }
+
+  private func checkRefusal(_ call: QueueCall, of turn: QueueTurn, _ queue: QueueModel) throws {
+    if case .outputs(_, .log(.queue(queue.name, let why)))? = call.refusal {
+      throw Breach("\(queue.name) refuses a job of its own worker: \(why)")
+    }
+    if call.outcome == .refused(.diskFull), hasAllowance, turn.outputs == nil,
+      turn.results.allSatisfy({ if case .handled = $0.kind { true } else { false } })
+    {
+      throw Breach("no space: a full disk refuses a turn of \(turn.name) without outputs")
+    }
+  }
+
+  // MARK: The operator
+
+  /// Whether the queue has not changed since the call has arrived.
+  private func isQuiet(_ queue: QueueModel, _ arrival: QueueCall.Arrival) -> Bool {
+    arrival.wasCurrent && queue.changed <= arrival.applied
+      && arrival.server.map { checker.isCurrent(queue, on: $0) } == true
+  }
+
+  /// The cluster's times of the call; nil if the clock has jumped.
+  private func times(since arrival: QueueCall.Arrival) -> ClosedRange<UInt64>? {
+    guard let first = arrival.clusterTime,
+      let last = arrival.server?.time(at: Instant(nanoseconds: now + Plan.second)),
+      abs(Int64(last) - Int64(first + now - arrival.time)) < Self.jitter
+    else { return nil }
+    return first - UInt64(Self.jitter)...last + UInt64(Self.jitter)
+  }
+
+  private static let jitter: Int64 = 20_000_000
+
+  private func check(_ counts: QueueCounts, _ queue: QueueModel, _ arrival: QueueCall.Arrival)
+    throws
+  {
+    guard isQuiet(queue, arrival), !counts.isCounting, queue.open.isEmpty,
+      let times = times(since: arrival)
+    else { return }
+    let waiting: [QueueModel.Job] = queue.jobs.values.filter { !$0.isDead && $0.holder == nil }
+    let unsure: Int = waiting.count {
+      queue.ids.verdict($0.stored.record.offset, $0.sent.id) != .kept
+    }
+    let most: Int = waiting.count { $0.due > times.lowerBound }
+    let least: Int = waiting.count { $0.due > times.upperBound } - unsure
+    guard counts.dead == queue.jobs.values.count(where: \.isDead),
+      counts.running == queue.jobs.values.count(where: { $0.holder != nil }),
+      (waiting.count - unsure...waiting.count).contains(Int(counts.ready + counts.delayed)),
+      (least...most).contains(Int(counts.delayed)), counts.handled == queue.counts.handled,
+      counts.failures == queue.counts.failures, counts.duplicates == queue.counts.duplicates
+    else {
+      throw Breach(
+        "\(queue.name) counts \(counts), but of \(queue.jobs.count) jobs, \(waiting.count) wait, and \(least) to \(most) are delayed"
+      )
+    }
+  }
+
+  private func check(
+    _ found: [FoundJob], for names: [JobName], _ queue: QueueModel, _ arrival: QueueCall.Arrival
+  ) throws {
+    guard isQuiet(queue, arrival), queue.open.isEmpty else { return }
+    let offset: UInt64? =
+      switch names[0] {
+      case .offset(let offset): offset
+      case .id(let id):
+        queue.jobs.filter { $1.stored.job?.id == id && queue.ids.verdict($0, $1.sent.id) == .kept }
+          .keys.min()
+      }
+    guard let offset, offset < queue.labels.count else { return }
+    let job: QueueModel.Job? = queue.jobs[offset]
+    guard queue.ids.verdict(offset, job?.sent.id) == .kept else { return }
+    let isRight: Bool =
+      switch found.first?.state {
+      case .waiting?: job?.holder == nil && job?.isDead == false
+      case .running(let name)?:
+        job?.holder.flatMap { queue.leases[$0]?.receipt.instance } == UInt64(name)
+      case .dead?: job?.isDead == true
+      case .finished?: job == nil
+      case nil: false
+      }
+    guard isRight, job == nil || found[0].offset == offset && found[0].note == job?.note else {
+      throw Breach("\(queue.name) finds \(found) for job \(offset), which is \(job as Any)")
+    }
+  }
+}

@@ -1,0 +1,91 @@
+import ClusterProtocol
+import CommitLog
+import Coordinators
+import JSON
+import Raft
+
+/// All that the clients of the queues have sent. It outlives restores, as they do.
+final class JobBook {
+  /// A job, or a record for the log of results. Its value begins with its number, the label.
+  struct Sent {
+    let label: UInt64
+    let log: String
+    var id: String?
+    var delayMs: UInt64?
+    var at: UInt64?
+    var isOutput: Bool = false
+    var isRefused: Bool = false
+
+    /// The padding cannot be compressed.
+    var record: Record {
+      let texts: [(String, String?)] = [
+        ("distlog-id", id), ("distlog-delay", delayMs.map { "\($0)ms" }),
+        ("distlog-at", at.map(CalendarTime.format)),
+      ]
+      return Record(
+        value: withUnsafeBytes(of: label) { Array($0) }
+          + (0..<label % 4 * 200).map { UInt8(truncatingIfNeeded: $0) },
+        headers: texts.compactMap { name, text in
+          text.map { Record.Header(name: name, value: Array($0.utf8)) }
+        }, timestamp: label % 5 == 0 ? 1 : 0)
+    }
+  }
+
+  struct Receipt: Hashable {
+    let instance: UInt64
+    let turn: UInt64
+  }
+
+  struct Result {
+    let offset: UInt64
+    /// Of the job that the worker has run.
+    let label: UInt64
+    var kind: JobVerdict.Kind
+    var outputs: [UInt64] = []
+
+    var isHandled: Bool { if case .handled = kind { true } else { false } }
+  }
+
+  static let queues: [String] = ["jobs.a", "jobs.b"]
+  static let results: String = "jobs.results"
+  static let ids: Int = 12
+  static let leaseMs: UInt32 = 500
+  static let processingLimitMs: UInt32 = 1_200
+
+  static func owns(_ log: String) -> Bool { log.hasPrefix("jobs.") }
+  static func label(of record: Record) -> UInt64 {
+    record.value.count < 8
+      ? .max : record.value.withUnsafeBytes { $0.loadUnaligned(as: UInt64.self) }
+  }
+
+  var sent: [Sent] = []
+  /// Has each receipt that a worker has used for another purpose than `extend`.
+  var turns: [Receipt: [Result]] = [:]
+  /// The instances that have asked to leave.
+  var left: Set<UInt64> = []
+  /// When the leader of a term has got the last renewal that it has confirmed.
+  var renewals: [Receipt: (time: UInt64, term: UInt64)] = [:]
+  /// The labels of the jobs that the operator has named.
+  var cancelled: Set<UInt64> = []
+  var redriven: Set<UInt64> = []
+  var discarded: Set<UInt64> = []
+
+  func newRecord(for log: String) -> Sent {
+    sent.append(Sent(label: UInt64(sent.count), log: log))
+    return sent[sent.count - 1]
+  }
+
+  /// Of six jobs, two have one of few ids, one has a delay, and one a time, which may be over. A few are due in a year.
+  func newJob(for queue: String, at time: UInt64, _ random: inout SeededRandom) -> Sent {
+    var job: Sent = newRecord(for: queue)
+    if random.oneIn(3) { job.id = "id\(random.below(Self.ids))" }
+    switch random.below(120) {
+    case 0: job.delayMs = 365 * 86_400_000
+    case ..<20: job.delayMs = random.below(1_500 as UInt64)
+    case ..<40: job.at = time - Plan.second / 2 + random.below(2 * Plan.second)
+    default: break
+    }
+    sent[sent.count - 1] = job
+    return job
+  }
+}

@@ -1,0 +1,158 @@
+import ClusterProtocol
+import CommitLog
+import Coordinators
+import Jobs
+import Raft
+import Replication
+
+/// One loop of a queue's worker. It is less careful than the libraries: it works on after its lease, and forgets results.
+struct JobWorker {
+  private struct Turn {
+    var purpose: QueueTurn.Purpose
+    var results: [JobBook.Result]
+    let waitMs: UInt32
+    /// When it is sent again.
+    var timeout: UInt64 = 0
+    /// `QueueTurn.call` of its last copy.
+    var call: UInt64?
+  }
+
+  private static let renewalInterval: UInt64 = 150_000_000
+
+  let instance: UInt64
+  let queue: UInt64
+  var frozenUntil: UInt64 = 0
+  var wantsToLeave: Bool = false
+  private(set) var hasEnded: Bool = false
+  private let book: JobBook
+  private let maxJobs: Int
+  private var random: SeededRandom
+  private var receipt: UInt64 = 0
+  private var running: [(job: QueueModel.Job, attempts: UInt32)] = []
+  private var busyUntil: UInt64 = 0
+  private var nextRenewal: UInt64 = 0
+  private var open: Turn?
+  private var turns: Int = 0
+  private var calls: UInt64 = 0
+
+  init(_ instance: UInt64, of queue: UInt64, _ book: JobBook, random: SeededRandom) {
+    var random: SeededRandom = random
+    maxJobs = [1, 1, 3, 8][random.below(4)]
+    (self.instance, self.queue, self.book, self.random) = (instance, queue, book, random)
+  }
+
+  /// - Parameter time: the cluster's.
+  mutating func act(at now: UInt64, time: UInt64, hasFaults: Bool) -> [QueueCall] {
+    if now < busyUntil, hasFaults {
+      guard now >= nextRenewal else { return [] }
+      nextRenewal = now + Self.renewalInterval
+      return [call(Turn(purpose: .extend, results: [], waitMs: 0), number: 0)]
+    }
+    if open == nil || wantsToLeave && open?.purpose == .next {
+      let results: [JobBook.Result] = open?.results ?? finishJobs(at: time, hasFaults: hasFaults)
+      let wait: UInt32 = [0, 100, AnswerChecker.longWaitMs, AnswerChecker.longWaitMs][
+        random.below(4)]
+      open = Turn(
+        purpose: wantsToLeave ? .leave : .next, results: results, waitMs: wantsToLeave ? 0 : wait)
+      turns += 1
+    }
+    guard !hasEnded, let turn = open, now >= turn.timeout else { return [] }
+    let withdrawn: UInt64? = random.oneIn(2) ? turn.call : nil
+    let copy: QueueCall = call(turn, number: turns)
+    // Some repeats come while the first copy waits.
+    open?.timeout = now + UInt64(random.oneIn(8) ? 50 : turn.waitMs + 150) * 1_000_000
+    open?.call = copy.turn?.call
+    return (withdrawn.map { [QueueCall(QueueRequest(queue, .withdraw(call: $0)))] } ?? []) + [copy]
+  }
+
+  mutating func answered(_ call: QueueCall, _ model: QueueModel?, at now: UInt64, hasFaults: Bool) {
+    guard call.number == turns, let turn = open else { return }
+    switch (call.answer, call.refusal) {
+    case (.work(let grant)?, _):
+      (open, receipt, hasEnded) = (nil, grant.turn, turn.purpose == .leave)
+      // An answer from before a restore has jobs that the model may not know.
+      let leased: [TakenJob] = model?.granted[.init(instance: instance, turn: grant.turn)] ?? []
+      running = grant.jobs.filter(leased.contains).compactMap { taken in
+        model?.jobs[taken.place.offset].map { ($0, taken.attempts) }
+      }
+      let most: UInt64 = running.isEmpty ? 0 : random.oneIn(20) ? 1_500 : 30
+      (busyUntil, nextRenewal) = (
+        now + random.below(most + 1) * 1_000_000, now + Self.renewalInterval
+      )
+    case (_, .notFound?): hasEnded = true
+    case (_, .outputs(let offset, _)?):
+      change(at: now) {
+        if $0.offset == offset { ($0.kind, $0.outputs) = (.handled(outputs: 0..<0), []) }
+      }
+    default:
+      guard call.outcome == .refused(.diskFull), !hasFaults || random.oneIn(4) else { return }
+      change(at: now) { ($0.kind, $0.outputs) = (.handled(outputs: 0..<0), []) }
+    }
+  }
+
+  /// Gives up on results that the servers do not take.
+  private mutating func change(at now: UInt64, _ body: (inout JobBook.Result) -> Void) {
+    guard var turn = open else { return }
+    for place in turn.results.indices { body(&turn.results[place]) }
+    turn.timeout = now
+    open = turn
+  }
+
+  /// A job's label says what it does to a worker.
+  private mutating func finishJobs(at time: UInt64, hasFaults: Bool) -> [JobBook.Result] {
+    var results: [JobBook.Result] = []
+    for (job, attempts) in exchange(&running, with: []) where !hasFaults || !random.oneIn(15) {
+      let label: UInt64 = job.sent.label
+      var result = JobBook.Result(
+        offset: job.stored.record.offset, label: label, kind: .handled(outputs: 0..<0))
+      if label % 97 == 40, hasFaults { hasEnded = true }
+      if label % 37 == 11 || label % 7 == 5 && attempts == 0 {
+        result.kind = .failed("it fails")
+      } else if label % 41 == 3 {
+        result.kind = .rejected("it is invalid")
+      } else if hasFaults, random.oneIn(12) {
+        result.kind = .retryAfter(milliseconds: 1 + UInt32(random.below(800)), "later")
+      } else if !random.oneIn(3) {
+        result.outputs = outputs(of: job.sent, at: time, addsJobs: hasFaults)
+      }
+      results.append(result)
+    }
+    return hasEnded ? [] : results
+  }
+
+  private mutating func outputs(of job: JobBook.Sent, at time: UInt64, addsJobs: Bool) -> [UInt64] {
+    var labels: [UInt64] = [book.newRecord(for: JobBook.results).label]
+    if addsJobs, random.oneIn(3) {
+      let queue: String = random.oneIn(3) ? JobBook.queues[random.below(2)] : job.log
+      labels.append(book.newJob(for: queue, at: time, &random).label)
+      if job.id != nil, !random.oneIn(3) { book.sent[book.sent.count - 1].id = job.id }
+    }
+    for label in labels { book.sent[Int(label)].isOutput = true }
+    return labels
+  }
+
+  private mutating func call(_ turn: Turn, number: Int) -> QueueCall {
+    calls += 1
+    var request = QueueTurn(subject: "", name: "\(instance)", instance: instance)
+    (request.turn, request.purpose, request.call) = (receipt, turn.purpose, instance << 32 | calls)
+    (request.maxJobs, request.waitMs, request.leaseMs) = (maxJobs, turn.waitMs, JobBook.leaseMs)
+    if turn.results.contains(where: { !$0.outputs.isEmpty }) { request.outputs = GroupOutputs() }
+    request.results = turn.results.map { result in
+      guard let outputs = request.outputs, result.isHandled else {
+        return JobVerdict(result.offset, result.kind)
+      }
+      let first: Int = outputs.batch.count
+      for sent in result.outputs.map({ book.sent[Int($0)] }) {
+        outputs.add([sent.record], log: sent.log)
+      }
+      return JobVerdict(result.offset, .handled(outputs: first..<outputs.batch.count))
+    }
+    if turn.purpose != .extend {
+      book.turns[.init(instance: instance, turn: receipt), default: []] += turn.results
+    }
+    if turn.purpose == .leave { book.left.insert(instance) }
+    let call = QueueCall(QueueRequest(queue, .work(request)))
+    call.number = number
+    return call
+  }
+}

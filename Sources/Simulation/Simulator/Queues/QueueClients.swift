@@ -1,0 +1,99 @@
+import ClusterProtocol
+import CommitLog
+import Coordinators
+import LogState
+import Raft
+import Replication
+import SimulatedDisk
+
+/// All who use the queues: producers, workers and an operator. `Simulation` and `HistoryQueues` pass their calls to a leader.
+struct QueueClients {
+  typealias Node = Replica<SimulatedDisk>
+
+  /// Time between two calls of `step`, in nanoseconds.
+  static let interval: UInt64 = 10_000_000
+  /// After the last fault, a job or a note must go at least this often. It is longer than all delays but that of a year.
+  private static let patience: UInt64 = 5 * Plan.second
+
+  let archive = EntryArchive()
+  let book = JobBook()
+  var checker = QueueChecker()
+  /// As in `AnswerChecker`.
+  var troubledUntil: UInt64 = 0
+  var hasAllowance: Bool = true
+  private var producers: JobProducers
+  private var workers: JobWorkers
+  private var admin: QueueOperator
+  private var random: SeededRandom
+  /// The calls that a leader has got, and not answered.
+  private var open: [QueueCall] = []
+  /// The least work that was left since the faults have ended, and since when; nil before.
+  private var backlog: (count: Int, since: UInt64)?
+  /// The cluster's time at the last step with a leader.
+  private var time: UInt64 = UInt64(WallClock.start)
+
+  init(seed: UInt64) {
+    random = SeededRandom(seed: ~seed)
+    producers = JobProducers(book, random: random.fork())
+    workers = JobWorkers(book, random: random.fork())
+    admin = QueueOperator(book, random: random.fork())
+  }
+
+  /// Checks the newly committed entries, and then the new answers.
+  mutating func check(_ oracle: Oracle, at now: UInt64) throws {
+    try checker.follow(oracle, archive, book)
+    let answers = AnswerChecker(
+      checker: checker, book: book, now: now, troubledUntil: troubledUntil,
+      hasAllowance: hasAllowance)
+    for call in open where call.isAnswered {
+      do { try answers.check(call) } catch {
+        throw Breach("queues, after entry \(checker.index): \(error)")
+      }
+      if call.turn != nil { workers.answered(call, at: now) }
+    }
+    open.removeAll { $0.isAnswered || $0.arrival?.server == nil }
+  }
+
+  /// Returns the calls for one of the `nodes` that takes itself for the leader; nil if none does.
+  mutating func step(at now: UInt64, nodes: [Node]) -> (leader: Node, calls: [QueueCall])? {
+    var calls: [QueueCall] = workers.step(checker, at: now, time: time)
+    guard let leader = nodes.filter({ $0.core.role == .leader }).randomElement(using: &random),
+      leader.applied.featureLevel >= FeatureLevel.queues
+    else { return nil }
+    let known: UInt64? = leader.time(at: Instant(nanoseconds: now + Plan.second))
+    time = known ?? time
+    calls += admin.step(checker, leader, hasFaults: backlog == nil)
+    if backlog == nil { calls += producers.step(leader, at: now, time: time) }
+    calls.shuffle(using: &random)
+    for call in calls {
+      let queue: QueueModel? = call.asked.flatMap { checker.queues[$0.queue] }
+      call.arrival = QueueCall.Arrival(
+        server: leader, time: now, clusterTime: known, term: leader.core.hard.term,
+        applied: leader.applied.position.index,
+        wasCurrent: call.turn == nil && queue.map { checker.isCurrent($0, on: leader) } == true)
+    }
+    open += calls
+    return (leader, calls)
+  }
+
+  /// Ends the faults and the new jobs. Returns true when only the jobs and notes are left whose time is far off.
+  mutating func finish(at now: UInt64) throws -> Bool {
+    workers.hasFaults = false
+    let soon: UInt64 = time + Self.patience / 2
+    let left: [String] = checker.queues.values.flatMap { queue in
+      queue.jobs.filter { $1.due < soon || $1.isDead }.keys.map { "job \($0) of \(queue.name)" }
+        + queue.notes.filter { $1.isLast && $1.until < soon }.keys.map {
+          "note \($0) of \(queue.name)"
+        }
+    }
+    if backlog.map({ left.count < $0.count }) ?? true { backlog = (left.count, now) }
+    if let backlog, now > backlog.since + Self.patience, let first = left.min() {
+      throw Breach(
+        "queues: no progress without faults: \(first) stays, with \(left.count - 1) more")
+    }
+    return left.isEmpty
+  }
+
+  /// Forgets the calls of servers that are gone for good.
+  mutating func dropCalls() { open = [] }
+}

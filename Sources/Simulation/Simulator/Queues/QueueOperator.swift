@@ -1,0 +1,100 @@
+import ClusterProtocol
+import Coordinators
+import Jobs
+import LogState
+import Raft
+import Replication
+import SimulatedDisk
+
+/// Creates, pauses and deletes the queues, asks about their jobs, and cancels, redrives and discards them.
+struct QueueOperator {
+  private let book: JobBook
+  private var random: SeededRandom
+
+  init(_ book: JobBook, random: SeededRandom) { (self.book, self.random) = (book, random) }
+
+  mutating func step(_ checker: QueueChecker, _ leader: Replica<SimulatedDisk>, hasFaults: Bool)
+    -> [QueueCall]
+  {
+    var calls: [QueueCall] = (JobBook.queues + [JobBook.results])
+      .filter { leader.latest.logs[$0] == nil }
+      .map { change($0, .create(settings(of: $0), ifNotExists: true)) }
+    for queue in checker.queues.values.sorted(by: { $0.id < $1.id }) {
+      if queue.settings.isPaused, random.oneIn(30) { calls.append(pause(queue, false)) }
+      if random.oneIn(15) { calls.append(QueueCall(QueueRequest(queue.id, ask(queue)))) }
+      if random.oneIn(hasFaults ? 40 : 10), let call = revive(queue, mayRedrive: hasFaults) {
+        calls.append(call)
+      }
+      guard hasFaults else { continue }
+      if random.oneIn(30), let call = cancel(queue) { calls.append(call) }
+      if random.oneIn(400) { calls.append(pause(queue, true)) }
+      if queue.name == JobBook.queues[1], random.oneIn(1_500) {
+        calls.append(change(queue.name, .delete))
+      }
+    }
+    return calls
+  }
+
+  private func change(_ log: String, _ action: LogRequest.Action) -> QueueCall {
+    QueueCall(.changeLog(LogRequest(log, action)))
+  }
+
+  private mutating func settings(of log: String) -> LogSettings {
+    var (settings, queue): (LogSettings, QueueSettings) = (LogSettings(), QueueSettings())
+    guard log != JobBook.results else {
+      (settings.retentionBytes, settings.retentionMs, settings.retentionRecords) = (-1, -1, 4)
+      return settings
+    }
+    (queue.maxAttempts, queue.retryDelayMs) = (3, 40)
+    queue.processingLimitMs = JobBook.processingLimitMs
+    queue.idWindowMs = [-1, 300, 1_500, 1_500][random.below(4)]
+    queue.maxJobs = random.oneIn(3) ? 20 : 120
+    (queue.secretLow, queue.secretHigh) = (random.next(), random.next())
+    settings.queue = queue
+    return settings
+  }
+
+  private func pause(_ model: QueueModel, _ isPaused: Bool) -> QueueCall {
+    var (settings, queue): (LogSettings, QueueSettings) = (LogSettings(), QueueSettings())
+    queue.paused = isPaused ? 1 : -1
+    settings.queue = queue
+    return change(model.name, .update(settings))
+  }
+
+  private mutating func ask(_ queue: QueueModel) -> QueueRequest.Action {
+    let recent: UInt64 = UInt64(max(0, queue.labels.count - random.below(20)))
+    switch random.below(5) {
+    case 0: return .find([.offset(recent)])
+    case 1:
+      let id: [UInt8] = Array("id\(random.below(JobBook.ids))".utf8)
+      return .find([.id(id.withUnsafeBytes(queue.settings.id))])
+    case 2:
+      let list: JobList = [.dead, .retrying, .running][random.below(3)]
+      return .list(list, from: random.oneIn(2) ? 0 : recent, limit: 1 + random.below(5))
+    default: return .count
+    }
+  }
+
+  /// Leaves the first job that is due in a year, which keeps the oldest entries needed.
+  private mutating func cancel(_ queue: QueueModel) -> QueueCall? {
+    let offsets: [UInt64] = queue.jobs.keys.filter { $0 < queue.stableEnd }.sorted()
+    guard let offset = offsets.dropFirst().randomElement(using: &random),
+      let job = queue.jobs[offset]?.stored.job
+    else { return nil }
+    book.cancelled.insert(queue.labels[Int(offset)])
+    return QueueCall(QueueRequest(queue.id, .cancel(job)))
+  }
+
+  /// Names some jobs that are not dead, too.
+  private mutating func revive(_ queue: QueueModel, mayRedrive: Bool) -> QueueCall? {
+    let offsets: [UInt64] = queue.jobs.keys.sorted().filter {
+      random.oneIn(queue.jobs[$0]?.isDead == true ? 2 : 30)
+    }
+    guard !offsets.isEmpty else { return nil }
+    let (labels, discards): ([UInt64], Bool) = (
+      offsets.map { queue.labels[Int($0)] }, !mayRedrive || random.oneIn(2)
+    )
+    if discards { book.discarded.formUnion(labels) } else { book.redriven.formUnion(labels) }
+    return QueueCall(QueueRequest(queue.id, .redrive(offsets, discards: discards)))
+  }
+}

@@ -1,0 +1,37 @@
+import ClusterProtocol
+import CommitLog
+import LogState
+
+/// The expected workers and counts of the queues, computed by code that the server does not use.
+struct ReplayedQueues {
+  /// By the id of the log, as a checkpoint has them.
+  private var states: [UInt64: QueueChange] = [:]
+
+  mutating func apply(_ changes: LogChanges) {
+    for change in changes.queues {
+      guard var state = states[change.queue] else { continue }
+      state.plainFrom = max(state.plainFrom, change.plainFrom)
+      state.handled += change.handled
+      state.failures += change.failures
+      state.duplicates += change.duplicates
+      for worker in change.workers {
+        state.workers.removeAll { $0.id == worker.id }
+        if worker.turn != 0 { state.workers.append(worker) }
+      }
+      state.workers.sort { $0.id < $1.id }
+      states[change.queue] = state
+    }
+    for change in changes.changes {
+      if !change.name.isEmpty, change.settings?.queue != nil {
+        states[change.log, default: QueueChange()].queue = change.log
+      }
+      if change.deletes { states[change.log] = nil }
+    }
+  }
+
+  func matches(_ table: QueueTable) -> Bool {
+    let workers: [QueueWorker] = states.values.flatMap(\.workers)
+    return table.saved == states.values.sorted { $0.queue < $1.queue }
+      && table.totals == (workers.count, workers.reduce(0) { $0 + $1.jobCount })
+  }
+}

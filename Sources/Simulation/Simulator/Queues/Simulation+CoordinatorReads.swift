@@ -1,0 +1,43 @@
+import CommitLog
+import Raft
+import Replication
+import SimulatedDisk
+
+/// A coordinator's read, before one of its steps.
+struct PendingRead {
+  let read: any CoordinatorRead
+  /// Nil if only its return to the replica is left.
+  var reach: Reach?
+}
+
+/// Runs the reads of coordinators as `ReplicaRunner` does: first from memory, and then on another thread. Entries and cleaning
+/// come in between.
+extension Simulation {
+  mutating func begin(_ read: PendingRead, _ node: Int) {
+    let isSlow: Bool = !isHealed && diskRandom.oneIn(100)
+    let time: UInt64 = now + 10_000 + diskRandom.below(isSlow ? 300_000_000 : 1_000_000 as UInt64)
+    if isSlow { noteTrouble(until: time) }
+    queue.add(.readForCoordinator(node: node, incarnation: nodes[node].incarnation, read), at: time)
+  }
+
+  mutating func goOn(with pending: PendingRead, _ node: Int, _ incarnation: Int) {
+    guard nodes[node].incarnation == incarnation, let replica = nodes[node].replica,
+      !postpone(.readForCoordinator(node: node, incarnation: incarnation, pending), node)
+    else { return }
+    clock.set(now)
+    let read: any CoordinatorRead = pending.read
+    if let reach = pending.reach {
+      let isDone: Bool = read.perform(
+        LogReader(replica.engine, reach: max(reach, .disk)), reach: reach)
+      return begin(
+        PendingRead(read: read, reach: isDone ? nil : reach == .memory ? .disk : .bucket), node)
+    }
+    if let failure = read.failure {
+      note("n\(node + 1) cannot read for a coordinator: \(failure)")
+      noteTrouble(until: now + Plan.second / 4)
+      failedToRead(node, failure)
+    }
+    carryOut(node, replica.finish(read, at: instant))
+    endTurn(node)
+  }
+}

@@ -1,0 +1,113 @@
+import ClusterProtocol
+import CommitLog
+import Coordinators
+import LogState
+import Maintenance
+import Raft
+import Replication
+import SimulatedDisk
+
+/// Connects `QueueClients` to the simulated cluster.
+extension Simulation {
+  mutating func useQueues() {
+    queue.add(.queues, at: now + QueueClients.interval)
+    clock.set(now)
+    if hasLostSpace || nodes.contains(where: { $0.disk.faults.capacity != nil }) {
+      queues?.hasAllowance = false
+    }
+    if let leader, nodes[leader].pausedUntil > now || nodes[leader].slowness > 0 || mayRot(leader) {
+      noteTrouble(until: now + QueueClients.interval)
+    }
+    checkQueues()
+    let running: [Replica<SimulatedDisk>] = nodes.compactMap {
+      $0.pausedUntil <= now ? $0.replica : nil
+    }
+    guard oracle.breach == nil, let (leader, calls) = queues?.step(at: now, nodes: running) else {
+      return
+    }
+    let node: Int = number(leader.id)
+    for call in calls where nodes[node].replica === leader {
+      switch call.request.take() {
+      case .append(let batch)?: carryOut(node, leader.append(batch, at: instant))
+      case .command(let command)?:
+        note("n\(node + 1) gets \(command)")
+        submit(command, id: workload.newOperation(.queue(call)), to: leader)
+      case nil: break
+      }
+      if named.random.oneIn(3) { endTurn(node) }
+    }
+    endTurn(node)
+  }
+
+  mutating func answered(_ call: QueueCall, _ outcome: CommandOutcome) {
+    note(
+      "answer to \(call.turn.map { "\($0.name), call \($0.call)" } ?? "the operator"): \(outcome)")
+    call.resolved(outcome)
+  }
+
+  /// Until then, a leader may leave jobs waiting.
+  mutating func noteTrouble(until time: UInt64) {
+    if let known = queues?.troubledUntil { queues?.troubledUntil = max(known, time) }
+  }
+
+  private mutating func checkQueues() {
+    guard var clients = queues.take() else { return }
+    let first: UInt64 = clients.checker.index + 1
+    do { try clients.check(oracle, at: now) } catch { oracle.fail("\(error)") }
+    for index in first..<clients.checker.index + 1 where options.trace != nil {
+      for change in oracle.entry(index).logs.queues { note("entry \(index): \(change)") }
+    }
+    (queues, verdict.jobs) = (clients, clients.checker.handled)
+  }
+
+  /// Reads the unfinished jobs and their notes on a node.
+  mutating func readQueues(_ node: Int, mustBeComplete: Bool) {
+    guard let replica = nodes[node].replica, var checker = queues?.checker, let clients = queues
+    else { return }
+    do {
+      try checker.follow(oracle, clients.archive, clients.book)
+      try checker.read(on: replica)
+    } catch CommitLogError.incomplete where mustBeComplete {
+      oracle.fail("n\(node + 1) cannot read its queues at the end of the run")
+    } catch let error as CommitLogError {
+      failedToRead(node, error)
+    } catch {
+      oracle.fail("n\(node + 1): \(error)")
+    }
+  }
+
+  // MARK: The end of a run
+
+  /// Extends a run until the due jobs and their notes are gone. Full disks stay full, unless another program has taken from their reserve.
+  mutating func waitForQueues() {
+    do {
+      while oracle.breach == nil, try queues?.finish(at: now) == false {
+        if leader == nil, needsAcceptedLoss { return }
+        if hasLostSpace { makeSpace(percent: 100, keepsOne: false) }
+        run(until: now + Plan.second / 4)
+      }
+    } catch {
+      return oracle.fail("\(error)")
+    }
+    waitForCleaning()
+  }
+
+  /// Deletes all other records. The leader's disk must then have little more than the backlog, however old that is.
+  private mutating func waitForCleaning() {
+    guard options.packs, options.seed % 2 == 0, let models = queues?.checker.queues.values else {
+      return
+    }
+    let backlog: UInt64 = models.flatMap(\.jobs.values).reduce(0) { $0 + $1.stored.bytes }
+    let most: UInt64 = 2 * backlog + 4 * UInt64(plan.conditions.segmentBytes)
+    let end: UInt64 = now + 10 * Plan.second
+    while oracle.breach == nil, let bytes = leader.flatMap({ nodes[$0].replica }).map(storedBytes),
+      bytes > most
+    {
+      guard now < end else {
+        return oracle.fail("queues: the leader keeps \(bytes) bytes for a backlog of \(backlog)")
+      }
+      makeSpace(percent: 100, keepsOne: false)
+      run(until: now + Plan.second / 4)
+    }
+  }
+}
