@@ -144,10 +144,11 @@ package final class LogReader<D: Disk> {
   /// Passes the records of one run of a named log to `body`, each with its share of the bytes that were appended.
   package func readSized(
     _ cursor: inout LogCursor, of log: PartTree, limit: UInt64, maxRecords: Int = .max,
-    maxBytes: Int, _ body: (StoredRecords.Element, _ appendedBytes: UInt64) -> Void
+    maxBytes: Int, reach: Reach? = nil,
+    _ body: (StoredRecords.Element, _ appendedBytes: UInt64) -> Void
   ) throws(CommitLogError) -> ReadOutcome {
     try read(
-      &cursor, of: log, limit: limit, maxRecords: maxRecords, maxBytes: maxBytes
+      &cursor, of: log, limit: limit, maxRecords: maxRecords, maxBytes: maxBytes, reach: reach
     ) { run in
       let part: PartHeader = parts.lastPart
       for record in StoredRecords(run) {

@@ -16,11 +16,15 @@ final class JobReader: @unchecked Sendable {
   }
 
   private let reader: LogReader<LinuxDisk>
+  private let reach: Reach?
   /// Jobs mostly follow each other, so the next read goes on from here.
   private var cursor = LogCursor(nextOffset: 0)
   private var cursorLog: UInt64 = 0
 
-  init(_ reader: LogReader<LinuxDisk>) { self.reader = reader }
+  /// - Parameter reach: if it is less than the reader's.
+  init(_ reader: LogReader<LinuxDisk>, reach: Reach? = nil) {
+    (self.reader, self.reach) = (reader, reach)
+  }
 
   /// Passes the records that are not removed to `body`, each with its share of the log's bytes.
   func read(
@@ -32,7 +36,7 @@ final class JobReader: @unchecked Sendable {
       let outcome: ReadOutcome
       do {
         outcome = try reader.readSized(
-          &cursor, of: log.parts, limit: offsets.upperBound, maxBytes: 1 << 20, body)
+          &cursor, of: log.parts, limit: offsets.upperBound, maxBytes: 1 << 20, reach: reach, body)
       } catch {
         throw Failure(offset: cursor.nextOffset, cause: error)
       }
@@ -64,7 +68,8 @@ final class JobReaders: Sendable {
       }
     }
     let reader: JobReader =
-      idle.withLock { $0.popLast() } ?? JobReader(LogReader(log: core.runner.log, reach: .memory))
+      idle.withLock { $0.popLast() }
+      ?? JobReader(LogReader(log: core.runner.log, reach: .disk), reach: .memory)
     let quick = Result { () throws(JobReader.Failure) in try work(reader, known) }
     idle.withLock { $0.append(reader) }
     guard case .failure = quick else { return quick }
