@@ -113,7 +113,7 @@ package struct NamedLog: Keyed, Equatable {
   /// Their size, as they were appended.
   package var bytes: UInt64 { max(totalBytes - start.bytes, removed.bytes) - removed.bytes }
   /// What counts for `limits.deletionVectorBytes`. The end of a job is never refused, and a queue's own limit bounds its vectors.
-  var limitedVectorBytes: Int { belongsToQueue ? 0 : removed.encodedBytes }
+  package var limitedVectorBytes: Int { belongsToQueue ? 0 : removed.encodedBytes }
   /// Number of unfinished jobs; 0 unless it is a queue.
   var jobs: UInt64 { isQueue ? records : 0 }
   /// Whether the log has limits of its own, or a start to look up.

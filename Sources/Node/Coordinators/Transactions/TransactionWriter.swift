@@ -224,7 +224,7 @@ struct TransactionWriter {
       guard runs > 0 else { continue }
       abortedBytes[log, default: 0] += runs
       let vector: Int = abortedBytes[log, default: 0] + (logs[id: log]?.removed.encodedBytes ?? 0)
-      // An abort visits all pages of the vector, and may rewrite one of 128 runs for each of its own.
+      // For each of its runs, an abort may rewrite a leaf of the vector and the nodes above it.
       bytes += vector / 64 + min(vector, 128 * runs)
     }
   }

@@ -46,7 +46,7 @@ struct TransactionCheck {
 
   private func hasRoom(for producer: UInt64, in log: UInt64) -> Bool {
     if room >= spare + Self.bytesOfRun { return true }
-    let removed: Int = logs[id: log]?.removed.encodedBytes ?? 0
+    let removed: Int = logs[id: log]?.limitedVectorBytes ?? 0
     let used: Int = removed + logs.openRunBytes(of: producer, in: log)
     return room >= Self.bytesOfRun && used * logs.count <= spare
   }
