@@ -1,0 +1,271 @@
+"""`distlog-client queue`, the jobs of `produce`, and the Swift library's worker, with real servers.
+
+    queue_commands.py [CHECK ...]
+"""
+
+import base64
+import contextlib
+import json
+import os
+import pathlib
+import signal
+import subprocess
+import sys
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
+
+import checks
+import clusters
+import servers
+from checks import equal, next_line, true, within
+
+check = checks.Checks()
+
+
+def run(cluster, line, *words, **options):
+    return cluster.client(*line.split(), *words, **options).decode()
+
+
+def ask(cluster, line, *words):
+    return json.loads(run(cluster, f"{line} -o json", *words))
+
+
+def counts(cluster, queue, *names):
+    found = ask(cluster, f"queue show {queue}")
+    return [found[name] for name in names]
+
+
+def await_counts(cluster, queue, **wanted):
+    within(30, lambda: counts(cluster, queue, *wanted) == list(wanted.values()), f"{queue} has {wanted}")
+
+
+@contextlib.contextmanager
+def started(*command, **options):
+    with subprocess.Popen(command, stdout=subprocess.PIPE, bufsize=0, start_new_session=True, **options) as process:
+        try:
+            yield process
+        finally:
+            with contextlib.suppress(ProcessLookupError):
+                os.killpg(process.pid, signal.SIGKILL)
+
+
+def worker(cluster, line, command):
+    root = cluster.root
+    return started(servers.program("distlog-client"), "--servers", cluster.addresses(), "--ca", root.ca, "--cert", root.certificate,
+                   "--key", root.key, "--timeout", servers.CLIENT_TIMEOUT, "queue", "work", *line.split(), "--exec", command)
+
+
+def lines(process, count):
+    return [next_line(process.stdout, "a command's output").strip() for _ in range(count)]
+
+
+class Scripted:
+    """A worker of the Swift library. Tests/Python/scriptedworkers.py describes its lines."""
+
+    def __init__(self, process):
+        self.process, self.call, self.notes = process, None, []
+
+    def _next(self, member):
+        while "note" in (line := json.loads(next_line(self.process.stdout, f"the worker's {member}"))):
+            self.notes.append(line["note"])
+        true(member in line, f"the worker says {line}")
+        return line
+
+    def take(self):
+        line = self._next("call")
+        self.call = line["call"]
+        return [record["value"] for record in line["records"]]
+
+    def answer(self, *results):
+        self.process.stdin.write(json.dumps({"call": self.call, "results": results}).encode() + b"\n")
+
+    def stop(self):
+        self.process.stdin.write(b"{}\n")
+
+    def end(self):
+        return self._next("end")["end"].get("reason")
+
+
+@contextlib.contextmanager
+def scripted(cluster, name, **more):
+    root = cluster.root
+    setup = {"server": cluster.leader().address, "ca": root.ca, "cert": root.certificate, "key": root.key, "group": name, **more}
+    with started(servers.program("scripted-worker"), json.dumps(setup), stdin=subprocess.PIPE) as process:
+        yield Scripted(process)
+
+
+@check
+def a_queue_is_created_changed_filled_and_deleted(cluster):
+    run(cluster, "queue create life --max-jobs 2 --id-window 0")
+    run(cluster, "queue create life --if-not-exists --max-jobs 3", says="keeps its max jobs")
+    changed = ask(cluster, "queue set life --max-attempts 7")
+    equal([changed[name] for name in ("maxAttempts", "maxJobs", "idWindowMs")], [7, 2, 0])
+    equal([ask(cluster, f"queue {verb} life")["paused"] for verb in ("pause", "resume")], [True, False])
+    run(cluster, "produce --log life a b")
+    run(cluster, "produce --log life c", code=75, says="limit of 2 unfinished jobs")
+    equal([(queue["name"], queue["ready"]) for queue in ask(cluster, "queue list li")["queues"]], [("life", 2)])
+    true("open,queue" in run(cluster, "log list life"), "`log list` marks the queue")
+    run(cluster, "queue delete life", text=b"", code=64, says="2 ready")
+    run(cluster, "queue delete life --yes")
+    run(cluster, "queue work life --exec true", code=1, says="life")
+
+
+@check
+def produce_gives_jobs_ids_and_times_or_writes_nothing(cluster):
+    run(cluster, "queue create timed")
+    run(cluster, "log create plain")
+    run(cluster, "produce --log plain --delay 1h x", code=12, says="not a queue")
+    run(cluster, "produce --log plain --frame json", text=b'{"value":""}\n{"value":"","id":"a"}\n', code=12, says="not a queue")
+    run(cluster, "queue delete plain --yes", code=12, says="not a queue")
+    equal(ask(cluster, "log show plain")["endOffset"], 0)
+    run(cluster, "produce --log timed --id one --batch 1", text=b"a\nb\n", code=64, says="--id names one job")
+    run(cluster, "produce --log timed --id one --at 2100-01-01T00:00:00Z", text=b"first\n")
+    run(cluster, "produce --log timed --id one second")
+    run(cluster, "produce --log timed --frame json --delay 1h",
+        text=b'{"value":"","id":"late"}\n{"encoding":"text","value":"","id":"now","delay":0}\n')
+    await_counts(cluster, "timed", ready=1, delayed=2, duplicates=1)
+    job = ask(cluster, "queue job timed one")
+    equal((job["offset"], job["state"], job["due"][:19], base64.b64decode(job["record"]["value"])),
+          (0, "delayed", "2100-01-01T00:00:00", b"first"))
+    # A server takes an empty id for offset 0.
+    run(cluster, "queue cancel timed --yes", "", code=1, says="id is empty")
+    run(cluster, "queue cancel timed one --dry-run")
+    equal(ask(cluster, "queue cancel timed late --yes")["state"], "cancelled")
+    equal(counts(cluster, "timed", "ready", "delayed"), [1, 1])
+
+
+@check
+def a_command_chooses_among_four_outcomes_and_dead_jobs_are_redriven(cluster):
+    run(cluster, "queue create four --max-attempts 2 --retry-delay 1ms")
+    names = ["$(echo run)", "fails", "later", "never"]
+    run(cluster, "produce --log four --frame json",
+        text="".join(json.dumps({"encoding": "text", "value": name, "id": name}) + "\n" for name in names).encode())
+    run(cluster, "queue work four --exec ./no-such-command", code=78, says="not found")
+    command = """v=$(cat); echo "$v|$RECORD_JOB_ID|$RECORD_ATTEMPT"; case $v in fails) echo boom >&2; exit 3;;
+        later) echo retry-after 1h > "$RECORD_OUTCOME";; never) echo never-retry > "$RECORD_OUTCOME";; esac"""
+    with worker(cluster, "four", command) as one:
+        equal(sorted(lines(one, 5)), sorted([f"{name}|{name}|1" for name in names] + ["fails|fails|2"]))
+        await_counts(cluster, "four", handled=1, dead=2, delayed=1)
+        one.terminate()
+        equal(one.wait(checks.HANG), 130, "the exit code of a waiting worker")
+    page = ask(cluster, "queue jobs four -n 1")
+    equal(([(job["id"], job["error"]) for job in page["jobs"]], page["nextOffset"]), ([("fails", "the command exited with code 3: boom")], 3))
+    true("later" in run(cluster, "queue jobs four --state retrying"), "the job that was put off is listed")
+    run(cluster, "queue cancel four --yes", names[0], code=12)
+    run(cluster, "queue redrive four fails later --yes", code=12, says="not dead")
+    run(cluster, "queue discard four --all", text=b"", code=64, says="discard 2 dead jobs")
+    equal(ask(cluster, "queue discard four --offset 3 --yes"), {"discarded": 1})
+    equal(ask(cluster, "queue redrive four --all --yes"), {"redriven": 1})
+    with worker(cluster, "four --batch 9 --format %o:%v", "cat; echo") as one:
+        equal(lines(one, 1), ["1:fails"])
+
+
+@check
+def a_cancelled_job_and_a_stop_timeout_kill_the_command(cluster):
+    run(cluster, "queue create slow")
+    run(cluster, "produce --log slow a b")
+    with worker(cluster, "slow --lease 1h --stop-timeout 1ms", 'echo "$RECORD_OFFSET $$"; exec sleep 3600') as one:
+        offset, first = lines(one, 1)[0].split()
+        run(cluster, f"queue cancel slow --offset {offset} --yes")
+        true(lines(one, 1)[0].startswith("1 "), "the next job runs")
+        within(10, lambda: not os.path.exists(f"/proc/{first}"), "the first command has ended")
+        one.terminate()
+        equal(one.wait(checks.HANG), 130, "exit code")
+    equal(counts(cluster, "slow", "ready", "running", "failures"), [1, 0, 0])
+
+
+@check
+def a_batch_is_halved_until_a_job_fails_alone_and_its_outputs_are_stored_once(cluster):
+    run(cluster, "queue create halves --max-attempts 1")
+    run(cluster, "log create halves-out")
+    run(cluster, "produce --log halves a b c d")
+    with scripted(cluster, "halves", batch=4) as one:
+        for batch in ("abcd", "ab", "cd", "c", "d"):
+            equal(one.take(), list(batch))
+            results = [{"outputs": [{"log": "halves-out", "value": value}]} for value in batch]
+            one.answer(*([results[0] | {"error": "bad"}] if "c" in batch else results))
+        await_counts(cluster, "halves", handled=3, dead=1, failures=1)
+        one.stop()
+        equal(one.end(), None)
+    equal(run(cluster, "cat halves-out").split(), ["a", "b", "d"])
+
+
+@check
+def results_beyond_one_request_come_again_without_an_attempt(cluster):
+    run(cluster, "queue create wide")
+    run(cluster, "log create wide-out")
+    run(cluster, "produce --log wide a b c")
+    large = {"outputs": [{"log": "wide-out", "value": "x" * 750_000}] * 2}
+    with scripted(cluster, "wide", batch=3) as one:
+        for batch in ("abc", "c"):
+            equal(one.take(), list(batch))
+            one.answer(*[large] * len(batch))
+        await_counts(cluster, "wide", handled=3, failures=0)
+    equal(ask(cluster, "log show wide-out")["records"], 6)
+
+
+@check
+def outputs_of_groups_and_queues_are_jobs_only_in_a_queue(cluster):
+    run(cluster, "queue create next")
+    run(cluster, "log create source")
+    run(cluster, "produce --log source start")
+    with scripted(cluster, "starter", logs=["source"]) as member, scripted(cluster, "next") as one:
+        equal(member.take(), ["start"])
+        member.answer({"outputs": [{"log": "next", "value": "first", "id": "run"}, {"log": "next", "value": "plain"}]})
+        equal(one.take(), ["first"])
+        one.answer({"outputs": [{"log": "next", "value": "second", "id": "run", "delay": 3600}]})
+        equal(one.take(), ["plain"])
+        equal([ask(cluster, "queue job next run")[name] for name in ("offset", "state")], [2, "delayed"])
+        one.answer({"outputs": [{"log": "source", "value": "lost", "delay": 1}]})
+        equal(one.end(), "NOT_A_QUEUE")
+    equal((run(cluster, "cat source"), counts(cluster, "next", "ready", "failures")), ("start\n", [1, 0]))
+
+
+@check
+def a_worker_waits_for_a_full_queue_and_ends_if_a_handler_is_stuck(cluster):
+    run(cluster, "queue create feeder")
+    run(cluster, "queue create full --max-jobs 1")
+    run(cluster, "produce --log full old")
+    run(cluster, "produce --log feeder a b")
+    with scripted(cluster, "feeder") as one:
+        equal(one.take(), ["a"])
+        one.answer({"outputs": [{"log": "full", "value": "new"}]})
+        true("trying again" in next_line(one.process.stdout, "a note"), "the worker says that it waits")
+        run(cluster, "queue cancel full --offset 0 --yes")
+        equal((one.take(), run(cluster, "cat full")), (["b"], "new\n"))
+        run(cluster, "queue cancel feeder --offset 1 --yes")
+        equal(one.end(), "HANDLER_STUCK")
+
+
+@check
+def a_user_gets_the_right_to_work(cluster):
+    run(cluster, "user create mailer --work emails")
+    run(cluster, "acl check user:mailer work emails")
+    run(cluster, "acl revoke user:mailer --work emails")
+    run(cluster, "acl check user:mailer work emails", code=10)
+    run(cluster, "user delete mailer --yes")
+
+
+@check
+def running_jobs_outlast_the_leader_and_sigterm_costs_no_attempt(cluster):
+    run(cluster, "queue create kept --max-attempts 1")
+    run(cluster, "produce --log kept a b c d e")
+    gate = cluster.workspace.path / "gate"
+    os.mkfifo(gate)
+    with open(gate, "r+b", buffering=0) as opener, worker(cluster, "kept --concurrency 2 --lease 1h", f'echo "$(cat)"; read -r _ < {gate}') as one:
+        equal(sorted(lines(one, 2)), ["a", "b"])
+        cluster.leader().kill()
+        opener.write(b"\n\n")
+        equal(sorted(lines(one, 2)), ["c", "d"])
+        opener.write(b"\n")
+        equal(lines(one, 1), ["e"])
+        os.killpg(one.pid, signal.SIGTERM)
+        equal(one.wait(checks.HANG), 130, "exit code")
+    cluster.leader()
+    equal(counts(cluster, "kept", "handled", "ready", "running", "dead", "failures"), [3, 2, 0, 0, 0])
+
+
+if __name__ == "__main__":
+    checks.give_up_after(300)
+    with servers.Workspace() as workspace:
+        sys.exit(check.run(clusters.Cluster(workspace, flags=clusters.CALM).start().await_followers(), only=sys.argv[1:]))
