@@ -70,6 +70,11 @@ package final class ProduceBatch: @unchecked Sendable {
 
   package func append(_ record: Record) {
     if record.needsQueue { requireQueue() }
+    appendFields(of: record)
+  }
+
+  /// Leaves the log's name, and so the positions of all earlier bytes, as they are.
+  func appendFields(of record: Record) {
     var headers = Self.encode(record.headers)
     if record.hasEmptyKey || record.hasNullValue {
       var flags = LogAPI.Record()

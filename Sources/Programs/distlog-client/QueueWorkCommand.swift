@@ -36,7 +36,7 @@ struct QueueWorkCommand: Verb {
 
   @Option(
     help: ArgumentHelp(
-      "How long this worker may be silent before its jobs run elsewhere. (default: 30s)",
+      "How long this worker may be silent before its jobs run elsewhere, up to 50m. (default: 30s)",
       valueName: "duration"), transform: DurationValue.read)
   var lease: DurationValue?
 

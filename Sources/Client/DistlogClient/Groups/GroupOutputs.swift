@@ -64,7 +64,7 @@ struct GroupOutputs: Sendable {
       if partitioner == nil, LogName.isValid(log) { plainNames.append(log) }
     }
     let start = encoded.bytes
-    encoded.append(record)
+    encoded.appendFields(of: record)
     outputs.append(
       Output(
         slot: slot, number: Int32(number), log: place, needsQueue: record.needsQueue,

@@ -15,7 +15,7 @@ public struct QueueWorker: Sendable {
   public struct Options: Sendable {
     /// What operators see at a running job. Workers may share a name. By default it has the host and the process id.
     public var name: String?
-    /// How long the worker may be silent before its jobs have failed, and run elsewhere.
+    /// How long the worker may be silent before its jobs have failed, and run elsewhere: 100 ms to 50 minutes.
     public var lease: Duration = .seconds(30)
     /// Called, in any task, with what is worth a line in the application's log. The worker goes on.
     /// If it is nil, all but failed jobs and batches go to `ClientConfiguration.onWarning`.
