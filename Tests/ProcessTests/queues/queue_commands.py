@@ -164,7 +164,7 @@ def a_command_chooses_among_four_outcomes_and_dead_jobs_are_redriven(cluster):
 def a_cancelled_job_and_a_stop_timeout_kill_the_command(cluster):
     run(cluster, "queue create slow")
     run(cluster, "produce --log slow a b")
-    with worker(cluster, "slow --lease 1h --stop-timeout 1ms", 'echo "$RECORD_OFFSET $$"; exec sleep 3600') as one:
+    with worker(cluster, "slow --lease 30m --stop-timeout 1ms", 'echo "$RECORD_OFFSET $$"; exec sleep 3600') as one:
         offset, first = lines(one, 1)[0].split()
         run(cluster, f"queue cancel slow --offset {offset} --yes")
         true(lines(one, 1)[0].startswith("1 "), "the next job runs")
@@ -252,7 +252,7 @@ def running_jobs_outlast_the_leader_and_sigterm_costs_no_attempt(cluster):
     run(cluster, "produce --log kept a b c d e")
     gate = cluster.workspace.path / "gate"
     os.mkfifo(gate)
-    with open(gate, "r+b", buffering=0) as opener, worker(cluster, "kept --concurrency 2 --lease 1h", f'echo "$(cat)"; read -r _ < {gate}') as one:
+    with open(gate, "r+b", buffering=0) as opener, worker(cluster, "kept --concurrency 2 --lease 30m", f'echo "$(cat)"; read -r _ < {gate}') as one:
         equal(sorted(lines(one, 2)), ["a", "b"])
         cluster.leader().kill()
         opener.write(b"\n\n")
