@@ -1,0 +1,103 @@
+"""Runs Examples/queues, and a worker of Examples/http-workers on a queue. outbox_example.py has the outbox.
+
+    queue_examples.py [CHECK ...]
+"""
+
+import contextlib
+import json
+import os
+import pathlib
+import re
+import signal
+import subprocess
+import sys
+from collections.abc import Iterator
+
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[3] / "Sources" / "Client" / "Python"))
+
+import checks
+import distlog
+import exampleworkers
+import kafkas
+import servers
+from checks import equal, true, within
+from python_calls import connect, values
+
+EXAMPLES = servers.REPOSITORY / "Examples/queues"
+LIBRARY = servers.REPOSITORY / "Sources/Client/Python"
+check = checks.Checks()
+
+
+@contextlib.contextmanager
+def running(server: servers.Server, *words: object, **variables: str) -> Iterator[subprocess.Popen]:
+    """Python with these arguments, as root's client of the server. It is killed at the end."""
+    root = server.workspace.certificate("root")
+    given = {"PATH": os.environ["PATH"], "PYTHONPATH": str(LIBRARY), "DISTLOG_SERVERS": server.address, "DISTLOG_CA": root.ca,
+             "DISTLOG_CERT": root.certificate, "DISTLOG_KEY": root.key, "DISTLOG_TIMEOUT": servers.CLIENT_TIMEOUT}
+    with subprocess.Popen([sys.executable, *map(str, words)], env=given | variables, stdout=subprocess.PIPE) as process:
+        try:
+            yield process
+        finally:
+            process.kill()
+
+
+@check
+def a_job_schedules_its_next_run_once_whoever_starts_and_stops(cluster: kafkas.Cluster, client: distlog.Client) -> None:
+    client.create_log("reports")
+    for _ in range(2):
+        before = len(values(client, "reports"))
+        with running(cluster.nodes[0], EXAMPLES / "recurring.py", 0.05) as worker:
+            within(20, lambda goal=before + 3: len(values(client, "reports")) >= goal, "three more runs")
+            worker.terminate()
+            equal(worker.wait(checks.HANG), -signal.SIGTERM, "the exit code")
+    reports = values(client, "reports")
+    equal(reports, [f"report {run + 1}" for run in range(len(reports))])
+    within(5, lambda: values(client, "schedule") == [str(len(reports) + 1)], "only the next run is left")
+    equal(client.describe_queue("schedule").duplicates, 1, "the number of dropped jobs")
+
+
+@check
+def a_kafka_producer_adds_a_delayed_job(cluster: kafkas.Cluster, client: distlog.Client) -> None:
+    def add(delay: str) -> int:
+        with running(cluster.nodes[0], EXAMPLES / "kafka_delay.py", cluster.bootstrap(), delay) as producer:
+            return producer.wait(checks.HANG)
+
+    client.create_queue("reminders")
+    equal((add("soon"), values(client, "reminders")), (1, []), "the outcome of a bad delay")
+    equal(add("1h"), 0, "the exit code")
+    job = client.job("reminders", "cart-17")
+    equal((job.state, job.due_unix_nano - job.record.timestamp), ("delayed", 3600 * 10**9))
+
+
+@check
+def a_worker_over_http_serves_a_queue_after_the_readmes_changes(cluster: kafkas.Cluster, client: distlog.Client) -> None:
+    (command,) = re.findall(r"^(sed .*) > worker.mjs$", (EXAMPLES / "README.md").read_text(), re.M)
+    program = cluster.workspace.path / "worker.mjs"
+    program.write_bytes(subprocess.run(command, shell=True, cwd=EXAMPLES, check=True, stdout=subprocess.PIPE).stdout)
+    client.create_queue("orders")
+    client.create_log("invoices")
+    client.create_user(exampleworkers.USER, exampleworkers.PASSWORD, distlog.Rule("user:billing", "work", "orders"),
+                       distlog.Rule("user:billing", "produce", "invoices"))
+    client.produce('{"id": 1, "quantity": 2}', "no order", '{"id": 3, "quantity": 1}', log="orders")
+    node = cluster.nodes[0]
+    worker = exampleworkers.Worker(cluster.workspace, ["node", program, "billing-1", f"https://{node.host}:{node.http_port}"])
+    try:
+        within(20, lambda: worker.supervise() or client.describe_queue("orders").handled == 2, "two orders are handled")
+    finally:
+        worker.kill()
+    equal(list(map(json.loads, values(client, "invoices"))), [{"order": 1, "cents": 500}, {"order": 3, "cents": 250}])
+    (dead,) = client.jobs("orders")
+    true("not JSON" in dead.error, f"the error is {dead.error!r}")
+
+
+def main() -> int:
+    checks.give_up_after(200)
+    with servers.Workspace() as workspace:
+        cluster = kafkas.Cluster(workspace, count=1).start().await_brokers()
+        with connect(cluster.nodes[0], timeout=checks.HANG) as client:
+            return check.run(cluster, client, only=sys.argv[1:])
+
+
+if __name__ == "__main__":
+    sys.exit(main())
