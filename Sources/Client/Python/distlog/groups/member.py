@@ -12,7 +12,7 @@ from .tasks import TaskPool, TaskTaker, guard_event_loop
 from .watchdog import MAX_ABANDONED
 from .work import AnyWork
 
-_MAX_BATCH = 1000
+MAX_BATCH: int = 1000
 
 
 class Member(Generic[AnyWork]):
@@ -107,8 +107,8 @@ def prepare_run(session: BaseSession, handler: object, max_records: int | None, 
         raise TypeError("the handler must be a function that takes a distlog.Work, and does not yield")
     if not 1 <= concurrency <= 1024:
         raise ValueError(f"`concurrency` is {concurrency}, not 1 to 1024")
-    if max_records is not None and not (isinstance(max_records, int) and 1 <= max_records <= _MAX_BATCH):
-        raise ValueError(f"`max_records` is {max_records!r}, not 1 to {_MAX_BATCH}")
+    if max_records is not None and not (isinstance(max_records, int) and 1 <= max_records <= MAX_BATCH):
+        raise ValueError(f"`max_records` is {max_records!r}, not 1 to {MAX_BATCH}")
     if max_abandoned is not None and max_abandoned < 0:
         raise ValueError(f"`max_abandoned` is {max_abandoned}, not 0 or more")
     session.watchdog.max_abandoned = MAX_ABANDONED if max_abandoned is None else max_abandoned

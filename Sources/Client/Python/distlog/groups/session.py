@@ -22,12 +22,13 @@ from .base_session import BaseSession, process_name
 from .calls import warn_of_kept_settings, warn_of_unused_start
 from .ledger import MAX_UNCOMMITTED, Commit, Ledger, Slot
 from .turn import Taker, Turn
-from .work import REFUSED_OUTPUT, name_of, naming, text_of
+from .work import name_of, naming, text_of
 
 if TYPE_CHECKING:
     from ..aio import Client
 
 _READ_WAIT, _POLL = 2.0, 0.1  # seconds
+_REFUSED_OUTPUT = ("RECORD_TOO_LARGE", "MESSAGE_TOO_LARGE", "INVALID_ARGUMENT")
 _LEVEL = 7  # below this feature level, servers would count `retry_after`, `reject` and a `partitioner` as plain failures
 _QUEUE_LEVEL: int = 9
 _LONG_WAIT_MS: int = 10_000
@@ -297,7 +298,7 @@ class Session(BaseSession):
         """Searches for the record whose outputs are refused. Raises the error unless it is that record's own fault."""
         if is_temporary(error) or error.reason == "GROUP_NOT_FOUND":
             raise error
-        if commit.appends and (error.reason in REFUSED_OUTPUT or len(commit.steps) > 1):
+        if commit.appends and (error.reason in _REFUSED_OUTPUT or len(commit.steps) > 1):
             if len(commit.steps) == 1:
                 _log.warning('group "%s": an output of %s was refused: %s', self.group, name_of(commit.steps[0].work), error)
             return self._ledger.refused(commit, text_of(f"an output was refused: {error}"))

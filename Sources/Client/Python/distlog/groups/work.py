@@ -20,7 +20,6 @@ else:
     from typing import TypeVar
     AnyWork = TypeVar("AnyWork", bound="Work")
 
-REFUSED_OUTPUT: tuple[str, ...] = ("RECORD_TOO_LARGE", "MESSAGE_TOO_LARGE", "INVALID_ARGUMENT")  # these fail only their record
 # Of the outputs of one record, as in the Swift library.
 _MAX_LOGS, _MAX_RECORDS, _MAX_BYTES = 50, 5000, 3 << 20
 _MAX_ERROR_BYTES = 1024

@@ -186,10 +186,6 @@ async def call(cluster: Cluster, method: str, **fields: Any) -> Any:
         raise DistlogError(error.code, "UNIMPLEMENTED", "queues need servers of version 1.4") from error
 
 
-def is_paused(info: Any) -> bool:
-    return bool(info.config.paused == _ON)
-
-
 def _name(job: str | int) -> dict[str, Any]:
     if isinstance(job, bool) or not isinstance(job, (str, int)):
         raise TypeError(f"a job is named by its id (str) or its offset (int), not by {type(job).__name__}")
@@ -214,7 +210,7 @@ def _info(info: Any) -> QueueInfo:
     config: Any = info.config
     options = QueueOptions(max_attempts=config.max_attempts, retry=config.retry_delay_ms / 1000, max_jobs=config.max_jobs,
                            processing_limit=config.processing_limit_ms / 1000, id_window=max(config.id_window_ms, 0) / 1000)
-    return copy_of(QueueInfo, info, options=options, content_type=config.content_type, paused=is_paused(info),
+    return copy_of(QueueInfo, info, options=options, content_type=config.content_type, paused=config.paused == _ON,
                    oldest_ready_seconds=info.oldest_ready_ms / 1000)
 
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection
+from collections.abc import Callable
 from typing import Any
 
 from ..groups.work import Work, output_destination
@@ -32,10 +32,10 @@ class Job(Work):
         """The same attempt, without outputs."""
         return Job(self._taken, self.log, self._encode)
 
-    def _result(self, queues: Collection[str]) -> Any:
+    def _result(self) -> Any:
         result: Any = _JobResult(offset=self.offset, **self._failure)
         for (log, partitioner), records in () if self._failure else self._outputs.items():
-            to: dict[str, Any] = output_destination(log, partitioner, queues)
+            to: dict[str, Any] = output_destination(log, partitioner, self._queues)
             for record in records:
                 result.outputs.add(**to, record=record)
         return result

@@ -8,9 +8,10 @@ import secrets
 from typing import TYPE_CHECKING, Any
 
 from ..cluster import is_temporary
-from ..groups.ledger import MAX_BYTES, MAX_LOGS, MAX_RECORDS
+from ..groups.ledger import MAX_BYTES, MAX_RECORDS
+from ..groups.member import MAX_BATCH
 from ..groups.turn import Turn
-from ..groups.work import REFUSED_OUTPUT, name_of, naming, text_of
+from ..groups.work import text_of
 from ..types import DistlogError
 from .job import Job
 
@@ -34,7 +35,7 @@ class Lease:
         self._batches: list[list[Job]] = []  # that have not begun, the next one last
         self._ended: list[Job] = []  # whose results are not stored
         self._is_renewed: bool = False  # from a response with jobs until the next request
-        self._fitted: int | None = None  # how many jobs to ask for, since the results of a batch have not fitted in a request
+        self._max_jobs: int = MAX_BATCH  # lower after the results of a batch have not fitted in a request
         self._must_expire: bool = False
 
     async def take(self, max_jobs: int) -> list[Job]:
@@ -88,55 +89,41 @@ class Lease:
                              self._session.title, error)
 
     async def _send(self, max_jobs: int, **fields: Any) -> None:
-        results: list[Any] = self._fitting_results()
-        if len(results) < len(self._ended):
-            self._fitted = len(results)
-            _log.warning("%s: only %d of a batch's %d results fit in a request, so the other jobs run again",
-                         self._session.title, len(results), len(self._ended))
-            del self._ended[len(results):]
-        elif self._fitted and results and 2 * sum(result.ByteSize() for result in results) < MAX_BYTES:
-            self._fitted = min(self._fitted + 1, max_jobs)
         while True:
+            results: list[Any] = self._fitting_results()
             try:
-                response: Any = await self._call(results=results, max=min(max_jobs, self._fitted or max_jobs), **fields)
+                response: Any = await self._call(results=results, max=min(max_jobs, self._max_jobs), **fields)
                 break
-            except DistlogError as error:
-                self._refused(error)
-                results = self._fitting_results()
-        for note in response.notes:
-            _log.warning("%s: %s", self._session.title, note)
+            except DistlogError as error:  # servers can have a lower limit than the default
+                if error.reason != "MESSAGE_TOO_LARGE" or not (len(results) > 1 or results and results[0].outputs):
+                    raise
+                if len(results) > 1:
+                    self._keep_first(len(results) // 2)
+                else:
+                    self._ended[0]._failure = {"error": text_of(f"an output was refused: {error}")}
+        self._session.report(response.notes)
         self._receipt, self._ended, self._is_renewed = response.receipt, [], bool(response.jobs)
         self._batches = [[self._session.job(each) for each in response.jobs]] if response.jobs else []
 
     def _fitting_results(self) -> list[Any]:
         """The first results that fit in one request; at least one."""
         results: list[Any] = []
-        partitioners: dict[str, object] = {}  # a request has one for each log
-        queues: set[str] = {log for job in self._ended if not job._failure for log in job._queues}
         count = size = 0
         for job in self._ended:
-            result: Any = job._result(queues)
+            result: Any = job._result()
             count, size = count + len(result.outputs), size + result.ByteSize()
-            agrees: bool = all([partitioners.setdefault(log, partitioner) == partitioner for log, partitioner in job._outputs])
-            if results and (count > MAX_RECORDS or size > MAX_BYTES or len(partitioners) > MAX_LOGS or not agrees):
-                break
+            if results and (count > MAX_RECORDS or size > MAX_BYTES):
+                self._keep_first(len(results))
+                return results
             results.append(result)
+        if len(results) == self._max_jobs and 2 * count < MAX_RECORDS and 2 * size < MAX_BYTES:
+            self._max_jobs += 1
         return results
 
-    def _refused(self, error: DistlogError) -> None:
-        """Searches for the job whose outputs are refused. Raises the error unless it is that job's own fault."""
-        suspects: list[Job] = [job for job in self._ended if job._outputs and not job._failure]
-        if is_temporary(error) or not suspects or error.metadata.get("log") == self._session.name and "NOT_FOUND" in error.reason:
-            raise error
-        if len(suspects) > 1:  # the other half runs again
-            dropped: set[int] = {job.offset for job in suspects[len(suspects) // 2:]}
-            self._ended = [job for job in self._ended if job.offset not in dropped]
-        elif error.reason in REFUSED_OUTPUT:
-            _log.warning("%s: an output of %s was refused: %s", self._session.title, name_of(suspects[0]), error)
-            suspects[0]._failure = {"error": text_of(f"an output was refused: {error}")}
-        else:
-            self._ended = [job for job in self._ended if job is not suspects[0]]
-            raise naming(error, self._session.title, suspects[0])
+    def _keep_first(self, count: int) -> None:
+        _log.warning("%s: only %d of a batch's %d results fit in a request, so the other jobs run again",
+                     self._session.title, count, len(self._ended))
+        self._ended, self._max_jobs = self._ended[:count], count
 
     async def _call(self, wait: float = 0, **fields: Any) -> Any:
         session: QueueSession = self._session

@@ -6,7 +6,7 @@ import asyncio
 import logging
 import math
 import time
-from collections.abc import Collection
+from collections.abc import Collection, Iterable
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any
 
@@ -15,7 +15,7 @@ from ..groups.base_session import BaseSession, process_name
 from ..groups.turn import Taker, Turn
 from ..types import DistlogError
 from . import termination
-from .calls import call, is_paused
+from .calls import call
 from .job import Job
 from .lease import Lease
 
@@ -41,7 +41,7 @@ class QueueSession(BaseSession):
         self._renewals: dict[Lease, asyncio.Task[None]] = {}  # for each lease that is waiting or running
         self._leaving: dict[Lease, asyncio.Task[None]] = {}
         self._settings: asyncio.Task[None] | None = None
-        self._is_paused: bool = False
+        self._last_note: str = ""
 
     async def open(self) -> None:
         if self._closing:
@@ -82,6 +82,13 @@ class QueueSession(BaseSession):
 
     def job(self, taken: Any) -> Job:
         return Job(taken, self.name, self._client._message)
+
+    def report(self, notes: Iterable[str]) -> None:
+        """Logs what the servers say. They repeat some of it in each response, such as that the queue is paused."""
+        for note in notes:
+            if note != self._last_note:
+                self._last_note = note
+                _log.warning("%s: %s", self.title, note)
 
     async def call(self, method: str, **fields: Any) -> Any:
         """Outlasts an outage of any length, once the worker has begun and until it stops."""
@@ -152,6 +159,3 @@ class QueueSession(BaseSession):
             self.watchdog.limit = math.inf
             return
         self.watchdog.limit = info.config.processing_limit_ms / 1000
-        was_paused, self._is_paused = self._is_paused, is_paused(info)
-        if self._is_paused and not was_paused:
-            _log.warning("%s is paused: its workers wait for `resume_queue`", self.title)
