@@ -27,14 +27,15 @@ from python_calls import connect, values
 from python_client import raises
 from queue_examples import running
 
-HOUR = 3600  # as a lease, it shows that nothing waits for a lease's end
+HOUR = 3600
+LEASE = 3000  # the longest; it shows that nothing waits for a lease's end
 check = checks.Checks()
 
 # A script that runs in the background inherits an ignored SIGINT.
 INTERRUPTIBLE = "import signal; signal.signal(signal.SIGINT, signal.default_int_handler)"
 BLOCKING = """
 import distlog, time
-with distlog.Client() as client, client.queue("signals", lease=3600) as worker:
+with distlog.Client() as client, client.queue("signals", lease=3000) as worker:
     for job in worker:
         job.produce("never", "unfinished")
         print(flush=True)
@@ -49,7 +50,7 @@ async def handle(job):
     await asyncio.sleep(3600)
 async def main():
     async with distlog.aio.Client() as client:
-        await client.queue("signals", lease=3600).run(handle, concurrency=2)
+        await client.queue("signals", lease=3000).run(handle, concurrency=2)
 asyncio.run(main())
 """
 
@@ -139,7 +140,7 @@ def jobs_have_four_outcomes_and_only_handled_ones_have_outputs(_: clusters.Clust
         if job.id == "invalid":
             job.produce("outcomes", Record(b"", headers=[("distlog-delay", b"soon")]))
 
-    with working(client.queue("outcomes", lease=HOUR), handle, concurrency=2):
+    with working(client.queue("outcomes", lease=LEASE), handle, concurrency=2):
         await_counts(client, "outcomes", handled=2, dead=3, delayed=1)
     equal(sorted(values(client, "done")), ["flaky 2", "good 1"])
     bad, rejected, invalid = client.jobs("outcomes")
@@ -173,7 +174,7 @@ def only_the_job_at_fault_fails_in_a_batch_and_large_results_are_stored(_: clust
             if job.value == b"5":
                 raise ValueError("five")
 
-    with working(client.queue("batches", lease=HOUR), handle, "run_batches"):
+    with working(client.queue("batches", lease=LEASE), handle, "run_batches"):
         await_counts(client, "batches", handled=11, dead=1, failures=1)
     equal(sorted(int(record.key) for record in client.consume(log="large", stop="end")), [*range(5), *range(6, 12)])
 
@@ -182,7 +183,7 @@ def only_the_job_at_fault_fails_in_a_batch_and_large_results_are_stored(_: clust
 def an_output_to_a_missing_log_ends_the_worker_and_costs_no_attempt(_: clusters.Cluster, client: Client) -> None:
     client.create_queue("astray")
     client.produce("", log="astray")
-    worker = client.queue("astray", lease=HOUR)
+    worker = client.queue("astray", lease=LEASE)
     error = raises(DistlogError, lambda: worker.run(lambda job: job.produce("missing", "")), "LOG_NOT_FOUND")
     equal((error.metadata["record_offset"], state(client, "astray", 0)), ("0", ("ready", 0)))
 
@@ -191,7 +192,7 @@ def an_output_to_a_missing_log_ends_the_worker_and_costs_no_attempt(_: clusters.
 def a_loop_takes_one_job_and_gives_it_back_when_it_is_left(cluster: clusters.Cluster, client: Client) -> None:
     client.create_queue("loops", retry=HOUR)
     client.produce(*"abc", log="loops")
-    with client.queue("loops", lease=HOUR, worker="ann") as worker:
+    with client.queue("loops", lease=LEASE, worker="ann") as worker:
         for job in worker:
             equal([(each.offset, each.worker) for each in client.jobs("loops", "running")], [(job.offset, "ann")])
             if job.value == b"b":
@@ -199,7 +200,7 @@ def a_loop_takes_one_job_and_gives_it_back_when_it_is_left(cluster: clusters.Clu
     equal([state(client, "loops", offset) for offset in range(3)], [("finished", 0), ("ready", 0), ("ready", 0)])
 
     async def loop() -> None:
-        async with connect(cluster.nodes[0], kind=distlog.aio.Client) as other, other.queue("loops", lease=HOUR) as worker:
+        async with connect(cluster.nodes[0], kind=distlog.aio.Client) as other, other.queue("loops", lease=LEASE) as worker:
             async for job in worker:
                 if job.value == b"c":
                     raise OSError("no network")
@@ -228,7 +229,7 @@ def a_handler_that_hangs_fails_its_job_and_is_replaced(_: clusters.Cluster, clie
     client.create_queue("hangs", processing_limit=1, max_attempts=1)
     client.produce("hang", log="hangs")
     released = threading.Event()
-    with working(client.queue("hangs", lease=HOUR), lambda job: job.value == b"hang" and released.wait(), max_abandoned=1):
+    with working(client.queue("hangs", lease=LEASE), lambda job: job.value == b"hang" and released.wait(), max_abandoned=1):
         await_counts(client, "hangs", dead=1)
         client.update_queue("hangs", processing_limit=HOUR)
         client.produce("quick", log="hangs")
@@ -266,7 +267,7 @@ def a_kill_of_the_leader_repeats_no_job(cluster: clusters.Cluster, client: Clien
             killed.set()
 
     leader = cluster.leader()
-    with working(client.queue("kills", lease=HOUR), handle, concurrency=4):
+    with working(client.queue("kills", lease=LEASE), handle, concurrency=4):
         await_counts(client, "kills", handled=100, failures=0)
     equal((sorted(begun), sorted(map(int, values(client, "once")))), (list(range(100)), list(range(100))))
 

@@ -22,7 +22,9 @@ from .lease import Lease
 if TYPE_CHECKING:
     from ..aio import Client
 
-_PAUSE: float = 0.1  # seconds, as is the next
+_PAUSE: float = 0.1  # seconds, as are the next three
+_MIN_LEASE: float = 0.1
+_MAX_LEASE: float = 3000
 _SETTINGS_INTERVAL: float = 10
 _log: logging.Logger = logging.getLogger("distlog")
 
@@ -31,8 +33,8 @@ class QueueSession(BaseSession):
     """Asks for jobs only when a taker waits, so none waits here that another worker could begin."""
 
     def __init__(self, client: Client, queue: str, lease_seconds: float, worker: str) -> None:
-        if not 0.001 <= lease_seconds <= 0xFFFF_FFFF / 1000:
-            raise ValueError(f"`lease` is {lease_seconds}: it must be a finite number of seconds, more than 0")
+        if not _MIN_LEASE <= lease_seconds <= _MAX_LEASE:
+            raise ValueError(f"`lease` is {lease_seconds}, not {_MIN_LEASE} to {_MAX_LEASE} seconds")
         super().__init__(client, "queue", queue)
         self.lease_seconds: float = lease_seconds
         self.worker: str = worker or process_name()
