@@ -22,8 +22,8 @@ from kafkaclients import stored
 from logclient import Client
 from stubs import log_pb2 as pb, log_pb2_grpc as rpc
 
-# The cluster's time can be a year behind when a job ends. Its id must outlast the correction.
-ID_WINDOW_MS: int = 2 * 365 * 86_400_000
+# The cluster's time can be behind when a job ends. Its id must outlast the correction.
+ID_WINDOW_MS: int = 365 * 86_400_000
 
 
 class RepeatingProducer(clusters.Producer):

@@ -37,12 +37,13 @@ SINGLE: Shape = Shape("64 workers, one job to a request", 64, 1, 100_000, 3)
 BATCHES: Shape = Shape("8 workers, batches of 100", 8, 100, 1_000_000, 5)
 PEERS: dict[str, str] = {"nats": "JetStream", "rabbitmq": "RabbitMQ"}
 DAY: int = 86_400
+FEWEST_PACKED: int = 10_000  # a server leaves a smaller segment as it is
 QUEUE: str = "jobs"
 options: argparse.Namespace = argparse.Namespace()
 
 
-def scaled(count: int) -> int:
-    return max(1, round(count * options.scale))
+def scaled(count: int, least: int = 1) -> int:
+    return max(least, round(count * options.scale))
 
 
 def show(title: str, figure: str, value: float | None = None, least: float | None = None, most: float | None = None) -> None:
@@ -111,13 +112,13 @@ class Site:
         began: float = time.monotonic()
         self.restart(PACK_SOON)
         self.run("add", jobs, ids="job-", due=due, spread=spread)
-        await_rest(self.cluster)
-        packed: int = min(file_bytes(node, "*.pack") for node in self.cluster.nodes)
-        checks.true(packed > 0, "a server has packed nothing")
+        await_rest(self.cluster, 2)
+        checks.within(30, lambda: min(file_bytes(node, "*.pack") for node in self.cluster.nodes)
+                      > 0.9 * stored_bytes(self.cluster), "the jobs are packed")
         self.restart([])
         delayed: int = self.counts().delayed
         note(f"{jobs:,} delayed jobs were added, packed and scanned in {time.monotonic() - began:.0f} s; "
-             f"{packed / MIB:.1f} of {stored_bytes(self.cluster) / MIB:.1f} MiB are in packs")
+             f"they take {stored_bytes(self.cluster) / MIB:.1f} MiB")
         checks.true(time.time() < due - 1, "the jobs were due before the measurement could begin: raise --lead")
         checks.equal(delayed, jobs, "the delayed jobs")
 
@@ -183,7 +184,7 @@ def http() -> None:
         for shape in SINGLE, BATCHES:
             show_rate(f"{shape.title}, over HTTP", *medians(functools.partial(drain, shape)))
         site.client.create("other", content_type="application/json")
-        times: list[float] = site.work_over_http(QUEUE, "delay", max(10, scaled(150)), "other")
+        times: list[float] = site.work_over_http(QUEUE, "delay", scaled(150, 10), "other")
     write, delivered = statistics.median(times[0::2]), statistics.median(times[1::2])
     show("from a write until a worker over HTTP has the job", f"{1000 * delivered:.2f} ms, {delivered / write:.2f} single writes")
 
@@ -191,7 +192,7 @@ def http() -> None:
 def delivery() -> None:
     with started([]) as site:
         site.client.create("other")
-        found: dict[str, float] = site.run("delivery", max(10, scaled(200)), log="other")
+        found: dict[str, float] = site.run("delivery", scaled(200, 10), log="other")
     writes: float = found["delivery"] / found["write"]
     show("from a write until a waiting worker has the job", f"{1000 * found['delivery']:.2f} ms, {writes:.2f} single writes",
          writes, most=2.5)
@@ -199,16 +200,16 @@ def delivery() -> None:
 
 def lateness() -> None:
     """The jobs of the first ten seconds lie scattered among those of the next quarter of an hour."""
-    jobs: int = scaled(1_000_000)
+    jobs: int = scaled(1_000_000, FEWEST_PACKED)
     with started([]) as site:
         site.add_packed(jobs, time.time() + options.lead, spread=jobs / 1000)
-        found: dict[str, float] = site.run("work", min(jobs, 10_000), workers=64)
+        found: dict[str, float] = site.run("work", 10_000, workers=64)
     median, worst = 1000 * found["latenessP50"], 1000 * found["latenessP99"]
     show("lateness of delayed jobs at 1,000 a second, p99", f"{rounded(worst)} ms (p50: {rounded(median)})", worst, most=100)
 
 
 def beside_delayed() -> None:
-    jobs: int = scaled(5_000_000)
+    jobs: int = scaled(5_000_000, FEWEST_PACKED)
     alone: dict[Shape, float] = {shape: own_rate(shape)[0] for shape in (SINGLE, BATCHES)}
     with started([]) as site:
         site.counts()
@@ -238,7 +239,7 @@ def failover() -> None:
         named: list[pb.Header] = [pb.Header(name=f"distlog-{name}", value=text) for name, text in headers.items()]
         request: pb.ProduceRequest = pb.ProduceRequest(log=QUEUE, record=pb.Record(value=value, headers=named))
         patiently(lambda: client.log.Produce(request, timeout=checks.HANG))
-    jobs: int = scaled(5_000_000)
+    jobs: int = scaled(5_000_000, FEWEST_PACKED)
     targets: dict[bytes, int] = {b'"a plain job"': 2, b'"a job that is due"': 10, b'"a job with an id"': 10}
     plain, due, with_id = targets
     with started([]) as site:
@@ -286,7 +287,7 @@ def burst() -> None:
 
     def sleep_until(moment: float) -> None:
         time.sleep(max(0, moment - time.time()))
-    jobs, usual = scaled(1_000_000), own_rate(BATCHES)[0]
+    jobs, usual = scaled(1_000_000, FEWEST_PACKED), own_rate(BATCHES)[0]
     with started([]) as site:
         site.client.create("other")
         due: float = time.time() + options.lead
@@ -317,7 +318,7 @@ def disk() -> None:
         checks.equal(site.counts().delayed, 1, "the delayed jobs")
     jobs: int = scaled(BATCHES.jobs)
     show(f"disk after {10 * jobs:,} handled jobs and one that is due in a year, to that after {jobs:,}",
-         f"{rounded(late)} to {rounded(early)} MiB, {late / early:.2f} x", late / early, most=1.1)
+         f"{rounded(late)} MiB and {rounded(early)} MiB, {late / early:.2f} x", late / early, most=1.1)
 
 
 ROWS: dict[str, Callable[[], None]] = {
@@ -331,7 +332,7 @@ def main() -> int:
     parser.add_argument("--peers", nargs="*", choices=PEERS, default=list(PEERS), help="without names: none")
     parser.add_argument("--scale", type=float, default=1, help="share of the usual numbers of jobs")
     parser.add_argument("--rounds", type=int, default=3, help="for each rate")
-    parser.add_argument("--lead", type=float, default=35, help="seconds for adding and packing the jobs of lateness and burst")
+    parser.add_argument("--lead", type=float, default=45, help="seconds for adding and packing the jobs of lateness and burst")
     parser.add_argument("--folder", type=pathlib.Path, help="for the data, on the disk to measure; needs about 15 GB",
                         default=os.environ.get("DISTLOG_BENCH_FOLDER", servers.REPOSITORY / "bench/data"))
     parser.parse_args(namespace=options)

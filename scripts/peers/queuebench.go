@@ -111,9 +111,16 @@ func (j jetStream) connect(workers, batch int) (int, []func(), func() int) {
 			}
 		})
 	}
-	return int(must(js.StreamInfo(name)).State.Msgs), loops, func() int {
+	stored := func() int { return int(must(js.StreamInfo(name)).State.Msgs) }
+	jobs := stored()
+	return jobs, loops, func() int {
+		// Either count can lag behind the acknowledgements.
 		now := must(js.ConsumerInfo(name, name))
-		return int(now.Delivered.Stream) - now.NumAckPending
+		acknowledged, removed := int(now.Delivered.Stream)-now.NumAckPending, jobs-stored()
+		if acknowledged > removed {
+			return acknowledged
+		}
+		return removed
 	}
 }
 
