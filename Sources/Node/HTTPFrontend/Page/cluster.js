@@ -53,10 +53,11 @@ function bucketNote(bucket) {
   };
 }
 
-/** An alarm about a group leads to it. */
+/** An alarm about a group or queue leads to it. */
 function alarmItem({ serverId, kind, message }) {
   const group = kind.startsWith("GROUP_") && message.match(/"distlog-client group show ([\w.-]+)"/)?.[1];
-  return { text: `${serverId}, ${kind}: ${message}`, kind: "bad", link: group && { group } };
+  const queue = /^(QUEUE|ID_WINDOW)_/.test(kind) && message.match(/^the queue "([\w.-]+)"/)?.[1];
+  return { text: `${serverId}, ${kind}: ${message}`, kind: "bad", link: (group && { group }) || (queue && { queue }) };
 }
 
 function showCluster(cluster) {

@@ -1,6 +1,6 @@
 // The jobs of a queue: the lists of dead, retrying and running ones, the look-up, and the dialog of one job.
 import { command } from "./command.js";
-import { cancel, jobName, redrive, stateOf } from "./queue-actions.js";
+import { cancel, jobName, redrive } from "./queue-actions.js";
 import { openRecord, preview } from "./record.js";
 import { call, poll, refusal } from "./server.js";
 import { $, ago, duration, fill, number, put, putAll, settle, timeText } from "./view.js";
@@ -9,20 +9,21 @@ import { $, ago, duration, fill, number, put, putAll, settle, timeText } from ".
 const ROWS = 20;
 const PREVIEW_LENGTH = 200;
 const LISTS = {
-  dead: { state: "JOB_DEAD", about: "They stay until they are redriven or discarded." },
-  retrying: { state: "JOB_DELAYED", about: "They have run before, and wait for another attempt." },
-  running: { state: "JOB_RUNNING", about: "A worker has them now." },
+  dead: { state: "JOB_DEAD", about: "Dead jobs stay until they are redriven or discarded." },
+  retrying: { state: "JOB_DELAYED", about: "Retrying jobs have run before, and wait for another attempt." },
+  running: { state: "JOB_RUNNING", about: "Running jobs are leased to a worker." },
 };
 
 /** A JobInfo whose record has the form that the streams give it. */
 function jobOf({ offset = 0, attempts = 0, record, ...rest }) {
   const { value = "", key, headers = [], hasNullValue, timestampUnixNano } = record ?? {};
-  const whole = { value, hasNullValue, key: key && { value: key }, headers: headers.map((header) => ({ name: "", value: "", ...header })), time: timeText(timestampUnixNano) };
-  return { ...rest, offset: +offset, attempts, record: record && whole };
+  const whole = { value, hasNullValue, key: key && { value: key }, headers: headers.map((header) => ({ name: "", value: "", ...header })) };
+  return { ...rest, offset: +offset, attempts, added: timestampUnixNano, record: record && whole };
 }
 
 const since = (nanoseconds) => (nanoseconds ? ago(new Date(nanoseconds / 1e6).toISOString()) : "");
 const until = (nanoseconds) => (nanoseconds / 1e6 > Date.now() ? `in ${duration(nanoseconds / 1e6 - Date.now())}` : since(nanoseconds));
+const moment = (nanoseconds) => nanoseconds && `${timeText(nanoseconds)}, ${until(nanoseconds)}`;
 const start = (text = "") => (text.length > PREVIEW_LENGTH ? `${text.slice(0, PREVIEW_LENGTH)}…` : text);
 
 function actions(queue, job) {
@@ -33,19 +34,20 @@ function actions(queue, job) {
 }
 
 function openJob(queue, job) {
-  const { offset, attempts, error, worker, dueUnixNano: due, changedUnixNano: changed } = job;
+  const { offset, attempts, error, worker, added, dueUnixNano: due, changedUnixNano: changed } = job;
   openRecord(queue, job.record, actions(queue, job), `${queue}, ${jobName(job)}`, [
-    ["State", { text: stateOf(job), kind: job.state === "JOB_DEAD" ? "bad strong" : "" }], ["Offset", job.id && String(offset)], ["Worker", worker],
-    ["Due", due && `${timeText(due)}, ${until(due)}`], ["Failed attempts", job.state !== "JOB_FINISHED" && number(attempts)],
-    [job.record ? "Last attempt ended" : "Ended", changed && `${timeText(changed)}, ${since(changed)}`], ["Last error", error && { text: error, kind: "bad" }],
+    ["State", { text: String(job.state).replace("JOB_", "").toLowerCase(), kind: job.state === "JOB_DEAD" ? "bad strong" : "" }], ["Offset", job.id && String(offset)], ["Worker", worker],
+    ["Added", moment(added)], ["Due", moment(due)], ["Failed attempts", job.state !== "JOB_FINISHED" && number(attempts)],
+    [job.record ? "Last attempt ended" : "Ended", moment(changed)], ["Last error", error && { text: error, kind: "bad" }],
   ]);
 }
 
 function row(queue, job) {
   const { offset, id, attempts, error, worker = "", record } = job;
   return [
-    { text: id ?? `offset ${offset}`, title: `Show the job at offset ${offset}`, action: () => openJob(queue, job) }, number(attempts),
-    since(job.changedUnixNano), until(job.dueUnixNano), worker, { text: start(error), kind: "bad" }, record ? preview(record, "text", PREVIEW_LENGTH) : "",
+    { text: id ?? `offset ${offset}`, title: `Show the ${jobName(job)}`, action: () => openJob(queue, job) }, number(attempts),
+    since(job.changedUnixNano), until(job.dueUnixNano), { text: worker, title: worker },
+    { text: start(error), title: error, kind: "bad" }, record ? preview(record, "text", PREVIEW_LENGTH) : "",
   ];
 }
 

@@ -5,7 +5,6 @@ import { call, refusal } from "./server.js";
 import { plural } from "./view.js";
 
 export const jobName = ({ id, offset }) => (id ? `job “${id}”` : `job at offset ${offset}`);
-export const stateOf = ({ state }) => String(state).replace("JOB_", "").toLowerCase();
 const deadCount = async (queue) => +((await call("Queues/DescribeQueue", { queue })).dead ?? 0);
 
 export function setPaused(queue, pause) {
@@ -43,17 +42,20 @@ export function redrive(queue, { discard = false, job } = {}) {
 
 export function cancel(queue, job) {
   const { offset } = job;
+  const hasEnded = () => refusal(`the ${jobName(job)} has already ended`);
   async function preview() {
     const now = await call("Queues/GetJob", { queue, offset });
-    if (!now.record) throw refusal(`the ${jobName(job)} has ended meanwhile`);
+    if (!now.record) throw hasEnded();
     const running = now.state === "JOB_RUNNING" ? " It is running: its worker is not stopped, but its outputs are not stored." : "";
     return { text: `${queue} will delete the ${jobName(job)}.${running}`, isLoss: true };
   }
+  async function run() {
+    const now = await call("Queues/CancelJob", { queue, offset });
+    if (now.state !== "JOB_CANCELLED") throw hasEnded();
+    return `The ${jobName(job)} of ${queue} is cancelled.`;
+  }
   act({
     title: "Cancel a job", verb: "Delete the job", needs: [["truncate", queue]], about: "A cancelled job is deleted with its record, and its id is free again.",
-    plan: () => ({
-      command: command("queue cancel", [queue], { offset }), preview,
-      run: () => call("Queues/CancelJob", { queue, offset }).then((now) => `The ${jobName(job)} of ${queue} is ${stateOf(now)}.`),
-    }),
+    plan: () => ({ command: command("queue cancel", [queue], { offset }), preview, run }),
   });
 }

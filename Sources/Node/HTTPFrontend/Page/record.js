@@ -77,7 +77,7 @@ function showValue(record) {
   Object.assign($("record-format"), { value: text === null ? "hex" : json ? "JSON" : "text", onchange: draw });
   draw();
   return [
-    ["Time", record.time], ["Size", plural(bytes.length, "byte")], ...(record.key ? [["Key", whole(record.key)]] : []),
+    ...(record.time ? [["Time", record.time]] : []), ["Size", plural(bytes.length, "byte")], ...(record.key ? [["Key", whole(record.key)]] : []),
     ...(record.headers ?? []).map((header) => [`Header ${header.name}`, isError(header) ? errorText(header) : whole(header)]),
   ];
 }

@@ -18,10 +18,11 @@ export function showTabs(log, view, isQueue) {
   $("tabs").querySelectorAll("a").forEach((link, place) => (link.ariaCurrent = tabs[place][0] === view ? "page" : null));
 }
 
-/** The heading that a topic shares with the view of its records. A queue has no retention. */
+/** The heading that a topic shares with the view of its records. A queue has no retention, and no look-up by key. */
 export function showTitle(log, view, isQueue = log === lastQueue) {
   setTitle(isQueue ? `Queue ${log}` : log);
   showTabs(log, view, isQueue);
+  $("latest").hidden = isQueue;
   const write = { text: isQueue ? "Add a job" : "Write a record", action: () => writeRecord(log, isQueue) };
   putAll($("actions"), isQueue ? [write] : [{ text: "Change retention", action: () => changeRetention(topicOf(log)) }, write]);
 }
