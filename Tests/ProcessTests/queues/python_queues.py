@@ -202,10 +202,12 @@ def a_loop_takes_one_job_and_gives_it_back_when_it_is_left(cluster: clusters.Clu
     async def loop() -> None:
         async with connect(cluster.nodes[0], kind=distlog.aio.Client) as other, other.queue("loops", lease=LEASE) as worker:
             async for job in worker:
-                if job.value == b"c":
+                begun.append(job.offset)
+                if len(begun) == 2:
                     raise OSError("no network")
+    begun: list[int] = []
     raises(OSError, lambda: asyncio.run(loop()))
-    equal([state(client, "loops", offset) for offset in (1, 2)], [("finished", 0), ("delayed", 1)])
+    equal([state(client, "loops", offset) for offset in begun], [("finished", 0), ("delayed", 1)])
 
 
 @check
