@@ -16,6 +16,7 @@ import servers
 from checks import equal, true, within
 from logclient import Client
 from packing import alarms, distlogd, noise
+from queue_writes import Queue, job
 from stubs import log_pb2 as pb, log_pb2_grpc as rpc
 
 check = checks.Checks()
@@ -148,6 +149,20 @@ def compaction_and_deletion_shrink_the_bucket(cluster, bucket):
     await_tidy(leader, bucket)
     with single(cluster, bucket.another_proxy(), restores=True) as drill:
         true(Client(drill).read("table") == [record.value for record in records[-5:]], "each key has its last record")
+
+
+@check
+def finished_jobs_leave_the_bucket_while_an_older_one_stays(cluster, bucket):
+    leader, queue = cluster.leader(), Queue(cluster, "jobs")
+    queue.add(job(b"old", delay="365d"), *(job(noise(10_000, number)) for number in range(100)))
+    true(await_state(leader).bytes > 1_000_000, "all jobs are uploaded")
+    queue.handle(100)
+    within(30, lambda: sum(bucket.list().values()) < 150_000, "the finished jobs leave the bucket")
+    if checks.scaled(brief=False, full=True):
+        await_tidy(leader, bucket)
+        with single(cluster, bucket.another_proxy(), restores=True) as drill:
+            equal(Client(drill).read("jobs"), [b"old"])
+    queue.client.delete("jobs")
 
 
 @check

@@ -1,18 +1,22 @@
 """Writes into a queue on all ports, and the features that meet one. Usage: queue_writes.py [CHECK ...]"""
 
+import concurrent.futures
 import json
 import pathlib
 import sys
 import time
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
+sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[3] / "Sources" / "Client" / "Python"))
 
 import confluent_kafka as confluent
 from grpc import StatusCode as Code
 
 import checks
+import distlog
 import kafkaclients
 import kafkas
+import python_client
 import servers
 import web
 from checks import HANG, equal, true, within
@@ -241,6 +245,25 @@ def a_group_loses_no_record_to_a_queue_that_refuses_it(cluster):
         group.beat()
         equal(group.reject(0, position).slots[0].position, after, "the position")
         equal(queue.handle(after - position), [b"%d" % position][:after - position])
+
+
+@check
+def the_python_library_waits_for_a_full_queue_and_gives_up_a_bad_job(cluster):
+    def handle(work):
+        work.produce("tight", distlog.Record(work.value, headers=[("distlog-delay", work.value)]))
+    queue = Queue(cluster, "tight", max_jobs=1)
+    queue.add(job(b"first"))
+    queue.client.produce("delays", b"1ms", b"soon", b"2ms")
+    with python_client.client(cluster) as library, concurrent.futures.ThreadPoolExecutor() as pool:
+        member = library.group("python", "delays", slots=1, max_attempts=1, dead_letter_log="given-up", stop="end")
+        running = pool.submit(member.run, handle)
+        try:
+            within(HANG, lambda: "given-up" in queue.client.names()[0], "the member has joined")
+            equal(queue.handle(3), [b"first", b"1ms", b"2ms"])
+            running.result(HANG)
+        finally:
+            member.stop()
+    equal(queue.client.read("given-up"), [b"soon"])
 
 
 @check
