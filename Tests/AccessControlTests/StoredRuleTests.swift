@@ -33,6 +33,14 @@ struct StoredRuleTests {
         == false)
   }
 
+  @Test func `no rule for readers or writers lets a client take jobs`() throws {
+    for grant in ["read", "write", "consume", "kafka:Topic:Read", "kafka:Topic:Delete"] {
+      #expect(!actions(try rules("", ("*", grant, false))).contains(.work), "\(grant)")
+    }
+    #expect(actions(try rules("", ("x", "work", false))) == [.describe, .work])
+    #expect(actions(try rules("p, user:a, *, work", ("x", "kafka:Topic:All", true))) == [])
+  }
+
   @Test func `a part of an action allows neither the whole nor another part`() throws {
     let reader = try rules("", ("x", "kafka:Topic:Read", false), ("x", "kafka:Group:Read", false))
     #expect(actions(reader) == [.consume])

@@ -41,6 +41,7 @@ import Testing
     for method in RaftMethod.allCases { shapes[method.path] = method.shape }
     for method in GroupMethod.allCases { shapes[method.path] = .unary }
     for method in TransactionMethod.allCases { shapes[method.path] = .unary }
+    for method in QueueMethod.allCases { shapes[method.path] = .unary }
     for method in UserMethod.allCases { shapes[method.path] = .unary }
     for method in HealthMethod.allCases { shapes[method.rawValue] = method.shape }
     #expect(Set(shapes.keys) == Set(descriptors.methods.keys))

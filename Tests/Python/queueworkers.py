@@ -129,8 +129,8 @@ class Queue:
     def outputs(self):
         return self.client().read(self.out)
 
-    def worker(self, port="grpc", **fields):
-        return Worker(self, port, **fields)
+    def worker(self, port="grpc", who="root", node=None, **fields):
+        return Worker(self, port, who, node, **fields)
 
 
 class Worker:
@@ -138,7 +138,8 @@ class Worker:
 
     def __init__(self, queue, port, who="root", node=None, **fields):
         self.queue, self.port, self.who, self.node = queue, port, who, node
-        self.fields = {"queue": queue.name, "worker": "w", "instance": os.urandom(8).hex().encode(), "lease_ms": 3_000_000, **fields}
+        self.fields = {"queue": queue.name, "worker": "w", "instance": os.urandom(8).hex().encode(),
+                       "lease_ms": 3_000_000, **fields}
         self.receipt, self.jobs = b"", []
 
     def request(self, results=(), **fields):
@@ -200,3 +201,9 @@ def _json(result):
     return {**body, "outputs": [{"log": output.log, "value": output.record.value.decode(),
                                  "headers": {header.name: header.value.decode() for header in output.record.headers}}
                                 for output in result.outputs]}
+
+
+def end_after_crash(cluster):
+    """For `Checks.run`: without all servers, the later checks would only wait for their deadlines."""
+    equal([node.id for node in cluster.nodes if not node.is_up()], [], "servers that have ended")
+    return (cluster,)

@@ -151,7 +151,7 @@ schemas:
        key: *key, headers: *headers, time: *anyTime, hasEmptyKey: *optionalFlag, hasNullValue: *optionalFlag,
        partitioner: {<<: *optionalText, description: "Write by key: murmur2 or crc32."},
        id: {description: "As in NewRecord. Has no effect beside attempt, or unless the log is a queue."}, delay: *delay, at: *at,
-       jobId: *ignored, attempt: *ignored, offset: *ignored, slot: *ignored, epoch: *ignored, jobId: *ignored}
+       jobId: *ignored, attempt: *ignored, offset: *ignored, slot: *ignored, epoch: *ignored}
   Work:
     type: object
     required: [receipt, records, notAccepted, notes]

@@ -110,6 +110,7 @@ def responses_with_data_have_no_member_that_the_description_lacks(server):
         ("readStream", {"query": {"view": "records", "partitions": "all"}}), ("readKey", {"query": {"key": "k"}}),
         ("appendToDefault", {"body": {"record": {"value": "AA=="}}, **text}), ("readFromDefault", {"query": {"offset": 0}}),
         ("work", {"body": {"worker": "w1", "lease": 300}, **text}),
+        ("workOnQueue", {"body": {"worker": "w1", "lease": 300}, **text}),
         ("writeCursor", {"body": {"nextOffset": 1}, **text}), ("readCursors", {}), ("showLogs", {"query": {"sort": "bytes"}}),
         ("showConsumers", {}), ("showGroup", {"query": {"name": "billing"}}), ("showCluster", {}), ("showCaller", {}),
         ("DescribeGroup", {"body": {"group": "billing"}, **text}), ("Consume", {"body": {"log": "orders"}, **text}),
@@ -151,4 +152,6 @@ if __name__ == "__main__":
         equal(caller.failure("Cluster/AddServer")[2], "ACL_DENIED")
         caller.call("Logs/CreateLog", {"name": "orders", "config": {"contentType": "application/json"}})
         caller.call("Groups/CreateGroup", {"group": "billing", "config": {"logs": ["orders"]}})
+        caller.call("Queues/CreateQueue", {"queue": "billing"})
+        caller.call("Log/Produce", {"log": "billing", "record": {"headers": [{"name": "distlog-id", "value": "eA=="}]}})
         sys.exit(check.run(server, only=sys.argv[1:]))
