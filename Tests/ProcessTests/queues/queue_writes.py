@@ -50,7 +50,8 @@ class Queue:
 
     def work(self, **fields):
         answer = self.stub.WorkQueue(pb.WorkQueueRequest(
-            queue=self.name, worker="w", instance=b"%d" % self.starts, receipt=self.receipt, lease_ms=600_000, **fields), timeout=HANG)
+            queue=self.name, worker="w", instance=b"%d" % self.starts, receipt=self.receipt, lease_ms=600_000,
+            **fields), timeout=HANG)
         self.receipt = answer.receipt
         return [job.record for job in answer.jobs]
 
@@ -125,7 +126,8 @@ def a_request_can_insist_on_a_queue(cluster):
     client.create("plain")
     for log in "plain", "default":
         expect(lambda log=log: client.produce(f"{log}@queue", b"x"), Code.FAILED_PRECONDITION, "NOT_A_QUEUE", {"log": log})
-    refused(lambda: client.produce_all(request("named", b"x"), request("plain@queue", b"x")), "NOT_A_QUEUE", Code.FAILED_PRECONDITION)
+    refused(lambda: client.produce_all(request("named", b"x"), request("plain@queue", b"x")),
+            "NOT_A_QUEUE", Code.FAILED_PRECONDITION)
     refused(lambda: client.produce("missing@queue", b"x"), "LOG_NOT_FOUND", Code.NOT_FOUND)
     refused(lambda: Client(queue.node, "nobody").produce("plain@queue", b"x"), "ACL_DENIED", Code.PERMISSION_DENIED)
     producer = {"producer_id": "p", "producer_epoch": "0", "producer_seq": "0"}
@@ -198,7 +200,8 @@ def every_port_reads_the_unfinished_jobs_to_the_end(cluster):
     for left in [1], []:
         equal([record.offset for record in queue.stored()], left)
         answer = web.ask(queue.node.http_port, "GET", "/v1/stream/read?view=ndjson", tls=queue.tls())
-        equal(([json.loads(line)["offset"] for line in answer.body.splitlines()], answer.headers["stream-up-to-date"]), (left, "true"))
+        equal([json.loads(line)["offset"] for line in answer.body.splitlines()], left)
+        equal(answer.headers["stream-up-to-date"], "true")
         with cluster.raw() as kafka:
             equal([offset for offset, key in read(kafka, "read") if key is None], left)
         for offset in left:
@@ -237,7 +240,8 @@ def a_group_loses_no_record_to_a_queue_that_refuses_it(cluster):
     invalid(lambda: group.move(1, pb.ProduceRequest(log="next", records=[job(at="noon")])), "distlog-at")
     refused(lambda: group.move(1, request("source@queue", b"x")), "NOT_A_QUEUE", Code.FAILED_PRECONDITION)
     group.move(1, request("next", b"a"), request("next@queue", b"b"))
-    true('"next"' in expect(lambda: group.move(2, request("next", b"c")), Code.RESOURCE_EXHAUSTED, "RATE_LIMITED").message, "cause")
+    full = expect(lambda: group.move(2, request("next", b"c")), Code.RESOURCE_EXHAUSTED, "RATE_LIMITED")
+    true('the queue "next"' in full.message, full.message)
     equal(group.reject(0, 1).slots[0].position, 1, "the position while the letter does not fit")
     equal(queue.handle(2), [b"a", b"b"])
     for position, after in (1, 2), (2, 3), (3, 3):
@@ -279,7 +283,8 @@ def an_http_worker_adds_jobs_as_outputs(cluster):
                {**good, "log": "outputs"}, {"log": "copies", "value": "v", "id": "c"}]
     results = [{"id": good["id"], "outputs": outputs},
                {"id": bad["id"], "outputs": [{"log": "outputs", "value": "v", "headers": {"distlog-delay": "soon"}}]}]
-    second = queue.post("groups/http/work", {"worker": "w", "receipt": first["receipt"], "results": results, "leave": True}).json()
+    last = {"worker": "w", "receipt": first["receipt"], "results": results, "leave": True}
+    second = queue.post("groups/http/work", last).json()
     equal([(one["id"], "distlog-delay" in one["reason"]) for one in second["notAccepted"]], [(bad["id"], True)])
     equal([headers_of(record) for record in queue.stored()], [{"id": "a", "delay": "60000ms"}, {"id": "b"}, {}])
     equal([headers_of(record) for record in kafkaclients.stored(queue.node, "copies")], [{}])
