@@ -69,7 +69,8 @@ final class QueueCoordinator: Coordinator {
   private func served(_ id: UInt64, on host: any CoordinatorHost) -> ServedQueue? {
     if let queue = queues[id] { return queue }
     guard let state = host.latest.queues[id], let log = host.latest.logs[id: id] else { return nil }
-    queues[id] = ServedQueue(log, state, history: host.latest.histories.current, at: host.now)
+    queues[id] = ServedQueue(
+      log, state, limits, history: host.latest.histories.current, at: host.now)
     due = min(due, host.now)
     return queues[id]
   }

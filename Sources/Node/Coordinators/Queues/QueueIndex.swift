@@ -22,9 +22,6 @@ final class QueueIndex {
     let runsAlone: Bool
   }
 
-  /// With fewer plain jobs in `schedule`, more are read.
-  private static let plainAhead: Int = 2 * QueueTurn.maxJobs
-
   var schedule = JobSchedule()
   var ids = JobIDs()
   /// The jobs in `schedule` that have a note.
@@ -45,9 +42,12 @@ final class QueueIndex {
   private var inherited: (end: UInt64, jobs: Set<UInt64>)
   /// The notes of the jobs that were leased at that time.
   private var leasedNotes: Set<UInt64>
+  /// As in `QueueLimits`.
+  private let scanRecords: Int
 
   /// Takes the state at the log's end.
-  init(_ log: NamedLog, _ state: QueueState) {
+  init(_ log: NamedLog, _ state: QueueState, scanRecords: Int) {
+    self.scanRecords = scanRecords
     let leased: [TakenJob] = state.workers.flatMap(\.held)
     inherited = (log.offsets.upperBound, Set(leased.map(\.place.offset)))
     leasedNotes = Set(leased.compactMap(\.note?.offset))
@@ -57,6 +57,8 @@ final class QueueIndex {
 
   /// As in `QueueState`, once the jobs that have left `schedule` are leased.
   var plainFrom: UInt64 { schedule.firstPlainOffset ?? plainCursor.nextOffset }
+  /// With fewer plain jobs in `schedule`, more are read. By default, they fill two of the largest batches.
+  private var plainAhead: Int { max(1, scanRecords / 8) }
   /// The ids of the jobs before this offset have been compared.
   var judgedEnd: UInt64 { jobCursor.nextOffset }
 
@@ -73,21 +75,23 @@ final class QueueIndex {
   func beginScans(_ jobs: NamedLog, _ notes: NamedLog, _ settings: QueueSettings) -> [QueueScan] {
     var new: [QueueScan] = []
     let wantsPlain: Bool =
-      scans.plain == nil && schedule.plainCount < Self.plainAhead
+      scans.plain == nil && schedule.plainCount < plainAhead
       && plainCursor.nextOffset < jobs.stableEnd
     let isShared: Bool =
       wantsPlain && scans.all == nil && plainCursor.nextOffset == judgedEnd
-      && notes.stableEnd - noteCursor.nextOffset <= UInt64(Self.plainAhead)
+      && notes.stableEnd - noteCursor.nextOffset <= UInt64(plainAhead)
     if wantsPlain, !isShared {
       new.append(
-        QueueScan(settings, jobs: .init(jobs, from: plainCursor), notes: nil, takesPlain: true))
+        QueueScan(
+          settings, jobs: .init(jobs, from: plainCursor), notes: nil, takesPlain: true,
+          maxRecords: scanRecords / 4))
       scans.plain = new.last
     }
     if scans.all == nil, judgedEnd < jobs.stableEnd || noteCursor.nextOffset < notes.stableEnd {
       new.append(
         QueueScan(
           settings, jobs: .init(jobs, from: jobCursor), notes: .init(notes, from: noteCursor),
-          takesPlain: isShared))
+          takesPlain: isShared, maxRecords: scanRecords))
       scans.all = new.last
       if isShared { scans.plain = new.last }
     }

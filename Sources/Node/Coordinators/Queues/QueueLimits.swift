@@ -5,6 +5,8 @@ package struct QueueLimits: Sendable {
   package var runningJobs: Int = 1_000_000
   /// The ids of finished jobs. Beyond this, the queues with the most ids forget their oldest ones early.
   package var endedIDs: Int = 6_000_000
+  /// One step of a scan reads so many records; large ones count several times. At least 4.
+  package var scanRecords: Int = 16_384
 
   package init() {}
 }

@@ -26,8 +26,8 @@ final class QueueScan: CoordinatorRead, @unchecked Sendable {
     }
   }
 
-  /// A step reads so many records; large ones count several times.
-  private static let maxRecords: (onLoop: Int, plain: Int, all: Int) = (512, 4_096, 16_384)
+  /// The most records to read on the event loop.
+  private static let maxRecordsOnLoop: Int = 512
   private static let readBytes: Int = 128 << 10
 
   let queue: UInt64
@@ -42,17 +42,18 @@ final class QueueScan: CoordinatorRead, @unchecked Sendable {
   private(set) var others: [(job: WaitingJob, written: UInt64)] = []
   private(set) var failure: CommitLogError?
   private let settings: QueueSettings
+  /// Large ones count several times.
+  private let maxRecords: Int
 
-  init(_ settings: QueueSettings, jobs: Pass, notes: Pass?, takesPlain: Bool) {
+  init(_ settings: QueueSettings, jobs: Pass, notes: Pass?, takesPlain: Bool, maxRecords: Int) {
     (queue, self.settings, self.takesPlain) = (jobs.log.log, settings, takesPlain)
-    (jobPass, notePass) = (jobs, notes)
+    (jobPass, notePass, self.maxRecords) = (jobs, notes, maxRecords)
   }
 
   var isUsable: Bool { failure == nil && !jobPass.hasSkipped && notePass?.hasSkipped != true }
 
   func perform(_ reader: LogReader<some Disk>, reach: Reach) -> Bool {
-    let most: Int = notePass == nil ? Self.maxRecords.plain : Self.maxRecords.all
-    var left: Int = reach == .memory ? Self.maxRecords.onLoop : most
+    var left: Int = reach == .memory ? min(maxRecords, Self.maxRecordsOnLoop) : maxRecords
     do throws(CommitLogError) {
       if var pass = notePass {
         defer { notePass = pass }

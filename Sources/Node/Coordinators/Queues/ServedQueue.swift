@@ -36,10 +36,12 @@ final class ServedQueue {
 
   /// Takes the state at the log's end.
   /// - Parameter history: leases from earlier ones end at once.
-  init(_ log: NamedLog, _ state: QueueState, history: UInt64, at now: Instant) {
+  init(
+    _ log: NamedLog, _ state: QueueState, _ limits: QueueLimits, history: UInt64, at now: Instant
+  ) {
     (id, due) = (log.id, now)
     settings = (log.settings.queue ?? QueueSettings()).effective
-    index = QueueIndex(log, state)
+    index = QueueIndex(log, state, scanRecords: limits.scanRecords)
     for worker in state.workers {
       leases.follow(worker, at: now)
       if worker.isVoid(in: history) { leases.end(worker.id) }
