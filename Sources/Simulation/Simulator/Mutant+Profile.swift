@@ -11,8 +11,11 @@ extension Mutant {
   /// For a mutant that few runs detect: a seed whose run of 20 s does. It only saves time, and may become outdated.
   package var likelySeed: UInt64? {
     switch self {
-    case .transactionsJudgedByApplied, .uploadsWithoutReadBack: 2
-    case .historyKeepsTransactions: 4
+    case .transactionsJudgedByApplied, .uploadsWithoutReadBack, .newLeaderSkipsJobs,
+      .lostJobKeepsOutputs, .repeatTakesNewJobs, .historyKeepsLeases, .jobsDueByLogTime,
+      .idsWithoutWindow:
+      2
+    case .historyKeepsTransactions, .snapshotWithoutLeases: 4
     case .cursorsJudgedByApplied, .removesWhatOtherLogsNeed, .atomicAppendInPieces,
       .fetchedCountsAsCurrent, .snapshotBeforeFetch, .snapshotWithoutUsers, .usersJudgedByApplied:
       12
@@ -20,6 +23,7 @@ extension Mutant {
     case .compactionStopsWhenFull, .endNeedsSpace: 16
     case .preVotesCountedAsVotes, .staleVotesCounted: 21
     case .resendsWholeLog: 26
+    case .jobEndNeedsSpace: 28
     case .confirmedByFirstAppend: 30
     case .packsByUncommitted: 31
     case .incompleteCountsAsUp: 36

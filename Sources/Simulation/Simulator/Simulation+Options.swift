@@ -52,6 +52,8 @@ extension Simulation {
     package var transactions: Int = 0
     /// Number of handled jobs.
     package var jobs: Int = 0
+    /// How often counts or the state of a job were compared with the model.
+    package var comparisons: Int = 0
     /// Number of checked restores from the bucket.
     package var restores: Int = 0
     package var evictions: Int = 0
@@ -96,7 +98,7 @@ extension Simulation {
         (removedRecords, "removed records"), (transactions, "transactions"),
         (restores, "restores"), (evictions, "evictions"), (referrals, "referrals"),
         (skips, "skips"), (takeOvers, "take-over"), (earlyAnswers, "early answers"),
-        (trials, "trials"), (jobs, "jobs"),
+        (trials, "trials"), (jobs, "jobs"), (comparisons, "comparisons"),
       ]
       let clients: String = counts.filter { $0.0 > 0 }.map { "\($0) \($1), " }.joined()
       return "seed \(seed), \(nodes) nodes, \(profile.rawValue): \(outcome); \(events) events, "

@@ -306,7 +306,7 @@ package struct Simulation {
     }
     var groups: GroupLimits = GroupLimits()
     groups.offsetRetention = KafkaBatchJob.retention
-    settings.useCoordinators(groups: groups)
+    settings.useCoordinators(groups: groups, queues: QueueClients.limits(seed: options.seed))
     settings.maintenance.packs = options.packs || hasFiniteDisks
     settings.maintenance.packAfter = settings.maintenance.packs ? options.packAfter : nil
     settings.maintenance.compaction = compactionSettings

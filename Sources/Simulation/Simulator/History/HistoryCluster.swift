@@ -27,6 +27,7 @@ final class HistoryCluster {
   var pacePeriod: UInt64?
   /// Gets the entries of the servers that start from now on.
   var archive: EntryArchive?
+  var queueLimits = QueueLimits()
   private(set) var events = 0
   private let store: StoreClient?
   private var random: SeededRandom
@@ -95,7 +96,7 @@ final class HistoryCluster {
 
   private func start(_ disk: SimulatedDisk) throws {
     var settings = Node.Settings()
-    settings.useCoordinators()
+    settings.useCoordinators(queues: queueLimits)
     settings.log = options()
     (settings.ownWriteGrace, settings.pacePeriod) = (ownWriteGrace, pacePeriod)
     (settings.maintenance.retentionInterval, settings.maintenance.packAfter) = (0, nil)

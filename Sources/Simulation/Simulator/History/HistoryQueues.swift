@@ -13,10 +13,10 @@ struct HistoryQueues {
 
   init(seed: UInt64, on cluster: HistoryCluster) {
     clients = QueueClients(seed: seed)
-    cluster.archive = clients.archive
+    (cluster.archive, cluster.queueLimits) = (clients.archive, QueueClients.limits(seed: seed))
   }
 
-  var handled: Int { clients.checker.handled }
+  func count(in verdict: inout Simulation.Verdict) { clients.count(in: &verdict) }
 
   mutating func goBack(to saved: HistoryQueues) {
     (clients.checker, oracle) = (saved.clients.checker, saved.oracle)

@@ -85,7 +85,7 @@ final class HistorySimulation {
       }
       try checkGroup()
       try queues?.finish(on: cluster)
-      verdict.jobs = queues?.handled ?? 0
+      queues?.count(in: &verdict)
       verdict.groupOutputs = group.checker.outputs
       verdict.transactions = transactions?.commits ?? 0
     } catch {

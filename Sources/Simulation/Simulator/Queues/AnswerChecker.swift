@@ -16,8 +16,6 @@ struct AnswerChecker {
   let now: UInt64
   /// Until when a fault may have kept a leader from reading its queues, or from writing.
   let troubledUntil: UInt64
-  /// Whether no fault has taken the space that full disks keep for leases and ends.
-  let hasAllowance: Bool
 
   func check(_ call: QueueCall) throws {
     try checkAppend(call)
@@ -93,10 +91,14 @@ struct AnswerChecker {
     if case .outputs(_, .log(.queue(queue.name, let why)))? = call.refusal {
       throw Breach("\(queue.name) refuses a job of its own worker: \(why)")
     }
-    if call.outcome == .refused(.diskFull), hasAllowance, turn.outputs == nil,
+    guard call.outcome == .refused(.diskFull), call.arrival?.hadRoom == true, turn.outputs == nil,
       turn.results.allSatisfy({ if case .handled = $0.kind { true } else { false } })
-    {
-      throw Breach("no space: a full disk refuses a turn of \(turn.name) without outputs")
+    else { return }
+    // The room may have gone for a moment between the arrival and the write.
+    let receipt = JobBook.Receipt(instance: turn.instance, turn: turn.turn)
+    book.refusals[receipt, default: 0] += 1
+    if book.refusals[receipt] == 3 {
+      throw Breach("no space: a full disk refuses the turns of \(receipt), which have no outputs")
     }
   }
 
@@ -131,6 +133,7 @@ struct AnswerChecker {
     }
     let most: Int = waiting.count { $0.due > times.lowerBound }
     let least: Int = waiting.count { $0.due > times.upperBound } - unsure
+    book.comparisons += 1
     guard counts.dead == queue.jobs.values.count(where: \.isDead),
       counts.running == queue.jobs.values.count(where: { $0.holder != nil }),
       (waiting.count - unsure...waiting.count).contains(Int(counts.ready + counts.delayed)),
@@ -157,6 +160,7 @@ struct AnswerChecker {
     guard let offset, offset < queue.labels.count else { return }
     let job: QueueModel.Job? = queue.jobs[offset]
     guard queue.ids.verdict(offset, job?.sent.id) == .kept else { return }
+    book.comparisons += 1
     let isRight: Bool =
       switch found.first?.state {
       case .waiting?: job?.holder == nil && job?.isDead == false

@@ -65,10 +65,14 @@ final class JobBook {
   var left: Set<UInt64> = []
   /// When the leader of a term has got the last renewal that it has confirmed.
   var renewals: [Receipt: (time: UInt64, term: UInt64)] = [:]
+  /// How often full disks with room for commands have refused a turn without outputs.
+  var refusals: [Receipt: Int] = [:]
   /// The labels of the jobs that the operator has named.
   var cancelled: Set<UInt64> = []
   var redriven: Set<UInt64> = []
   var discarded: Set<UInt64> = []
+  /// How many answers to the operator were compared with the model.
+  var comparisons: Int = 0
 
   func newRecord(for log: String) -> Sent {
     sent.append(Sent(label: UInt64(sent.count), log: log))

@@ -18,6 +18,8 @@ final class QueueCall: AppendCaller {
     let clusterTime: UInt64?
     let term: UInt64
     let applied: UInt64
+    /// Whether the disks had room for commands.
+    let hadRoom: Bool
     /// Whether the server had only the checked changes of the queue.
     let wasCurrent: Bool
   }

@@ -20,7 +20,6 @@ struct QueueClients {
   var checker = QueueChecker()
   /// As in `AnswerChecker`.
   var troubledUntil: UInt64 = 0
-  var hasAllowance: Bool = true
   private var producers: JobProducers
   private var workers: JobWorkers
   private var admin: QueueOperator
@@ -39,12 +38,22 @@ struct QueueClients {
     admin = QueueOperator(book, random: random.fork())
   }
 
+  /// In two of three runs, a scan needs many steps.
+  static func limits(seed: UInt64) -> QueueLimits {
+    var limits = QueueLimits()
+    limits.scanRecords = [limits.scanRecords, 4, 16][Int(seed % 3)]
+    return limits
+  }
+
+  func count(in verdict: inout Simulation.Verdict) {
+    (verdict.jobs, verdict.comparisons) = (checker.handled, book.comparisons)
+  }
+
   /// Checks the newly committed entries, and then the new answers.
   mutating func check(_ oracle: Oracle, at now: UInt64) throws {
     try checker.follow(oracle, archive, book)
     let answers = AnswerChecker(
-      checker: checker, book: book, now: now, troubledUntil: troubledUntil,
-      hasAllowance: hasAllowance)
+      checker: checker, book: book, now: now, troubledUntil: troubledUntil)
     for call in open where call.isAnswered {
       do { try answers.check(call) } catch {
         throw Breach("queues, after entry \(checker.index): \(error)")
@@ -69,7 +78,7 @@ struct QueueClients {
       let queue: QueueModel? = call.asked.flatMap { checker.queues[$0.queue] }
       call.arrival = QueueCall.Arrival(
         server: leader, time: now, clusterTime: known, term: leader.core.hard.term,
-        applied: leader.applied.position.index,
+        applied: leader.applied.position.index, hadRoom: leader.takesCommands,
         wasCurrent: call.turn == nil && queue.map { checker.isCurrent($0, on: leader) } == true)
     }
     open += calls
@@ -80,11 +89,12 @@ struct QueueClients {
   mutating func finish(at now: UInt64) throws -> Bool {
     workers.hasFaults = false
     let soon: UInt64 = time + Self.patience / 2
-    let left: [String] = checker.queues.values.flatMap { queue in
-      queue.jobs.filter { $1.due < soon || $1.isDead }.keys.map { "job \($0) of \(queue.name)" }
-        + queue.notes.filter { $1.isLast && $1.until < soon }.keys.map {
-          "note \($0) of \(queue.name)"
-        }
+    let left: [String] = checker.queues.values.flatMap { queue -> [String] in
+      let jobs = queue.jobs.filter { $1.due < soon || $1.isDead }.keys
+      // Windows end in the order of their notes, also after the clock has gone back.
+      let ends = queue.notes.filter(\.value.isLast).sorted { $0.key < $1.key }
+      return jobs.map { "job \($0) of \(queue.name)" }
+        + ends.prefix { $0.value.until < soon }.map { "note \($0.key) of \(queue.name)" }
     }
     if backlog.map({ left.count < $0.count }) ?? true { backlog = (left.count, now) }
     if let backlog, now > backlog.since + Self.patience, let first = left.min() {

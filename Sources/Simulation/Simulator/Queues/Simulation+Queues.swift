@@ -12,10 +12,10 @@ extension Simulation {
   mutating func useQueues() {
     queue.add(.queues, at: now + QueueClients.interval)
     clock.set(now)
-    if hasLostSpace || nodes.contains(where: { $0.disk.faults.capacity != nil }) {
-      queues?.hasAllowance = false
-    }
-    if let leader, nodes[leader].pausedUntil > now || nodes[leader].slowness > 0 || mayRot(leader) {
+    if let leader,
+      nodes[leader].pausedUntil > now || nodes[leader].slowness > 0 || mayRot(leader)
+        || nodes[leader].replica?.takesCommands == false
+    {
       noteTrouble(until: now + QueueClients.interval)
     }
     checkQueues()
@@ -57,7 +57,8 @@ extension Simulation {
     for index in first..<clients.checker.index + 1 where options.trace != nil {
       for change in oracle.entry(index).logs.queues { note("entry \(index): \(change)") }
     }
-    (queues, verdict.jobs) = (clients, clients.checker.handled)
+    clients.count(in: &verdict)
+    queues = clients
   }
 
   /// Reads the unfinished jobs and their notes on a node.
