@@ -20,13 +20,13 @@ import checks
 import servers
 from checks import HANG, equal, true, within
 from packing import alarms
-from released_formats import ADDITIONS, close_segments, compare, content, pack, restored_content, start, unpack
+from released_formats import ADDITIONS, FIXTURES, close_segments, compare, content, pack, restored_content, start, unpack
 from restore_points import points, restore
 from stubs import log_pb2 as pb, log_pb2_grpc as rpc
 from uploads import status
 
 check = checks.Checks()
-LEVEL = max(ADDITIONS)  # of the archive; --level sets it
+LEVEL = max(level for level in ADDITIONS if (FIXTURES / f"bucket-{level}.tar.gz").exists())  # of the archive; --level sets it
 
 
 def serve(workspace, data, bucket, local_bytes="1GiB"):

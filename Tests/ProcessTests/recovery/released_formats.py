@@ -23,6 +23,7 @@ import checks
 import released_level_6 as level_6
 import released_level_7 as level_7
 import released_level_8 as level_8
+import released_level_9 as level_9
 import servers
 from checks import equal, true, within
 from logclient import Client, request
@@ -31,8 +32,8 @@ from streams import Stream
 from stubs import log_pb2 as pb, log_pb2_grpc as rpc
 
 FIXTURES = servers.REPOSITORY / "Tests/Fixtures/released"
-CURSORS, NAMED_LOGS, STREAMS, PACKS, GROUPS, TRANSACTIONS, USERS = range(2, 9)  # the feature levels that brought them
-ADDITIONS = {TRANSACTIONS: level_7, USERS: level_8}  # what each level's folder has beyond that of the level before
+CURSORS, NAMED_LOGS, STREAMS, PACKS, GROUPS, TRANSACTIONS, USERS, QUEUES = range(2, 10)  # the feature levels that brought them
+ADDITIONS = {TRANSACTIONS: level_7, USERS: level_8, QUEUES: level_9}  # what each level adds to the folder of the one before
 
 
 def unpack(name, folder):
