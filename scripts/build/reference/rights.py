@@ -11,12 +11,13 @@ from _pages import ROOT, grpc_methods, read, require_same, table
 
 ALLOWS: dict[str, str] = {
     "produce": "`produce`; over HTTP, appending",
-    "consume": "`consume`, `get`, `cluster verify`; over HTTP, reading streams and keys, and `HEAD`",
-    "describe": "`log show`, `log list`, showing cursors; over HTTP also `HEAD`",
-    "create": "`log create`; over HTTP, `PUT` of a stream",
-    "configure": "`log set`, which can delete records by retention or [compaction](../compaction.md); closing a log",
+    "consume": "`consume`, `get`, `queue job`, `queue jobs`, `cluster verify`; over HTTP, reading streams and keys, and `HEAD`",
+    "describe": "`log show`, `log list`, `queue show`, `queue list`, showing cursors; over HTTP also `HEAD`",
+    "create": "`log create`, `queue create`; over HTTP, `PUT` of a stream",
+    "configure": "`log set`, which can delete records by retention or [compaction](../compaction.md); closing a log; "
+                 "`queue set`, `queue pause`, `queue resume`",
     "truncate": "`log truncate`, `queue cancel`, `queue discard`",
-    "delete": "`log delete`; over HTTP, `DELETE` of a stream",
+    "delete": "`log delete`, `queue delete`; over HTTP, `DELETE` of a stream",
     "cursor": "`consume --cursor`, `cursor`, `/v1/cursors`",
     "cluster.read": "`cluster status`, `cluster health`, `bucket status`, `user list`, `acl list`, "
                     "`acl check` of another subject",
@@ -34,7 +35,8 @@ The action that each command and gRPC method needs. [Access](../access.md#access
 
 {actions}
 
-For a method in two rows, either action is enough. Some requests need more than one action:
+For a method in two rows, either action is enough, but RedriveJobs needs `truncate` to discard, and `work` otherwise.
+Some requests need more than one action:
 
 | Request | Also needs |
 |---|---|
@@ -43,6 +45,7 @@ For a method in two rows, either action is enough. Some requests need more than 
 | creating a stream over HTTP with a body; closing one with a body or a producer | `produce` |
 | changing a group | `consume` and `cursor` on its source; to delete it, only `cursor` |
 | a group's outputs and dead letters | `produce`. Naming a dead-letter log and redriving need [more](../groups.md#rights) |
+| a job's outputs | `produce` |
 | a transaction | `produce` for its records; `group` and `cursor` for its offsets |
 
 `transaction` lets a client fence every other producer with that id, and delay the readers of its logs for up to
