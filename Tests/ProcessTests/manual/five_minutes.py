@@ -1,9 +1,10 @@
-"""The marked commands of docs/install.md and of the guide work."""
+"""The marked commands of docs/install.md and of the guide work, as do the Python workers of the README and docs/queues.md."""
 
 # test:
 
 import pathlib
 import re
+import shlex
 import sys
 
 sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
@@ -11,6 +12,7 @@ sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
 import checks
 import clusters
 import manual
+import servers
 from checks import true
 
 check = checks.Checks()
@@ -21,6 +23,28 @@ def marked(page, needed):
     commands = "".join(step.commands for step in manual.steps(page) if step.marker == MARKER)
     true(re.search(needed, commands), f"{page} does not have the command {needed} any more")
     return commands
+
+
+def python_worker(page: str) -> str:
+    """A command that starts the page's first Python block. Its `send` writes to the log "sent", and its delays are short."""
+    blocks = manual.BLOCK.findall((servers.REPOSITORY / page).read_text())
+    code = next(text for _, language, text in blocks if language == "python").replace("delay=600", "delay=0.1")
+    code = f"import distlog\ndef send(value): distlog.Client().produce(value, log='sent')\n{code}"
+    library = servers.REPOSITORY / "Sources/Client/Python"
+    return shlex.join(["env", f"PYTHONPATH={library}", sys.executable, "-c", code]) + " & worker=$!"
+
+
+@check
+def the_python_workers_handle_their_jobs(folder):
+    stop = "kill $worker; wait $worker || true"
+    with manual.dev(folder, ".build/debug/distlogd dev --nodes 1"), manual.Terminal(folder) as terminal:
+        terminal.run("source distlog-dev/context.sh; distlog-client log create sent; distlog-client log create audit")
+        printed = terminal.run(f"{python_worker('README.md')}\ndistlog-client consume sent --follow -n 1; {stop}")
+        true("ada@example.com\n" in printed, f"the README's job is not in {printed}")
+        terminal.run("distlog-client queue delete emails --yes; distlog-client queue create emails\n"
+                     "distlog-client produce --log emails --id welcome-17 body")
+        printed = terminal.run(f"{python_worker('docs/queues.md')}\ndistlog-client consume audit --follow -n 1; {stop}")
+        true("sent welcome-17\n" in printed, f"the job's output is not in {printed}")
 
 
 @check

@@ -55,7 +55,7 @@ def follow(step, terminal, install=False):
 @contextlib.contextmanager
 def page_afterwards(link, screenshot):
     """Checks the page when the block ends."""
-    with browser.opened(viewport={"width": 1400, "height": 810}) as context:
+    with browser.opened(viewport={"width": 1400, "height": 940}) as context:
         page, errors = context.new_page(), []
         page.set_default_timeout(checks.HANG * 1000)
         page.on("pageerror", lambda error: errors.append(error))
@@ -72,6 +72,9 @@ def page_afterwards(link, screenshot):
         page.click("#logs >> text=invoices")
         page.click("#tabs >> text=Records")
         until(page, "#records", r"customer-\d+\s+invoice for order \d+")
+        page.goto(link)
+        page.click("#queues >> text=emails")
+        until(page, "#jobs", r"welcome-eve")
         equal(errors, [], "errors of the page")
 
 
