@@ -15,7 +15,8 @@ struct QueueSettingOptions: ParsableArguments {
 
   @Option(
     help: ArgumentHelp(
-      "How long one attempt may take before it fails. (default: 1h)", valueName: "duration"),
+      "How long one attempt may take before it fails, unless its worker's lease is longer. (default: 1h)",
+      valueName: "duration"),
     transform: DurationValue.read)
   var processingLimit: DurationValue?
 

@@ -51,8 +51,9 @@ def started(*command, **options):
 
 def worker(cluster, line, command):
     root = cluster.root
-    return started(servers.program("distlog-client"), "--servers", cluster.addresses(), "--ca", root.ca, "--cert", root.certificate,
-                   "--key", root.key, "--timeout", servers.CLIENT_TIMEOUT, "queue", "work", *line.split(), "--exec", command)
+    return started(servers.program("distlog-client"), "--servers", cluster.addresses(), "--ca", root.ca,
+                   "--cert", root.certificate, "--key", root.key, "--timeout", servers.CLIENT_TIMEOUT,
+                   "queue", "work", *line.split(), "--exec", command)
 
 
 def lines(process, count):
@@ -149,7 +150,8 @@ def a_command_chooses_among_four_outcomes_and_dead_jobs_are_redriven(cluster):
         one.terminate()
         equal(one.wait(checks.HANG), 130, "the exit code of a waiting worker")
     page = ask(cluster, "queue jobs four -n 1")
-    equal(([(job["id"], job["error"]) for job in page["jobs"]], page["nextOffset"]), ([("fails", "the command exited with code 3: boom")], 3))
+    equal(([(job["id"], job["error"]) for job in page["jobs"]], page["nextOffset"]),
+          ([("fails", "the command exited with code 3: boom")], 3))
     true("later" in run(cluster, "queue jobs four --state retrying"), "the job that was put off is listed")
     run(cluster, "queue cancel four --yes", names[0], code=12)
     run(cluster, "queue redrive four fails later --yes", code=12, says="not dead")
@@ -252,7 +254,8 @@ def running_jobs_outlast_the_leader_and_sigterm_costs_no_attempt(cluster):
     run(cluster, "produce --log kept a b c d e")
     gate = cluster.workspace.path / "gate"
     os.mkfifo(gate)
-    with open(gate, "r+b", buffering=0) as opener, worker(cluster, "kept --concurrency 2 --lease 30m", f'echo "$(cat)"; read -r _ < {gate}') as one:
+    command = f'echo "$(cat)"; read -r _ < {gate}'
+    with open(gate, "r+b", buffering=0) as opener, worker(cluster, "kept --concurrency 2 --lease 30m", command) as one:
         equal(sorted(lines(one, 2)), ["a", "b"])
         cluster.leader().kill()
         opener.write(b"\n\n")

@@ -6,7 +6,7 @@ public struct QueueOptions: Sendable, Equatable {
   public var maxAttempts: Int?
   /// The pause after a job's first failure, which varies, and doubles up to 4 hours; by default 1 second.
   public var retryDelay: Duration?
-  /// How long a worker may have a job or batch before that fails; by default 1 hour.
+  /// How long a worker may have a job or batch before that fails, unless its lease is longer; by default 1 hour.
   public var processingLimit: Duration?
   /// How long after a job's end its id drops further jobs; by default 1 hour. With zero, only unfinished jobs do that.
   public var idWindow: Duration?
