@@ -359,9 +359,11 @@ def _is_fault_of_a_record(error: DistlogError) -> bool:
 
 
 def _lacks_queues(error: DistlogError, appends: Any) -> bool:
-    """Whether servers have refused a name from `jobs.destination` as invalid."""
-    field: re.Match[str] | None = re.match(r"INVALID_ARGUMENT: (?:requests\[(\d+)\]\.)?log: .*characters", str(error))
-    return bool(field and appends[int(field[1] or 0)].log.endswith(jobs.SUFFIX) and not error.is_outcome_unknown)
+    """Whether servers have refused a name as invalid, and only those from `jobs.destination` can be the cause."""
+    if not str(error).startswith("INVALID_ARGUMENT: log: a log name has") or error.is_outcome_unknown:
+        return False
+    others: list[str] = [append.log for append in appends if not append.log.endswith(jobs.SUFFIX)]
+    return len(others) < len(appends) and all(re.fullmatch(r"[A-Za-z0-9._-]{1,249}(@[0-9]+)?", log) for log in others)
 
 
 def _not_sent(cause: BaseException) -> DistlogError:

@@ -25,8 +25,7 @@ def prepare() -> None:
 
 def _terminate(_signal: int, _frame: object) -> None:
     signal.signal(signal.SIGTERM, signal.SIG_DFL)
-    own: dict[BaseSession, asyncio.AbstractEventLoop] = {
-        session: loop for session, loop in sessions.copy().items() if session.process == os.getpid()}
+    own: dict[BaseSession, asyncio.AbstractEventLoop] = sessions.copy()
     if asyncio._get_running_loop() in own.values():  # it needs this thread
         threading.Thread(target=_end, args=[own], name="distlog termination").start()
     else:
@@ -46,3 +45,14 @@ def _end(own: dict[BaseSession, asyncio.AbstractEventLoop]) -> None:
 async def _leave(session: BaseSession) -> None:
     session.lent = None  # its loop was not left by an exception
     await asyncio.shield(session.begin_close())
+
+
+def _in_child() -> None:
+    """A child has no workers, and the SIGTERM of `Pool.terminate` must end it also inside native code."""
+    sessions.clear()
+    if signal.getsignal(signal.SIGTERM) is _terminate:
+        signal.signal(signal.SIGTERM, signal.SIG_DFL)
+
+
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(after_in_child=_in_child)
