@@ -21,6 +21,8 @@ let connection = null;
 let next = null;
 let isFromTyped = false;
 let isDrawDue = false;
+/** The log that the heading names. */
+let titled = null;
 
 const isSearch = () => $("key").value !== "" || $("text").value !== "";
 const say = (text, kind = "") => put($("following"), { text, kind, title: text });
@@ -156,6 +158,11 @@ async function copy(from) {
 /** Gives up the connection, because the server does not answer other requests. */
 export const interrupt = () => connection?.cancel().catch(() => {});
 
+function showHeading(log) {
+  showTitle((titled = log), "records");
+  contents(log).then(({ queue }) => log === titled && showTitle(log, "records", !!queue), () => {});
+}
+
 /** Shows what the form asks for, and goes on after errors that may pass. A position in a topic takes the place of “From”. */
 async function show(position = "") {
   reading.abort();
@@ -173,8 +180,7 @@ async function show(position = "") {
     say(`Stopped: ${found(place)}. Next records searches on.`);
   };
   history.replaceState(null, "", `?${new URLSearchParams({ log })}`);
-  showTitle(log, "records");
-  contents(log, signal).then(({ queue }) => signal.aborted || showTitle(log, "records", !!queue), () => {});
+  if (log !== titled) showHeading(log);
   [source, records] = [null, []];
   draw();
   while (!signal.aborted) {
@@ -202,7 +208,7 @@ export function openRecords(name, signal) {
   [$("log").value, $("from").value, $("key").value, $("text").value, $("follow").checked] = [name, "", "", "", true];
   signal.addEventListener("abort", () => {
     reading.abort();
-    records = [];
+    [records, titled] = [[], null];
   });
   watchLetters(() => records.map((record) => [source.logOf(record), record]), draw, signal);
   show();
