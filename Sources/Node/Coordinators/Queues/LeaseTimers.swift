@@ -7,8 +7,8 @@ struct LeaseTimers {
     var deadline: Instant
     /// When the worker has got its jobs.
     var began: Instant
-    /// In nanoseconds.
-    let length: UInt64
+    /// The lease in nanoseconds; nil without jobs.
+    let lease: UInt64?
   }
 
   /// How long a worker without jobs is remembered, so that late copies of its requests take none. Longer than any wait.
@@ -24,12 +24,14 @@ struct LeaseTimers {
   var isEmpty: Bool { timers.isEmpty }
 
   /// Starts the timer of a worker that has changed.
-  mutating func follow(_ worker: QueueWorker, at now: Instant, continues: Bool = false) {
+  mutating func follow(
+    _ worker: QueueWorker, at now: Instant, limitMs: UInt32, continues: Bool = false
+  ) {
     guard worker.turn != 0 else { return timers[worker.id] = nil }
-    let length: UInt64 = worker.jobs.isEmpty ? Self.idleLength : UInt64(worker.leaseMs) * 1_000_000
+    let lease: UInt64? = worker.jobs.isEmpty ? nil : UInt64(worker.leaseMs) * 1_000_000
     let began: Instant = continues ? timers[worker.id]?.began ?? now : now
-    timers[worker.id] = Timer(deadline: now + length, began: began, length: length)
-    due = min(due, now + length)
+    timers[worker.id] = Timer(deadline: now, began: began, lease: lease)
+    renew(worker.id, at: now, limitMs: limitMs)
   }
 
   mutating func end(_ id: UInt64) {
@@ -37,12 +39,14 @@ struct LeaseTimers {
     due = .zero
   }
 
-  /// - Parameter limitMs: the processing limit; nil if the worker's handler has ended, or it has no jobs.
+  /// - Parameter limitMs: the processing limit; nil if the worker's handler has ended.
   mutating func renew(_ id: UInt64, at now: Instant, limitMs: UInt32?) {
     guard var timer = timers[id] else { return }
     if limitMs == nil { timer.began = now }
-    let limit: UInt64 = max(timer.length, UInt64(limitMs ?? 0) * 1_000_000)
-    timer.deadline = min(now + timer.length, timer.began + limit)
+    timer.deadline = now + (timer.lease ?? Self.idleLength)
+    if let limitMs, timer.lease != nil {
+      timer.deadline = min(timer.deadline, timer.began + UInt64(limitMs) * 1_000_000)
+    }
     (timers[id], due) = (timer, min(due, timer.deadline))
   }
 

@@ -52,7 +52,7 @@ extension QueueEdit {
         try settle(known, turn, &grant, &write)
       } else if isRepeat, turn.purpose == .leave {
         // The worker has not seen these jobs.
-        for job in known.held { putBack(job) }
+        for job in known.held { returnToFront(job) }
       } else {
         // If a late copy has taken the worker's place, the receipt leads the worker to the jobs of that copy.
         grant.turn = isRepeat || known.jobs.isEmpty ? known.turn : known.previousTurn
@@ -126,7 +126,8 @@ extension QueueEdit {
       if rest.jobCount < worker.jobCount { store(rest) }
       throw refusal
     }
-    for job in rest.held { putBack(job) }
+    // A worker that never answers a job must not get it again and again, before all others.
+    for job in rest.held { if turn.purpose == .leave { returnToFront(job) } else { putBack(job) } }
     (grant.unanswered, rest.jobs) = (rest.jobCount, [])
     store(rest)
   }
@@ -196,7 +197,7 @@ extension QueueEdit {
     let error: String = "the worker \"\(worker.name)\" \(cause)"
     for job in worker.held {
       if isVoid {
-        putBack(job)
+        returnToFront(job)
       } else if worker.jobCount == 1 {
         _ = fail(job, error, hasKilled: true)
       } else {

@@ -54,7 +54,8 @@ struct QueueEdit {
     workers[worker.id] = worker
     changedWorkers.append(worker.id)
     bytes += 64 + worker.name.utf8.count + 6 * worker.jobs.count
-    queue.leases.follow(worker, at: now, continues: continues)
+    queue.leases.follow(
+      worker, at: now, limitMs: queue.settings.processingLimitMs, continues: continues)
   }
 
   // MARK: Jobs
@@ -101,6 +102,12 @@ struct QueueEdit {
     var note = JobNote(of: job, .waiting, until: time + pause)
     (note.error, note.runsAlone) = (reason, runsAlone)
     replaceNote(of: job, with: note)
+  }
+
+  /// Like `putBack`, for a job that was interrupted. It does not wait behind the backlog again.
+  mutating func returnToFront(_ job: TakenJob) {
+    let due: UInt64 = min(time, queue.index.schedule.first(at: time)?.due ?? time)
+    replaceNote(of: job, with: JobNote(of: job, .waiting, until: due))
   }
 
   mutating func drop(_ duplicates: ArraySlice<RecordPlace>) {

@@ -43,7 +43,7 @@ final class ServedQueue {
     settings = (log.settings.queue ?? QueueSettings()).effective
     index = QueueIndex(log, state, scanRecords: limits.scanRecords)
     for worker in state.workers {
-      leases.follow(worker, at: now)
+      leases.follow(worker, at: now, limitMs: settings.processingLimitMs)
       if worker.isVoid(in: history) { leases.end(worker.id) }
     }
   }
