@@ -198,7 +198,7 @@ def a_group_whose_workers_are_gone(cluster, prometheus):
 
 @check
 def queues_that_need_an_operator(cluster, prometheus):
-    queue = Queue(cluster, max_jobs=3)
+    queue = Queue(cluster.await_followers(), max_jobs=3)
     worker = queue.worker(lease_ms=3_000_000)
     prometheus.prove("QueuePaused", lambda: queue.update(paused=pb.TOGGLE_ON), lambda: queue.update(paused=pb.TOGGLE_OFF))
     prometheus.prove("QueueWithoutWorkers QueueFull", lambda: queue.add(b"a", b"b", b"c"),
