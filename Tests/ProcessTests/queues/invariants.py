@@ -302,6 +302,17 @@ def bad_requests_are_refused_with_their_cause(cluster):
 
 
 @check
+def a_renewal_ends_a_long_lease_at_the_processing_limit(cluster):
+    queue = Queue(cluster, processing_limit_ms=100, max_attempts=1)
+    queue.add(b"hangs")
+    worker = queue.worker()
+    worker.take()
+    within(HANG, lambda: worker.send(worker.request(extend=True)).lease_ended, "the lease ends")
+    equal(queue.counts(), {"dead": 1})
+    true("processing limit" in queue.job(offset=0).error, "the error does not name the limit")
+
+
+@check
 def lists_and_metrics_have_the_counts(cluster):
     queue, leader = Queue(cluster), cluster.leader()
     queue.add(b"a", b"b", record(b"c", delay="1h", id="c"), record(b"c", id="c"))

@@ -50,6 +50,15 @@ struct LeaseTimers {
     (timers[id], due) = (timer, min(due, timer.deadline))
   }
 
+  /// For a worker whose handler runs: the processing limit holds even if the lease is longer. Returns whether it is reached.
+  mutating func enforce(limitMs: UInt32, on id: UInt64, at now: Instant) -> Bool {
+    guard var timer = timers[id] else { return false }
+    let end: Instant = timer.began + UInt64(limitMs) * 1_000_000
+    timer.deadline = min(timer.deadline, end)
+    (timers[id], due) = (timer, min(due, end))
+    return end <= now
+  }
+
   /// For a time in which workers could not reach this server, or store their results.
   mutating func renewAll(at now: Instant) {
     for id in Array(timers.keys) { renew(id, at: now, limitMs: nil) }

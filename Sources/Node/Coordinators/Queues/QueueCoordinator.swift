@@ -235,7 +235,8 @@ final class QueueCoordinator: Coordinator {
   {
     let index: QueueIndex = queue.index
     var next: Instant = queue.commands.reduce(queue.waiters.due) { min($0, $1.deadline) }
-    if hasRoom { next = min(next, queue.leases.due) }
+    // A time in the past would look as if this server had stood still.
+    if hasRoom { next = min(next, max(now, queue.leases.due)) }
     if !queue.waiters.isEmpty, let time = index.schedule.nextDue, time > clock {
       next = min(next, now + min(time - clock, Self.maxInterval))
     }

@@ -91,7 +91,9 @@ extension QueueEdit {
       known.leaseMs = lease
       store(known, continues: true)
     }
-    return QueueGrant(turn: turn.turn)
+    let limit: UInt32 = queue.settings.processingLimitMs
+    return QueueGrant(
+      turn: turn.turn, hasLeaseEnded: queue.leases.enforce(limitMs: limit, on: key, at: now))
   }
 
   // MARK: Results

@@ -19,6 +19,8 @@ struct WaitingWorkers {
   private static let patience: UInt64 = 5_000_000_000
 
   private var byWorker: [UInt64: Waiter] = [:]
+  /// The workers, by `QueueTurn.call`.
+  private var byCall: [UInt64: UInt64] = [:]
   /// Also has turns that have ended.
   private var order: ArraySlice<(worker: UInt64, id: UInt64)> = []
   /// When `removeExpired` must be called.
@@ -34,7 +36,7 @@ struct WaitingWorkers {
 
   /// The worker must have no other turn here.
   mutating func add(_ waiter: Waiter) {
-    byWorker[waiter.worker] = waiter
+    (byWorker[waiter.worker], byCall[waiter.turn.call]) = (waiter, waiter.worker)
     order.append((waiter.worker, waiter.id))
     due = min(due, waiter.deadline)
     if order.count > 2 * count + 64 {
@@ -42,11 +44,13 @@ struct WaitingWorkers {
     }
   }
 
-  mutating func remove(_ worker: UInt64) -> Waiter? { byWorker.removeValue(forKey: worker) }
-
-  mutating func remove(call: UInt64) -> Waiter? {
-    byWorker.first { $0.value.turn.call == call }.flatMap { remove($0.key) }
+  mutating func remove(_ worker: UInt64) -> Waiter? {
+    guard let waiter = byWorker.removeValue(forKey: worker) else { return nil }
+    byCall[waiter.turn.call] = nil
+    return waiter
   }
+
+  mutating func remove(call: UInt64) -> Waiter? { byCall[call].flatMap { remove($0) } }
 
   mutating func removeFirst() -> Waiter? {
     while let next = order.popFirst() {
@@ -67,7 +71,7 @@ struct WaitingWorkers {
       if end <= now { expired.append(waiter) } else { next = min(next, end) }
       awaitsScan = awaitsScan || isHeld
     }
-    for waiter in expired { byWorker[waiter.worker] = nil }
+    for waiter in expired { _ = remove(waiter.worker) }
     // The search takes a small share of the time, however many wait.
     due = max(next, now + UInt64(count) * 20_000)
     return expired.sorted { $0.id < $1.id }
