@@ -3,7 +3,7 @@ package import Jobs
 import Maintenance
 package import Replication
 
-/// A request to the `QueueCoordinator`. Its answer is a `QueueOutcome` or a `QueueRefusal`.
+/// A request to the `QueueCoordinator`. Its answer is a `QueueOutcome` or a `JobRefusal`.
 package struct QueueRequest: Sendable {
   package enum Action: Sendable {
     /// The outcome is `work`.
@@ -149,7 +149,7 @@ package struct FoundJob: Equatable, Sendable {
   package let note: UInt64?
 }
 
-package enum QueueRefusal: Error, Equatable, Sendable {
+package enum JobRefusal: Error, Equatable, Sendable {
   case notFound
   /// The cluster has so many workers of queues.
   case tooManyWorkers(limit: Int)

@@ -44,5 +44,5 @@ struct QueueWrite {
 }
 
 extension CommandRefusal {
-  static func queue(_ refusal: QueueRefusal) -> Self { .coordinated(CoordinatorAnswer(refusal)) }
+  static func queue(_ refusal: JobRefusal) -> Self { .coordinated(CoordinatorAnswer(refusal)) }
 }

@@ -80,7 +80,7 @@ struct LeaderTurn {
         }
         return grant
       } catch {
-        guard case .outputs(let job, _)? = outcome.answer(as: Coordinators.QueueRefusal.self) else {
+        guard case .outputs(let job, _)? = outcome.answer(as: JobRefusal.self) else {
           throw error
         }
         if error.endsWorker { throw await end(by: error, inOutputOf: job, results) }

@@ -95,7 +95,7 @@ struct QueueHandle: Sendable {
     -> QueueOutcome
   {
     if let result = outcome.answer(as: QueueOutcome.self) { return result }
-    switch outcome.answer(as: Coordinators.QueueRefusal.self) {
+    switch outcome.answer(as: JobRefusal.self) {
     case .notFound?: throw .logDeleted(name)
     case .tooManyWorkers(let limit)?:
       throw OperationError(

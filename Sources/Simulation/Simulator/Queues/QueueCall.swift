@@ -51,7 +51,7 @@ final class QueueCall: AppendCaller {
   var isAnswered: Bool { outcome != nil || failure != nil || !offsets.isEmpty }
   var turn: QueueTurn? { if case .work(let turn)? = asked?.action { turn } else { nil } }
   var answer: QueueOutcome? { outcome?.answer(as: QueueOutcome.self) }
-  var refusal: Coordinators.QueueRefusal? { outcome?.answer(as: Coordinators.QueueRefusal.self) }
+  var refusal: JobRefusal? { outcome?.answer(as: JobRefusal.self) }
 
   func resolved(_ outcome: CommandOutcome) { self.outcome = outcome }
 
