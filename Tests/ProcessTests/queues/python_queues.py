@@ -155,6 +155,7 @@ def jobs_have_four_outcomes_and_only_handled_ones_have_outputs(_: clusters.Clust
     equal((state(client, "outcomes", "put-off"), client.job("outcomes", "unknown")), (("delayed", 0), None))
 
     equal([job.id for job in client.jobs("outcomes", start=rejected.offset, limit=1)], ["rejected"])
+    equal([job.id for job in client.jobs("outcomes", "retrying")], ["put-off"])
     raises(DistlogError, lambda: client.redrive_jobs("outcomes", ["bad", "put-off"]), "JOB_NOT_DEAD")
     equal((client.discard_jobs("outcomes", []), client.redrive_jobs("outcomes", ["bad", rejected.offset])), (0, 2))
     equal((client.discard_jobs("outcomes"), client.cancel_job("outcomes", "put-off").state), (1, "cancelled"))

@@ -22,6 +22,7 @@ JobState = Literal["ready", "delayed", "running", "dead", "handled", "cancelled"
 
 _ON, _OFF = 1, 2
 _DURATIONS: dict[str, str] = {"retry": "retry_delay_ms", "processing_limit": "processing_limit_ms", "id_window": "id_window_ms"}
+_LISTS: dict[str, str] = {"dead": "JOB_DEAD", "running": "JOB_RUNNING", "retrying": "JOB_DELAYED"}
 
 
 class QueueOptions(TypedDict, total=False):
@@ -132,17 +133,17 @@ class QueueCalls:
                 return None
             raise
 
-    async def jobs(self, queue: str, state: Literal["dead", "running", "delayed"] = "dead", *, start: int = 0,
+    async def jobs(self, queue: str, state: Literal["dead", "running", "retrying"] = "dead", *, start: int = 0,
                    limit: int | None = None) -> list[JobInfo]:
-        """The jobs in a state, from the offset `start` on. "delayed" means those that wait for another attempt.
+        """The jobs in a state, from the offset `start` on. "retrying" means those that wait for another attempt.
 
         `consume` shows all unfinished jobs.
         """
-        if state not in ("dead", "running", "delayed"):
-            raise ValueError(f'`state` is {state!r}, not "dead", "running" or "delayed"; `consume` shows all unfinished jobs')
+        if state not in _LISTS:
+            raise ValueError(f'`state` is {state!r}, not "dead", "running" or "retrying"; `consume` shows all unfinished jobs')
         found: list[JobInfo] = []
         while limit is None or len(found) < limit:
-            page: Any = await call(self._cluster, "ListJobs", queue=queue, state=f"JOB_{state.upper()}",
+            page: Any = await call(self._cluster, "ListJobs", queue=queue, state=_LISTS[state],
                                    from_offset=found[-1].offset + 1 if found else start,
                                    limit=0 if limit is None else min(limit - len(found), 100))
             found += (_job(each, queue) for each in page.jobs)
