@@ -158,7 +158,8 @@ extension ErrorReason {
     case .jobNotFound: Row("JOB_NOT_FOUND", .notFound, isRefusal: true,
       "The queue has no such job.", hint: "`distlog-client queue jobs` shows the unfinished jobs")
     case .jobNotDead: Row("JOB_NOT_DEAD", .failedPrecondition, isRefusal: true,
-      "Only a dead job can be redriven or discarded.", hint: "`distlog-client queue cancel` removes a job that is not dead")
+      "Only a dead job can be redriven or discarded.",
+      hint: "`distlog-client queue job` shows its state; to remove an unfinished job, use `queue cancel`")
 
     // MARK: HTTP only
     case .crossSite: Row("CROSS_SITE", .permissionDenied,

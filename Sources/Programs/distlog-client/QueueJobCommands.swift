@@ -69,7 +69,7 @@ struct QueueJobsCommand: Verb {
   var name: String
 
   @Option(
-    help: "Which jobs to list: \(JobDescription.List.forms).",
+    help: "Which jobs to list: \(JobDescription.List.forms). (default: dead)",
     completion: .list(JobDescription.List.allCases.map(\.rawValue)),
     transform: JobDescription.List.read)
   var state: JobDescription.List = .dead

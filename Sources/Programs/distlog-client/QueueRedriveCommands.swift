@@ -24,7 +24,7 @@ struct DeadJobArguments: ParsableArguments {
   func run(_ context: VerbContext, discards: Bool) async throws {
     let names: [JobDescription.Name] = ids.map { .id($0) } + offset.map { .offset($0) }
     guard all == names.isEmpty else {
-      throw ProgramFailure.usage("Give either ids and --offset, or --all.")
+      throw ProgramFailure.usage("Name the jobs by id or --offset, or give --all alone.")
     }
     let (client, outcome) = (try context.client(), discards ? "discarded" : "redriven")
     let goesOn: Bool = try await confirmation.permits(context) {
