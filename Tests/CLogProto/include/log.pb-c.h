@@ -2909,7 +2909,7 @@ struct  Log__V1__QueueConfig
    */
   uint32_t retry_delay_ms;
   /*
-   * a lease is not extended beyond this; default 1 hour
+   * an attempt that takes longer has failed; default 1 hour
    */
   uint32_t processing_limit_ms;
   /*
