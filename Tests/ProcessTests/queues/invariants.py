@@ -151,6 +151,9 @@ def a_job_that_keeps_failing_is_dead_until_it_is_redriven(cluster, port):
     queue.add(b"waits")
     equal([reason(lambda: queue.redrive(offsets=[1, 3])), reason(lambda: queue.redrive(offsets=[1], ids=["y"])),
            reason(queue.redrive)], ["JOB_NOT_DEAD", "JOB_NOT_FOUND", "INVALID_ARGUMENT"])
+    for offsets in [99, 0, 1], [0, 99, 1, 98], [0, 1, 2, 99]:
+        error = stubs.failure(lambda offsets=offsets: queue.redrive(offsets=offsets))
+        equal(error.message, f'the queue "{queue.name}" has no job at offset 99')
     equal(queue.counts(), {"dead": 3, "ready": 1})
     equal([queue.redrive(offsets=[1], discard=True).count, queue.redrive(ids=["x"]).count, queue.redrive(all=True).count],
           [1, 1, 1])

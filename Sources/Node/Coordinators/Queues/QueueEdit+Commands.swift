@@ -74,9 +74,10 @@ extension QueueEdit {
   }
 
   private func find(_ names: [JobName], at clock: UInt64) -> [FoundJob]? {
-    let running = [UInt64?: FoundJob](runningJobs.map { ($0.offset, $0) }) { first, _ in first }
     let index: QueueIndex = queue.index
     var found: [FoundJob] = []
+    // The places in `found` of the jobs that may be running, by offset.
+    var unsure: [UInt64: [Int]] = [:]
     for name in names {
       let offset: UInt64
       switch name {
@@ -101,9 +102,13 @@ extension QueueEdit {
         found.append(FoundJob(job, .dead))
       } else {
         let note: UInt64? = index.retries[offset]?.job.note?.offset
-        found.append(
-          running[offset] ?? FoundJob(offset: offset, state: .waiting(at: clock), note: note))
+        unsure[offset, default: []].append(found.count)
+        found.append(FoundJob(offset: offset, state: .waiting(at: clock), note: note))
       }
+    }
+    guard let first = unsure.keys.min(), let last = unsure.keys.max() else { return found }
+    for job in runningJobs(in: first..<last + 1) {
+      for place in job.offset.flatMap({ unsure[$0] }) ?? [] { found[place] = job }
     }
     return found
   }
@@ -119,14 +124,14 @@ extension QueueEdit {
       }
     case .running:
       Array(
-        runningJobs.filter { $0.offset ?? 0 >= offset }.sorted { $0.offset ?? 0 < $1.offset ?? 0 }
+        runningJobs(in: offset..<UInt64.max).sorted { $0.offset ?? 0 < $1.offset ?? 0 }
           .prefix(limit))
     }
   }
 
-  private var runningJobs: [FoundJob] {
+  private func runningJobs(in offsets: Range<UInt64>) -> [FoundJob] {
     state.workers.flatMap { worker in
-      worker.held.map { FoundJob($0, .running(worker: worker.name)) }
+      worker.held(in: offsets).map { FoundJob($0, .running(worker: worker.name)) }
     }
   }
 
@@ -156,8 +161,7 @@ extension QueueEdit {
 
   private mutating func takeFromWorker(_ offset: UInt64) -> TakenJob? {
     for before in state.workers {
-      guard var holder = worker(before.id),
-        let job = holder.held.first(where: { $0.place.offset == offset })
+      guard let job = before.held(in: offset..<offset + 1).first, var holder = worker(before.id)
       else { continue }
       holder.held.removeAll { $0 == job }
       store(holder, continues: true)

@@ -107,17 +107,26 @@ struct JobCommands {
     var names: [JobName] = []
     for (id, offset) in chosen { names.append(try name(id, offset)) }
     let found: [FoundJob] = try await find(.find(names))
-    for (place, (id, offset)) in chosen.enumerated() {
-      // The answer does not say which names it has left out.
-      let job: FoundJob? =
-        found.count == names.count ? found[place] : try await find(.find([names[place]])).first
-      guard let job else { throw missing(id, offset) }
-      guard job.state != .dead else { continue }
-      throw OperationError(
-        reason: .jobNotDead, "the job \(Self.text(id, offset)) is not dead: nothing was changed",
-        metadata: [("log", queue.name)])
+    guard found.count == names.count else {
+      let (id, offset): (String, UInt64) = chosen[try await firstMissing(of: names)]
+      throw missing(id, offset)
     }
-    return found.count == names.count ? found : try await find(.find(names))
+    guard let place = found.firstIndex(where: { $0.state != .dead }) else { return found }
+    throw OperationError(
+      reason: .jobNotDead,
+      "the job \(Self.text(chosen[place].id, chosen[place].offset)) is not dead: nothing was changed",
+      metadata: [("log", queue.name)])
+  }
+
+  /// Bisects: an answer does not say which names it has left out, and each waits for a write.
+  private func firstMissing(of names: [JobName]) async throws(OperationError) -> Int {
+    var rest: ArraySlice<JobName> = names[...]
+    while rest.count > 1 {
+      let half: [JobName] = Array(rest.prefix(rest.count / 2))
+      let isComplete: Bool = try await find(.find(half)).count == half.count
+      rest = isComplete ? rest.dropFirst(half.count) : rest.prefix(half.count)
+    }
+    return rest.startIndex
   }
 
   private func lookUp(_ request: JobRequest) async throws(OperationError) -> Described {

@@ -100,18 +100,23 @@ extension QueueWorker: Keyed {
   var key: UInt64 { id }
   package var jobCount: Int { jobs.count / Self.numbersOfJob }
 
+  /// The jobs with these offsets. Decodes no others.
+  package func held(in offsets: Range<UInt64>) -> [TakenJob] {
+    (0..<jobCount).filter { offsets.contains(jobs[$0 * Self.numbersOfJob]) }.map(job(at:))
+  }
+
+  private func job(at index: Int) -> TakenJob {
+    func number(_ place: Int) -> UInt64 { jobs[index * Self.numbersOfJob + place] }
+    return TakenJob(
+      RecordPlace(offset: number(0), bytes: UInt32(clamping: number(1))),
+      id: JobID(low: number(3), high: number(4)), attempts: UInt32(clamping: number(2)),
+      note: number(5) == 0
+        ? nil : RecordPlace(offset: number(5) - 1, bytes: UInt32(clamping: number(6))))
+  }
+
   /// `jobs`, decoded.
   package var held: [TakenJob] {
-    get {
-      (0..<jobCount).map { (job: Int) -> TakenJob in
-        func number(_ place: Int) -> UInt64 { jobs[job * Self.numbersOfJob + place] }
-        return TakenJob(
-          RecordPlace(offset: number(0), bytes: UInt32(clamping: number(1))),
-          id: JobID(low: number(3), high: number(4)), attempts: UInt32(clamping: number(2)),
-          note: number(5) == 0
-            ? nil : RecordPlace(offset: number(5) - 1, bytes: UInt32(clamping: number(6))))
-      }
-    }
+    get { (0..<jobCount).map(job(at:)) }
     set {
       jobs = []
       jobs.reserveCapacity(newValue.count * Self.numbersOfJob)
