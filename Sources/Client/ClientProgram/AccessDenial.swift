@@ -5,11 +5,13 @@ struct AccessDenial {
   let message: String
   let hint: String?
 
-  init?(_ error: DistlogError) {
+  /// - Parameter onQueue: whether the command is about a queue. Its outputs go to logs.
+  init?(_ error: DistlogError, onQueue: Bool = false) {
     guard error.reason == .aclDenied, let subject = error.metadata["subject"],
       let action = error.metadata["action"], let object = error.metadata["object"]
     else { return nil }
-    let log: String = object == "*" ? "any log" : "log \"\(object)\""
+    let kind: String = onQueue && action != "produce" ? "queue" : "log"
+    let log: String = object == "*" ? "any \(kind)" : "\(kind) \"\(object)\""
     let deed: String =
       switch action {
       case "cluster.read": "read the cluster's status"
@@ -19,7 +21,7 @@ struct AccessDenial {
       case "produce": "write to \(log)"
       case "consume": "read \(log)"
       case "configure": "change the settings of \(log)"
-      case "truncate": "delete records of \(log)"
+      case "truncate": onQueue ? "cancel or discard jobs of \(log)" : "delete records of \(log)"
       case "cursor": "use cursors of \(log)"
       case "work": object == "*" ? "take jobs" : "take the jobs of the queue \"\(object)\""
       case "group": object == "*" ? "use consumer groups" : "use the group \"\(object)\""

@@ -23,11 +23,13 @@ package struct ProgramFailure: Error, Equatable, Sendable {
     self.init(exitCode, code: code.name, message, hint: hint)
   }
 
-  package init(_ error: DistlogError) {
+  package init(_ error: DistlogError, onQueue: Bool = false) {
     self.init(ExitCode(error), code: error.reason, error.message, hint: error.hint)
     metadata = error.metadata
     isOutcomeUnknown = error.isOutcomeUnknown
-    if let denial = AccessDenial(error) { (message, hint) = (denial.message, denial.hint) }
+    if let denial = AccessDenial(error, onQueue: onQueue) {
+      (message, hint) = (denial.message, denial.hint)
+    }
     if error.code == "UNAUTHENTICATED", !error.isOutcomeUnknown {
       hint = Self.credentialsHint(error)
     }

@@ -113,6 +113,7 @@ extension DistlogError {
       "send fewer or smaller records in a request"
     case .notReady where error.unreadableObject != nil:
       "try again when the servers can read the bucket; `distlog-client bucket verify` checks it"
+    case .logNotFound where error.metadata["queue"] != nil: ErrorReason.notAQueue.row.hint
     default: reason?.row.hint ?? hintsByCode[error.code]
     }
   }

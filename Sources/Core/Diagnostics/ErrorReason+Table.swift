@@ -156,7 +156,7 @@ extension ErrorReason {
       "The unfinished jobs of the queue, or of all queues, have reached the `limit`.",
       hint: "run more workers, discard dead jobs, or raise the queue's limit with `distlog-client queue set`")
     case .jobNotFound: Row("JOB_NOT_FOUND", .notFound, isRefusal: true,
-      "The queue has no such job.", hint: "`distlog-client queue jobs` shows the unfinished jobs")
+      "The queue has no such job.", hint: "`distlog-client cat QUEUE` prints the unfinished jobs, and `queue jobs QUEUE` lists the dead ones")
     case .jobNotDead: Row("JOB_NOT_DEAD", .failedPrecondition, isRefusal: true,
       "Only a dead job can be redriven or discarded.",
       hint: "`distlog-client queue job` shows its state; to remove an unfinished job, use `queue cancel`")

@@ -119,18 +119,27 @@ schemas:
     required: [worker]
     additionalProperties: false
     properties:
-      worker: {type: string, minLength: 1}
-      instance: {type: [string, "null"], minLength: 1, maxLength: 128, description: Random for each start of the worker.}
+      worker: &worker {type: string, minLength: 1}
+      instance: &instance {type: [string, "null"], minLength: 1, maxLength: 128, description: Random for each start of the worker.}
       logs: {type: [array, "null"], maxItems: 100, items: *text, description: Logs or topics. Creates the group if it is missing.}
       max: {type: [integer, "null"], minimum: 1, maximum: 1000, default: 100}
-      wait: {type: [number, "null"], minimum: 0, maximum: 60, default: 20, description: Seconds to wait for a record.}
-      lease: {type: [number, "null"], minimum: 0.1, maximum: 3000, default: 30, description: Seconds until the records go to another worker.}
-      encoding: {<<: *anyEncoding, description: Of the records' values. As text large numbers stay exact.}
-      receipt: {type: [string, "null"], description: That of the last response.}
-      results: {type: [array, "null"], items: {$ref: "#/components/schemas/WorkResult"}}
-      extend: {<<: *optionalFlag, description: Only prolong the lease.}
+      wait: &workWait {type: [number, "null"], minimum: 0, maximum: 60, default: 20, description: Seconds to wait for a record.}
+      lease: &workLease {type: [number, "null"], minimum: 0.1, maximum: 3000, default: 30, description: Seconds until the records go to another worker.}
+      encoding: &workEncoding {<<: *anyEncoding, description: Of the records' values. As text large numbers stay exact.}
+      receipt: &workReceipt {type: [string, "null"], description: That of the last response.}
+      results: &workResults {type: [array, "null"], items: {$ref: "#/components/schemas/WorkResult"}}
+      extend: &workExtend {<<: *optionalFlag, description: Only prolong the lease.}
       leave: {<<: *optionalFlag, description: Commit the results and leave the group.}
     examples: [{worker: w1, logs: [orders], wait: 0}]
+  QueueWorkRequest:
+    type: object
+    required: [worker]
+    additionalProperties: false
+    properties:
+      {worker: *worker, instance: *instance, max: {type: [integer, "null"], minimum: 1, maximum: 1000, default: 1},
+       wait: *workWait, lease: *workLease, encoding: *workEncoding, receipt: *workReceipt, results: *workResults, extend: *workExtend,
+       leave: {<<: *optionalFlag, description: Store the results and give back the other jobs.}}
+    examples: [{worker: w1, wait: 0}]
   WorkResult:
     type: object
     description: The record is done, unless the result has error, retryAfter or reject. Those exclude outputs.

@@ -184,11 +184,9 @@ paths:
       operationId: workOnQueue
       tags: [Workers]
       summary: Store the results of a worker's jobs, and get its next ones
-      description: As for a group, but without logs, and max is 1 by default. A record's id is its offset.
+      description: As for a group. A record's id is its offset.
       parameters: [{<<: *name, example: emails}]
-      requestBody:
-        required: true
-        content: {application/json: {schema: {$ref: "#/components/schemas/WorkRequest"}, example: {worker: w1, wait: 0}}}
+      requestBody: {required: true, content: {application/json: {schema: {$ref: "#/components/schemas/QueueWorkRequest"}}}}
       responses:
         "200": {description: The next jobs., content: {application/json: {schema: {$ref: "#/components/schemas/Work"}}}}
         <<: *errors

@@ -244,6 +244,11 @@ extension ErrorReport {
     let (queues, jobs) = (UInt64(QueueSettings.maxQueues), QueueSettings.maxJobsInCluster)
     self =
       switch why {
+      case .missing:
+        ErrorReport(
+          reason: .logNotFound,
+          "no queue \"\(log)\": check the name with `queue list`, or create it with `queue create`",
+          metadata: [("log", log), ("queue", log)])
       case .notAQueue: report(.notAQueue, "\"\(log)\" is not a queue")
       case .lacks(let feature):
         report(.isAQueue, "\"\(log)\" is a queue, and a queue has no \(feature)")

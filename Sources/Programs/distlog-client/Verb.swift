@@ -89,6 +89,10 @@ final class VerbContext {
     } catch var error as DistlogError where error.metadata["object"] == "default" {
       error.metadata["object"] = namedLog ?? "default"
       throw error
+    } catch let error as DistlogError
+      where QueueCommand.configuration.subcommands.contains(where: { $0 == type(of: verb) })
+    {
+      throw ProgramFailure(error, onQueue: true)
     } catch let error as DistlogError {
       throw error.naming(producerLog: namedLog ?? "")
     }

@@ -43,7 +43,7 @@ extension EntryBuilder {
     var found: Target = target(request.log, for: subject)
     guard request.condition?.needsQueue == true, found.maxJobs == 0 else { return found }
     let name: String = request.log ?? GroupSource.defaultLog
-    found.refusal = found.isMissing ? .notFound(name) : .queue(name, .notAQueue)
+    found.refusal = .queue(name, found.isMissing ? .missing : .notAQueue)
     return found
   }
 

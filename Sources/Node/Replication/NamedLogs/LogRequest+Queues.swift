@@ -3,6 +3,8 @@ import LogState
 
 /// Why a request fails that needs a queue, or that is for one.
 package enum QueueRefusal: Hashable, Sendable {
+  /// No log has the name.
+  case missing
   case notAQueue
   /// Queues do not have this feature. Its name completes "a queue has no".
   case lacks(String)

@@ -41,6 +41,7 @@ extension LogFailure {
     case .log(.queue(let name, .badJob(let place, let flaw))):
       .init(36, [UInt64(place)], [name, flaw])
     case .log(.queue(let name, .unconverted)): .init(37, [], [name])
+    case .log(.queue(let name, .missing)): .init(38, [], [name])
     case .log(.exists), .log(.beyondEnd), .log(.tooManyLabels), .log(.defaultNotCompacted),
       .log(.queue(_, .tooManyQueues)):
       preconditionFailure("an append cannot fail with \(self)")
@@ -84,6 +85,7 @@ extension LogFailure {
     case 35: self = .log(.queue(text(0), .clusterFull))
     case 36: self = .log(.queue(text(0), .badJob(Int(clamping: number(0)), flaw: text(1))))
     case 37: self = .log(.queue(text(0), .unconverted))
+    case 38: self = .log(.queue(text(0), .missing))
     default:
       if failure.kind == 22, let kind = StreamRefusal.Kind(rawValue: number(0)) {
         let why = StreamRefusal(

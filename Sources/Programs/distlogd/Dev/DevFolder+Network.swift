@@ -30,7 +30,7 @@ extension DevFolder {
     guard !policy.contains(/(?m)^\s*[pg]\s*,\s*anonymous\s*,/) else { return }
     let rules: [String] = [
       "produce", "consume", "describe", "create", "configure", "truncate", "delete", "cursor",
-      "group", "transaction", "cluster.read",
+      "group", "transaction", "work", "cluster.read",
     ].map { "p, anonymous, *, \($0)\n" }
     let comment: String = "\n# The clients of `distlogd dev --plaintext`:\n"
     try replace(file("policy.csv"), with: policy + comment + rules.joined(), mode: 0o644)
