@@ -53,7 +53,7 @@ descriptors=${1:-Sources/Core/LogAPI}/PublishedDescriptors.swift
   echo "package enum PublishedDescriptors {"
   echo "  /// Base64, because the compiler is slow on long array literals."
   echo '  package static let base64 = """'
-  base64 -w 88 "$served/all" | sed 's/^/    /; $!s/$/\\/'
+  base64 -w 112 "$served/all" | sed 's/^/    /; $!s/$/\\/'
   echo '    """'
   echo "}"
 } >"$descriptors"
