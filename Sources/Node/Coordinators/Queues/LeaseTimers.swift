@@ -13,6 +13,7 @@ struct LeaseTimers {
 
   /// How long a worker without jobs is remembered, so that late copies of its requests take none. Longer than any wait.
   private static let idleLength: UInt64 = 120_000_000_000
+  private static let crowdedIdleLength: UInt64 = 2_000_000_000
   /// Least time between two searches of the timers.
   private static let checkInterval: UInt64 = 20_000_000
 
@@ -20,6 +21,7 @@ struct LeaseTimers {
   private var timers: [UInt64: Timer] = [:]
   /// No timer ends earlier. A renewal does not move this.
   private(set) var due: Instant = .never
+  private var nextSweep: Instant = .zero
 
   var isEmpty: Bool { timers.isEmpty }
 
@@ -50,18 +52,19 @@ struct LeaseTimers {
     (timers[id], due) = (timer, min(due, timer.deadline))
   }
 
-  /// For a worker whose handler runs: the processing limit holds even if the lease is longer. Returns whether it is reached.
-  mutating func enforce(limitMs: UInt32, on id: UInt64, at now: Instant) -> Bool {
-    guard var timer = timers[id] else { return false }
-    let end: Instant = timer.began + UInt64(limitMs) * 1_000_000
-    timer.deadline = min(timer.deadline, end)
-    (timers[id], due) = (timer, min(due, end))
-    return end <= now
-  }
-
   /// For a time in which workers could not reach this server, or store their results.
   mutating func renewAll(at now: Instant) {
     for id in Array(timers.keys) { renew(id, at: now, limitMs: nil) }
+  }
+
+  /// Ends the timers of workers that have been idle for a while, so that short-lived ones do not take all places.
+  mutating func makeRoom(at now: Instant) {
+    guard nextSweep <= now else { return }
+    nextSweep = now + Self.crowdedIdleLength / 4
+    let last: Instant = now + (Self.idleLength - Self.crowdedIdleLength)
+    for (id, timer) in timers.filter({ $0.value.lease == nil }) where timer.deadline <= last {
+      end(id)
+    }
   }
 
   /// The workers whose time is over, and for how long each has had its jobs. The caller must `follow` or `end` them.

@@ -91,9 +91,7 @@ extension QueueEdit {
       known.leaseMs = lease
       store(known, continues: true)
     }
-    let limit: UInt32 = queue.settings.processingLimitMs
-    return QueueGrant(
-      turn: turn.turn, hasLeaseEnded: queue.leases.enforce(limitMs: limit, on: key, at: now))
+    return QueueGrant(turn: turn.turn)
   }
 
   // MARK: Results
@@ -180,6 +178,7 @@ extension QueueEdit {
   // MARK: Leases
 
   mutating func expireLeases(_ write: inout QueueWrite) {
+    if write.totals.workers > write.limits.workers / 2 { queue.leases.makeRoom(at: now) }
     var jobs: Int = 0
     for (id, busy) in queue.leases.expired(at: now) {
       guard jobs < Self.maxExpiredJobs else { return queue.leases.end(id) }

@@ -76,7 +76,9 @@ extension EntryBuilder {
     guard case .worker(let own) = writer else {
       return limit(reachedBy: pending + UInt64(records.count), in: target).map(refused)
     }
-    return own == target.log ? nil : limit(reachedBy: 1, in: target).map(refused)
+    guard own == target.log else { return limit(reachedBy: 1, in: target).map(refused) }
+    // Jobs that multiply must not exhaust the leader's memory.
+    return logs.jobs < QueueSettings.maxJobsInCluster / 2 * 3 ? nil : refused(.clusterFull)
   }
 
   /// The limit that so many more jobs in a queue would exceed.
