@@ -246,6 +246,24 @@ def a_handler_that_hangs_fails_its_job_and_is_replaced(_: clusters.Cluster, clie
 
 
 @check
+def outputs_wait_for_room_in_a_full_queue(_: clusters.Cluster, client: Client) -> None:
+    client.create_queue("feeds")
+    client.create_queue("narrow", max_jobs=1)
+    client.produce("blocks", log="narrow")
+    client.produce("next", log="feeds")
+    begun: list[int] = []
+
+    def handle(job: Job) -> None:
+        begun.append(job.attempt)
+        job.produce("narrow", job.value)
+    with unittest.mock.patch("distlog.queues.session._log") as log, working(client.queue("feeds", lease=LEASE), handle):
+        within(20, lambda: log.warning.called, "the worker says that it waits")
+        client.cancel_job("narrow", 0)
+        await_counts(client, "feeds", handled=1, failures=0)
+    equal((begun, values(client, "narrow")), ([1], ["next"]))
+
+
+@check
 def a_long_job_keeps_its_lease_and_holds_up_no_other(_: clusters.Cluster, client: Client) -> None:
     client.create_queue("long")
     client.produce("long", *"abc", log="long")

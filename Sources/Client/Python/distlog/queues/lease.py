@@ -79,7 +79,8 @@ class Lease:
                 return await self._send(0, leave=True)
         except DistlogError as error:
             self._session.fail(error)
-            if is_temporary(error):
+            # These refuse only the results, and the end of the lease would cost an attempt.
+            if is_temporary(error) and error.reason not in ("DISK_FULL", "RATE_LIMITED"):
                 return
         try:
             await asyncio.wait_for(self._call(leave=True), _MAX_WAIT)

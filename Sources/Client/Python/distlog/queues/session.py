@@ -93,13 +93,14 @@ class QueueSession(BaseSession):
                 _log.warning("%s: %s", self.title, note)
 
     async def call(self, method: str, **fields: Any) -> Any:
-        """Outlasts an outage of any length, once the worker has begun and until it stops."""
+        """Outlasts an outage or a full queue, once the worker has begun and until it stops."""
         has_warned: bool = False
         while True:
             try:
                 return await call(self._client._cluster, method, queue=self.name, **fields)
             except DistlogError as error:
-                if not (is_temporary(error) and self._settings) or self.is_stopping and not fields.get("extend"):
+                may_pass: bool = is_temporary(error) or error.reason == "QUEUE_FULL"
+                if not (may_pass and self._settings) or self.is_stopping and not fields.get("extend"):
                     raise
                 if not has_warned:
                     _log.warning("%s: %s has failed, and is repeated: %s", self.title, method, error)
