@@ -42,6 +42,7 @@ final class QueueScan: CoordinatorRead, @unchecked Sendable {
   private(set) var others: [(job: WaitingJob, written: UInt64)] = []
   private(set) var failure: CommitLogError?
   private let settings: QueueSettings
+  private let plainStart: UInt64
   /// Large ones count several times.
   private let maxRecords: Int
 
@@ -109,7 +110,7 @@ final class QueueScan: CoordinatorRead, @unchecked Sendable {
 
   private func add(job record: UnsafeRawBufferPointer, at place: RecordPlace) {
     let headers = JobHeaders(record)
-    if headers.id == nil, headers.due == nil {
+    if headers.id == nil, headers.due == nil, place.offset >= plainStart {
       if takesPlain { plain.append(settings.job(headers, at: place)) }
     } else if notePass != nil {
       others.append((settings.job(headers, at: place), headers.written))
