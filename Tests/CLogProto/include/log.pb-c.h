@@ -3087,7 +3087,7 @@ struct  Log__V1__WorkQueueRequest
    */
   uint32_t wait_ms;
   /*
-   * how long the worker may be silent before its jobs have failed; 0 = as before, or 30 seconds
+   * how long the worker may be silent before its jobs have failed; 0 = as for its last jobs, or 30 seconds
    */
   uint32_t lease_ms;
   /*

@@ -37,6 +37,8 @@ final class QueueIndex {
   private var jobCursor = LogCursor(nextOffset: 0)
   /// Plain jobs have a cursor of their own: they need not wait for a scan of all others, and a backlog of them takes no memory.
   private var plainCursor: LogCursor
+  /// `plainFrom` when this index was made.
+  private let plainStart: UInt64
   private var scans: (all: QueueScan?, plain: QueueScan?) = (nil, nil)
   /// Where the jobs ended when this index was made, and those among them that earlier leaders have handed out.
   private var inherited: (end: UInt64, jobs: Set<UInt64>)
@@ -51,6 +53,7 @@ final class QueueIndex {
     let leased: [TakenJob] = state.workers.flatMap(\.held)
     inherited = (log.offsets.upperBound, Set(leased.map(\.place.offset)))
     leasedNotes = Set(leased.compactMap(\.note?.offset))
+    plainStart = state.plainFrom
     plainCursor = LogCursor(
       nextOffset: Mutant.newLeaderSkipsJobs.isOn ? log.stableEnd : state.plainFrom)
   }
@@ -84,6 +87,7 @@ final class QueueIndex {
       new.append(
         QueueScan(
           settings, jobs: .init(jobs, from: plainCursor), notes: nil, takesPlain: true,
+          plainStart: plainStart,
           maxRecords: scanRecords / 4))
       scans.plain = new.last
     }
@@ -91,7 +95,7 @@ final class QueueIndex {
       new.append(
         QueueScan(
           settings, jobs: .init(jobs, from: jobCursor), notes: .init(notes, from: noteCursor),
-          takesPlain: isShared, maxRecords: scanRecords))
+          takesPlain: isShared, plainStart: plainStart, maxRecords: scanRecords))
       scans.all = new.last
       if isShared { scans.plain = new.last }
     }
@@ -146,6 +150,10 @@ final class QueueIndex {
       }
       ids.add(job.id, at: offset)
     }
-    if !wasTaken { schedule.add(job) }
+    guard !wasTaken else { return }
+    var job: WaitingJob = job
+    // A plain job gets here only if a forced recovery has lost its note. It is out of the order of the others.
+    if job.id == .missing { job.isImmediate = false }
+    schedule.add(job)
   }
 }

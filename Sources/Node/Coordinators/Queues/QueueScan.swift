@@ -38,7 +38,7 @@ final class QueueScan: CoordinatorRead, @unchecked Sendable {
   private(set) var jobPass: Pass
   private(set) var notes: [(note: JobNote, place: RecordPlace)] = []
   private(set) var plain: [WaitingJob] = []
-  /// The jobs with an id or a delay, and their timestamps.
+  /// The jobs with an id or a delay, the plain ones before `plainStart`, and their timestamps.
   private(set) var others: [(job: WaitingJob, written: UInt64)] = []
   private(set) var failure: CommitLogError?
   private let settings: QueueSettings
@@ -46,7 +46,11 @@ final class QueueScan: CoordinatorRead, @unchecked Sendable {
   /// Large ones count several times.
   private let maxRecords: Int
 
-  init(_ settings: QueueSettings, jobs: Pass, notes: Pass?, takesPlain: Bool, maxRecords: Int) {
+  init(
+    _ settings: QueueSettings, jobs: Pass, notes: Pass?, takesPlain: Bool, plainStart: UInt64,
+    maxRecords: Int
+  ) {
+    self.plainStart = plainStart
     (queue, self.settings, self.takesPlain) = (jobs.log.log, settings, takesPlain)
     (jobPass, notePass, self.maxRecords) = (jobs, notes, maxRecords)
   }
