@@ -50,14 +50,14 @@ final class EntryArchive {
         frames.namedRecords(place) { part, run in
           let key = Key(
             index: header.index, term: header.term, checksum: header.bodyChecksum, log: part.log)
-          guard records[key] == nil, let log = replica.latest.logs[id: part.log],
-            JobBook.owns(log.name)
-          else { return }
+          // A later entry may have deleted the log already.
+          let log: NamedLog? = replica.latest.logs[id: part.log]
+          guard records[key] == nil, log.map({ JobBook.owns($0.name) }) != false else { return }
           found[key, default: []] += zip(run.decoded, StoredRecords(run)).map { record, encoded in
             let bytes: UInt64 = part.bytes(ofRecord: record.offset, size: encoded.field.count)
             let place = RecordPlace(offset: record.offset, bytes: UInt32(bytes))
             return Stored(
-              record: record, job: log.settings.queue?.job(JobHeaders(encoded.content), at: place),
+              record: record, job: log?.settings.queue?.job(JobHeaders(encoded.content), at: place),
               bytes: bytes)
           }
         }
