@@ -117,7 +117,11 @@ struct ReplayedLogs {
         found.settings == log.settings, found.stream.producers.last == log.producer,
         found.stream.order == log.order,
         found.removed.runs().flatMap(\.offsets) == log.removed.sorted()
-      else { return "the log \(found.name) differs" }
+      else {
+        let removed: [UInt64] = found.removed.runs().flatMap(\.offsets)
+        return "the log \(found.name) differs: it has \(found.offsets) without \(removed), "
+          + "expected \(logs[found.id]?.offsets ?? 0..<0) without \(logs[found.id]?.removed.sorted() ?? [])"
+      }
     }
     return fault
   }
