@@ -112,7 +112,7 @@ struct ReplayedLogs {
     else { return "its sums over the named logs are wrong" }
     for found in table.all {
       guard let log = logs[found.id],
-        table[log.name]?.id == (log.settings.isNotes ? nil : found.id),
+        log.settings.isNotes || table[log.name]?.id == found.id,
         found.offsets == log.offsets,
         found.settings == log.settings, found.stream.producers.last == log.producer,
         found.stream.order == log.order,
