@@ -90,7 +90,8 @@ package struct LogTable: Sendable, Equatable {
 
   /// - Parameter name: a valid name of a log.
   package subscript(name: String) -> NamedLog? {
-    hasBusy && busy?.name == name ? busy : names[name].flatMap { self[id: $0.id] }
+    hasBusy && busy?.name == name && busy?.isNotes == false
+      ? busy : names[name].flatMap { self[id: $0.id] }
   }
 
   /// Passes the logs after the name `after` whose names start with `prefix` to `body`, by name, until it returns false.
