@@ -158,10 +158,9 @@ def finished_jobs_leave_the_bucket_while_an_older_one_stays(cluster, bucket):
     true(await_state(leader).bytes > 1_000_000, "all jobs are uploaded")
     queue.handle(100)
     within(30, lambda: sum(bucket.list().values()) < 150_000, "the finished jobs leave the bucket")
-    if checks.scaled(brief=False, full=True):
-        await_tidy(leader, bucket)
-        with single(cluster, bucket.another_proxy(), restores=True) as drill:
-            equal(Client(drill).read("jobs"), [b"old"])
+    await_tidy(leader, bucket)
+    with single(cluster, bucket.another_proxy(), restores=True) as drill:
+        equal(Client(drill).read("jobs"), [b"old"])
     queue.client.delete("jobs")
 
 
