@@ -1,5 +1,6 @@
 """Runs Examples/queues/outbox.py with a real PostgreSQL. It installs that from conda-forge unless `initdb` is found."""
 
+# no test: it installs PostgreSQL
 # long:
 
 import contextlib
