@@ -131,7 +131,7 @@ def requests(path, end, member, rng):
     fields at their limits."""
     fields = list(shapes.paths(shapes.METHODS[path].input_type))
     leaves = [each for each in fields if not each[-1].message_type]
-    if not leaves or path.endswith("/Backup"):
+    if not leaves or path.endswith(("/Backup", "/DescribeQueue")):
         yield "no field", valid_request(path, end, member)
     for leaf in leaves:
         for value in values(leaf[-1]):
