@@ -5,6 +5,7 @@ package import LogAPI
 import Replication
 import LogState
 import Protobuf
+import Raft
 
 /// The methods of the service log.v1.Queues, on any server. The leader runs them all. Any thread.
 package struct QueueOperations: Sendable {
@@ -24,6 +25,7 @@ package struct QueueOperations: Sendable {
       let decoded: Request = try core.commands.decode(request)
       let name: String? = queue.map { decoded[keyPath: $0] }
       let rights: CallRights = try await admit(caller, to: actions(decoded) ?? method.actions, name)
+      if method == .list, await hasNoQueues() { return ListQueuesResponse().serialized() }
       return try await core.commands.anywhere(
         method.path, request, making: method.changes(of: name ?? "", by: request), by: caller,
         rights
@@ -74,6 +76,14 @@ package struct QueueOperations: Sendable {
         try await on.jobs(of: request.queue).redrive(request)
       }
     }
+  }
+
+  /// Only the counts of queues need the leader. So the web console of a cluster without any is not disturbed by an election.
+  private func hasNoQueues() async -> Bool {
+    if core.runner.logs.named.queueCount == 0, core.runner.status.leader != nil {
+      _ = await core.runner.linearizableEnd()
+    }
+    return core.runner.logs.named.queueCount == 0
   }
 
   /// All queues by name, for the metrics and the alarms. Empty unless this server leads, and can count them in time.
