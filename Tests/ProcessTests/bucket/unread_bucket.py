@@ -168,6 +168,8 @@ def the_default_log_keeps_the_place_of_its_last_record_through_an_outage(scene):
     scene.client.produce("default", *BATCH)
     for count in 19, 20:
         scene.handle("default", count)
+    # Retention drops evicted entries together with a closed segment, so packing must not take that first.
+    scene.node.flags[scene.node.flags.index("--storage-pack-after") + 1] = "1h"
     scene.evict()
     for _ in range(3):
         scene.client.produce("junk", bytes(600_000))
