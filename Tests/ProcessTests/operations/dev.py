@@ -111,7 +111,7 @@ def one_command_starts_a_cluster(work):
         dev.paste("distlog-client cluster health --wait && distlog-client cluster verify")
         usual, _, viewer = (folder / "policy.csv").read_text().partition("\n# The link to the page")
         equal(usual, (REPOSITORY / "certs/policy.csv").read_text(), "access rules")
-        equal(viewer.splitlines()[1:], [f"p, token:dev-viewer, *, {action}" for action in ["consume", "describe", "cluster.read", "group", "cursor", "produce", "create", "configure", "transaction"]])
+        equal(viewer.splitlines()[1:], [f"p, token:dev-viewer, *, {action}" for action in ["consume", "describe", "cluster.read", "group", "cursor", "produce", "create", "configure", "transaction", "work"]])
         for key in [*folder.glob("certs/*-key.pem"), folder / "curl.conf"]:
             equal(key.stat().st_mode & 0o777, 0o600, f"mode of {key.name}")
         equal(dev.curl(), {"offset": 2000})
