@@ -33,7 +33,7 @@ struct RecordCommand: Sendable {
   }
 
   func run(for work: some CommandWork) async throws {
-    let variables: RecordVariables = RecordVariables(work)
+    let variables = RecordVariables(work)
     if variables.lacksHeaders {
       notes.warnNow(
         "the headers of offset \(work.record.offset) of \(work.log) are too large for variables; --batch with --frame json passes them"
