@@ -18,8 +18,10 @@ extension GroupService {
           try await queues.run(method, request, by: caller)
         }
       })
+    guard method == .work else { return handler }
     // Workers that wait must not keep the other calls of their subject from starting.
-    if method == .work { (call.waitsOnPurpose, handler.isLimited) = (true, false) }
+    (call.waitsOnPurpose, handler.isLimited) = (true, false)
+    handler.lightExecutor = loop.operations.executor
     return handler
   }
 }

@@ -218,7 +218,7 @@ class AnyKafkaCall {
     guard !isOver else { return }
     let result = loop.eventLoop.makePromise(of: Value.self)
     result.futureResult.assumeIsolated().whenSuccess { if !self.isOver { done($0) } }
-    let task = Task(executorPreference: isLight ? loop.executor : nil) {
+    let task = Task(executorPreference: isLight ? loop.service.executor : nil) {
       result.succeed(await work())
     }
     cancellations.append { task.cancel() }

@@ -13,13 +13,11 @@ final class KafkaLoop {
   let service: ServiceLoop
   let configuration: KafkaServer.Configuration
   let readShares: ReadShares
-  let executor: LoopExecutor
 
   init(_ service: ServiceLoop, _ configuration: KafkaServer.Configuration) {
     self.service = service
     self.configuration = configuration
     readShares = ReadShares(service)
-    executor = LoopExecutor(service.eventLoop)
   }
 
   var eventLoop: any EventLoop { service.eventLoop }

@@ -8,6 +8,7 @@ package import NIOCore
 /// Confined to its event loop, except for methods marked "any thread".
 package final class ServiceLoop: @unchecked Sendable {
   package let eventLoop: any EventLoop
+  package let executor: LoopExecutor
 
   package let logWaiters: LogWaiters
   private(set) lazy var readReports = ReadReports(self, core)
@@ -35,6 +36,7 @@ package final class ServiceLoop: @unchecked Sendable {
   init(_ eventLoop: any EventLoop, _ core: LogServiceCore) {
     self.eventLoop = eventLoop
     self.core = core
+    executor = LoopExecutor(eventLoop)
     logWaiters = LogWaiters(eventLoop, core.runner)
     barrier = ReadBarrier(eventLoop, core.runner)
     answers = AnswerBarrier(eventLoop, core.runner)

@@ -34,6 +34,7 @@ struct WorkBody: Sendable {
   private var adjustments: Set<String> = []
 
   var waitMs: UInt32 { request.waitMs }
+  var takesFewJobs: Bool { source == .queue && request.records <= 16 }
 
   init(
     _ bytes: UnsafeRawBufferPointer, for source: WorkSource, _ name: String, _ limits: ServiceLimits

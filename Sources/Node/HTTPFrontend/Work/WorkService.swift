@@ -34,7 +34,8 @@ extension HTTPFrontend {
           reason: .outcomeUnknown, as: .deadlineExceeded,
           "the cluster has not answered in time: repeat the request"))
     }
-    reply.run { [gate] () throws(OperationError) -> [UInt8] in
+    let isLight: Bool = body.takesFewJobs && reply.request.body.readableBytes <= 4 << 10
+    reply.run(on: isLight ? loop.executor : nil) { [gate] () throws(OperationError) -> [UInt8] in
       defer { timer.cancel() }
       do throws(OperationError) {
         let (core, requester) = (loop.core, gate.requester(caller, at: address))
