@@ -28,9 +28,10 @@ package enum Action: String, CaseIterable, Sendable {
     [.clusterRead, .clusterAdmin, .metrics, .access].contains(self)
   }
 
-  /// The action with this name, compared by bytes: comparing a crafted text by Unicode's rules can take seconds.
+  /// The action with this name. Only short ASCII is compared: comparing a crafted text by Unicode's rules can take seconds.
   package init?(exactly name: String) {
-    guard let action = Self.allCases.first(where: { ExactName($0.rawValue) == ExactName(name) })
+    guard name.utf8.count <= 16, name.utf8.allSatisfy({ $0 < 0x80 }),
+      let action = Self(rawValue: name)
     else { return nil }
     self = action
   }
