@@ -33,6 +33,22 @@ import Testing
     #expect(!ids.drops(id, at: 10, written: 100))
   }
 
+  @Test func `ids in one table survive its growth, and the removal of their neighbors`() {
+    let all = (1...3_000 as ClosedRange<UInt64>).map {
+      JobID(low: ($0 % 700) &* 0x9E37_79B9_7F4A_7C15, high: $0 << 8)
+    }
+    var ids = JobIDs()
+    for (offset, id) in zip(UInt64(0)..., all) {
+      ids.add(id, at: offset)
+      if offset % 10 > 0 { ids.add(end(id), of: offset) }
+    }
+    #expect(all.allSatisfy { ids[$0] != nil })
+    while ids.endCount > 0 { ids.removeOldestEnd() }
+    for (offset, id) in zip(UInt64(0)..., all) {
+      #expect(ids[id] == (offset % 10 > 0 ? nil : .unfinished(offset: offset)))
+    }
+  }
+
   @Test func `an old end neither replaces nor removes a newer job with its id`() {
     var ids = JobIDs()
     ids.add(id, at: 20)
@@ -44,7 +60,7 @@ import Testing
 
   @Test func `ends are forgotten in their order`() {
     var ids = JobIDs()
-    let all = (1...3_000).map { JobID(low: $0, high: $0 % 3) }
+    let all = (1...3_000).map { JobID(low: $0 &* 0x9E37_79B9_7F4A_7C15, high: $0 % 3) }
     for id in all { ids.add(end(id), of: id.low) }
     for id in all {
       #expect(ids.oldestEnd == end(id) && ids[id] == .ended(end(id)))

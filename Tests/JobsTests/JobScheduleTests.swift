@@ -41,6 +41,34 @@ import Testing
     }
   }
 
+  @Test func `a large backlog comes by second and then by offset, and none of it early`() {
+    let second: UInt64 = 1 << 30
+    var jobs = (0..<3_000 as Range<UInt64>).map {
+      let due = second + $0 * 2_654_435_761 % (3 * second)
+      return WaitingJob(
+        RecordPlace(offset: $0, bytes: 1), id: .missing, due: due, isImmediate: false)
+    }
+    var schedule = JobSchedule()
+    for job in jobs { schedule.add(job) }
+    let hasMore = schedule.sortBacklog(at: 3 * second - 1, step: 1_000)
+    #expect(hasMore)
+    while schedule.sortBacklog(at: 3 * second - 1, step: 100) {}
+    for job in jobs.prefix(751) { schedule.withdraw(job.place.offset, due: job.due) }
+    jobs.removeFirst(751)
+    for time in [0, second * 3 / 2, second * 7 / 2] {
+      #expect(schedule.delayedCount(at: time) == jobs.count { $0.due > time })
+    }
+    #expect(schedule.first(at: second - 1) == nil)
+    #expect(schedule.nextDue(after: second - 1).map { $0 / second } == 1)
+    var taken: [WaitingJob] = []
+    while let job = schedule.first(at: 3 * second - 1) {
+      schedule.removeFirst(job)
+      taken.append(job)
+    }
+    let expected = jobs.filter { $0.due / second == 1 } + jobs.filter { $0.due / second == 2 }
+    #expect(taken == expected)
+  }
+
   @Test func `a job without a delay is due even if the clock has gone back`() {
     var schedule = JobSchedule()
     let job = WaitingJob(RecordPlace(offset: 0, bytes: 1), id: .missing, due: 50, isImmediate: true)
@@ -48,6 +76,6 @@ import Testing
     schedule.add(
       WaitingJob(RecordPlace(offset: 1, bytes: 1), id: .missing, due: 20, isImmediate: false))
     #expect(schedule.first(at: 10) == job)
-    #expect(schedule.nextDue == 20)
+    #expect(schedule.nextDue(after: 10) == 20)
   }
 }

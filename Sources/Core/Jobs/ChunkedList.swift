@@ -1,4 +1,4 @@
-/// A first-in, first-out list of millions of elements that never copies them all. Each element keeps its number.
+/// A list of millions of elements that never copies them all. Each element keeps its number.
 struct ChunkedList<Element: Sendable>: Sendable {
   private static var chunkSize: Int { 1_024 }
 
@@ -9,7 +9,8 @@ struct ChunkedList<Element: Sendable>: Sendable {
   var first: Element? { numbers.isEmpty ? nil : self[numbers.lowerBound] }
 
   subscript(number: Int) -> Element {
-    chunks[number / Self.chunkSize - numbers.lowerBound / Self.chunkSize][number % Self.chunkSize]
+    get { chunks[chunk(of: number)][number % Self.chunkSize] }
+    set { chunks[chunk(of: number)][number % Self.chunkSize] = newValue }
   }
 
   mutating func append(_ element: Element) {
@@ -21,5 +22,15 @@ struct ChunkedList<Element: Sendable>: Sendable {
   mutating func removeFirst() {
     numbers.removeFirst()
     if numbers.lowerBound % Self.chunkSize == 0 { chunks.removeFirst() }
+  }
+
+  mutating func removeLast() -> Element {
+    numbers.removeLast()
+    defer { if numbers.upperBound % Self.chunkSize == 0 { chunks.removeLast() } }
+    return chunks[chunks.count - 1].removeLast()
+  }
+
+  private func chunk(of number: Int) -> Int {
+    number / Self.chunkSize - numbers.lowerBound / Self.chunkSize
   }
 }

@@ -55,17 +55,17 @@ package struct JobHeaders {
       default: try reader.skip(tag)
       }
     }
-    if Self.matches(name, Self.idName) {
+    if Self.matches(name, "distlog-id") {
       if id != nil { flaw = "it has \(Self.idName) twice" }
       id = value
       guard !(1...Self.maxIDBytes).contains(value.count) || !Self.isText(value) else { return }
       flaw = "\(Self.idName) must be 1 to \(Self.maxIDBytes) bytes of UTF-8"
-    } else if Self.matches(name, Self.delayName) {
+    } else if Self.matches(name, "distlog-delay") {
       if delay != nil { flaw = "it has \(Self.delayName) twice" }
       delay = Self.duration(value)
       guard delay == nil else { return }
       flaw = "\(Self.delayName) must be a duration with a unit, as in 1500ms, 90s, 10m, 1h30m or 7d"
-    } else if Self.matches(name, Self.atName) {
+    } else if Self.matches(name, "distlog-at") {
       if at != nil { flaw = "it has \(Self.atName) twice" }
       at = value.count <= 64 ? CalendarTime.parse(String(decoding: value, as: UTF8.self)) : nil
       guard at == nil else { return }
@@ -74,9 +74,12 @@ package struct JobHeaders {
   }
 
   /// Ignores case: a header that is missed would make its job run early, or twice.
-  private static func matches(_ name: UnsafeRawBufferPointer, _ known: String) -> Bool {
-    name.count == known.utf8.count
-      && name.elementsEqual(known.utf8) { $0 == $1 || $0 &+ 32 == $1 && $1 != UInt8(ascii: "-") }
+  private static func matches(_ name: UnsafeRawBufferPointer, _ known: StaticString) -> Bool {
+    name.count == known.utf8CodeUnitCount
+      && name.indices.allSatisfy { (place: Int) -> Bool in
+        let (byte, lower): (UInt8, UInt8) = (name[place], known.utf8Start[place])
+        return byte == lower || byte &+ 32 == lower && lower != UInt8(ascii: "-")
+      }
   }
 
   private static func isText(_ bytes: UnsafeRawBufferPointer) -> Bool {
@@ -85,44 +88,40 @@ package struct JobHeaders {
 
   /// Numbers with the units ms, s, m, min, h, d or w. Zero needs no unit.
   private static func duration(_ text: UnsafeRawBufferPointer) -> UInt64? {
-    var (rest, total): (Slice<UnsafeRawBufferPointer>, UInt64) = (text[...], 0)
-    func take(_ range: ClosedRange<UInt8>) -> Slice<UnsafeRawBufferPointer> {
-      let found: Slice<UnsafeRawBufferPointer> = rest.prefix { range.contains($0) }
-      rest = rest.dropFirst(found.count)
-      return found
+    var (next, total): (Int, UInt64) = (0, 0)
+    func take(_ range: ClosedRange<UInt8>) -> UnsafeRawBufferPointer {
+      let start: Int = next
+      while next < text.count, range.contains(text[next]) { next += 1 }
+      return UnsafeRawBufferPointer(start: text.baseAddress.map { $0 + start }, count: next - start)
     }
     let (digits, space): (ClosedRange<UInt8>, ClosedRange<UInt8>) = (0x30...0x39, 0x20...0x20)
     _ = take(space)
     repeat {
-      let whole: Slice<UnsafeRawBufferPointer> = take(digits)
+      let whole: UnsafeRawBufferPointer = take(digits)
       guard (1...15).contains(whole.count) else { return nil }
-      let fraction: Slice<UnsafeRawBufferPointer>? =
-        rest.first == UInt8(ascii: ".") ? rest.dropFirst().prefix { digits.contains($0) } : nil
-      if let fraction { rest = rest.dropFirst(1 + fraction.count) }
+      if next < text.count, text[next] == UInt8(ascii: ".") { next += 1 }
+      let fraction: UnsafeRawBufferPointer = take(digits)
       _ = take(space)
-      let name: Slice<UnsafeRawBufferPointer> = take(0x61...0x7A)
+      let name: UnsafeRawBufferPointer = take(0x61...0x7A)
       _ = take(space)
       guard var unit = unit(name) else { return text.elementsEqual("0".utf8) ? 0 : nil }
       let count: UInt64 = whole.reduce(0) { 10 * $0 + UInt64($1 - 0x30) }
       guard count <= (maxDelay - min(maxDelay, total)) / unit else { return nil }
       total += count * unit
-      for digit in fraction ?? text[..<0] {
+      for digit in fraction {
         unit /= 10
         total += UInt64(digit - 0x30) * unit
       }
-    } while !rest.isEmpty
+    } while next < text.count
     return total <= maxDelay ? total : nil
   }
 
-  private static func unit(_ name: Slice<UnsafeRawBufferPointer>) -> UInt64? {
-    switch String(decoding: UnsafeRawBufferPointer(rebasing: name), as: UTF8.self) {
-    case "ms": 1_000_000
-    case "s": 1_000_000_000
-    case "m", "min": 60_000_000_000
-    case "h": 3_600_000_000_000
-    case "d": 86_400_000_000_000
-    case "w": 604_800_000_000_000
-    default: nil
-    }
+  private static func unit(_ name: UnsafeRawBufferPointer) -> UInt64? {
+    if matches(name, "ms") { return 1_000_000 }
+    if matches(name, "s") { return 1_000_000_000 }
+    if matches(name, "m") || matches(name, "min") { return 60_000_000_000 }
+    if matches(name, "h") { return 3_600_000_000_000 }
+    if matches(name, "d") { return 86_400_000_000_000 }
+    return matches(name, "w") ? 604_800_000_000_000 : nil
   }
 }

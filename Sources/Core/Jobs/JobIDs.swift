@@ -25,7 +25,7 @@ package struct JobIDs: Sendable {
   private static let tableCount: Int = 256
 
   /// A job's offset, or the complement of a number in `ends`.
-  private var tables: [[JobID: Int]] = []
+  private var tables: [JobIDTable] = []
   private var ends = ChunkedList<End>()
 
   package init() {}
@@ -60,16 +60,13 @@ package struct JobIDs: Sendable {
   package mutating func removeOldestEnd() {
     guard let id = ends.first?.id else { return }
     let table: Int = Self.table(of: id)
-    if tables[table][id] == ~ends.numbers.lowerBound { tables[table][id] = nil }
-    if tables[table].capacity > 8 * tables[table].count + 64 {
-      tables[table] = tables[table].filter { _ in true }
-    }
+    if tables[table][id] == ~ends.numbers.lowerBound { tables[table].remove(id) }
     ends.removeFirst()
   }
 
   private mutating func set(_ id: JobID, _ value: Int) {
-    if tables.isEmpty { tables = Array(repeating: [:], count: Self.tableCount) }
-    tables[Self.table(of: id)][id] = value
+    if tables.isEmpty { tables = Array(repeating: JobIDTable(), count: Self.tableCount) }
+    tables[Self.table(of: id)].set(id, value)
   }
 
   private static func table(of id: JobID) -> Int { Int(id.high % UInt64(tableCount)) }

@@ -6,36 +6,48 @@ package struct JobSchedule: Sendable {
   private var plain: ArraySlice<WaitingJob> = []
   /// The jobs with an id that are due at once, by offset.
   private var identified = ChunkedList<WaitingJob>()
-  /// A binary heap, with the earliest job first.
-  private var timed: [WaitingJob] = []
-  /// The due times of the jobs in `timed` that are gone, by offset.
+  private var timed = JobHeap(ignoredBits: 0)
+  /// Timed jobs that are due. Those of about one second come by offset, or each would decompress a block of its own.
+  private var backlog = JobHeap(ignoredBits: 30)
+  /// No job in `backlog` is due later.
+  private var backlogDue: UInt64 = 0
+  /// The due times of the timed jobs that are gone, by offset.
   private var withdrawn: [UInt64: UInt64] = [:]
 
   package init() {}
 
   package var plainCount: Int { plain.count }
   package var firstPlainOffset: UInt64? { plain.first?.place.offset }
-  /// When the next timed job is due.
-  package var nextDue: UInt64? { timed.first?.due }
+
+  /// When the next timed job is due, if that is after `time`.
+  package func nextDue(after time: UInt64) -> UInt64? {
+    [timed.first, backlog.first].compactMap(\.?.due).filter { $0 > time }.min()
+  }
 
   package mutating func addPlain(_ jobs: [WaitingJob]) { plain = (Array(plain) + jobs)[...] }
 
   package mutating func add(_ job: WaitingJob) {
-    guard !job.isImmediate else { return identified.append(job) }
-    timed.append(job)
-    timed.withUnsafeMutableBufferPointer { heap in
-      var place: Int = heap.count - 1
-      while place > 0, job.precedes(heap[(place - 1) / 2]) {
-        (heap[place], place) = (heap[(place - 1) / 2], (place - 1) / 2)
-      }
-      heap[place] = job
+    if job.isImmediate { identified.append(job) } else { timed.add(job) }
+  }
+
+  /// Moves up to `step` due jobs to the backlog. Fewer timed jobs than that keep their exact order.
+  /// - Returns: whether it has moved so many.
+  package mutating func sortBacklog(at time: UInt64, step: Int) -> Bool {
+    guard timed.count >= step else { return false }
+    for _ in 0..<step {
+      guard let job = timed.first, job.due <= time else { return false }
+      timed.removeFirst()
+      backlogDue = backlog.count == 0 ? job.due : max(backlogDue, job.due)
+      backlog.add(job)
     }
+    return true
   }
 
   /// The job that `removeFirst` removes; nil if none is due.
   package func first(at time: UInt64) -> WaitingJob? {
     var first: WaitingJob? = plain.first
     if let job = identified.first, first.map(job.precedes) != false { first = job }
+    if let job = backlog.first, job.due <= time, first.map(job.precedes) != false { first = job }
     if let job = timed.first, job.due <= time, first.map(job.precedes) != false { first = job }
     return first
   }
@@ -48,40 +60,24 @@ package struct JobSchedule: Sendable {
     if !withdrawn.isEmpty, withdrawn[job.place.offset] == job.due {
       withdrawn[job.place.offset] = nil
     }
-    timed.swapAt(0, timed.count - 1)
-    timed.removeLast()
-    sink(0)
-    if timed.capacity > 4 * timed.count + 1_024 { timed = timed.map(\.self) }
+    if backlog.first == job { backlog.removeFirst() } else { timed.removeFirst() }
   }
 
   /// Notes that a timed job is gone. So a cancelled job that was due in a year is not counted, and keeps no memory.
   package mutating func withdraw(_ offset: UInt64, due: UInt64) {
     withdrawn[offset] = due
-    guard withdrawn.count > timed.count / 4 else { return }
-    timed.removeAll { [withdrawn] in withdrawn[$0.place.offset] != nil }
-    withdrawn = [:]
-    for place in (0..<timed.count / 2).reversed() { sink(place) }
+    guard withdrawn.count > (timed.count + backlog.count) / 4 else { return }
+    let gone: [UInt64: UInt64] = exchange(&withdrawn, with: [:])
+    timed.removeAll { gone[$0.place.offset] != nil }
+    backlog.removeAll { gone[$0.place.offset] != nil }
   }
 
-  /// How many jobs are not due yet. Takes time for each timed one that is due.
+  /// How many jobs are not due yet.
   package func delayedCount(at time: UInt64) -> Int {
-    func due(below place: Int) -> Int {
-      guard place < timed.count, timed[place].due <= time else { return 0 }
-      return 1 + due(below: 2 * place + 1) + due(below: 2 * place + 2)
-    }
-    return max(0, timed.count - due(below: 0) - withdrawn.values.count { $0 > time })
-  }
-
-  private mutating func sink(_ start: Int) {
-    timed.withUnsafeMutableBufferPointer { heap in
-      var place: Int = start
-      while case var child = 2 * place + 1, child < heap.count {
-        if child + 1 < heap.count, heap[child + 1].precedes(heap[child]) { child += 1 }
-        guard heap[child].precedes(heap[place]) else { break }
-        heap.swapAt(place, child)
-        place = child
-      }
-    }
+    // The clock may have gone back.
+    let early: Int = time < backlogDue ? backlog.count - backlog.dueCount(at: time) : 0
+    let waiting: Int = timed.count - timed.dueCount(at: time) + early
+    return max(0, waiting - withdrawn.values.count { $0 > time })
   }
 }
 

@@ -200,12 +200,12 @@ final class QueueCoordinator: Coordinator {
     addCommands(among: arrivals, to: queue, mark, at: now)
     edit.runCommands(at: clock, &write)
     edit.serveWorkers(among: arrivals, mark, &write)
-    var hasMore: Bool = false
+    var hasMore: Bool = queue.index.schedule.sortBacklog(at: clock, step: limits.scanRecords / 4)
     if write.takesCommands {
       edit.expireLeases(&write)
       if !settings.isPaused { edit.grantJobs(at: clock, &write) }
       let share: Int = max(limits.endedIDs - (endedIDs - ends), limits.endedIDs / queues.count)
-      hasMore = edit.cleanIDs(at: clock, maxIDs: share)
+      if edit.cleanIDs(at: clock, maxIDs: share) { hasMore = true }
       edit.flush(to: &write.builder)
     }
     for waiter in queue.waiters.removeExpired(at: now, queue.index) {
@@ -237,7 +237,7 @@ final class QueueCoordinator: Coordinator {
     var next: Instant = queue.commands.reduce(queue.waiters.due) { min($0, $1.deadline) }
     // A time in the past would look as if this server had stood still.
     if hasRoom { next = min(next, max(now, queue.leases.due)) }
-    if !queue.waiters.isEmpty, let time = index.schedule.nextDue, time > clock {
+    if !queue.waiters.isEmpty, let time = index.schedule.nextDue(after: clock) {
       next = min(next, now + min(time - clock, Self.maxInterval))
     }
     let isIdle: Bool =

@@ -11,7 +11,7 @@ struct WaitingWorkers {
     /// Its answer if no job comes.
     let grant: QueueGrant
     let deadline: Instant
-    /// It is not told that there is no job before these are scanned.
+    /// It gets no empty answer before these are scanned.
     let mark: QueueIndex.Mark
   }
 
