@@ -170,6 +170,8 @@ package final class HTTPFrontend: Sendable {
     case ("GET", "/v1/group"): try group(reply, caller)
     case ("GET", "/v1/letters"): try letters(reply, caller)
     case ("GET", "/v1/openapi.json"): reply.json(from: { OpenAPIDocument.text })
+    case (_, let path) where path.hasPrefix(WorkSource.queue.prefix):
+      throw .noPage(path, "/v1/records/<queue> to add a job, /v1/queues/<queue>/work to take one")
     default:
       refuse(
         reply, pages: "/", "/ui", "/v1/stream/<log>", "/v1/records/<log>", "/v1/cursors/<log>",

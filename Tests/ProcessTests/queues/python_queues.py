@@ -120,6 +120,7 @@ def a_refused_job_writes_nothing(_: clusters.Cluster, client: Client) -> None:
     raises(ValueError, lambda: client.produce("a", "b", log="small", id="a"), "one job")
     raises(ValueError, lambda: client.produce("", log="small", delay=1, at=datetime.datetime.now()), "not both")
     raises(ValueError, lambda: client.produce("", log="small", delay=float("nan")), "`delay` is nan")
+    raises(ValueError, lambda: client.produce("", log="small", delay=datetime.datetime.now().timestamp() + 600), "as `at`")
     raises(TypeError, lambda: client.create_queue("wrong", attempts=1), "max_attempts")
     raises(TypeError, lambda: client.discard_jobs("small", "one-id"), "list")
     raises(DistlogError, lambda: client.delete_queue("plain"), "NOT_A_QUEUE")

@@ -12,6 +12,7 @@ Delay = float | datetime.timedelta
 """How long a job waits: seconds, or a timedelta."""
 
 ID_HEADER: str = "distlog-id"
+_LEAST_TIMESTAMP: int = 1_000_000_000
 _DELAY_HEADER: str = "distlog-delay"
 _AT_HEADER: str = "distlog-at"
 _MAX_ID_BYTES: int = 256
@@ -70,4 +71,6 @@ def _schedule(delay: Delay | None, at: datetime.datetime | None) -> dict[str, by
         raise TypeError(f"`delay` is a number of seconds or a timedelta, not {type(delay).__name__}")
     if not 0 <= seconds <= _MAX_DELAY:
         raise ValueError(f"`delay` is {seconds} seconds, not 0 to a hundred years")
+    if seconds >= _LEAST_TIMESTAMP and not isinstance(delay, datetime.timedelta):
+        raise ValueError(f"`delay` is {seconds} seconds, which looks like a time: pass a datetime as `at`")
     return {_DELAY_HEADER: b"%dms" % math.ceil(seconds * 1000)}
