@@ -41,7 +41,7 @@ extension Simulation {
     if verdict.profile != .topics, verdict.profile != .queues, !verdict.profile.hasKeyedLogs {
       settings.sequenceLimits = SequenceClients.limits
     }
-    var groups: GroupLimits = GroupLimits()
+    var groups = GroupLimits()
     groups.offsetRetention = KafkaBatchJob.retention
     settings.useCoordinators(groups: groups, queues: QueueClients.limits(seed: options.seed))
     settings.maintenance.packs = options.packs || hasFiniteDisks

@@ -6,7 +6,7 @@ import Raft
 import Replication
 import SimulatedDisk
 
-/// Compares what a client of the queues is told with the committed entries.
+/// Compares the answers to a client of the queues with the committed entries.
 struct AnswerChecker {
   /// A worker that has waited for so long gets a job if one is ready. A new leader has read the queue by then.
   static let longWaitMs: UInt32 = 400

@@ -29,7 +29,7 @@ struct QueueClients {
   /// The least work that was left since the faults have ended, and since when; nil before.
   private var backlog: (count: Int, since: UInt64)?
   /// The cluster's time at the last step with a leader.
-  private var time: UInt64 = UInt64(WallClock.start)
+  private var time = UInt64(WallClock.start)
 
   init(seed: UInt64) {
     random = SeededRandom(seed: ~seed)

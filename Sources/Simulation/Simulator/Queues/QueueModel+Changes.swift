@@ -161,7 +161,7 @@ extension QueueModel {
     let heir: UInt64? = outputs.first {
       book.sent[Int($0)].log == name && book.sent[Int($0)].id == job.sent.id
     }
-    let window: UInt64 = UInt64(settings.effective.idWindowMs) * 1_000_000
+    let window = UInt64(settings.effective.idWindowMs) * 1_000_000
     let frees: Bool? = fates.contains(.cancelled) ? (fates.count == 1 ? true : nil) : heir != nil
     let end = IDModel.End(
       index: entry.index, until: entry.stamp.clusterTime.map { $0 + window }, freesID: frees,

@@ -62,7 +62,7 @@ struct QueueOperator {
   }
 
   private mutating func ask(_ queue: QueueModel) -> QueueRequest.Action {
-    let recent: UInt64 = UInt64(max(0, queue.labels.count - random.below(20)))
+    let recent = UInt64(max(0, queue.labels.count - random.below(20)))
     switch random.below(5) {
     case 0: return .find([.offset(recent)])
     case 1:
