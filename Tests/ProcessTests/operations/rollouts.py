@@ -60,7 +60,8 @@ def a_server_serves_on_until_the_one_that_is_down_is_back(workspace):
     true("draining" not in held.log(), "it has begun to stop")
     down.start()
     equal(exit_code(held), 0, "exit code")
-    equal([value for _, value in clusters.read_all(down)], [b"during the hold"], "the records of the server that was down")
+    found = within(HANG, lambda: clusters.read_all(down), "the server that was down learns of the commit")
+    equal([value for _, value in found], [b"during the hold"], "its records")
 
 
 @check
