@@ -18,6 +18,7 @@ if [ "${2:-}" != long ]; then
   simulate --seconds 10 --seeds 8 --profile compaction
   simulate --seconds 8 --seed 9 --seeds 4 --profile transactions
   simulate --seconds 10 --seeds 6 --profile queues
+  simulate --seconds 10 --seed 2000000006 --seeds 2 --profile queues # with a bucket
   simulate --seconds 10 --seeds 5 --profile bucket
   simulate --seconds 8 --nodes 3 --seed 13 --seeds 1 --profile bucket # a snapshot skips evicted entries
   simulate --seconds 10 --seeds 10 --profile prefix
@@ -38,7 +39,7 @@ simulate --seconds 20 --seeds 20 --profile producers
 simulate --seconds 20 --seeds 40 --profile topics
 simulate --seconds 20 --seeds 100 --profile compaction
 simulate --seconds 20 --seeds 100 --profile transactions
-simulate --seconds 20 --seeds 100 --profile queues
+simulate --seconds 20 --seed 2000000000 --seeds 100 --profile queues
 simulate --seconds 20 --seeds 100 --profile bucket
 simulate --seconds 20 --seeds 200 --profile prefix
 simulate --seconds 20 --seeds 100 --profile slow

@@ -47,10 +47,14 @@ package enum Profile: String, CaseIterable, Codable, Sendable {
   case slow
   /// Hanging disks and stopping servers, during changes of the members and of the leader.
   case sick
-  /// Queues with their producers, workers and operator, under the faults of another profile: `QueueClients`. One run in four has those of `history`.
+  /// Queues with their producers, workers and operator, under the faults of another profile: `QueueClients`. One run in four has those of `history`, and one a bucket.
   case queues
 
   var hasKeyedLogs: Bool { self == .compaction || self == .transactions || self == .bucket }
+
+  func hasBucket(seed: UInt64) -> Bool {
+    self == .bucket || self == .queues && seed >= 2_000_000_000 && seed / 2 % 4 == 3
+  }
 
   /// Whether it adds clients, which need the latest feature level, to the faults of another profile.
   var addsClients: Bool {
@@ -93,10 +97,9 @@ extension Plan {
 
   /// Plans faults for `nodes` voters over `duration` nanoseconds. The last 4 s have no faults.
   init(
-    _ profile: Profile, nodes: Int, duration: UInt64, leadersMayLag: Bool,
+    _ profile: Profile, nodes: Int, duration: UInt64, leadersMayLag: Bool, hasBucket: Bool,
     random: inout SeededRandom
   ) {
-    let hasBucket: Bool = profile == .bucket
     let hasTrials: Bool = profile == .slow
     var profile: Profile = profile
     if leadersMayLag, profile.addsClients, random.oneIn(4) { profile = .slow }

@@ -88,16 +88,17 @@ package struct Simulation {
       profile == .producers ? SequenceClients(seed: options.seed) : nil
     group = profile == .groups ? GroupClients(seed: options.seed) : nil
     queues = profile == .queues ? QueueClients(seed: options.seed) : nil
+    let hasBucket: Bool = profile.hasBucket(seed: options.seed)
     var plan =
       options.plan
       ?? Plan(
         profile, nodes: options.nodes, duration: options.duration,
-        leadersMayLag: options.leadersMayLag, random: &planRandom)
+        leadersMayLag: options.leadersMayLag, hasBucket: hasBucket, random: &planRandom)
     if options.packs, options.plan == nil { plan.conditions.prepareForPacking(options) }
     self.plan = plan
     verdict = Verdict(seed: options.seed, nodes: options.nodes, profile: profile)
     let total = options.nodes + plan.conditions.spares
-    bucket = profile == .bucket ? SimulatedBucket(seed: options.seed, nodes: total) : nil
+    bucket = hasBucket ? SimulatedBucket(seed: options.seed, nodes: total) : nil
     network = Network(nodes: total, random: networkRandom)
     // Reports of fitness rely on the order within a stream.
     network.keepsOrder = profile == .sick

@@ -4,7 +4,7 @@ import Maintenance
 import Replication
 import Raft
 
-/// The state of the profiles `bucket` and `prefix`. It has a random stream of its own.
+/// The state of the runs with a bucket. It has a random stream of its own.
 final class SimulatedBucket {
   /// Work of a node's threads for the bucket, or its result.
   enum Event {

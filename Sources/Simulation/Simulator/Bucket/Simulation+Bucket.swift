@@ -153,6 +153,7 @@ extension EventQueue.Event {
     case .consumer, .namedLogs, .keyedLogs, .nemesis, .compact, .bucketTick, .bucket(_, _, .upload),
       .bucket(_, _, .read):
       true
+    case .readForCoordinator(_, _, let read): read.reach == .bucket
     default: false
     }
   }

@@ -162,7 +162,8 @@ extension Simulation {
         throw Breach("offset \(offset) has changed")
       }
     }
-    for log in node.applied.logs.all where !KeyedClients.owns(log.name) {
+    for log in node.applied.logs.all where log.belongsToQueue { try checkCount(of: log, reader) }
+    for log in node.applied.logs.all where !KeyedClients.owns(log.name) && !log.belongsToQueue {
       var cursor: LogCursor = LogCursor(nextOffset: log.offsets.lowerBound)
       while case let offset = cursor.nextOffset, offset < log.offsets.upperBound {
         var records: [Record] = []
@@ -178,6 +179,17 @@ extension Simulation {
     try keyed?.model.follow(watcher.oracle)
     guard let model = keyed?.model.abortingOpen(asOf: index) else { return }
     try KeyedReader(node.engine, node.applied.logs, known: index...index).readAll(model)
+  }
+
+  private func checkCount(of log: NamedLog, _ reader: LogReader<SimulatedDisk>) throws {
+    var (cursor, count): (LogCursor, Int) = (LogCursor(nextOffset: 0), 0)
+    while try reader.read(
+      &cursor, of: log.parts, limit: .max, maxRecords: .max, maxBytes: .max, { count += $0.count })
+      == .run
+    {}
+    guard count == log.records else {
+      throw Breach("\(log.name) has \(count) records, not \(log.records)")
+    }
   }
 
   // MARK: Progress

@@ -29,14 +29,14 @@ extension Simulation {
     if let reach = pending.reach {
       let isDone: Bool = read.perform(
         LogReader(replica.engine, reach: max(reach, .disk)), reach: reach)
+      if let failure = read.failure {
+        note("n\(node + 1) cannot read for a coordinator: \(failure)")
+        failedToRead(node, failure)
+      }
       return begin(
         PendingRead(read: read, reach: isDone ? nil : reach == .memory ? .disk : .bucket), node)
     }
-    if let failure = read.failure {
-      note("n\(node + 1) cannot read for a coordinator: \(failure)")
-      noteTrouble(until: now + Plan.second / 4)
-      failedToRead(node, failure)
-    }
+    if read.failure != nil { noteTrouble(until: now + Plan.second / 4) }
     carryOut(node, replica.finish(read, at: instant))
     endTurn(node)
   }
