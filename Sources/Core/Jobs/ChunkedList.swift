@@ -1,6 +1,6 @@
 /// A list of millions of elements that never copies them all. Each element keeps its number.
 struct ChunkedList<Element: Sendable>: Sendable {
-  private static var chunkSize: Int { 1_024 }
+  private static var chunkSize: Int { 16_384 }
 
   /// Invariant: the first chunk has the element with the number `numbers.lowerBound`, at its remainder by `chunkSize`.
   private var chunks: [[Element]] = []
@@ -14,7 +14,10 @@ struct ChunkedList<Element: Sendable>: Sendable {
   }
 
   mutating func append(_ element: Element) {
-    if numbers.upperBound % Self.chunkSize == 0 { chunks.append([]) }
+    if numbers.upperBound % Self.chunkSize == 0 {
+      chunks.append([])
+      if chunks.count > 1 { chunks[chunks.count - 1].reserveCapacity(Self.chunkSize) }
+    }
     chunks[chunks.count - 1].append(element)
     numbers = numbers.lowerBound..<numbers.upperBound + 1
   }

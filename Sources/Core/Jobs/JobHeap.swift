@@ -1,5 +1,8 @@
-/// A binary heap of jobs, by their due time and then by offset. Growth never copies them all.
+/// A heap of jobs, by their due time and then by offset. Growth never copies them all.
 struct JobHeap: Sendable {
+  /// The children of a job. Each level of a large heap misses the processor's cache.
+  private static let width: Int = 4
+
   private var jobs = ChunkedList<WaitingJob>()
   /// So many low bits of the due times do not count.
   private let ignoredBits: UInt64
@@ -12,8 +15,8 @@ struct JobHeap: Sendable {
   mutating func add(_ job: WaitingJob) {
     var place: Int = count
     jobs.append(job)
-    while place > 0, case let parent = jobs[(place - 1) / 2], precedes(job, parent) {
-      (jobs[place], place) = (parent, (place - 1) / 2)
+    while place > 0, case let parent = (place - 1) / Self.width, precedes(job, jobs[parent]) {
+      (jobs[place], place) = (jobs[parent], parent)
     }
     jobs[place] = job
   }
@@ -21,6 +24,14 @@ struct JobHeap: Sendable {
   mutating func removeFirst() {
     let last: WaitingJob = jobs.removeLast()
     if count > 0 { sink(last, from: 0) }
+  }
+
+  /// Removes any job that is due. The last one costs least.
+  mutating func removeDue(at time: UInt64) -> WaitingJob? {
+    guard let first, first.due <= time else { return nil }
+    if jobs[count - 1].due <= time { return jobs.removeLast() }
+    removeFirst()
+    return first
   }
 
   mutating func removeAll(where isGone: (WaitingJob) -> Bool) {
@@ -33,25 +44,30 @@ struct JobHeap: Sendable {
         place += 1
       }
     }
-    for place in (0..<count / 2).reversed() { sink(jobs[place], from: place) }
+    for place in (0..<count).reversed() { sink(jobs[place], from: place) }
   }
 
   /// Takes time for each job that it counts.
   func dueCount(at time: UInt64, below place: Int = 0) -> Int {
     guard place < count, case let due = jobs[place].due, due >> ignoredBits <= time >> ignoredBits
     else { return 0 }
-    return (due <= time ? 1 : 0) + dueCount(at: time, below: 2 * place + 1)
-      + dueCount(at: time, below: 2 * place + 2)
+    return children(of: place).reduce(due <= time ? 1 : 0) { $0 + dueCount(at: time, below: $1) }
   }
 
   private mutating func sink(_ job: WaitingJob, from start: Int) {
     var place: Int = start
-    while case var child = 2 * place + 1, child < count {
-      if child + 1 < count, precedes(jobs[child + 1], jobs[child]) { child += 1 }
-      guard case let next = jobs[child], precedes(next, job) else { break }
-      (jobs[place], place) = (next, child)
+    while true {
+      var (least, from): (WaitingJob, Int) = (job, place)
+      for child in children(of: place) {
+        if case let other = jobs[child], precedes(other, least) { (least, from) = (other, child) }
+      }
+      jobs[place] = least
+      guard exchange(&place, with: from) != from else { return }
     }
-    jobs[place] = job
+  }
+
+  private func children(of place: Int) -> Range<Int> {
+    min(count, Self.width * place + 1)..<min(count, Self.width * (place + 1) + 1)
   }
 
   private func precedes(_ job: WaitingJob, _ other: WaitingJob) -> Bool {

@@ -35,8 +35,7 @@ package struct JobSchedule: Sendable {
   package mutating func sortBacklog(at time: UInt64, step: Int) -> Bool {
     guard timed.count >= step else { return false }
     for _ in 0..<step {
-      guard let job = timed.first, job.due <= time else { return false }
-      timed.removeFirst()
+      guard let job = timed.removeDue(at: time) else { return false }
       backlogDue = backlog.count == 0 ? job.due : max(backlogDue, job.due)
       backlog.add(job)
     }

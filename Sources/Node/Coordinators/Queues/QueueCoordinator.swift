@@ -189,6 +189,7 @@ final class QueueCoordinator: Coordinator {
       return
     }
     queue.settings = settings.effective
+    queue.index.judge()
     if !write.takesCommands || now.since(queue.due) > Self.maxInterval {
       queue.leases.renewAll(at: now)
     }

@@ -40,6 +40,9 @@ final class QueueIndex {
   /// `plainFrom` when this index was made.
   private let plainStart: UInt64
   private var scans: (all: QueueScan?, plain: QueueScan?) = (nil, nil)
+  /// A finished scan for `judge`, and how far the scans before it have come.
+  private var unjudged: QueueScan?
+  private var judged = Mark(jobs: 0, notes: 0)
   /// Where the jobs ended when this index was made, and those among them that earlier leaders have handed out.
   private var inherited: (end: UInt64, jobs: Set<UInt64>)
   /// The notes of the jobs that were leased at that time.
@@ -63,11 +66,11 @@ final class QueueIndex {
   /// With fewer plain jobs in `schedule`, more are read. By default, they fill two of the largest batches.
   private var plainAhead: Int { max(1, scanRecords / 8) }
   /// The ids of the jobs before this offset have been compared.
-  var judgedEnd: UInt64 { jobCursor.nextOffset }
+  var judgedEnd: UInt64 { judged.jobs }
 
   /// Whether `schedule` has a due job, if there is one before the mark.
   func hasScanned(_ mark: Mark) -> Bool {
-    noteCursor.nextOffset >= mark.notes && judgedEnd >= mark.jobs
+    judged.notes >= mark.notes && judgedEnd >= mark.jobs
       && (plainCursor.nextOffset >= mark.jobs || schedule.plainCount > 0)
   }
 
@@ -81,7 +84,7 @@ final class QueueIndex {
       scans.plain == nil && schedule.plainCount < plainAhead
       && plainCursor.nextOffset < jobs.stableEnd
     let isShared: Bool =
-      wantsPlain && scans.all == nil && plainCursor.nextOffset == judgedEnd
+      wantsPlain && scans.all == nil && plainCursor.nextOffset == jobCursor.nextOffset
       && notes.stableEnd - noteCursor.nextOffset <= UInt64(plainAhead)
     if wantsPlain, !isShared {
       new.append(
@@ -91,7 +94,9 @@ final class QueueIndex {
           maxRecords: scanRecords / 4))
       scans.plain = new.last
     }
-    if scans.all == nil, judgedEnd < jobs.stableEnd || noteCursor.nextOffset < notes.stableEnd {
+    if scans.all == nil,
+      jobCursor.nextOffset < jobs.stableEnd || noteCursor.nextOffset < notes.stableEnd
+    {
       new.append(
         QueueScan(
           settings, jobs: .init(jobs, from: jobCursor), notes: .init(notes, from: noteCursor),
@@ -115,11 +120,18 @@ final class QueueIndex {
     guard let pass = scan.notePass else { return true }
     scans.all = nil
     guard isUsable else { return true }
+    judge()
+    (unjudged, noteCursor, jobCursor) = (scan, pass.cursor, scan.jobPass.cursor)
+    return true
+  }
+
+  /// Adds the notes and jobs of the last scan. `finish` leaves that to the next write, so that the next scan runs meanwhile.
+  func judge() {
+    guard let scan = unjudged.take() else { return }
     for (note, place) in scan.notes { add(note, at: place) }
     for (job, written) in scan.others { add(job, written: written) }
-    (noteCursor, jobCursor) = (pass.cursor, scan.jobPass.cursor)
+    judged = Mark(jobs: jobCursor.nextOffset, notes: noteCursor.nextOffset)
     if judgedEnd >= inherited.end, !inherited.jobs.isEmpty { inherited.jobs = [] }
-    return true
   }
 
   private func add(_ note: JobNote, at place: RecordPlace) {
