@@ -1,4 +1,12 @@
-/// Chooses the next step for a log's files. Its rules are those under "Cleaning" in docs/disk-space.md, in that order.
+/// Chooses the next step for a log's files: the first of these that applies.
+///
+/// 1. Remove the oldest segment, if a snapshot or repair requires that.
+/// 2. On a nearly full disk, free all possible space.
+/// 3. Compress an uncompressed pack.
+/// 4. Merge two small packs.
+/// 5. Rewrite a file that is half deleted, or a quarter for a pack with a compacted log.
+/// 6. Once there is space, replace a checkpoint written on a full disk.
+/// 7. Compress the oldest segment when it is due.
 package struct CleaningPlanner {
   /// Copying so much does not delay appends noticeably.
   private static let shortCopyBytes: UInt64 = 2 << 20
