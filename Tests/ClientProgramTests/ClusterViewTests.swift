@@ -66,6 +66,14 @@ struct ClusterViewTests {
     #expect(view { $0.alarms = [alarm("node1", "DISK_FULL")] }.stallReason == nil)
   }
 
+  @Test func `a server that still fetches old records stores new ones`() {
+    let fetching = view {
+      $0.replicas.removeLast()
+      $0.replicas[0].unfit = "still fetches old records"
+    }
+    #expect(fetching.stallReason == nil)
+  }
+
   @Test func `if writes have stopped, the reason names the servers that cannot store them`() {
     let full = view {
       $0.replicas.removeLast()

@@ -73,9 +73,6 @@ package struct ClusterView {
     if hasAlarm(id, .oldVersion) { return "\(name) runs an older version than the leader" }
     if hasAlarm(id, .slowDisk) { return "the disk of \(name) does not answer" }
     if hasAlarm(id, .diskFull) { return "the disk of \(name) is full" }
-    if let why = status.replicas.first(where: { $0.id == id })?.unfit, !why.isEmpty {
-      return "\(name) \(why)"
-    }
     return silence(of: id).map { "\(id) has not answered the leader for \($0) s" }
   }
 
