@@ -41,32 +41,50 @@ import Testing
     }
   }
 
-  @Test func `a large backlog comes by second and then by offset, and none of it early`() {
-    let second: UInt64 = 1 << 30
-    var jobs = (0..<3_000 as Range<UInt64>).map {
-      let due = second + $0 * 2_654_435_761 % (3 * second)
+  /// Jobs in the periods 1 to 3 of the backlog, all of which are in it.
+  private func backlog(period: UInt64) -> (JobSchedule, [WaitingJob]) {
+    let jobs = (0..<3_000 as Range<UInt64>).map {
+      let due = period + $0 * 11_400_714_819 % (3 * period)
       return WaitingJob(
         RecordPlace(offset: $0, bytes: 1), id: .missing, due: due, isImmediate: false)
     }
     var schedule = JobSchedule()
     for job in jobs { schedule.add(job) }
-    let hasMore = schedule.sortBacklog(at: 3 * second - 1, step: 1_000)
-    #expect(hasMore)
-    while schedule.sortBacklog(at: 3 * second - 1, step: 100) {}
+    while schedule.sortBacklog(at: 4 * period, step: 100) {}
+    return (schedule, jobs)
+  }
+
+  private func drain(_ schedule: inout JobSchedule, at time: UInt64) -> [WaitingJob] {
+    var taken: [WaitingJob] = []
+    while true {
+      _ = schedule.sortBacklog(at: time, step: 100)
+      if let job = schedule.first(at: time) {
+        schedule.removeFirst(job)
+        taken.append(job)
+      } else if schedule.nextDue(after: time) != time + 1 {
+        return taken
+      }
+    }
+  }
+
+  @Test func `a large backlog comes by period and then by offset, without its withdrawn jobs`() {
+    let period: UInt64 = 1 << 33
+    var (schedule, jobs) = backlog(period: period)
     for job in jobs.prefix(751) { schedule.withdraw(job.place.offset, due: job.due) }
     jobs.removeFirst(751)
-    for time in [0, second * 3 / 2, second * 7 / 2] {
-      #expect(schedule.delayedCount(at: time) == jobs.count { $0.due > time })
-    }
-    #expect(schedule.first(at: second - 1) == nil)
-    #expect(schedule.nextDue(after: second - 1).map { $0 / second } == 1)
-    var taken: [WaitingJob] = []
-    while let job = schedule.first(at: 3 * second - 1) {
-      schedule.removeFirst(job)
-      taken.append(job)
-    }
-    let expected = jobs.filter { $0.due / second == 1 } + jobs.filter { $0.due / second == 2 }
-    #expect(taken == expected)
+    jobs.sort { ($0.due / period, $0.place.offset) < ($1.due / period, $1.place.offset) }
+    let taken = drain(&schedule, at: 4 * period)
+    #expect(taken == jobs)
+  }
+
+  @Test func `after the clock has gone back, a backlog yields exactly its due jobs`() {
+    let (period, time): (UInt64, UInt64) = (1 << 33, 5 << 32)
+    var (schedule, jobs) = backlog(period: period)
+    #expect(schedule.delayedCount(at: time) == jobs.count { $0.due > time })
+    let taken = drain(&schedule, at: time).sorted { $0.place.offset < $1.place.offset }
+    #expect(taken == jobs.filter { $0.due <= time })
+    jobs.removeAll { $0.due <= time }
+    #expect(schedule.nextDue(after: time) == jobs.map(\.due).min())
   }
 
   @Test func `a job without a delay is due even if the clock has gone back`() {

@@ -4,10 +4,6 @@ struct JobHeap: Sendable {
   private static let width: Int = 4
 
   private var jobs = ChunkedList<WaitingJob>()
-  /// So many low bits of the due times do not count.
-  private let ignoredBits: UInt64
-
-  init(ignoredBits: UInt64) { self.ignoredBits = ignoredBits }
 
   var count: Int { jobs.numbers.count }
   var first: WaitingJob? { jobs.first }
@@ -15,7 +11,7 @@ struct JobHeap: Sendable {
   mutating func add(_ job: WaitingJob) {
     var place: Int = count
     jobs.append(job)
-    while place > 0, case let parent = (place - 1) / Self.width, precedes(job, jobs[parent]) {
+    while place > 0, case let parent = (place - 1) / Self.width, job.precedes(jobs[parent]) {
       (jobs[place], place) = (jobs[parent], parent)
     }
     jobs[place] = job
@@ -48,10 +44,9 @@ struct JobHeap: Sendable {
   }
 
   /// Takes time for each job that it counts.
-  func dueCount(at time: UInt64, below place: Int = 0) -> Int {
-    guard place < count, case let due = jobs[place].due, due >> ignoredBits <= time >> ignoredBits
-    else { return 0 }
-    return children(of: place).reduce(due <= time ? 1 : 0) { $0 + dueCount(at: time, below: $1) }
+  func dueCount(at time: UInt64, upTo limit: Int = .max, below place: Int = 0) -> Int {
+    guard limit > 0, place < count, jobs[place].due <= time else { return 0 }
+    return children(of: place).reduce(1) { $0 + dueCount(at: time, upTo: limit - $0, below: $1) }
   }
 
   private mutating func sink(_ job: WaitingJob, from start: Int) {
@@ -59,7 +54,7 @@ struct JobHeap: Sendable {
     while true {
       var (least, from): (WaitingJob, Int) = (job, place)
       for child in children(of: place) {
-        if case let other = jobs[child], precedes(other, least) { (least, from) = (other, child) }
+        if case let other = jobs[child], other.precedes(least) { (least, from) = (other, child) }
       }
       jobs[place] = least
       guard exchange(&place, with: from) != from else { return }
@@ -68,9 +63,5 @@ struct JobHeap: Sendable {
 
   private func children(of place: Int) -> Range<Int> {
     min(count, Self.width * place + 1)..<min(count, Self.width * (place + 1) + 1)
-  }
-
-  private func precedes(_ job: WaitingJob, _ other: WaitingJob) -> Bool {
-    (job.due &>> ignoredBits, job.place.offset) < (other.due &>> ignoredBits, other.place.offset)
   }
 }

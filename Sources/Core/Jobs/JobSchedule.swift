@@ -1,4 +1,4 @@
-/// Which job of a queue comes next: the one that has been due for the longest time.
+/// Which job of a queue comes next: the one that has been due for the longest time, apart from the order of `JobBacklog`.
 ///
 /// It may have jobs that are gone, and the caller skips them. Of the plain jobs, those without an id or a delay, it has only the next few.
 package struct JobSchedule: Sendable {
@@ -6,11 +6,8 @@ package struct JobSchedule: Sendable {
   private var plain: ArraySlice<WaitingJob> = []
   /// The jobs with an id that are due at once, by offset.
   private var identified = ChunkedList<WaitingJob>()
-  private var timed = JobHeap(ignoredBits: 0)
-  /// Timed jobs that are due. Those of about one second come by offset, or each would decompress a block of its own.
-  private var backlog = JobHeap(ignoredBits: 30)
-  /// No job in `backlog` is due later.
-  private var backlogDue: UInt64 = 0
+  private var timed = JobHeap()
+  private var backlog = JobBacklog()
   /// The due times of the timed jobs that are gone, by offset.
   private var withdrawn: [UInt64: UInt64] = [:]
 
@@ -19,9 +16,10 @@ package struct JobSchedule: Sendable {
   package var plainCount: Int { plain.count }
   package var firstPlainOffset: UInt64? { plain.first?.place.offset }
 
-  /// When the next timed job is due, if that is after `time`.
+  /// When `first` or `sortBacklog` must be called again, if that is after `time`.
   package func nextDue(after time: UInt64) -> UInt64? {
-    [timed.first, backlog.first].compactMap(\.?.due).filter { $0 > time }.min()
+    if let job = backlog.first, job.due > time { return time + 1 }
+    return timed.first.flatMap { $0.due > time ? $0.due : nil }
   }
 
   package mutating func addPlain(_ jobs: [WaitingJob]) { plain = (Array(plain) + jobs)[...] }
@@ -30,15 +28,16 @@ package struct JobSchedule: Sendable {
     if job.isImmediate { identified.append(job) } else { timed.add(job) }
   }
 
-  /// Moves up to `step` due jobs to the backlog. Fewer timed jobs than that keep their exact order.
-  /// - Returns: whether it has moved so many.
+  /// Moves `step` timed jobs to the backlog, if so many are due. Returns whether it has.
   package mutating func sortBacklog(at time: UInt64, step: Int) -> Bool {
-    guard timed.count >= step else { return false }
     for _ in 0..<step {
-      guard let job = timed.removeDue(at: time) else { return false }
-      backlogDue = backlog.count == 0 ? job.due : max(backlogDue, job.due)
-      backlog.add(job)
+      // After the clock has gone back, such a job would hide due ones.
+      guard let job = backlog.first, job.due > time else { break }
+      backlog.removeFirst()
+      timed.add(job)
     }
+    guard timed.count >= step, timed.dueCount(at: time, upTo: step) == step else { return false }
+    backlog.add((0..<step).compactMap { _ in timed.removeDue(at: time) })
     return true
   }
 
@@ -73,15 +72,13 @@ package struct JobSchedule: Sendable {
 
   /// How many jobs are not due yet.
   package func delayedCount(at time: UInt64) -> Int {
-    // The clock may have gone back.
-    let early: Int = time < backlogDue ? backlog.count - backlog.dueCount(at: time) : 0
-    let waiting: Int = timed.count - timed.dueCount(at: time) + early
+    let waiting: Int = timed.count - timed.dueCount(at: time) + backlog.delayedCount(at: time)
     return max(0, waiting - withdrawn.values.count { $0 > time })
   }
 }
 
 extension WaitingJob {
-  fileprivate func precedes(_ other: WaitingJob) -> Bool {
+  func precedes(_ other: WaitingJob) -> Bool {
     due < other.due || due == other.due && place.offset < other.place.offset
   }
 }

@@ -36,6 +36,8 @@ struct QueueEdit {
   /// Keeps the memory of `outputs`.
   private var owners: [GroupOutputs] = []
   private var bytes: Int = 0
+  /// The end of the queue's log before this entry, once it is known.
+  private var logEnd: UInt64?
 
   init(_ queue: ServedQueue, _ log: NamedLog, _ state: QueueState, time: UInt64, at now: Instant) {
     (self.queue, self.log, self.state, self.time, self.now) = (queue, log, state, time, now)
@@ -74,7 +76,8 @@ struct QueueEdit {
     guard job.id != .missing else { return }
     var note = JobNote(of: job, fate, until: time + UInt64(queue.settings.idWindowMs) * 1_000_000)
     // The builder does not have the outputs of this entry yet.
-    (note.logEnd, note.freesID) = (builder.find(log.name)?.end ?? 0, freesID)
+    if logEnd == nil { logEnd = builder.find(log.name)?.end }
+    (note.logEnd, note.freesID) = (logEnd ?? 0, freesID)
     add(note)
   }
 
@@ -160,7 +163,7 @@ struct QueueEdit {
       builder.append(change, outputs: outputs, notes: noted?.requests.first?.records)
     }
     (change, changedWorkers, removed, bytes) = (QueueChange(), [], ([], []), 0)
-    (notes, outputs, owners) = ([], [], [])
+    (notes, outputs, owners, logEnd) = ([], [], [], nil)
   }
 
   private static func encoded(_ records: [RecordPlace]) -> [UInt8] {
