@@ -13,7 +13,8 @@ extension Simulation {
     queue.add(.queues, at: now + QueueClients.interval)
     clock.set(now)
     if let leader,
-      nodes[leader].pausedUntil > now || nodes[leader].slowness > 0 || mayRot(leader)
+      max(nodes[leader].pausedUntil, nodes[leader].stalledUntil) > now || nodes[leader].slowness > 0
+        || mayRot(leader)
         || nodes[leader].replica?.takesCommands == false
     {
       noteTrouble(until: now + QueueClients.interval)
@@ -79,18 +80,24 @@ extension Simulation {
 
   // MARK: The end of a run
 
-  /// Extends a run until the due jobs and their notes are gone. Full disks stay full, unless another program has taken from their reserve.
+  /// Extends a run until the due jobs and their notes are gone. Full disks stay full, unless another program has taken from their
+  /// reserve, or other clients' state has taken the share of commands.
   mutating func waitForQueues() {
     do {
       while oracle.breach == nil, try queues?.finish(at: now) == false {
         if leader == nil, needsAcceptedLoss { return }
-        if hasLostSpace { makeSpace(percent: 100, keepsOne: false) }
+        if hasLostSpace || hasStateStoppedCommands { makeSpace(percent: 100, keepsOne: false) }
         run(until: now + Plan.second / 4)
       }
     } catch {
       return oracle.fail("\(error)")
     }
     waitForCleaning()
+  }
+
+  private var hasStateStoppedCommands: Bool {
+    leader.flatMap { nodes[$0].replica }?.takesCommands == false
+      && plan.steps.contains { if case .growState = $0.fault { true } else { false } }
   }
 
   /// Deletes all other records. The leader's disk must then have little more than the backlog, however old that is.

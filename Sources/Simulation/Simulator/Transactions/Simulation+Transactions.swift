@@ -7,7 +7,7 @@ import SimulatedDisk
 /// Connects `TransactionClients` to the simulated cluster.
 extension Simulation {
   var hasTransactions: Bool {
-    verdict.profile == .transactions || bucket != nil && options.seed / 3 % 2 == 1
+    verdict.profile == .transactions || verdict.profile == .bucket && options.seed / 3 % 2 == 1
   }
 
   mutating func startTransactions() {
