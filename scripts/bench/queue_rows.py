@@ -209,17 +209,20 @@ def lateness() -> None:
 
 
 def beside_delayed() -> None:
+    """Rounds alternate with a cluster without delayed jobs, because the machine's speed drifts."""
     jobs: int = scaled(5_000_000, FEWEST_PACKED)
-    alone: dict[Shape, float] = {shape: own_rate(shape)[0] for shape in (SINGLE, BATCHES)}
-    with started([]) as site:
+    with started([]) as site, started([]) as plain:
         site.counts()
         empty: int = site.leader.resident_bytes()
         site.add_packed(jobs, time.time() + DAY, spread=30 * DAY)
+        scanned: float = (site.leader.resident_bytes() - empty) / jobs
+        await_rest(site.cluster, 8)  # a server returns freed memory every few seconds
         each: float = (site.leader.resident_bytes() - empty) / jobs
-        show(f"the leader's memory for each of {jobs:,} delayed jobs", f"{rounded(each)} bytes", each, most=100)
-        for shape, rate in alone.items():
-            share: float = medians(lambda _, shape=shape: site.drain(shape))[0] / rate
-            show(f"{shape.title}, beside those", f"{share * rate:,.0f} a second, {share:.2f} x", share, least=0.8)
+        show(f"the leader's memory for each of {jobs:,} delayed jobs",
+             f"{rounded(each)} bytes; {rounded(scanned)} right after its scan", each, most=100)
+        for shape in SINGLE, BATCHES:
+            alone, rate = medians(lambda _, shape=shape: (plain.drain(shape)[0], site.drain(shape)[0]))
+            show(f"{shape.title}, beside those", f"{rate:,.0f} a second, {rate / alone:.2f} x", rate / alone, least=0.8)
 
 
 def patiently(call: Callable[[], Result]) -> Result:
@@ -287,7 +290,7 @@ def burst() -> None:
 
     def sleep_until(moment: float) -> None:
         time.sleep(max(0, moment - time.time()))
-    jobs, usual = scaled(1_000_000, FEWEST_PACKED), own_rate(BATCHES)[0]
+    jobs, usual = scaled(1_000_000, FEWEST_PACKED), own_rate.__wrapped__(BATCHES)[0]  # anew
     with started([]) as site:
         site.client.create("other")
         due: float = time.time() + options.lead

@@ -168,7 +168,7 @@ def manual(results):
              table(["Three servers", "distlog"], [[each.title, each.figure] for each in found], {0})]
     if systems := other_systems(found):
         rows = [[each.title, each.figure, *factors(each, systems)] for each in found if each.ahead]
-        parts += ["A factor under another system says how many times better distlog is. Below 1, that system is better.",
+        parts += ["A figure such as 4.8 x says how many times better distlog is than the system in that column. Below 1, that system is better.",
                   table(["Three servers", "distlog", *systems], rows, {0})]
     parts += ["<!-- end of results -->", "<!-- limits of make bench -->", leader_limit(results), "<!-- end of limits -->"]
     return "\n\n".join(parts) + "\n"
