@@ -54,6 +54,16 @@ import Testing
     #expect(size(rate: 500_000, roundTrip: 30) == ReceiveWindow.maxBytes)
   }
 
+  @Test func `bytes that one commit frees do not inflate the window of a short link`() {
+    var window = ReceiveWindow(size: 256 << 10, at: 0)
+    for commit: UInt64 in 1...100 {
+      for _ in 0..<window.size >> 10 where window.processed(1 << 10) {
+        window.resize(at: commit * 20 * Self.millisecond, roundTrip: 100_000, share: 1 << 30)
+      }
+    }
+    #expect((1024 << 10...1100 << 10).contains(window.size))
+  }
+
   @Test func `a peer gains little by delaying its acknowledgement`() {
     #expect(size(rate: 1000, roundTrip: 60_000) == size(rate: 1000, roundTrip: 400))
   }

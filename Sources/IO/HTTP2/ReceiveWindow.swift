@@ -9,6 +9,8 @@ package struct ReceiveWindow: Sendable {
   /// A peer can make its round trip look as long as it likes.
   private static let maxRoundTrip: UInt64 = 400_000_000
   private static let minSampleBytes: Int = 128 << 10
+  /// A commit frees many bytes at once. On a short link, that would look like a window in each round trip.
+  private static let minSampleTime: UInt64 = 10_000_000
 
   package private(set) var size: Int
   private let initial: Int
@@ -29,7 +31,7 @@ package struct ReceiveWindow: Sendable {
   package mutating func resize(at now: UInt64, roundTrip: UInt64, share: Int) {
     let trip: UInt64 = min(roundTrip, Self.maxRoundTrip)
     // Data comes in bursts, so a shorter time would overstate the rate.
-    let elapsed: UInt64 = max(now - min(now, sampleStart), trip, 1)
+    let elapsed: UInt64 = max(now - min(now, sampleStart), trip, Self.minSampleTime)
     let rate = Double(sampleBytes) / Double(elapsed)
     let wanted: Double =
       min(rate * 1e9, Self.maxProcessingBytes) + rate * Double(trip) * Self.roundTrips
