@@ -111,8 +111,8 @@ for name in kafka_batches compressed_folders compacted_reads latest_values kafka
   uploads evicted_reads; do
   run "$name" DISTLOG_BRIEF=1 "$python" Tests/ProcessTests/*/"$name.py"
 done
-# Passwords, workers over HTTP, and Kafka's consumer protocol.
-for name in users kafka_passwords http_workers kafka_assignments; do
+# Passwords, workers over HTTP, Kafka's consumer protocol, and queues.
+for name in users kafka_passwords http_workers kafka_assignments queue_writes queue_faults; do
   run "$name" DISTLOG_BRIEF=1 "$python" Tests/ProcessTests/*/"$name.py"
 done
 run packing DISTLOG_BRIEF=1 "$python" Tests/ProcessTests/storage/packing.py \
