@@ -81,7 +81,8 @@ package enum AlarmKind: CaseIterable, Sendable {
     // MARK: Servers
     case .stopHeld: Row("STOP_HELD", .problem,
       "The server waits to stop, because the others would have no majority (`shutdown.hold`).", "Bring back the named server.")
-    case .newDataFolder: Row("NEW_DATA_FOLDER", .problem, "An empty server runs in a member's place.", "[Replace the member](cluster.md).")
+    case .newDataFolder: Row("NEW_DATA_FOLDER", .problem, "An empty server runs in a member's place.",
+      "[Replace the member](cluster.md#replace-a-server-that-lost-its-disk).")
     case .otherCluster: Row("OTHER_CLUSTER", .problem,
       "The server at a member's address belongs to another cluster. It has started alone with an empty disk, or was restored.",
       "[Merge the clusters](operations.md#the-cluster-is-split). The alarm says which one to keep.")

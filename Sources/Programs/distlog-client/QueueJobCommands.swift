@@ -122,7 +122,9 @@ struct QueueCancelCommand: Verb {
     guard goesOn else { return }
     let job: JobDescription = try await client.cancelJob(name, in: target.queue)
     let json: JSONObject = try job.json()
-    try context.show(json: json, table: job.sentence + "\n")
-    guard job.state == .cancelled else { throw ProgramFailure.alreadyReported(.precondition) }
+    let hasEndedOtherwise: Bool = job.state != .cancelled
+    let prefix: String = hasEndedOtherwise ? "nothing was cancelled: " : ""
+    try context.show(json: json, table: prefix + job.sentence + "\n")
+    if hasEndedOtherwise { throw ProgramFailure.alreadyReported(.precondition) }
   }
 }

@@ -154,7 +154,8 @@ def a_command_chooses_among_four_outcomes_and_dead_jobs_are_redriven(cluster):
     equal(([(job["id"], job["error"]) for job in page["jobs"]], page["nextOffset"]),
           ([("fails", "the command exited with code 3: boom")], 3))
     true("later" in run(cluster, "queue jobs four --state retrying"), "the job that was put off is listed")
-    run(cluster, "queue cancel four --yes", names[0], code=12)
+    refusal = run(cluster, "queue cancel four --yes", names[0], code=12)
+    true(refusal.startswith("nothing was cancelled: "), f"a handled job is not cancelled: {refusal}")
     run(cluster, "queue redrive four fails later --yes", code=12, says="not dead")
     run(cluster, "queue discard four --all", text=b"", code=64, says="discard 2 dead jobs")
     equal(ask(cluster, "queue discard four --offset 3 --yes"), {"discarded": 1})
