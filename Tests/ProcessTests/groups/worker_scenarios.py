@@ -3,8 +3,6 @@
     worker_scenarios.py [swift] [python] [http] [CHECK ...]
 """
 
-# test:
-
 import functools
 import pathlib
 import signal
