@@ -64,7 +64,7 @@ package enum KafkaBatchFuzz {
   }
 
   private static func forEachRecord(of batch: KafkaBatch, _ body: (KafkaRecord) -> Void) throws {
-    let payload = try batch.decompressed(maxBytes: maxBytes, checks: true).bytes
+    let payload = try batch.decompressed(maxBytes: maxBytes).bytes
     precondition(payload.count <= maxBytes, "decompressed to \(payload.count) bytes")
     try payload.withUnsafeBytes {
       var records = batch.records(in: $0)

@@ -8,11 +8,11 @@ package enum Codec: String, CaseIterable, Sendable {
   package func decompress(_ input: UnsafeRawBufferPointer, maxBytes: Int) throws(DecompressionError)
     -> [UInt8]
   {
-    try decode(input, maxBytes: maxBytes, checks: false).bytes
+    try decode(input, maxBytes: maxBytes).bytes
   }
 
-  /// The same. With `checks`, `isPortable` says that the input is one stream without options that some of Kafka's clients cannot read.
-  package func decode(_ input: UnsafeRawBufferPointer, maxBytes: Int, checks: Bool)
+  /// The same. `isPortable` says that the input is one stream without options that some of Kafka's clients cannot read.
+  package func decode(_ input: UnsafeRawBufferPointer, maxBytes: Int)
     throws(DecompressionError)
     -> (bytes: [UInt8], isPortable: Bool)
   {
@@ -32,7 +32,7 @@ package enum Codec: String, CaseIterable, Sendable {
     case .lz4: return (try LZ4.decompress(input, maxBytes: maxBytes), LZ4.isPortable(input))
     case .zstd:
       let output: [UInt8] = try Zstd.decompress(input, maxBytes: maxBytes)
-      return (output, checks && Zstd.isPortable(input, output))
+      return (output, Zstd.isPortable(input, outputBytes: output.count))
     }
   }
 }

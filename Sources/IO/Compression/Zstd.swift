@@ -1,11 +1,11 @@
 import CZstd
-import Glibc
 
 /// Zstandard frames (RFC 8878).
 ///
 /// The output serves as the window, so the window size that a frame asks for allocates nothing.
-enum Zstd: Decompressor {
+package enum Zstd: Decompressor {
   private static let magic: [UInt8] = [0x28, 0xb5, 0x2f, 0xfd]
+  private static let windowDescriptor: Int = 5
 
   static func decompress(
     _ input: UnsafeRawBufferPointer, into output: UnsafeMutableRawBufferPointer
@@ -15,39 +15,31 @@ enum Zstd: Decompressor {
     return ZSTD_getErrorCode(result) == ZSTD_error_dstSize_tooSmall ? nil : try size(result)
   }
 
-  /// For valid input: one frame whose window has at most 128 MiB, the default limit of streaming decoders.
-  static func isPortable(_ input: UnsafeRawBufferPointer, _ output: [UInt8]) -> Bool {
-    guard ZSTD_findFrameCompressedSize(input.baseAddress, input.count) == input.count else {
-      return false
-    }
-    let isSingleSegment: Bool = input[4] & 0x20 != 0
-    guard !isSingleSegment else { return true }
-    guard input[5] <= (27 - 10) << 3 else { return false }
-    let window: Int = 1 << (10 + Int(input[5] >> 3))
-    return output.count <= window || streams(input, to: output)
+  /// For valid input: one frame whose window and output have at most 128 MiB, the default limit of streaming decoders.
+  static func isPortable(_ input: UnsafeRawBufferPointer, outputBytes: Int) -> Bool {
+    ZSTD_findFrameCompressedSize(input.baseAddress, input.count) == input.count
+      && max(window(of: input) ?? 0, outputBytes) <= 1 << 27
   }
 
-  /// Whether a decoder that keeps only the stated window gets the same bytes. `decompress` also follows matches beyond it.
-  private static func streams(_ input: UnsafeRawBufferPointer, to expected: [UInt8]) -> Bool {
-    guard let stream = ZSTD_createDStream() else { return false }
-    defer { ZSTD_freeDStream(stream) }
-    var source: ZSTD_inBuffer = .init(src: input.baseAddress, size: input.count, pos: 0)
-    var rest: ArraySlice<UInt8> = expected[...]
-    // No larger than the smallest window, or the library would decode in one pass.
-    return withUnsafeTemporaryAllocation(byteCount: 1 << 10, alignment: 1) { step in
-      while let start = step.baseAddress {
-        var target: ZSTD_outBuffer = .init(dst: start, size: step.count, pos: 0)
-        let result: Int = ZSTD_decompressStream(stream, &target, &source)
-        guard ZSTD_isError(result) == 0, target.pos <= rest.count,
-          rest.withUnsafeBytes({
-            memcmp($0.baseAddress ?? UnsafeRawPointer(start), start, target.pos)
-          }) == 0
-        else { break }
-        rest = rest.dropFirst(target.pos)
-        if result == 0 || target.pos == 0 { return result == 0 && rest.isEmpty }
-      }
-      return false
-    }
+  /// Whether the window that a valid frame states is smaller than its output.
+  ///
+  /// `decompress` follows matches beyond that window. Whether a streaming decoder does depends on its build,
+  /// so no trial proves that all of them can read the frame.
+  package static func needsWiderWindow(_ frame: UnsafeRawBufferPointer, outputBytes: Int) -> Bool {
+    window(of: frame).map { $0 < outputBytes } ?? false
+  }
+
+  /// Makes a frame that `needsWiderWindow` state one that covers its output. No match can reach beyond that.
+  package static func widenWindow(_ frame: UnsafeMutableRawBufferPointer, outputBytes: Int) {
+    let exponent: Int = Int.bitWidth - (outputBytes - 1).leadingZeroBitCount
+    frame[windowDescriptor] = UInt8(exponent - 10) << 3
+  }
+
+  /// Nil for a single segment, whose window is its output.
+  private static func window(of frame: UnsafeRawBufferPointer) -> Int? {
+    guard frame[4] & 0x20 == 0 else { return nil }
+    let base: Int = 1 << (10 + Int(frame[windowDescriptor] >> 3))
+    return base + base / 8 * Int(frame[windowDescriptor] & 7)
   }
 
   /// Keeps input away from the library's decoders for the formats that preceded the standard.

@@ -11,7 +11,7 @@ package struct KafkaBatchDecoder: BatchDecoder {
   ) throws {
     let batch: KafkaBatch = try KafkaBatch(Array(bytes)[...]) { CRC32C.checksum($0) }
     var headers: EncodedHeaders = EncodedHeaders()
-    try batch.decompressed(maxBytes: maxBytes, checks: false).bytes.withUnsafeBytes { payload in
+    try batch.decompressed(maxBytes: maxBytes).bytes.withUnsafeBytes { payload in
       var records: KafkaRecordIterator = batch.records(in: payload)
       while let record = try records.next() {
         record.withFields(timestamp: KafkaRecord.storedTime(record.timestamp), &headers, body)
@@ -21,15 +21,15 @@ package struct KafkaBatchDecoder: BatchDecoder {
 }
 
 extension KafkaBatch {
-  /// The payload for `records(in:)` and, with `checks`, whether all clients can decompress it.
-  package func decompressed(maxBytes: Int, checks: Bool) throws(DecompressionError) -> (
+  /// The payload for `records(in:)`, and whether all clients can decompress it.
+  package func decompressed(maxBytes: Int) throws(DecompressionError) -> (
     bytes: ArraySlice<UInt8>, isPortable: Bool
   ) {
     guard let format = codec.format else { return (payload, true) }
     let input: ArraySlice<UInt8> = payload
     let (bytes, isPortable): ([UInt8], Bool) = try input.span.bytes.withUnsafeBytes {
       input throws(DecompressionError) in
-      try format.decode(input, maxBytes: maxBytes, checks: checks)
+      try format.decode(input, maxBytes: maxBytes)
     }
     return (bytes[...], isPortable)
   }

@@ -326,15 +326,19 @@ def batches_that_are_read_ahead_follow_the_next_request(ports):
 
 
 @check
-def a_zstd_frame_is_kept_only_if_its_window_suffices(ports):
+def a_kept_zstd_frame_states_a_window_that_covers_its_records(ports):
     ports.create("windows")
-    for value, codec in (bytes(400_000), "zstd"), (random.Random(1).randbytes(200_000) * 2, "none"):
+    # The frames state 128 KiB, and the second has a match that reaches further.
+    for value, window in (bytes(1 << 19), 1 << 20), (random.Random(1).randbytes(200_000) * 2, 1 << 19):
         plain, stream = batch(value), zstandard.ZstdCompressor().compressobj()
         frame = bytearray(stream.compress(plain[HEADER.size:]) + stream.flush())
         frame[5] = (17 - 10) << 3
         offset = ports.kafka.produce("windows", altered(plain, bytes(frame), attributes=CODECS.index("zstd"))).base_offset
         answer = ports.kafka.fetch("windows", offset)
-        equal((CODECS[header(batches(answer)[0]).attributes], records(answer)[0].value == value), (codec, True))
+        (kept,) = batches(answer)
+        equal((CODECS[header(kept).attributes], zstandard.get_frame_parameters(kept[HEADER.size:]).window_size), ("zstd", window))
+        true(records(answer)[0].value == value, "a streaming decoder gets the value")
+        true(ports.read(log="windows", offset=offset)[0].value == value, "gRPC gets the value")
 
 
 @check

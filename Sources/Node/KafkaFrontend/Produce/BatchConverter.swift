@@ -52,11 +52,11 @@ struct BatchConverter: ~Copyable {
     let batch: KafkaBatch
     do { batch = try KafkaBatch(bytes) { CRC32C.checksum($0) } } catch { throw BatchRefusal(error) }
     let stamp = try Self.stamp(of: batch)
-    let (payload, isPortable) = try decompressed(batch, rules)
+    let (payload, isPortable) = try decompressed(batch)
     let size = try payload.span.bytes.withUnsafeBytes { payload throws(BatchRefusal) in
       if rules.keepsBatches, isPortable, !batch.hasFlags,
         case let summary = try check(batch.records(in: payload), rules, copyingTo: nil),
-        keep(bytes, batch, summary, rules, in: target)
+        keep(bytes, batch, summary, payloadBytes: payload.count, rules, in: target)
       {
         return bytes.count
       }
@@ -67,8 +67,8 @@ struct BatchConverter: ~Copyable {
 
   /// Adds the batch itself, unless it would mislead a consumer or take more space than its records.
   private func keep(
-    _ bytes: ArraySlice<UInt8>, _ batch: KafkaBatch, _ summary: Summary, _ rules: BatchRules,
-    in target: AppendBatch
+    _ bytes: ArraySlice<UInt8>, _ batch: KafkaBatch, _ summary: Summary, payloadBytes: Int,
+    _ rules: BatchRules, in target: AppendBatch
   ) -> Bool {
     let slack: Int =
       batch.recordCount * (ProduceLimits.bytesOfRecord - ProduceLimits.minBytesOfRecord)
@@ -76,8 +76,15 @@ struct BatchConverter: ~Copyable {
       return false
     }
     var bytes: ArraySlice<UInt8> = bytes
-    if batch.maxTimestamp != summary.maxTimestamp {
+    let widens: Bool =
+      batch.codec == .zstd
+      && batch.payload.withUnsafeBytes { Zstd.needsWiderWindow($0, outputBytes: payloadBytes) }
+    if widens || batch.maxTimestamp != summary.maxTimestamp {
       bytes.withUnsafeMutableBytes {
+        if widens {
+          let frame: UnsafeMutableRawBufferPointer = .init(rebasing: $0.suffix(batch.payload.count))
+          Zstd.widenWindow(frame, outputBytes: payloadBytes)
+        }
         KafkaBatch.stamp($0, summary.maxTimestamp, isAppendTime: false) { CRC32C.checksum($0) }
       }
     }
@@ -110,14 +117,11 @@ struct BatchConverter: ~Copyable {
       sequence: UInt64(batch.baseSequence))
   }
 
-  private mutating func decompressed(_ batch: KafkaBatch, _ rules: BatchRules) throws(BatchRefusal)
-    -> (
-      ArraySlice<UInt8>, isPortable: Bool
-    )
+  private mutating func decompressed(_ batch: KafkaBatch) throws(BatchRefusal)
+    -> (ArraySlice<UInt8>, isPortable: Bool)
   {
     do {
-      let (bytes, isPortable) = try batch.decompressed(
-        maxBytes: maxBatchBytes, checks: rules.keepsBatches)
+      let (bytes, isPortable) = try batch.decompressed(maxBytes: maxBatchBytes)
       if batch.codec != .none { expandedBytes = bytes.count }
       return (bytes, isPortable)
     } catch {
