@@ -35,8 +35,8 @@ projected:
   {{- $_ := set $.ofPod $key (print "/etc/distlog/tls/$(POD)/" $file) }}
 {{- end }}
 {{- if hasKey .ofPod "acl.policy" }}
-  {{- /* The default of `policy` only has grants to root. */}}
-  {{- if or (get (default dict $values.files) "policy.csv") (not (regexMatch `^(p, root, \*, [a-z.]+\n)*$` $values.policy)) }}
+  {{- /* The default of `policy` only has comments and grants to root. */}}
+  {{- if or (get (default dict $values.files) "policy.csv") (not (regexMatch `^((p, root, \*, [a-z.]+|#.*)\n)*$` $values.policy)) }}
     {{- $_ := set .warnings "policy" "has no effect: the rules are in the folders" }}
   {{- end }}
 {{- end }}
