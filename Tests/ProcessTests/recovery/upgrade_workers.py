@@ -108,8 +108,9 @@ if __name__ == "__main__":
     parser.add_argument("--old", required=True)
     folder = parser.parse_args().old
     checks.give_up_after(300)
-    servers.POLICY = servers.OLD_POLICY
     with servers.Workspace() as workspace:
+        servers.POLICY = workspace.path / "policy-1.3.csv"
+        servers.POLICY.write_text(servers.OLD_POLICY.read_text() + "p, root, *, group\n")
         # A cluster that this build has formed has a feature level that 1.3.0 refuses.
         with mock.patch.dict(os.environ, DISTLOG_BIN_DIR=folder):
             cluster = streams.cluster(workspace)
