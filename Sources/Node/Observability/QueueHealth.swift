@@ -31,11 +31,16 @@ package enum QueueHealth {
     write("distlog_queue_workers", "Workers that hold jobs, or wait for some.") {
       UInt64($0.workers)
     }
-    write("distlog_queue_paused", "1 while a queue is paused.") { $0.config?.paused == .on ? 1 : 0 }
+    write("distlog_queue_paused", "1 while a queue is paused.", pausedFlag)
     write("distlog_queue_handled_total", "Jobs that workers have handled.", \.handled)
     write("distlog_queue_failures_total", "Failed attempts.", \.failures)
     write("distlog_queue_duplicates_total", "Jobs dropped because of their id.", \.duplicates)
     return text.text
+  }
+
+  // Swift 6.3.1 crashes with ThreadSanitizer if this is inlined.
+  @inline(never) private static func pausedFlag(_ queue: QueueInfo) -> UInt64 {
+    queue.config?.paused == .on ? 1 : 0
   }
 
   static func alarms(_ queues: [QueueInfo]) -> [ServerAlarm] {
