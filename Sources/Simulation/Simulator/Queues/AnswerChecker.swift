@@ -23,7 +23,10 @@ struct AnswerChecker {
       let arrival = call.arrival
     else { return }
     switch (asked.action, call.answer) {
-    case (.work(let turn), .work(let grant)?): try check(grant, for: turn, queue, arrival)
+    case (.work(let turn), .work(let grant)?):
+      try check(grant, for: turn, queue, arrival)
+      // Other answers come at once, and only wait for a commit.
+      if !call.isReplaced, grant.turn == turn.turn { try checkWait(grant, turn, queue, arrival) }
     case (.work(let turn), nil): try checkRefusal(call, of: turn, queue)
     case (.count, .counts(let counts)?): try check(counts, queue, arrival)
     case (.find(let names), .found(let found)?): try check(found, for: names, queue, arrival)
@@ -75,6 +78,12 @@ struct AnswerChecker {
     guard grant.jobs.allSatisfy(leased.contains), grant.jobs.count <= turn.maxJobs else {
       throw Breach("\(receipt) gets \(grant), but the committed lease has \(leased)")
     }
+  }
+
+  private func checkWait(
+    _ grant: QueueGrant, _ turn: QueueTurn, _ queue: QueueModel, _ arrival: QueueCall.Arrival
+  ) throws {
+    let receipt = JobBook.Receipt(instance: turn.instance, turn: turn.turn)
     guard grant.jobs.isEmpty, turn.purpose == .next, arrival.time > troubledUntil,
       now >= arrival.time + UInt64(Self.longWaitMs) * 1_000_000, turn.waitMs >= Self.longWaitMs,
       let times = times(since: arrival), let server = arrival.server,
@@ -91,13 +100,17 @@ struct AnswerChecker {
     if case .outputs(_, .log(.queue(queue.name, let why)))? = call.refusal {
       throw Breach("\(queue.name) refuses a job of its own worker: \(why)")
     }
-    guard call.outcome == .refused(.diskFull), call.arrival?.hadRoom == true, turn.outputs == nil,
+    guard call.outcome == .refused(.diskFull), let arrival = call.arrival, arrival.hadRoom,
+      turn.outputs == nil,
       turn.results.allSatisfy({ if case .handled = $0.kind { true } else { false } })
     else { return }
     // The room may have gone for a moment between the arrival and the write.
+    // Copies of a turn that wait together meet the same moment, and count once.
     let receipt = JobBook.Receipt(instance: turn.instance, turn: turn.turn)
-    book.refusals[receipt, default: 0] += 1
-    if book.refusals[receipt] == 3 {
+    let earlier: (count: Int, time: UInt64) = book.refusals[receipt] ?? (0, 0)
+    guard arrival.time >= earlier.time else { return }
+    book.refusals[receipt] = (earlier.count + 1, now)
+    if earlier.count == 2 {
       throw Breach("no space: a full disk refuses the turns of \(receipt), which have no outputs")
     }
   }
@@ -133,12 +146,15 @@ struct AnswerChecker {
     }
     let most: Int = waiting.count { $0.due > times.lowerBound }
     let least: Int = waiting.count { $0.due > times.upperBound } - unsure
+    // A full disk keeps the leader from removing the duplicates that it has found.
+    let found: Int = waiting.count - Int(counts.ready + counts.delayed)
     book.comparisons += 1
     guard counts.dead == queue.jobs.values.count(where: \.isDead),
       counts.running == queue.jobs.values.count(where: { $0.holder != nil }),
-      (waiting.count - unsure...waiting.count).contains(Int(counts.ready + counts.delayed)),
+      (0...unsure).contains(found),
       (least...most).contains(Int(counts.delayed)), counts.handled == queue.counts.handled,
-      counts.failures == queue.counts.failures, counts.duplicates == queue.counts.duplicates
+      counts.failures == queue.counts.failures,
+      counts.duplicates == queue.counts.duplicates + UInt64(found)
     else {
       throw Breach(
         "\(queue.name) counts \(counts), but of \(queue.jobs.count) jobs, \(waiting.count) wait, and \(least) to \(most) are delayed"

@@ -65,8 +65,8 @@ final class JobBook {
   var left: Set<UInt64> = []
   /// When the leader of a term has got the last renewal that it has confirmed.
   var renewals: [Receipt: (time: UInt64, term: UInt64)] = [:]
-  /// How often full disks with room for commands have refused a turn without outputs.
-  var refusals: [Receipt: Int] = [:]
+  /// How often full disks with room for commands have refused a turn without outputs, and when last.
+  var refusals: [Receipt: (count: Int, time: UInt64)] = [:]
   /// The labels of the jobs that the operator has named.
   var cancelled: Set<UInt64> = []
   var redriven: Set<UInt64> = []

@@ -34,6 +34,8 @@ final class QueueCall: AppendCaller {
   var firstLabels: [UInt64] = []
   var labels: [UInt64] = []
   var arrival: Arrival?
+  /// Whether another turn of its worker has arrived since, which ends its wait.
+  var isReplaced: Bool = false
   /// When the call or its answer leaves the network.
   var due: UInt64 = 0
 

@@ -80,8 +80,13 @@ struct QueueClients {
         server: leader, time: now, clusterTime: known, term: leader.core.hard.term,
         applied: leader.applied.position.index, hadRoom: leader.takesCommands,
         wasCurrent: call.turn == nil && queue.map { checker.isCurrent($0, on: leader) } == true)
+      if let turn = call.turn, turn.purpose != .extend {
+        for earlier in open where earlier.turn?.instance == turn.instance {
+          earlier.isReplaced = true
+        }
+      }
+      open.append(call)
     }
-    open += calls
     return (leader, calls)
   }
 

@@ -92,7 +92,10 @@ extension QueueModel {
       return outcome
     }
     let hasExpired: Bool = !lease.isVoid && hasExpired(lease, entry, book)
-    if hasExpired, lease.offsets.count == 1 || lease.size == 1 { all.append(failure) }
+    // The same entry may cancel the lease's other jobs first.
+    let removed: Set<UInt64> = Set(DeletionVector.offsets(in: entry.change.removedJobs))
+    let held: Int = lease.offsets.count { !removed.contains($0) }
+    if hasExpired, held == 1 || lease.size == 1 { all.append(failure) }
     if hasExpired && lease.size > 1 || isGivenUp(lease, book) {
       all.append(Outcome(attempts: job.attempts))
     }
