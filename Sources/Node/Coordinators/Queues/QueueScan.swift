@@ -1,5 +1,5 @@
 import ClusterProtocol
-import CommitLog
+package import CommitLog
 import Jobs
 import LogState
 import Protobuf
@@ -7,7 +7,7 @@ import Replication
 
 /// One step of reading a queue's two logs, as of one applied entry. It reads jobs only after all notes, so a job is never
 /// judged without the end of an earlier one with its id.
-final class QueueScan: CoordinatorRead, @unchecked Sendable {
+package final class QueueScan: CoordinatorRead, @unchecked Sendable {
   /// A reader's way through one of the logs.
   struct Pass {
     let log: PartTree
@@ -30,7 +30,7 @@ final class QueueScan: CoordinatorRead, @unchecked Sendable {
   private static let maxRecordsOnLoop: Int = 512
   private static let readBytes: Int = 128 << 10
 
-  let queue: UInt64
+  package let queue: UInt64
   /// Whether it collects the plain jobs.
   let takesPlain: Bool
   /// Nil if it collects only the plain jobs.
@@ -40,7 +40,7 @@ final class QueueScan: CoordinatorRead, @unchecked Sendable {
   private(set) var plain: [WaitingJob] = []
   /// The jobs with an id or a delay, the plain ones before `plainStart`, and their timestamps.
   private(set) var others: [(job: WaitingJob, written: UInt64)] = []
-  private(set) var failure: CommitLogError?
+  package private(set) var failure: CommitLogError?
   private let settings: QueueSettings
   private let plainStart: UInt64
   /// Large ones count several times.
@@ -57,7 +57,7 @@ final class QueueScan: CoordinatorRead, @unchecked Sendable {
 
   var isUsable: Bool { failure == nil && !jobPass.hasSkipped && notePass?.hasSkipped != true }
 
-  func perform(_ reader: LogReader<some Disk>, reach: Reach) -> Bool {
+  package func perform(_ reader: LogReader<some Disk>, reach: Reach) -> Bool {
     var left: Int = reach == .memory ? min(maxRecords, Self.maxRecordsOnLoop) : maxRecords
     do throws(CommitLogError) {
       if var pass = notePass {

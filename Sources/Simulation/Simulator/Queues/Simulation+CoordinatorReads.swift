@@ -1,4 +1,6 @@
 import CommitLog
+import Coordinators
+import LogState
 import Raft
 import Replication
 import SimulatedDisk
@@ -31,7 +33,7 @@ extension Simulation {
         LogReader(replica.engine, reach: max(reach, .disk)), reach: reach)
       if let failure = read.failure {
         note("n\(node + 1) cannot read for a coordinator: \(failure)")
-        failedToRead(node, failure)
+        if !hasLostQueue(read, failure) { failedToRead(node, failure) }
       }
       return begin(
         PendingRead(read: read, reach: isDone ? nil : reach == .memory ? .disk : .bucket), node)
@@ -39,5 +41,11 @@ extension Simulation {
     if read.failure != nil { noteTrouble(until: now + Plan.second / 4) }
     carryOut(node, replica.finish(read, at: instant))
     endTurn(node)
+  }
+
+  /// Whether the queue was deleted during the read, whose result is then dropped.
+  private func hasLostQueue(_ read: any CoordinatorRead, _ failure: CommitLogError) -> Bool {
+    guard case .offsetTruncated = failure, let scan = read as? QueueScan else { return false }
+    return oracle.newest.logs[scan.queue] == nil
   }
 }
