@@ -99,6 +99,15 @@ extension KafkaReconciliationTests {
     #expect(joinClassic("f", instance: "d") == .joined(resumed) && isUndisturbed("f"))
   }
 
+  @Test func `going back before the first sync leaves a classic member an encoded assignment`() {
+    joinClassic("c", topics: ["missing"])
+    beat("a", instance: "i")
+    beat("a", epoch: -2, instance: "i")
+    joinClassic("e", instance: "i")
+    #expect(group?.serverAssigns == false && group?.phase == .stable)
+    #expect(sync("c", 1) == .assigned(assignment([])))
+  }
+
   @Test func `going back needs a rebalance if a topic has just been created`() {
     beat("a", instance: "i", topics: ["later", "t"])
     create("later", partitions: 1)

@@ -1,4 +1,5 @@
 import ClusterProtocol
+import KafkaWire
 import LogState
 import Mutants
 import Raft
@@ -53,7 +54,12 @@ struct KafkaRebalance: KafkaStep {
     guard group.phase != .joining else { throw .rebalancing }
     round.unsynced[member.id] = nil
     if round.unsynced.isEmpty { round.deadline = .never }
-    guard group.phase == .syncing else { return answers.append((id, .assigned(member.assignment))) }
+    guard group.phase == .syncing else {
+      // The server may have assigned since the member's join. Java's client refuses an assignment without bytes.
+      let hasMissed: Bool = member.consumer != nil && member.assignment.isEmpty
+      let bytes: [UInt8] = hasMissed ? ConsumerAssignment(topics: []).bytes : member.assignment
+      return answers.append((id, .assigned(bytes)))
+    }
     wait(member.id, id)
     guard member.id == group.leader else { return }
     group.phase = .stable
