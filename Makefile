@@ -128,7 +128,7 @@ ci: ## what must pass before a change is merged: check, test, each other script 
 	nice $(MAKE) test-sim </dev/null >"$$log" 2>&1 & simulations=$$!; \
 	set +m; trap 'kill -- -$$simulations 2>/dev/null || true; rm -f "$$log"' EXIT; trap 'trap "" TERM; exit 143' TERM; \
 	$(MAKE) check test; \
-	$(RUN_TESTS) --tier ci; \
+	$(RUN_TESTS) --build --tier ci; \
 	echo 'Waiting for the simulator.'; code=0; wait $$simulations || code=$$?; cat "$$log"; exit $$code
 
 release-check: ## the release list of CONTRIBUTING.md; resumes after the last step that passed, unless FRESH=1; needs root
