@@ -129,6 +129,15 @@ def the_grace_period_allows_for_the_hold():
 
 
 @check
+def a_hold_in_the_users_own_file_is_not_overridden():
+    for text, hold, seconds in (("shutdown.hold: 1m\n", "1m", 100), ("shutdown:\r\n  hold: 0\r\n", "0", 40),
+                                ("\ufeffshutdown.hold: 1m", "1m", 100), ("shutdown: {drain: 5s}\n", "24h", 86_440)):
+        spec = render({"files": {"distlogd.yaml": text}})["StatefulSet", "distlog"]["spec"]["template"]["spec"]
+        equal(spec["terminationGracePeriodSeconds"], seconds, f"the grace period with {text!r}")
+        true({"name": "DISTLOG_SHUTDOWN_HOLD", "value": hold} in spec["containers"][0]["env"], f"the hold of {text!r}")
+
+
+@check
 def an_upgrade_is_checked_by_a_pod_that_needs_nothing_of_the_upgrade():
     objects = render(KEYLESS, "distlog", "--is-upgrade")
     template = objects["Job", "distlog-check"]["spec"]["template"]

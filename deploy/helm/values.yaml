@@ -63,7 +63,7 @@ settings:
   node.eventLoops: 1
   shutdown.drain: 20s
 # Longer than shutdown.drain plus 10 s, after which the server ends by itself. The chart adds shutdown.hold, which is 24h
-# unless `settings` has it.
+# unless you set it.
 terminationGracePeriodSeconds: 40
 
 # Changes take effect without a restart. The subject is the common name of a client's certificate. This default lacks

@@ -18,8 +18,11 @@ What the values mean for a server, as JSON. All objects take ports and addresses
 {{- include "distlog.findConflicts" $server }}
 {{- if .Values.folders }}{{ include "distlog.resolveFolders" $server }}{{ end }}
 {{- include "distlog.checkBucket" $server }}
-{{- /* Not in the file, where images before 1.4 would refuse it. */}}
-{{- $_ := dig "shutdown.hold" "24h" $server.settings | toString | set $server "hold" }}
+{{- /* Not in the file, where images before 1.4 would refuse it. A variable wins, so it repeats what `files` says. */}}
+{{- $given := dict "settings" dict "warnings" dict }}
+{{- $text := get (default dict .Values.files) "distlogd.yaml" | toString }}
+{{- include "distlog.flatten" (dict "from" (pick (fromYaml $text) "shutdown" "shutdown.hold") "to" $given "prefix" "") }}
+{{- $_ := dig "shutdown.hold" (dig "shutdown.hold" "24h" $server.settings) $given.settings | toString | set $server "hold" }}
 {{- $_ := unset $server.settings "shutdown.hold" }}
 {{- $file := include "distlog.defaultSettings" $server | fromYaml }}
 {{- range $key, $value := $server.settings }}{{ $_ := set $file $key $value }}{{ end }}
