@@ -123,7 +123,7 @@ package enum AlarmKind: CaseIterable, Sendable {
       "The server's certificate, its CA or its `external.cert` expires soon.", "[Renew it](operations.md#certificates).")
     case .crlExpires: Row("CRL_EXPIRES", .problem, "A revocation list expires soon.", "Put a new one into `tls.crl`.")
     case .crlOutdated: Row("CRL_OUTDATED", .problem,
-      "`tls.crl` is older than a list that a server has had. What either list revokes stays revoked.",
+      "`tls.crl` is older than a list that a server has had, and both apply. Or only other servers have `tls.crl`.",
       "Put the CA's newest list there. To go back on purpose, delete `revocations.pem` in each data folder, and send SIGHUP.")
     case .rulesDiffer: Row("RULES_DIFFER", .problem,
       "The file `acl.policy` has differed between servers for two minutes.", "Copy the right one to all servers.")

@@ -13,6 +13,9 @@ package struct SharedRevocations: Sendable {
     fingerprint = UInt64(text.count + 1) << 32 | UInt64(CRC32C.checksum(text))
   }
 
+  /// Whether the server has no `tls.crl`.
+  package var isEmpty: Bool { text.isEmpty }
+
   /// Empty unless the other server asks for the lists, and has not seen them.
   func text(for request: ReportRequest) -> [UInt8] {
     [0, fingerprint].contains(request.seenRevocations) ? [] : text

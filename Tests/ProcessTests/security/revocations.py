@@ -133,20 +133,24 @@ def a_server_with_an_empty_disk_and_an_older_list_gets_the_newest_from_the_other
 
 
 @check
-def a_server_that_gets_an_older_list_as_its_first_one_asks_the_others_again(workspace: servers.Workspace) -> None:
+def a_server_without_a_list_raises_an_alarm_and_asks_the_others_when_it_gets_an_older_one(workspace: servers.Workspace) -> None:
     cert(workspace, "create", "alice", "--client")
     old, new, settings = workspace.path / "old.crl", workspace.path / "new.crl", workspace.path / "added.yaml"
     old.write_bytes(revoke(workspace, "--renew"))
     new.write_bytes(revoke(workspace, "alice"))
     settings.write_text("tls.reload: 2s\n")
-    added = pair(workspace, ["--tls-crl", new], ["--config", settings]).await_followers().nodes[1]
-    with testclock.hurried(4):
-        testclock.sleep(11)  # the time between two questions
+    cluster = pair(workspace, ["--tls-crl", new], ["--config", settings]).await_followers()
+    added = cluster.nodes[1]
+    with testclock.hurried(20):
+        within(300, lambda: "but not here, so this server accepts revoked" in added.log(), "the alarm is raised")
     true(not refuses_alice(added), "alice is refused without a list")
+    within(30, lambda: cluster.client("cluster", "status").count(b"accepts revoked") == 1, "only that server has the alarm")
     settings.write_text(f"tls.crl: {old}\n")
     added.signal(signal.SIGHUP)
     await_learning(added)
     true(refuses_alice(added), "alice is back")
+    with testclock.hurried(4):
+        within(60, lambda: b"accepts revoked" not in cluster.client("cluster", "status"), "the alarm ends")
 
 
 @check
