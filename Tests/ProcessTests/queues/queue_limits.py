@@ -6,6 +6,8 @@ queue_limits.py [CHECK ...]
 # no test: it needs the optimized server, and some minutes
 # long:
 
+import collections
+import concurrent.futures
 import json
 import pathlib
 import sys
@@ -17,7 +19,7 @@ import clusters
 import servers
 from checks import HANG, equal, within
 from passwords import reason
-from queueworkers import Queue, done, record
+from queueworkers import Queue, done, record, values
 from stubs import log_pb2 as pb
 
 check = checks.Checks()
@@ -75,6 +77,22 @@ def beyond_six_million_ids_the_oldest_are_forgotten_with_an_alarm(workspace):
     await_alarm(cluster, "ID_WINDOW_SHRUNK")
     queue.add(record(b"remembered", id=str(total - 5_999_000)), record(b"forgotten", id="0"))
     equal([job.value for job in queue.worker().take(max=2)], [b"forgotten"])
+
+
+@check
+def beyond_ten_thousand_queues_a_creation_is_refused_until_one_is_deleted(workspace):
+    cluster = started(workspace)
+    queue = Queue(cluster)
+
+    def create(number):
+        return reason(lambda: queue.client().queues.CreateQueue(pb.CreateQueueRequest(queue=f"many-{number}"), timeout=HANG))
+    with concurrent.futures.ThreadPoolExecutor(16) as pool:
+        equal(collections.Counter(pool.map(create, range(10_009))), {None: 9_999, "TOO_MANY_LOGS": 10})
+    cluster.client("queue", "create", "last", code=75, says="10000 queues, which is the limit")
+    queue.add(b"job")
+    equal(values(queue.worker().take()), [b"job"])
+    cluster.client("queue", "delete", "many-0", "--yes")
+    equal([create("new"), create("newer")], [None, "TOO_MANY_LOGS"])
 
 
 if __name__ == "__main__":

@@ -55,7 +55,10 @@ final class GapSearches<D: Disk>: Sendable {
       if isFromJob { pending.append(log) }
       offsets = first..<offsets.upperBound
       state.withLock { $0.lackingLog = log.id }
-      return LostRecords(log: log.name, start: start, offsets: offsets, end: offsets.upperBound)
+      return LostRecords(
+        log: liveness.logs.shownName(of: log), start: start, offsets: offsets,
+        end: offsets.upperBound,
+        kind: log.isNotes ? .notesOfJobs : log.isQueue ? .jobs : .records)
     }
     let last: NamedLog? = known.lackingLog.flatMap { liveness.logs[id: $0] }
     if let records = last.flatMap(lost) { return .lost(records) }

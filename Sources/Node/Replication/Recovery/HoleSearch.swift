@@ -104,7 +104,8 @@ struct HoleSearch<D: Disk> {
       DeletionVector.Run($0, bytes: average * UInt64($0.count))
     }
     return MissedDeletion(
-      log: id, name: state.logs.shownName(of: log), removed: DeletionVector(runs))
+      log: id, name: state.logs.shownName(of: log), removed: DeletionVector(runs),
+      isOfQueue: log.belongsToQueue)
   }
 
   /// Segments have all their records, so only their headers are read.

@@ -13,9 +13,15 @@ package struct MissedDeletion: CustomStringConvertible {
   var start: UInt64 = 0
   /// Or else: these records are gone, and the others stay.
   var removed: DeletionVector = DeletionVector()
+  var isOfQueue: Bool = false
 
   package var description: String {
-    removed.isEmpty
+    guard !isOfQueue else {
+      return
+        "\(name): some finished jobs, or the attempts and errors of jobs, are gone; unfinished jobs stay. "
+        + "Failed and dead jobs may run again at once"
+    }
+    return removed.isEmpty
       ? "\(name): the records before offset \(start) were deleted earlier, and some are gone; the others go, too"
       : "\(name): \(removed.count) records were compacted or deleted earlier, and are gone; the others stay. "
         + "Keys may have an older value or none, and deleted keys may be back"
