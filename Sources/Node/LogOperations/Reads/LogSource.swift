@@ -121,14 +121,14 @@ package final class LogSource: ReadSource {
   package var catchUp: CatchUp {
     // A cursor must not be older than the last commit of its consumer.
     if case .cursor = request.start { return .required }
+    // Only the leader can tell whether an id is new, or of another cluster.
+    if request.logID != 0, request.logID > core.runner.logs.named.lastID { return .required }
     switch request.consistency {
     case .linearizable: return .required
     case .linearizableIfPossible: return .preferred
     case .linearizableIfMissing: return startsBeforeEnd ? .needless : .required
     case .local:
-      if core.mayBeNew(request.log) || request.logID > core.runner.logs.named.lastID {
-        return .required
-      }
+      if core.mayBeNew(request.log) { return .required }
       // A client that has written through this server expects to find its records here.
       return core.runner.lacksAcknowledged && dependsOnEnd ? .preferred : .needless
     }
@@ -188,10 +188,6 @@ package final class LogSource: ReadSource {
         throw .aclDenied(subject: context.subject, action: "cursor", object: log)
       }
       try core.refuseQueue(log, lacking: "cursors")
-    }
-    // Only a server that is behind the others does not know the id.
-    guard request.logID == 0 || request.logID < core.runner.logs.named.nextID else {
-      throw OperationError(LogFailure.noLeader)
     }
     log = try core.log(named: request.log)
     guard request.logID == 0 || request.logID == log.id else { throw .logDeleted(request.log) }
