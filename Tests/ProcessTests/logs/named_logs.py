@@ -103,10 +103,8 @@ def logs_are_created_changed_closed_and_deleted(workspace, _):
         expect(lambda: list(stream), Code.NOT_FOUND, "LOG_NOT_FOUND")
     client.create("orders")
     expect(lambda: client.read("orders", log_id=log_id), Code.NOT_FOUND, "LOG_NOT_FOUND")
-    of_another_cluster = 1 << 40
-    for consistency in pb.ReadConsistency.values():
-        expect(lambda consistency=consistency: client.read("orders", log_id=of_another_cluster, consistency=consistency),
-               Code.NOT_FOUND, "LOG_NOT_FOUND")
+    for each in pb.ReadConsistency.values():  # with an id of another cluster
+        expect(lambda each=each: client.read("orders", log_id=1 << 40, consistency=each), Code.NOT_FOUND, "LOG_NOT_FOUND")
     client.logs.CloseLog(pb.CloseLogRequest(name="orders"), timeout=30)
     equal(list(client.stream(logs=["orders"])), [], "a read of closed logs ends")
     client.delete("orders")

@@ -46,8 +46,8 @@ def follow_the_alarm(cluster, queue, pack, words):
     pack.unlink()
     cluster.start([node]).leader(60)
     cluster.client("log", "delete", "large", "--yes")
-    said = within(HANG, lambda: re.search(r"give them up: (?!truncate the log large).*", cluster.client("cluster", "status").decode()),
-                  "the alarm names the queue")[0]
+    advice = re.compile(r"give them up: (?!truncate the log large).*")
+    said = within(HANG, lambda: advice.search(cluster.client("cluster", "status").decode()), "the alarm names the queue")[0]
     true(f"delete the queue {queue.name}, and" in said and words in said, said)
     copy = re.search(r'"distlog-client (consume .*?)"', said)[1].split()
     if rest := re.search(r"again with (--from \d+)", said):
