@@ -251,6 +251,21 @@ import Testing
         && group.append(to: [log]))
   }
 
+  @Test func `holds end if only the leader is full, and the others have hardly any room`() throws {
+    let group = try holding("gone", full: [1, 2, 3], endAfter: 3_000_000_000)
+    let leader = try #require(group.leader)
+    for number in 1...3 where number != leader {
+      // A full disk stays full until it has much more room.
+      for room in [1 << 20, 3_000] { group.limit(number, room: room) }
+    }
+    try group.maintain(rounds: 2)
+    try #require((1...3).map { group[$0].room.records == 0 } == (1...3).map { $0 == leader })
+    #expect(group.append(to: ["gone"], bytes: 10), "a majority has room")
+    for _ in 0..<60 where group.append(to: ["gone"]) {}
+    try group.maintain(rounds: 12)
+    #expect(group.offsets("gone", on: 1).lowerBound >= 58 && group.append(to: ["gone"]))
+  }
+
   @Test(arguments: [false, true])
   func `holds stay if the setting says so, or if a silent server would make the majority`(
     _ isSilent: Bool

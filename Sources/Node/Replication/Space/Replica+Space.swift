@@ -167,7 +167,7 @@ extension Replica {
       isStuck
       ? .stepDown
       : space.handOver(
-        nextBytes: waitingBytes, isBlocked: diskQueue.isBlocked, at: now,
+        nextBytes: waitingBytes, isBlocked: diskQueue.isBlocked, isExhausted: isExhausted, at: now,
         hasCaughtUp: mayTakeOver)
     switch step {
     case nil: break

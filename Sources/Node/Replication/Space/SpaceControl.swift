@@ -179,14 +179,19 @@ final class SpaceControl {
   // MARK: A full disk
 
   /// How this full leader lets another server lead; nil unless a majority has room without it.
+  /// - Parameter isExhausted: as in `SpaceReport`. Then any room will do: writes would stop, but no majority would be full, and
+  ///   so no hold would end.
   func handOver(
-    nextBytes: UInt64, isBlocked: Bool, at now: Instant, hasCaughtUp: (NodeID) -> Bool
+    nextBytes: UInt64, isBlocked: Bool, isExhausted: Bool = false, at now: Instant,
+    hasCaughtUp: (NodeID) -> Bool
   ) -> HandOver? {
     guard now >= nextHandOver else { return nil }
     if isBlocked, cluster.othersCanDelete { return .stepDown }
-    guard let successor = successors(nextBytes: nextBytes).first(where: hasCaughtUp) else {
-      return nil
-    }
+    let able: [NodeID] =
+      isExhausted
+      ? cluster.successors(withRoomFor: 0, appended: budget.appended)
+      : successors(nextBytes: nextBytes)
+    guard let successor = able.first(where: hasCaughtUp) else { return nil }
     // A transfer that fails must leave time for deletions.
     nextHandOver = now + 3 * timeout
     return .transfer(to: successor)
