@@ -72,14 +72,13 @@ class SmallDisk:
 
     def fill_up(self, leaving):
         """Extends the ballast file until `leaving` bytes are free."""
-        with open(self.ballast, "ab") as file:
+        with open(self.ballast, "ab", buffering=0) as file:
             while True:
                 wanted = ext4.free_bytes(self.disk.folder) - leaving
                 if wanted <= 0:
                     return
                 try:
                     file.write(bytes(min(wanted, MIB)))
-                    file.flush()
                 except OSError as error:
                     equal(error.errno, errno.ENOSPC, "errno of the ballast")
                     return
