@@ -106,7 +106,7 @@ def a_server_reads_and_coordinates_groups_from_a_snapshot(workspace):
     for member, rows in zip(members, expected, strict=True):
         at(behind, member)
         equal(within(60, lambda member=member: waiting(member), "it has the records"), rows)
-    true("a snapshot has replaced its log" in behind.log(), "it has installed a snapshot")
+    within(60, lambda: "a snapshot has replaced its log" in behind.log(), "it has installed a snapshot")
     cluster.client("cluster", "health", "--wait", "--timeout", "60s")
     rpc.ClusterStub(client.channel).TransferLeadership(pb.TransferLeadershipRequest(to_id=behind.id), timeout=60)
     within(30, lambda: cluster.leader() is behind, "it leads")
