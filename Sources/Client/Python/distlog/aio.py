@@ -38,6 +38,7 @@ from .queues.job import Job
 from .queues.session import QueueSession
 from .reading import Batch, Read, ReadOptions, follow, locate, locate_in_topic
 from .settings import Settings
+from .times import Seconds, seconds_of
 from .transactions import TransactionCalls
 from .types import Acknowledgement, Append, Cursor, DistlogError, Gap, OnLost, Record, Server as Server, Start, Stop, message_of
 from .users import UserCalls
@@ -59,10 +60,11 @@ class Client(LogCalls, GroupCalls, QueueCalls, TransactionCalls, UserCalls, Admi
     Until a server has answered for the first time, the limit is 5 seconds at most.
     `log`: the log of calls that name none. `tracing`: whether written records get the current OpenTelemetry context.
     `user` logs in with `password`, or with `password_file`, which may be replaced while the client runs.
+    Every argument in seconds, here and in the methods, may also be a `datetime.timedelta`.
     """
 
     def __init__(self, servers: str | Sequence[str] = "", *, ca: str = "", cert: str = "", key: str = "",
-                 token_file: str = "", server_name: str = "", log: str | None = None, timeout: float | None = None,
+                 token_file: str = "", server_name: str = "", log: str | None = None, timeout: Seconds | None = None,
                  token: str = "", tracing: bool = False, user: str = "", password: str = "", password_file: str = "") -> None:
         forks.check_grpc()
         settings = Settings(SERVERS=servers if isinstance(servers, str) else ",".join(servers), CA=ca, CERT=cert, KEY=key,
@@ -71,7 +73,7 @@ class Client(LogCalls, GroupCalls, QueueCalls, TransactionCalls, UserCalls, Admi
         if log == "":
             _log.warning('`log` is empty, so the log "%s" is used', settings.log or "default")
         if timeout is not None:
-            settings.timeout = timeout
+            settings.timeout = seconds_of(timeout)
         self._cluster = Cluster(settings)
         self._call = self._cluster.call
         self._tracing = importlib.import_module(".tracing", __package__) if tracing else None
@@ -148,7 +150,7 @@ class Client(LogCalls, GroupCalls, QueueCalls, TransactionCalls, UserCalls, Admi
             self._tracing.add_context(message)
         return message
 
-    def producer(self, *, max_records: int = 1000, linger: float = 0.005, log: str | None = None, name: str = "",
+    def producer(self, *, max_records: int = 1000, linger: Seconds = 0.005, log: str | None = None, name: str = "",
                  max_in_flight: int = 5, partitioner: topics.Partitioner | None = None) -> Producer:
         """Creates a producer for many records, each of which is in the log exactly once.
 
@@ -160,7 +162,7 @@ class Client(LogCalls, GroupCalls, QueueCalls, TransactionCalls, UserCalls, Admi
         return Producer(self, max_records, linger, log, name, max_in_flight, partitioner)
 
     async def consume(self, start: Start = "earliest", *, cursor: str = "", stop: Stop = None,
-                      key: bytes = b"", on_lost: OnLost = "fail", commit_every: float = 1.0,
+                      key: bytes = b"", on_lost: OnLost = "fail", commit_every: Seconds = 1.0,
                       **options: Unpack[ReadOptions]) -> AsyncGenerator[Record, None]:
         """Reads records in order, then waits for new ones.
 
@@ -171,6 +173,7 @@ class Client(LogCalls, GroupCalls, QueueCalls, TransactionCalls, UserCalls, Admi
         `ReadOptions` has the other arguments, such as `log` and `logs`.
         """
         read = Read(self._cluster, start, stop, key, on_lost, cursor, **options)
+        commit_every = seconds_of(commit_every)
         check_commit_every(commit_every, cursor)
         keeper = await CursorKeeper.open(self, read, commit_every) if cursor else None
         try:
@@ -221,7 +224,7 @@ class Client(LogCalls, GroupCalls, QueueCalls, TransactionCalls, UserCalls, Admi
             raise ValueError('`stop` must be "end" or None')
         return Member(Session(self, name, {"config": config_of(logs, options), "start": start_of(start)}, stop == "end", on_gap))
 
-    def queue(self, name: str, *, lease: float = 30, worker: str = "") -> Member[Job]:
+    def queue(self, name: str, *, lease: Seconds = 30, worker: str = "") -> Member[Job]:
         """A worker of a queue, with the loop, handlers, outputs and outcomes of a group's member. It does not create the queue.
 
         `lease`: its jobs have failed when it has been silent for so many seconds. It renews the lease while a handler runs.
@@ -229,7 +232,7 @@ class Client(LogCalls, GroupCalls, QueueCalls, TransactionCalls, UserCalls, Admi
         Unless the application handles SIGTERM, that signal gives the running jobs back before it ends the process.
         """
         termination.prepare()
-        return Member(QueueSession(self, name, lease, worker))
+        return Member(QueueSession(self, name, seconds_of(lease), worker))
 
     # Cursors
 

@@ -6,6 +6,8 @@ import functools
 from collections.abc import AsyncGenerator, Callable, Coroutine, Generator
 from typing import TYPE_CHECKING, Any, Concatenate, ParamSpec, TypedDict, TypeVar
 
+from .times import Seconds
+
 if TYPE_CHECKING:
     from .client import Client
 
@@ -26,7 +28,7 @@ class ClientOptions(TypedDict, total=False):
     password_file: str
     server_name: str
     log: str | None
-    timeout: float | None
+    timeout: Seconds | None
     tracing: bool
 
 

@@ -27,6 +27,7 @@ from .groups.calls import GroupOptions
 from .jobs import Delay
 from .queues.job import Job
 from .reading import Batch, Read, ReadOptions
+from .times import Seconds, seconds_of
 from .topics import Partitioner
 from .types import Cursor, Gap, OnLost, Record, Start, Stop
 
@@ -103,7 +104,7 @@ class Client:
             for producer in list(self._producers):
                 steps.callback(producer.close)
 
-    def producer(self, *, max_records: int = 1000, linger: float = 0.005, log: str | None = None, name: str = "",
+    def producer(self, *, max_records: int = 1000, linger: Seconds = 0.005, log: str | None = None, name: str = "",
                  max_in_flight: int = 5, partitioner: Partitioner | None = None) -> Producer:
         """Creates a producer for many records, each of which is in the log exactly once; see `aio.Client.producer`."""
         async def create() -> aio.Producer:
@@ -113,7 +114,7 @@ class Client:
         return Producer(self, producer, producer._max_waiting)
 
     def consume(self, start: Start = "earliest", *, cursor: str = "", stop: Stop = None, key: bytes = b"",
-                on_lost: OnLost = "fail", commit_every: float = 1.0,
+                on_lost: OnLost = "fail", commit_every: Seconds = 1.0,
                 **options: Unpack[ReadOptions]) -> Generator[Record, None, None]:
         """Reads records in order, then waits for new ones.
 
@@ -124,6 +125,7 @@ class Client:
         `ReadOptions` has the other arguments, such as `log` and `logs`.
         """
         read = Read(self._client._cluster, start, stop, key, on_lost, cursor, **options)
+        commit_every = seconds_of(commit_every)
         aio.check_commit_every(commit_every, cursor)
         keeper = self._run(aio.CursorKeeper.open(self._client, read, commit_every)) if cursor else None
         # The cycle collector may end this generator in any thread, and while that holds any lock. Then waiting for the commit
@@ -161,7 +163,7 @@ class Client:
         """A worker that shares `logs` with the other members of a group; see `aio.Client.group`."""
         return Member(self, self._client.group(name, logs, start=start, stop=stop, on_gap=on_gap, **options)._session)
 
-    def queue(self, name: str, *, lease: float = 30, worker: str = "") -> Member[Job]:
+    def queue(self, name: str, *, lease: Seconds = 30, worker: str = "") -> Member[Job]:
         """A worker of a queue; see `aio.Client.queue`."""
         return Member(self, self._client.queue(name, lease=lease, worker=worker)._session)
 

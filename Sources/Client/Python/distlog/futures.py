@@ -7,6 +7,7 @@ import concurrent.futures
 import os
 
 from . import forks
+from .times import Seconds, seconds_of
 
 
 class OffsetFuture(concurrent.futures.Future[int]):
@@ -19,13 +20,13 @@ class OffsetFuture(concurrent.futures.Future[int]):
     def cancel(self) -> bool:
         return False
 
-    def result(self, timeout: float | None = None) -> int:
+    def result(self, timeout: Seconds | None = None) -> int:
         self._check_process()
-        return super().result(timeout)
+        return super().result(None if timeout is None else seconds_of(timeout))
 
-    def exception(self, timeout: float | None = None) -> BaseException | None:
+    def exception(self, timeout: Seconds | None = None) -> BaseException | None:
         self._check_process()
-        return super().exception(timeout)
+        return super().exception(None if timeout is None else seconds_of(timeout))
 
     def _check_process(self) -> None:
         if self._process != os.getpid() and not self.done():

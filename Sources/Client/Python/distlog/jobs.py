@@ -8,7 +8,9 @@ import re
 from collections.abc import Sequence
 from typing import Any
 
-Delay = float | datetime.timedelta
+from .times import Seconds, seconds_of, with_zone
+
+Delay = Seconds
 """How long a job waits: seconds, or a timedelta."""
 
 ID_HEADER: str = "distlog-id"
@@ -63,10 +65,10 @@ def _schedule(delay: Delay | None, at: datetime.datetime | None) -> dict[str, by
             raise ValueError("a job has either `delay` or `at`, not both")
         if not isinstance(at, datetime.datetime):
             raise TypeError(f"`at` is a datetime, not {type(at).__name__}")
-        return {_AT_HEADER: at.astimezone(datetime.timezone.utc).isoformat().replace("+00:00", "Z").encode()}
+        return {_AT_HEADER: with_zone(at).astimezone(datetime.timezone.utc).isoformat().replace("+00:00", "Z").encode()}
     if delay is None:
         return {}
-    seconds: float = delay.total_seconds() if isinstance(delay, datetime.timedelta) else delay
+    seconds: float = seconds_of(delay)
     if not isinstance(seconds, (int, float)):
         raise TypeError(f"`delay` is a number of seconds or a timedelta, not {type(delay).__name__}")
     if not 0 <= seconds <= _MAX_DELAY:

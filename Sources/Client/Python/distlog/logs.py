@@ -11,6 +11,7 @@ from typing import TYPE_CHECKING, Any, TypedDict
 import grpc
 
 from .cluster import Cluster, is_temporary
+from .times import Seconds, seconds_of
 from .topics import warn_of_plain_name
 from .transactions import OpenTransaction, transaction_of
 from .types import DistlogError, Record, bytes_of, nanoseconds, record_of
@@ -28,7 +29,7 @@ class LogOptions(TypedDict, total=False):
     """The settings of a log. None means no limit. Those not given stay; a new log gets them from the servers' configuration."""
 
     retention_bytes: int | None
-    retention_seconds: float | None
+    retention_seconds: Seconds | None
     retention_records: int | None
     retain_for_cursors: bool
     """Keeps records beyond these limits that a cursor or group has not passed, up to `logs.retainForCursorsBytes`."""
@@ -43,9 +44,9 @@ class LogOptions(TypedDict, total=False):
     """Stores Kafka's record batches as they were sent. Needs feature level 7, from which a new log has it on."""
     compact: bool
     """Keeps only the latest record of each key, and records without a key. Needs feature level 7, and a named log."""
-    compact_after_seconds: float
+    compact_after_seconds: Seconds
     """The age from which records take part in compaction; 600 by default."""
-    tombstone_retention_seconds: float
+    tombstone_retention_seconds: Seconds
     """How long a tombstone stays after compaction has removed its key's records; a day by default."""
 
 
@@ -196,7 +197,8 @@ def _named(name: str) -> str:
 
 def _config(options: Mapping[str, Any]) -> dict[str, Any]:
     config: dict[str, Any] = {}
-    for name, value in options.items():
+    for name, given in options.items():
+        value: Any = seconds_of(given) if name.endswith("_seconds") else given
         if name in ("retention_bytes", "retention_records", "retention_seconds"):
             if value is not None and value <= 0:  # to the servers, 0 means "unchanged"
                 raise ValueError(f"`{name}` is {value}: it must be more than 0, or None for no limit")

@@ -21,6 +21,7 @@ from .futures import AsyncOffsetFuture
 from .jobs import Delay
 from .messages import message
 from .pipeline import Pending, Pipeline
+from .times import Seconds, seconds_of
 from .types import Acknowledgement, DistlogError, PartitionOffset, Record, acknowledgement_of
 
 if TYPE_CHECKING:
@@ -117,14 +118,14 @@ class Producer:
     A record that the servers refuse, for example for its size, fails alone. Any other failure stops the producer.
     """
 
-    def __init__(self, client: Client, max_records: int, linger: float, log: str | None = None, name: str = "",
+    def __init__(self, client: Client, max_records: int, linger: Seconds, log: str | None = None, name: str = "",
                  max_in_flight: int = 5, partitioner: topics.Partitioner | None = None) -> None:
         most: int = _MAX_KEYED_IN_FLIGHT if partitioner else _MAX_IN_FLIGHT
         if not 1 <= max_in_flight <= most:
             raise ValueError(f"`max_in_flight` is {max_in_flight}, not 1 to {most}")
         if max_records < 1:
             raise ValueError("`max_records` must be 1 or more")
-        self._client, self._max_records, self._linger = client, max_records, linger
+        self._client, self._max_records, self._linger = client, max_records, seconds_of(linger)
         self._to, self._name, self._awaits_name = topics.destination(client._cluster.log(log), partitioner), name, bool(name)
         self.on_end: Callable[[int], None] = lambda count: None  # called with the number of records that have an outcome
         self._waiting: list[tuple[Any, Any]] = []  # records without an outcome, each with the future for its offset

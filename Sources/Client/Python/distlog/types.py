@@ -13,6 +13,7 @@ import grpc
 from . import denials
 from .jobs import Delay
 from .messages import message
+from .times import with_zone
 
 
 @dataclass(frozen=True)
@@ -260,7 +261,7 @@ def bytes_of(value: str | bytes) -> bytes:
 
 
 def nanoseconds(time: datetime.datetime) -> int:
-    return round(time.timestamp() * 1e6) * 1000
+    return round(with_zone(time).timestamp() * 1e6) * 1000
 
 
 def names_of(logs: str | Sequence[str]) -> list[str]:

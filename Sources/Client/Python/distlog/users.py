@@ -11,6 +11,7 @@ from typing import Any
 
 from .cluster import Cluster
 from .status import copy_of
+from .times import Seconds, seconds_of
 
 _SERVICE: str = "/log.v1.Users/"
 _log: logging.Logger = logging.getLogger("distlog")
@@ -69,8 +70,9 @@ class UserCalls:
         After an error with `is_outcome_unknown`, repeat the call with the same password."""
         return await self._change_access("CreateUser", name=name, password=password, grant=_messages(rules))
 
-    async def rotate_password(self, name: str, password: str, *, keep_old: float = 0) -> AccessUpdate:
+    async def rotate_password(self, name: str, password: str, *, keep_old: Seconds = 0) -> AccessUpdate:
         """Replaces a user's password. The old one goes on working for `keep_old` seconds."""
+        keep_old = seconds_of(keep_old)
         if not 0 <= keep_old <= 0xFFFF_FFFF:
             raise ValueError(f"`keep_old` is {keep_old}, not 0 to 4294967295 seconds")
         return await self._change_access("RotatePassword", name=name, password=password, keep_old_seconds=math.ceil(keep_old))

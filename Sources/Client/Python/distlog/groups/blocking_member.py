@@ -7,6 +7,7 @@ import weakref
 from collections.abc import Callable, Generator
 from typing import TYPE_CHECKING, Any, Generic, cast
 
+from ..times import Seconds
 from . import interrupts
 from .base_session import BaseSession
 from .member import prepare_run, prepare_stop
@@ -92,10 +93,10 @@ class Member(Generic[AnyWork]):
         """How many records have become dead letters through this member's commits. A queue has none."""
         return self._session.dead_letters
 
-    def stop(self, *, timeout: float | None = None) -> None:
+    def stop(self, *, timeout: Seconds | None = None) -> None:
         """See `aio.Member.stop`. For any thread, and for signal handlers."""
-        prepare_stop(self._session, timeout)
-        self._client._loop.call_soon_threadsafe(self._session.stop, timeout)
+        seconds: float | None = prepare_stop(self._session, timeout)
+        self._client._loop.call_soon_threadsafe(self._session.stop, seconds)
 
     def close(self) -> None:
         """Commits what is handled, and hands the slots or the other jobs over."""

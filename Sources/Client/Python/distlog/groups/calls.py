@@ -14,6 +14,7 @@ import grpc
 from ..cluster import Cluster
 from ..reading import start_fields
 from ..status import copy_of
+from ..times import Seconds, seconds_of
 from ..types import DistlogError, Record, Start, Tail, names_of, record_of
 
 if TYPE_CHECKING:
@@ -23,32 +24,32 @@ _DURATIONS = {"session": "session_ms", "processing_limit": "processing_limit_ms"
 
 
 class GroupOptions(TypedDict, total=False):
-    """The settings of a group; times are seconds. Those not given stay as the group has them."""
+    """The settings of a group; times are seconds or timedeltas. Those not given stay as the group has them."""
 
     slots: int
     """The most records that all workers together handle at a time: 1 to 1,024, by default 64. Fixed at creation."""
     by: Literal["key", "log"]
     """What stays in order. Fixed at creation."""
-    session: float
+    session: Seconds
     """A silent member loses its slots after this time; by default 10."""
-    processing_limit: float
+    processing_limit: Seconds
     """A handler that takes longer has failed; by default 300."""
     dead_letter_log: str
     """Where a record goes after its last attempt. Without one it is retried for ever."""
     max_attempts: int
     """Without it, a record is given up after five failures with others succeeding between them, or after ten minutes."""
-    retry: float
+    retry: Seconds
     """The pause after the first failure, by default 0.2. It doubles up to 30."""
 
 
 class GroupChanges(TypedDict, total=False):
     """The settings of `GroupOptions` that can change. None removes one."""
 
-    session: float
-    processing_limit: float
+    session: Seconds
+    processing_limit: Seconds
     dead_letter_log: str | None
     max_attempts: int | None
-    retry: float
+    retry: Seconds
 
 
 @dataclass(frozen=True)
@@ -203,7 +204,8 @@ def config_of(logs: str | Sequence[str], options: Mapping[str, Any]) -> dict[str
 
 def _settings(options: Mapping[str, Any]) -> dict[str, Any]:
     config: dict[str, Any] = {}
-    for name, value in options.items():
+    for name, given in options.items():
+        value: Any = seconds_of(given) if name in _DURATIONS else given
         if name not in GroupOptions.__annotations__:
             raise TypeError(f"`{name}` is no setting of a group; there are {', '.join(GroupOptions.__annotations__)}")
         if name == "by":

@@ -7,6 +7,7 @@ from collections.abc import AsyncGenerator, Awaitable, Callable
 from typing import Any, Generic, cast
 
 from .. import forks
+from ..times import Seconds, seconds_of
 from .base_session import BaseSession
 from .tasks import TaskPool, TaskTaker, guard_event_loop
 from .watchdog import MAX_ABANDONED
@@ -88,13 +89,12 @@ class Member(Generic[AnyWork]):
         """How many records have become dead letters through this member's commits. A queue has none."""
         return self._session.dead_letters
 
-    def stop(self, *, timeout: float | None = None) -> None:
+    def stop(self, *, timeout: Seconds | None = None) -> None:
         """Ends the loop or `run` after the records that are being handled. The other slots move at once.
 
         Handlers that still run after `timeout` seconds are abandoned, and their records have used no attempt.
         """
-        prepare_stop(self._session, timeout)
-        self._session.stop(timeout)
+        self._session.stop(prepare_stop(self._session, timeout))
 
     async def close(self) -> None:
         """Commits what is handled, and hands the slots or the other jobs over."""
@@ -114,7 +114,10 @@ def prepare_run(session: BaseSession, handler: object, max_records: int | None, 
     session.watchdog.max_abandoned = MAX_ABANDONED if max_abandoned is None else max_abandoned
 
 
-def prepare_stop(session: BaseSession, timeout: float | None) -> None:
+def prepare_stop(session: BaseSession, timeout: Seconds | None) -> float | None:
+    """Returns the timeout in seconds."""
     forks.end_child(session.process)
-    if timeout is not None and not timeout >= 0:
-        raise ValueError(f"`timeout` is {timeout}, not 0 or more")
+    seconds: float | None = None if timeout is None else seconds_of(timeout)
+    if seconds is not None and not seconds >= 0:
+        raise ValueError(f"`timeout` is {seconds}, not 0 or more")
+    return seconds

@@ -10,6 +10,7 @@ from typing import TYPE_CHECKING, Any
 
 from .. import jobs
 from ..jobs import Delay
+from ..times import Seconds, seconds_of
 from ..topics import Partitioner, destination
 from ..types import DistlogError, Record, headers_of
 
@@ -31,7 +32,8 @@ Outputs = dict[tuple[str, Partitioner | None], list[Any]]
 class RetryAfter(Exception):
     """Raised by a handler, it acts like `Work.retry_after`."""
 
-    def __init__(self, seconds: float, reason: str = "") -> None:
+    def __init__(self, seconds: Seconds, reason: str = "") -> None:
+        seconds = seconds_of(seconds)
         if math.isnan(seconds):
             raise ValueError(f"a record can be put off for a number of seconds, not for {seconds}")
         super().__init__(seconds, reason)
@@ -100,7 +102,7 @@ class Work(Record):
             logging.getLogger("distlog").warning("%s has its outcome already, so this is ignored: %r", name_of(self), error)
         self._fail(error)
 
-    def retry_after(self, seconds: float, reason: str = "") -> None:
+    def retry_after(self, seconds: Seconds, reason: str = "") -> None:
         """Like `fail`, but uses no attempt. The record and its slot wait for this time, at most 7 days."""
         self.fail(RetryAfter(seconds, reason))
 

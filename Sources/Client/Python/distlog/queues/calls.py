@@ -12,6 +12,7 @@ import grpc
 from ..cluster import Cluster
 from ..jobs import checked_id
 from ..status import copy_of
+from ..times import Seconds, seconds_of
 from ..types import DistlogError, Record, record_of
 
 if TYPE_CHECKING:
@@ -26,15 +27,15 @@ _LISTS: dict[str, str] = {"dead": "JOB_DEAD", "running": "JOB_RUNNING", "retryin
 
 
 class QueueOptions(TypedDict, total=False):
-    """The settings of a queue; times are seconds. Those not given stay as the queue has them."""
+    """The settings of a queue; times are seconds or timedeltas. Those not given stay as the queue has them."""
 
     max_attempts: int
     """A job that has failed so often is dead; by default 20."""
-    retry: float
+    retry: Seconds
     """The pause after the first failure, by default 1. It doubles up to 4 hours."""
-    processing_limit: float
+    processing_limit: Seconds
     """A handler that takes longer has failed; by default an hour."""
-    id_window: float
+    id_window: Seconds
     """How long after a job's end its id drops further jobs; by default an hour. 0: only while the job is unfinished."""
     max_jobs: int
     """With so many unfinished jobs, producers get `QueueFull`; by default ten million."""
@@ -195,7 +196,8 @@ def _name(job: str | int) -> dict[str, Any]:
 
 def _config(options: Mapping[str, Any]) -> dict[str, Any]:
     config: dict[str, Any] = {}
-    for name, value in options.items():
+    for name, given in options.items():
+        value: Any = seconds_of(given) if name in _DURATIONS else given
         if name not in QueueOptions.__annotations__:
             raise TypeError(f"`{name}` is no setting of a queue; there are {', '.join(QueueOptions.__annotations__)}")
         if name == "id_window" and value == 0:
