@@ -15,7 +15,7 @@ QUICK_BUILD := scripts/build/quick.sh
 PYTHON := .tools/venv/bin/python
 OPTIMIZED := DISTLOG_BIN_DIR="$(CURDIR)/.build/release"
 # AREA and ONLY select tests.
-RUN_TESTS = $(PYTHON) Tests/Python/run.py $(if $(AREA),--area '$(AREA)') $(if $(ONLY),'$(ONLY)')
+RUN_TESTS = $(PYTHON) -m harness.runner $(if $(AREA),--area '$(AREA)') $(if $(ONLY),'$(ONLY)')
 
 .PHONY: help deps deps-run deps-test deps-bucket test-bucket build release run up down test test-release test-long test-go test-kafka test-kafka-java check fix ci simulator simulations test-sim release-check certs protos docs bench bench-cold bench-bucket bench-kafka bench-zones bench-passwords bench-workers bench-queues bench-stalls bench-counts bench-logs old dist install \
 	uninstall test-dist test-deploy test-kubernetes soak chaos test-upgrade fuzz sim test-tsan test-asan clean
@@ -40,7 +40,7 @@ help: ## list the targets
 	  group = $$1 ~ /^(run|test|build|release|up|down)$$/ ? 1 : $$1 ~ /^(test-|sim|soak|chaos|fuzz)/ ? 3 : $$1 ~ /^bench/ ? 4 : $$1 ~ /dist|install|release|old/ ? 5 : 2; \
 	  lines[group] = lines[group] sprintf("  %-15s %s\n", $$1, $$2) } \
 	  END { split("Start,Develop,More tests,Measure,Ship", titles, ","); for (n = 1; n <= 5; n++) printf "%s:\n%s\n", titles[n], lines[n] }' Makefile
-	@echo Areas: $(notdir $(patsubst %/,%,$(wildcard Tests/ProcessTests/*/))) tools
+	@echo Areas: $$(sed -nE 's/^    "([a-z]+)":.*/\1/p' Tests/Harness/harness/runner/areas.py)
 
 deps: deps-test ## install every system package and Python package that is missing
 
@@ -98,15 +98,15 @@ test-go: deps-test release ## stock clients in Go and Python write through a fol
 
 test-kafka: deps-test release ## sarama, rsyslog and quixstreams on the Kafka port; its clients and transactions through ROUNDS (30) failovers
 	$(OPTIMIZED) scripts/test/kafka.sh
-	$(OPTIMIZED) $(PYTHON) Tests/ProcessTests/kafka/kafka_failover.py --rounds $${ROUNDS:-30}
-	$(OPTIMIZED) $(PYTHON) Tests/ProcessTests/kafka/kafka_bank.py --rounds $${ROUNDS:-30}
+	$(OPTIMIZED) $(PYTHON) Tests/Process/kafka/kafka_failover.py --rounds $${ROUNDS:-30}
+	$(OPTIMIZED) $(PYTHON) Tests/Process/kafka/kafka_bank.py --rounds $${ROUNDS:-30}
 
 test-kafka-java: deps-test release ## Kafka's Java client, Connect, tools, Streams and MirrorMaker, from the release in KAFKA; JARS: only the first two; CHECK: one check
 	@scripts/deps.sh java
-	$(OPTIMIZED) $(PYTHON) Tests/Kafka/java.py '$(or $(JARS),$(KAFKA)/libs)' $(CHECK)
-	$(if $(KAFKA),$(OPTIMIZED) $(PYTHON) Tests/Kafka/tools.py '$(KAFKA)' $(CHECK))
-	$(if $(KAFKA),$(OPTIMIZED) $(PYTHON) Tests/Kafka/streams_application.py '$(KAFKA)' $(CHECK))
-	$(if $(KAFKA),$(OPTIMIZED) $(PYTHON) Tests/Kafka/moving.py '$(KAFKA)' $(CHECK))
+	$(OPTIMIZED) $(PYTHON) Tests/Long/Kafka/java.py '$(or $(JARS),$(KAFKA)/libs)' $(CHECK)
+	$(if $(KAFKA),$(OPTIMIZED) $(PYTHON) Tests/Long/Kafka/tools.py '$(KAFKA)' $(CHECK))
+	$(if $(KAFKA),$(OPTIMIZED) $(PYTHON) Tests/Long/Kafka/streams_application.py '$(KAFKA)' $(CHECK))
+	$(if $(KAFKA),$(OPTIMIZED) $(PYTHON) Tests/Long/Kafka/moving.py '$(KAFKA)' $(CHECK))
 
 check: deps-test ## format, layers, protos, documents, linters; then builds, and compares with what was released
 	@scripts/check/all.sh
@@ -163,36 +163,36 @@ sim: simulator ## simulated clusters: SEED SEEDS PROFILE NODES, 60 simulated sec
 TRANSACTION_ROWS := txn-rate,txn-end,txn-small
 bench: deps-test release certs ## measure three servers; PEERS=<folder>: other systems, too; KAFKA=<folder>: bench-kafka, too; AGAINST=<commit, version or folder>: is this build slower?
 	scripts/build/release.sh distlog-bench
-	@$(if $(AGAINST),scripts/bench/compare.sh '$(AGAINST)',scripts/bench/bench.sh $(if $(PEERS),'$(PEERS)'))
+	@$(if $(AGAINST),Benchmarks/drivers/compare.sh '$(AGAINST)',Benchmarks/drivers/bench.sh $(if $(PEERS),'$(PEERS)'))
 	@$(if $(AGAINST)$(DISTLOG_BENCH_PARTS),,$(MAKE) bench-cold OLD= OPTIONS=)
 	@$(if $(AGAINST)$(DISTLOG_BENCH_PARTS),,$(MAKE) bench-bucket OPTIONS=)
 	@$(if $(KAFKA),$(MAKE) bench-kafka,$(if $(AGAINST)$(DISTLOG_BENCH_PARTS),,$(MAKE) bench-kafka OLD= OPTIONS='--rows $(TRANSACTION_ROWS)'))
 
 bench-cold: deps-test release ## measure compaction, get and compressed history; OLD=<folder with distlogd of 1.1.0>; OPTIONS=--help
-	@$(OPTIMIZED) $(PYTHON) -B scripts/bench/cold_rows.py --old "$(or $(OLD),$$(scripts/build/old.sh 1.1.0))" $(OPTIONS)
+	@$(OPTIMIZED) $(PYTHON) -B Benchmarks/loads/cold_rows.py --old "$(or $(OLD),$$(scripts/build/old.sh 1.1.0))" $(OPTIONS)
 
 bench-bucket: deps-bucket deps-test release ## measure uploads to a bucket and reads from it; OPTIONS=--help
-	@$(OPTIMIZED) $(PYTHON) -B scripts/bench/bucket_rows.py $(OPTIONS)
+	@$(OPTIMIZED) $(PYTHON) -B Benchmarks/loads/bucket_rows.py $(OPTIONS)
 
 bench-kafka: deps-test release ## measure with a librdkafka client; beside KAFKA=<folder of a distribution> and OLD=<folder with distlogd>; OPTIONS=--help
 	@scripts/deps.sh bench-kafka
 	@$(if $(KAFKA),scripts/deps.sh java)
-	@$(OPTIMIZED) $(PYTHON) -B scripts/bench/kafka_rows.py $(if $(KAFKA),--kafka '$(KAFKA)') $(if $(OLD),--old '$(OLD)') $(OPTIONS)
+	@$(OPTIMIZED) $(PYTHON) -B Benchmarks/loads/kafka_rows.py $(if $(KAFKA),--kafka '$(KAFKA)') $(if $(OLD),--old '$(OLD)') $(OPTIONS)
 
 bench-zones: deps-test release ## measure with slow disks and long round trips; beside OLD=<folder with distlogd>; OPTIONS=--help
 	@scripts/deps.sh bench-kafka
-	@$(OPTIMIZED) $(PYTHON) -B scripts/bench/zone_rows.py $(if $(OLD),--old '$(OLD)') $(OPTIONS)
+	@$(OPTIMIZED) $(PYTHON) -B Benchmarks/loads/zone_rows.py $(if $(OLD),--old '$(OLD)') $(OPTIONS)
 
 bench-passwords: deps-test release ## measure clients with a password, also under a flood of wrong ones; OPTIONS=--help
-	@$(OPTIMIZED) $(PYTHON) -B scripts/bench/password_rows.py $(OPTIONS)
+	@$(OPTIMIZED) $(PYTHON) -B Benchmarks/loads/password_rows.py $(OPTIONS)
 
 bench-workers: deps-test release ## measure workers over HTTP beside JetStream, whose installation needs root
 	scripts/build/release.sh distlog-bench
-	@scripts/bench/http-workers.sh
+	@Benchmarks/drivers/http-workers.sh
 
 bench-queues: deps-test release ## measure queues beside JetStream and RabbitMQ, which needs micromamba, mamba or conda; OPTIONS=--help
 	scripts/build/release.sh distlog-bench
-	@$(OPTIMIZED) $(PYTHON) -B scripts/bench/queue_rows.py $(OPTIONS)
+	@$(OPTIMIZED) $(PYTHON) -B Benchmarks/loads/queue_rows.py $(OPTIONS)
 
 bench-stalls: deps-test release certs ## hold stalls, latencies and CPU costs to their targets; ONLY=<pattern> of scripts; needs an idle machine
 	$(OPTIMIZED) $(RUN_TESTS) --tier bench
@@ -202,11 +202,11 @@ bench-stalls: deps-test release certs ## hold stalls, latencies and CPU costs to
 bench-counts: deps-test release certs ## count instructions, system calls, wake-ups and messages for one write; OLD=<folder with distlogd>: ratios
 	@scripts/deps.sh bench-counts
 	scripts/build/release.sh distlog-bench
-	@scripts/bench/counts.sh $(if $(OLD),'$(OLD)')
+	@Benchmarks/drivers/counts.sh $(if $(OLD),'$(OLD)')
 
 bench-logs: release certs ## measure three servers with 100,000 named logs
 	scripts/build/release.sh distlog-bench
-	@scripts/bench/logs.sh
+	@Benchmarks/drivers/logs.sh
 
 old: deps-run ## build the release programs of an earlier VERSION (scripts/versions.txt, or a commit)
 	@scripts/build/old.sh '$(VERSION)'
@@ -233,39 +233,39 @@ test-dist: ## run the archive and the package of `make dist` in a bare Debian 12
 test-deploy: deps-bucket deps-test dist ## test-dist, plus what the Helm chart renders, the alerts and the runbooks with real servers (needs root); OLD=<folder> to upgrade from
 	@scripts/deps.sh deploy
 	@scripts/test/dist.sh
-	promtool test rules Tests/Deployment/rules-test.yaml
+	promtool test rules Tests/Long/Deployment/rules-test.yaml
 	HELM=$$(scripts/test/conda-program.sh helm kubernetes-helm); export HELM; \
 	for test in chart.py alerts.py "runbooks.py $(if $(OLD),--old $(OLD))"; do \
-	  DISTLOG_BIN_DIR=$$PWD/dist/image/usr/bin $(PYTHON) Tests/Deployment/$$test; done
+	  DISTLOG_BIN_DIR=$$PWD/dist/image/usr/bin $(PYTHON) Tests/Long/Deployment/$$test; done
 
 test-kubernetes: deps-bucket deps-test dist ## the manual's commands, rollouts and an upgrade of the chart on a real Kubernetes (needs root); CHECK: only these
-	$(PYTHON) Tests/Deployment/on_kubernetes.py --programs dist/image/usr/bin --previous $(PREVIOUS) \
+	$(PYTHON) Tests/Long/Deployment/on_kubernetes.py --programs dist/image/usr/bin --previous $(PREVIOUS) \
 	  --old "$(or $(OLD),$$(scripts/build/old.sh $(PREVIOUS)))" $(CHECK)
 
 soak: deps-test release ## mixed load for MINUTES (60) with a leader killed each minute: nothing lost, nothing leaked, no false alarm
 	@scripts/deps.sh deploy
-	$(OPTIMIZED) $(PYTHON) Tests/Deployment/soak.py --minutes $${MINUTES:-60}
+	$(OPTIMIZED) $(PYTHON) Tests/Long/Deployment/soak.py --minutes $${MINUTES:-60}
 
 # The newest release before this version.
 PREVIOUS = $(shell awk -v own="$$(grep -o '[0-9]*\.[0-9]*\.[0-9]*' Sources/Core/LogAPI/ProjectVersion.swift)" '/^[0-9]/ && $$1 != own { last = $$1 } END { print last }' scripts/versions.txt)
 
 chaos: deps-bucket deps-test release ## real servers under all faults at once, upgrades from the previous release or VERSION included, for MINUTES (120); LOCAL_BYTES=all: without eviction; needs root
-	$(OPTIMIZED) $(PYTHON) Tests/Deployment/chaos.py --minutes $${MINUTES:-120} $(if $(LOCAL_BYTES),--local-bytes $(LOCAL_BYTES)) \
+	$(OPTIMIZED) $(PYTHON) Tests/Long/Deployment/chaos.py --minutes $${MINUTES:-120} $(if $(LOCAL_BYTES),--local-bytes $(LOCAL_BYTES)) \
 	  --old "$$(scripts/build/old.sh $(or $(VERSION),$(PREVIOUS)))"
 
 # A script with a fixed version needs the last one before the feature that it tests.
 test-upgrade: deps-test release ## upgrade from the previous release, or from VERSION, and go back
-	$(OPTIMIZED) $(PYTHON) Tests/ProcessTests/recovery/upgrade.py \
+	$(OPTIMIZED) $(PYTHON) Tests/Process/recovery/upgrade.py \
 	  --old "$$(scripts/build/old.sh $(or $(VERSION),$(PREVIOUS)))"
-	$(OPTIMIZED) $(PYTHON) Tests/ProcessTests/recovery/upgrade_space.py \
+	$(OPTIMIZED) $(PYTHON) Tests/Process/recovery/upgrade_space.py \
 	  --old "$$(scripts/build/old.sh 1.0.0)"
-	$(OPTIMIZED) $(PYTHON) Tests/ProcessTests/recovery/upgrade_clients.py \
+	$(OPTIMIZED) $(PYTHON) Tests/Process/recovery/upgrade_clients.py \
 	  --old "$$(scripts/build/old.sh 1.1.0)"
-	$(OPTIMIZED) $(PYTHON) Tests/ProcessTests/recovery/upgrade_kafka.py \
+	$(OPTIMIZED) $(PYTHON) Tests/Process/recovery/upgrade_kafka.py \
 	  --old "$$(scripts/build/old.sh 1.1.0)"
-	$(OPTIMIZED) $(PYTHON) Tests/ProcessTests/recovery/upgrade_workers.py \
+	$(OPTIMIZED) $(PYTHON) Tests/Process/recovery/upgrade_workers.py \
 	  --old "$$(scripts/build/old.sh 1.3.0)"
-	$(OPTIMIZED) $(PYTHON) Tests/ProcessTests/kafka/kafka_backup.py \
+	$(OPTIMIZED) $(PYTHON) Tests/Process/kafka/kafka_backup.py \
 	  --old "$$(scripts/build/old.sh 1.0.0)"
 
 fuzz: deps-test ## each fuzz target for FUZZ_SECONDS (60); fails on a crash, a hang, or too much memory

@@ -249,98 +249,100 @@ let tests: [Target] = [
     "ReplicaAccess", "ReplicaRunner", "LogOperations", "Administration", "TestSupport",
     products: nio),
   .executableTarget(
-    name: "scripted-worker", dependencies: ["DistlogClient"], path: "Tests/ScriptedWorker",
+    name: "scripted-worker", dependencies: ["DistlogClient"], path: "Tests/Support/ScriptedWorker",
     swiftSettings: settings()),
-  test("FuzzTests", uses: "FuzzTargets"),
-  test("ProtobufTests", uses: "Protobuf"),
+  test("Unit/IO", "FuzzTests", uses: "FuzzTargets"),
+  test("Unit/Core", "ProtobufTests", uses: "Protobuf"),
   test(
-    "KafkaWireTests",
+    "Unit/Core", "KafkaWireTests",
     uses: "GRPCWire", "KafkaWire", "ClusterProtocol", "CommitLog", "Passwords", "Compression",
     "FuzzTargets"),
-  test("GRPCWireTests", uses: "GRPCWire", "Protobuf"),
+  test("Unit/Core", "GRPCWireTests", uses: "GRPCWire", "Protobuf"),
   cOracle("CLogProto"),
   test(
-    "CodecTests",
+    "Unit/Core", "CodecTests",
     uses: "Protobuf", "GRPCWire", "Raft", "ClusterProtocol", "LogAPI", "CLogProto"),
-  test("CommitLogTests", uses: "CommitLog", "SimulatedDisk"),
-  test("AccessControlTests", uses: "AccessControl"),
-  test("ExpressionsTests", uses: "Expressions"),
-  test("JSONTests", uses: "JSON"),
+  test("Unit/IO", "CommitLogTests", uses: "CommitLog", "SimulatedDisk"),
+  test("Unit/Core", "AccessControlTests", uses: "AccessControl"),
+  test("Unit/IO", "ExpressionsTests", uses: "Expressions"),
+  test("Unit/Core", "JSONTests", uses: "JSON"),
   test(
-    "ProtobufJSONTests",
+    "Unit/Core", "ProtobufJSONTests",
     uses: "TextFormats", "ProtobufJSON", "APIDescription", "TestSupport"),
   test(
-    "BucketTests",
+    "Unit/Node", "BucketTests",
     uses: "Raft", "ClusterProtocol", "CommitLog", "LogState", "Maintenance", "Replication",
     "Bucket", "SimulatedDisk"),
-  test("DiskPlannerTests", uses: "DiskPlanner"),
-  test("JobsTests", uses: "Protobuf", "Jobs"),
-  test("MetricsTests", uses: "Metrics"),
+  test("Unit/Core", "DiskPlannerTests", uses: "DiskPlanner"),
+  test("Unit/Core", "JobsTests", uses: "Protobuf", "Jobs"),
+  test("Unit/Core", "MetricsTests", uses: "Metrics"),
   test(
-    "LogStateTests",
+    "Unit/Node", "LogStateTests",
     uses: "Protobuf", "Raft", "ClusterProtocol", "CommitLog", "LogState"),
   test(
-    "ReplicationTests",
+    "Unit/Node", "ReplicationTests",
     uses: "Protobuf", "GRPCWire", "KafkaWire", "Raft", "DiskPlanner", "ClusterProtocol",
     "CommitLog", "KafkaRecords", "LogState", "Maintenance", "Replication", "Coordinators",
     "SimulatedDisk", "Simulator", "TestSupport"),
   test(
-    "ReplicaRunnerTests",
+    "Unit/Node", "ReplicaRunnerTests",
     uses: "Protobuf", "GRPCWire", "Raft", "ClusterProtocol", "LogAPI", "CommitLog", "TLS",
     "Serving", "RPC", "LogState", "Maintenance", "Replication", "ReplicaAccess", "ReplicaRunner",
     "LogOperations", "GRPCFrontend", "Administration", "TestSupport",
     products: nio + [.product(name: "NIOEmbedded", package: "swift-nio")]),
   test(
-    "SimulationTests",
+    "Unit/Simulation", "SimulationTests",
     uses: "Mutants", "Raft", "CommitLog", "SimulatedDisk", "Simulator", "TestSupport"),
   test(
-    "BootstrapTests",
+    "Unit/Core", "BootstrapTests",
     uses: "Raft", "ClusterProtocol"),
-  test("RaftCoreTests", uses: "Raft", "TestSupport"),
+  test("Unit/Core", "RaftCoreTests", uses: "Raft", "TestSupport"),
   test(
-    "DistlogClientTests",
+    "Unit/Client", "DistlogClientTests",
     uses: "Protobuf", "GRPCWire", "LogAPI", "TLS", "RPC", "DistlogClient", "TestSupport",
     products: nio + [
       tracing, .product(name: "InMemoryTracing", package: "swift-distributed-tracing"),
     ]),
-  test("ClientProgramTests", uses: "JSON", "Metrics", "LogAPI", "DistlogClient", "ClientProgram"),
-  test("TLSTests", uses: "COpenSSL", "TLS", "TestSupport"),
-  test("S3Tests", uses: "CommitLog", "S3"),
-  test("AccessTokensTests", uses: "COpenSSL", "AccessTokens", "TestSupport"),
   test(
-    "HTTP2Tests",
+    "Unit/Client", "ClientProgramTests", uses: "JSON", "Metrics", "LogAPI", "DistlogClient",
+    "ClientProgram"),
+  test("Unit/IO", "TLSTests", uses: "COpenSSL", "TLS", "TestSupport"),
+  test("Unit/IO", "S3Tests", uses: "CommitLog", "S3"),
+  test("Unit/IO", "AccessTokensTests", uses: "COpenSSL", "AccessTokens", "TestSupport"),
+  test(
+    "Unit/IO", "HTTP2Tests",
     uses: "CNghttp2", "HTTP2"),
   test(
-    "RPCTests",
+    "Unit/IO", "RPCTests",
     uses: "Protobuf", "GRPCWire", "TLS", "HTTP2", "Serving", "RPC", "TestSupport",
     products: nio + logging + [.product(name: "NIOEmbedded", package: "swift-nio")]),
   test(
-    "LogOperationsTests",
+    "Unit/Node", "LogOperationsTests",
     uses: "Protobuf", "Raft", "ClusterProtocol", "LogAPI", "CommitLog", "Serving", "LogState",
     "Maintenance", "Replication", "Coordinators", "ReplicaAccess", "ReplicaRunner", "LogOperations",
     "TestSupport", "LocalServer",
     products: nio),
   test(
-    "GRPCFrontendTests",
+    "Unit/Node", "GRPCFrontendTests",
     uses: "Protobuf", "GRPCWire", "LogAPI", "RPC", "LogState", "Replication", "ReplicaRunner",
     "LogOperations", "GRPCFrontend"),
   test(
-    "KafkaFrontendTests",
+    "Unit/Node", "KafkaFrontendTests",
     uses: "AccessControl", "KafkaWire", "CommitLog", "KafkaRecords", "RPC", "LogState",
     "ReplicaRunner", "LogOperations", "AccessGate", "KafkaFrontend", "LocalServer",
     products: nio + logging),
-  test("AccessGateTests", uses: "AccessControl", "LogAPI", "AccessGate"),
-  test("SettingsTests", uses: "ReplicaRunner", "Settings"),
+  test("Unit/Node", "AccessGateTests", uses: "AccessControl", "LogAPI", "AccessGate"),
+  test("Unit/Node", "SettingsTests", uses: "ReplicaRunner", "Settings"),
   test(
-    "ObservabilityTests",
+    "Unit/Node", "ObservabilityTests",
     uses: "Raft", "ClusterProtocol", "ReplicaAccess", "ReplicaRunner", "Observability",
     products: logging),
-  test("PortsTests", uses: "Settings", "Ports"),
-  test("BenchTests", uses: "Metrics", "distlog-bench"),
+  test("Unit/Node", "PortsTests", uses: "Settings", "Ports"),
+  test("Unit/Programs", "BenchTests", uses: "Metrics", "distlog-bench"),
   test(
-    "InteropTests", uses: "TestSupport"),
+    "Process/Swift", "InteropTests", uses: "TestSupport"),
   test(
-    "ProcessTests", uses: "CommitLog", "TestSupport"),
+    "Process/Swift", "ProcessTests", uses: "CommitLog", "TestSupport"),
 ]
 
 /// What `make fuzz` builds; libFuzzer brings its `main`, so that an ordinary build cannot link it.
@@ -431,29 +433,31 @@ func re2Library() -> String {
 /// What `make protos` generates for libprotobuf-c, which tests compare the codec with.
 func cOracle(_ name: String) -> Target {
   .target(
-    name: name, path: "Tests/\(name)", linkerSettings: [.linkedLibrary("protobuf-c")])
+    name: name, path: "Tests/Support/\(name)", linkerSettings: [.linkedLibrary("protobuf-c")])
 }
 
 /// Code that several test targets share; never linked into a program.
 func testSupport(_ name: String, uses: String..., products: [Target.Dependency] = []) -> Target {
   .target(
-    name: name, dependencies: uses.map { .byName(name: $0) } + products, path: "Tests/\(name)",
+    name: name, dependencies: uses.map { .byName(name: $0) } + products,
+    path: "Tests/Support/\(name)",
     swiftSettings: settings())
 }
 
 /// A program whose `main` comes from libFuzzer.
 func fuzzRunner(_ name: String, uses: String...) -> Target {
   .executableTarget(
-    name: name, dependencies: uses.map { .byName(name: $0) }, path: "Tests/FuzzRunner",
+    name: name, dependencies: uses.map { .byName(name: $0) }, path: "Tests/Long/FuzzRunner",
     swiftSettings: settings())
 }
 
 func test(
-  _ name: String, uses: String..., products: [Target.Dependency] = []
+  _ folder: String, _ name: String, uses: String..., products: [Target.Dependency] = []
 ) -> Target {
-  .testTarget(
-    name: name, dependencies: uses.map { .byName(name: $0) } + products, path: "Tests/\(name)",
-    exclude: notSwift(in: "Tests/\(name)"), swiftSettings: settings())
+  let path: String = "Tests/\(folder)/\(name)"
+  return .testTarget(
+    name: name, dependencies: uses.map { .byName(name: $0) } + products, path: path,
+    exclude: notSwift(in: path), swiftSettings: settings())
 }
 
 /// What lies beside a test's Swift files: scripts that it starts, folders of data.

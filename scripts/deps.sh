@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Installs the system packages that are missing: `deps.sh run` for what building and running needs, `deps.sh dist` for the Debian package,
 # `deps.sh test` for what tests, checks and benchmarks need besides, `deps.sh go` for the Go example and its test, `deps.sh deploy` for the
-# tests of the folder deploy, `deps.sh kafka` and `deps.sh java` for those of Tests/Kafka, `test-long`, `bench-kafka`, `bench-queues` and `bench-counts` for those targets.
+# tests of the folder deploy, `deps.sh kafka` and `deps.sh java` for those of Tests/Long/Kafka, `test-long`, `bench-kafka`, `bench-queues` and `bench-counts` for those targets.
 # Says nothing and changes nothing when all is there.
 set -euo pipefail
 

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Makes .tools/venv: the Python packages that tests compare with. Does nothing when they are there.
+# Makes .tools/venv: the harness, the Python client, and the packages that tests compare with. Does nothing when they are there.
 set -eu
 cd "$(dirname "$0")/.."
 
@@ -11,8 +11,17 @@ packages="$packages confluent-kafka==2.16.2 kafka-python==3.0.13 aiokafka==0.15.
 packages="$packages connectrpc==0.13.0 schemathesis==4.32.5"
 venv=.tools/venv
 
+# An editable installation of the harness and the client. Its paths are relative, so a copy of the tree uses its own.
+link_sources() {
+  for site in "$venv"/lib/python*/site-packages; do
+    links=$(printf '../../../../../%s\n' Tests/Harness Sources/Client/Python)
+    [ "$(cat "$site/distlog-sources.pth" 2>/dev/null)" = "$links" ] || echo "$links" >"$site/distlog-sources.pth"
+  done
+}
+
 # The stamp holds what was installed, and so is out of date when the list above changes.
 if [ -x "$venv/bin/python" ] && [ "$(cat "$venv/packages" 2>/dev/null)" = "$packages" ]; then
+  link_sources
   exit 0
 fi
 
@@ -25,4 +34,5 @@ fi
 rm -f "$venv/packages"
 # shellcheck disable=SC2086 # a list of words
 "$venv/bin/pip" install --quiet --disable-pip-version-check $packages
+link_sources
 printf '%s\n' "$packages" >"$venv/packages"

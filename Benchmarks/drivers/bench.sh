@@ -2,7 +2,7 @@
 # Measures clusters of three release servers on this machine, on loopback with mutual TLS, and writes a report with plots
 # to bench/out. Takes 10 to 15 minutes. Needs the release build and the certificates (`make bench` makes both).
 #
-#   scripts/bench/bench.sh [PEERS]     PEERS: a folder with a NAME/run.sh for each other system, such as scripts/peers
+#   Benchmarks/drivers/bench.sh [PEERS]     PEERS: a folder with a NAME/run.sh for each other system, such as Benchmarks/peers
 #
 #   DISTLOG_BENCH_SECONDS   how long to measure each row (default 4; with PEERS 1.5)
 #   DISTLOG_BENCH_PARTS     runs only these parts, and keeps the results of the others: pair-1, pair-2 and so on, peer-NAME,
@@ -12,13 +12,13 @@
 #   DISTLOG_BIN_DIR         where the programs are (default: the release build)
 set -euo pipefail
 cd "$(dirname "$0")/../.."
-source scripts/bench/servers.sh
-source scripts/bench/pairs.sh
+source Benchmarks/drivers/servers.sh
+source Benchmarks/drivers/pairs.sh
 
 systems=${1:-}
 peers=()
 for script in ${systems:+"$systems"/*/run.sh}; do
-  [ -e "$script" ] || fail "there is no $1/NAME/run.sh; scripts/peers is a folder with such scripts"
+  [ -e "$script" ] || fail "there is no $1/NAME/run.sh; Benchmarks/peers is a folder with such scripts"
   name=$(basename "$(dirname "$script")")
   # It stores nothing, so the table has no column for it.
   [ "$name" = transport ] || peers+=("peer-$name")
@@ -104,7 +104,7 @@ curves() {
 
 lines() { # <part> <NAME of measure_NAME.py> <argument>...
   rm -f "$out/$1.json"
-  DISTLOG_BIN_DIR=$tools timeout 600 .tools/venv/bin/python -B "Tests/Benchmarks/measure_$2.py" --folder "$work" \
+  DISTLOG_BIN_DIR=$tools timeout 600 .tools/venv/bin/python -B "Benchmarks/loads/measure_$2.py" --folder "$work" \
     --json "$out/$1.json" "${@:3}" </dev/null >&2 &
   await
 }
@@ -117,7 +117,7 @@ run_part() { # <part>; in a subshell, with servers and a folder of its own
   pair-*)
     rm -f "$out"/{old,new}-"${1#pair-}"-*
     measure_pair "$out" "${1#pair-}" all logs
-    cc -O2 -Wall -o "$work/bare" scripts/bench/bare.c
+    cc -O2 -Wall -o "$work/bare" Benchmarks/native/bare.c
     "$work/bare" "$work" "$seconds" >"$work/bare.json"
     mv "$work/bare.json" "$out/bare-${1#pair-}.json"
     ;;
@@ -148,5 +148,5 @@ for part in "${parts[@]}"; do
   await || failed+=("$part")
 done
 step 'done'
-python3 -B scripts/bench/report.py "$out" || failed+=(report)
+.tools/venv/bin/python -B Benchmarks/reports/report.py "$out" || failed+=(report)
 [ ${#failed[@]} = 0 ] || fail "some parts have failed; repeat them with DISTLOG_BENCH_PARTS='${failed[*]}'"

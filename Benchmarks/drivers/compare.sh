@@ -3,8 +3,8 @@
 # the same time on loopback, so that whatever else the machine does slows both. Takes at most ten minutes. Needs the
 # release build and the certificates (`make bench AGAINST=...` makes both).
 #
-#   scripts/bench/compare.sh BUILD     a folder with distlogd, a version of scripts/versions.txt, or a commit
-#   scripts/bench/compare.sh BUILD ROW...   measures these rows of `make bench`, the builds in turn, in 3 pairs, and only prints ratios.
+#   Benchmarks/drivers/compare.sh BUILD     a folder with distlogd, a version of scripts/versions.txt, or a commit
+#   Benchmarks/drivers/compare.sh BUILD ROW...   measures these rows of `make bench`, the builds in turn, in 3 pairs, and only prints ratios.
 #                                A ROW is all, logs (10,000 in turn), or part of a name: '256 in', ' 1 in', '128 B, 8', '1 KiB'
 #
 #   DISTLOG_BENCH_PAIRS     how many pairs of old and new (default 16)
@@ -18,8 +18,8 @@
 # Exit code 0: not slower; 10: slower; 75: the results vary too much to decide.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
-source scripts/bench/servers.sh
-policy=Tests/Python/policy-1.0.csv
+source Benchmarks/drivers/servers.sh
+policy=Tests/Fixtures/policy-1.0.csv
 
 build=${1:?name the build to compare with}
 pairs=${DISTLOG_BENCH_PAIRS:-16}
@@ -31,10 +31,10 @@ make_work_folder 12
 results=bench/out/compare
 rm -rf "$results"
 if [ $# -gt 1 ]; then
-  source scripts/bench/pairs.sh
+  source Benchmarks/drivers/pairs.sh
   seconds=${DISTLOG_BENCH_SECONDS:-4}
   for pair in $(seq "${DISTLOG_BENCH_PAIRS:-3}"); do measure_pair "$results" "$pair" "${@:2}"; done
-  python3 scripts/bench/pairs.py "$results"
+  .tools/venv/bin/python Benchmarks/reports/pairs.py "$results"
   exit
 fi
 old_runs=()

@@ -1,14 +1,14 @@
 #!/usr/bin/env bash
 # Counts the work of three servers for one write, with callgrind. The profiles stay in bench/out/counts.
 #
-#   scripts/bench/counts.sh [OLD]      OLD: a folder with another optimized distlogd, for ratios
+#   Benchmarks/drivers/counts.sh [OLD]      OLD: a folder with another optimized distlogd, for ratios
 #
 #   DISTLOG_BENCH_SECONDS   how long to count each of a load's two runs (default 10)
 #   DISTLOG_BENCH_PARTS     counts only these loads: one-caller, 256-callers, pipelined
 #   DISTLOG_BIN_DIR         where the programs are (default: the release build)
 set -euo pipefail
 cd "$(dirname "$0")/../.."
-source scripts/bench/servers.sh
+source Benchmarks/drivers/servers.sh
 
 tools=${DISTLOG_BIN_DIR:-$(swift build -c release --show-bin-path)}
 seconds=${DISTLOG_BENCH_SECONDS:-10}
@@ -18,14 +18,14 @@ read -ra loads <<<"${DISTLOG_BENCH_PARTS:-one-caller 256-callers pipelined}"
 for load in "${loads[@]}"; do [ -n "${rows[$load]:-}" ] || fail "there is no load \"$load\"; there are: ${!rows[*]}"; done
 [ $# = 0 ] || [ -x "$1/distlogd" ] || fail "there is no $1/distlogd"
 credentials=(--ca certs/ca.pem --cert certs/root.pem --key certs/root-key.pem)
-policy=Tests/Python/policy-1.0.csv
+policy=Tests/Fixtures/policy-1.0.csv
 ready_within=300
 clean_up_at_exit
 make_work_folder 4
 out=bench/out/counts
 rm -rf "$out"
 mkdir "$out"
-cc -O2 -Wall -shared -fPIC -o "$work/slow_clock.so" scripts/bench/slow_clock.c
+cc -O2 -Wall -shared -fPIC -o "$work/slow_clock.so" Benchmarks/native/slow_clock.c
 # Callgrind counts `rep movsb` and `rep stosb` once for each byte, so glibc must do without them.
 tunables=glibc.cpu.x86_rep_movsb_threshold=0x40000000:glibc.cpu.x86_rep_stosb_threshold=0x40000000
 wrapper=(env "LD_PRELOAD=$work/slow_clock.so" "SLOW_CLOCK=$work/clock" "GLIBC_TUNABLES=$tunables"
@@ -118,7 +118,7 @@ for build in new ${1:+old}; do
   done
   stop "${cluster[@]}"
 done
-python3 -B scripts/bench/counts.py "$out" "${loads[@]}"
+.tools/venv/bin/python -B Benchmarks/reports/counts.py "$out" "${loads[@]}"
 if [ -e "$out/new-one-caller-1.writes" ]; then
-  python3 -B scripts/bench/hot_functions.py "$tools/distlogd" "$out/new-one-caller-1" >"$out/hot-functions.txt"
+  .tools/venv/bin/python -B Benchmarks/reports/hot_functions.py "$tools/distlogd" "$out/new-one-caller-1" >"$out/hot-functions.txt"
 fi

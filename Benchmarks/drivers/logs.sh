@@ -2,13 +2,13 @@
 # Measures three release servers with 100,000 named logs, and how long one takes to start after kill -9. Needs the release
 # build and the certificates (`make bench-logs` makes both).
 #
-#   scripts/bench/logs.sh [OPTION...]    options of `distlog-bench named-logs`
+#   Benchmarks/drivers/logs.sh [OPTION...]    options of `distlog-bench named-logs`
 #
 #   DISTLOG_BENCH_FOLDER    where the data goes, on the disk to measure (default: bench/data)
 #   DISTLOG_BIN_DIR         where the programs are (default: the release build)
 set -euo pipefail
 cd "$(dirname "$0")/../.."
-source scripts/bench/servers.sh
+source Benchmarks/drivers/servers.sh
 
 tools=${DISTLOG_BIN_DIR:-$(swift build -c release --show-bin-path)}
 clean_up_at_exit

@@ -7,7 +7,7 @@ measure_pair() { # <folder for the results> <number> <row>...
   local results=$1 pair=$2 sides=(old new) row side common
   local -A folders=([old]=$old [new]=$tools)
   # shellcheck disable=SC2034
-  local policy=Tests/Python/policy-1.0.csv
+  local policy=Tests/Fixtures/policy-1.0.csv
   [ $((pair % 2)) = 1 ] || sides=(new old)
   for row in "${@:3}"; do
     for side in "${sides[@]}"; do

@@ -2,12 +2,12 @@
 # Shows where three servers spend their CPU time in the produce rows of `make bench` that have PART in their name.
 # Needs perf, and what `make bench` builds. The profile stays in bench/out/perf.data, for `perf report`.
 #
-#   scripts/bench/profile.sh PART        such as '1 KiB' or '256 in flight'
+#   Benchmarks/drivers/profile.sh PART        such as '1 KiB' or '256 in flight'
 set -euo pipefail
 cd "$(dirname "$0")/../.."
-source scripts/bench/servers.sh
+source Benchmarks/drivers/servers.sh
 
-[ $# -eq 1 ] || fail 'usage: scripts/bench/profile.sh PART'
+[ $# -eq 1 ] || fail 'usage: Benchmarks/drivers/profile.sh PART'
 tools=${DISTLOG_BIN_DIR:-$(swift build -c release --show-bin-path)}
 clean_up_at_exit
 make_work_folder 8
@@ -19,4 +19,4 @@ measure node "$leader" "${cluster[*]}" --folder "$work" --seconds 3 --output "$w
 kill -INT "$recorder"
 wait "$recorder" || true
 stop "${cluster[@]}"
-perf script -i bench/out/perf.data -F ip,sym,dso | python3 scripts/bench/profile.py
+perf script -i bench/out/perf.data -F ip,sym,dso | .tools/venv/bin/python Benchmarks/reports/profile.py

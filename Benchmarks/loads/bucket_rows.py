@@ -14,21 +14,16 @@ import socket
 import socketserver
 import statistics
 import subprocess
-import sys
 import threading
 import time
 from collections.abc import Callable, Iterator
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Tests/Python"))
-
-import buckets
-import checks
-import clusters
-import servers
-from cold_rows import MIB, PACK_SOON, VALUE_BYTES, Figures, await_rest, peak_mib, restart, send, started
-from kafka_rows import note, rounded
-from logclient import Client, request
-from stubs import log_pb2 as pb, log_pb2_grpc as rpc
+from harness import checks, clusters, servers
+from harness.bucket import buckets
+from harness.clients.logclient import Client, request
+from harness.clients.stubs import log_pb2 as pb, log_pb2_grpc as rpc
+from harness.measuring.folderloads import MIB, PACK_SOON, VALUE_BYTES, Figures, await_rest, peak_mib, restart, send, started
+from harness.measuring.kafkaloads import note, rounded
 
 DELAY_SECONDS: float = 0.03
 RECORD_BYTES: int = 1024

@@ -11,14 +11,12 @@ from collections.abc import Iterator
 
 import confluent_kafka
 
-import checks
-import clusters
-import kafka_rows
-import stubs
-import web
 import zones
-from stubs import log_pb2
 from zones import Zones
+from harness import checks, clusters
+from harness.clients import stubs, web
+from harness.clients.stubs import log_pb2
+from harness.measuring import kafkaloads
 
 Rates = Iterator[tuple[str, float]]
 MIB = 1 << 20
@@ -54,7 +52,7 @@ def kafka(cluster: Zones, trip: int) -> Rates:
     brokers = ",".join(f"127.0.0.1:{cluster.relayed[node.kafka_port]}" for node in cluster.nodes)
     settings = cluster.librdkafka(bootstrap_servers=brokers, enable_sparse_connections="false") | {"log_level": 2}
     for mode in "produce", "consume":
-        words = [f"{name}={value}" for name, value in (settings | kafka_rows.MODES[mode]).items()]
+        words = [f"{name}={value}" for name, value in (settings | kafkaloads.MODES[mode]).items()]
         output = subprocess.check_output([client, mode, topic, "6", str(count), values, *words], input=b"\n")
         yield f"Kafka: {mode}, 6 partitions", count * 128 / MIB / json.loads(output.splitlines()[-1])["seconds"]
 

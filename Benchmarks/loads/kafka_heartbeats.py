@@ -11,11 +11,11 @@ import time
 import uuid
 from collections.abc import Callable
 
-import checks
-import web
 from kafka_joins import SHARE
 from kafka_requests import Broker
-from kafka_systems import System
+from harness import checks
+from harness.clients import web
+from harness.measuring.kafka_systems import System
 
 PASS_SECONDS: float = 0.5  # longer than the large group collects changes
 

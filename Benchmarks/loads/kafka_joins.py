@@ -10,8 +10,8 @@ from collections.abc import Callable, Iterator
 
 from confluent_kafka import Consumer, Producer, TopicPartition
 
-import checks
-from kafka_systems import System
+from harness import checks
+from harness.measuring.kafka_systems import System
 
 SHARE: int = 10  # partitions for each of the first members
 TICK_SECONDS: float = 0.1

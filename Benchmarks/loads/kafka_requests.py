@@ -7,10 +7,10 @@ import time
 from collections.abc import Callable
 from typing import Any
 
-import checks
-import rawkafka
-import web
-from kafka_systems import System
+from harness import checks
+from harness.clients import web
+from harness.kafka import rawkafka
+from harness.measuring.kafka_systems import System
 
 VALUE: bytes = b"v" * 128
 # Kafka answers these while it creates a topic or its coordinator, or writes the markers of the previous transaction.

@@ -15,24 +15,20 @@ import random
 import shlex
 import statistics
 import subprocess
-import sys
 import tempfile
 import time
 from collections.abc import Callable, Iterable
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Tests/Python"))
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Tests/Kafka"))
-
 import confluent_kafka
 
-import checks
 import kafka_heartbeats
 import kafka_joins
 import kafka_requests
-import kafka_systems
-import release
-import servers
-from kafka_systems import System
+from harness import checks, servers
+from harness.kafka import release
+from harness.measuring import NATIVE, kafka_systems
+from harness.measuring.kafka_systems import System
+from harness.measuring.kafkaloads import MODES, VALUE_COUNT, json_value, note, rounded
 
 SYSTEMS = {"kafka": "Kafka, default", "kafka-sync": "Kafka, syncing", "kafka-one": "Kafka, one leader", "old": "old distlog",
            "distlog": "distlog", "followers": "distlog, `readFrom: any`"}
@@ -59,37 +55,7 @@ ROWS = {
                   "join-1": "for one more member, ms", "join-10": "at ten times the size"},
 }
 GROUP_ROWS = ["join", "join-cost"]
-PRODUCER = {"enable.idempotence": "true", "acks": "all"}
-MODES = {"produce": PRODUCER, "paced": PRODUCER, "single": PRODUCER | {"linger.ms": "0"},
-         "consume": {"fetch.queue.backoff.ms": "2", "auto.offset.reset": "error", "enable.auto.commit": "false"}}
 READ_FROM = "--kafka-read-from"
-VALUE_COUNT = 8191  # a prime, and more than fit in a batch: no batch repeats a value
-
-
-def note(text: str) -> None:
-    print(text, file=sys.stderr, flush=True)
-
-
-def rounded(value: float) -> str:
-    return f"{value:,.{0 if value >= 100 else 1 if value >= 10 else 2}f}"
-
-
-def json_value(chance: random.Random) -> str:
-    """An order of a web shop. On average it has about 979 bytes, and about 167 in a batch with zstd."""
-    pick, below = chance.choice, chance.randrange
-    return json.dumps({
-        "id": chance.randbytes(16).hex(), "time": 1_700_000_000_000 + below(10**7),
-        "type": pick(["order.created", "order.paid", "order.shipped", "order.cancelled"]),
-        "session": chance.randbytes(20).hex(), "trace": chance.randbytes(16).hex(),
-        "customer": {"id": below(10**6), "country": pick(["DE", "US", "JP", "BR", "IN"]), "plan": pick(["free", "business"])},
-        "request": {"method": "POST", "path": "/api/v2/orders", "status": 200, "duration_ms": below(900),
-                    "user_agent": f"Mozilla/5.0 (X11; Linux x86_64) Gecko/20100101 Firefox/{below(120, 130)}.0"},
-        "items": [{"sku": f"SKU-{below(10**5):05}", "category": pick(["books", "garden", "kitchen", "electronics"]),
-                   "quantity": below(1, 5), "price_cents": below(10**4), "currency": "EUR", "in_stock": True} for _ in range(4)],
-        "shipping": {"method": pick(["standard", "express"]), "postal_code": f"{below(10**5):05}",
-                     "tag": chance.randbytes(14).hex()},
-        "source": {"service": "checkout-api", "host": f"checkout-{below(20)}"},
-    }, separators=(",", ":"))
 
 
 class Bench:
@@ -100,7 +66,7 @@ class Bench:
         self.results: dict[tuple[str, str], list[dict[str, float]]] = collections.defaultdict(list)  # by system and row
         # The system's librdkafka gives only its header. The wheel's is newer, and the same on every machine.
         libraries = pathlib.Path(confluent_kafka.__file__).parents[1] / "confluent_kafka.libs"
-        subprocess.run(["cc", "-O2", "-Wall", "-o", folder / "kafka_client", pathlib.Path(__file__).with_name("kafka_client.c"),
+        subprocess.run(["cc", "-O2", "-Wall", "-o", folder / "kafka_client", NATIVE / "kafka_client.c",
                         *libraries.glob("librdkafka*"), f"-Wl,-rpath,{libraries}"], check=True)
         chance = random.Random(1)
         (folder / "small").write_text("".join(chance.randbytes(64).hex() + "\n" for _ in range(VALUE_COUNT)))

@@ -6,17 +6,11 @@
 # no test: a benchmark
 
 import argparse
-import pathlib
-import sys
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "Python"))
-
-import checks
-import clusters
-import rawgrpc
-import servers
-from logclient import Client, request
+from harness import checks, clusters, servers
+from harness.clients import rawgrpc
+from harness.clients.logclient import Client, request
 
 LOGS, EACH = 90_000, 3000
 

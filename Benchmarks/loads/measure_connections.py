@@ -11,20 +11,16 @@ the machine affects both.
 
 import argparse
 import json
-import pathlib
 import resource
 import statistics
 import subprocess
 import sys
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "Python"))
-
-import checks
-import figures
-import rawgrpc
-import servers
-from measure_stalled import settled
+from harness import checks, servers
+from harness.clients import rawgrpc
+from harness.measuring import figures
+from harness.measuring.probes import call, settled
 
 
 def latency(server, own, seconds):
@@ -33,11 +29,6 @@ def latency(server, own, seconds):
          "bench", "produce", "--clients", "1", "--rate", "1000", "--size", "128", "--duration", f"{seconds}s", "--warmup", "200ms", "-o", "json"],
         check=True, stdout=subprocess.PIPE, timeout=seconds + 60).stdout
     return json.loads(output)["latencyMilliseconds"]
-
-
-def call(connection):
-    checks.equal(connection.reply(connection.start("/log.v1.Log/GetServers", b"")).status, 0, "status")
-    return connection
 
 
 def measure(workspace, options):

@@ -3,51 +3,19 @@
 # no test: a benchmark
 
 import argparse
-import contextlib
 import os
 import pathlib
 import resource
 import statistics
-import subprocess
 import sys
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "Python"))
-
-import checks
-import clusters
-import figures
-import logclient
-import rawgrpc
-import servers
-import streams
-import web
+from harness import checks, clusters, servers
+from harness.clients import logclient, rawgrpc, streams, web
+from harness.measuring import figures
+from harness.measuring.followers import begin, finish, running
 
 FOLLOWERS = 1000
-
-
-@contextlib.contextmanager
-def running(workspace, name, *arguments):
-    """Runs a program of Tests/Load, from its first line of output on."""
-    program = workspace.path / name
-    if not program.exists():
-        subprocess.run(["cc", "-O2", "-o", program, servers.REPOSITORY / f"Tests/Load/{name}.c", "-lssl"], check=True)
-    with subprocess.Popen([program, *map(str, arguments)], stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True) as process:
-        try:
-            checks.true(process.stdout.readline(), f"{name} has not started")
-            yield process
-        finally:
-            process.kill()
-
-
-def begin(followers, records, per_second):
-    print(records, 1_000_000 // per_second, file=followers.stdin, flush=True)
-
-
-def finish(followers):
-    """The milliseconds until the last follower had each record; the number of writes to followers; their bytes."""
-    *times, writes, size = map(int, followers.stdout.readline().split())
-    return [each / 1000 for each in times], writes, size
 
 
 def cost(followers, processes):

@@ -7,19 +7,14 @@
 
 import argparse
 import contextlib
-import pathlib
 import random
 import statistics
 import sys
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "Python"))
-
-import checks
-import clusters
-import servers
-import stubs
-from stubs import log_pb2, log_pb2_grpc
+from harness import checks, clusters, servers
+from harness.clients import stubs
+from harness.clients.stubs import log_pb2, log_pb2_grpc
 
 CALLS = 60  # in one turn, at each server
 

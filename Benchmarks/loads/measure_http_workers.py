@@ -13,18 +13,12 @@ import subprocess
 import sys
 from collections.abc import Iterator
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "Python"))
-
-import checks
-import clusters
-import figures
-import servers
-import streams
-import web
-from logclient import Client
-from measure_groups import ROUNDS, await_members, cpu, describe, fill, handle, jetstream_rate, lines, note
-from stubs import log_pb2 as pb
-from stubs import log_pb2_grpc as rpc
+from harness import checks, clusters, servers
+from harness.clients import streams, web
+from harness.clients.logclient import Client
+from harness.clients.stubs import log_pb2 as pb, log_pb2_grpc as rpc
+from harness.measuring import NATIVE, figures
+from harness.measuring.grouploads import ROUNDS, await_members, cpu, describe, fill, handle, jetstream_rate, lines, note
 
 measurement = checks.Checks()
 # JSON of 128 bytes. http_workers.c would take a member "id" or "offset" for the record's.
@@ -38,7 +32,7 @@ def scaled(count: int) -> int:
 
 def start(workspace: servers.Workspace) -> tuple[clusters.Cluster, Client, rpc.GroupsStub]:
     subprocess.run(["cc", "-O2", "-Wall", "-pthread", "-o", workspace.path / "http_workers",
-                    pathlib.Path(__file__).with_name("http_workers.c"), "-lssl"], check=True)
+                    NATIVE / "http_workers.c", "-lssl"], check=True)
     cluster = streams.cluster(workspace)
     client = Client(cluster.leader())
     for log in "in", "other":
@@ -137,7 +131,7 @@ if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--folder", type=lambda path: pathlib.Path(path).resolve(), help="on the disk to measure")
     parser.add_argument("--json", help="a file for the lines of the report")
-    parser.add_argument("--peers", type=pathlib.Path, help="a folder with peer-NAME.csv, as scripts/peers print them")
+    parser.add_argument("--peers", type=pathlib.Path, help="a folder with peer-NAME.csv, as Benchmarks/peers print them")
     parser.add_argument("--scale", type=float, default=1, help="share of the usual numbers of records, workers and seconds")
     parser.add_argument("only", nargs="*")
     options = parser.parse_args()

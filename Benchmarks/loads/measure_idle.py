@@ -12,18 +12,14 @@ disk, and from the acknowledgement at the producer, which is the cost of consumi
 # bench: => idle_consumers_are_cheap
 
 import argparse
-import pathlib
 import select
 import sys
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "Python"))
-
-import checks
-import figures
-import servers
-from rawgrpc import Connection
-from stubs import log_pb2
+from harness import checks, servers
+from harness.clients.rawgrpc import Connection
+from harness.clients.stubs import log_pb2
+from harness.measuring import figures
 
 
 def produce(connection, value):

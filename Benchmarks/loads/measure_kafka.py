@@ -13,16 +13,13 @@ import statistics
 import sys
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "Python"))
-
 import confluent_kafka as confluent
 
-import checks
-import figures
-import kafkas
-import servers
-from kafkaclients import values
-from measure_groups import lines, note
+from harness import checks, servers
+from harness.kafka import kafkas
+from harness.kafka.kafkaclients import values
+from harness.measuring import figures
+from harness.measuring.grouploads import lines, note
 
 measurement = checks.Checks()
 ROUNDS, SIZE, BATCH = 5, 128, 1000

@@ -8,21 +8,17 @@
 
 import argparse
 import json
-import pathlib
 import statistics
-import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "Python"))
-
 import grpc
 
-import clusters
-import servers
-from checks import equal, true, within
-from logclient import Client
-from packing import MIB, alarms, files
+from harness import clusters, servers
+from harness.checks import equal, true, within
+from harness.clients.logclient import Client
+from harness.storage.packedlogs import MIB
+from harness.storage.packfiles import alarms, files
 
 SEGMENT = 64 * MIB
 

@@ -14,18 +14,14 @@ one stalled consumer continues, and must get its backlog from the first record o
 
 import argparse
 import os
-import pathlib
 import sys
-import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "Python"))
-
-import checks
-import figures
-import rawgrpc
-import servers
-from rawgrpc import Connection
-from stubs import log_pb2
+from harness import checks, servers
+from harness.clients import rawgrpc
+from harness.clients.rawgrpc import Connection
+from harness.clients.stubs import log_pb2
+from harness.measuring import figures
+from harness.measuring.probes import settled
 
 MIB = 1 << 20
 STREAM, PRODUCE, CONSUME = "/log.v1.Log/ConsumeStream", "/log.v1.Log/Produce", "/log.v1.Log/Consume"
@@ -76,18 +72,6 @@ def stall(server, credentials, count, records):
         connection.stream = connection.start(STREAM, request)
         connections.append(connection)
     return connections
-
-
-def settled(server):
-    """Resident memory in bytes, once it does not change any more."""
-    last = server.resident_bytes()
-    for _ in range(40):
-        time.sleep(0.25)
-        now = server.resident_bytes()
-        if abs(now - last) < 64 << 10:
-            return now
-        last = now
-    return last
 
 
 def read_on(connection, records):

@@ -5,7 +5,6 @@
 
 # no test: a benchmark
 
-import pathlib
 import re
 import socket
 import struct
@@ -13,20 +12,15 @@ import subprocess
 import sys
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "Python"))
-
 import jwt
 from cryptography.hazmat.primitives.asymmetric import ec
 
-import checks
-import logclient
-import measure_followers
-import servers
-import streams
-import web
-from checks import equal
-from streams import BYTES, Stream
-from stubs import log_pb2 as pb
+from harness import checks, servers
+from harness.checks import equal
+from harness.clients import logclient, streams
+from harness.clients.streams import BYTES, Stream
+from harness.clients.stubs import log_pb2 as pb
+from harness.measuring.followers import follow
 
 measurement = checks.Checks()
 
@@ -40,14 +34,6 @@ def rules(workspace, subject):
 
 def cpu(cluster):
     return sum(node.cpu_seconds() for node in cluster.nodes)
-
-
-def follow(cluster, count, files, records=1000):
-    """Milliseconds until the last of `count` followers of the stream "fan" has a record, for each record, sorted."""
-    ports = map(web.port, [cluster.leader(), *cluster.nodes])
-    with measure_followers.running(cluster.workspace, "followers", count, *files, *ports) as program:
-        measure_followers.begin(program, records, 100)
-        return sorted(measure_followers.finish(program)[0])
 
 
 @measurement

@@ -19,19 +19,11 @@ import sys
 import time
 from unittest import mock
 
-sys.path[:0] = [str(pathlib.Path(__file__).resolve().parents[1] / name) for name in ("Python", "AttackTests")]
-
-import checks
-import clusters
-import figures
-import measure_failover
-import measure_streams
-import rawgrpc
-import servers
-import streams
-from logclient import Client
-from measure_connections import call
-from measure_stalled import settled
+from harness import checks, clusters, servers
+from harness.clients import rawgrpc, streams
+from harness.clients.logclient import Client
+from harness.measuring import figures, followers, outages
+from harness.measuring.probes import call, settled
 
 measurement = checks.Checks()
 MIB = 1 << 20
@@ -49,7 +41,7 @@ def against_old(function):
     def both(workspace):
         program = servers.program
         with servers.Workspace(workspace.path) as other, mock.patch.multiple(
-                servers, POLICY=servers.REPOSITORY / "Tests/Python/policy-1.0.csv",
+                servers, POLICY=servers.REPOSITORY / "Tests/Fixtures/policy-1.0.csv",
                 program=lambda name: str(options.old / name) if name == "distlogd" else program(name)):
             old = {title: figure for title, figure, _ in function(other)}
         for title, figure, unit in function(workspace):
@@ -93,10 +85,10 @@ def memory_and_disk(workspace):
 @measurement
 def failover(workspace):
     cluster = clusters.Cluster(workspace).start()
-    stream = measure_failover.Stream(cluster)
+    stream = outages.Stream(cluster)
     for title, most, fail, recover in (("after kill -9", 100, clusters.Node.kill, clusters.Node.start),
                                        ("after the leader freezes", 600, clusters.Node.freeze, lambda node: node.signal(signal.SIGCONT))):
-        gaps = [measure_failover.turn(cluster, stream, fail, recover) for _ in range(9)]
+        gaps = [outages.turn(cluster, stream, fail, recover) for _ in range(9)]
         note(f"no acknowledgement {title}, median of 9", 1000 * statistics.median(gaps), most, "ms")
     stream.finish()
 
@@ -104,19 +96,18 @@ def failover(workspace):
 @measurement
 def busy_readers(workspace):
     """The readers run only when a core is idle, as if they were on another machine."""
-    import attack
-    import s13_busy_readers as busy
+    from harness.security import attack, busyreaders
     cluster = clusters.Cluster(workspace, flags=clusters.CALM).start()
     leader = cluster.leader()
     for _ in range(16):
         Client(leader).produce("", *[bytes(1000)] * 1000)
     target, ratios = attack.Target(leader, workspace), []
     for _ in range(3):
-        alone = busy.produce_times(target)[0]
-        with busy.Readers(target, attack.CONSUME_STREAM, 16_000_000, stop=clusters.log_pb2.STOP_END) as readers:
+        alone = busyreaders.produce_times(target)[0]
+        with busyreaders.Readers(target, attack.CONSUME_STREAM, 16_000_000, stop=clusters.log_pb2.STOP_END) as readers:
             for process in readers.processes:
                 subprocess.run(["chrt", "--idle", "--pid", "0", str(process.pid)], check=True)
-            ratios.append(busy.produce_times(target)[0] / alone)
+            ratios.append(busyreaders.produce_times(target)[0] / alone)
     note("produce p50 beside 20 busy readers, to that without", statistics.median(ratios), 2, "x", digits=1)
 
 
@@ -138,7 +129,7 @@ def consumers_at_followers(workspace):
 def sse_followers(workspace):
     cluster = streams.cluster(workspace)
     streams.Stream(cluster.leader(), name="fan").put()
-    times = measure_streams.follow(cluster, 1000, [cluster.root.certificate, cluster.root.key], records=300)
+    times = followers.follow(cluster, 1000, [cluster.root.certificate, cluster.root.key], records=300)
     yield "p99 to 1,000 followers over SSE", figures.percentile(times, 0.99), "ms"
 
 

@@ -8,20 +8,13 @@ Exits with 1 if the leader has changed.
 # no test: a benchmark
 
 import concurrent.futures
-import pathlib
 import sys
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "Python"))
-
 import grpc
 
-import clusters
-import costly
-import logclient
-import rawgrpc
-import servers
-import streams
+from harness import clusters, servers
+from harness.clients import costly, logclient, rawgrpc, streams
 
 
 def write_during(work, writer):

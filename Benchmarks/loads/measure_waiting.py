@@ -10,17 +10,13 @@ measured, and a record must reach every consumer.
 # bench: => waiting_clients_are_cheap
 
 import argparse
-import pathlib
 import sys
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "Python"))
-
-import checks
-import figures
-import servers
-from rawgrpc import Connection
-from stubs import log_pb2
+from harness import checks, servers
+from harness.clients.rawgrpc import Connection
+from harness.clients.stubs import log_pb2
+from harness.measuring import figures
 
 CONSUME = log_pb2.ConsumeRequest(start=log_pb2.START_NEXT, max_records=100).SerializeToString()
 WATCH = log_pb2.WatchServersRequest().SerializeToString()

@@ -4,26 +4,21 @@ import asyncio
 import collections
 import itertools
 import os
-import pathlib
 import secrets
 import ssl
 import statistics
 import struct
-import sys
 import time
 from concurrent.futures import Future, ThreadPoolExecutor
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Tests/Python"))
-
 import hpack
 
-import checks
-import kafkas
-import passwords
-import rawgrpc
-import servers
 import zones
-from rawgrpc import ACK, DATA, END_HEADERS, END_STREAM, HEADERS, SETTINGS, frame
+from harness import checks, servers
+from harness.clients import rawgrpc
+from harness.clients.rawgrpc import ACK, DATA, END_HEADERS, END_STREAM, HEADERS, SETTINGS, frame
+from harness.kafka import kafkas
+from harness.security import passwords
 
 USER, ROUNDS = "bench", 3
 RAMP = 8  # seconds; the longest delay of a refusal, so that the flood is steady when the measurement begins

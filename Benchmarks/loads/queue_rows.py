@@ -18,18 +18,14 @@ import time
 from collections.abc import Callable, Iterator
 from typing import TypeVar
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Tests/Python"))
-
 import grpc
 
-import checks
-import clusters
-import servers
-import web
-from cold_rows import MIB, PACK_SOON, await_rest, cpu_seconds, file_bytes, restart, stored_bytes
-from kafka_rows import note, rounded
-from logclient import Client
-from stubs import log_pb2 as pb, log_pb2_grpc as rpc
+from harness import checks, clusters, servers
+from harness.clients import web
+from harness.clients.logclient import Client
+from harness.clients.stubs import log_pb2 as pb, log_pb2_grpc as rpc
+from harness.measuring.folderloads import MIB, PACK_SOON, await_rest, cpu_seconds, file_bytes, restart, stored_bytes
+from harness.measuring.kafkaloads import note, rounded
 
 Result = TypeVar("Result")
 Shape = collections.namedtuple("Shape", "title workers batch jobs target")
@@ -90,7 +86,7 @@ class Site:
     def work_over_http(self, queue: str, *words: object) -> list[float]:
         program: pathlib.Path = self.cluster.workspace.path / "http_workers"
         if not program.exists():
-            source: pathlib.Path = servers.REPOSITORY / "Tests/Benchmarks/http_workers.c"
+            source: pathlib.Path = servers.REPOSITORY / "Benchmarks/native/http_workers.c"
             subprocess.run(["cc", "-O2", "-Wall", "-pthread", "-o", program, source, "-lssl"], check=True)
         root: servers.Credentials = self.cluster.root
         arguments: list[object] = [program, root.ca, root.certificate, root.key, web.port(self.leader), "-", queue, *words]
@@ -151,7 +147,7 @@ def peer_rates(peer: str) -> dict[str, list[tuple[float, float]]]:
     """The rate and the servers' microseconds for a job in each round, by the workload's name."""
     variables: dict[str, str] = {
         "BENCH_SECS": f"{max(0.3, 3 * options.scale):g}", "REPEAT": str(options.rounds), "TMPDIR": str(options.folder)}
-    output: str = subprocess.check_output([servers.REPOSITORY / "scripts/peers/queues.sh", peer], env=os.environ | variables,
+    output: str = subprocess.check_output([servers.REPOSITORY / "Benchmarks/peers/queues.sh", peer], env=os.environ | variables,
                                           stdin=subprocess.DEVNULL, text=True)
     note(output.rstrip())
     found: dict[str, list[tuple[float, float]]] = collections.defaultdict(list)

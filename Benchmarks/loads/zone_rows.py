@@ -11,21 +11,17 @@ import json
 import os
 import pathlib
 import subprocess
-import sys
 import tempfile
 import time
 from collections.abc import Callable, Iterator
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Tests/Python"))
-
-import checks
 import far_loads
-import figures
-import servers
-import stubs
 import zones
-from stubs import log_pb2, log_pb2_grpc
 from zones import FAR_MS, NEAR_MS, SYNC_MS, Zones
+from harness import checks, servers
+from harness.clients import stubs
+from harness.clients.stubs import log_pb2, log_pb2_grpc
+from harness.measuring import figures
 
 Lines = Iterator[tuple[str, str, str]]  # title, result, and limit or target
 LIMIT_MS = SYNC_MS + 2 * NEAR_MS

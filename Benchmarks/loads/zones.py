@@ -9,11 +9,10 @@ import subprocess
 import sys
 from collections.abc import Iterator, Sequence
 
-import checks
-import clusters
-import faults
-import kafkas
-import servers
+from harness import checks, clusters, servers
+from harness.kafka import kafkas
+from harness.measuring import NATIVE
+from harness.storage import faults
 
 SYNC_MS, NEAR_MS, FAR_MS = 2, 1, 30
 
@@ -34,7 +33,7 @@ def note(text: str) -> None:
 def compiled(name: str, folder: pathlib.Path, *flags: object) -> pathlib.Path:
     """A C program of this folder, which is compiled once."""
     if not (folder / name).exists():
-        subprocess.run(["cc", "-O2", "-Wall", "-pthread", "-o", folder / name, pathlib.Path(__file__).with_name(f"{name}.c"),
+        subprocess.run(["cc", "-O2", "-Wall", "-pthread", "-o", folder / name, NATIVE / f"{name}.c",
                         *map(str, flags)], check=True)
     return folder / name
 

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Measures a peer's work queue for `make bench-queues`, on three nodes on loopback. Unpacks its server if needed; no service starts.
 #
-#   scripts/peers/queues.sh nats|rabbitmq
+#   Benchmarks/peers/queues.sh nats|rabbitmq
 #
 # BENCH_SECS=8  REPEAT=1  NATS_SERVER=<program, 2.10 or later>  DISTLOG_PEER_TOOLS=<folder for the programs>
 set -euo pipefail
@@ -44,4 +44,4 @@ esac
 ../deps.sh bench-queues >&2
 cmp -s queuebench.go "$tools/queuebench.go" ||
   { GO111MODULE=off GOPATH=/usr/share/gocode GOFLAGS='' go build -o "$tools/queuebench" queuebench.go && cp queuebench.go "$tools"; }
-PARTS=queue SIZES=128 exec python3 -B "$1/bench.py" "$server" "$tools/queuebench"
+PARTS=queue SIZES=128 PYTHONPATH=. exec python3 -B "$1/bench.py" "$server" "$tools/queuebench"

@@ -1,4 +1,4 @@
-"""Prints the work for one write, from the profiles of scripts/bench/counts.sh.
+"""Prints the work for one write, from the profiles of Benchmarks/drivers/counts.sh.
 
     counts.py FOLDER LOAD...
 """
@@ -8,21 +8,14 @@ import pathlib
 import re
 import sys
 
-from report import table
+from harness.measuring.profiles import count_calls
+from harness.measuring.tables import table
 
 # The functions whose calls are counted. Swift's names are mangled; the second is PeerLink.send.
 CALLS: dict[str, str] = {"wake-ups": r"(sem_post|eventfd_write)\b.*", "messages": r"\$s\w+Runner8PeerLinkC4send_6traces\w*tF"}
 COLUMNS: list[str] = ["instructions", "system calls", *CALLS]
 # The weights of the three profiles, the leader's first.
 SERVERS: dict[str, list[float]] = {"leader": [1, 0, 0], "follower": [0, 0.5, 0.5], "all three": [1, 1, 1]}
-
-
-def count_calls(text: str) -> collections.Counter[str]:
-    names: dict[str, str] = dict(re.findall(r"^c?fn=\((\d+)\) (.*)", text, re.M))
-    calls: collections.Counter[str] = collections.Counter()
-    for number, count in re.findall(r"^cfn=\((\d+)\).*\ncalls=(\d+)", text, re.M):
-        calls[names[number]] += int(count)
-    return calls
 
 
 def read_profile(path: pathlib.Path) -> dict[str, int]:

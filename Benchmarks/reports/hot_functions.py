@@ -1,13 +1,13 @@
 """Prints a program's functions that run for at least one write in ten, for scripts/build/hot-functions.txt.
 
-    hot_functions.py PROGRAM RUN      RUN: the profiles of scripts/bench/counts.sh, without the extension
+    hot_functions.py PROGRAM RUN      RUN: the profiles of Benchmarks/drivers/counts.sh, without the extension
 """
 
 import pathlib
 import subprocess
 import sys
 
-from counts import count_calls
+from harness.measuring.profiles import count_calls
 
 
 def hot_functions(program: str, run: str) -> list[str]:

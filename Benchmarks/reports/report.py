@@ -1,4 +1,4 @@
-"""Makes report.md and its plots from what scripts/bench/bench.sh has measured, and prints the result.
+"""Makes report.md and its plots from what Benchmarks/drivers/bench.sh has measured, and prints the result.
 
     report.py FOLDER
 
@@ -14,7 +14,8 @@ import statistics
 import sys
 
 import plots
-from pairs import CPU, RATE, Pairs
+from harness.measuring.ratios import CPU, RATE, Pairs
+from harness.measuring.tables import table
 
 PIPELINED = "pipelined produce, 128 B, 8 connections"
 CALLERS = "produce, 128 B, 256 in flight"
@@ -135,17 +136,6 @@ def leader_limit(results):
             stored = statistics.median(row["storedBytesPerRecord"] for row in runs) / 3
             rows.append([title, f"{leader:.2f} µs", f"{thread:.2f} µs", f"{float(f'{1e6 / thread:.2g}'):,.0f}/s", f"{stored / thread:,.0f} MB/s"])
     return table(["Load", "leader's CPU a record", "busiest thread", "calculated limit", "to each disk at that rate"], rows, {0})
-
-
-def table(head, rows, left):
-    """A Markdown table that is also readable as text. The columns in `left` are aligned to the left."""
-    widths = [max(3, *map(len, column)) for column in zip(head, *rows)]
-
-    def text(cells):
-        return "| " + " | ".join(
-            cell.ljust(width) if place in left else cell.rjust(width) for place, (cell, width) in enumerate(zip(cells, widths))) + " |"
-    rule = ["-" * width if place in left else "-" * (width - 1) + ":" for place, width in enumerate(widths)]
-    return "\n".join(map(text, [head, rule, *rows]))
 
 
 def other_systems(found):

@@ -12,12 +12,10 @@ import pathlib
 import sys
 from collections.abc import Iterator
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "Python"))
-
 import comparison
 import libraries
 import programs
-import servers
+from harness import servers
 
 
 def interface(tree: pathlib.Path) -> Iterator[str]:

@@ -12,6 +12,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from comparison import DEFAULT
+from harness import loading
 
 
 def swift(tree: pathlib.Path, products: pathlib.Path, module: str) -> Iterator[str]:
@@ -76,7 +77,7 @@ def _parameters(text: str) -> tuple[list[str], str]:
 
 def python(folder: pathlib.Path) -> Iterator[str]:
     """What the package exports, and the client, producer and member for asyncio."""
-    sys.path.insert(0, str(folder))
+    loading.prefer(folder)
     package = importlib.import_module("distlog")
     yield f"python distlog: {' '.join(package.__all__)}"
     exported = {name: getattr(package, name) for name in package.__all__}

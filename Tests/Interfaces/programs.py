@@ -9,12 +9,10 @@ from typing import Any
 
 from google.protobuf.descriptor_pb2 import FileDescriptorSet
 
-import checks
-import collector
-import rawkafka
-import servers
-import streams
-import web
+from harness import checks, servers
+from harness.clients import streams, web
+from harness.kafka import rawkafka
+from harness.operations import collector
 
 
 def commands(program: str) -> Iterator[str]:

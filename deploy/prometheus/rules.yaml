@@ -1,5 +1,5 @@
 # Alerts for distlog. Give each cluster a job whose name starts with distlog, or a namespace of its own.
-# After a change, `Tests/Deployment/manifests.py --fix` copies it to the PrometheusRule for Kubernetes.
+# After a change, `Tests/Long/Deployment/manifests.py --fix` copies it to the PrometheusRule for Kubernetes.
 groups:
   - name: distlog
     rules:

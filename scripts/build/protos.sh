@@ -16,8 +16,8 @@ for tool in protoc protoc-c; do
 done
 
 out=${1:-Tests}
-generated=$out/CLogProto
-golden=$out/CodecTests/Golden/log.v1.golden.desc
+generated=$out/Support/CLogProto
+golden=$out/Unit/Core/CodecTests/Golden/log.v1.golden.desc
 # protoc looks for google/protobuf/*.proto beside its own installation.
 well_known=$(dirname "$(dirname "$(command -v protoc)")")/include
 published="log.proto health.proto status.proto"
@@ -71,10 +71,10 @@ protoc -IProtos --include_imports --descriptor_set_out="$served/client" log.prot
 rm -rf "$generated"
 mkdir -p "$generated/include" "$(dirname "$golden")"
 # shellcheck disable=SC2086
-protoc-c -IProtos -ITests/Protos -I"$well_known" --c_out="$generated" $published $peers kinds.proto \
+protoc-c -IProtos -ITests/Support/Protos -I"$well_known" --c_out="$generated" $published $peers kinds.proto \
   google/protobuf/any.proto google/protobuf/duration.proto
 cat "$new" >"$golden"
-protoc -ITests/Protos --descriptor_set_out="$(dirname "$golden")/kinds.desc" kinds.proto
+protoc -ITests/Support/Protos --descriptor_set_out="$(dirname "$golden")/kinds.desc" kinds.proto
 
 # SwiftPM takes the headers from one folder.
 mkdir -p "$generated/include/google/protobuf"

@@ -47,7 +47,7 @@ only_libraries_are_public() {
 }
 
 files_are_short() {
-  git ls-files -co --exclude-standard -- Sources Tests Examples ':!Tests/CLogProto' |
+  git ls-files -co --exclude-standard -- Sources Tests Benchmarks Examples ':!Tests/Support/CLogProto' |
     grep -E '\.(swift|c|h|py)$' | tr '\n' '\0' | xargs -0 -r wc -l |
     awk '$2 != "total" && $1 > 500 { print $2 ": " $1 " lines, at most 500"; long = 1 } END { exit long }'
 }
@@ -58,7 +58,7 @@ nothing_private_is_tracked() {
 
 scripts_parse() {
   local script status=0
-  for script in scripts/*.sh scripts/*/*.sh .ci/run; do
+  for script in scripts/*.sh scripts/*/*.sh Benchmarks/*/*.sh .ci/run; do
     bash -n "$script" || status=1
     [ -x "$script" ] || { echo "$script is not executable"; status=1; }
   done
@@ -76,6 +76,7 @@ check 'no source file is over 500 lines' files_are_short
 check 'no key, certificate or build product is tracked' nothing_private_is_tracked
 check 'scripts parse and are executable' scripts_parse
 check 'Python files pass ruff' scripts/check/lint.sh ruff
+check 'scripts import the harness, and no other script' python3 scripts/check/script-imports.py
 check 'shell files pass shellcheck' scripts/check/lint.sh shellcheck
 check 'the Python library passes mypy' scripts/check/lint.sh mypy
 check 'links, paths, examples and tests named in the documents exist' python3 scripts/check/docs.py
@@ -83,6 +84,6 @@ check 'the generated reference is current' .tools/venv/bin/python scripts/build/
 check 'the manual lists all settings, reasons, alarms and pages' python3 scripts/check/references.py
 check 'protos, generated code and codec agree' scripts/check/protos.sh
 check 'the comparison with releases finds breaks' python3 -B Tests/Interfaces/test_comparison.py
-check 'the Kubernetes manifests are valid' .tools/venv/bin/python Tests/Deployment/manifests.py
+check 'the Kubernetes manifests are valid' .tools/venv/bin/python Tests/Long/Deployment/manifests.py
 
 [ $faults -eq 0 ] || { echo "$faults checks failed; make fix repairs the format" >&2; exit 1; }

@@ -28,7 +28,7 @@ REFERENCE = re.compile(r"^ {0,3}\[([^\]]+)\]:\s*<?(\S+?)>?(?:\s+.*)?$")
 HTML_LINK = re.compile(r"<(?:a|img)\b[^>]*?\b(?:href|src)=[\"']([^\"']+)[\"']", re.IGNORECASE)
 HTML_ANCHOR = re.compile(r"<[a-z]+\b[^>]*?\b(?:id|name)=[\"']([^\"']+)[\"']", re.IGNORECASE)
 SOURCE = re.compile(r"^<!--\s*source:\s*(\S+)\s*-->\s*$")
-OUR_PATH = re.compile(r"^(?:\./)?(?:Sources|Tests|Examples|Protos|certs|docs|scripts|bench|\.ci)/[\w./+-]*$")
+OUR_PATH = re.compile(r"^(?:\./)?(?:Sources|Tests|Benchmarks|Examples|Protos|certs|docs|scripts|bench|\.ci)/[\w./+-]*$")
 RULES = ROOT / "docs/internals/raft-rules.md"
 RULE = re.compile(r"\b[Rr]ules? (\d+)(?: and (\d+))?\b")
 RULE_TEST = re.compile(r"func\s+`rules? (\d+)(?: and (\d+))?:")

@@ -63,7 +63,7 @@ def rewrite_lists(manifest: Path, targets: list[Target]) -> None:
         wanted = [other.name for other in targets if other.name in target.imports]
         if set(wanted) == target.uses:
             continue
-        head = rf'(\b(?:layer\(\s*"\w+",|program\(|test\(|testSupport\()\s*"{re.escape(target.name)}")'
+        head = rf'(\b(?:(?:layer|test)\(\s*"[\w/]+",|program\(|testSupport\()\s*"{re.escape(target.name)}")'
         uses = ",\n    uses: " + ", ".join(f'"{name}"' for name in wanted) if wanted else ""
         text = re.sub(head + r'(?:,\s*uses:\s*"[\w-]+"(?:,\s*"[\w-]+")*)?', rf"\1{uses}", text)
     manifest.write_text(text)

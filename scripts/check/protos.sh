@@ -14,8 +14,8 @@ python=${DISTLOG_PYTHON:-.tools/venv/bin/python}
 fresh=$(mktemp -d)
 trap 'rm -rf "$fresh"' EXIT
 # The published descriptor goes along, so that an incompatible change is named as such.
-mkdir -p "$fresh/CodecTests/Golden"
-cp Tests/CodecTests/Golden/log.v1.golden.desc "$fresh/CodecTests/Golden/"
+mkdir -p "$fresh/Unit/Core/CodecTests/Golden"
+cp Tests/Unit/Core/CodecTests/Golden/log.v1.golden.desc "$fresh/Unit/Core/CodecTests/Golden/"
 scripts/build/protos.sh "$fresh"
 diff -u Sources/Core/LogAPI/PublishedDescriptors.swift "$fresh/PublishedDescriptors.swift" || {
   echo "check-protos: PublishedDescriptors.swift is out of date; run 'make protos' and commit what it writes" >&2
@@ -25,7 +25,7 @@ diff -u Sources/Client/Python/distlog/descriptors.py "$fresh/descriptors.py" || 
   echo "check-protos: descriptors.py is out of date; run 'make protos' and commit what it writes" >&2
   exit 1
 }
-for part in CLogProto CodecTests/Golden; do
+for part in Support/CLogProto Unit/Core/CodecTests/Golden; do
   diff -ru "Tests/$part" "$fresh/$part" || {
     echo "check-protos: Tests/$part is out of date; run 'make protos' and commit what it writes" >&2
     exit 1

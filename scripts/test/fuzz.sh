@@ -6,7 +6,7 @@ set -euo pipefail
 cd "$(dirname "$0")/../.."
 
 out=fuzz-out
-kept=Tests/FuzzTests/Corpus
+kept=Tests/Unit/IO/FuzzTests/Corpus
 binary=.build-fuzz/release/distlog-fuzz
 all=(wire framing http2-server http2-client frame index image policy token kafka-request kafka-batch scram message-json s3-xml)
 # The sanitizers' own memory counts against the limit, so little of what was freed is held back.

@@ -32,7 +32,7 @@ only="DISTLOG_BUILD_ONLY=distlogd|distlog-client|$suites"
 quietly env "$only" swift build --build-tests "${flags[@]}"
 rm -rf "$reports"
 mkdir -p "$reports"
-quietly swiftc -O -g -sanitize="$kind" Tests/Sanitizers/control.swift -o "$scratch/control"
+quietly swiftc -O -g -sanitize="$kind" Tests/Long/Sanitizers/control.swift -o "$scratch/control"
 
 # Swift's crash handler breaks ThreadSanitizer, which then reports a failed CHECK of its own in place of the crash.
 export SWIFT_BACKTRACE=enable=no
@@ -42,7 +42,7 @@ export TSAN_OPTIONS="$options:halt_on_error=0:history_size=4"
 # that LeakSanitizer takes what is alive for lost, by the hundred. The attack tests watch the memory of a real server.
 export ASAN_OPTIONS="$options:detect_leaks=0:detect_stack_use_after_return=0"
 preloaded=$PWD/$scratch/$library.so
-"$compilers/clang" -O1 -shared -fPIC "Tests/Sanitizers/$library.c" -o "$preloaded" -ldl
+"$compilers/clang" -O1 -shared -fPIC "Tests/Long/Sanitizers/$library.c" -o "$preloaded" -ldl
 
 # control <what> found|silent: that the sanitizer finds what it must, and nothing else.
 control() {
@@ -99,33 +99,33 @@ done
 # From here on, a trap is reported with its stack. Some Swift tests trap on purpose.
 traps=:handle_sigill=1:handle_sigtrap=1:handle_abort=1
 TSAN_OPTIONS+=$traps ASAN_OPTIONS+=$traps
-run kill "$python" Tests/ProcessTests/storage/kill_rounds.py --rounds 3
-run rough "$python" Tests/ProcessTests/grpc/rough_peers.py
-run drain "$python" Tests/ProcessTests/operations/stopping.py
+run kill "$python" Tests/Process/storage/kill_rounds.py --rounds 3
+run rough "$python" Tests/Process/grpc/rough_peers.py
+run drain "$python" Tests/Process/operations/stopping.py
 for name in kafka_connections kafka_produce kafka_fetch kafka_values kafka_groups kafka_topics; do
-  run "$name" "$python" Tests/ProcessTests/*/"$name.py"
+  run "$name" "$python" Tests/Process/*/"$name.py"
 done
-run headers "$python" Tests/AttackTests/w6_headers.py
+run headers "$python" Tests/Process/attacks/w6_headers.py
 # Compression, compaction, transactions and the bucket, in their short form.
 for name in kafka_batches compressed_folders compacted_reads latest_values kafka_transactions transactional_reads \
   uploads evicted_reads; do
-  run "$name" DISTLOG_BRIEF=1 "$python" Tests/ProcessTests/*/"$name.py"
+  run "$name" DISTLOG_BRIEF=1 "$python" Tests/Process/*/"$name.py"
 done
 # Passwords, workers over HTTP, Kafka's consumer protocol, and queues.
 for name in users kafka_passwords http_workers kafka_assignments queue_writes queue_faults; do
-  run "$name" DISTLOG_BRIEF=1 "$python" Tests/ProcessTests/*/"$name.py"
+  run "$name" DISTLOG_BRIEF=1 "$python" Tests/Process/*/"$name.py"
 done
-run packing DISTLOG_BRIEF=1 "$python" Tests/ProcessTests/storage/packing.py \
+run packing DISTLOG_BRIEF=1 "$python" Tests/Process/storage/packing.py \
   space_is_given_back_while_readers_and_backups_go_on damaged_and_missing_packs_are_fetched_again
 if [ "$kind" = thread ]; then
-  run slow_leader "$python" Tests/ProcessTests/cluster/slow_leader.py
-  run transfers "$python" Tests/ProcessTests/cluster/cluster_kills.py --rounds 6 --kind transfer --producers 32
-  run terminations "$python" Tests/ProcessTests/cluster/cluster_kills.py --rounds 6 --kind terminate --producers 32
-  run full_disks "$python" Tests/ProcessTests/storage/cluster_full_disks.py
-  run groups "$python" Tests/ProcessTests/groups/consumer_groups.py
-  run traces "$python" Tests/ProcessTests/operations/traces.py
-  run kafka_failover "$python" Tests/ProcessTests/kafka/kafka_failover.py --rounds 2
-  run kafka_bank DISTLOG_BRIEF=1 "$python" Tests/ProcessTests/kafka/kafka_bank.py --protocol both
+  run slow_leader "$python" Tests/Process/cluster/slow_leader.py
+  run transfers "$python" Tests/Process/cluster/cluster_kills.py --rounds 6 --kind transfer --producers 32
+  run terminations "$python" Tests/Process/cluster/cluster_kills.py --rounds 6 --kind terminate --producers 32
+  run full_disks "$python" Tests/Process/storage/cluster_full_disks.py
+  run groups "$python" Tests/Process/groups/consumer_groups.py
+  run traces "$python" Tests/Process/operations/traces.py
+  run kafka_failover "$python" Tests/Process/kafka/kafka_failover.py --rounds 2
+  run kafka_bank DISTLOG_BRIEF=1 "$python" Tests/Process/kafka/kafka_bank.py --protocol both
 fi
 [ "$runs" -gt 0 ] || { echo "no run matches $pattern" >&2; exit 2; }
 

@@ -9,7 +9,9 @@ import shutil
 import subprocess
 import tempfile
 
-SCRIPT = pathlib.Path(__file__).resolve().parents[2] / "scripts/certs.sh"
+from harness import REPOSITORY
+
+SCRIPT = REPOSITORY / "scripts/certs.sh"
 
 
 def folder():

@@ -11,11 +11,7 @@ import threading
 import time
 import traceback
 
-import crashes
-import testclock
-
-# A script may import those of other areas.
-sys.path += [str(folder) for folder in sorted((testclock.TESTS / "ProcessTests").iterdir()) if folder.is_dir()]
+from harness import crashes, testclock
 
 # How much longer than on an idle machine anything may take. These tests find what hangs, not what is slow: in CI, others
 # write to the same disk at the same time, and a single sync can take seconds.

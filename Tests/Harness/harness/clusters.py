@@ -17,19 +17,16 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 from cryptography.hazmat.primitives.asymmetric import ec
 
-import authority
-import checks
-import servers
-import stubs
-import testclock
-from stubs import log_pb2, log_pb2_grpc
+from harness import checks, servers, testclock
+from harness.clients import stubs
+from harness.clients.stubs import log_pb2, log_pb2_grpc
+from harness.security import authority
 
 LONG = checks.HANG  # seconds
 
 # For checks that lose their leader, but must see no other election. Such a timeout outlasts any step of an unoptimized server.
 CALM = ["--raft-election-timeout", "1500ms", "--raft-slow-disk-timeout", "1h"]
 NO_TIMEOUTS = ["--raft-election-timeout", "1h", "--raft-slow-disk-timeout", "1h"]
-
 
 _reservations = []
 

@@ -1,4 +1,4 @@
-"""Prints the backtraces of the programs that have crashed during a test, when it ends. Tests/Crashes writes them."""
+"""Prints the backtraces of the programs that have crashed during a test, when it ends. Tests/Support/Crashes writes them."""
 
 import atexit
 import contextlib

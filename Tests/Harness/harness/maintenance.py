@@ -7,7 +7,7 @@ import mmap
 import os
 import struct
 
-from checks import HANG, within
+from harness.checks import HANG, within
 
 Words = collections.namedtuple("Words", "pauses request answered commit is_running_job idle_index")
 LAYOUT = struct.Struct("6Q")

@@ -12,15 +12,11 @@ import sys
 import tempfile
 import time
 
-import certpool
-import checks
-import maintenance
-import testclock
+from harness import REPOSITORY, certpool, checks, maintenance, testclock
 
-REPOSITORY = pathlib.Path(__file__).resolve().parents[2]
 POLICY = REPOSITORY / "certs" / "policy.csv"
-OLD_POLICY = REPOSITORY / "Tests" / "Python" / "policy-1.0.csv"  # replaces POLICY where an earlier version runs
-ON_TEST_CLOCK = ("AttackTests", "InteropTests", "ProcessTests", "Python")
+OLD_POLICY = REPOSITORY / "Tests" / "Fixtures" / "policy-1.0.csv"  # replaces POLICY where an earlier version runs
+ON_TEST_CLOCK = REPOSITORY / "Tests" / "Process"
 READY = re.compile(r"^ready .*\brpc=(\S+):(\d+)")
 READY_WITHIN = checks.HANG  # seconds
 IDLE_WAKEUPS = 200  # at most in a second; timers cause them, so a slow machine has no more
@@ -39,7 +35,7 @@ def program(name):
 def is_measuring():
     """Whether this script needs real time: a benchmark, or a trial of a deployment."""
     script = pathlib.Path(sys.argv[0]).resolve()
-    return checks.STRICT or not any(script.is_relative_to(REPOSITORY / "Tests" / folder) for folder in ON_TEST_CLOCK)
+    return checks.STRICT or not script.is_relative_to(ON_TEST_CLOCK)
 
 
 class Workspace:

@@ -1,28 +1,26 @@
 """The clock of the programs under test, which leaves out the machine's stalls (docs/internals/testing.md).
 Python keeps the real clock.
 
-    testclock.py COMMAND...    runs a command in idle time
+    python -m harness.testclock COMMAND...    runs a command in idle time
 """
 
 import contextlib
 import ctypes
 import hashlib
 import os
-import pathlib
 import subprocess
 import sys
 import time
 
-import crashes
+from harness import REPOSITORY, SUPPORT, crashes
 
-TESTS = pathlib.Path(__file__).resolve().parents[1]
 _library = None
 
 
 def _build(folder: str) -> str:
-    sources = sorted((TESTS / folder).glob("*.[ch]"))
+    sources = sorted((SUPPORT / folder).glob("*.[ch]"))
     digest = hashlib.sha256(b"".join(path.read_bytes() for path in sources)).hexdigest()
-    library = TESTS.parent / ".build" / f"test-{folder.lower()}-{digest[:16]}.so"
+    library = REPOSITORY / ".build" / f"test-{folder.lower()}-{digest[:16]}.so"
     if not library.exists():
         library.parent.mkdir(exist_ok=True)
         own = library.with_suffix(f".{os.getpid()}")

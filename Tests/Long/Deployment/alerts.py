@@ -4,74 +4,23 @@ the rules are shortened. Also asks each query of the dashboard.
 
 import contextlib
 import json
-import pathlib
 import re
 import signal
-import subprocess
 import sys
-import time
-import urllib.parse
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "Python"))
-
-import buckets
-import checks
-import clusters
-import datafolder
-import faults
-import kafkas
-import servers
-import testclock
-import web
-from checks import equal, within
-from loneworker import Worker
-from manifests import RULES
-from queueworkers import Queue, done, rejected
-from rawtransactions import Producer
-from stubs import log_pb2 as pb
+from harness import checks, clusters, servers, testclock
+from harness.bucket import buckets
+from harness.checks import equal, within
+from harness.clients.stubs import log_pb2 as pb
+from harness.kafka import kafkas
+from harness.kafka.rawtransactions import Producer
+from harness.operations.kubeobjects import RULES
+from harness.operations.prometheus import Prometheus
+from harness.storage import datafolder, faults
+from harness.workers.loneworker import Worker
+from harness.workers.queueworkers import Queue, done, rejected
 
 check = checks.Checks()
-
-
-class Prometheus:
-    def __init__(self, cluster, shortened=True):
-        self.port, *ports = clusters.free_ports(4)
-        self.proved = set()
-        for node, port in zip(cluster.nodes, ports):
-            node.flags += ["--listen-health", f"127.0.0.1:{port}"]
-        folder = cluster.workspace.path
-        rules, interval = RULES.read_text(), "500ms" if shortened else "5s"
-        if shortened:
-            rules = re.sub(r"(\[|offset )\d+[mh]", r"\g<1>8s", re.sub(r"for: \w+", "for: 1s", rules)).replace("> 300", "> 60")
-        (folder / "rules.yaml").write_text(rules)
-        (folder / "prometheus.yaml").write_text(json.dumps({
-            "global": {"scrape_interval": interval, "evaluation_interval": interval}, "rule_files": ["rules.yaml"],
-            "scrape_configs": [{"job_name": "distlog", "static_configs": [{"targets": [f"127.0.0.1:{port}" for port in ports]}]}]}))
-        self.process = subprocess.Popen(
-            ["setpriv", "--pdeathsig", "KILL", "prometheus", "--config.file=prometheus.yaml", "--storage.tsdb.path=series",
-             f"--web.listen-address=127.0.0.1:{self.port}", "--log.level=error"], cwd=folder)
-
-    def query(self, expression):
-        """The series that an expression has now; None while Prometheus starts."""
-        time.sleep(0.1)  # the interval of polls
-        with contextlib.suppress(OSError):
-            answer = web.ask(self.port, path="/api/v1/query?query=" + urllib.parse.quote(expression))
-            return json.loads(answer.body)["data"]["result"] if answer.status == 200 else None
-
-    def firing(self):
-        return {series["metric"]["alertname"] for series in self.query('ALERTS{alertstate="firing"}')}
-
-    def prove(self, names, cause, remedy=lambda: None):
-        """No alert fires before the cause and after the remedy. In between, these do."""
-        names = {"Distlog" + name for name in names.split()}
-        within(20, lambda: not self.firing(), "no alert fires")
-        cause()
-        try:
-            within(20, lambda: names <= self.firing(), f"{names} fire")
-        finally:
-            remedy()
-        within(20, lambda: not self.firing(), "all alerts clear")
-        self.proved |= names
 
 
 def restart(node, *flags):

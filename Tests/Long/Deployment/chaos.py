@@ -32,27 +32,22 @@ import sys
 import threading
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "Python"))
-
 import grpc
 
-import buckets
-import checks
-import clusters
-import exampleworkers
-import ext4
-import kafkas
-import network
-import powercut
-import servers
 from chaos_jobs import Jobs
 from chaos_loads import Invoices, Logins, Transfers, Updates
 from chaos_machine import DISK, MIB, Machine
-from checks import equal, true, within
-from history import History, judge
-from kafkaclients import stored
-from logclient import Client
-from stubs import log_pb2, log_pb2_grpc
+from harness import checks, clusters, servers
+from harness.bucket import buckets
+from harness.checks import equal, true, within
+from harness.clients.history import History, judge
+from harness.clients.logclient import Client
+from harness.clients.stubs import log_pb2, log_pb2_grpc
+from harness.kafka import kafkas
+from harness.kafka.kafkaclients import stored
+from harness.links import network
+from harness.storage import ext4, powercut
+from harness.workers import exampleworkers
 
 check = checks.Checks()
 ROUND = 55  # seconds of faults

@@ -12,15 +12,14 @@ import time
 
 import confluent_kafka as confluent
 
-import clusters
-import exampleworkers
-import kafkas
-import servers
-from checks import HANG, equal, true, within
-from kafka_bank import settings
-from kafkaclients import stored
-from logclient import Client
-from stubs import log_pb2 as pb, log_pb2_grpc as rpc
+from harness import clusters, servers
+from harness.checks import HANG, equal, true, within
+from harness.clients.logclient import Client
+from harness.clients.stubs import log_pb2 as pb, log_pb2_grpc as rpc
+from harness.kafka import kafkas
+from harness.kafka.bank import settings
+from harness.kafka.kafkaclients import stored
+from harness.workers import exampleworkers
 
 # The cluster's time can be behind when a job ends. Its id must outlast the correction.
 ID_WINDOW_MS: int = 365 * 86_400_000
@@ -61,7 +60,7 @@ class Jobs:
     def _start(self, _: int) -> exampleworkers.Worker:
         root: servers.Credentials = self.cluster.root
         return exampleworkers.Worker(
-            self.cluster.workspace, [sys.executable, "-B", servers.REPOSITORY / "Tests/Deployment/chaos_worker.py"],
+            self.cluster.workspace, [sys.executable, "-B", servers.REPOSITORY / "Tests/Long/Deployment/chaos_worker.py"],
             PYTHONPATH=str(servers.REPOSITORY / "Sources/Client/Python"), DISTLOG_SERVERS=self.cluster.addresses(),
             DISTLOG_CERT=root.certificate, DISTLOG_KEY=root.key, DISTLOG_USER="", DISTLOG_PASSWORD="")
 

@@ -11,16 +11,16 @@ import confluent_kafka as confluent
 import grpc
 from confluent_kafka.admin import AdminClient
 
-import clusters
-import exampleworkers
-import kafkas
-import passwords
-from checks import HANG, equal, true, within
-from kafka_bank import PARTITIONS, Bank, settings
-from kafkaclients import stored
-from logclient import Client
-from stubs import log_pb2 as pb, log_pb2_grpc as rpc
-from teller import REPLACED
+from harness import clusters
+from harness.checks import HANG, equal, true, within
+from harness.clients.logclient import Client
+from harness.clients.stubs import log_pb2 as pb, log_pb2_grpc as rpc
+from harness.kafka import kafkas
+from harness.kafka.bank import Bank, settings
+from harness.kafka.kafkaclients import stored
+from harness.programs.teller import PARTITIONS, REPLACED
+from harness.security import passwords
+from harness.workers import exampleworkers
 
 MAX_BACKLOG = 20 * PARTITIONS  # entries of the ledger that are ordered, but not booked
 USER, PASSWORD, FORMER_PASSWORD = "updater", "the second secret", "the first secret"

@@ -1,21 +1,19 @@
 """A server of chaos.py, with a disk and a clock of its own."""
 
 import os
-import pathlib
 import struct
 import subprocess
 
-import ext4
-import faults
-import powercut
-from loopguard import LoopGuard
+from harness import SUPPORT
+from harness.storage import ext4, faults, powercut
+from harness.storage.loopguard import LoopGuard
 
 MIB = 1 << 20
 DISK = 1024 * MIB
 
 
 def library(workspace, name):
-    return faults.compile_library(workspace.path, pathlib.Path(__file__).with_name(f"{name}.c"))
+    return faults.compile_library(workspace.path, SUPPORT / f"Probes/{name}.c")
 
 
 class Machine:

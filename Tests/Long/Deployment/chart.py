@@ -8,19 +8,16 @@ import subprocess
 import sys
 import tempfile
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "Python"))
-
 import yaml
 
-import buckets
-import clusters
-import manifests
-import servers
-import web
-from checks import HANG, Checks, equal, true, within
-from logclient import Client
+from harness import clusters, servers
+from harness.bucket import buckets
+from harness.checks import HANG, Checks, equal, true, within
+from harness.clients import web
+from harness.clients.logclient import Client
+from harness.operations import kubeobjects
 
-CHART = manifests.REPOSITORY / "deploy" / "helm"
+CHART = servers.REPOSITORY / "deploy" / "helm"
 CERT_MANAGER = {"tls": {"certManager": {"issuerRef": {"name": "distlog-ca"}}}}
 FOLDERS = {"folders": ["node1", "node2", "node3"]}
 EVERYTHING = {
@@ -66,7 +63,7 @@ def the_chart_passes_lint_and_its_objects_fit_their_schemas():
     for values in ({}, EVERYTHING, PLATFORM, RESTORE, KEYLESS, FOLDERS):
         result = helm("lint", "--strict", values=values)
         equal(result.returncode, 0, f"exit code of helm lint: {result.stdout}")
-    manifests.validate([*render({}).values(), *render(EVERYTHING, "shop").values(), *render(PLATFORM).values(),
+    kubeobjects.validate([*render({}).values(), *render(EVERYTHING, "shop").values(), *render(PLATFORM).values(),
                         *render(RESTORE).values(), *render(KEYLESS).values(), *render({**RESTORE, **FOLDERS}).values(),
                         *(found for values in (PLATFORM, KEYLESS, FOLDERS)
                           for found in render(values, "distlog", "--is-upgrade").values())])
@@ -74,7 +71,7 @@ def the_chart_passes_lint_and_its_objects_fit_their_schemas():
 
 @check
 def the_defaults_are_those_of_the_plain_manifests():
-    ours, plain = pod({})["spec"], manifests.named("StatefulSet")["spec"]["template"]["spec"]
+    ours, plain = pod({})["spec"], kubeobjects.named("StatefulSet")["spec"]["template"]["spec"]
     for key in ("securityContext", "volumes", "terminationGracePeriodSeconds", "enableServiceLinks"):
         equal(ours[key], plain[key], key)
     for key in plain["containers"][0].keys() - {"env", "ports"}:

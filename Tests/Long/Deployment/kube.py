@@ -9,7 +9,7 @@ import subprocess
 import tempfile
 import threading
 
-from checks import equal, true, within
+from harness.checks import equal, true, within
 
 SCRIPTS = pathlib.Path(__file__).resolve().with_name("node")
 ADDRESS = "10.244.0.1"

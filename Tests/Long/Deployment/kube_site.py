@@ -10,8 +10,8 @@ import uuid
 import yaml
 
 import kube
-from checks import equal, true
-from servers import REPOSITORY
+from harness.checks import equal, true
+from harness.servers import REPOSITORY
 
 PAGE = (REPOSITORY / "docs/deployment.md").read_text()
 VERSION = yaml.safe_load((REPOSITORY / "deploy/helm/Chart.yaml").read_text())["appVersion"]

@@ -10,15 +10,13 @@ import shlex
 import subprocess
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "Python"))
-
 import yaml
 
-import buckets
 import kube
-from checks import Checks, equal, true, within
 from kube_site import IMAGE, VERSION, Site, block, inline, replace
-from servers import REPOSITORY
+from harness.bucket import buckets
+from harness.checks import Checks, equal, true, within
+from harness.servers import REPOSITORY
 
 checks = Checks()
 HELD = "this server waits to stop"

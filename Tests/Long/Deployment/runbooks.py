@@ -17,13 +17,9 @@ import shutil
 import subprocess
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "Python"))
-
-import checks
-import clusters
-import network
-import servers
-from checks import equal, true, within
+from harness import checks, clusters, servers
+from harness.checks import equal, true, within
+from harness.links import network
 
 # operations.md has short sections for the alerts' links. A later page has the commands, under the same heading.
 PAGES = [(servers.REPOSITORY / f"docs/{name}.md").read_text().replace("10.0.0.", "10.77.0.")

@@ -10,7 +10,6 @@ import argparse
 import collections
 import json
 import os
-import pathlib
 import secrets
 import signal
 import statistics
@@ -19,20 +18,16 @@ import sys
 import threading
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "Python"))
-
 import grpc
 
-import checks
-import clusters
-import faults
-import servers
-import web
-from alerts import Prometheus
-from checks import equal, true, within
-from collector import Collector
-from longclients import Follower, Producer, Surroundings
-from stubs import log_pb2, log_pb2_grpc
+from harness import SUPPORT, checks, clusters, servers
+from harness.checks import equal, true, within
+from harness.clients import web
+from harness.clients.longclients import Follower, Producer, Surroundings
+from harness.clients.stubs import log_pb2, log_pb2_grpc
+from harness.operations.collector import Collector
+from harness.operations.prometheus import Prometheus
+from harness.storage import faults
 
 check = checks.Checks()
 MIB = 1 << 20
@@ -49,7 +44,7 @@ def middle(samples):
 
 def report_heap(node):
     """Makes a server write its allocated bytes to the file heap of the workspace."""
-    library = faults.compile_library(node.workspace.path, pathlib.Path(__file__).with_name("heap.c"))
+    library = faults.compile_library(node.workspace.path, SUPPORT / "Probes/heap.c")
     node.wrapper = ["env", f"LD_PRELOAD={library}", f"DISTLOG_HEAP_FILE={node.workspace.path / 'heap'}"]
 
 

@@ -9,56 +9,23 @@ import pathlib
 import subprocess
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "Python"))
-
-import checks
-import clusters
-import kafkas
-import kafkausers
-import rawkafka
-import release
-import servers
-import web
-from checks import equal, within
-from kafka_restore import KEPT, LOST, NEW, backed_up, restore
-from kafkaclients import values
-from programs import HERE, run
+from harness import checks, clusters, servers
+from harness.checks import equal, within
+from harness.clients import web
+from harness.kafka import kafkas, kafkausers, rawkafka, release
+from harness.kafka.javaclients import connection, java, properties
+from harness.kafka.kafkaclients import values
+from harness.kafka.restoredtopics import KEPT, LOST, NEW, backed_up, restore
+from harness.kafka.wordcounts import PROGRAMS, run
 
 check = checks.Checks()
-
-
-def java(jars):
-    path = [f"{jars}/*"]
-    # Some bundles of Connect 3 mix versions of Jetty that do not work together.
-    if len({jar.stem.rpartition("-")[2] for jar in jars.glob("jetty-*-9.*.jar")}) > 1:
-        path[:0] = [f"/usr/share/java/jetty9-{part}.jar" for part in ("security", "servlet", "util-ajax")]
-    return ["setpriv", "--pdeathsig", "KILL", "java", "-Xmx512m", "-XX:TieredStopAtLevel=1", "-cp", ":".join(path)]
-
-
-def connection(cluster, token=None, user="root", mechanism="PLAIN"):
-    """`token` may also be the password of `user`."""
-    settings = {"bootstrap.servers": cluster.bootstrap(), "ssl.truststore.type": "PEM",
-                "ssl.truststore.location": cluster.root.ca}
-    if token:
-        module = "plain.Plain" if mechanism == "PLAIN" else "scram.Scram"
-        login = f'org.apache.kafka.common.security.{module}LoginModule required username="{user}" password="{token}";'
-        return {**settings, "security.protocol": "SASL_SSL", "sasl.mechanism": mechanism, "sasl.jaas.config": login}
-    both = cluster.workspace.path / "keystore.pem"
-    both.write_text("".join(pathlib.Path(path).read_text() for path in (cluster.root.key, cluster.root.certificate)))
-    return {**settings, "security.protocol": "SSL", "ssl.keystore.type": "PEM", "ssl.keystore.location": both}
-
-
-def properties(cluster, settings, name="java"):
-    path = cluster.workspace.path / f"{name}.properties"
-    path.write_text("".join(f"{name}={value}\n" for name, value in settings.items()))
-    return path
 
 
 @check
 def the_client_produces_resumes_and_manages(cluster, jars):
     expected = sorted(f"{codec}-{number}".encode() for codec in rawkafka.CODECS for number in range(50))
     for topic, token in ("certificate", None), ("token", cluster.token()):
-        run(*java(jars), HERE / "JavaClient.java", properties(cluster, connection(cluster, token)), topic)
+        run(*java(jars), PROGRAMS / "JavaClient.java", properties(cluster, connection(cluster, token)), topic)
         equal(sorted(values(cluster, topic, 3)), expected)
         cluster.await_topic(f"{topic}-gone", 0)
 
@@ -69,25 +36,25 @@ def the_client_logs_in_by_each_mechanism(cluster: kafkas.Cluster, jars: pathlib.
         kafkausers.create_user(root, "duke", *((kafkausers.ALL, kind, "*") for kind in (kafkausers.TOPIC, kafkausers.GROUP)))
     for mechanism in kafkausers.MECHANISMS:
         settings = connection(cluster, kafkausers.PASSWORD, "duke", mechanism)
-        run(*java(jars), HERE / "JavaClient.java", properties(cluster, settings), mechanism)
+        run(*java(jars), PROGRAMS / "JavaClient.java", properties(cluster, settings), mechanism)
         equal(len(values(cluster, mechanism, 3)), 250)
 
 
 @check
 def transactions_commit_abort_and_fence(cluster, jars):
     cluster.create("atomic", 2)
-    run(*java(jars), HERE / "JavaTransactions.java", properties(cluster, connection(cluster)), "atomic")
+    run(*java(jars), PROGRAMS / "JavaTransactions.java", properties(cluster, connection(cluster)), "atomic")
     equal(values(cluster, "atomic", 2), [b"first", b"second"] * 2)
 
 
 @check
 def an_idempotent_producer_goes_on_in_a_recreated_topic(cluster, jars):
-    run(*java(jars), HERE / "JavaRecreation.java", properties(cluster, connection(cluster)), "recreated")
+    run(*java(jars), PROGRAMS / "JavaRecreation.java", properties(cluster, connection(cluster)), "recreated")
 
 
 @check
 def the_clients_see_the_time_of_the_append(cluster, jars):
-    run(*java(jars), HERE / "JavaAppendTime.java", properties(cluster, connection(cluster)), "stamped")
+    run(*java(jars), PROGRAMS / "JavaAppendTime.java", properties(cluster, connection(cluster)), "stamped")
 
 
 @check
@@ -97,7 +64,7 @@ def each_request_of_a_broker_gets_a_response_that_kafka_parses(cluster, jars):
     # All requests of 3.9 are answered; of later releases, the advertised ones.
     is_old = release.version(jars) == (3, 9)
     answered = set()
-    with subprocess.Popen([*java(jars), HERE / "JavaRequests.java"], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
+    with subprocess.Popen([*java(jars), PROGRAMS / "JavaRequests.java"], stdin=subprocess.PIPE, stdout=subprocess.PIPE,
                           text=True) as process:
         for _, api, version, data in (line.split() for line in process.stdout if line.startswith("request ")):
             if not is_old and int(version) > newest.get(int(api), -1):
@@ -115,14 +82,14 @@ def a_share_consumer_fails_and_resources_are_listed(cluster: kafkas.Cluster, jar
     if release.version(jars) < (4, 2):
         print("NOT TRIED: share groups and resources, because they need the jars of Kafka 4.2")
         return
-    run(*java(jars), HERE / "JavaShare.java", properties(cluster, connection(cluster)), "default")
+    run(*java(jars), PROGRAMS / "JavaShare.java", properties(cluster, connection(cluster)), "default")
 
 
 @check
 def the_consumer_goes_back_to_the_end_of_a_backup(_, jars):
     with servers.Workspace() as folder:
         cluster, output = backed_up(folder), folder.path / "output"
-        command = [*java(jars), HERE / "JavaReader.java", properties(cluster, connection(cluster)), "orders"]
+        command = [*java(jars), PROGRAMS / "JavaReader.java", properties(cluster, connection(cluster)), "orders"]
 
         def expect(sent):
             def read():

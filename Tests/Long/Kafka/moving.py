@@ -3,27 +3,19 @@
     moving.py KAFKA [CHECK ...]     KAFKA: the folder of a Kafka release
 """
 
-import pathlib
 import re
-import shlex
 import shutil
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "Python"))
-
 import confluent_kafka as confluent
 
-import checks
-import kafkas
-import manual
-import release
-import servers
-from checks import HANG, equal, true, within
 from sides import Side
+from harness import checks, servers
+from harness.checks import HANG, equal, true, within
+from harness.kafka import kafkas, release
+from harness.kafka.movingpage import BLOCKS, grant
 
 check = checks.Checks()
-PAGE = (servers.REPOSITORY / "docs/moving-from-kafka.md").read_text()
-BLOCKS = {marker: text for marker, _, text in manual.BLOCK.findall(PAGE)}
 TOPICS = {"orders": 3, "payments": 1, "stamped": 1, "tuned": 1}
 LEFT_OUT = ["__debezium-heartbeat.db", "mm2-own.internal"]
 NOT_COPIED = {
@@ -40,11 +32,6 @@ def command(marker, source, target):
     sides = {"kafka": source, "distlog": target}
     text = re.sub(r"\b(kafka|distlog)(?=\.properties|\.internal)", lambda found: sides[found[1]].name, BLOCKS[marker])
     return re.sub(r"\b(kafka|distlog)1:9092", lambda found: sides[found[1]].address, text)
-
-
-def grant(cluster, marker):
-    """Runs a block of the page that has one command of distlog-client."""
-    cluster.client(*shlex.split(BLOCKS[marker].replace("\\\n", ""))[1:])
 
 
 def fill(kafka):

@@ -6,34 +6,18 @@ Usage: programs.py [CHECK ...]
 import collections
 import contextlib
 import json
-import pathlib
 import subprocess
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "Python"))
-
-import checks
-import kafkas
-import servers
-from checks import equal, within
-from kafka_compaction import abort, compact_with_trailing_gaps, end_with_expired_tombstone
-from kafkaclients import has_open_records, stored, values, write
+from harness import checks, servers
+from harness.checks import equal, within
+from harness.kafka import kafkas
+from harness.kafka.compactedtopics import abort, compact_with_trailing_gaps, end_with_expired_tombstone
+from harness.kafka.kafkaclients import has_open_records, stored, values, write
+from harness.kafka.wordcounts import PROGRAMS, check_counted_once, run
 
 check = checks.Checks()
-HERE = pathlib.Path(__file__).resolve().parent
 BUILD = servers.REPOSITORY / ".build" / "kafka"
-
-
-def run(*words):
-    return subprocess.run(words, stdout=subprocess.PIPE, check=True, timeout=4 * checks.HANG).stdout
-
-
-def check_counted_once(cluster, totals):
-    """For each key, the topic `counts` must have 1, 2, 3 and so on, up to its total."""
-    found = collections.defaultdict(list)
-    for record in stored(cluster.leader(), "counts"):
-        found[record.key].append(int(record.value))
-    equal(found, {key: list(range(1, total + 1)) for key, total in totals.items()}, "the counts")
 
 
 @check
@@ -103,7 +87,7 @@ def quixstreams_counts_by_key_and_recovers_its_state(cluster):
             compact_with_trailing_gaps(cluster, "changelog__counting--words--default", 3)
         write(cluster, "words", [{"key": word, "value": b"{}"} for word in words])
         # Each run has an empty folder, so the later ones need the changelog topic.
-        run(BUILD / "venv/bin/python", HERE / "word_count.py", json.dumps(cluster.librdkafka()),
+        run(BUILD / "venv/bin/python", PROGRAMS / "word_count.py", json.dumps(cluster.librdkafka()),
             cluster.workspace.path / f"state-{runs}", str(len(words)), "at-least-once")
         counts = {record.key: int(record.value) for record in stored(cluster.leader(), "counts")}
         equal(counts, {word: runs * words.count(word) for word in words})
@@ -116,7 +100,7 @@ def quixstreams_counts_exactly_once_through_kills(_):
         cluster = kafkas.cluster(folder, elections=True)
         cluster.create("words", 3)
         cluster.create("counts")
-        command = ["setpriv", "--pdeathsig", "KILL", BUILD / "venv/bin/python", HERE / "word_count.py",
+        command = ["setpriv", "--pdeathsig", "KILL", BUILD / "venv/bin/python", PROGRAMS / "word_count.py",
                    json.dumps(cluster.librdkafka()), folder.path / "state", "0", "exactly-once"]
 
         @contextlib.contextmanager

@@ -12,18 +12,14 @@ import subprocess
 import sys
 from collections.abc import Iterator
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "Python"))
-
-import checks
-import clusters
-import kafkas
-import servers
-import web
-from checks import equal, within
-from kafka_topics import SET, describe, edit
-from kafkaclients import stored
-from moving import BLOCKS, grant
-from release import BOUND
+from harness import checks, clusters, servers
+from harness.checks import equal, within
+from harness.clients import web
+from harness.kafka import kafkas
+from harness.kafka.kafkaclients import stored
+from harness.kafka.movingpage import BLOCKS, grant
+from harness.kafka.release import BOUND
+from harness.kafka.topicadmin import SET, describe, edit
 
 check = checks.Checks()
 VERSIONS = "/subjects/orders-value/versions"

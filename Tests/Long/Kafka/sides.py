@@ -6,8 +6,8 @@ import time
 import confluent_kafka as confluent
 from confluent_kafka.admin import AdminClient, AlterConfigOpType, ConfigEntry, ConfigResource, ConfigSource, NewTopic
 
-from checks import HANG, equal, within
-from kafkaclients import done, write
+from harness.checks import HANG, equal, within
+from harness.kafka.kafkaclients import done, write
 
 
 class Side:

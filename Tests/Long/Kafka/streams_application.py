@@ -5,22 +5,17 @@
 
 import collections
 import contextlib
-import pathlib
 import signal
 import subprocess
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "Python"))
-
-import checks
-import kafkas
-import release
-import servers
-from checks import equal, true, within
-from java import connection, java, properties
-from kafka_compaction import compact_with_trailing_gaps
-from kafkaclients import has_open_records, stored, write
-from programs import HERE, check_counted_once
+from harness import checks, servers
+from harness.checks import equal, true, within
+from harness.kafka import kafkas, release
+from harness.kafka.compactedtopics import compact_with_trailing_gaps
+from harness.kafka.javaclients import connection, java, properties
+from harness.kafka.kafkaclients import has_open_records, stored, write
+from harness.kafka.wordcounts import PROGRAMS, check_counted_once
 
 check = checks.Checks()
 SENTENCES = [b"to be or not to be", b"that is the question"] * 50
@@ -35,7 +30,7 @@ def application(cluster, home, state, **more):
                 "commit.interval.ms": 200, "repartition.purge.interval.ms": 200,
                 # Streams does not leave its group, so the next process waits this long.
                 "session.timeout.ms": 6000, "heartbeat.interval.ms": 500, **more}
-    command = [*java(home / "libs"), HERE / "JavaWordCount.java", properties(cluster, settings)]
+    command = [*java(home / "libs"), PROGRAMS / "JavaWordCount.java", properties(cluster, settings)]
     with subprocess.Popen(command, stdout=sys.stderr) as process:
         try:
             yield process

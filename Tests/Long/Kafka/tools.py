@@ -4,22 +4,17 @@
 """
 
 import json
-import pathlib
 import re
 import sys
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "Python"))
-
 import confluent_kafka as confluent
 
-import checks
-import kafkas
-import release
-import servers
-from checks import equal, true
-from java import connection, properties
-from kafkaclients import member, take, values, write
+from harness import checks, servers
+from harness.checks import equal, true
+from harness.kafka import kafkas, release
+from harness.kafka.javaclients import connection, properties
+from harness.kafka.kafkaclients import member, take, values, write
 
 check = checks.Checks()
 RULES = "p, alice, orders-*, produce\np, alice, orders-audit, produce, deny"

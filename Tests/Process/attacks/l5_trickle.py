@@ -9,13 +9,12 @@ import struct
 import sys
 import time
 
-import attack
-import checks
-import rawgrpc
-import testclock
-from attack import (CONSUME, CONSUME_STREAM, DATA, END_STREAM, HEADERS, PRODUCE, frame, u32)
-from checks import equal, true
-from stubs import log_pb2
+from harness import checks, testclock
+from harness.checks import equal, true
+from harness.clients import rawgrpc
+from harness.clients.stubs import log_pb2
+from harness.security import attack
+from harness.security.attack import CONSUME, CONSUME_STREAM, DATA, END_STREAM, HEADERS, PRODUCE, frame, u32
 
 DROPPED_WITHIN = 14  # seconds, in a benchmark: the timeout of 10 is checked once a second
 STREAMS, BACKLOG = (500, 64) if attack.LONG else (100, 8)

@@ -10,11 +10,10 @@ import stat
 import subprocess
 import sys
 
-import attack
-import checks
-import servers
-from attack import DATA, END_STREAM, GET_SERVERS, frame
-from checks import equal, true
+from harness import checks, servers
+from harness.checks import equal, true
+from harness.security import attack
+from harness.security.attack import DATA, END_STREAM, GET_SERVERS, frame
 
 NASTY = "evil\x1b[31m\x07\r\nready id=forged \u202e\u009b2J\x7f"
 check = checks.Checks()

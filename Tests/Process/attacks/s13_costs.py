@@ -10,12 +10,12 @@ Prints `ok <name>` or `FAIL <name>: <why>` for each check. Usage: s13_costs.py [
 import sys
 import time
 
-import attack
-import checks
-import shapes
-from attack import CONSUME_STREAM, GET_SERVERS, MIB, PRODUCE, PRODUCE_STREAM, RST_STREAM, frame, u32
-from checks import equal, true
-from rawgrpc import message
+from harness import checks
+from harness.checks import equal, true
+from harness.clients import shapes
+from harness.clients.rawgrpc import message
+from harness.security import attack
+from harness.security.attack import CONSUME_STREAM, GET_SERVERS, MIB, PRODUCE, PRODUCE_STREAM, RST_STREAM, frame, u32
 
 # These calls end when the client resets them.
 FOLLOWING = (CONSUME_STREAM, "/log.v1.Cluster/WatchServers", "/grpc.health.v1.Health/Watch")

@@ -6,13 +6,13 @@ Prints `ok <name>` or `FAIL <name>: <why>` for each check. Usage: s14_memory.py 
 import struct
 import sys
 
-import attack
-import checks
-import testclock
-from attack import (CONSUME_STREAM, DATA, END_HEADERS, END_STREAM, GET_SERVERS, HEADERS, MIB, PRODUCE, PRODUCE_STREAM, SETTINGS,
-                    frame, u32)
-from checks import equal, true
-from stubs import log_pb2
+from harness import checks, testclock
+from harness.checks import equal, true
+from harness.clients.stubs import log_pb2
+from harness.security import attack
+from harness.security.attack import (
+    CONSUME_STREAM, DATA, END_HEADERS, END_STREAM, GET_SERVERS, HEADERS, MIB, PRODUCE, PRODUCE_STREAM, SETTINGS, frame, u32,
+)
 
 PERMISSION_DENIED = 7
 REFLECTION = ["/grpc.reflection.v1.ServerReflection/ServerReflectionInfo",

@@ -10,16 +10,16 @@ import sys
 
 import hpack
 
-import attack
-import checks
-import clusters
-import rawgrpc
-from attack import (CONSUME, CONSUME_STREAM, DATA, END_HEADERS, END_STREAM, GET_SERVERS, HEADERS, PRODUCE, PRODUCE_STREAM,
-                    SETTINGS, frame)
-from checks import equal, true, within
-from reload import Site
-from s5_access import ACTIONS, ADD, DESCRIBE, INIT, RULES, TRUNCATE, UPDATE, request
-from stubs import log_pb2
+from harness import checks, clusters
+from harness.checks import equal, true, within
+from harness.clients import rawgrpc
+from harness.clients.stubs import log_pb2
+from harness.security import attack
+from harness.security.accessrules import ACTIONS, ADD, DESCRIBE, INIT, RULES, TRUNCATE, UPDATE, request
+from harness.security.attack import (
+    CONSUME, CONSUME_STREAM, DATA, END_HEADERS, END_STREAM, GET_SERVERS, HEADERS, PRODUCE, PRODUCE_STREAM, SETTINGS, frame,
+)
+from harness.security.reloadable import Site
 
 PERMISSION_DENIED = 7
 ALL = "".join(f"p, root, *, {action.decode()}\n" for action in ACTIONS)

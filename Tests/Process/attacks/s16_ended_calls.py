@@ -8,12 +8,11 @@ Prints `ok <name>` or `FAIL <name>: <why>` for each check. Usage: s16_ended_call
 import pathlib
 import sys
 
-import attack
-import checks
-import clusters
-from attack import CONSUME, CONSUME_STREAM, GET_SERVERS, PRODUCE
-from checks import equal, true
-from stubs import log_pb2
+from harness import checks, clusters
+from harness.checks import equal, true
+from harness.clients.stubs import log_pb2
+from harness.security import attack
+from harness.security.attack import CONSUME, CONSUME_STREAM, GET_SERVERS, PRODUCE
 
 OK, DEADLINE_EXCEEDED = 0, 4
 CHECKSUM, STATUS, DESCRIBE = "/log.v1.Cluster/Checksum", "/log.v1.Cluster/GetStatus", "/log.v1.Logs/DescribeLog"

@@ -14,10 +14,10 @@ import sys
 import threading
 import time
 
-import attack
-import checks
-from attack import GET_SERVERS
-from checks import equal, true
+from harness import checks
+from harness.checks import equal, true
+from harness.security import attack
+from harness.security.attack import GET_SERVERS
 
 MAX_CONNECTIONS = 40
 CROWD = 400  # more than the limits for connections and for handshakes together

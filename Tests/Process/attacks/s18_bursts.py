@@ -10,15 +10,14 @@ import ssl
 import sys
 import time
 
-import attack
-import checks
-import clusters
-import s6_tokens
-import testclock
-from attack import CONSUME, CONSUME_STREAM, DATA, END_HEADERS, END_STREAM, GET_SERVERS, HEADERS, MIB, PRODUCE, frame, u32
-from checks import equal, true
-from logclient import Client
-from stubs import log_pb2
+from harness import checks, clusters, testclock
+from harness.checks import equal, true
+from harness.clients.logclient import Client
+from harness.clients.stubs import log_pb2
+from harness.security import attack, tokenserver
+from harness.security.attack import (
+    CONSUME, CONSUME_STREAM, DATA, END_HEADERS, END_STREAM, GET_SERVERS, HEADERS, MIB, PRODUCE, frame, u32,
+)
 
 INIT_PRODUCER = "/log.v1.Producers/InitProducer"
 COMMIT, LIST_CURSORS = "/log.v1.Cursors/CommitCursor", "/log.v1.Cursors/ListCursors"
@@ -144,7 +143,7 @@ def a_client_has_a_limit_of_open_calls(target):
 
 @check
 def anonymous_calls_leave_room_for_tokens_at_their_address(target):
-    server = s6_tokens.start(target, "anonymous", b"p, token:root, *, produce\n")
+    server = tokenserver.start(target, "anonymous", b"p, token:root, *, produce\n")
     victim, tls = attack.Target(server, target.workspace), ssl.create_default_context(cafile=target.root.ca)
     tls.set_alpn_protocols(["h2"])
     victim.context = tls
@@ -154,7 +153,7 @@ def anonymous_calls_leave_room_for_tokens_at_their_address(target):
     with victim.connect(timeout=60) as connection:
         equal(connection.reply(connection.start("/grpc.health.v1.Health/Check", b""), 60).status, 8, "status of another anonymous call")
         one = log_pb2.ProduceRequest(record=log_pb2.Record(value=b"one")).SerializeToString()
-        equal(connection.reply(connection.start(PRODUCE, one, True, ("authorization", "Bearer " + s6_tokens.token())), 60).status, 0, "status")
+        equal(connection.reply(connection.start(PRODUCE, one, True, ("authorization", "Bearer " + tokenserver.token())), 60).status, 0, "status")
     server.kill()
 
 

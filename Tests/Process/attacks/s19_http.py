@@ -19,17 +19,16 @@ import sys
 import threading
 import time
 
-import attack
-import checks
-import web
-from attack import MIB
-from authority import DAY
-from checks import equal, true, within
-from logclient import Client
-from reload import Site
-from s6_tokens import token
-from s6_tokens import start as with_tokens
-from stubs import log_pb2
+from harness import checks
+from harness.checks import equal, true, within
+from harness.clients import web
+from harness.clients.logclient import Client
+from harness.clients.stubs import log_pb2
+from harness.security import attack
+from harness.security.attack import MIB
+from harness.security.authority import DAY
+from harness.security.reloadable import Site
+from harness.security.tokenserver import start as with_tokens, token
 
 RECORD = json.dumps({"record": {"value": base64.b64encode(b"x").decode()}}).encode()
 PLACES = 560  # more than half of the port's connections, which one client may use

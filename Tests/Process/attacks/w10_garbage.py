@@ -10,12 +10,12 @@ import ssl
 import struct
 import sys
 
-import attack
-import checks
-import rawgrpc
-from attack import CONSUME_STREAM, DATA, END_STREAM, GET_SERVERS, PRODUCE, PRODUCE_STREAM, frame, u32
-from checks import true
-from stubs import log_pb2
+from harness import checks
+from harness.checks import true
+from harness.clients import rawgrpc
+from harness.clients.stubs import log_pb2
+from harness.security import attack
+from harness.security.attack import CONSUME_STREAM, DATA, END_STREAM, GET_SERVERS, PRODUCE, PRODUCE_STREAM, frame, u32
 
 SEED = 20261126
 RAW, INSIDE, MESSAGES = (30_000, 20_000, 50_000) if attack.LONG else (500, 200, 2_000)

@@ -9,12 +9,13 @@ import sys
 import threading
 import time
 
-import attack
-import checks
-import rawgrpc
-from attack import (CONSUME_STREAM, DATA, END_HEADERS, END_STREAM, HEADERS, PRIORITY, RST_STREAM, WINDOW_UPDATE, frame,
-                    u32)
-from checks import equal, true
+from harness import checks
+from harness.checks import equal, true
+from harness.clients import rawgrpc
+from harness.security import attack
+from harness.security.attack import (
+    CONSUME_STREAM, DATA, END_HEADERS, END_STREAM, HEADERS, PRIORITY, RST_STREAM, WINDOW_UPDATE, frame, u32,
+)
 
 PROTOCOL_ERROR, FLOW_CONTROL_ERROR, STREAM_CLOSED, ENHANCE_YOUR_CALM = 1, 3, 5, 11
 MOST_STREAMS = 2_000

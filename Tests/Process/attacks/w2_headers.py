@@ -7,11 +7,11 @@ Prints `ok <name>` or `FAIL <name>: <why>` for each check. Usage: w2_headers.py 
 
 import sys
 
-import attack
-import checks
-import rawgrpc
-from attack import CONTINUATION, END_HEADERS, END_STREAM, HEADERS, MIB, frame
-from checks import equal, true
+from harness import checks
+from harness.checks import equal, true
+from harness.clients import rawgrpc
+from harness.security import attack
+from harness.security.attack import CONTINUATION, END_HEADERS, END_STREAM, HEADERS, MIB, frame
 
 RESOURCE_EXHAUSTED, ENHANCE_YOUR_CALM = "8", 11
 CONNECTIONS = 20

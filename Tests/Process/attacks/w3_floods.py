@@ -10,12 +10,14 @@ import ctypes
 import struct
 import sys
 
-import attack
-import checks
-from attack import (CONSUME_STREAM, CONTINUATION, DATA, END_HEADERS, HEADERS, MIB, PING, PRIORITY, RST_STREAM, SETTINGS,
-                    WINDOW_UPDATE, frame, u32)
-from checks import equal, true
-from stubs import log_pb2
+from harness import checks
+from harness.checks import equal, true
+from harness.clients.stubs import log_pb2
+from harness.security import attack
+from harness.security.attack import (
+    CONSUME_STREAM, CONTINUATION, DATA, END_HEADERS, HEADERS, MIB, PING, PRIORITY, RST_STREAM, SETTINGS, WINDOW_UPDATE, frame,
+    u32,
+)
 
 MOST_FRAMES = 60_000
 check = checks.Checks()

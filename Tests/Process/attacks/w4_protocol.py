@@ -7,10 +7,9 @@ Prints `ok <name>` or `FAIL <name>: <why>` for each check. Usage: w4_protocol.py
 
 import sys
 
-import attack
-import checks
-import protocol_cases
-from checks import true
+from harness import checks
+from harness.checks import true
+from harness.security import attack, protocol_cases
 
 check = checks.Checks()
 

@@ -1,16 +1,16 @@
-"""gRPC messages with wrong framing, and valid ones split at every byte. InteropTests/raw_frames.py has further cases.
+"""gRPC messages with wrong framing, and valid ones split at every byte. Tests/Process/interop/raw_frames.py has further cases.
 
 Prints `ok <name>` or `FAIL <name>: <why>` for each check. Usage: w5_framing.py [--strict] [NAME...]
 """
 
 import sys
 
-import attack
-import checks
-from attack import DATA, END_STREAM, MIB, PRODUCE, PRODUCE_STREAM, frame, u32
-from checks import equal, true
-from rawgrpc import message
-from stubs import log_pb2
+from harness import checks
+from harness.checks import equal, true
+from harness.clients.rawgrpc import message
+from harness.clients.stubs import log_pb2
+from harness.security import attack
+from harness.security.attack import DATA, END_STREAM, MIB, PRODUCE, PRODUCE_STREAM, frame, u32
 
 check = checks.Checks()
 GOOD = b"\0" + u32(11) + log_pb2.ProduceRequest(record=log_pb2.Record(value=b"framing")).SerializeToString()

@@ -6,10 +6,10 @@ Prints `ok <name>` or `FAIL <name>: <why>` for each check. Usage: w6_headers.py 
 import sys
 import urllib.parse
 
-import attack
-import checks
-from attack import CONSUME, DATA, END_HEADERS, END_STREAM, GET_SERVERS, HEADERS, frame
-from checks import equal, true
+from harness import checks
+from harness.checks import equal, true
+from harness.security import attack
+from harness.security.attack import CONSUME, DATA, END_HEADERS, END_STREAM, GET_SERVERS, HEADERS, frame
 
 check = checks.Checks()
 EMPTY = bytes(5)

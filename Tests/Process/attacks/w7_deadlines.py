@@ -7,11 +7,11 @@ import collections
 import random
 import sys
 
-import attack
-import checks
-from attack import CONSUME, CONSUME_STREAM, PRODUCE, PRODUCE_STREAM
-from checks import equal, true
-from stubs import log_pb2
+from harness import checks
+from harness.checks import equal, true
+from harness.clients.stubs import log_pb2
+from harness.security import attack
+from harness.security.attack import CONSUME, CONSUME_STREAM, PRODUCE, PRODUCE_STREAM
 
 OK, DEADLINE_EXCEEDED = 0, 4
 SEED = 20261126

@@ -4,26 +4,22 @@
 
 import contextlib
 import itertools
-import pathlib
 import re
 import sys
 from concurrent.futures import ThreadPoolExecutor
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
 import grpc
 
-import buckets
-import checks
-import clusters
-import servers
-from checks import equal, true, within
-from displaced import OLD, check_command, evict, running, save
-from logclient import Client
-from packing import alarms, noise
-from restore_points import points, restore
-from uploads import await_rounds, await_state, await_tidy, hand_over, largest, spoil, status
-from vendorstores import error
+from harness import checks, clusters, servers
+from harness.bucket import buckets
+from harness.bucket.evictedclusters import OLD, check_command, evict, running, save
+from harness.bucket.restorepoints import points, restore
+from harness.bucket.uploading import await_rounds, await_state, await_tidy, hand_over, largest, spoil, status
+from harness.bucket.vendorstores import error
+from harness.checks import equal, true, within
+from harness.clients.logclient import Client
+from harness.storage.packedlogs import noise
+from harness.storage.packfiles import alarms
 
 check = checks.Checks()
 

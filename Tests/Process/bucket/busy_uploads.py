@@ -2,22 +2,18 @@
 # no test: `make test-long` runs it
 # long:
 
-import pathlib
 import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import buckets
-import checks
-import clusters
-import servers
-from checks import equal, true, within
-from logclient import Client
-from packing import alarms, noise
-from stubs import log_pb2 as pb
-from uploads import await_state, hand_over, single, spoil, status
+from harness import checks, clusters, servers
+from harness.bucket import buckets
+from harness.bucket.uploading import await_state, hand_over, single, spoil, status
+from harness.checks import equal, true, within
+from harness.clients.logclient import Client
+from harness.clients.stubs import log_pb2 as pb
+from harness.storage.packedlogs import noise
+from harness.storage.packfiles import alarms
 
 check = checks.Checks()
 KEYS = 20

@@ -5,28 +5,20 @@
 
 import json
 import os
-import pathlib
 import re
 import subprocess
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[3] / "Sources" / "Client" / "Python"))
-
 from grpc import StatusCode as Code
 
-import browser
-import buckets
-import checks
 import distlog
-import kafkas
-import servers
-import web
-from checks import HANG, equal, true, within
-from logclient import Client
-from stubs import expect
-from stubs import log_pb2 as pb
-from stubs import log_pb2_grpc as rpc
+from harness import checks, servers
+from harness.bucket import buckets
+from harness.checks import HANG, equal, true, within
+from harness.clients import browser, web
+from harness.clients.logclient import Client
+from harness.clients.stubs import expect, log_pb2 as pb, log_pb2_grpc as rpc
+from harness.kafka import kafkas
 
 check = checks.Checks()
 

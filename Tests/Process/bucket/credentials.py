@@ -4,25 +4,20 @@
 
 import json
 import os
-import pathlib
 import shutil
 import ssl
 import subprocess
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import authority
-import buckets
-import checks
-import clusters
-import ext4
-import servers
-from buckets import KEY, SECRET, credentials_text
-from checks import equal, true, within
-from forwardproxy import ForwardProxy
-from keyservices import ROLE, ROLES, KeyServices
-from s3_client import RIGHTS, isolate, run
+from harness import checks, clusters, servers
+from harness.bucket import buckets
+from harness.bucket.buckets import KEY, SECRET, credentials_text
+from harness.bucket.keyservices import ROLE, ROLES, KeyServices
+from harness.bucket.storechecks import RIGHTS, isolate, run
+from harness.checks import equal, true, within
+from harness.links.forwardproxy import ForwardProxy
+from harness.security import authority
+from harness.storage import ext4
 
 check = checks.Checks()
 

@@ -1,61 +1,21 @@
 """No advice and no command destroys what it does not name: empty servers, copies at new addresses, and an emptied bucket."""
 # ci:
 
-import contextlib
 import json
-import pathlib
-import shutil
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[3] / "Sources" / "Client" / "Python"))
-
-import buckets
-import changelines
-import checks
-import clusters
 import distlog
-import servers
-from checks import equal, true, within
-from logclient import Client
-from packing import alarms, noise
-from restore_points import offline, points, restore
-from uploads import await_rounds, await_state, await_tidy, hand_over, status
+from harness import checks, clusters, servers
+from harness.bucket import buckets
+from harness.bucket.evictedclusters import OLD, check_command, evict, running, save
+from harness.bucket.restorepoints import offline, points, restore
+from harness.bucket.uploading import await_rounds, await_state, await_tidy, hand_over, status
+from harness.checks import equal, true, within
+from harness.clients.logclient import Client
+from harness.security import changelines
+from harness.storage.packfiles import alarms
 
 check = checks.Checks()
-FAST = {"interval": "200ms", "keep": "0s"}
-OLD = [noise(600_000, seed) for seed in range(3)]
-
-
-@contextlib.contextmanager
-def running(bucket, count=1, copy_of=None, restores=None, **settings):
-    """A cluster at addresses of its own, on new folders, copied ones, or one that is restored with these arguments."""
-    flags = [*clusters.CALM, "--storage-segment-bytes", "1MiB", *bucket.flags(**FAST, **settings)]
-    with servers.Workspace() as workspace:
-        cluster = clusters.Cluster(workspace, count, count, flags=flags)
-        for node, original in zip(cluster.nodes, copy_of.nodes if copy_of else (), strict=False):
-            shutil.copytree(original.data, node.data)
-        if restores is not None:
-            restore(bucket, *restores, "--data-dir", cluster.nodes[0].data)
-        yield cluster.start()
-
-
-def evict(cluster, log="orders"):
-    """Writes `OLD`, of which the first two records are then only in the bucket."""
-    leader = cluster.leader()
-    client = Client(leader)
-    if log != "default":
-        client.create(log)
-    before = status(leader).commit_index
-    for value in OLD:
-        client.produce(log, value)
-    within(30, lambda: any(each.evicted_index > before for each in status(leader).servers), "records are evicted")
-    await_state(leader)
-
-
-def save(cluster, value):
-    Client(cluster.leader()).produce("default", value)
-    cluster.client("bucket", "save")
 
 
 def await_collections(cluster, bucket):
@@ -63,11 +23,6 @@ def await_collections(cluster, bucket):
     for value in b"one", b"two":
         save(cluster, value)
         await_rounds(bucket)
-
-
-def check_command(node, **expected):
-    command = node.command()
-    offline("check", *command[command.index("serve") + 1:], **expected)
 
 
 def kept(cluster):

@@ -4,24 +4,20 @@
 # long:
 
 import json
-import pathlib
-import re
 import shutil
 import sys
 from concurrent.futures import ThreadPoolExecutor
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import buckets
-import checks
-import clusters
-import servers
-from checks import equal, true, within
-from cluster_doubt import tear
-from logclient import Client, request
-from packing import FLAGS, MIB, alarms, await_packing, files, noise, spoil
-from restore_points import LOCAL, await_point, offline, points, restore, status
-from stubs import log_pb2 as pb
+from harness import checks, clusters, servers
+from harness.bucket import buckets
+from harness.bucket.evictedclusters import identity
+from harness.bucket.restorepoints import LOCAL, await_point, offline, points, restore, status
+from harness.checks import equal, true, within
+from harness.clients.logclient import Client, request
+from harness.clients.stubs import log_pb2 as pb
+from harness.storage.folderdamage import tear
+from harness.storage.packedlogs import FLAGS, MIB, noise, spoil
+from harness.storage.packfiles import alarms, await_packing, files
 
 check = checks.Checks()
 long_check = checks.scaled(lambda function: function, check)
@@ -52,10 +48,6 @@ def restored(workspace, store, *flags):
     restore(bucket, "--data-dir", node.data)
     write(cluster.start().leader(), VALUES[3:])
     return cluster, node, bucket
-
-
-def identity(node, kind):
-    return re.search(rf"^{kind} (\S+)", (node.data / "identity").read_text(), re.MULTILINE)[1]
 
 
 def repair(node, *words, **expected):

@@ -1,21 +1,16 @@
 """Jobs of a queue that only the bucket has."""
 # ci:
 
-import pathlib
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import buckets
-import checks
-import clusters
-import servers
-from checks import equal, true, within
-from lost_objects import scenario
-from packfiles import files
-from packing import noise
-from queueworkers import Queue, done, record, rejected
-from stubs import log_pb2 as pb
+from harness import checks, clusters, servers
+from harness.bucket import buckets
+from harness.bucket.scenarios import scenario
+from harness.checks import equal, true, within
+from harness.clients.stubs import log_pb2 as pb
+from harness.storage.packedlogs import noise
+from harness.storage.packfiles import files
+from harness.workers.queueworkers import Queue, done, record, rejected
 
 check = checks.Checks()
 VALUES = [noise(300_000, number) for number in range(4)]

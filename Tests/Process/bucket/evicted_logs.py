@@ -5,23 +5,17 @@
 
 import contextlib
 import json
-import pathlib
 import random
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
 import grpc
 
-import buckets
-import checks
-import kafkaclients
-import kafkas
-import servers
-import testclock
-from checks import equal, within
-from logclient import Client
-from stubs import log_pb2 as pb
+from harness import checks, servers, testclock
+from harness.bucket import buckets
+from harness.checks import equal, within
+from harness.clients.logclient import Client
+from harness.clients.stubs import log_pb2 as pb
+from harness.kafka import kafkaclients, kafkas
 
 check = checks.Checks()
 SEGMENT = 1 << 20

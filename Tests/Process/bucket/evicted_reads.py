@@ -13,21 +13,15 @@ import subprocess
 import sys
 from concurrent import futures
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
 import grpc
 
-import buckets
-import checks
-import clusters
-import kafkas
-import rawkafka
-import servers
-import stubs
-import web
-from checks import HANG, equal, true
-from logclient import Client
-from stubs import log_pb2 as pb, log_pb2_grpc as rpc
+from harness import checks, clusters, servers
+from harness.bucket import buckets
+from harness.checks import HANG, equal, true
+from harness.clients import stubs, web
+from harness.clients.logclient import Client
+from harness.clients.stubs import log_pb2 as pb, log_pb2_grpc as rpc
+from harness.kafka import kafkas, rawkafka
 
 check = checks.Checks()
 VALUES = [random.Random(number).randbytes(2000).hex().encode() for number in range(60)]

@@ -1,41 +1,21 @@
 """A lost object costs only its records: the rest can be restored, and servers can join."""
 # ci:
 
-import functools
-import pathlib
 import shutil
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
 import grpc
 
-import buckets
-import checks
-import clusters
-import servers
-from checks import HANG, equal, true, within
-from logclient import Client
-from packing import noise
-from restore_points import LOCAL, await_point, restore, status
-from stubs import log_pb2 as pb, log_pb2_grpc as rpc
+from harness import checks, clusters, servers
+from harness.bucket import buckets
+from harness.bucket.restorepoints import LOCAL, await_point, restore, status
+from harness.bucket.scenarios import read, scenario
+from harness.checks import HANG, equal, true, within
+from harness.clients.logclient import Client
+from harness.clients.stubs import log_pb2 as pb, log_pb2_grpc as rpc
+from harness.storage.packedlogs import noise
 
 check = checks.Checks()
-
-
-def scenario(function):
-    @functools.wraps(function)
-    def run(store):
-        with servers.Workspace() as workspace:
-            function(workspace, store.bucket())
-    return run
-
-
-def read(node, offset):
-    try:
-        return Client(node).log.Consume(pb.ConsumeRequest(offset=offset), HANG).record.value
-    except grpc.RpcError as error:
-        return error.code()
 
 
 def join(cluster, offset, value):

@@ -1,54 +1,25 @@
 """Copied data folders, a used prefix, a lost manifest, a missing setting, and local damage that only the bucket can repair."""
 # ci:
 
-import pathlib
-import shutil
 import signal
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import buckets
-import checks
-import clusters
-import servers
-from checks import equal, true, within
-from logclient import Client
-from packing import alarms, files
-from restore_points import restore
-from stubs import log_pb2 as pb, log_pb2_grpc as rpc
-from uploads import await_rounds, await_state, await_tidy, folders, hand_over, status
+from harness import checks, clusters, servers
+from harness.bucket import buckets
+from harness.bucket.restorepoints import restore
+from harness.bucket.takeovers import await_point, new, restored, take_over
+from harness.bucket.uploading import await_rounds, await_state, await_tidy, hand_over, status
+from harness.checks import equal, true, within
+from harness.clients.logclient import Client
+from harness.clients.stubs import log_pb2 as pb, log_pb2_grpc as rpc
+from harness.storage.packfiles import alarms, files
 
 check = checks.Checks()
-# All servers advertise it, so that no copy notices a move. displaced.py has copies at new addresses.
-ADDRESS = f"127.0.0.1:{clusters.free_ports(1)[0]}"
-
-
-def new(workspace, bucket, interval="200ms", copy_of=None):
-    server = workspace.server(*bucket.flags(interval=interval), "--advertise-rpc", ADDRESS, data=next(folders))
-    if copy_of:
-        shutil.copytree(copy_of.data, server.data)
-    return server
 
 
 def save(server, value):
     Client(server).produce("default", value)
     return within(30, lambda: (state := status(server).state) in ("current", "not-owned") and state, "the round ends")
-
-
-def await_point(bucket, owner):
-    within(30, lambda: bucket.list(f"restore-points/{owner:016x}"), f"owner {owner} has a restore point")
-
-
-def take_over(server, bucket, owner=2):
-    rpc.ClusterStub(Client(server).channel).TakeOverBucket(pb.TakeOverBucketRequest(), timeout=30)
-    await_point(bucket, owner)
-
-
-def restored(workspace, bucket):
-    server = new(workspace, bucket)
-    restore(bucket, "--data-dir", server.data)
-    return server
 
 
 def is_complete(server):

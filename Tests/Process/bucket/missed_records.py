@@ -2,24 +2,21 @@
 # ci:
 # long:
 
-import pathlib
 import sys
-
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
 
 import grpc
 
-import buckets
-import checks
-import clusters
-import servers
-from checks import equal, true, within
-from evicted_folders import identity, offline
-from logclient import Client
-from lost_objects import read, scenario
-from mishaps import ADDRESS, restored, take_over
-from packing import alarms, files, noise
-from uploads import await_rounds, await_state
+from harness import checks, clusters, servers
+from harness.bucket import buckets
+from harness.bucket.evictedclusters import identity
+from harness.bucket.restorepoints import offline
+from harness.bucket.scenarios import read, scenario
+from harness.bucket.takeovers import ADDRESS, restored, take_over
+from harness.bucket.uploading import await_rounds, await_state
+from harness.checks import equal, true, within
+from harness.clients.logclient import Client
+from harness.storage.packedlogs import noise
+from harness.storage.packfiles import alarms, files
 
 check = checks.Checks()
 SMALL = ["--storage-segment-bytes", "1MiB"]

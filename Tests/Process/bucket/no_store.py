@@ -2,17 +2,12 @@
 
 # test:
 
-import pathlib
 import socket
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import buckets
-import changelines
-import checks
-import clusters
-import servers
+from harness import checks, clusters, servers
+from harness.bucket import buckets
+from harness.security import changelines
 
 check = checks.Checks()
 

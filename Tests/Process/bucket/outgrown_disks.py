@@ -11,31 +11,23 @@ The long form writes 5 GiB to disks of 512 MiB. ext4 needs root, tmpfs a user na
 import argparse
 import contextlib
 import json
-import pathlib
 import random
 import sys
 import zlib
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
 import confluent_kafka as confluent
 import grpc
 
-import buckets
-import checks
-import ext4
-import kafkaclients
-import kafkas
-import servers
-import stubs
-import testclock
-import web
-from checks import equal, true, within
-from logclient import Client
-from smalldisks import LONG, MIB, small_disks
-from streams import Stream
-from stubs import log_pb2 as pb
-from stubs import log_pb2_grpc as rpc
+from harness import checks, servers, testclock
+from harness.bucket import buckets
+from harness.checks import equal, true, within
+from harness.clients import stubs, web
+from harness.clients.logclient import Client
+from harness.clients.streams import Stream
+from harness.clients.stubs import log_pb2 as pb, log_pb2_grpc as rpc
+from harness.kafka import kafkaclients, kafkas
+from harness.storage import ext4
+from harness.storage.smalldisks import LONG, MIB, small_disks
 
 check = checks.Checks()
 

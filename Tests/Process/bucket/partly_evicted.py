@@ -3,24 +3,19 @@
 # ci:
 
 import contextlib
-import pathlib
 import shutil
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
 import grpc
 
-import buckets
-import checks
-import clusters
-import servers
-import stubs
-from checks import HANG, equal, within
-from logclient import Client
-from packing import files
-from restore_points import LOCAL, await_point, restore
-from stubs import log_pb2 as pb, log_pb2_grpc as rpc
+from harness import checks, clusters, servers
+from harness.bucket import buckets
+from harness.bucket.restorepoints import LOCAL, await_point, restore
+from harness.checks import HANG, equal, within
+from harness.clients import stubs
+from harness.clients.logclient import Client
+from harness.clients.stubs import log_pb2 as pb, log_pb2_grpc as rpc
+from harness.storage.packfiles import files
 
 check = checks.Checks()
 OLD = [b"%d" % number for number in range(6)]

@@ -10,20 +10,18 @@ Each archive has the objects of a prefix, the data folder of its second owner, a
 # ci: --level 8
 
 import argparse
-import pathlib
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import buckets
-import checks
-import servers
-from checks import HANG, equal, true, within
-from packing import alarms
-from released_formats import ADDITIONS, FIXTURES, close_segments, compare, content, pack, restored_content, start, unpack
-from restore_points import points, restore
-from stubs import log_pb2 as pb, log_pb2_grpc as rpc
-from uploads import status
+from harness import checks, servers
+from harness.bucket import buckets
+from harness.bucket.restorepoints import points, restore
+from harness.bucket.uploading import status
+from harness.checks import HANG, equal, true, within
+from harness.clients.stubs import log_pb2 as pb, log_pb2_grpc as rpc
+from harness.storage.packfiles import alarms
+from harness.storage.releasedfolders import (
+    ADDITIONS, FIXTURES, close_segments, compare, content, pack, restored_content, start, unpack,
+)
 
 check = checks.Checks()
 LEVEL = max(level for level in ADDITIONS if (FIXTURES / f"bucket-{level}.tar.gz").exists())  # of the archive; --level sets it

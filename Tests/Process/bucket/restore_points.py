@@ -5,66 +5,27 @@
 
 import contextlib
 import json
-import pathlib
 import shutil
-import subprocess
 import sys
 import types
 from concurrent.futures import ThreadPoolExecutor
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
 import grpc
 
-import buckets
-import checks
-import clusters
-import kafkas
-import rawkafka
-import servers
-from checks import equal, true, within
-from consumer_groups import Group
-from logclient import Client
-from packing import alarms, noise
-from stubs import log_pb2 as pb
-from stubs import log_pb2_grpc as rpc
+from harness import checks, clusters, servers
+from harness.bucket import buckets
+from harness.bucket.restorepoints import LOCAL, await_point, offline, points, restore, status
+from harness.checks import equal, true, within
+from harness.clients.logclient import Client
+from harness.clients.stubs import log_pb2 as pb, log_pb2_grpc as rpc
+from harness.kafka import kafkas, rawkafka
+from harness.storage.packedlogs import noise
+from harness.storage.packfiles import alarms
+from harness.workers.groupcalls import Group
 
 check = checks.Checks()
 long_check = checks.scaled(lambda function: function, check)
 VALUES = [b"%d" % number for number in range(5)]
-# Such a server neither fetches evicted records back, nor evicts the few new ones.
-LOCAL = {"local_bytes": "1GiB", "interval": "300ms"}
-
-
-def offline(*words, code=0, says=""):
-    done = subprocess.run([servers.program("distlogd"), *map(str, words)], capture_output=True, text=True,
-                          timeout=checks.HANG, stdin=subprocess.DEVNULL, check=False)
-    equal(done.returncode, code, f"exit code of distlogd {words[0]} ({done.stderr[-400:]})")
-    true(says in done.stdout + done.stderr, f"{says!r} is not in {done.stdout[-400:] + done.stderr[-600:]!r}")
-    return done.stdout
-
-
-def restore(bucket, *words, **expected):
-    return offline("restore", "--from-bucket", *bucket.flags(), *words, **expected)
-
-
-def points(bucket):
-    return [json.loads(line) for line in restore(bucket, "--list", "-o", "json").splitlines()]
-
-
-def status(cluster):
-    return json.loads(cluster.client("-o", "json", "bucket", "status"))
-
-
-def await_point(cluster, bucket):
-    """Waits until the bucket offers a restore point with all that is acknowledged now."""
-    index = status(cluster)["commitIndex"]
-
-    def is_saved():
-        now = status(cluster)
-        return (now["state"] == "current" or now["restorePointIndex"] >= index) and now["restorePointIndex"]
-    saved = within(30, is_saved, "a restore point is committed")
-    within(30, lambda: any(int(name.split("-")[-2]) >= saved for name in bucket.list("restore-points/")), "it is announced")
 
 
 def advance(cluster, producer, count):

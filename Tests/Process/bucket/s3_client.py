@@ -5,48 +5,20 @@
 
 import json
 import os
-import pathlib
 import re
 import subprocess
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import authority
-import buckets
-import checks
-import clusters
-import faults
-import servers
-from buckets import KEY, SECRET, credentials_text
-from checks import equal, true, within
+from harness import checks, clusters, servers
+from harness.bucket import buckets
+from harness.bucket.buckets import KEY, SECRET, credentials_text
+from harness.bucket.storechecks import RIGHTS, of, run
+from harness.checks import equal, true, within
+from harness.security import authority
+from harness.storage import faults
 
 check = checks.Checks()
 IS_BRIEF = checks.scaled(True, False)
-RIGHTS = {"s3:ListBucket", "s3:GetObject", "s3:PutObject", "s3:DeleteObject"}
-
-
-def isolate(workspace):
-    """Hides this machine's AWS variables and files from the programs."""
-    for name in [name for name in os.environ if name.startswith("AWS_")]:
-        del os.environ[name]
-    os.environ["HOME"] = str(workspace.path)
-
-
-def run(workspace, bucket, code=0, says="", hides=(), environment=None, wrapper=(), **settings):
-    """Runs `distlogd check`. Returns its output."""
-    command = workspace.server(*bucket.flags(**settings)).command()
-    command[command.index("serve")] = "check"
-    found = subprocess.run([*wrapper, *command], capture_output=True, text=True, timeout=5 * checks.HANG,
-                           env=os.environ | (environment or {}))
-    equal(found.returncode, code, f"the exit code ({found.stderr})")
-    true(says in found.stderr, f"{found.stderr!r} does not say {says!r}")
-    equal([text for text in (SECRET, *hides) if text in found.stdout + found.stderr], [], "secrets in the output")
-    return found.stdout + found.stderr
-
-
-def of(method):
-    return lambda request: request.method == method
 
 
 @check
@@ -148,7 +120,7 @@ def transient_errors_are_repeated(workspace, store):
 
 @check
 def a_wrong_clock_is_reported_and_does_no_harm(workspace, store):
-    library = faults.compile_library(workspace.path, servers.REPOSITORY / "Tests/Deployment/clock.c")
+    library = faults.compile_library(workspace.path, servers.REPOSITORY / "Tests/Support/Probes/clock.c")
     (workspace.path / "clock").write_bytes((3600).to_bytes(8, sys.byteorder))
     run(workspace, store.bucket(), says="s ahead of the store's",
         environment={"LD_PRELOAD": str(library), "DISTLOG_CLOCK_FILE": str(workspace.path / "clock")})

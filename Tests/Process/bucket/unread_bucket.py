@@ -4,22 +4,18 @@
 
 import contextlib
 import functools
-import pathlib
 import shutil
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import buckets
-import checks
-import clusters
-import servers
-from checks import HANG, equal, true, within
-from consumer_groups import Group
-from logclient import Client
-from packing import alarms, files, noise, sole_packs
-from restore_points import LOCAL, await_point, restore, status
-from stubs import log_pb2 as pb, log_pb2_grpc as rpc
+from harness import checks, clusters, servers
+from harness.bucket import buckets
+from harness.bucket.restorepoints import LOCAL, await_point, restore, status
+from harness.checks import HANG, equal, true, within
+from harness.clients.logclient import Client
+from harness.clients.stubs import log_pb2 as pb, log_pb2_grpc as rpc
+from harness.storage.packedlogs import noise
+from harness.storage.packfiles import alarms, files, sole_packs
+from harness.workers.groupcalls import Group
 
 check = checks.Checks()
 BATCH = [b"%d" % number for number in range(20)]

@@ -5,19 +5,13 @@
 import base64
 import hashlib
 import json
-import pathlib
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import buckets
-import checks
-import clusters
-import servers
-import vendorstores
-from checks import equal, true, within
-from s3_client import of, run
-from vendorstores import error
+from harness import checks, clusters, servers
+from harness.bucket import buckets, vendorstores
+from harness.bucket.storechecks import of, run
+from harness.bucket.vendorstores import error
+from harness.checks import equal, true, within
 
 check = checks.Checks()
 

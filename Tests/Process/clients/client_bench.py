@@ -13,17 +13,12 @@ import subprocess
 import sys
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
 import grpc
 
-import checks
-import clusters
-import servers
-import testclock
-from checks import equal, true, within
-from observed import HEALTH, samples, value
-from stubs import log_pb2, log_pb2_grpc
+from harness import checks, clusters, servers, testclock
+from harness.checks import equal, true, within
+from harness.clients.stubs import log_pb2, log_pb2_grpc
+from harness.operations.observations import HEALTH, samples, value
 
 check = checks.Checks()
 

@@ -14,7 +14,6 @@ would notice errors.
 
 import argparse
 import collections
-import pathlib
 import random
 import signal
 import statistics
@@ -22,15 +21,10 @@ import sys
 import threading
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import checks
-import clusters
-import servers
-import testclock
-from checks import equal, true, within
-from longclients import Follower, Producer, Surroundings
-from proxies import Proxies
+from harness import checks, clusters, servers, testclock
+from harness.checks import equal, true, within
+from harness.clients.longclients import Follower, Producer, Surroundings
+from harness.links.proxies import Proxies
 
 check = checks.Checks()
 ALLOWED_GROWTH = 4 << 20  # bytes of memory, between the first and the last quarter of the time after the warm-up

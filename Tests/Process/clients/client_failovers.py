@@ -8,19 +8,14 @@ must read every record once and in order.
 # long: --kills 2 --freezes 1 --language python
 
 import argparse
-import pathlib
 import random
 import signal
 import sys
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import checks
-import clusters
-import servers
-from checks import equal, within
-from longclients import Follower, Producer, Surroundings
+from harness import checks, clusters, servers
+from harness.checks import equal, within
+from harness.clients.longclients import Follower, Producer, Surroundings
 
 check = checks.Checks()
 

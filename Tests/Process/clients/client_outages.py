@@ -4,21 +4,15 @@
 """
 
 import os
-import pathlib
 import signal
 import socket
 import subprocess
 import sys
 import threading
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import checks
-import clusters
-import servers
-import testclock
-from checks import equal, true, within
-from proxies import Proxies
+from harness import checks, clusters, servers, testclock
+from harness.checks import equal, true, within
+from harness.links.proxies import Proxies
 
 check = checks.Checks()
 TIMEOUT = 8  # the clients' --timeout in seconds, where a check needs it to pass

@@ -8,22 +8,18 @@ import contextlib
 import itertools
 import json
 import logging.handlers
-import pathlib
 import sys
 from unittest import mock
-
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
 
 import grpc
 import kafka
 
-import checks
-import kafkaclients
-import kafkas
-import servers
-from checks import equal, true, within
-from python_client import client, distlog, raises
-from reader_gaps import running
+import distlog
+from harness import checks, servers
+from harness.checks import equal, true, within
+from harness.clients.pythonlibrary import client, raises
+from harness.clients.readerprograms import running
+from harness.kafka import kafkaclients, kafkas
 
 check = checks.Checks()
 ALL = "--all-partitions"

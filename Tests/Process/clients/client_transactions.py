@@ -5,27 +5,20 @@
 import json
 import logging
 import os
-import pathlib
 import pty
 import re
 import subprocess
 import sys
 import threading
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[3] / "Sources" / "Client" / "Python"))
-
-import checks
 import distlog
-import kafkas
-import rawkafka
-import servers
-import testclock
-import web
-from checks import equal, true, within
-from rawtransactions import Producer
-from stubs import log_pb2 as pb
-from stubs import log_pb2_grpc as rpc
+from harness import checks, servers, testclock
+from harness.checks import equal, true, within
+from harness.clients import web
+from harness.clients.stubs import log_pb2 as pb, log_pb2_grpc as rpc
+from harness.clients.transactions import connect, has
+from harness.kafka import kafkas, rawkafka
+from harness.kafka.rawtransactions import Producer
 
 check = checks.Checks()
 ODD, ESCAPED = 'té "1"\x1b[2J%', "t%C3%A9%20%221%22%1B%5B2J%25"
@@ -44,14 +37,6 @@ def run(cluster, *words, code=0, **options):
     text = "".join(process.communicate(timeout=checks.HANG))
     equal(process.returncode, code, f"exit code of {words}: {text}")
     return text
-
-
-def has(text, pattern):
-    true(re.search(pattern, text), f"{pattern!r} is not in {text!r}")
-
-
-def connect(cluster, **options):
-    return distlog.Client(cluster.addresses(), ca=cluster.root.ca, cert=cluster.root.certificate, key=cluster.root.key, **options)
 
 
 def metric(cluster, name):

@@ -5,7 +5,6 @@ import concurrent.futures
 import itertools
 import json
 import os
-import pathlib
 import queue
 import re
 import shlex
@@ -14,22 +13,15 @@ import subprocess
 import sys
 from unittest import mock
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[3] / "Sources" / "Client" / "Python"))
-
-import checks
 import distlog
 import grpc
-import kafkas
-import servers
-import stubs
-import testclock
-import web
-from checks import HANG, equal, true, within
-from client_transactions import connect, has
-from python_workers import warnings
-from stubs import log_pb2 as pb
-from stubs import log_pb2_grpc as rpc
+from harness import checks, servers, testclock
+from harness.checks import HANG, equal, true, within
+from harness.clients import stubs, web
+from harness.clients.pythonlibrary import warnings
+from harness.clients.stubs import log_pb2 as pb, log_pb2_grpc as rpc
+from harness.clients.transactions import connect, has
+from harness.kafka import kafkas
 
 check = checks.Checks()
 RULES = "g, member, team\ng, member, star-*\np, team, y, describe\np, star-*, y, describe\np, user:held, secret, produce, deny"

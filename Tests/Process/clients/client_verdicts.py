@@ -5,20 +5,15 @@
 
 import contextlib
 import os
-import pathlib
 import queue
 import socket
 import sys
 import threading
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import checks
-import servers
-import testclock
-from checks import equal
-from logclient import Client
-from reader_gaps import alone, running
+from harness import checks, servers, testclock
+from harness.checks import equal
+from harness.clients.logclient import Client
+from harness.clients.readerprograms import alone, running
 
 check = checks.Checks()
 

@@ -10,17 +10,14 @@ import pathlib
 import random
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import authority
-import checks
-import kafkas
-import servers
-import web
-from checks import equal, true
-from logclient import Client
-from reader_gaps import running
-from stubs import log_pb2 as pb
+from harness import checks, servers
+from harness.checks import equal, true
+from harness.clients import web
+from harness.clients.logclient import Client
+from harness.clients.readerprograms import running
+from harness.clients.stubs import log_pb2 as pb
+from harness.kafka import kafkas
+from harness.security import authority
 
 check = checks.Checks()
 

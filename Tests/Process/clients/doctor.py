@@ -4,20 +4,15 @@
 
 import datetime
 import json
-import pathlib
 import socket
 import subprocess
 import sys
 import threading
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import authority
-import checks
-import servers
-import testclock
-from authority import Authority, replace
-from checks import equal, true
+from harness import checks, servers, testclock
+from harness.checks import equal, true
+from harness.security import authority
+from harness.security.authority import Authority, replace
 
 check = checks.Checks()
 

@@ -6,22 +6,16 @@
 import base64
 import json
 import os
-import pathlib
 import pty
 import select
 import subprocess
 import sys
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
 import jwt
 
-import checks
-import clusters
-import servers
-import testclock
-from checks import equal, true, within
+from harness import checks, clusters, servers, testclock
+from harness.checks import equal, true, within
 
 check = checks.Checks()
 

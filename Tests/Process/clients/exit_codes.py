@@ -7,17 +7,13 @@ import sys
 import threading
 from concurrent import futures
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
 import grpc
 
-import checks
-import faults
-import servers
-import stubs
-import testclock
-from checks import equal, true, within
-from stubs import log_pb2, log_pb2_grpc
+from harness import checks, servers, testclock
+from harness.checks import equal, true, within
+from harness.clients import stubs
+from harness.clients.stubs import log_pb2, log_pb2_grpc
+from harness.storage import faults
 
 Code = grpc.StatusCode
 check = checks.Checks()
@@ -39,7 +35,7 @@ def client(workspace, port, *arguments, timeout=60):
 
 
 def preloading(workspace, name):
-    """Compiles Tests/Faults/`name`.c. Returns the start of a command line that loads it into a program."""
+    """Compiles Tests/Support/Faults/`name`.c. Returns the start of a command line that loads it into a program."""
     library = faults.compile_library(workspace.path, faults.SOURCES / f"{name}.c")
     return ["env", f"LD_PRELOAD={library}"]
 

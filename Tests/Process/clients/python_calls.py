@@ -8,34 +8,20 @@ import concurrent.futures
 import datetime
 import inspect
 import os
-import pathlib
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[3] / "Sources" / "Client" / "Python"))
-
-import checks
-import clusters
 import distlog
-import issued_tokens
-import sites
-from checks import equal, true, within
 from distlog import Append, DistlogError, Record
 from opentelemetry import trace
 from opentelemetry.sdk.trace import TracerProvider
-from python_client import raises
-from slowlink import SlowLink
+from harness import checks, clusters
+from harness.checks import equal, true, within
+from harness.clients.pythonlibrary import connect, raises, values
+from harness.links.slowlink import SlowLink
+from harness.operations import sites
+from harness.security import issuers
 
 check = checks.Checks()
-
-
-def connect(server, at=None, kind=distlog.Client, **options):
-    root = server.workspace.certificate("root")
-    return kind((at or server).address, ca=root.ca, cert=root.certificate, key=root.key, **options)
-
-
-def values(client, log, start="earliest", stop="end", **options):
-    return [record.value.decode() for record in client.consume(start, log=log, stop=stop, **options)]
 
 
 @check
@@ -181,9 +167,9 @@ def a_trace_goes_from_producer_to_consumer(server, client):
 
 @check
 def a_client_learns_its_identity_and_rights(server, client):
-    key = issued_tokens.Key("a")
+    key = issuers.Key("a")
     site = sites.Site(server.workspace, {"tls.clientAuth": "optional"}, name="node2")
-    site.set({**issued_tokens.CLAIMS, "auth.jwt.jwks": site.write("keys", issued_tokens.key_set(key))})
+    site.set({**issuers.CLAIMS, "auth.jwt.jwks": site.write("keys", issuers.key_set(key))})
     with distlog.Client(site.start().address, ca=server.workspace.certificate("root").ca, token=key.token()) as alice:
         equal((alice.who_am_i().subject, bool(alice.check_access("produce"))), ("token:alice", False))
     site.kill()

@@ -13,34 +13,12 @@ import threading
 import time
 import unittest.mock
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[3] / "Sources" / "Client" / "Python"))
-
-import checks
-import clusters
 import distlog
-from checks import equal, true
+from harness import checks, clusters
+from harness.checks import equal, true
+from harness.clients.pythonlibrary import client, raises
 
 check = checks.Checks()
-
-
-def client(cluster, kind=distlog.Client, **options):
-    root = cluster.root
-    return kind([node.address for node in cluster.nodes], ca=root.ca, cert=root.certificate, key=root.key, **options)
-
-
-def patient():
-    """For new clients that never give up an attempt because it is slow. Its outcome would be unknown to them."""
-    return unittest.mock.patch("distlog.cluster._FIRST_ATTEMPT", 3600)
-
-
-def raises(kind, function, text=""):
-    try:
-        found = function()
-    except kind as error:
-        true(text in str(error), f"{error!r} does not mention {text!r}")
-        return error
-    raise AssertionError(f"{found!r} instead of {kind.__name__}")
 
 
 @check
@@ -239,7 +217,7 @@ def a_read_at_a_time_begins_with_the_record_of_that_time(cluster):
 def a_program_that_ends_without_close_sends_what_is_collected(cluster):
     root = cluster.root
     program = f"import distlog; distlog.Client({cluster.addresses()!r}, ca={root.ca!r}, cert={root.certificate!r}, key={root.key!r}).producer().send('forgotten')"
-    subprocess.run([sys.executable, "-c", program], env={"PYTHONPATH": sys.path[0]}, check=True, timeout=60)
+    subprocess.run([sys.executable, "-c", program], env={"PYTHONPATH": pathlib.Path(distlog.__file__).parents[1]}, check=True, timeout=60)
     equal(cluster.client("tail", "-n1", "--linearizable"), b"forgotten\n", "the last record")
 
 

@@ -4,22 +4,16 @@
 """
 
 import contextlib
-import pathlib
 import shutil
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[3] / "Sources" / "Client" / "Python"))
-
-import checks
-import clusters
 import distlog
-import servers
-from checks import equal, true
-from logclient import Client
-from old_states import cut_off
-from packing import distlogd
-from python_client import client as library, raises
+from harness import checks, clusters, servers
+from harness.checks import equal, true
+from harness.clients.logclient import Client
+from harness.clients.pythonlibrary import client as library, raises
+from harness.links.isolation import cut_off
+from harness.storage.offlinetools import distlogd
 
 check = checks.Checks()
 

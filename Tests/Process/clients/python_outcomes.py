@@ -6,45 +6,18 @@
 import asyncio
 import concurrent.futures
 import os
-import pathlib
 import pickle
 import random
-import subprocess
 import sys
-import textwrap
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[3] / "Sources" / "Client" / "Python"))
-
-import checks
 import distlog
-import servers
-from checks import equal, true, within
-from logclient import Client
-from python_client import patient, raises
-from slowlink import SlowLink
+from harness import checks, servers
+from harness.checks import equal, within
+from harness.clients.logclient import Client
+from harness.clients.pythonlibrary import library, patient, raises, run
+from harness.links.slowlink import SlowLink
 
 check = checks.Checks()
-
-
-def library(server, log, at=None, kind=distlog.Client, **options):
-    """A client of a new log."""
-    Client(server).create(log)
-    root = server.workspace.certificate("root")
-    return kind((at or server).address, ca=root.ca, cert=root.certificate, key=root.key, log=log, **options)
-
-
-def run(server, log, program, **variables):
-    """Runs a program in a process of its own, with a new log."""
-    Client(server).create(log)
-    root = server.workspace.certificate("root")
-    variables = {"PYTHONPATH": pathlib.Path(distlog.__file__).parents[1], "DISTLOG_SERVERS": server.address, "DISTLOG_LOG": log,
-                 "DISTLOG_CA": root.ca, "DISTLOG_CERT": root.certificate, "DISTLOG_KEY": root.key,
-                 "HOME": server.workspace.path, **variables}
-    done = subprocess.run([sys.executable, "-uB", "-c", "import distlog, gc, os, signal, time\n" + textwrap.dedent(program)],
-                          env=variables, capture_output=True, text=True, timeout=90)
-    true(done.returncode == 0 and "Traceback" not in done.stderr, f"exit code {done.returncode}: {done.stderr}")
-    return done
 
 
 @check

@@ -7,25 +7,18 @@ import asyncio
 import concurrent.futures
 import json
 import logging.handlers
-import pathlib
 import pickle
 import random
 import signal
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[3] / "Sources" / "Client" / "Python"))
-
-import checks
-import clusters
 import distlog
-import python_client
-import servers
-from checks import HANG, equal, true, within
-from logclient import Client
-from python_client import patient, raises
-from python_outcomes import library
-from slowlink import SlowLink
+from harness import checks, clusters, servers
+from harness.checks import HANG, equal, true, within
+from harness.clients import pythonlibrary
+from harness.clients.logclient import Client
+from harness.clients.pythonlibrary import library, patient, raises
+from harness.links.slowlink import SlowLink
 
 check = checks.Checks()
 VALUES = [b"%d" % number for number in range(7)]
@@ -66,7 +59,7 @@ def batches_without_a_response_are_written_once_or_reported_as_in_doubt(workspac
         link.drops_responses = False
 
     def fence(*arguments):
-        with python_client.client(node.cluster, timeout=HANG) as other:
+        with pythonlibrary.client(node.cluster, timeout=HANG) as other:
             other.producer(name="fenced")
         restart(*arguments)
 
@@ -136,7 +129,7 @@ def records_are_written_once_and_in_order_while_leaders_fail(workspace):
             leader.kill() if kills else leader.freeze()
             await_progress()
             leader.start() if kills else leader.signal(signal.SIGCONT)
-    with python_client.client(cluster, timeout=HANG) as client, concurrent.futures.ThreadPoolExecutor() as pool:
+    with pythonlibrary.client(cluster, timeout=HANG) as client, concurrent.futures.ThreadPoolExecutor() as pool:
         with client.producer(max_records=5, max_in_flight=64) as producer:
             failing = pool.submit(faults)
             while not failing.done():

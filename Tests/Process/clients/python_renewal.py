@@ -1,19 +1,13 @@
 """A client in Python loads renewed certificates, CAs and tokens while it runs."""
 
-import pathlib
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[3] / "Sources" / "Client" / "Python"))
-
-import authority
-import checks
 import distlog
-import servers
-import sites
-from checks import equal, within
-from python_calls import connect
-from python_workers import warnings
+from harness import checks, servers
+from harness.checks import equal, within
+from harness.clients.pythonlibrary import connect, warnings
+from harness.operations import sites
+from harness.security import authority
 
 check = checks.Checks()
 

@@ -11,17 +11,15 @@ import threading
 import time
 from concurrent import futures
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
 import grpc
 
-import checks
-import servers
-from checks import equal, true
-from logclient import Client
-from python_client import distlog, raises
-from reader_gaps import alone, running
-from stubs import log_pb2 as pb
+import distlog
+from harness import checks, servers
+from harness.checks import equal, true
+from harness.clients.logclient import Client
+from harness.clients.pythonlibrary import raises
+from harness.clients.readerprograms import alone, running
+from harness.clients.stubs import log_pb2 as pb
 
 check = checks.Checks()
 

@@ -11,15 +11,11 @@ import subprocess
 import sys
 from unittest import mock
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[3] / "Sources" / "Client" / "Python"))
-
-import checks
 import grpc
-import servers
-from checks import equal, true
 from distlog.settings import Settings
-from stubs import log_pb2, log_pb2_grpc
+from harness import checks, servers
+from harness.checks import equal, true
+from harness.clients.stubs import log_pb2, log_pb2_grpc
 
 check = checks.Checks()
 

@@ -6,22 +6,16 @@
 import concurrent.futures
 import contextlib
 import json
-import pathlib
 import shutil
 import subprocess
 import sys
 import types
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[3] / "Sources" / "Client" / "Python"))
-
-import checks
-import clusters
 import distlog
-import servers
-from checks import HANG, equal, true
 from distlog.administration import _replaces
-from packing import distlogd
+from harness import checks, clusters, servers
+from harness.checks import HANG, equal, true
+from harness.storage.offlinetools import distlogd
 
 check = checks.Checks()
 

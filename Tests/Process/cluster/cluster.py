@@ -4,23 +4,18 @@
 """
 
 import json
-import pathlib
 import shutil
 import sys
 import threading
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
 import grpc
 
-import checks
-import clusters
-import servers
-import stubs
-from checks import equal, true, within
-from clusters import LONG, Producer, first_offset, read_all, servers_of
-from history import History, judge
-from stubs import log_pb2, log_pb2_grpc
+from harness import checks, clusters, servers
+from harness.checks import equal, true, within
+from harness.clients import stubs
+from harness.clients.history import History, judge
+from harness.clients.stubs import log_pb2, log_pb2_grpc
+from harness.clusters import LONG, Producer, first_offset, read_all, servers_of
 
 FAILED = grpc.StatusCode.FAILED_PRECONDITION
 check = checks.Checks()

@@ -4,24 +4,18 @@
 """
 
 import json
-import pathlib
 import signal
 import subprocess
 import sys
 import threading
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
 import grpc
 
-import checks
-import clusters
-import servers
-import stubs
-import testclock
-from checks import equal, true, within
-from clusters import LONG, servers_of
-from stubs import log_pb2, log_pb2_grpc
+from harness import checks, clusters, servers, testclock
+from harness.checks import equal, true, within
+from harness.clients import stubs
+from harness.clients.stubs import log_pb2, log_pb2_grpc
+from harness.clusters import LONG, servers_of
 
 check = checks.Checks()
 

@@ -13,20 +13,15 @@ After its restart, all servers have the same records.
 
 import argparse
 import errno
-import pathlib
 import sys
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
 import grpc
 
-import checks
-import cluster_kills
-import clusters
-import faults
-import servers
-from history import judge
+from harness import checks, clusters, servers
+from harness.clients import writeload
+from harness.clients.history import judge
+from harness.storage import faults
 
 KINDS = {"sync": faults.SYNC, "write": faults.WRITE}
 NEW_LEADER_WITHIN = 1.0  # seconds, in a benchmark
@@ -76,7 +71,7 @@ def main():
         cluster = clusters.Cluster(workspace)
         shim = faults.Faults(workspace, cluster.nodes[0])
         cluster.start()
-        load = cluster_kills.Load(cluster, 3, options.seed)
+        load = writeload.Load(cluster, 3, options.seed)
         took = [turn(cluster, load, shim, options.kind, call) for call in calls]
         load.finish()
         checks.true(cluster.verify()["same"], "all servers have the same records")

@@ -5,27 +5,22 @@
 
 # long:
 
-import pathlib
 import random
 import shutil
 import subprocess
 import sys
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
 import grpc
 
-import checks
-import clusters
-import servers
-import stubs
-from checks import equal, true, within
-from cluster_kills import Load
-from clusters import Producer, servers_of
-from history import History, judge
-from observed import HEALTH, samples
-from stubs import log_pb2, log_pb2_grpc
+from harness import checks, clusters, servers
+from harness.checks import equal, true, within
+from harness.clients import stubs
+from harness.clients.history import History, judge
+from harness.clients.stubs import log_pb2, log_pb2_grpc
+from harness.clients.writeload import Load
+from harness.clusters import Producer, servers_of
+from harness.operations.observations import HEALTH, samples
 
 SEED = 20261127
 check = checks.Checks()

@@ -24,17 +24,13 @@ import sys
 import threading
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
 import grpc
 
-import checks
-import clusters
-import servers
-import stubs
-from clusters import LONG
-from history import History, judge
-from stubs import log_pb2, log_pb2_grpc
+from harness import checks, clusters, servers
+from harness.clients import stubs
+from harness.clients.history import History, judge
+from harness.clients.stubs import log_pb2, log_pb2_grpc
+from harness.clusters import LONG
 
 RETRIES = json.dumps({"methodConfig": [{"name": [{}], "retryPolicy": {
     "maxAttempts": 5, "initialBackoff": "0.1s", "maxBackoff": "5s", "backoffMultiplier": 3,
@@ -113,7 +109,7 @@ class PythonWriter(Writer):
 
 
 class GoWriter(Writer):
-    """Runs Tests/Go/writer.go, which does the same."""
+    """Runs Tests/Long/Go/writer.go, which does the same."""
 
     def __init__(self, node, exactly_once, program):
         super().__init__(node, "grpc-go", exactly_once)

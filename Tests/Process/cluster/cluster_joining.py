@@ -6,21 +6,16 @@ members within five seconds.
 
 # test:
 
-import pathlib
 import random
 import shutil
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
 import grpc
 
-import checks
-import clusters
-import servers
-from checks import equal, within
-from clusters import servers_of
-from stubs import log_pb2
+from harness import checks, clusters, servers
+from harness.checks import equal, within
+from harness.clients.stubs import log_pb2
+from harness.clusters import servers_of
 
 SEED = 20261222
 check = checks.Checks()

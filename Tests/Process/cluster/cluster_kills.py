@@ -21,52 +21,17 @@ batches are complete.
 # long: --rounds 4 --seed 2 --kind terminate => round 4, all_rounds
 
 import argparse
-import pathlib
 import random
 import signal
 import sys
-import threading
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import checks
-import clusters
-import faults
-import servers
-from history import History, judge
-
+from harness import checks, clusters, servers
+from harness.clients.history import judge
+from harness.clients.writeload import Load
+from harness.storage import faults
 
 KINDS = ("all", "leader", "rolling", "stop", "slow", "terminate", "transfer")
-
-
-class Load:
-    """Producers that write until `finish`, whatever happens to the servers."""
-
-    def __init__(self, cluster, count, seed):
-        self.history = History()
-        self.stop = threading.Event()
-        self.problems = []
-        self.producers = [clusters.Producer(cluster, f"p{number}", self.history) for number in range(count)]
-        self.threads = [threading.Thread(target=self._run, args=(producer, random.Random(seed + place)), daemon=True)
-                        for place, producer in enumerate(self.producers)]
-        for thread in self.threads:
-            thread.start()
-
-    def _run(self, producer, chance):
-        try:
-            while not self.stop.is_set():
-                producer.produce(chance.randint(1, 20), chance.choice((0, 10, 100, 1000)), within=60)
-        except Exception as error:
-            self.problems.append(f"{error}")
-
-    def finish(self):
-        self.stop.set()
-        for thread in self.threads:
-            thread.join(90)
-        for producer in self.producers:
-            producer.close()
-        checks.equal(self.problems, [], "problems of producers")
 
 
 def main():

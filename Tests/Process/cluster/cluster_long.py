@@ -23,17 +23,13 @@ import sys
 import threading
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
 import grpc
 
-import checks
-import clusters
-import servers
-from checks import equal, true, within
-from clusters import servers_of
-from history import History
-from stubs import log_pb2, log_pb2_grpc
+from harness import checks, clusters, servers
+from harness.checks import equal, true, within
+from harness.clients.history import History
+from harness.clients.stubs import log_pb2, log_pb2_grpc
+from harness.clusters import servers_of
 
 GIB = 1 << 30
 

@@ -19,25 +19,20 @@ Needs network namespaces; prints NOT TRIED without them.
 # bench: => all_rounds
 
 import argparse
-import pathlib
 import random
 import sys
 import threading
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
 import grpc
 
-import checks
-import clusters
-import network
-import servers
-import stubs
-from checks import equal, true, within
-from cluster_kills import Load
-from history import judge
-from stubs import log_pb2, log_pb2_grpc
+from harness import checks, clusters, servers
+from harness.checks import equal, true, within
+from harness.clients import stubs
+from harness.clients.history import judge
+from harness.clients.stubs import log_pb2, log_pb2_grpc
+from harness.clients.writeload import Load
+from harness.links import network
 
 KINDS = ("leader", "follower", "all", "mute", "deaf", "one-way", "bridge")
 RESUMED_WITHIN = 5.0  # seconds, in a benchmark

@@ -13,20 +13,14 @@ With --lagging the leader's syncs hang before each cut, so it has acknowledged r
 # ci: --cuts 2 --lagging => cut 2, all_cuts
 
 import argparse
-import pathlib
 import random
 import sys
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import checks
-import clusters
-import faults
-import powercut
-import servers
-from cluster_kills import Load
-from history import judge
+from harness import checks, clusters, servers
+from harness.clients.history import judge
+from harness.clients.writeload import Load
+from harness.storage import faults, powercut
 
 MOST_CONTROL_CUTS = 5
 SYNC = 1_000_000  # nanoseconds; a cut must hit writes that are not synced yet

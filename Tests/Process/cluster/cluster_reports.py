@@ -4,25 +4,21 @@
 """
 
 import json
-import pathlib
 import struct
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
 import grpc
 
-import checks
-import clusters
-import crc32c
-import faults
-import servers
-import stubs
-from checks import equal, true, within
-from logclient import Client
-from packing import FLAGS, MIB, distlogd, files
-from restoring import single
-from stubs import log_pb2 as pb
+from harness import checks, clusters, servers
+from harness.checks import equal, true, within
+from harness.clients import stubs
+from harness.clients.logclient import Client
+from harness.clients.stubs import log_pb2 as pb
+from harness.storage import crc32c, faults
+from harness.storage.folderdamage import drop_oldest_segment
+from harness.storage.offlinetools import distlogd, single
+from harness.storage.packedlogs import FLAGS, MIB
+from harness.storage.packfiles import files
 
 check = checks.Checks()
 
@@ -43,17 +39,6 @@ def status_and_verify_sum_up_all_logs(workspace):
     client.produce("a", b"more")
     checksums = {table.splitlines()[1].split()[-1] for table in (before, cluster.client("cluster", "verify"))}
     equal(len(checksums), 2, "checksums before and after a write to a named log")
-
-
-def drop_oldest_segment(node):
-    """Moves the start in the file `meta` without an entry, as version 1.0 did on a full disk."""
-    start = sorted(files(node, "*.store"))[1].read_bytes()[40:56]  # first offset and index
-    path = files(node, "meta")[0]
-    meta = bytearray(path.read_bytes())
-    for slot in 0, 4096:
-        meta[slot + 40:slot + 56] = start
-        struct.pack_into("<I", meta, slot + 4, crc32c.of(bytes(meta[slot + 8:slot + 120])))
-    path.write_bytes(meta)
 
 
 @check

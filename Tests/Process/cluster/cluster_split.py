@@ -7,18 +7,13 @@
 
 import json
 import os
-import pathlib
 import re
 import subprocess
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import checks
-import clusters
-import servers
-from checks import equal, true, within
-from stubs import log_pb2, log_pb2_grpc
+from harness import checks, clusters, servers
+from harness.checks import equal, true, within
+from harness.clients.stubs import log_pb2, log_pb2_grpc
 
 check = checks.Checks()
 

@@ -4,20 +4,16 @@
 """
 
 import json
-import pathlib
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import checks
-import clusters
-import faults
-import servers
-from checks import equal, within
-from cluster_reports import drop_oldest_segment
-from logclient import Client
-from packing import FLAGS, MIB, alarms, files
-from stubs import log_pb2 as pb
+from harness import checks, clusters, servers
+from harness.checks import equal, within
+from harness.clients.logclient import Client
+from harness.clients.stubs import log_pb2 as pb
+from harness.storage import faults
+from harness.storage.folderdamage import drop_oldest_segment
+from harness.storage.packedlogs import FLAGS, MIB
+from harness.storage.packfiles import alarms, files
 
 check = checks.Checks()
 

@@ -5,18 +5,12 @@ See docs/internals/raft.md#commit-notices.
 
 # ci: => first_read
 
-import pathlib
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import checks
-import clusters
-import servers
-import stubs
-import testclock
-from clusters import LONG
-from stubs import log_pb2, log_pb2_grpc
+from harness import checks, clusters, servers, testclock
+from harness.clients import stubs
+from harness.clients.stubs import log_pb2, log_pb2_grpc
+from harness.clusters import LONG
 
 
 def applied(log):

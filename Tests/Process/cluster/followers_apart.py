@@ -1,17 +1,12 @@
 """A slow leader stays while its followers cannot reach each other. Needs network namespaces; prints NOT TRIED without them."""
 
-import pathlib
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import checks
-import clusters
-import faults
-import network
-import servers
-from checks import HANG, true, within
-from history import History
+from harness import checks, clusters, servers
+from harness.checks import HANG, true, within
+from harness.clients.history import History
+from harness.links import network
+from harness.storage import faults
 
 check = checks.Checks()
 HANDS_OVER = "much slower than a majority"

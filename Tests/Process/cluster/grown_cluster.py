@@ -4,14 +4,9 @@ import pathlib
 import shutil
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import checks
-import clusters
-import servers
-import sites
-import testclock
-from checks import HANG, equal, true, within
+from harness import checks, clusters, servers, testclock
+from harness.checks import HANG, equal, true, within
+from harness.operations import sites
 
 check = checks.Checks()
 

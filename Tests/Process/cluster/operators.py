@@ -11,16 +11,11 @@ import signal
 import subprocess
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
 import grpc
 
-import checks
-import clusters
-import servers
-import testclock
-from checks import equal, true, within
-from stubs import log_pb2, log_pb2_grpc
+from harness import checks, clusters, servers, testclock
+from harness.checks import equal, true, within
+from harness.clients.stubs import log_pb2, log_pb2_grpc
 
 check = checks.Checks()
 

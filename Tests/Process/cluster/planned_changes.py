@@ -10,24 +10,19 @@ import pathlib
 import signal
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
 from cryptography import x509
 from cryptography.hazmat.primitives import serialization
 
-import authority
-import checks
-import clusters
-import faults
-import kafkas
-import servers
-import stubs
-from checks import HANG, equal, true, within
-from logclient import Client
-from plainwriters import Load
-from slowlink import SlowLink
-from stubs import log_pb2 as pb
-from stubs import log_pb2_grpc as rpc
+from harness import checks, clusters, servers
+from harness.checks import HANG, equal, true, within
+from harness.clients import stubs
+from harness.clients.logclient import Client
+from harness.clients.plainwriters import Load
+from harness.clients.stubs import log_pb2 as pb, log_pb2_grpc as rpc
+from harness.kafka import kafkas
+from harness.links.slowlink import SlowLink
+from harness.security import authority
+from harness.storage import faults
 
 check = checks.Checks()
 MS = 1_000_000

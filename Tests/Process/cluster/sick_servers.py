@@ -5,24 +5,17 @@ sick_servers.py [CHECK ...]
 
 import contextlib
 import errno
-import pathlib
 import socket
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import buckets
-import checks
-import clusters
-import faults
-import kafkas
-import servers
-import stubs
-import testclock
-import web
-from checks import HANG, equal, true, within
-from logclient import Client
-from stubs import log_pb2 as pb
+from harness import checks, clusters, servers, testclock
+from harness.bucket import buckets
+from harness.checks import HANG, equal, true, within
+from harness.clients import stubs, web
+from harness.clients.logclient import Client
+from harness.clients.stubs import log_pb2 as pb
+from harness.kafka import kafkas
+from harness.storage import faults
 
 check = checks.Checks()
 FOR_GOOD = 1 << 60

@@ -1,15 +1,10 @@
 """Servers elect a leader and accept writes even if saving a vote takes longer than the election timeout."""
 
-import pathlib
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import checks
-import clusters
-import faults
-import servers
-from checks import equal
+from harness import checks, clusters, servers
+from harness.checks import equal
+from harness.storage import faults
 
 check = checks.Checks()
 SYNC = 400_000_000  # nanoseconds; a vote needs two, and the election timeout is 600 ms at most

@@ -4,24 +4,16 @@ slow_leader.py [CHECK ...]
 """
 
 import concurrent.futures
-import pathlib
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import checks
-import clusters
-import faults
-import kafkas
-import rawkafka
-import servers
-import stubs
-import testclock
-import web
-from checks import HANG, equal, true, within
-from history import History, judge
-from logclient import Client
-from stubs import log_pb2 as pb
+from harness import checks, clusters, servers, testclock
+from harness.checks import HANG, equal, true, within
+from harness.clients import stubs, web
+from harness.clients.history import History, judge
+from harness.clients.logclient import Client
+from harness.clients.stubs import log_pb2 as pb
+from harness.kafka import kafkas, rawkafka
+from harness.storage import faults
 
 check = checks.Checks()
 

@@ -1,21 +1,15 @@
 """What a cluster does at once. Its timeouts are an hour, so a check hangs if a server waits for one."""
 
 import concurrent.futures
-import pathlib
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import checks
-import clusters
-import faults
-import servers
-import testclock
-from checks import equal, true, within
-from clusters import servers_of
-from history import History
-from logclient import Client
-from stubs import log_pb2 as pb, log_pb2_grpc as rpc
+from harness import checks, clusters, servers, testclock
+from harness.checks import equal, true, within
+from harness.clients.history import History
+from harness.clients.logclient import Client
+from harness.clients.stubs import log_pb2 as pb, log_pb2_grpc as rpc
+from harness.clusters import servers_of
+from harness.storage import faults
 
 check = checks.Checks()
 

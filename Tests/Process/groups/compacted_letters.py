@@ -1,30 +1,19 @@
 """Dead letters in a compacted log that belongs to someone else."""
 
-import pathlib
 import sys
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import checks
-import servers
-from checks import HANG, equal, within
-from compaction_limits import alarm
-from consumer_groups import CREATING, refused
-from dead_letters import Taker
-from group_limits import policy
 from grpc import StatusCode as Code
-from logclient import Client
-from restoring import single
-from stubs import log_pb2 as pb
+from harness import checks, servers
+from harness.checks import HANG, equal, within
+from harness.clients.logclient import Client
+from harness.clients.stubs import log_pb2 as pb
+from harness.storage.compactionmodel import alarm
+from harness.storage.offlinetools import single
+from harness.workers.deadletters import Taker, write
+from harness.workers.groupcalls import CREATING, policy, refused
 
 check = checks.Checks()
-
-
-def write(client, log, keys):
-    """A capital letter deletes its key."""
-    records = [pb.Record(key=key.lower().encode(), value=b"v" * key.islower(), has_null_value=key.isupper()) for key in keys]
-    client.log.Produce(pb.ProduceRequest(log=log, records=records), timeout=HANG)
 
 
 def await_offsets(client, expected):

@@ -3,75 +3,21 @@
 dead_letters.py [CHECK ...]
 """
 
-import pathlib
 import signal
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import checks
-import clusters
-import servers
-from checks import HANG, equal, true, within
-from consumer_groups import CREATING, Group, fenced, invalid, refused, step
-from group_limits import policy
 from grpc import StatusCode as Code
-from logclient import Client, request
-from observed import HEALTH, samples, value
-from packing import MIB
-from restoring import single
-from stubs import expect
-from stubs import log_pb2 as pb
-from stubs import log_pb2_grpc as rpc
+from harness import checks, clusters, servers
+from harness.checks import HANG, equal, true, within
+from harness.clients.logclient import Client, request
+from harness.clients.stubs import log_pb2 as pb
+from harness.operations.observations import HEALTH, samples, value
+from harness.storage.offlinetools import single
+from harness.storage.packedlogs import MIB
+from harness.workers.deadletters import Taker, alarm, denied, records
+from harness.workers.groupcalls import CREATING, Group, fenced, invalid, policy, refused, step
 
 check = checks.Checks()
-
-
-class Taker(Group):
-    """A member that takes redriven letters from its first `take` on."""
-
-    def say(self, **fields):
-        self.own = self.call("HeartbeatGroup", member_id=self.own.member_id, **fields)
-
-    def release(self):
-        if asked := [step(slot, slot.position, release=True) for slot in self.beat() if slot.release]:
-            self.commit(*asked)
-
-    def take(self):
-        self.say(takes_redrives=True)
-        self.release()
-
-    def letters(self):
-        slots = self.own.slots
-        read = pb.ReadGroupRequest(group=self.name, slots=[s.slot for s in slots], positions=[s.position for s in slots])
-        return self.stub.ReadRedriven(read, timeout=HANG)
-
-    def drain(self):
-        self.take()
-        found = []
-        while any(slot.redrive_end for slot in self.own.slots):
-            read = self.letters()
-            found += records(read)
-            self.commit(*(step(slot, to) for slot, to in zip(self.own.slots, read.positions, strict=True)))
-        return found
-
-    def reject(self, slot, position, *appends):
-        return self.commit(step(self.own.slots[slot], position, error="bad", never_retry=True), appends=appends)
-
-
-def records(read):
-    return [(batch.log, slot, r.offset, r.key, r.value, list(r.headers), r.timestamp_unix_nano)
-            for batch in read.batches for slot, r in zip(batch.slots, batch.records, strict=True)]
-
-
-def alarm(client, kind, text):
-    status = rpc.ClusterStub(client.channel).GetStatus
-    within(HANG, lambda: any(a.kind == kind and text in a.message for a in status(pb.GetStatusRequest()).alarms), kind)
-
-
-def denied(call, action, name):
-    details = expect(call, Code.PERMISSION_DENIED).info.metadata
-    equal((details["action"], details["object"]), (action, name))
 
 
 @check

@@ -14,17 +14,11 @@ import signal
 import subprocess
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import checks
-import clusters
-import servers
-import testclock
-from checks import equal, within
-from dead_letters import Taker
-from group_operators import blocked_at_3
-from logclient import Client
-from stubs import log_pb2 as pb
+from harness import checks, clusters, servers, testclock
+from harness.checks import equal, within
+from harness.clients.logclient import Client
+from harness.clients.stubs import log_pb2 as pb
+from harness.workers.deadletters import Taker, blocked_at_3
 
 check = checks.Checks()
 

@@ -3,26 +3,20 @@
 group_faults.py [CHECK ...]
 """
 
-import pathlib
 import random
-import shutil
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import checks
-import clusters
 import grpc
-import servers
-from checks import equal, true, within
-from consumer_groups import CREATING, Group, fenced, refused, step
 from grpc import StatusCode as Code
-from logclient import Client, request
-from packing import FLAGS, MIB, crc32c, distlogd, files
-from restoring import single
-from stubs import expect
-from stubs import log_pb2 as pb
-from stubs import log_pb2_grpc as rpc
+from harness import checks, clusters, servers
+from harness.checks import equal, true, within
+from harness.clients.logclient import Client, request
+from harness.clients.stubs import expect, log_pb2 as pb, log_pb2_grpc as rpc
+from harness.storage.offlinetools import single
+from harness.storage.packedlogs import FLAGS, MIB, crc32c
+from harness.storage.packfiles import files
+from harness.workers.groupcalls import CREATING, Group, fenced, refused, step
+from harness.workers.grouplosses import losses, pack, restore, stopped_around
 
 check = checks.Checks()
 
@@ -42,24 +36,6 @@ def waiting(member):
     equal(list(page.losses), [], "losses")
     rows = [(b.log, *row) for b in page.batches for row in zip(b.positions, b.slots, b.records, strict=True)]
     return sorted((position, slot, log, record.value) for log, position, slot, record in rows)
-
-
-def pack(client, *nodes):
-    newest = [files(node, "*.store")[-1] for node in nodes]
-    client.create("filler", retention_records=1)
-    for _ in range(24):
-        client.produce("filler", bytes(MIB // 2))
-    within(60, lambda: not any(path.exists() for path in newest), "the segments are packed")
-
-
-def restore(cluster, node):
-    backup = cluster.workspace.path / "backup"
-    cluster.client("backup", str(backup))
-    node.terminate()
-    shutil.rmtree(node.data)
-    distlogd("restore", backup, "--data-dir", node.data)
-    distlogd("verify", node.data)
-    return Client(cluster.start().leader(60))
 
 
 @check
@@ -162,19 +138,6 @@ def a_group_without_named_logs_survives_retention_and_restore(workspace):
     member.move(12, error="last")
     slot = Group(restore(cluster, node)).show().slots[0]
     equal((slot.state.position, slot.error, len(slot.record.value)), (12, "last", MIB // 4))
-
-
-def stopped_around(client, log, record):
-    """Two groups without members: one has handled this record of the log, the other only those before."""
-    groups = [Group(client, f"{log}-{name}").join(log + "*", slots=1) for name in ("handled", "missed")]
-    for group, passed in zip(groups, (1, 0), strict=True):
-        group.move(group.positions()[record] + passed)
-        group.call("LeaveGroup", member_id=group.own.member_id)
-    return [group.name for group in groups]
-
-
-def losses(client, names):
-    return [[(loss.log, loss.cause) for loss in Group(client, name).join().read().losses] for name in names]
 
 
 def only_unhandled_records_are_lost(workspace, by_retention):

@@ -3,19 +3,16 @@
 group_full_disks.py [CHECK ...]
 """
 
-import pathlib
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import checks
-import ext4
-from checks import equal, within
-from consumer_groups import Group, refused
 from grpc import StatusCode as Code
-from logclient import request
-from smalldisks import LONG, MIB, small_disks
-from stubs import log_pb2 as pb
+from harness import checks
+from harness.checks import equal, within
+from harness.clients.logclient import request
+from harness.clients.stubs import log_pb2 as pb
+from harness.storage import ext4
+from harness.storage.smalldisks import LONG, MIB, small_disks
+from harness.workers.groupcalls import Group, refused
 
 check = checks.Checks()
 

@@ -1,19 +1,14 @@
 """What the command line reports of a group: its lag when slots are apart, and its last commit."""
 
 import json
-import pathlib
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import checks
-import clusters
-import servers
-from checks import equal, true
-from consumer_groups import Group, step
-from logclient import Client, request
-from packing import crc32c
-from stubs import log_pb2 as pb
+from harness import checks, clusters, servers
+from harness.checks import equal, true
+from harness.clients.logclient import Client, request
+from harness.clients.stubs import log_pb2 as pb
+from harness.storage.packedlogs import crc32c
+from harness.workers.groupcalls import Group, step
 
 check = checks.Checks()
 SLOTS = 8

@@ -4,35 +4,22 @@ group_limits.py [CHECK ...]
 """
 
 import contextlib
-import pathlib
 import signal
 import sys
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import checks
-import clusters
 import grpc
-import servers
-from checks import HANG, equal, true, within
-from consumer_groups import CREATING, Group, fenced, refused, step
 from grpc import StatusCode as Code
-from issued_tokens import Key, key_set, who
-from logclient import Client
-from observed import HEALTH, samples, value
-from restoring import single
-from stubs import expect
-from stubs import log_pb2 as pb
-from stubs import log_pb2_grpc as rpc
+from harness import checks, clusters, servers
+from harness.checks import HANG, equal, true, within
+from harness.clients.logclient import Client
+from harness.clients.stubs import expect, log_pb2 as pb, log_pb2_grpc as rpc
+from harness.operations.observations import HEALTH, samples, value
+from harness.security.issuers import Key, key_set, who
+from harness.storage.offlinetools import single
+from harness.workers.groupcalls import CREATING, Group, fenced, policy, refused, step
 
 check = checks.Checks()
-
-
-def policy(workspace, subject, *rules):
-    path = workspace.path / "policy.csv"
-    path.write_text((servers.REPOSITORY / "certs" / "policy.csv").read_text() + "".join(f"p, {subject}, {r}\n" for r in rules))
-    return ["--acl-policy", str(path)]
 
 
 @check

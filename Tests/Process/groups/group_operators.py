@@ -3,22 +3,17 @@
 group_operators.py [CHECK ...]
 """
 
-import pathlib
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import checks
-import servers
-import web
-from checks import HANG, equal, true
-from consumer_groups import CREATING, Group, invalid, refused, step
-from dead_letters import Taker, alarm, denied, records
-from group_limits import policy
 from grpc import StatusCode as Code
-from logclient import Client
-from restoring import single
-from stubs import log_pb2 as pb
+from harness import checks, servers
+from harness.checks import HANG, equal, true
+from harness.clients import web
+from harness.clients.logclient import Client
+from harness.clients.stubs import log_pb2 as pb
+from harness.storage.offlinetools import single
+from harness.workers.deadletters import Taker, alarm, blocked_at_3, denied, records
+from harness.workers.groupcalls import CREATING, Group, invalid, policy, refused, step
 
 check = checks.Checks()
 
@@ -82,16 +77,6 @@ def a_member_joins_although_its_deleted_dead_letter_log_would_exceed_the_limit(w
     client.delete("dead")
     client.create("other")
     equal(list(group.join("in", dead_letter_log="dead").reject(0, 0).dead_letter_slots), [])
-
-
-def blocked_at_3(client, name, source):
-    """A group of 400 records in which only the fourth has failed. Returns it with that record's slot and position."""
-    group = Taker(client, name).join(source)
-    read = group.read()
-    slot, position = read.batches[0].slots[3], read.batches[0].positions[3]
-    group.commit(*(step(each, position, error="bad") if each.slot == slot else step(each, end)
-                   for each, end in zip(group.own.slots, read.positions, strict=True)))
-    return group, slot, position
 
 
 @check

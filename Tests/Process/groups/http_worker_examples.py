@@ -15,20 +15,15 @@ import socket
 import sys
 from collections.abc import Callable
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-sys.path.insert(0, LIBRARY := str(pathlib.Path(__file__).resolve().parents[3] / "Sources/Client/Python"))
-
-import checks
-import clusters
 import distlog
-import exampleworkers
-import kafkas
-import passwords
-import servers
-from checks import HANG, equal, true, within
-from exampleworkers import KEYS, Worker
-from logclient import Client
-from workproxy import WorkProxy
+from harness import checks, clusters, servers
+from harness.checks import HANG, equal, true, within
+from harness.clients.logclient import Client
+from harness.kafka import kafkas
+from harness.security import passwords
+from harness.workers import exampleworkers
+from harness.workers.exampleworkers import KEYS, Worker
+from harness.workers.workproxy import WorkProxy
 
 check = checks.Checks()
 IS_ALL = "--all" in sys.argv
@@ -204,8 +199,8 @@ def after_a_413_each_worker_sends_fewer_results_and_fails_a_single_one(shop: Sho
 def all_share_the_group_while_responses_are_lost(shop: Shop) -> None:
     for language, proxy in shop.proxies.items():
         shop.workers[language] = Worker(shop.workspace, [*shop.commands[language], language, *proxy.urls])
-    shop.workers["python"] = Worker(shop.workspace, [sys.executable, servers.REPOSITORY / "Tests/Python/billing_program.py"],
-                                    PYTHONPATH=LIBRARY, DISTLOG_SERVERS=shop.cluster.addresses())
+    shop.workers["python"] = Worker(shop.workspace, [sys.executable, "-m", "harness.programs.billing_program"],
+                                    DISTLOG_SERVERS=shop.cluster.addresses())
     shop.await_all_at_work()
     shop.lose_responses(0.5)
     shop.await_each("lost responses to commits")

@@ -1,16 +1,11 @@
 """Runs Examples/invoices, which checks its own result."""
 
 import os
-import pathlib
 import re
 import subprocess
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import checks
-import clusters
-import servers
+from harness import checks, clusters, servers
 
 check = checks.Checks()
 

@@ -6,50 +6,20 @@
 import asyncio
 import concurrent.futures
 import contextlib
-import pathlib
 import sys
 import threading
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[3] / "Sources" / "Client" / "Python"))
-
-import checks
 import distlog
-import python_outcomes
-import servers
-import sites
-import testclock
-from checks import equal, true, within
 from distlog import DistlogError, Record
-from python_calls import connect, values
-from python_client import raises
-from slowlink import SlowLink
+from harness import checks, servers, testclock
+from harness.checks import equal, true, within
+from harness.clients import pythonlibrary
+from harness.clients.pythonlibrary import connect, raises, values
+from harness.links.slowlink import SlowLink
+from harness.operations import sites
+from harness.workers.pythonmembers import LONG, Panic, copy, prepare, state
 
 check = checks.Checks()
-LONG = 120  # seconds
-
-
-class Panic(BaseException):
-    """As extensions in Rust raise it."""
-
-
-def prepare(client, name, records, **options):
-    """A log and a group of this name, and the log for `copy`."""
-    client.create_log(name)
-    client.create_log(f"out-{name}")
-    client.produce(*records, log=name)
-    client.create_group(name, name, **{"slots": 1, "retry": 0.01, "session": 3600, **options})
-
-
-def copy(work):
-    work.produce(f"out-{work.log}", work)
-
-
-def state(client, name):
-    """Outputs, position and failed attempts of a group of one slot that has no member left."""
-    group = client.describe_group(name)
-    equal(group.members, [], "members")
-    return "".join(values(client, f"out-{name}")), group.slots[0].position, group.slots[0].attempts
 
 
 def leave(work, how):
@@ -137,7 +107,7 @@ def a_record_that_ends_an_event_loop_has_failed(server, client):
     for number, (body, error) in enumerate(cases):
         name = f"event-loop-{number}"
         prepare(client, name, "abc")
-        python_outcomes.run(server, f"unused-{number}", f"""
+        pythonlibrary.run(server, f"unused-{number}", f"""
             import asyncio, contextlib, logging
             logging.disable()
             def handle(work):
@@ -346,7 +316,7 @@ def a_cancelled_run_and_a_program_that_ends_hand_over(server, client):
     raises(asyncio.CancelledError, lambda: asyncio.run(cancelled()))
     equal(state(client, "cancel"), ("a", 1, 0))
     prepare(client, "exit", "abc")
-    python_outcomes.run(server, "unused", """
+    pythonlibrary.run(server, "unused", """
         works = iter(distlog.Client().group("exit", "exit"))
         next(works).produce("out-exit", "a")
         next(works).produce("out-exit", "b")

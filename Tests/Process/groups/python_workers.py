@@ -6,7 +6,6 @@
 import asyncio
 import concurrent.futures
 import contextlib
-import logging
 import pathlib
 import subprocess
 import sys
@@ -14,18 +13,13 @@ import textwrap
 import threading
 import unittest
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[3] / "Sources" / "Client" / "Python"))
-
-import checks
 import distlog
-import servers
-import sites
-from checks import equal, true, within
 from distlog import DistlogError, Record
-from python_calls import connect, values
-from python_client import patient, raises
-from python_groups import LONG, Panic, copy, prepare, state
+from harness import checks, servers
+from harness.checks import equal, true, within
+from harness.clients.pythonlibrary import connect, patient, raises, values, warnings
+from harness.operations import sites
+from harness.workers.pythonmembers import LONG, Panic, copy, prepare, state
 
 check = checks.Checks()
 
@@ -50,17 +44,6 @@ def in_asyncio(server, use):
         async with connect(server, kind=distlog.aio.Client) as client:
             return await use(client)
     return asyncio.run(main())
-
-
-@contextlib.contextmanager
-def warnings():
-    lines, handler = [], logging.Handler(logging.WARNING)
-    handler.emit = lambda record: lines.append(record.getMessage())
-    logging.getLogger("distlog").addHandler(handler)
-    try:
-        yield lines
-    finally:
-        logging.getLogger("distlog").removeHandler(handler)
 
 
 def letters(client, name):

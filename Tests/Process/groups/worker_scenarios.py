@@ -4,29 +4,20 @@
 """
 
 import functools
-import pathlib
 import signal
 import sys
 import traceback
 import zlib
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[3] / "Sources" / "Client" / "Python"))
-
-import checks
-import clusters
-import crc32c
 import distlog
-import rawkafka
-import rawtransactions
-import servers
-import sites
-import testclock
-import web
-from checks import equal, true, within
-from python_calls import connect, values
-from python_client import patient
-from workerjobs import Job
+from harness import checks, clusters, servers, testclock
+from harness.checks import equal, true, within
+from harness.clients import web
+from harness.clients.pythonlibrary import connect, patient, values
+from harness.kafka import rawkafka, rawtransactions
+from harness.operations import sites
+from harness.storage import crc32c
+from harness.workers.workerjobs import Job
 
 check = checks.Checks()
 KINDS = {"swift": "scripted-worker", "python": "python", "http": "http"}

@@ -14,14 +14,10 @@ import pathlib
 import sys
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import checks
-import clusters
-import faults
-import rawgrpc
-import servers
-from stubs import log_pb2 as pb
+from harness import checks, clusters, servers
+from harness.clients import rawgrpc
+from harness.clients.stubs import log_pb2 as pb
+from harness.storage import faults
 
 check = checks.Checks()
 # Optimized, unoptimized.
@@ -34,7 +30,7 @@ class Counted:
     """A server whose allocations are counted, and a connection to it."""
 
     def __init__(self, workspace):
-        library = faults.compile_library(workspace.path, servers.REPOSITORY / "Tests/Load/allocations.c")
+        library = faults.compile_library(workspace.path, servers.REPOSITORY / "Tests/Support/Probes/allocations.c")
         self.file = workspace.path / "allocations"
         self.file.write_bytes(bytes(24))
         server = workspace.server(*clusters.CALM)

@@ -5,20 +5,16 @@ Prints `ok <name>` or `FAIL <name>: <why>` for each check. Usage: descriptors.py
 
 # bench:
 
-import pathlib
 import resource
 import socket
 import sys
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import checks
-import servers
-import stubs
-from checks import equal, true, within
-from rawgrpc import Connection
-from stubs import log_pb2, log_pb2_grpc
+from harness import checks, servers
+from harness.checks import equal, true, within
+from harness.clients import stubs
+from harness.clients.rawgrpc import Connection
+from harness.clients.stubs import log_pb2, log_pb2_grpc
 
 check = checks.Checks()
 LONG = 30

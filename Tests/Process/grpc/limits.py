@@ -7,23 +7,15 @@ servers. Then all servers are killed and started again.
 # long:
 
 import itertools
-import pathlib
 import random
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import checks
-import clusters
-import kafkas
-import rawgrpc
-import rawtransactions
-import servers
-import shapes
-import testclock
-from checks import equal, true, within
-from history import History
-from stubs import log_pb2, log_pb2_grpc
+from harness import checks, clusters, servers, testclock
+from harness.checks import equal, true, within
+from harness.clients import rawgrpc, shapes
+from harness.clients.history import History
+from harness.clients.stubs import log_pb2, log_pb2_grpc
+from harness.kafka import kafkas, rawtransactions
 
 OK, DEADLINE_EXCEEDED = 0, 4
 SEED = 20261217

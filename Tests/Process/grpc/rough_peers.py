@@ -5,7 +5,6 @@ Prints `ok <name>` or `FAIL <name>: <why>` for each check. Usage: rough_peers.py
 
 # bench:
 
-import pathlib
 import random
 import signal
 import socket
@@ -15,16 +14,11 @@ import sys
 import threading
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import checks
-import rawgrpc
-import servers
-import testclock
-import web
-from checks import equal, true, within
-from rawgrpc import Connection, frame
-from stubs import log_pb2
+from harness import checks, servers, testclock
+from harness.checks import equal, true, within
+from harness.clients import rawgrpc, web
+from harness.clients.rawgrpc import Connection, frame
+from harness.clients.stubs import log_pb2
 
 PRODUCE, PRODUCE_STREAM = "/log.v1.Log/Produce", "/log.v1.Log/ProduceStream"
 CONSUME_STREAM = "/log.v1.Log/ConsumeStream"

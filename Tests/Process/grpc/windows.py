@@ -3,18 +3,13 @@
 Prints `ok <name>` or `FAIL <name>: <why>` for each check. Usage: windows.py [NAME...]
 """
 
-import pathlib
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import checks
-import rawgrpc
-import servers
-import slowlink
-import testclock
-from checks import equal, true
-from stubs import log_pb2
+from harness import checks, servers, testclock
+from harness.checks import equal, true
+from harness.clients import rawgrpc
+from harness.clients.stubs import log_pb2
+from harness.links import slowlink
 
 INITIAL, BUDGET = 256 << 10, 2 << 20
 REQUEST = rawgrpc.message(log_pb2.ProduceRequest(records=[log_pb2.Record(value=bytes(60_000))]).SerializeToString())

@@ -10,19 +10,15 @@ With --generated, openapi-python-client is installed, and makes a client of the 
 
 import importlib
 import os
-import pathlib
 import re
 import subprocess
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import checks
 import schemathesis
-import servers
-import web
-from checks import HANG, equal
-from connectcalls import UNARY, Caller, path_of
+from harness import checks, loading, servers
+from harness.checks import HANG, equal
+from harness.clients import web
+from harness.clients.connectcalls import UNARY, Caller, path_of
 
 check = checks.Checks()
 SEED = 11
@@ -76,7 +72,7 @@ def a_generated_client_appends_and_works(server):
         "--meta", "none", "--output-path", "generated",
     ], cwd=folder, env=os.environ | {"PYTHONPATH": str(folder / "generator")}, capture_output=True, text=True, check=True)
     equal(re.findall(r".*(?:not be generated|Unable to|be omitted).*", run.stdout + run.stderr), [], "the list of omissions")
-    sys.path += [str(folder), str(folder / "generator")]
+    loading.add(folder, folder / "generator")
     package, models, append, work, create = (importlib.import_module("generated" + name) for name in (
         "", ".models", ".api.records.append_records", ".api.workers.work", ".api.log_v_1_logs.create_log"))
     with package.Client(url, timeout=HANG, httpx_args={"trust_env": False}) as client:
@@ -125,7 +121,7 @@ def responses_with_data_have_no_member_that_the_description_lacks(server):
 def generated_requests_find_no_disagreement(server):
     folder, url = server.workspace.path, f"http://127.0.0.1:{web.port(server)}"
     (folder / "schemathesis.toml").write_text(SETTINGS)
-    hooks = {"SCHEMATHESIS_HOOKS": "openapi_hooks", "PYTHONPATH": str(servers.REPOSITORY / "Tests/Python")}
+    hooks = {"SCHEMATHESIS_HOOKS": "harness.clients.openapi_hooks"}
     run = subprocess.run([
         sys.executable, "-B", "-m", "schemathesis.cli", "run", f"{url}/v1/openapi.json", "--url", url, "--seed", str(SEED),
         "--phases", checks.scaled("fuzzing", "examples,coverage,fuzzing"), "--max-examples", checks.scaled("2", "20"),

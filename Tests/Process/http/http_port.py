@@ -7,19 +7,13 @@
 
 import base64
 import json
-import pathlib
 import subprocess
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import checks
-import clusters
-import servers
-import stubs
-import web
-from checks import equal, true
-from stubs import log_pb2, log_pb2_grpc
+from harness import checks, clusters, servers
+from harness.checks import equal, true
+from harness.clients import stubs, web
+from harness.clients.stubs import log_pb2, log_pb2_grpc
 
 check = checks.Checks()
 

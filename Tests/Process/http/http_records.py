@@ -7,19 +7,15 @@
 
 import gzip
 import json
-import pathlib
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import checks
-import servers
-import streams
-import web
-from checks import equal, true
-from logclient import Client
-from streams import JSON, Stream
-from stubs import log_pb2 as pb
+from harness import checks, servers
+from harness.checks import equal, true
+from harness.clients import streams, web
+from harness.clients.httprecords import ask
+from harness.clients.logclient import Client
+from harness.clients.streams import JSON, Stream
+from harness.clients.stubs import log_pb2 as pb
 
 check = checks.Checks()
 LINES = """\
@@ -32,13 +28,6 @@ LINES = """\
 RECORDS = [
     ("téa\n".encode(), b"k", [("source", b"shop"), ("try", b"2")]), (b'{"id": 12345678901234567890, "price":1.50}', b"42", []),
     (b"\0\xff", b"\xff", []), (b"", b"", [("a", b"1"), ("a", b"")]), (b'"quoted"', b"", [])]
-
-
-def ask(node, method, path, body=None, status=200, who="root", headers=None):
-    body = json.dumps(body) if isinstance(body, dict) else body
-    answer = web.ask(web.port(node), method, f"/v1/{path}", body, headers, web.context(node.workspace.certificate(who)))
-    equal(answer.status, status, f"the status of {method} {path} ({answer.body[:300]})")
-    return answer.body and answer.json()
 
 
 def stored(node, log):

@@ -6,19 +6,15 @@
 # test:
 
 import contextlib
-import pathlib
 import sys
 import threading
 from concurrent.futures import ThreadPoolExecutor
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import checks
-import servers
-import streams
-from checks import equal, true
-from httpjobs import Job
-from streams import TEXT, Stream
+from harness import checks, servers
+from harness.checks import equal, true
+from harness.clients import streams
+from harness.clients.streams import TEXT, Stream
+from harness.workers.httpjobs import Job
 
 check = checks.Checks()
 

@@ -3,16 +3,12 @@
     ignored_input.py [CHECK ...]
 """
 
-import pathlib
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import checks
-import kafkas
-import servers
-import web
-from checks import equal, true
+from harness import checks, servers
+from harness.checks import equal, true
+from harness.clients import web
+from harness.kafka import kafkas
 
 check = checks.Checks()
 TEXT = {"Content-Type": "text/plain"}

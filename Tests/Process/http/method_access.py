@@ -12,16 +12,12 @@ import signal
 import sys
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import checks
-import kafkas
-import passwords
-import servers
-import testclock
-import web
-from checks import equal, true
-from connectcalls import Caller
+from harness import checks, servers, testclock
+from harness.checks import equal, true
+from harness.clients import web
+from harness.clients.connectcalls import Caller
+from harness.kafka import kafkas
+from harness.security import passwords
 
 check = checks.Checks()
 OFF = 403, "permission_denied", "METHODS_OFF"

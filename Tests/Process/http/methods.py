@@ -11,22 +11,18 @@ import gzip
 import pathlib
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import checks
-import collector
 import grpc
 import pyqwest
-import servers
-import streams
-import stubs
-from checks import HANG, equal, true
-from connectcalls import UNARY, Caller, path_of
 from connectrpc import compat
 from connectrpc.client import ConnectClientSync
 from connectrpc.errors import ConnectError
 from connectrpc.method import IdempotencyLevel, MethodInfo, StreamType
-from stubs import log_pb2 as pb
+from harness import checks, servers
+from harness.checks import HANG, equal, true
+from harness.clients import streams, stubs
+from harness.clients.connectcalls import UNARY, Caller, path_of
+from harness.clients.stubs import log_pb2 as pb
+from harness.operations import collector
 
 check = checks.Checks()
 CODECS = compat.google_protobuf_json_codec(ignore_unknown_fields=False), compat.google_protobuf_binary_codec()

@@ -6,32 +6,24 @@ DISTLOG_SCREENSHOTS names a folder for pictures.
 import http.server
 import json
 import os
-import pathlib
 import re
 import subprocess
 import sys
 import threading
 import types
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import browser
-import checks
-import clusters
-import nginx
-import servers
-import web
-from checks import HANG, equal, true, within
-from consumer_groups import step
-from group_operators import blocked_at_3
-from logclient import Client, request
-from loneworker import Worker
-from page import Node, check_contrast, screenshot, until, visit
-from stubs import log_pb2 as pb, log_pb2_grpc as rpc
+from harness import checks, clusters, servers
+from harness.checks import HANG, equal, true, within
+from harness.clients import browser, web
+from harness.clients.logclient import Client, request
+from harness.clients.stubs import log_pb2 as pb, log_pb2_grpc as rpc
+from harness.clients.webconsole import LAPTOP, ODD, Node, command, confirm, looks_right, press, show, sign_in, until, visit
+from harness.links import nginx
+from harness.workers.deadletters import blocked_at_3
+from harness.workers.groupcalls import step
+from harness.workers.loneworker import Worker
 
 check = checks.Checks()
-ODD = "-<img src=x> 'a' \"b\" $HOME `id` \\ ; & é=!*"
-LAPTOP, PHONE = {"width": 1360, "height": 800}, {"width": 375, "height": 740}
 
 
 class Site:
@@ -66,51 +58,9 @@ class Site:
         return done.stdout
 
 
-def show(page, query):
-    page.evaluate("query => import('/ui/router.js').then(router => router.go(query))", query)
-
-
-def sign_in(page, user, password):
-    page.fill("#user", user)
-    page.fill("#password", password)
-    page.keyboard.press("Enter")
-
-
-def press(page, text):
-    """Reaches a link or button with Tab, and presses Enter."""
-    page.wait_for_selector(f":is(a, button):text-is('{text}'):visible")
-    for _ in range(60):
-        if page.evaluate("text => document.activeElement.matches('a, button') && document.activeElement.innerText == text", text):
-            page.keyboard.press("Enter")
-            return
-        page.keyboard.press("Tab")
-    true(False, f"the keyboard does not reach {text}")
-
-
 def enter(page, **fields):
     for name, text in fields.items():
         page.fill(f"#action [name={name}]", text)
-
-
-def command(page, flag=""):
-    """The dialog's command, with a flag after its verb."""
-    text = page.text_content("#action-command")
-    return re.sub(r"^(\S+ \S+ \S+)", rf"\1 {flag}", text) if flag else text
-
-
-def confirm(page, pattern, where="#done"):
-    page.press("#action-run", "Enter")
-    until(page, where, pattern)
-
-
-def looks_right(page, name):
-    check_contrast(page)
-    screenshot(page, name)
-    page.set_viewport_size(PHONE)
-    screenshot(page, f"{name}-phone")
-    wide = page.eval_on_selector_all("html, .box, dialog", "all => all.filter(e => e.scrollWidth > e.clientWidth).length")
-    page.set_viewport_size(LAPTOP)
-    equal((wide, page.locator("img").count()), (0, 0), f"{name}: boxes too wide for a phone, and elements made of users' text")
 
 
 @check

@@ -5,25 +5,20 @@ DISTLOG_PAGE_LOGS is the number of logs. DISTLOG_SCREENSHOTS names a folder for 
 
 import json
 import os
-import pathlib
 import re
 import shlex
 import subprocess
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import browser
-import checks
-import rawkafka
-import servers
-import web
-from checks import equal, true, within
-from logclient import Client, request
-from loneworker import Worker
-from page import Dev, check_contrast, screenshot, until, visit
-from rawtransactions import Producer
-from stubs import log_pb2 as pb, log_pb2_grpc as rpc
+from harness import checks, servers
+from harness.checks import equal, true, within
+from harness.clients import browser, web
+from harness.clients.logclient import Client, request
+from harness.clients.stubs import log_pb2 as pb, log_pb2_grpc as rpc
+from harness.clients.webconsole import Dev, check_contrast, screenshot, until, visit
+from harness.kafka import rawkafka
+from harness.kafka.rawtransactions import Producer
+from harness.workers.loneworker import Worker
 
 check = checks.Checks()
 LOGS = int(os.environ.get("DISTLOG_PAGE_LOGS", 120))

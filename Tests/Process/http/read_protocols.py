@@ -4,20 +4,14 @@
 """
 
 import json
-import pathlib
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import checks
-import clusters
 import grpc
-import servers
-import streams
-import web
-from checks import equal
-from logclient import Client
-from stubs import log_pb2 as pb
+from harness import checks, clusters, servers
+from harness.checks import equal
+from harness.clients import streams, web
+from harness.clients.logclient import Client
+from harness.clients.stubs import log_pb2 as pb
 
 check = checks.Checks()
 

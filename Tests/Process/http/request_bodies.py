@@ -4,24 +4,17 @@
 """
 
 import gzip
-import pathlib
 import random
 import sys
 import zlib
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
 import grpc
 
-import checks
-import costly
-import logclient
-import rawgrpc
-import servers
-import web
-from checks import equal, true
-from streams import BYTES, JSON, Stream, has
-from stubs import log_pb2 as pb
+from harness import checks, servers
+from harness.checks import equal, true
+from harness.clients import costly, logclient, rawgrpc, web
+from harness.clients.streams import BYTES, JSON, Stream, has
+from harness.clients.stubs import log_pb2 as pb
 
 check = checks.Checks()
 BOM = b"\xef\xbb\xbf"

@@ -8,23 +8,17 @@
 import functools
 import http.server
 import os
-import pathlib
 import sys
 import threading
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
 import durable_streams
 import httpx
 
-import browser
-import checks
-import servers
-import streams
-import web
-from checks import equal, true
-from streams import JSON, Stream
+from harness import checks, servers
+from harness.checks import equal, true
+from harness.clients import browser, streams, web
+from harness.clients.streams import JSON, Stream
 
 check = checks.Checks()
 KILLS = int(os.environ.get("DISTLOG_KILLS", checks.scaled(1, 3)))

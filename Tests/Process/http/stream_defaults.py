@@ -7,18 +7,12 @@
 
 import datetime
 import json
-import pathlib
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import checks
-import logclient
-import servers
-import streams
-import testclock
-from checks import equal, true
-from streams import BYTES, JSON, Stream, has
+from harness import checks, servers, testclock
+from harness.checks import equal, true
+from harness.clients import logclient, streams
+from harness.clients.streams import BYTES, JSON, Stream, has
 
 check = checks.Checks()
 

@@ -4,12 +4,9 @@ import pathlib
 import sys
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import checks
-import logclient
-import servers
-from streams import Stream
+from harness import checks, servers
+from harness.clients import logclient
+from harness.clients.streams import Stream
 
 check = checks.Checks()
 # More than the buffers of both sockets hold.

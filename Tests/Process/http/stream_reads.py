@@ -7,24 +7,17 @@ The sentences that bind only clients are not here: a server cannot break them.
 
 import base64
 import json
-import pathlib
 import re
 import signal
 import socket
 import sys
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import checks
-import logclient
-import servers
-import streams
-import testclock
-import web
-from checks import equal, true
-from streams import BYTES, JSON, Stream, has, must, offset
-from stubs import log_pb2 as pb
+from harness import checks, servers, testclock
+from harness.checks import equal, true
+from harness.clients import logclient, streams, web
+from harness.clients.streams import BYTES, JSON, Stream, has, must, offset
+from harness.clients.stubs import log_pb2 as pb
 
 check = checks.Checks()
 LARGE = b"x" * 200_000

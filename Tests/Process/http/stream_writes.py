@@ -5,21 +5,13 @@
 
 import concurrent.futures
 import json
-import pathlib
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import checks
-import logclient
-import servers
-import streams
-import stubs
-import testclock
-import web
-from checks import equal, true
-from streams import BYTES, JSON, Stream, has, must, offset
-from stubs import log_pb2 as pb, log_pb2_grpc as rpc
+from harness import checks, servers, testclock
+from harness.checks import equal, true
+from harness.clients import logclient, streams, stubs, web
+from harness.clients.streams import BYTES, JSON, Stream, has, must, offset
+from harness.clients.stubs import log_pb2 as pb, log_pb2_grpc as rpc
 
 check = checks.Checks()
 

@@ -5,21 +5,15 @@
 
 import base64
 import json
-import pathlib
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import checks
-import servers
-import streams
-import web
-from checks import equal
 from grpc import StatusCode as Code
-from logclient import Client, request
-from streams import BYTES, JSON, Stream, has, offset
-from stubs import expect, log_pb2_grpc
-from stubs import log_pb2 as pb
+from harness import checks, servers
+from harness.checks import equal
+from harness.clients import streams, web
+from harness.clients.logclient import Client, request
+from harness.clients.streams import BYTES, JSON, Stream, has, offset
+from harness.clients.stubs import expect, log_pb2 as pb, log_pb2_grpc
 
 check = checks.Checks()
 TOO_LARGE = "a record of 2000 bytes is over the log's limit of 1024"

@@ -5,21 +5,18 @@ Prints `ok <name>` or `FAIL <name>: <why>` for each check. Usage: grpcio_contrac
 
 # test:
 
-import pathlib
 import sys
 import threading
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "Python"))
-
 import grpc
 
-import checks
-import contract
-import crc32c
-from checks import equal, true
-from contract import LONG, now, records
-from stubs import expect, health_pb2, log_pb2
+from harness import checks
+from harness.checks import equal, true
+from harness.clients import contract
+from harness.clients.contract import LONG, now, records
+from harness.clients.stubs import expect, health_pb2, log_pb2
+from harness.storage import crc32c
 
 Code = grpc.StatusCode
 check = checks.Checks()

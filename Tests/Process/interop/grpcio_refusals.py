@@ -3,20 +3,15 @@
 Prints `ok <name>` or `FAIL <name>: <why>` for each check. Usage: grpcio_refusals.py [NAME...]
 """
 
-import pathlib
 import sys
-
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "Python"))
 
 import grpc
 
-import checks
-import contract
-import stubs
-import testclock
-from checks import equal, true
-from contract import LONG, now
-from stubs import expect, log_pb2
+from harness import checks, testclock
+from harness.checks import equal, true
+from harness.clients import contract, stubs
+from harness.clients.contract import LONG, now
+from harness.clients.stubs import expect, log_pb2
 
 Code = grpc.StatusCode
 check = checks.Checks()

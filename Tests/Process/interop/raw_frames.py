@@ -3,21 +3,16 @@
 Prints `ok <name>` or `FAIL <name>: <why>` for each check. Usage: raw_frames.py [NAME...]
 """
 
-import pathlib
 import random
 import socket
 import ssl
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "Python"))
-
-import checks
-import rawgrpc
-import servers
-import testclock
-from checks import equal, true
-from rawgrpc import DATA, END_STREAM, Connection, frame, message
-from stubs import log_pb2
+from harness import checks, servers, testclock
+from harness.checks import equal, true
+from harness.clients import rawgrpc
+from harness.clients.rawgrpc import DATA, END_STREAM, Connection, frame, message
+from harness.clients.stubs import log_pb2
 
 PRODUCE, CONSUME = "/log.v1.Log/Produce", "/log.v1.Log/Consume"
 check = checks.Checks()

@@ -2,20 +2,16 @@
 
 # test: => reflection_can_be_switched_off
 
-import pathlib
 import sys
-
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "Python"))
 
 import grpc
 from google.protobuf import descriptor_pb2, descriptor_pool, message_factory
 from grpc_reflection.v1alpha import reflection_pb2
 from grpc_reflection.v1alpha.proto_reflection_descriptor_database import ProtoReflectionDescriptorDatabase
 
-import checks
-import servers
-import stubs
-from checks import equal, true
+from harness import checks, servers
+from harness.checks import equal, true
+from harness.clients import stubs
 
 LONG = checks.HANG
 SERVICES = {

@@ -5,7 +5,6 @@ A refused client gets an alert, but no byte of HTTP/2, and one line of the serve
 
 # bench:
 
-import pathlib
 import socket
 import ssl
 import subprocess
@@ -13,20 +12,17 @@ import sys
 import threading
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "Python"))
-
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes
 from cryptography.hazmat.primitives.asymmetric import ec, rsa
 from cryptography.x509.oid import ExtendedKeyUsageOID
 
-import authority
-import checks
-import servers
-import stubs
-from authority import Authority, Leaf, name, now, replace
-from checks import equal, true, within
-from stubs import log_pb2, log_pb2_grpc
+from harness import checks, servers
+from harness.checks import equal, true, within
+from harness.clients import stubs
+from harness.clients.stubs import log_pb2, log_pb2_grpc
+from harness.security import authority
+from harness.security.authority import Authority, Leaf, name, now, replace
 
 LONG = checks.HANG
 DAY = authority.DAY

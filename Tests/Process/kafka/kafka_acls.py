@@ -1,29 +1,22 @@
 """Kafka's ACLs: how they are stored, listed and removed, and what each allows. Usage: kafka_acls.py [CHECK ...]"""
 
 import concurrent.futures
-import pathlib
 import sys
 from typing import Any
-
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
 
 import confluent_kafka as confluent
 import grpc
 
-import checks
-import clusters
-import kafkas
-import kafkausers as k
-import servers
-import stubs
-from checks import HANG, equal, true, within
-from kafka_passwords import change, closes
-from kafka_topics import SET, describe, edit
-from kafkaclients import member, take, values, write
-from kafkamembers import Member
-from kafkausers import ANY, CLUSTER, GROUP, TOPIC, acl, create_user, grant, log_in
-from rawkafka import Connection, batch, error
-from stubs import log_pb2 as pb
+from harness import checks, clusters, servers
+from harness.checks import HANG, equal, true, within
+from harness.clients import stubs
+from harness.clients.stubs import log_pb2 as pb
+from harness.kafka import kafkas, kafkausers as k
+from harness.kafka.kafkaclients import member, take, values, write
+from harness.kafka.kafkamembers import Member
+from harness.kafka.kafkausers import ANY, CLUSTER, GROUP, TOPIC, acl, change, closes, create_user, grant, log_in
+from harness.kafka.rawkafka import Connection, batch, error
+from harness.kafka.topicadmin import SET, describe, edit
 
 check = checks.Checks()
 RULES = "p, alice, orders, consume\np, named, app:1, group\np, named, app%3A2, group"

@@ -5,25 +5,21 @@
 
 import concurrent.futures
 import json
-import pathlib
 import struct
 import sys
-
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
 
 from confluent_kafka import ConsumerGroupType, KafkaError, TopicPartition
 from confluent_kafka.admin import AdminClient, ConsumerGroupDescription, NewPartitions
 
-import checks
-import kafkas
-import servers
-from checks import HANG, equal, true, within
-from kafka_groups import delete, delete_offset, describe, listed
-from kafkaclients import done
-from kafkateam import Team, heartbeat
-from proxies import Proxies
-from rawkafka import batch, error
-from rawtransactions import Producer
+from harness import checks, servers
+from harness.checks import HANG, equal, true, within
+from harness.kafka import kafkas
+from harness.kafka.groupadmin import delete, delete_offset, describe, listed
+from harness.kafka.kafkaclients import done
+from harness.kafka.kafkateam import Team, heartbeat
+from harness.kafka.rawkafka import batch, error
+from harness.kafka.rawtransactions import Producer
+from harness.links.proxies import Proxies
 
 check = checks.Checks()
 RULES = "p, alice, own-*, group\np, alice, eu-open*, consume\np, alice, eu-*, cursor"

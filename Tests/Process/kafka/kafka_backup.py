@@ -7,23 +7,17 @@
 
 import argparse
 import os
-import pathlib
 import shutil
 import sys
 from unittest import mock
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import checks
-import clusters
-import kafkas
-import rawkafka
-import servers
-from checks import equal
-from kafkaclients import member, take, values, write
-from logclient import Client
-from packing import distlogd
-from stubs import log_pb2 as pb
+from harness import checks, clusters, servers
+from harness.checks import equal
+from harness.clients.logclient import Client
+from harness.clients.stubs import log_pb2 as pb
+from harness.kafka import kafkas, rawkafka
+from harness.kafka.kafkaclients import member, take, values, write
+from harness.storage.offlinetools import distlogd
 
 check = checks.Checks()
 VALUES = [b"%d" % number for number in range(10)]

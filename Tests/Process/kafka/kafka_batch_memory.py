@@ -12,18 +12,14 @@ import re
 import sys
 import threading
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import checks
-import kafkas
-import servers
-import stubs
-import web
-from checks import HANG, equal, true, within
-from group_reads import Reader, values
-from logclient import Client
-from rawkafka import TIMEOUT_MS, Record, batch, error, records
-from stubs import log_pb2 as pb, log_pb2_grpc as rpc
+from harness import checks, servers
+from harness.checks import HANG, equal, true, within
+from harness.clients import stubs, web
+from harness.clients.logclient import Client
+from harness.clients.stubs import log_pb2 as pb, log_pb2_grpc as rpc
+from harness.kafka import kafkas
+from harness.kafka.rawkafka import TIMEOUT_MS, Record, batch, error, records
+from harness.workers.groupreaders import Reader, values
 
 check = checks.Checks()
 MIB = 1 << 20

@@ -8,28 +8,26 @@
 import functools
 import itertools
 import json
-import pathlib
 import random
 import sys
-
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
 
 import grpc
 import lz4.frame
 import zstandard
 from kafka import codec as codecs
 
-import checks
-import kafkas
-import servers
-import web
-from checks import HANG, equal, true, within
-from group_reads import Reader
-from kafkaclients import Session, member, stored, take, write
-from logclient import Client
-from packing import MIB, await_cleaning, distlogd, files, sole_packs
-from rawkafka import CODECS, HEADER, Record, altered, batch, batches, error, header, records, varint
-from stubs import expect, log_pb2 as pb, log_pb2_grpc as rpc
+from harness import checks, servers
+from harness.checks import HANG, equal, true, within
+from harness.clients import web
+from harness.clients.logclient import Client
+from harness.clients.stubs import expect, log_pb2 as pb, log_pb2_grpc as rpc
+from harness.kafka import kafkas
+from harness.kafka.kafkaclients import Session, member, stored, take, write
+from harness.kafka.rawkafka import CODECS, HEADER, Record, altered, batch, batches, error, header, records, varint
+from harness.storage.offlinetools import distlogd
+from harness.storage.packedlogs import MIB
+from harness.storage.packfiles import await_cleaning, files, sole_packs
+from harness.workers.groupreaders import Reader
 
 check = checks.Checks()
 COMPRESS = {"none": bytes, "gzip": codecs.gzip_encode, "snappy": codecs.snappy_encode, "lz4": codecs.lz4_encode,

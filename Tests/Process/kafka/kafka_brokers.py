@@ -1,18 +1,12 @@
 """What Metadata and FindCoordinator say about a cluster whose servers come, move and go."""
 
 import contextlib
-import pathlib
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import checks
-import clusters
-import kafkas
-import servers
-import testclock
-from checks import equal, true, within
-from rawkafka import error
+from harness import checks, clusters, servers, testclock
+from harness.checks import equal, true, within
+from harness.kafka import kafkas
+from harness.kafka.rawkafka import error
 
 check = checks.Checks()
 

@@ -5,11 +5,8 @@
 import asyncio
 import contextlib
 import json
-import pathlib
 import sys
 import time
-
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
 
 import aiokafka
 import aiokafka.admin
@@ -17,12 +14,11 @@ import confluent_kafka as confluent
 import kafka
 from confluent_kafka import admin as librdkafka
 
-import checks
-import kafkas
-import servers
-from checks import HANG, equal, true
-from kafkaclients import done, member, take, values, write
-from logclient import Client
+from harness import checks, servers
+from harness.checks import HANG, equal, true
+from harness.clients.logclient import Client
+from harness.kafka import kafkas
+from harness.kafka.kafkaclients import done, member, take, values, write
 
 check = checks.Checks()
 # A second member of the same group must get only the second list.

@@ -1,18 +1,14 @@
 """Compaction keeps a compressed topic compressed: in segments, in packs, and after a restart."""
 
-import pathlib
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import checks
-import kafkas
-import servers
-from checks import equal, true, within
-from kafkaclients import write
-from logclient import Client
-from packing import files
-from rawkafka import CODECS, Record, batch, batches, error, header, records
+from harness import checks, servers
+from harness.checks import equal, true, within
+from harness.clients.logclient import Client
+from harness.kafka import kafkas
+from harness.kafka.kafkaclients import write
+from harness.kafka.rawkafka import CODECS, Record, batch, batches, error, header, records
+from harness.storage.packfiles import files
 
 check = checks.Checks()
 KEYS = 1000

@@ -1,24 +1,18 @@
 """The Kafka port of one server: who may connect, and what a connection may cost."""
 
 import contextlib
-import pathlib
 import re
 import signal
 import socket
 import struct
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import authority
-import checks
-import kafkas
-import rawkafka
-import servers
-import testclock
-import web
-from checks import equal, true, within
-from rawkafka import error
+from harness import checks, servers, testclock
+from harness.checks import equal, true, within
+from harness.clients import web
+from harness.kafka import kafkas, rawkafka
+from harness.kafka.rawkafka import error
+from harness.security import authority
 
 check = checks.Checks()
 MEMORY = 64 << 20

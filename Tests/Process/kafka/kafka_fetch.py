@@ -4,21 +4,16 @@
 """
 
 import os
-import pathlib
 import select
 import signal
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[3] / "Sources" / "Client" / "Python"))
-
-import checks
-import kafkas
-import servers
-from checks import equal, true, within
 from distlog import Record
-from partitions import connect
-from rawkafka import error, records
+from harness import checks, servers
+from harness.checks import equal, true, within
+from harness.clients.wholetopics import connect
+from harness.kafka import kafkas
+from harness.kafka.rawkafka import error, records
 
 check = checks.Checks()
 HOUR_MS = 3_600_000

@@ -4,24 +4,19 @@ import asyncio
 import collections
 import contextlib
 import json
-import pathlib
 import signal
 import sys
-
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
 
 import aiokafka
 import confluent_kafka as confluent
 import kafka
 
-import checks
-import clusters
-import faults
-import kafkas
-import servers
-from checks import HANG, equal, true, within
-from kafkaclients import Session, take
-from rawkafka import batch, error, records
+from harness import checks, clusters, servers
+from harness.checks import HANG, equal, true, within
+from harness.kafka import kafkas
+from harness.kafka.kafkaclients import Session, take
+from harness.kafka.rawkafka import batch, error, records
+from harness.storage import faults
 
 check = checks.Checks()
 PARTITIONS = range(6)

@@ -5,44 +5,23 @@
 
 import functools
 import json
-import pathlib
 import struct
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
 import confluent_kafka
 
-import checks
-import kafkas
-import servers
-import web
-from checks import equal, true, within
-from kafka_transactions import closes
-from kafkamembers import HOUR, Member, assignment, subscription
-from rawkafka import batch, error
+from harness import checks, servers
+from harness.checks import equal, true, within
+from harness.clients import web
+from harness.kafka import kafkas
+from harness.kafka.groupadmin import delete, delete_offset, describe, listed
+from harness.kafka.kafkamembers import HOUR, Member, assignment, subscription
+from harness.kafka.rawkafka import batch, error
+from harness.kafka.rawtransactions import closes
 
 check = checks.Checks()
 REFUSED = 12  # exit code
 RULES = "p, alice, own-*, group\np, alice, open, cursor\np, viewer, *, group"
-
-
-def describe(connection, group):
-    return connection.ask("DescribeGroups", groups=[group]).groups[0]
-
-
-def listed(connection):
-    return [group.group_id for group in connection.ask("ListGroups").groups]
-
-
-def delete(connection, group):
-    return error(connection.ask("DeleteGroups", groups_names=[group]).results[0])
-
-
-def delete_offset(connection, group, topic, partition=0):
-    answer = connection.ask("OffsetDelete", group_id=group,
-                            topics=[{"name": topic, "partitions": [{"partition_index": partition}]}])
-    return error(answer) or error(answer.topics[0].partitions[0])
 
 
 def offsets(connection, group):

@@ -6,23 +6,19 @@
 import concurrent.futures
 import contextlib
 import os
-import pathlib
 import signal
 import socket
 import sys
 import threading
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
 import confluent_kafka as confluent
 
-import checks
-import kafkas
-import servers
-from checks import HANG, equal, true, within
-from logclient import Client
-from rawtransactions import Producer
+from harness import checks, servers
+from harness.checks import HANG, equal, true, within
+from harness.clients.logclient import Client
+from harness.kafka import kafkas
+from harness.kafka.rawtransactions import Producer
 
 check = checks.Checks()
 RULES = "p, alice, *, transaction\np, alice, denied, produce\np, alice, secret, describe"

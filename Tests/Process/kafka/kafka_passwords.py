@@ -6,35 +6,25 @@ import asyncio
 import concurrent.futures
 import contextlib
 import http.client
-import pathlib
 import sys
-from collections.abc import Callable
 from typing import Any
-
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
 
 import aiokafka
 import kafka
 
-import checks
-import clusters
-import kafkas
-import passwords
-import servers
-import stubs
-from checks import HANG, equal, true
-from kafkaclients import values, write
-from kafkausers import ALTER, CLUSTER, MECHANISMS, PASSWORD, TOPIC, WRITE, create_user, credential, log_in
-from rawkafka import Connection, error
-from stubs import log_pb2 as pb
+from harness import checks, clusters, servers
+from harness.checks import HANG, equal, true
+from harness.clients.stubs import log_pb2 as pb
+from harness.kafka import kafkas
+from harness.kafka.kafkaclients import values, write
+from harness.kafka.kafkausers import (
+    ALTER, CLUSTER, MECHANISMS, PASSWORD, TOPIC, WRITE, change, closes, create_user, credential, log_in,
+)
+from harness.kafka.rawkafka import Connection, error
+from harness.security import passwords
 
 check = checks.Checks()
 WRONG = "the user name or the password is wrong"
-
-
-def change(cluster: kafkas.Cluster, method: str, **fields: Any) -> None:
-    request = getattr(pb, f"{method}Request")(**fields)
-    cluster.leader().call(lambda channel: getattr(stubs.log_pb2_grpc.UsersStub(channel), method)(request, timeout=HANG))
 
 
 def logins(cluster: kafkas.Cluster, name: str, password: str) -> list[str | None]:
@@ -44,11 +34,6 @@ def logins(cluster: kafkas.Cluster, name: str, password: str) -> list[str | None
             return log_in(connection, name, password, mechanism)
     with concurrent.futures.ThreadPoolExecutor(3) as pool:
         return list(pool.map(attempt, cluster.nodes, MECHANISMS))
-
-
-def closes(call: Callable[..., Any], *arguments: Any, **options: Any) -> None:
-    with contextlib.suppress(ConnectionError):
-        raise AssertionError(f"the server has answered: {call(*arguments, **options)}")
 
 
 def alter(connection: Connection, **fields: Any) -> list[str | None]:

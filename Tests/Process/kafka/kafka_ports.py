@@ -6,26 +6,21 @@ import base64
 import contextlib
 import datetime
 import json
-import pathlib
 import re
 import sys
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
 import confluent_kafka as confluent
 import kafka
 
-import checks
-import kafkas
-import rawkafka
-import servers
-from checks import HANG, equal, true, within
-from http_records import ask
-from kafkaclients import member, stored, take, values, write
-from logclient import Client
-from rawkafka import Record
-from stubs import log_pb2 as pb
+from harness import checks, servers
+from harness.checks import HANG, equal, true, within
+from harness.clients.httprecords import ask
+from harness.clients.logclient import Client
+from harness.clients.stubs import log_pb2 as pb
+from harness.kafka import kafkas, rawkafka
+from harness.kafka.kafkaclients import member, stored, take, values, write
+from harness.kafka.rawkafka import Record
 
 check = checks.Checks()
 BEGAN = time.time_ns() // 10**6

@@ -1,22 +1,17 @@
 """Produce and InitProducerId: order, repeats, refusals and limits. Usage: kafka_produce.py [CHECK ...]"""
 
 import contextlib
-import pathlib
 import shutil
 import struct
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
 from kafka.record.util import calc_crc32c
 
-import checks
-import kafkas
-import rawkafka
-import servers
-from checks import equal, true, within
-from packing import distlogd
-from rawkafka import Record, batch
+from harness import checks, servers
+from harness.checks import equal, true, within
+from harness.kafka import kafkas, rawkafka
+from harness.kafka.rawkafka import Record, batch
+from harness.storage.offlinetools import distlogd
 
 check = checks.Checks()
 MIB = 1 << 20

@@ -1,20 +1,16 @@
 """Idempotent producers go on when their topic is deleted and created again. Usage: kafka_recreation.py [CHECK ...]"""
 
 import asyncio
-import pathlib
 import sys
-
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
 
 import aiokafka
 import confluent_kafka as confluent
 import kafka
 
-import checks
-import kafkas
-import servers
-from checks import HANG, equal, within
-from kafkaclients import values
+from harness import checks, servers
+from harness.checks import HANG, equal, within
+from harness.kafka import kafkas
+from harness.kafka.kafkaclients import values
 
 check = checks.Checks()
 VALUES = [b"%d" % number for number in range(200)]

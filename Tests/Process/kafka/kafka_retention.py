@@ -5,19 +5,15 @@
 
 import itertools
 import json
-import pathlib
 import sys
-
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
 
 import confluent_kafka
 
-import checks
-import kafkas
-import servers
-from checks import equal, within
-from kafkamembers import Member, subscription
-from rawkafka import batch, error
+from harness import checks, servers
+from harness.checks import equal, within
+from harness.kafka import kafkas
+from harness.kafka.kafkamembers import Member, subscription
+from harness.kafka.rawkafka import batch, error
 
 check = checks.Checks()
 RULES = "p, reader, *, group\np, reader, *, consume"

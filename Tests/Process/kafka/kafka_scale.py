@@ -11,20 +11,16 @@ allocates in nearly every step of a loop. The long run has the sizes of docs/lim
 
 import functools
 import os
-import pathlib
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import checks
-import faults
-import kafkas
-import servers
-import web
-from checks import equal, scaled, true, within
-from kafkaclients import Session
-from kafkamembers import Member
-from rawkafka import TIMEOUT_MS, batch, error, records
+from harness import checks, servers
+from harness.checks import equal, scaled, true, within
+from harness.clients import web
+from harness.kafka import kafkas
+from harness.kafka.kafkaclients import Session
+from harness.kafka.kafkamembers import Member
+from harness.kafka.rawkafka import TIMEOUT_MS, batch, error, records
+from harness.storage import faults
 
 check = checks.Checks()
 RULES = "p, greedy, *, group\np, greedy, *, cursor"
@@ -35,7 +31,7 @@ class Counted(kafkas.Cluster):
 
     def __init__(self, workspace):
         super().__init__(workspace, 1, rules=RULES)
-        library = faults.compile_library(workspace.path, servers.REPOSITORY / "Tests/Load/allocations.c")
+        library = faults.compile_library(workspace.path, servers.REPOSITORY / "Tests/Support/Probes/allocations.c")
         self.file, self.tls = workspace.path / "allocations", functools.cache(self.tls)
         self.file.write_bytes(bytes(24))
         # Both define `clock_gettime`, so the test clock comes first.

@@ -1,18 +1,14 @@
 """Fetch sessions, and topics that are named by their ids. Usage: kafka_sessions.py [CHECK ...]"""
 
-import pathlib
 import signal
 import sys
 import uuid
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import checks
-import kafkas
-import servers
-from checks import equal, true, within
-from kafkaclients import Session
-from rawkafka import NEWEST, batch, error
+from harness import checks, servers
+from harness.checks import equal, true, within
+from harness.kafka import kafkas
+from harness.kafka.kafkaclients import Session
+from harness.kafka.rawkafka import NEWEST, batch, error
 
 check = checks.Checks()
 RULE = "p, alice, revoked, consume"

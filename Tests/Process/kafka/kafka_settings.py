@@ -1,25 +1,20 @@
 """Topic settings: how they read back, and how they act on sizes and timestamps. Usage: kafka_settings.py [CHECK ...]"""
 
-import pathlib
 import random
 import sys
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[3] / "Sources" / "Client" / "Python"))
-
 from grpc import StatusCode as Code
 
-import checks
-import kafkas
-import servers
-from checks import equal, true, within
-from kafka_topics import DELETE, SET, TOPIC, describe, edit, grow, replace, truncate
-from kafkaclients import stored, values
-from logclient import Client
-from partitions import connect
-from rawkafka import Connection, Record, batch, error, records
-from stubs import expect, log_pb2, log_pb2_grpc
+from harness import checks, servers
+from harness.checks import equal, true, within
+from harness.clients.logclient import Client
+from harness.clients.stubs import expect, log_pb2, log_pb2_grpc
+from harness.clients.wholetopics import connect
+from harness.kafka import kafkas
+from harness.kafka.kafkaclients import stored, values
+from harness.kafka.rawkafka import Connection, Record, batch, error, records
+from harness.kafka.topicadmin import DELETE, SET, TOPIC, describe, edit, grow, replace, truncate
 
 check = checks.Checks()
 MIB = 1 << 20

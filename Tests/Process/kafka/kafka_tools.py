@@ -3,23 +3,17 @@
     kafka_tools.py [CHECK ...]
 """
 
-import pathlib
 import struct
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "KafkaWireTests"))
-
-import checks
-import kafkas
-import rawkafka
-import servers
-from checks import equal, true, within
-from kafka_topics import BROKER, SET, describe, edit, replace
-from kafkamembers import Member
-from kafkausers import ALTER_CONFIGS, DESCRIBE_CONFIGS
-from rawkafka import batch, error
-from vectors import kind_of, sample
+from harness import checks, servers
+from harness.checks import equal, true, within
+from harness.kafka import kafkas, rawkafka
+from harness.kafka.kafkamembers import Member
+from harness.kafka.kafkausers import ALTER_CONFIGS, DESCRIBE_CONFIGS
+from harness.kafka.rawkafka import batch, error
+from harness.kafka.samples import kind_of, sample
+from harness.kafka.topicadmin import BROKER, SET, describe, edit, replace
 
 check = checks.Checks()
 RULES = """p, writers, orders-*, produce

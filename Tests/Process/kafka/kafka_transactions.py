@@ -2,22 +2,17 @@
 
 import contextlib
 import functools
-import pathlib
 import sys
 import threading
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
 import confluent_kafka as confluent
 
-import checks
-import kafkas
-import servers
-import testclock
-from checks import equal, true, within
-from kafkamembers import Member
-from rawkafka import NEWEST, Record, batch, batches, error, header, records
-from rawtransactions import Producer
+from harness import checks, servers, testclock
+from harness.checks import equal, true, within
+from harness.kafka import kafkas
+from harness.kafka.kafkamembers import Member
+from harness.kafka.rawkafka import NEWEST, Record, batch, batches, error, header, records
+from harness.kafka.rawtransactions import Producer, closes
 
 check = checks.Checks()
 RULES = """p, alice, alice*, transaction
@@ -81,14 +76,6 @@ def mark(one, version=None, commits=False, partition=0):
 
 def all_steps(one):
     return [one.add(), one.send(b"refused"), one.add_group(), one.move(0), one.commit(), one.abort()]
-
-
-def closes(request):
-    try:
-        answer = request()
-    except ConnectionError:
-        return
-    raise AssertionError(f"the request got the answer {answer}")
 
 
 @check

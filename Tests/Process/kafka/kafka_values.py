@@ -1,16 +1,12 @@
 """Extreme values in Kafka requests neither stop a server nor keep it busy."""
 
-import pathlib
 import struct
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import checks
-import kafkas
-import servers
-from checks import equal, true
-from rawkafka import Record, batch, error, records
+from harness import checks, servers
+from harness.checks import equal, true
+from harness.kafka import kafkas
+from harness.kafka.rawkafka import Record, batch, error, records
 
 check = checks.Checks()
 # Combining marks in the wrong order. To normalize this text takes a good part of a second.

@@ -1,15 +1,12 @@
 """Compaction within limits.deletionVectorBytes and limits.keyIndexBytes."""
 
-import pathlib
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import checks
-import servers
-from checks import HANG, equal, true, within
-from logclient import Client
-from stubs import log_pb2 as pb, log_pb2_grpc as rpc
+from harness import checks, servers
+from harness.checks import HANG, equal, true, within
+from harness.clients.logclient import Client
+from harness.clients.stubs import log_pb2 as pb
+from harness.storage.compactionmodel import alarm
 
 check = checks.Checks()
 
@@ -18,11 +15,6 @@ def compacted(client, name, keys):
     client.create(name, compact=pb.TOGGLE_ON, compact_after_ms=-1)
     records = [pb.Record(key=b"%d" % key, value=b"%d" % offset) for offset, key in enumerate(keys)]
     client.log.Produce(pb.ProduceRequest(log=name, records=records), timeout=30)
-
-
-def alarm(client):
-    status = rpc.ClusterStub(client.channel).GetStatus(pb.GetStatusRequest(), timeout=30)
-    return "".join(found.message for found in status.alarms if found.kind == "COMPACTION_LIMITED")
 
 
 @check

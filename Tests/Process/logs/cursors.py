@@ -10,7 +10,6 @@
 import argparse
 import itertools
 import json
-import os
 import pathlib
 import random
 import subprocess
@@ -18,18 +17,13 @@ import sys
 import threading
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[3] / "Sources" / "Client" / "Python"))
-
-import checks
-import clusters
 import distlog
-import faults
-import servers
-import stubs
-import testclock
-from checks import equal, true, within
-from stubs import log_pb2, log_pb2_grpc
+from harness import checks, clusters, servers, testclock
+from harness.checks import equal, true, within
+from harness.clients import stubs
+from harness.clients.readerprograms import environment
+from harness.clients.stubs import log_pb2, log_pb2_grpc
+from harness.storage import faults
 
 check = checks.Checks()
 EVERY = 0.2      # seconds between two commits
@@ -57,13 +51,6 @@ class Load:
     def finish(self):
         self.ends.set()
         equal(self.process.wait(60), 0, "exit code of the producer")
-
-
-def environment(cluster):
-    root = cluster.root
-    return dict(os.environ, DISTLOG_SERVERS=",".join(node.address for node in cluster.nodes), DISTLOG_CA=root.ca,
-                DISTLOG_CERT=root.certificate, DISTLOG_KEY=root.key, DISTLOG_TIMEOUT=servers.CLIENT_TIMEOUT,
-                HOME=str(cluster.workspace.path))
 
 
 def client(cluster, *words):
@@ -103,7 +90,7 @@ class Consumer:
 COMMANDS = {
     "swift": lambda name, every=EVERY: [servers.program("distlog-client"), "consume", "--cursor", name, "--commit-every",
                            f"{int(1000 * every)}ms", "--follow", "--format", "%o %v"],
-    "python": lambda name, every=EVERY: [sys.executable, str(servers.REPOSITORY / "Tests" / "Python" / "consumer_program.py"),
+    "python": lambda name, every=EVERY: [sys.executable, "-m", "harness.programs.consumer_program",
                             "--cursor", name, "--commit-every", str(every)],
 }
 

@@ -3,23 +3,18 @@
     latest_in_topics.py [CHECK ...]
 """
 
-import pathlib
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import checks
-import kafkas
-import servers
-import web
-from checks import HANG, equal, within
-from consumer_groups import refused
 from grpc import StatusCode as Code
-from logclient import Client
-from rawkafka import Record
-from rawtransactions import Producer
-from stubs import expect
-from stubs import log_pb2 as pb
+from harness import checks, servers
+from harness.checks import HANG, equal, within
+from harness.clients import web
+from harness.clients.logclient import Client
+from harness.clients.stubs import expect, log_pb2 as pb
+from harness.kafka import kafkas
+from harness.kafka.rawkafka import Record
+from harness.kafka.rawtransactions import Producer
+from harness.workers.groupcalls import refused
 
 check = checks.Checks()
 

@@ -6,23 +6,18 @@
 # test:
 
 import json
-import pathlib
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[3] / "Sources" / "Client" / "Python"))
-
-import checks
 import distlog
 import grpc
-import servers
-import streams
-from checks import equal, true, within
 from distlog import DistlogError, Record
-from http_records import ask
-from logclient import Client
-from python_client import raises
-from stubs import log_pb2 as pb
+from harness import checks, servers
+from harness.checks import equal, true, within
+from harness.clients import streams
+from harness.clients.httprecords import ask
+from harness.clients.logclient import Client
+from harness.clients.pythonlibrary import raises
+from harness.clients.stubs import log_pb2 as pb
 
 check = checks.Checks()
 KEYS = 2000  # two indexes of so many keys exceed the servers' limit

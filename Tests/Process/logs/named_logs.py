@@ -10,7 +10,6 @@ import base64
 import collections
 import json
 import os
-import pathlib
 import queue
 import signal
 import subprocess
@@ -19,45 +18,18 @@ import threading
 import time
 import unittest.mock
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
 import grpc
 from grpc import StatusCode as Code
 
-import checks
-import clusters
-import rawgrpc
-import logclient
-import servers
-from checks import equal, true, within
-from logclient import Client, request
-from maintenance import await_idle
-from stubs import expect, log_pb2 as pb, log_pb2_grpc as rpc
+from harness import checks, clusters, servers
+from harness.checks import equal, true, within
+from harness.clients import logclient, rawgrpc
+from harness.clients.logclient import Client, request
+from harness.clients.namedlogs import MIB, SMALL_SEGMENTS, distlogd, follower_of, single
+from harness.clients.stubs import expect, log_pb2 as pb, log_pb2_grpc as rpc
+from harness.maintenance import await_idle
 
 check = checks.Checks()
-SMALL_SEGMENTS = ["--storage-segment-bytes", "1MiB"]
-MIB = 1 << 20
-
-
-def single(workspace, *flags):
-    server = workspace.server(*flags)
-    server.start()
-    return server, Client(server)
-
-
-def follower_of(cluster):
-    """Returns a follower, when it knows that the cluster has named logs."""
-    leader = cluster.leader(60)
-    node = next(node for node in cluster.nodes if node is not leader)
-    status = lambda channel: rpc.ClusterStub(channel).GetStatus(pb.GetStatusRequest(), timeout=30)
-    within(10, lambda: node.call(status).feature_level, "the follower knows the feature level")
-    return node
-
-
-def distlogd(*words, code=0):
-    done = subprocess.run([servers.program("distlogd"), *map(str, words)], capture_output=True, text=True, timeout=120)
-    equal(done.returncode, code, f"exit code of distlogd {words[0]} ({done.stderr[-300:]})")
-    return done.stdout
 
 
 @check

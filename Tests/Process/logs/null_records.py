@@ -1,22 +1,16 @@
 """Null values, empty keys and the header names of Kafka's clients outlast each way of copying a record."""
 
 import json
-import pathlib
 import pickle
 import sys
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[3] / "Sources/Client/Python"))
-
-import checks
 import distlog
-import kafkas
-import rawkafka
-import servers
-import web
-from checks import equal, true
-from python_calls import connect
+from harness import checks, servers
+from harness.checks import equal, true
+from harness.clients import web
+from harness.clients.pythonlibrary import connect
+from harness.kafka import kafkas, rawkafka
 
 check = checks.Checks()
 RECORDS = [(None, b"k", []), (b"", b"", []), (b"", None, []), (None, b"", [("null", None), ("empty", b""), ('grö"\\', b"v")])]

@@ -6,33 +6,21 @@
 # test:
 
 import json
-import pathlib
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[3] / "Sources" / "Client" / "Python"))
-
-import checks
-import distlog
-import kafkas
-import rawkafka
-import servers
-import web
-from checks import equal, true
 from distlog import Append, DistlogError
-from python_client import raises
+from harness import checks, servers
+from harness.checks import equal, true
+from harness.clients import web
+from harness.clients.pythonlibrary import raises
+from harness.clients.wholetopics import connect
+from harness.kafka import kafkas, rawkafka
 
 check = checks.Checks()
 ACTIONS = ["produce", "consume", "describe", "create", "configure", "truncate", "delete", "cursor"]
 RULES = "\n".join([
     *(f"p, {who}, *, {action}\np, {who}, orders, {action}, deny" for who in ("alice", "token:alice") for action in ACTIONS),
     "p, alice, *, group", "p, token:alice, *, group", "p, bob, orders, consume", "p, bob, orders, configure"])
-
-
-def connect(cluster, who="root", token=None):
-    files = cluster.credentials(who)
-    identity = {"token": token} if token else {"cert": files.certificate, "key": files.key}
-    return distlog.Client(cluster.addresses(), ca=files.ca, **identity)
 
 
 def http(cluster, method, path, body=None, headers=None, who="root", token=None):

@@ -4,18 +4,15 @@
 """
 
 import json
-import pathlib
 import sys
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import checks
-import servers
-from checks import equal, within
-from packing import MIB, files
-from restoring import single
-from stubs import log_pb2 as pb
+from harness import checks, servers
+from harness.checks import equal, within
+from harness.clients.stubs import log_pb2 as pb
+from harness.storage.offlinetools import single
+from harness.storage.packedlogs import MIB
+from harness.storage.packfiles import files
 
 check = checks.Checks()
 

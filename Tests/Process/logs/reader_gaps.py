@@ -3,62 +3,25 @@
     reader_gaps.py [CHECK ...]
 """
 
-import contextlib
-import pathlib
 import random
 import signal
-import subprocess
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import checks
-import clusters
 import grpc
-import servers
-import streams
-from checks import equal, true, within
-from cursors import environment
-from logclient import Client, request
-from named_logs import MIB, SMALL_SEGMENTS, distlogd, single
-from old_states import cut_off
-from stubs import log_pb2 as pb
+from harness import checks, clusters, servers
+from harness.checks import equal, true, within
+from harness.clients import streams
+from harness.clients.logclient import Client, request
+from harness.clients.namedlogs import MIB, SMALL_SEGMENTS, distlogd, single
+from harness.clients.readerprograms import after, alone, events, running
+from harness.clients.stubs import log_pb2 as pb
+from harness.links.isolation import cut_off
 
 check = checks.Checks()
 
 
-def alone(workspace, *flags):
-    """A cluster of one server, which keeps its port over a restart."""
-    cluster = clusters.Cluster(workspace, count=1, expected=1, seeds=1, flags=list(flags)).start()
-    return cluster, cluster.leader(60)
-
-
-@contextlib.contextmanager
-def running(cluster, *words, **pipes):
-    pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "stderr": subprocess.PIPE, **pipes}
-    command = ["setpriv", "--pdeathsig", "KILL", servers.program("distlog-client"), "--timeout", "60s", *words]
-    with subprocess.Popen(command, env=environment(cluster), bufsize=0, **pipes) as process:
-        try:
-            yield process
-        finally:
-            process.kill()
-
-
-def events(answers):
-    """(log, offset) for each record, and (log, cause, lost_records) for each gap."""
-    for answer in answers:
-        if answer.gap:
-            yield answer.log, answer.gap, answer.lost_records
-        for record in answer.records:
-            yield answer.log, record.offset
-
-
 def end_of(client, *logs):
     return client.in_order(*logs, heartbeat_ms=60_000)[1][-1].position
-
-
-def after(client, position, *logs, **fields):
-    return list(events(client.in_order(*logs, position=position, **fields)[1]))
 
 
 @check

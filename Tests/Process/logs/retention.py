@@ -3,20 +3,16 @@ error, a full disk is freed."""
 
 # test:
 
-import pathlib
 import sys
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
 import grpc
 
-import checks
-import servers
-import stubs
-from checks import equal, true, within
-from ext4 import MOUNT, namespace, namespace_possible
-from stubs import expect, log_pb2, log_pb2_grpc
+from harness import checks, servers
+from harness.checks import equal, true, within
+from harness.clients import stubs
+from harness.clients.stubs import expect, log_pb2, log_pb2_grpc
+from harness.storage.ext4 import MOUNT, namespace, namespace_possible
 
 MIB = 1 << 20
 LONG = checks.HANG

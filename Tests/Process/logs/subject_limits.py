@@ -3,19 +3,14 @@
     subject_limits.py [CHECK ...]
 """
 
-import pathlib
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import checks
-import servers
-import streams
-from checks import equal
 from grpc import StatusCode as Code
-from logclient import Client, request
-from stubs import expect
-from stubs import log_pb2 as pb
+from harness import checks, servers
+from harness.checks import equal
+from harness.clients import streams
+from harness.clients.logclient import Client, request
+from harness.clients.stubs import expect, log_pb2 as pb
 
 check = checks.Checks()
 

@@ -6,19 +6,15 @@
 # ci:
 # long:
 
-import pathlib
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import checks
-import kafkas
-import servers
-from checks import equal, true
-from consumer_groups import Group, step
-from logclient import Client, request
-from stubs import log_pb2 as pb
-from whole_topics import numbers, read
+from harness import checks, servers
+from harness.checks import equal, true
+from harness.clients.logclient import Client, request
+from harness.clients.stubs import log_pb2 as pb
+from harness.clients.wholetopics import numbers, read
+from harness.kafka import kafkas
+from harness.workers.groupcalls import Group, step
 
 check = checks.Checks()
 

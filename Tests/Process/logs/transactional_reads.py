@@ -7,25 +7,19 @@
 
 import concurrent.futures
 import json
-import pathlib
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import checks
-import kafkas
-import servers
-from checks import equal, true, within
-from consumer_groups import Group, refused
 from grpc import StatusCode as Code
-from http_records import ask
-from logclient import Client
-from rawkafka import Record
-from rawtransactions import Producer
-from streams import Stream, has, offset
-from stubs import expect
-from stubs import log_pb2 as pb
-from stubs import log_pb2_grpc as rpc
+from harness import checks, servers
+from harness.checks import equal, true, within
+from harness.clients.httprecords import ask
+from harness.clients.logclient import Client
+from harness.clients.streams import Stream, has, offset
+from harness.clients.stubs import expect, log_pb2 as pb, log_pb2_grpc as rpc
+from harness.kafka import kafkas
+from harness.kafka.rawkafka import Record
+from harness.kafka.rawtransactions import Producer
+from harness.workers.groupcalls import Group, refused
 
 check = checks.Checks()
 

@@ -5,36 +5,26 @@
 
 import functools
 import json
-import pathlib
 import sys
 import zlib
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[3] / "Sources/Client/Python"))
-
-import checks
 import kafka
-import kafkaclients
-import kafkas
-import servers
-import web
-from checks import equal, true
-from consumer_groups import Group, invalid, refused
 from distlog.types import acknowledgement_of
 from grpc import StatusCode as Code
-from logclient import Client, request
-from packing import files
-from streams import Stream, has
-from stubs import log_pb2 as pb
-from stubs import log_pb2_grpc as rpc
+from harness import checks, servers
+from harness.checks import equal, true
+from harness.clients import web
+from harness.clients.logclient import Client, request
+from harness.clients.streams import Stream, has
+from harness.clients.stubs import log_pb2 as pb, log_pb2_grpc as rpc
+from harness.clients.wholetopics import numbers, read
+from harness.kafka import kafkaclients, kafkas
+from harness.storage.packfiles import files
+from harness.workers.groupcalls import Group, invalid, refused
 
 check = checks.Checks()
 RULES = "p, alice, *, consume\np, alice, *, produce\np, alice, secret, consume, deny\np, alice, secret, produce, deny"
 ALL = "partitions=all&view=records"
-
-
-def numbers(first, end):
-    return [b"%d" % number for number in range(first, end)]
 
 
 def keyed(topic, keys, partitioner=pb.PARTITIONER_CRC32, **fields):
@@ -52,10 +42,6 @@ def places(response):
 
 def responses(client, topic, **fields):
     return client.in_order(log=topic, whole_topic=True, heartbeat_ms=60_000, **fields)[1]
-
-
-def read(client, topic, **fields):
-    return [value for _, _, value in client.in_order(log=topic, whole_topic=True, **fields)[0]]
 
 
 def stored(client, topic):

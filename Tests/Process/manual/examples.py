@@ -1,13 +1,9 @@
 """Builds and runs the programs in Examples. scripts/test/examples.sh compares what they print."""
 
-import pathlib
 import subprocess
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import checks
-import servers
+from harness import checks, servers
 
 check = checks.Checks()
 

@@ -2,21 +2,16 @@
 
 # test:
 
-import pathlib
 import re
 import shlex
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import checks
-import clusters
-import manual
-import servers
-from checks import true
+from harness import checks, clusters, servers
+from harness.checks import true
+from harness.operations import manual
 
 check = checks.Checks()
-MARKER = "executed by Tests/ProcessTests/manual/five_minutes.py"
+MARKER = "executed by Tests/Process/manual/five_minutes.py"
 
 
 def marked(page, needed):

@@ -9,13 +9,9 @@ import shutil
 import ssl
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import checks
-import clusters
-import manual
-import servers
-from checks import equal, true, within
+from harness import checks, clusters, servers
+from harness.checks import equal, true, within
+from harness.operations import manual
 
 check = checks.Checks()
 STEPS = manual.steps("docs/production.md")

@@ -8,21 +8,16 @@
 
 import argparse
 import contextlib
-import pathlib
 import re
 import shlex
 import shutil
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import browser
-import checks
-import manual
-import servers
-import testclock
-from checks import equal
-from page import until
+from harness import checks, servers, testclock
+from harness.checks import equal
+from harness.clients import browser
+from harness.clients.webconsole import until
+from harness.operations import manual
 
 check = checks.Checks()
 LIBRARY = "Sources/Client/Python"

@@ -1,17 +1,13 @@
 """`distlogd check` refuses what `serve` refuses. Usage: check_command.py [check...]"""
 
-import pathlib
 import re
 import subprocess
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import checks
-import ext4
-import servers
-from checks import equal, true
-from sites import Site
+from harness import checks, servers
+from harness.checks import equal, true
+from harness.operations.sites import Site
+from harness.storage import ext4
 
 check = checks.Checks()
 

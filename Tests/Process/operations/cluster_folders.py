@@ -5,15 +5,12 @@ import pathlib
 import subprocess
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
 import yaml
 from cryptography import x509
 
-import checks
-import manual
-import servers
-from checks import equal, true
+from harness import checks, servers
+from harness.checks import equal, true
+from harness.operations import manual
 
 check = checks.Checks()
 

@@ -2,22 +2,18 @@
 
 import contextlib
 import os
-import pathlib
 import re
 import subprocess
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
 import confluent_kafka
 import yaml
 
-import checks
-import network
-import servers
-import sites
-import web
-from checks import equal, true, within
+from harness import checks, servers
+from harness.checks import equal, true, within
+from harness.clients import web
+from harness.links import network
+from harness.operations import sites
 
 check = checks.Checks()
 

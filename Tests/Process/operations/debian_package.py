@@ -1,15 +1,11 @@
 """The Debian package's dependencies, with small programs in the place of a release build."""
 
-import pathlib
 import shutil
 import subprocess
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import checks
-import servers
-from checks import equal, true
+from harness import checks, servers
+from harness.checks import equal, true
 
 check = checks.Checks()
 

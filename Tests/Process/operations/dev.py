@@ -13,14 +13,9 @@ import subprocess
 import sys
 import tempfile
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import checks
-import clusters
-import servers
-import testclock
-import web
-from checks import equal, true, within
+from harness import checks, clusters, servers, testclock
+from harness.checks import equal, true, within
+from harness.clients import web
 
 check = checks.Checks()
 REPOSITORY = pathlib.Path(__file__).resolve().parents[3]

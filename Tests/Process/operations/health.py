@@ -3,46 +3,22 @@
     health.py [name of a check...]
 """
 
-import pathlib
 import shutil
 import socket
 import subprocess
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
 import grpc
 
-import checks
-import clusters
-import datafolder
-import faults
-import rawgrpc
-import servers
-import stubs
-import web
-from checks import equal, true, within
-from stubs import health_pb2, health_pb2_grpc, log_pb2, log_pb2_grpc
+from harness import checks, clusters, servers
+from harness.checks import equal, true, within
+from harness.clients import rawgrpc, stubs, web
+from harness.clients.stubs import health_pb2, health_pb2_grpc, log_pb2, log_pb2_grpc
+from harness.operations.healthports import cluster, page, why
+from harness.storage import datafolder, faults
 
 check = checks.Checks()
 SERVING, NOT_SERVING = health_pb2.HealthCheckResponse.SERVING, health_pb2.HealthCheckResponse.NOT_SERVING
-
-
-def cluster(workspace, *flags):
-    """Three servers with health ports that are known before they are ready."""
-    made = clusters.Cluster(workspace, flags=[*clusters.CALM, *flags])
-    for node, port in zip(made.nodes, clusters.free_ports(3)):
-        node.health = port
-        node.flags = [*node.flags, "--listen-health", f"127.0.0.1:{port}"]
-    return made
-
-
-def page(node, path):
-    try:
-        answer = web.ask(node.health, path=path, timeout=checks.HANG)
-        return answer.status, answer.body.decode()
-    except OSError:
-        return None, ""
 
 
 def state(node):
@@ -54,10 +30,6 @@ def state(node):
 def over_grpc(node, *names):
     return [node.call(lambda channel: health_pb2_grpc.HealthStub(channel).Check(
         health_pb2.HealthCheckRequest(service=name), timeout=checks.HANG)).status for name in names]
-
-
-def why(node):
-    return page(node, "/readyz?verbose")[1]
 
 
 @check

@@ -10,17 +10,12 @@ import re
 import subprocess
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[3] / "Sources" / "Client" / "Python"))
-
 import distlog
 
-import checks
-import clusters
-import network
-import servers
-import web
-from checks import equal
+from harness import checks, clusters, servers
+from harness.checks import equal
+from harness.clients import web
+from harness.links import network
 
 check = checks.Checks()
 MANIFEST = (servers.REPOSITORY / "deploy" / "kubernetes" / "configmap.yaml").read_text()

@@ -8,23 +8,17 @@
 import contextlib
 import http.client
 import http.server
-import pathlib
 import sys
 import threading
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
 import grpc
 
-import browser
-import checks
-import logclient
-import servers
-import web
-from checks import equal, true
-from collector import Collector
-from stubs import status_pb2
+from harness import checks, servers
+from harness.checks import equal, true
+from harness.clients import browser, logclient, web
+from harness.clients.stubs import status_pb2
+from harness.operations.collector import Collector
 
 check = checks.Checks()
 PREFIX = "/tools/logs"

@@ -13,43 +13,16 @@ import signal
 import sys
 import threading
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
 import grpc
 from google.protobuf import json_format
-from prometheus_client.parser import text_string_to_metric_families
 
-import checks
-import clusters
-import connectcalls
-import servers
-import stubs
-import testclock
-import web
-from checks import equal, true, within
-from stubs import log_pb2, log_pb2_grpc
+from harness import checks, clusters, servers, testclock
+from harness.checks import equal, true, within
+from harness.clients import connectcalls, stubs, web
+from harness.clients.stubs import log_pb2, log_pb2_grpc
+from harness.operations.observations import HEALTH, lines, samples, value
 
 check = checks.Checks()
-HEALTH = ["--listen-health", "127.0.0.1:0"]
-
-
-def samples(server):
-    """The metrics of a server, as an independent parser reads them: {(name, labels): value}."""
-    text = web.ask(web.port(server, "health"), path="/metrics").body.decode()
-    found, names = {}, set()
-    for family in text_string_to_metric_families(text):
-        true(family.documentation and family.type != "unknown", f"{family.name} has no help or type")
-        true(family.name not in names, f"{family.name} occurs twice")
-        names.add(family.name)
-        for sample in family.samples:
-            key = (sample.name, tuple(sorted(sample.labels.items())))
-            true(key not in found, f"{key} occurs twice")
-            found[key] = sample.value
-    return found
-
-
-def value(found, name, **labels):
-    return found[name, tuple(sorted(labels.items()))]
 
 
 @check
@@ -113,10 +86,6 @@ def alarms_of_certificates_and_rules_are_raised(workspace):
     within(30, lambda: value(samples(suspended), "distlog_log_end_offset", log="default") == 1, "it has the new record")
     true("CLOCK" not in suspended.log(), "a false alarm about the clock")
     cluster.discard()
-
-
-def lines(server):
-    return [json.loads(line) for line in server.log().splitlines() if line.startswith("{")]
 
 
 @check

@@ -1,18 +1,14 @@
 """Settings that change while a server runs, revocation, and the alarms about files. Usage: reload_settings.py [check...]"""
 
-import pathlib
 import sys
-
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
 
 from cryptography import x509
 
-import checks
-import servers
-import sites
-from authority import DAY, Authority
-from checks import equal, true
-from sites import RULES, Site
+from harness import checks, servers
+from harness.checks import equal, true
+from harness.operations import sites
+from harness.operations.sites import RULES, Site
+from harness.security.authority import DAY, Authority
 
 check = checks.Checks()
 

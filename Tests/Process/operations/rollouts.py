@@ -5,29 +5,23 @@
 
 import contextlib
 import os
-import pathlib
 import shutil
 import signal
 import socket
 import subprocess
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import buckets
-import checks
-import clusters
-import health
-import servers
-import testclock
-from checks import HANG, equal, true, within
+from harness import checks, clusters, servers, testclock
+from harness.bucket import buckets
+from harness.checks import HANG, equal, true, within
+from harness.operations import healthports
 
 check = checks.Checks()
 HELD = "this server waits to stop, because the others would have no majority: "
 
 
 def start(workspace, *flags):
-    cluster = health.cluster(workspace, "--shutdown-hold", "1h", *flags).start()
+    cluster = healthports.cluster(workspace, "--shutdown-hold", "1h", *flags).start()
     cluster.leader()
     return cluster.await_followers()
 
@@ -84,7 +78,7 @@ def of_two_servers_that_are_to_stop_at_once_one_waits_and_a_whole_cluster_stops(
 
 @check
 def a_hold_ends_at_its_limit_and_without_a_majority_to_keep(workspace):
-    cluster = health.cluster(workspace, "--shutdown-hold", "1h")
+    cluster = healthports.cluster(workspace, "--shutdown-hold", "1h")
     down, brief, last = cluster.nodes
     brief.flags = [*brief.flags, "--shutdown-hold", "4s"]
     cluster.start().leader()
@@ -122,10 +116,10 @@ def no_voter_can_go_until_the_server_that_replaces_one_votes(workspace):
     cluster.leader()
     cluster.client("cluster", "remove", new.id, "--yes")
     new.start()
-    within(HANG, lambda: "[+]log ok\n[-]member: a learner" in health.why(new), "it has caught up, and is not ready")
+    within(HANG, lambda: "[+]log ok\n[-]member: a learner" in healthports.why(new), "it has caught up, and is not ready")
     hold(voter, "node1 has no vote yet")
     cluster.client("cluster", "promote", new.id)
-    within(HANG, lambda: health.page(new, "/readyz")[0] == 200, "it is ready")
+    within(HANG, lambda: healthports.page(new, "/readyz")[0] == 200, "it is ready")
     equal(exit_code(voter), 0, "exit code")
 
     extra = cluster.another()
@@ -133,7 +127,7 @@ def no_voter_can_go_until_the_server_that_replaces_one_votes(workspace):
     extra.flags = [*extra.flags, "--listen-health", f"127.0.0.1:{extra.health}"]
     voter.start()
     extra.start()
-    within(HANG, lambda: health.page(extra, "/readyz")[0] == 200, "a learner beside three voters is ready")
+    within(HANG, lambda: healthports.page(extra, "/readyz")[0] == 200, "a learner beside three voters is ready")
 
 
 @check

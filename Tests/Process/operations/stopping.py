@@ -15,20 +15,16 @@ import sys
 import threading
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
 import grpc
 
-import checks
-import datafolder
-import faults
-import servers
-import stubs
-from checks import equal, true, within
-from history import History, judge
-from kill_rounds import Producer, Reader
-from rawgrpc import Connection, message
-from stubs import Failure, health_pb2, health_pb2_grpc, log_pb2, log_pb2_grpc
+from harness import checks, servers
+from harness.checks import equal, true, within
+from harness.clients import stubs
+from harness.clients.history import History, judge
+from harness.clients.rawgrpc import Connection, message
+from harness.clients.stubs import Failure, health_pb2, health_pb2_grpc, log_pb2, log_pb2_grpc
+from harness.storage import datafolder, faults
+from harness.storage.killloads import Producer, Reader
 
 check = checks.Checks()
 LONG = 30

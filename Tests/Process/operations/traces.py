@@ -7,13 +7,10 @@
 
 import collections
 import contextlib
-import pathlib
 import secrets
 import subprocess
 import sys
 import time
-
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
 
 import grpc
 from opentelemetry import propagate
@@ -22,20 +19,14 @@ from opentelemetry.sdk.resources import Resource
 from opentelemetry.sdk.trace import SpanProcessor, TracerProvider
 from opentelemetry.trace import SpanKind
 
-import checks
-import clusters
-import faults
-import kafkas
-import rawgrpc
-import rawkafka
-import servers
-import stubs
-import testclock
-import web
-from checks import equal, true, within
-from collector import Collector, tree
-from observed import HEALTH, lines, samples, value
-from stubs import log_pb2, log_pb2_grpc
+from harness import checks, clusters, servers, testclock
+from harness.checks import equal, true, within
+from harness.clients import rawgrpc, stubs, web
+from harness.clients.stubs import log_pb2, log_pb2_grpc
+from harness.kafka import kafkas, rawkafka
+from harness.operations.collector import Collector, tree
+from harness.operations.observations import HEALTH, lines, samples, value
+from harness.storage import faults
 
 check = checks.Checks()
 PARENT = "b7ad6b7169203331"

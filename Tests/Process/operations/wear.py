@@ -12,7 +12,6 @@ import contextlib
 import http.client
 import json
 import os
-import pathlib
 import re
 import signal
 import socket
@@ -22,26 +21,17 @@ import sys
 import threading
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import authority
-import buckets
-import checks
-import clusters
-import gauges
-import kafkausers
-import passwords
-import rawgrpc
-import rawkafka
-import servers
-import testclock
-import web
-from checks import HANG, equal, true, within
-from consumer_groups import Group, step
-from logclient import Client, request
-from rawkafka import batch, error
-from stubs import log_pb2 as pb
-from stubs import log_pb2_grpc as rpc
+from harness import checks, clusters, servers, testclock
+from harness.bucket import buckets
+from harness.checks import HANG, equal, true, within
+from harness.clients import rawgrpc, web
+from harness.clients.logclient import Client, request
+from harness.clients.stubs import log_pb2 as pb, log_pb2_grpc as rpc
+from harness.kafka import kafkausers, rawkafka
+from harness.kafka.rawkafka import batch, error
+from harness.operations import gauges
+from harness.security import authority, passwords
+from harness.workers.groupcalls import Group, step
 
 check = checks.Checks()
 PORTS = ["--listen-http", "127.0.0.1:0", "--listen-kafka", "127.0.0.1:0", "--listen-health", "127.0.0.1:0"]

@@ -8,22 +8,15 @@ import concurrent.futures
 import functools
 import http.client
 import json
-import pathlib
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import checks
-import connectcalls
-import kafkas
-import servers
-import stubs
-import web
-from checks import HANG, equal, true, within
-from passwords import reason
-from queueworkers import Queue, client, done, end_after_crash, failed, put_off, record, refusal, rejected, values
-from stubs import log_pb2 as pb
-from stubs import log_pb2_grpc as rpc
+from harness import checks, servers
+from harness.checks import HANG, equal, true, within
+from harness.clients import connectcalls, stubs, web
+from harness.clients.stubs import log_pb2 as pb, log_pb2_grpc as rpc
+from harness.kafka import kafkas
+from harness.security.passwords import reason
+from harness.workers.queueworkers import Queue, client, done, end_after_crash, failed, put_off, record, refusal, rejected, values
 
 HOUR_MS = 3_600_000
 check = checks.Checks()

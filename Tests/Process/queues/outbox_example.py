@@ -14,14 +14,11 @@ import sys
 import tempfile
 from collections.abc import Iterator
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import checks
-import servers
-import sites
-from checks import equal, within
-from python_calls import connect, values
-from queue_examples import EXAMPLES, LIBRARY, running
+from harness import checks, loading, servers
+from harness.checks import equal, within
+from harness.clients.pythonlibrary import connect, values
+from harness.operations import sites
+from harness.workers.examplejobs import EXAMPLES, LIBRARY, running
 
 DRIVER = "psycopg[binary]>=3.2,<4"
 ROWS = 1500  # more than one pass of the example moves
@@ -62,7 +59,7 @@ def postgres() -> Iterator[str]:
 def each_row_becomes_one_job_after_a_kill_between_adding_and_deleting(server: sites.Site, address: str) -> None:
     packages = server.workspace.path / "packages"
     subprocess.run([sys.executable, "-m", "pip", "install", "--quiet", "--target", packages, DRIVER], check=True)
-    sys.path.append(str(packages))
+    loading.add(packages)
     import psycopg
 
     def relay() -> contextlib.AbstractContextManager[subprocess.Popen]:

@@ -7,22 +7,16 @@ DISTLOG_SCREENSHOTS names a folder for pictures. Its page-queue.png is the one i
 
 import json
 import os
-import pathlib
 import re
 import subprocess
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import browser
-import checks
-import servers
-import web
-from checks import HANG, equal, true
-from logclient import Client
-from page import until, visit
-from page_actions import LAPTOP, ODD, command, confirm, looks_right, press, show, sign_in
-from stubs import log_pb2 as pb, log_pb2_grpc as rpc
+from harness import checks, servers
+from harness.checks import HANG, equal, true
+from harness.clients import browser, web
+from harness.clients.logclient import Client
+from harness.clients.stubs import log_pb2 as pb, log_pb2_grpc as rpc
+from harness.clients.webconsole import LAPTOP, ODD, command, confirm, looks_right, press, show, sign_in, until, visit
 
 check = checks.Checks()
 HOUR_MS = 3_600_000

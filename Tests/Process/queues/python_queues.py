@@ -7,26 +7,18 @@ import asyncio
 import concurrent.futures
 import contextlib
 import datetime
-import pathlib
 import signal
 import sys
 import threading
 import unittest.mock
 from collections.abc import Callable, Iterator
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[3] / "Sources" / "Client" / "Python"))
-
-import checks
-import clusters
 import distlog
-import servers
-import testclock
-from checks import HANG, equal, true, within
 from distlog import Append, Client, DistlogError, Job, Record
-from python_calls import connect, values
-from python_client import raises
-from queue_examples import running
+from harness import checks, clusters, servers, testclock
+from harness.checks import HANG, equal, true, within
+from harness.clients.pythonlibrary import connect, raises, values
+from harness.workers.examplejobs import running
 
 HOUR = 3600
 LEASE = 3000  # the longest; it shows that nothing waits for a lease's end

@@ -7,17 +7,12 @@ import base64
 import contextlib
 import json
 import os
-import pathlib
 import signal
 import subprocess
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import checks
-import clusters
-import servers
-from checks import equal, next_line, true, within
+from harness import checks, clusters, servers
+from harness.checks import equal, next_line, true, within
 
 check = checks.Checks()
 
@@ -61,7 +56,7 @@ def lines(process, count):
 
 
 class Scripted:
-    """A worker of the Swift library. Tests/Python/scriptedworkers.py describes its lines."""
+    """A worker of the Swift library. Tests/Harness/harness/workers/scriptedworkers.py describes its lines."""
 
     def __init__(self, process):
         self.process, self.call, self.notes = process, None, []

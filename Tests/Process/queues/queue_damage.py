@@ -3,18 +3,15 @@
 queue_damage.py [CHECK ...]
 """
 
-import pathlib
 import re
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import checks
-import servers
-import sites
-from checks import HANG, equal, true, within
-from packing import MIB, alarms, alone, files, fill_and_pack, noise
-from queueworkers import Queue, done, failed, record, rejected, values
+from harness import checks, servers
+from harness.checks import HANG, equal, true, within
+from harness.operations import sites
+from harness.storage.packedlogs import MIB, alone, fill_and_pack, noise
+from harness.storage.packfiles import alarms, files
+from harness.workers.queueworkers import Queue, done, failed, record, rejected, values
 
 check = checks.Checks()
 

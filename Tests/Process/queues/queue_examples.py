@@ -3,43 +3,21 @@
     queue_examples.py [CHECK ...]
 """
 
-import contextlib
 import json
-import os
-import pathlib
 import re
 import signal
 import subprocess
 import sys
-from collections.abc import Iterator
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[3] / "Sources" / "Client" / "Python"))
-
-import checks
 import distlog
-import exampleworkers
-import kafkas
-import servers
-from checks import equal, true, within
-from python_calls import connect, values
+from harness import checks, servers
+from harness.checks import equal, true, within
+from harness.clients.pythonlibrary import connect, values
+from harness.kafka import kafkas
+from harness.workers import exampleworkers
+from harness.workers.examplejobs import EXAMPLES, running
 
-EXAMPLES = servers.REPOSITORY / "Examples/queues"
-LIBRARY = servers.REPOSITORY / "Sources/Client/Python"
 check = checks.Checks()
-
-
-@contextlib.contextmanager
-def running(server: servers.Server, *words: object, **variables: str) -> Iterator[subprocess.Popen]:
-    """Python with these arguments, as root's client of the server. It is killed at the end."""
-    root = server.workspace.certificate("root")
-    given = {"PATH": os.environ["PATH"], "PYTHONPATH": str(LIBRARY), "DISTLOG_SERVERS": server.address, "DISTLOG_CA": root.ca,
-             "DISTLOG_CERT": root.certificate, "DISTLOG_KEY": root.key, "DISTLOG_TIMEOUT": servers.CLIENT_TIMEOUT}
-    with subprocess.Popen([sys.executable, *map(str, words)], env=given | variables, stdout=subprocess.PIPE) as process:
-        try:
-            yield process
-        finally:
-            process.kill()
 
 
 @check

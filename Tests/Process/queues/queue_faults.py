@@ -7,22 +7,17 @@ import concurrent.futures
 import contextlib
 import json
 import os
-import pathlib
 import shutil
 import signal
 import subprocess
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import checks
-import clusters
-import kafkas
-import servers
-from checks import HANG, equal, true, within
-from passwords import reason
-from queueworkers import Queue, RefusedError, done, end_after_crash, failed, record, refusal, rejected, values
-from stubs import log_pb2 as pb
+from harness import checks, clusters, servers
+from harness.checks import HANG, equal, true, within
+from harness.clients.stubs import log_pb2 as pb
+from harness.kafka import kafkas
+from harness.security.passwords import reason
+from harness.workers.queueworkers import Queue, RefusedError, done, end_after_crash, failed, record, refusal, rejected, values
 
 check = checks.Checks()
 

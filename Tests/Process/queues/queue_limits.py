@@ -9,18 +9,13 @@ queue_limits.py [CHECK ...]
 import collections
 import concurrent.futures
 import json
-import pathlib
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import checks
-import clusters
-import servers
-from checks import HANG, equal, within
-from passwords import reason
-from queueworkers import Queue, done, record, values
-from stubs import log_pb2 as pb
+from harness import checks, clusters, servers
+from harness.checks import HANG, equal, within
+from harness.clients.stubs import log_pb2 as pb
+from harness.security.passwords import reason
+from harness.workers.queueworkers import Queue, done, record, values
 
 check = checks.Checks()
 BATCH = 10_000

@@ -6,22 +6,16 @@ queue_rights.py [CHECK ...]
 import concurrent.futures
 import functools
 import json
-import pathlib
-import runpy
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
+from harness import checks, servers
+from harness.checks import HANG, equal, within
+from harness.clients.stubs import log_pb2 as pb, log_pb2_grpc as rpc
+from harness.kafka import kafkas
+from harness.security.passwords import Administrator, User, reason, rule
+from harness.security.method_actions import METHODS, SERVICES
+from harness.workers.queueworkers import Queue, client, done, end_after_crash, record, refusal, rejected, values
 
-import checks
-import kafkas
-import servers
-from checks import HANG, equal, within
-from passwords import Administrator, User, reason, rule
-from queueworkers import Queue, client, done, end_after_crash, record, refusal, rejected, values
-from stubs import log_pb2 as pb
-from stubs import log_pb2_grpc as rpc
-
-TABLES = runpy.run_path(str(servers.REPOSITORY / "Tests/AttackTests/method_actions.py"))
 check = checks.Checks()
 
 
@@ -62,7 +56,7 @@ def each_method_needs_its_action_on_its_queue(cluster):
                     found.add("discard" if discards else method.name)
         return found
     implied = {"work": {"describe"}, "read": {"consume", "describe"}, "write": {"describe", "create"}}
-    needs = {method.name: TABLES["METHODS"].get(f"Queues/{method.name}", TABLES["SERVICES"]["Queues"]) for method in methods}
+    needs = {method.name: METHODS.get(f"Queues/{method.name}", SERVICES["Queues"]) for method in methods}
     needs["RedriveJobs"], needs["discard"] = ([action] for action in needs["RedriveJobs"])
     for action in "read", "write", "consume", "describe", "create", "configure", "truncate", "delete", "work":
         change(cluster, grant=[(action, queue.name)])

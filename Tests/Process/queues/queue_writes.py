@@ -2,87 +2,31 @@
 
 import concurrent.futures
 import json
-import pathlib
 import sys
 import time
-
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[3] / "Sources" / "Client" / "Python"))
 
 import confluent_kafka as confluent
 from grpc import StatusCode as Code
 
-import checks
 import distlog
-import kafkaclients
-import kafkas
-import python_client
-import servers
-import web
-from checks import HANG, equal, true, within
-from consumer_groups import Group, invalid, refused
-from dead_letters import Taker
-from kafka_compaction import read
-from logclient import Client, request
-from observed import HEALTH, samples
-from packfiles import await_cleaning
-from packing import FLAGS, MIB, noise, stored_bytes
-from rawkafka import error
-from stubs import expect, log_pb2 as pb, log_pb2_grpc as rpc
+from harness import checks, servers
+from harness.checks import HANG, equal, true, within
+from harness.clients import pythonlibrary, web
+from harness.clients.logclient import Client, request
+from harness.clients.stubs import expect, log_pb2 as pb, log_pb2_grpc as rpc
+from harness.kafka import kafkaclients, kafkas
+from harness.kafka.compactedtopics import read
+from harness.kafka.rawkafka import error
+from harness.operations.observations import HEALTH, samples
+from harness.storage.packedlogs import FLAGS, MIB, noise, stored_bytes
+from harness.storage.packfiles import await_cleaning
+from harness.workers.deadletters import Taker
+from harness.workers.groupcalls import Group, invalid, refused
+from harness.workers.queuecalls import Queue, job
 
 check = checks.Checks()
 RULES = "p, nobody, named, produce"
 YEAR = "365d"
-
-
-class Queue:
-    """A new queue with one worker. All calls go to a follower."""
-
-    def __init__(self, cluster, name, **config):
-        leader = cluster.leader()
-        self.node = next(node for node in cluster.nodes if node is not leader)
-        self.name, self.client, self.receipt, self.starts = name, Client(self.node), b"", 0
-        self.stub = rpc.QueuesStub(self.client.channel)
-        self.stub.CreateQueue(pb.CreateQueueRequest(queue=name, config=config), timeout=HANG)
-
-    def add(self, *jobs, suffix="", **fields):
-        return self.client.log.Produce(pb.ProduceRequest(log=self.name + suffix, records=jobs, **fields), timeout=HANG)
-
-    def work(self, **fields):
-        answer = self.stub.WorkQueue(pb.WorkQueueRequest(
-            queue=self.name, worker="w", instance=b"%d" % self.starts, receipt=self.receipt, lease_ms=600_000,
-            **fields), timeout=HANG)
-        self.receipt = answer.receipt
-        return [job.record for job in answer.jobs]
-
-    def take(self, most=1):
-        return within(HANG, lambda: self.work(max=most, wait_ms=1000), "a job comes")
-
-    def handle(self, count):
-        """Returns the values."""
-        values = []
-        while len(values) < count:
-            jobs = self.take(count - len(values))
-            values += [job.value for job in jobs]
-            self.work(results=[{"offset": job.offset} for job in jobs], leave=True)
-            self.receipt, self.starts = b"", self.starts + 1
-        return values
-
-    def stored(self):
-        return kafkaclients.stored(self.node, self.name)
-
-    def post(self, path, *lines, status=200, **headers):
-        answer = web.ask(self.node.http_port, "POST", f"/v1/{path}", "\n".join(map(json.dumps, lines)),
-                         {name.replace("_", "-"): value for name, value in headers.items()}, self.tls())
-        equal(answer.status, status, f"the status of {path} ({answer.body[:300]})")
-        return answer
-
-    def tls(self):
-        return web.context(self.node.workspace.certificate("root"))
-
-
-def job(value=b"v", **headers):
-    return pb.Record(value=value, headers=[{"name": f"distlog-{name}", "value": text.encode()} for name, text in headers.items()])
 
 
 def headers_of(record):
@@ -258,7 +202,7 @@ def the_python_library_waits_for_a_full_queue_and_gives_up_a_bad_job(cluster):
     queue = Queue(cluster, "tight", max_jobs=1)
     queue.add(job(b"first"))
     queue.client.produce("delays", b"1ms", b"soon", b"2ms")
-    with python_client.client(cluster) as library, concurrent.futures.ThreadPoolExecutor() as pool:
+    with pythonlibrary.client(cluster) as library, concurrent.futures.ThreadPoolExecutor() as pool:
         member = library.group("python", "delays", slots=1, max_attempts=1, dead_letter_log="given-up", stop="end")
         running = pool.submit(member.run, handle)
         try:

@@ -13,18 +13,13 @@ by byte.
 
 import argparse
 import json
-import pathlib
 import random
 import subprocess
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import checks
-import clusters
-import servers
-from cluster_kills import Load
-from history import judge
+from harness import checks, clusters, servers
+from harness.clients.history import judge
+from harness.clients.writeload import Load
 
 HEADER = 64
 

@@ -3,33 +3,18 @@
     cluster_doubt.py [name of a check...]
 """
 
-import pathlib
 import subprocess
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
 import grpc
 
-import checks
-import clusters
-import datafolder
-import servers
-from checks import equal, true, within
-from history import History, judge
-from stubs import log_pb2, log_pb2_grpc
+from harness import checks, clusters, servers
+from harness.checks import equal, true, within
+from harness.clients.history import History, judge
+from harness.clients.stubs import log_pb2, log_pb2_grpc
+from harness.storage.folderdamage import tear
 
 check = checks.Checks()
-
-
-def tear(node):
-    """Writes half a frame after the last one, as a power cut during a write leaves it."""
-    segment = datafolder.own_segments(node.data)[-1]
-    at, _, _, body = segment.frames()[-1]
-    octets = bytearray(segment.store.read_bytes())
-    end = at + datafolder.FRAME_HEADER + body
-    octets[end:end + 300] = octets[at:at + 40] + b"\x01" * 260
-    segment.store.write_bytes(octets)
 
 
 def two_of_three(workspace, start=clusters.Cluster.start):

@@ -4,19 +4,14 @@ removed the entries from the log.
     cluster_state.py [name of a check...]
 """
 
-import pathlib
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import checks
-import clusters
-import datafolder
-import servers
-from checks import equal, true, within
-from clusters import servers_of
-from history import History, judge
-from stubs import log_pb2
+from harness import checks, clusters, servers
+from harness.checks import equal, true, within
+from harness.clients.history import History, judge
+from harness.clients.stubs import log_pb2
+from harness.clusters import servers_of
+from harness.storage import datafolder
 
 FLAGS = ["--storage-segment-bytes", "1MiB", *clusters.CALM]
 check = checks.Checks()

@@ -9,19 +9,17 @@ import struct
 import sys
 from concurrent.futures import ThreadPoolExecutor
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
 import grpc
 
-import checks
-import crc32c
-import kafkas
-import rawkafka
-import servers
-from checks import equal, true, within
-from logclient import Client
-from packing import alarms, distlogd, files, is_converted, noise, sole_packs, stored_bytes
-from stubs import log_pb2 as pb
+from harness import checks, servers
+from harness.checks import equal, true, within
+from harness.clients.logclient import Client
+from harness.clients.stubs import log_pb2 as pb
+from harness.kafka import kafkas, rawkafka
+from harness.storage import crc32c
+from harness.storage.offlinetools import distlogd
+from harness.storage.packedlogs import is_converted, noise, stored_bytes
+from harness.storage.packfiles import alarms, files, sole_packs
 
 check = checks.Checks()
 PACK_SOON = ["--storage-pack-after", "1s"]

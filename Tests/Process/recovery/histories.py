@@ -4,28 +4,19 @@ histories.py [CHECK ...]
 """
 
 import base64
-import pathlib
-import re
 import shutil
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import checks
-import clusters
-import rawgrpc
-import servers
-import streams
-from checks import equal, true
-from cluster_doubt import tear
 from grpc import StatusCode as Code
-from logclient import Client, request
-from packing import distlogd
-from python_client import client as library
-from python_client import distlog, raises
-from stubs import expect, status_pb2
-from stubs import log_pb2 as pb
-from stubs import log_pb2_grpc as rpc
+import distlog
+from harness import checks, clusters, servers
+from harness.checks import equal, true
+from harness.clients import rawgrpc, streams
+from harness.clients.logclient import Client, request
+from harness.clients.pythonlibrary import client as library, raises
+from harness.clients.stubs import expect, log_pb2 as pb, log_pb2_grpc as rpc, status_pb2
+from harness.storage.folderdamage import tear
+from harness.storage.offlinetools import confirm, distlogd
 
 check = checks.Checks()
 FAILED = Code.FAILED_PRECONDITION
@@ -124,11 +115,6 @@ def go_on(node, kept, *abandoned):
     equal(client.in_order(*LOGS, position=new.position)[0], [])
     equal(client.produce("short", b"next", sequence=1, **kept.anonymous).offset, 1)
     return new
-
-
-def confirm(command, node):
-    cluster_id = re.search(r"cluster +(\S+)", (node.data / "identity").read_text())[1]
-    distlogd(command, node.data, "--confirm", cluster_id)
 
 
 @check

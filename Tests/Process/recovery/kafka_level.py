@@ -1,34 +1,29 @@
 """What Kafka's clients may store at feature level 6, which version 1.1 must understand, and after the upgrade."""
 
-import pathlib
 import sys
 import tarfile
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
 from grpc import StatusCode as Code
 
-import checks
-import released_formats
-import released_level_6
-import servers
-from checks import equal, true, within
-from kafka_compaction import AT_ONCE, read, settings, write
-from kafka_topics import SET, describe, edit, replace
-from kafkateam import heartbeat
-from logclient import Client
-from rawkafka import Record, batch, error
-from rawtransactions import Producer
-from stubs import expect, log_pb2, log_pb2_grpc
+from harness import checks, servers
+from harness.checks import equal, true, within
+from harness.clients.logclient import Client
+from harness.clients.stubs import expect, log_pb2, log_pb2_grpc
+from harness.kafka.compactedtopics import AT_ONCE, read, settings, write
+from harness.kafka.kafkateam import heartbeat
+from harness.kafka.rawkafka import Record, batch, error
+from harness.kafka.rawtransactions import Producer
+from harness.kafka.topicadmin import SET, describe, edit, replace
+from harness.storage import released_level_6, releasedfolders
 
 check = checks.Checks()
 
 
 @check
 def new_names_settings_timestamps_offsets_and_transactions_wait_for_level_7(workspace):
-    with tarfile.open(released_formats.FIXTURES / "level-6.tar.gz") as archive:
+    with tarfile.open(releasedfolders.FIXTURES / "level-6.tar.gz") as archive:
         archive.extractall(workspace.path)
-    server, client = released_formats.start(workspace, workspace.path / "data", 6)
+    server, client = releasedfolders.start(workspace, workspace.path / "data", 6)
     with released_level_6.kafka(server) as kafka:
         def outcomes():
             return [error(kafka.create("n" * 129)), error(kafka.create("__own")),
@@ -56,9 +51,9 @@ def new_names_settings_timestamps_offsets_and_transactions_wait_for_level_7(work
 
 @check
 def old_topics_keep_batches_only_after_a_change_at_level_7(workspace):
-    with tarfile.open(released_formats.FIXTURES / "level-6.tar.gz") as archive:
+    with tarfile.open(releasedfolders.FIXTURES / "level-6.tar.gz") as archive:
         archive.extractall(workspace.path / "batches")
-    server, client = released_formats.start(workspace, workspace.path / "batches" / "data", 6)
+    server, client = releasedfolders.start(workspace, workspace.path / "batches" / "data", 6)
     shown = {"early-topic": "uncompressed", "late-topic": "lz4", "zstd": "zstd", "log": "uncompressed"}
     with released_level_6.kafka(server) as kafka:
         def state(topic):
@@ -82,9 +77,9 @@ def old_topics_keep_batches_only_after_a_change_at_level_7(workspace):
 
 @check
 def old_compact_topics_keep_everything_until_their_policy_changes(workspace):
-    with tarfile.open(released_formats.FIXTURES / "level-6.tar.gz") as archive:
+    with tarfile.open(releasedfolders.FIXTURES / "level-6.tar.gz") as archive:
         archive.extractall(workspace.path / "compact")
-    server, client = released_formats.start(workspace, workspace.path / "compact" / "data", 6)
+    server, client = releasedfolders.start(workspace, workspace.path / "compact" / "data", 6)
     with released_level_6.kafka(server) as kafka:
         delays = {"cleanup.policy": "compact", "min.compaction.lag.ms": "700000", "delete.retention.ms": "90000000"}
         for topic, own in ("new", AT_ONCE), ("changed", AT_ONCE), ("slow", delays):

@@ -10,21 +10,16 @@ Clients would need hours to make that state, so it is written into the checkpoin
 # long: --divisor 1
 
 import argparse
-import pathlib
 import struct
 import sys
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
 from aiokafka.record.util import calc_crc32c
 
-import checks
-import clusters
-import servers
-import stubs
-from checks import equal, true, within
-from logclient import Client
+from harness import checks, clusters, servers
+from harness.checks import equal, true, within
+from harness.clients import stubs
+from harness.clients.logclient import Client
 
 check = checks.Checks()
 (raft,) = stubs.generate("raft_pb2")

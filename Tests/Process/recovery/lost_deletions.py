@@ -5,20 +5,17 @@
 
 # test:
 
-import pathlib
 import re
 import shutil
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import checks
-import clusters
-import servers
-from checks import equal, within
-from cluster_doubt import tear
-from logclient import Client, request
-from packing import FLAGS, MIB, alarms, await_cleaning, distlogd, files, noise
+from harness import checks, clusters, servers
+from harness.checks import equal, within
+from harness.clients.logclient import Client, request
+from harness.storage.folderdamage import tear
+from harness.storage.offlinetools import distlogd
+from harness.storage.packedlogs import FLAGS, MIB, noise
+from harness.storage.packfiles import alarms, await_cleaning, files
 
 check = checks.Checks()
 NO_ELECTION = [*FLAGS[:2], "--raft-election-timeout", "1h"]

@@ -1,21 +1,18 @@
 """A server has packs without compacted records, and an operator gives up the entries that have removed them."""
 
-import pathlib
 import random
 import re
 import shutil
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import checks
-import clusters
-import servers
-from checks import HANG, equal, within
-from cluster_doubt import tear
-from logclient import Client
-from packing import FLAGS, MIB, alarms, await_cleaning, distlogd, files
-from stubs import log_pb2 as pb
+from harness import checks, clusters, servers
+from harness.checks import HANG, equal, within
+from harness.clients.logclient import Client
+from harness.clients.stubs import log_pb2 as pb
+from harness.storage.folderdamage import tear
+from harness.storage.offlinetools import distlogd
+from harness.storage.packedlogs import FLAGS, MIB
+from harness.storage.packfiles import alarms, await_cleaning, files
 
 check = checks.Checks()
 # The server with the holes knows of the removals in the first log, that the second is compacted, and neither of the third.

@@ -10,14 +10,11 @@ import subprocess
 import sys
 import tempfile
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import checks
-import datafolder
-import servers
-import stubs
-from checks import equal, true
-from stubs import log_pb2, log_pb2_grpc
+from harness import checks, servers
+from harness.checks import equal, true
+from harness.clients import stubs
+from harness.clients.stubs import log_pb2, log_pb2_grpc
+from harness.storage import datafolder
 
 LONG = checks.HANG
 check = checks.Checks()

@@ -3,36 +3,23 @@
     old_states.py [CHECK ...]
 """
 
-import pathlib
 import signal
 import sys
 import threading
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
 import grpc
 from grpc import StatusCode as Code
 
-import checks
-import clusters
-import rawgrpc
-import servers
-from checks import equal, true, within
-from logclient import Client
-from packing import distlogd
-from python_client import client as library
-from stubs import expect, log_pb2 as pb, log_pb2_grpc as rpc
+from harness import checks, clusters, servers
+from harness.checks import equal, true, within
+from harness.clients import rawgrpc
+from harness.clients.logclient import Client
+from harness.clients.pythonlibrary import client as library
+from harness.clients.stubs import expect, log_pb2 as pb, log_pb2_grpc as rpc
+from harness.links.isolation import cut_off
+from harness.storage.offlinetools import distlogd
 
 check = checks.Checks()
-
-
-def cut_off(node):
-    """Restarts a server so that it refuses the other servers. Clients still reach it."""
-    node.terminate()
-    node.is_cut_off = True
-    usual = node.command
-    node.command = lambda: usual()[:-1] + [node.id]
-    node.start()
 
 
 @check

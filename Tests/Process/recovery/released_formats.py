@@ -10,113 +10,23 @@ Each archive in Tests/Fixtures/released has the folder, the backup, and what the
 # long: => level_0_opens_whole, level_9_opens_whole
 
 import argparse
-import json
-import pathlib
 import sys
-import tarfile
-
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
 
 from google.protobuf.json_format import MessageToDict, ParseDict
 
-import checks
-import released_level_6 as level_6
-import released_level_7 as level_7
-import released_level_8 as level_8
-import released_level_9 as level_9
-import servers
-from checks import equal, true, within
-from logclient import Client, request
-from packing import distlogd, files, is_converted
-from streams import Stream
-from stubs import log_pb2 as pb, log_pb2_grpc as rpc
-
-FIXTURES = servers.REPOSITORY / "Tests/Fixtures/released"
-CURSORS, NAMED_LOGS, STREAMS, PACKS, GROUPS, TRANSACTIONS, USERS, QUEUES = range(2, 10)  # the feature levels that brought them
-ADDITIONS = {TRANSACTIONS: level_7, USERS: level_8, QUEUES: level_9}  # what each level adds to the folder of the one before
-
-
-def unpack(name, folder):
-    """Returns what the release served from the archive."""
-    with tarfile.open(FIXTURES / f"{name}.tar.gz") as archive:
-        archive.extractall(folder)
-    return json.loads((folder / "content.json").read_text())
-
-
-def pack(name, folder, expected, *members):
-    (folder / "content.json").write_text(json.dumps(expected, indent=1))
-    with tarfile.open(FIXTURES / f"{name}.tar.gz", "x:gz") as archive:
-        for member in *members, "content.json":
-            archive.add(folder / member, member)
-
-
-def start(workspace, data, level, flags=()):
-    http = ["--listen-http", "127.0.0.1:0"] if level >= STREAMS else []
-    more = [*level_6.flags(workspace), *(level_8.FLAGS if level >= USERS else []), *flags] if level >= GROUPS else []
-    server = workspace.server("--storage-segment-bytes", "1MiB", *http, *more, data=data).start()
-    return server, Client(server)
-
-
-def content(server, client, level):
-    """The records, settings and cursors of all logs. Without sizes and ids, which packing and a restore change."""
-    found, unstable = {}, set()
-    for name in client.names()[0]:
-        info, stop = client.describe(name), {"stop": pb.STOP_END}
-        if info.HasField("open_transaction"):  # a read would wait for it
-            stop = {"stop": pb.STOP_OFFSET, "stop_offset": info.stable_offset}
-            unstable.add(name)
-        answers = client.stream(log=name, start=pb.START_EARLIEST, consistency=pb.READ_LINEARIZABLE, **stop)
-        records = [MessageToDict(record) for answer in answers for record in answer.records]
-        found[name] = {"records": records, "offsets": [info.start_offset, info.end_offset], "closed": info.closed,
-                       "config": MessageToDict(info.config)}
-        if level >= CURSORS:
-            cursors = client.cursors.ListCursors(pb.ListCursorsRequest(log=name), timeout=30).cursors
-            found[name]["cursors"] = [[each.name, each.next_offset, each.revision, each.metadata, each.updated_unix_nano]
-                                      for each in cursors]
-    logs = [name for name in found if name not in unstable] if unstable else ["*"]
-    order = [[log, offset] for log, offset, _ in client.in_order(*logs)[0]] if level >= NAMED_LOGS else []
-    state = level_6.content(server, client) if level >= GROUPS else {}
-    for since, addition in ADDITIONS.items():
-        state |= addition.content(server, client) if level >= since else {}
-    return {"logs": found, "order": order, "state": state}
-
-
-def restored_content(server, client, level):
-    found = content(server, client, level)
-    for group in found["state"].values():
-        for slot in group.get("slots", []):
-            del slot["state"]["epoch"]  # a restore takes new ones from the clock
-    return found
-
-
-def includes(found, expected, what):
-    """Later versions may have more fields."""
-    if isinstance(expected, dict) and isinstance(found, dict):
-        for key, value in expected.items():
-            includes(found.get(key), value, f"{what}: {key}")
-    elif isinstance(expected, list) and isinstance(found, list) and len(found) == len(expected):
-        for place, value in enumerate(expected):
-            includes(found[place], value, f"{what}[{place}]")
-    else:
-        equal(found, expected, what)
-
-
-def compare(found, expected, what):
-    equal(list(found["logs"]), list(expected["logs"]), f"the logs of {what}")
-    equal(found["order"], expected["order"], f"the order of all records of {what}")
-    equal(list(found["state"]), list(expected.get("state", {})), f"the groups and topics of {what}")
-    for name, group in expected.get("state", {}).items():
-        if name.endswith("-behind"):  # two of its logs have lost records, which 1.1.0 did not show
-            group["lost"] = "2"
-        elif name.endswith("-isolated"):  # nor did it name the oldest suspect
-            slot = group["slots"][0]
-            slot.update(log=group["config"]["logs"][0], offset=slot["state"]["position"], suspect=True)
-    includes(found["state"], expected.get("state", {}), what)
-    for name, log in expected["logs"].items():
-        now = found["logs"][name]
-        now["config"] = {key: now["config"].get(key) for key in log["config"]}  # later versions have more settings
-        for part in log:
-            true(now[part] == log[part], f"{part} of {name} in {what}: {str(now[part])[:250]}, not {str(log[part])[:250]}")
+from harness import checks, servers
+from harness.checks import equal, true, within
+from harness.clients.logclient import Client, request
+from harness.clients.streams import Stream
+from harness.clients.stubs import log_pb2 as pb, log_pb2_grpc as rpc
+from harness.storage import released_level_6 as level_6
+from harness.storage.offlinetools import distlogd
+from harness.storage.packedlogs import is_converted
+from harness.storage.packfiles import files
+from harness.storage.releasedfolders import (
+    ADDITIONS, CURSORS, FIXTURES, GROUPS, NAMED_LOGS, PACKS, STREAMS, TRANSACTIONS, close_segments, compare, content, pack,
+    restored_content, start, start_at_level, unpack,
+)
 
 
 def opens_whole(workspace, level):
@@ -199,19 +109,6 @@ def fill(server, client, level):
 
 def back_up(client, path):
     path.write_bytes(b"".join(chunk.data for chunk in rpc.ClusterStub(client.channel).Backup(pb.BackupRequest(), timeout=30)))
-
-
-def start_at_level(workspace, data, level):
-    server, client = start(workspace, data, level)
-    cluster = rpc.ClusterStub(client.channel)
-    within(30, lambda: cluster.GetStatus(pb.GetStatusRequest(), timeout=30).feature_level == level, f"the level is {level}")
-    return server, client
-
-
-def close_segments(client, count):
-    for _ in range(5 * count):
-        last = client.produce("busy", bytes(1 << 18)).offset
-    within(30, lambda: client.offsets("busy")[0] == last, "retention has deleted the others")
 
 
 def write_anew(workspace, level):

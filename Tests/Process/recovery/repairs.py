@@ -4,21 +4,18 @@
 """
 
 import os
-import pathlib
 import re
 import signal
 import subprocess
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import checks
-import clusters
-import servers
-from checks import equal, true, within
-from logclient import Client, request
-from packing import MIB, alone, distlogd, files, fill_and_pack
-from stubs import log_pb2
+from harness import checks, clusters, servers
+from harness.checks import equal, true, within
+from harness.clients.logclient import Client, request
+from harness.clients.stubs import log_pb2
+from harness.storage.offlinetools import distlogd
+from harness.storage.packedlogs import MIB, alone, fill_and_pack
+from harness.storage.packfiles import files
 
 check = checks.Checks()
 

@@ -4,28 +4,20 @@
 """
 
 import json
-import pathlib
 import shutil
 import subprocess
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
 import grpc
 
-import checks
-import clusters
-import servers
-from checks import equal, true, within
-from logclient import Client
-from packing import FLAGS, MIB, distlogd, files
+from harness import checks, servers
+from harness.checks import equal, true, within
+from harness.clients.logclient import Client
+from harness.storage.offlinetools import distlogd, single
+from harness.storage.packedlogs import MIB
+from harness.storage.packfiles import files
 
 check = checks.Checks()
-
-
-def single(workspace, *flags):
-    cluster = clusters.Cluster(workspace, count=1, expected=1, seeds=1, flags=[*FLAGS, *flags]).start()
-    return cluster, cluster.nodes[0], Client(cluster.leader(60))
 
 
 def backed_up(workspace):

@@ -24,20 +24,16 @@ import sys
 import threading
 import types
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
 import grpc
 
-import checks
-import clusters
-import kafkas
-import passwords
-import servers
-import stubs
-from history import History, judge
-from logclient import Client
-from streams import Stream
-from stubs import log_pb2, log_pb2_grpc
+from harness import checks, clusters, servers
+from harness.clients import stubs
+from harness.clients.history import History, judge
+from harness.clients.logclient import Client
+from harness.clients.streams import Stream
+from harness.clients.stubs import log_pb2, log_pb2_grpc
+from harness.kafka import kafkas
+from harness.security import passwords
 
 check = checks.Checks()
 SMALL_SEGMENTS = ["--storage-segment-bytes", "1MiB"]

@@ -11,22 +11,17 @@ import argparse
 import importlib
 import json
 import os
-import pathlib
 import re
 import subprocess
 import sys
 from unittest import mock
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import checks
-import clusters
-import servers
-from checks import equal, true
-from compacted_reads import LOGS, Model
-from consumer_groups import Group
-from logclient import Client
-from stubs import log_pb2 as pb
+from harness import checks, clusters, loading, servers
+from harness.checks import equal, true
+from harness.clients.logclient import Client
+from harness.clients.stubs import log_pb2 as pb
+from harness.storage.compactionmodel import LOGS, Model
+from harness.workers.groupcalls import Group
 
 check = checks.Checks()
 PLAIN = ["s-inner", "s-edges", "s-gone"]
@@ -36,8 +31,8 @@ def released_library(folder):
     commit = re.search(r"^1\.1\.0 +(\w+)", (servers.REPOSITORY / "scripts/versions.txt").read_text(), re.M)[1]
     archive = subprocess.check_output(["git", "archive", f"{commit}:Sources/Client/Python", "distlog"], cwd=servers.REPOSITORY)
     subprocess.run(["tar", "-x", "-C", folder], input=archive, check=True)
-    sys.path.insert(0, str(folder))
-    # Imported tests have loaded the current library.
+    loading.prefer(folder)
+    # The harness has loaded the current library.
     for name in [name for name in sys.modules if name.split(".")[0] == "distlog"]:
         del sys.modules[name]
     library = importlib.import_module("distlog")

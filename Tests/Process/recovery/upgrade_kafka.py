@@ -10,22 +10,18 @@ FOLDER has `distlogd` of 1.1.0; `make old VERSION=1.1.0` builds it and prints th
 import argparse
 import concurrent.futures
 import os
-import pathlib
 import sys
 import threading
 from unittest import mock
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import checks
-import kafkas
-import servers
-from checks import equal, true, within
-from clusters import servers_of
-from kafka_failover import GROUP, MAX_UNANSWERED, PARTITIONS, TOPIC, Group, Writer, committed, judge
-from kafka_topics import SET, edit
-from packing import distlogd
-from rawkafka import CODECS, VERSIONS, batches, error, header
+from harness import checks, servers
+from harness.checks import equal, true, within
+from harness.clusters import servers_of
+from harness.kafka import kafkas
+from harness.kafka.failoverloads import GROUP, MAX_UNANSWERED, PARTITIONS, TOPIC, Group, Writer, committed, judge
+from harness.kafka.rawkafka import CODECS, VERSIONS, batches, error, header
+from harness.kafka.topicadmin import SET, edit
+from harness.storage.offlinetools import distlogd
 
 check = checks.Checks()
 # The newest that 1.1.0 serves.

@@ -10,18 +10,14 @@ import os
 import pathlib
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import checks
-import clusters
-import ext4
-import servers
-from checks import equal, true, within
-from cluster_full_disks import Load
-from history import judge
-from logclient import Client
-from smalldisks import LONG, MIB, small_disks
-from stubs import log_pb2
+from harness import checks, clusters, servers
+from harness.checks import equal, true, within
+from harness.clients.history import judge
+from harness.clients.logclient import Client
+from harness.clients.stubs import log_pb2
+from harness.storage import ext4
+from harness.storage.fulldiskload import Load
+from harness.storage.smalldisks import LONG, MIB, small_disks
 
 check = checks.Checks()
 

@@ -11,18 +11,13 @@ import argparse
 import itertools
 import json
 import os
-import pathlib
 import sys
 from unittest import mock
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import checks
-import servers
-import streams
-import web
-from checks import equal
-from streams import JSON, Stream
+from harness import checks, servers
+from harness.checks import equal
+from harness.clients import streams, web
+from harness.clients.streams import JSON, Stream
 
 check = checks.Checks()
 

@@ -8,29 +8,19 @@ import base64
 import contextlib
 import http.client
 import json
-import pathlib
 import signal
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import changelines
-import checks
-import connectcalls
-import kafkas
-import kafkausers
-import passwords
-import rawkafka
-import rawtransactions
-import servers
-import stubs
-import testclock
-from checks import HANG, equal, true, within
 from google.protobuf import json_format
-from logclient import Client
-from passwords import Administrator, reason, rule
-from rawkafka import error
-from stubs import log_pb2 as pb
+from harness import checks, servers, testclock
+from harness.checks import HANG, equal, true, within
+from harness.clients import connectcalls, stubs
+from harness.clients.logclient import Client
+from harness.clients.stubs import log_pb2 as pb
+from harness.kafka import kafkas, kafkausers, rawkafka, rawtransactions
+from harness.kafka.rawkafka import error
+from harness.security import changelines, passwords
+from harness.security.passwords import Administrator, reason, rule
 
 check = checks.Checks()
 METHODS = {method.name: method for service in pb.DESCRIPTOR.services_by_name.values() for method in service.methods}

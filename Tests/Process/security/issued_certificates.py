@@ -1,23 +1,19 @@
 """Certificates as cert-manager and Vault issue them. Usage: issued_certificates.py [check...]"""
 
 import concurrent.futures
-import pathlib
 import socket
 import ssl
 import sys
-
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
 
 import grpc
 from cryptography import x509
 from cryptography.hazmat.primitives.asymmetric import ec
 
-import checks
-import servers
-import stubs
-from authority import BOTH, DAY, Authority
-from checks import equal, true
-from sites import LOOPBACK, Site, intermediate, leaf, put
+from harness import checks, servers
+from harness.checks import equal, true
+from harness.clients import stubs
+from harness.operations.sites import LOOPBACK, Site, intermediate, leaf, put
+from harness.security.authority import BOTH, DAY, Authority
 
 check = checks.Checks()
 

@@ -2,7 +2,6 @@
 
 import http.server
 import json
-import pathlib
 import ssl
 import sys
 import threading
@@ -10,47 +9,15 @@ import time
 import urllib.request
 import uuid
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import grpc
-import jwt
 from cryptography.hazmat.primitives.asymmetric import ec, rsa
 
-import checks
-import clusters
-import servers
-import stubs
-from authority import Authority
-from checks import equal, true, within
-from sites import RULES, Site
-from stubs import log_pb2, log_pb2_grpc
+from harness import checks, clusters, servers
+from harness.checks import equal, true, within
+from harness.operations.sites import RULES, Site
+from harness.security.authority import Authority
+from harness.security.issuers import CLAIMS, Key, key_set, who
 
 check = checks.Checks()
-CLAIMS = {"auth.jwt.issuer": "idp", "auth.jwt.audience": "log"}
-
-
-class Key:
-    def __init__(self, name, algorithm="ES256", private=None, **members):
-        self.private = private or ec.generate_private_key(ec.SECP256R1())
-        public = jwt.get_algorithm_by_name(algorithm).to_jwk(self.private.public_key(), as_dict=True)
-        self.public = {**public, "kid": name, "alg": algorithm, **members}
-
-    def token(self, **claims):
-        claims = {"iss": "idp", "aud": "log", "sub": "alice", "exp": int(time.time()) + 900, **claims}
-        return jwt.encode(claims, self.private, self.public["alg"], {"kid": self.public["kid"]})
-
-
-def key_set(*keys):
-    return json.dumps({"keys": [key.public for key in keys]}, indent=1)
-
-
-def who(site, token):
-    with stubs.channel(site.address, site.workspace.certificate("nobody")) as channel:
-        try:
-            return log_pb2_grpc.AccessStub(channel).WhoAmI(
-                log_pb2.WhoAmIRequest(), timeout=30, metadata=[("authorization", f"Bearer {token}")]).subject
-        except grpc.RpcError as error:
-            return error.code().name
 
 
 class Provider(http.server.HTTPServer):

@@ -1,29 +1,21 @@
 """Clients in other networks: their own certificate, each port's authentication, and plain text. Usage: networks.py [check...]"""
 
 import os
-import pathlib
 import socket
 import ssl
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
 from cryptography import x509
 from cryptography.hazmat.primitives.asymmetric import rsa
 
-import browser
-import checks
-import clusters
-import kafkas
-import network
-import rawkafka
-import servers
-import stubs
-import web
-from authority import DAY, Authority
-from checks import equal, true
-from sites import RULES, Site, intermediate, leaf, put
-from stubs import log_pb2, log_pb2_grpc
+from harness import checks, clusters, servers
+from harness.checks import equal, true
+from harness.clients import browser, stubs, web
+from harness.clients.stubs import log_pb2, log_pb2_grpc
+from harness.kafka import kafkas, rawkafka
+from harness.links import network
+from harness.operations.sites import RULES, Site, intermediate, leaf, put
+from harness.security.authority import DAY, Authority
 
 check = checks.Checks()
 PUBLIC = Authority("public CA")

@@ -9,20 +9,15 @@ import signal
 import sys
 import types
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 
-import authority
-import checks
-import clusters
-import servers
-import sites
-import testclock
-from authority import DAY, Authority, replace
-from checks import equal, true, within
-from sites import RULES, Site
+from harness import checks, clusters, servers, testclock
+from harness.checks import equal, true, within
+from harness.operations import sites
+from harness.operations.sites import RULES, Site
+from harness.security import authority
+from harness.security.authority import DAY, Authority, replace
 
 check = checks.Checks()
 LEARNED = "another server has a newer revocation list"

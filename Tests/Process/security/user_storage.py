@@ -4,23 +4,16 @@ user_storage.py [CHECK ...]
 """
 
 import errno
-import pathlib
 import shutil
 import subprocess
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import checks
-import clusters
-import ext4
-import faults
-import passwords
-import servers
-import testclock
-from checks import HANG, equal, true, within
-from passwords import Administrator, User, reason, rule
-from smalldisks import MIB, small_disks
+from harness import checks, clusters, servers, testclock
+from harness.checks import HANG, equal, true, within
+from harness.security import passwords
+from harness.security.passwords import Administrator, User, reason, rule
+from harness.storage import ext4, faults
+from harness.storage.smalldisks import MIB, small_disks
 
 check = checks.Checks()
 

@@ -4,22 +4,16 @@ users.py [CHECK ...]
 """
 # test:
 
-import pathlib
 import re
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import checks
-import clusters
-import passwords
-import rawgrpc
-import testclock
-import web
-from checks import HANG, equal, true
-from logclient import Client, request
-from passwords import Administrator, User, reason, rule
-from stubs import log_pb2 as pb
+from harness import checks, clusters, testclock
+from harness.checks import HANG, equal, true
+from harness.clients import rawgrpc, web
+from harness.clients.logclient import Client, request
+from harness.clients.stubs import log_pb2 as pb
+from harness.security import passwords
+from harness.security.passwords import Administrator, User, reason, rule
 
 check = checks.Checks()
 RULES = "p, user:twin, from-file, describe\np, operator, *, cluster.admin\n"

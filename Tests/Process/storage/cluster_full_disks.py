@@ -17,60 +17,24 @@ import argparse
 import contextlib
 import json
 import os
-import pathlib
 import random
 import sys
-import threading
 import time
-
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
 
 import grpc
 
-import checks
-import clusters
-import ext4
-import logclient
-import maintenance
-import servers
-import stubs
-from checks import true, within
-from history import History, judge
-from logclient import Client
-from smalldisks import FullDisk
-from stubs import log_pb2, log_pb2_grpc
+from harness import checks, clusters, maintenance, servers
+from harness.checks import true, within
+from harness.clients import logclient, stubs
+from harness.clients.history import judge
+from harness.clients.logclient import Client
+from harness.clients.stubs import log_pb2, log_pb2_grpc
+from harness.storage import ext4
+from harness.storage.fulldiskload import Load
+from harness.storage.smalldisks import FullDisk
 
 MIB = 1 << 20
 RESUMED_WITHIN = 5.0  # seconds, in a benchmark
-
-
-class Load:
-    """An idempotent producer that retries while disks are full."""
-
-    def __init__(self, cluster):
-        self.history, self.stop, self.problem = History(), threading.Event(), None
-        self.producer = clusters.Producer(cluster, "p", self.history)
-        self.producer.also_retried.add("DISK_FULL")
-        self.thread = threading.Thread(target=self._run, daemon=True)
-        self.thread.start()
-
-    def _run(self):
-        try:
-            while not self.stop.is_set():
-                self.producer.produce(3, 1000, within=120)
-        except Exception as error:
-            self.problem = f"{error}"
-
-    def count(self):
-        if self.problem:
-            raise AssertionError(self.problem)
-        return len(self.history.acknowledged)
-
-    def finish(self):
-        self.stop.set()
-        self.thread.join(60)
-        self.producer.close()
-        checks.equal(self.problem, None, "problem of the producer")
 
 
 def serves_reads(node):

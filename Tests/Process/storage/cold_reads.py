@@ -2,32 +2,24 @@
 
 import concurrent.futures
 import contextlib
-import pathlib
 import struct
 import sys
 from collections.abc import Iterator
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
 import confluent_kafka as confluent
 import grpc
 
-import checks
-import clusters
-import kafkaclients
-import kafkas
-import passwords
-import servers
-import stubs
-import testclock
-import web
-from checks import HANG, equal, true, within
-from kafkaclients import stored
-from logclient import Client, request
-from loopguard import LoopGuard
-from packfiles import await_cleaning, sole_packs
-from packing import crc32c
-from stubs import log_pb2 as pb, log_pb2_grpc as rpc
+from harness import checks, clusters, servers, testclock
+from harness.checks import HANG, equal, true, within
+from harness.clients import stubs, web
+from harness.clients.logclient import Client, request
+from harness.clients.stubs import log_pb2 as pb, log_pb2_grpc as rpc
+from harness.kafka import kafkaclients, kafkas
+from harness.kafka.kafkaclients import stored
+from harness.security import passwords
+from harness.storage.loopguard import LoopGuard
+from harness.storage.packedlogs import crc32c
+from harness.storage.packfiles import await_cleaning, sole_packs
 
 check = checks.Checks()
 SMALL_FILES = ["--storage-segment-bytes", "1MiB"]

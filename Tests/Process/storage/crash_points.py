@@ -4,7 +4,7 @@ a power cut between its calls.
     crash_points.py [--points N | --every] [--seed S]
 
 The server creates its folder, accepts records, starts segments, removes old ones by retention and stops, while the
-library in Tests/Faults writes a journal. Then, for points between two calls, the content of the disk after a power cut
+library in Tests/Support/Faults writes a journal. Then, for points between two calls, the content of the disk after a power cut
 is computed, and a server is started on it. It must start, have everything that was acknowledged before that point,
 accept a record, and close with an index for each store. --every: each point around creating, renaming, truncating and
 removing files.
@@ -15,24 +15,18 @@ removing files.
 import argparse
 import collections
 import os
-import pathlib
 import random
 import shutil
 import sys
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import checks
-import datafolder
-import faults
-import powercut
-import servers
-import stubs
-from checks import equal, true, within
-from history import History, judge
-from kill_rounds import Producer, Reader
-from stubs import log_pb2, log_pb2_grpc
+from harness import checks, servers
+from harness.checks import equal, true, within
+from harness.clients import stubs
+from harness.clients.history import History, judge
+from harness.clients.stubs import log_pb2, log_pb2_grpc
+from harness.storage import datafolder, faults, powercut
+from harness.storage.killloads import Producer, Reader
 
 LONG = 30
 ROUTINE = ("write", "sync")  # most calls in a journal

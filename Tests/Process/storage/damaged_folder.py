@@ -13,22 +13,18 @@ effect.
 
 import argparse
 import collections
-import pathlib
 import random
 import re
 import shutil
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
 import grpc
 
-import checks
-import datafolder
-import servers
-import stubs
-from checks import equal, true
-from stubs import log_pb2, log_pb2_grpc
+from harness import checks, servers
+from harness.checks import equal, true
+from harness.clients import stubs
+from harness.clients.stubs import log_pb2, log_pb2_grpc
+from harness.storage import datafolder
 
 LONG = 30
 DAMAGED = re.compile(r"distlogd: (\S+) is damaged at byte (\d+) \(offset (\d+)\): ")

@@ -11,22 +11,19 @@ after each deletion. ext4 needs root, tmpfs a user namespace; without, the scrip
 
 import argparse
 import contextlib
-import pathlib
 import sys
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
 import grpc
 
-import checks
-import ext4
-import kafkas
-import stubs
-from checks import equal, true, within
-from logclient import Client, request
-from smalldisks import LONG, MIB, small_disks
-from stubs import log_pb2
+from harness import checks
+from harness.checks import equal, true, within
+from harness.clients import stubs
+from harness.clients.logclient import Client, request
+from harness.clients.stubs import log_pb2
+from harness.kafka import kafkas
+from harness.storage import ext4
+from harness.storage.smalldisks import LONG, MIB, small_disks
 
 check = checks.Checks()
 

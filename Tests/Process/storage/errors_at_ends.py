@@ -18,41 +18,14 @@ import pathlib
 import random
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
+from harness import checks, servers
+from harness.checks import equal, true, within
+from harness.clients import stubs
+from harness.storage import faults, powercut
+from harness.storage.faultyfolder import FENCED_WITHIN, LONG, Folder, Options, join_producers, load, numbers
 
-import checks
-import faults
-import powercut
-import servers
-import stubs
-from checks import equal, true, within
-from disk_errors import FENCED_WITHIN, Folder, numbers
-
-LONG = 30
 ALL = (faults.WRITE | faults.SYNC | faults.RENAME | faults.UNLINK | faults.TRUNCATE | faults.OPEN | faults.MAP
        | faults.RESERVE)
-
-
-class Options:
-    """The options that `Folder` needs."""
-
-    def __init__(self, seed):
-        self.seed, self.segment, self.kind = seed, "1MiB", ""
-
-
-def load(folder, count):
-    """Writes some records, and leaves others in flight."""
-    before = folder.acknowledged()
-    for producer in folder.producers:
-        producer.start(folder.server, folder.credentials)
-    within(LONG, lambda: folder.acknowledged() >= before + count, f"{count} acknowledgements")
-
-
-def join_producers(folder):
-    for producer in folder.producers:
-        producer.thread.join(LONG)
-        true(not producer.thread.is_alive(), f"{producer.name} has no final status")
-        true(producer.problem is None, producer.problem)
 
 
 def check_error_report(folder, code, said):

@@ -26,19 +26,15 @@ import random
 import sys
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
 import grpc
 
-import checks
-import datafolder
-import ext4
-import servers
-import stubs
-from checks import equal, true, within
-from history import History, judge
-from kill_rounds import Producer, Reader
-from stubs import health_pb2, health_pb2_grpc, log_pb2, log_pb2_grpc
+from harness import checks, servers
+from harness.checks import equal, true, within
+from harness.clients import stubs
+from harness.clients.history import History, judge
+from harness.clients.stubs import health_pb2, health_pb2_grpc, log_pb2, log_pb2_grpc
+from harness.storage import datafolder, ext4
+from harness.storage.killloads import Producer, Reader
 
 MIB = 1 << 20
 LONG = 30

@@ -2,7 +2,7 @@
 
     interrupted_calls.py [--records 3000] [--seed S]
 
-The library in Tests/Faults first lets every second write do only half of its first buffer. Then every third, and then
+The library in Tests/Support/Faults first lets every second write do only half of its first buffer. Then every third, and then
 every second call that writes, syncs, truncates or reserves space ends with EINTR. Meanwhile new segments are started.
 No record may be refused, and the next start must have all acknowledged records. This is rule 38.
 """
@@ -11,17 +11,12 @@ No record may be refused, and the next start must have all acknowledged records.
 
 import argparse
 import errno
-import pathlib
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import checks
-import faults
-import servers
-from checks import equal, true
-from disk_errors import Folder
-from errors_at_ends import Options, join_producers, load
+from harness import checks, servers
+from harness.checks import equal, true
+from harness.storage import faults
+from harness.storage.faultyfolder import Folder, Options, join_producers, load
 
 INTERRUPTIBLE = faults.WRITE | faults.SYNC | faults.TRUNCATE | faults.RESERVE
 ROWS = (

@@ -2,7 +2,7 @@
 
     no_fallocate.py
 
-On a full disk, a write to a hole in a mapped file causes SIGBUS. The library in Tests/Faults returns EOPNOTSUPP for
+On a full disk, a write to a hole in a mapped file causes SIGBUS. The library in Tests/Support/Faults returns EOPNOTSUPP for
 each fallocate. Then each index must use as much space on the disk as its size. `full_disk.py --disk ext3` fills a real
 file system of this kind, if it can be mounted. This is rule 37.
 """
@@ -10,15 +10,11 @@ file system of this kind, if it can be mounted. This is rule 37.
 # ci: => no_fallocate
 
 import errno
-import pathlib
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import checks
-import faults
-import servers
-from checks import equal, true
+from harness import checks, servers
+from harness.checks import equal, true
+from harness.storage import faults
 
 
 def main():

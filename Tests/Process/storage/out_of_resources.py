@@ -2,7 +2,7 @@
 
     out_of_resources.py [--what open|mmap|fallocate] [--calls 1-5,12 | --calls 1-50] [--once] [--seed S]
 
-The library in Tests/Faults returns EMFILE for open, ENOMEM for mmap or ENOSPC for fallocate, at call number k below the
+The library in Tests/Support/Faults returns EMFILE for open, ENOMEM for mmap or ENOSPC for fallocate, at call number k below the
 data folder and, without --once, at all later ones. Either the server does not start, with exit code 74 and a message
 that names the file. Or it starts: then writes that need the resource are refused with the reason, reads work, and
 writes succeed after the resource is available again, without a restart. The server must not crash
@@ -22,19 +22,16 @@ import random
 import sys
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
 import grpc
 
-import checks
-import faults
-import servers
-import stubs
-from checks import equal, true
-from disk_errors import numbers
-from history import History, judge
-from kill_rounds import Producer, Reader
-from stubs import health_pb2, health_pb2_grpc, log_pb2, log_pb2_grpc
+from harness import checks, servers
+from harness.checks import equal, true
+from harness.clients import stubs
+from harness.clients.history import History, judge
+from harness.clients.stubs import health_pb2, health_pb2_grpc, log_pb2, log_pb2_grpc
+from harness.storage import faults
+from harness.storage.faultyfolder import numbers
+from harness.storage.killloads import Producer, Reader
 
 LONG = 30
 LOAD = 20_000  # records within which call k should occur; rounds without it are counted

@@ -9,7 +9,6 @@ import base64
 import json
 import os
 import pathlib
-import random
 import re
 import signal
 import struct
@@ -19,71 +18,18 @@ import tarfile
 import threading
 import timeit
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
 import grpc
-import zstandard
 from grpc import StatusCode as Code
 
-import checks
-import clusters
-import servers
-from checks import equal, true, within
-from logclient import Client, request
-from packfiles import alarms, await_cleaning, await_packing, files, sole_packs
-from stubs import expect, log_pb2 as pb, log_pb2_grpc as rpc
+from harness import checks, clusters, servers
+from harness.checks import equal, true, within
+from harness.clients.logclient import Client, request
+from harness.clients.stubs import expect, log_pb2 as pb, log_pb2_grpc as rpc
+from harness.storage.offlinetools import distlogd
+from harness.storage.packedlogs import FLAGS, MIB, alone, crc32c, fill_and_pack, noise, spoil, stored_bytes
+from harness.storage.packfiles import alarms, await_cleaning, await_packing, files, sole_packs
 
 check = checks.Checks()
-FLAGS = ["--storage-segment-bytes", "1MiB", *clusters.CALM]
-MIB = 1 << 20
-
-
-def stored_bytes(server):
-    """Size of packs and closed segments. The open one has reserved space."""
-    try:
-        return sum(path.stat().st_size for path in files(server, "*.store")[:-1] + files(server, "*.pack"))
-    except FileNotFoundError:
-        return stored_bytes(server)
-
-
-def distlogd(*words, code=0):
-    done = subprocess.run([servers.program("distlogd"), *map(str, words)], capture_output=True, text=True, timeout=120,
-                          stdin=subprocess.DEVNULL)
-    equal(done.returncode, code, f"exit code of distlogd {words[0]} ({done.stderr[-300:]})")
-    return done.stderr if words[0] == "recover" else done.stdout
-
-
-def crc32c(data):
-    crc = 0xFFFFFFFF
-    for byte in data:
-        crc ^= byte
-        for _ in range(8):
-            crc = crc >> 1 ^ 0x82F63B78 * (crc & 1)
-    return crc ^ 0xFFFFFFFF
-
-
-def noise(size, seed=0):
-    """Bytes that keep their size in a pack."""
-    return random.Random(seed).randbytes(size)
-
-
-def is_converted(server):
-    """Whether all closed segments are packs of format 2."""
-    try:
-        heads = [path.read_bytes()[:9] for path in files(server, "*.pack")]
-    except FileNotFoundError:
-        return False
-    return len(files(server, "*.store")) == 1 and {(head[:4], head[8]) for head in heads} == {(b"DLPK", 2)}
-
-
-def spoil(path, text, count=None):
-    """Writes SPOILED over `text`, or into the compressed blocks that have it."""
-    data = bytearray(path.read_bytes())
-    places = [found.start() for found in re.finditer(re.escape(zstandard.FRAME_HEADER), data)
-              if text in zstandard.ZstdDecompressor().decompressobj().decompress(data[found.start():])]
-    for place in (places or [found.start() for found in re.finditer(text, data)])[:count]:
-        data[place:place + 7] = b"SPOILED"
-    path.write_bytes(data)
 
 
 def value(number):
@@ -361,23 +307,6 @@ def a_follower_serves_no_record_whose_deletion_was_acknowledged(workspace):
         writer.truncate("default", start)
         begin = {"start": pb.START_TIMESTAMP, "start_timestamp_unix_nano": 1} if start % 2 else {}
         equal(reader.read("", consistency=pb.READ_LINEARIZABLE, **begin), [b"x"], f"the records from {start} on")
-
-
-def alone(workspace, *names, wrapper=()):
-    """A cluster of one server, with these logs and a busy one."""
-    cluster = clusters.Cluster(workspace, count=1, expected=1, seeds=1, flags=FLAGS)
-    cluster.nodes[0].wrapper += wrapper
-    client = Client(cluster.start().leader(60))
-    for name in names:
-        client.create(name)
-    client.create("busy", retention_records=1)
-    return cluster, cluster.nodes[0], client
-
-
-def fill_and_pack(node):
-    for _ in range(20):
-        Client(node).produce("busy", bytes(MIB // 4))
-    await_cleaning([node])
 
 
 @check

@@ -19,23 +19,16 @@ This shows that it would find one.
 # long: --cuts ${DISTLOG_POWER_CUTS:-4} --seed ${DISTLOG_FAULT_SEED:-1} --disk ext4 --control => control
 
 import argparse
-import pathlib
 import random
 import sys
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
 import grpc
 
-import checks
-import datafolder
-import ext4
-import faults
-import powercut
-import servers
-from history import History, judge
-from kill_rounds import Producer, Reader
+from harness import checks, servers
+from harness.clients.history import History, judge
+from harness.storage import datafolder, ext4, faults, powercut
+from harness.storage.killloads import Producer, Reader
 
 LONG = 30  # seconds
 CUTS_A_FOLDER = 10  # then a new folder, because each check reads the whole log
@@ -54,7 +47,7 @@ def flags(options):
 
 
 class ModelDisk:
-    """The disk that is computed from the journal of Tests/Faults."""
+    """The disk that is computed from the journal of Tests/Support/Faults."""
 
     delay = 2_000_000  # duration of a sync in nanoseconds; a cut must hit writes that are not synced yet
 

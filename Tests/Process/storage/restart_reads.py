@@ -17,13 +17,10 @@ import pathlib
 import sys
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import checks
-import datafolder
-import servers
-import stubs
-from stubs import log_pb2, log_pb2_grpc
+from harness import checks, servers
+from harness.clients import stubs
+from harness.clients.stubs import log_pb2, log_pb2_grpc
+from harness.storage import datafolder
 
 MIB = 1 << 20
 

@@ -9,26 +9,21 @@ import os
 import pathlib
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
-import checks
-import ext4
 import grpc
-import kafkas
-import servers
-from checks import equal, true, within
-from consumer_groups import Group
-from group_faults import losses, pack, restore, stopped_around
-from kafkamembers import Member
-from logclient import Client
-from maintenance import await_idle
-from packing import distlogd
-from rawkafka import Record, error
-from rawtransactions import Producer
-from reader_gaps import after
-from stubs import expect
-from stubs import log_pb2 as pb
-from stubs import log_pb2_grpc as rpc
+from harness import checks, servers
+from harness.checks import equal, true, within
+from harness.clients.logclient import Client
+from harness.clients.readerprograms import after
+from harness.clients.stubs import expect, log_pb2 as pb, log_pb2_grpc as rpc
+from harness.kafka import kafkas
+from harness.kafka.kafkamembers import Member
+from harness.kafka.rawkafka import Record, error
+from harness.kafka.rawtransactions import Producer
+from harness.maintenance import await_idle
+from harness.storage import ext4
+from harness.storage.offlinetools import distlogd
+from harness.workers.groupcalls import Group
+from harness.workers.grouplosses import losses, pack, restore, stopped_around
 
 check = checks.Checks()
 FAILED = grpc.StatusCode.FAILED_PRECONDITION

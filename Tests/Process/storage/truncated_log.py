@@ -11,15 +11,12 @@ Prints `ok <name>` or `FAIL <name>: <why>` for each check.
 import pathlib
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Python"))
-
 import grpc
 
-import checks
-import contract
-import servers
-from checks import equal
-from stubs import expect, log_pb2
+from harness import checks, servers
+from harness.checks import equal
+from harness.clients import contract
+from harness.clients.stubs import expect, log_pb2
 
 Code = grpc.StatusCode
 check = checks.Checks()

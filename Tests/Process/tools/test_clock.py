@@ -9,10 +9,8 @@ import subprocess
 import sys
 import time
 
-import checks
-import servers
-import testclock
-from checks import equal, true
+from harness import checks, servers, testclock
+from harness.checks import equal, true
 
 check = checks.Checks()
 

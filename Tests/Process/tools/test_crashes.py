@@ -6,10 +6,8 @@ import signal
 import subprocess
 import sys
 
-import checks
-import servers
-import testclock
-from checks import equal, true
+from harness import checks, servers, testclock
+from harness.checks import equal, true
 
 check = checks.Checks()
 PROGRAM = """

@@ -7,19 +7,16 @@ import pathlib
 import sys
 import tempfile
 
-import areas
-import checks
-import discovery
-import durations
-import run
-from checks import equal, true
+from harness import checks
+from harness.checks import equal, true
+from harness.runner import areas, discovery, durations, run
 
 check = checks.Checks()
 TWO_CHECKS = "@check\ndef one(): pass\n@check\ndef two(): pass\n"
 
 
 def found(folder, text, tiers=("test", "ci")):
-    script = pathlib.Path(folder) / "ProcessTests/logs/new.py"
+    script = pathlib.Path(folder) / "Tests/Process/logs/new.py"
     script.parent.mkdir(parents=True, exist_ok=True)
     script.write_text(text)
     return discovery.all_runs(tiers, pathlib.Path(folder))
@@ -77,13 +74,13 @@ def every_test_is_in_an_area_and_make_test_has_a_script_of_each(_):
 @check
 def a_script_that_is_brief_in_ci_has_a_long_run(_):
     brief = {one.script for one in discovery.all_runs(["test", "ci"])
-             if not one.is_swift and one.folder != "Python" and "checks.scaled(" in one.script.read_text()}
+             if not one.is_swift and one.folder != "tools" and "checks.scaled(" in one.script.read_text()}
     equal(brief - {one.script for one in discovery.all_runs(["long"])}, set())
 
 
 @check
 def tests_are_selected_by_path_or_in_any_case(_):
-    for pattern, name in ("Tests/ProcessTests/kafka/kafka_values.py", "kafka/kafka_values.py"), ("kafkawire", "KafkaWireTests"):
+    for pattern, name in ("Tests/Process/kafka/kafka_values.py", "kafka/kafka_values.py"), ("kafkawire", "KafkaWireTests"):
         equal([str(one) for one in run.select(None, "kafka", pattern)], [name])
 
 

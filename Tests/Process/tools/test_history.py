@@ -4,8 +4,8 @@
 
 import sys
 
-import checks
-from history import History, judge
+from harness import checks
+from harness.clients.history import History, judge
 
 check = checks.Checks()
 A, B, C, D = b"p:0:", b"p:1:", b"p:2:", b"q:0:"

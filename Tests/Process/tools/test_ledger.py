@@ -4,21 +4,18 @@
 
 import asyncio
 import functools
-import pathlib
 import random
 import sys
 import types
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Sources" / "Client" / "Python"))
-
 import grpc
 
-import checks
-from checks import equal, true
 from distlog.groups.ledger import Ledger
 from distlog.groups.session import Session
 from distlog.messages import message
 from distlog.types import DistlogError, message_of
+from harness import checks
+from harness.checks import equal, true
 
 check = checks.Checks()
 GroupSlot, Response = message("log.v1.GroupSlot"), message("log.v1.ReadGroupResponse")

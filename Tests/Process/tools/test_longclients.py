@@ -6,8 +6,8 @@ import array
 import sys
 import types
 
-import checks
-from longclients import Reading
+from harness import checks
+from harness.clients.longclients import Reading
 
 check = checks.Checks()
 

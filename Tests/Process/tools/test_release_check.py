@@ -9,9 +9,9 @@ import subprocess
 import sys
 import tempfile
 
-import checks
-from checks import equal, true
-from servers import REPOSITORY
+from harness import checks
+from harness.checks import equal, true
+from harness.servers import REPOSITORY
 
 check = checks.Checks()
 MARK = "<!-- executed by make release-check -->\n```sh\n"

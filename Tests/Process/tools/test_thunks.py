@@ -5,9 +5,8 @@ import subprocess
 import sys
 import tempfile
 
-import checks
-import servers
-from checks import equal
+from harness import checks, servers
+from harness.checks import equal
 
 check = checks.Checks()
 SCRIPT = servers.REPOSITORY / "scripts/check/thunks.py"

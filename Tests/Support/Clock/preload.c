@@ -106,7 +106,7 @@ int timerfd_settime(int file, int flags, const struct itimerspec *value, struct 
   return (int)syscall(SYS_timerfd_settime, file, flags, &real, old);
 }
 
-// Slow disks of Tests/Faults wait with this.
+// Slow disks of Tests/Support/Faults wait with this.
 int nanosleep(const struct timespec *length, struct timespec *rest) {
   int error = 0;
   if (is_replaced) {

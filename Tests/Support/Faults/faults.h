@@ -7,7 +7,7 @@
 //     DISTLOG_FAULTS_CONTROL  a file of 4096 bytes with a `struct control`; a test can change it at any time
 //     DISTLOG_FAULTS_JOURNAL  the file to which the journal is appended; optional
 //
-// Tests/Python/faults.py writes the control file, and Tests/Python/powercut.py reads the journal.
+// Tests/Harness/harness/storage/faults.py writes the control file, and Tests/Harness/harness/storage/powercut.py reads the journal.
 #ifndef FAULTS_H
 #define FAULTS_H
 

@@ -1,5 +1,5 @@
 // A library that is loaded into a server (LD_PRELOAD), before any other. It reports each call by which an event loop may wait
-// for a disk, and makes the page cache seem to lack data. Tests/Python/loopguard.py sets its environment variables:
+// for a disk, and makes the page cache seem to lack data. Tests/Harness/harness/storage/loopguard.py sets its environment variables:
 //
 //     DISTLOG_LOOPS_FOLDER   the data folder
 //     DISTLOG_LOOPS_CONTROL  a file with a `struct control`; a test can change it at any time

@@ -2,7 +2,7 @@ import DistlogClient
 import Foundation
 import Synchronization
 
-/// A worker whose handler asks a test what to do. Tests/Python/scriptedworkers.py describes the lines that they exchange.
+/// A worker whose handler asks a test what to do. Tests/Harness/harness/workers/scriptedworkers.py describes the lines that they exchange.
 @main
 final class ScriptedWorker: Sendable {
   private struct Setup: Decodable {

@@ -8,7 +8,8 @@ package enum Programs {
 
   /// The repository's root folder.
   package static let repository = URL(fileURLWithPath: #filePath)
-    .deletingLastPathComponent().deletingLastPathComponent().deletingLastPathComponent().path
+    .deletingLastPathComponent().deletingLastPathComponent().deletingLastPathComponent()
+    .deletingLastPathComponent().path
 
   /// The folder of the build that the tests belong to. It has the programs, too.
   ///

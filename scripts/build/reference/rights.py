@@ -1,7 +1,7 @@
 """The actions, from `Action`, and their gRPC methods.
 
 The server has no table of those: each operation checks its caller. So they come from the table with which
-Tests/AttackTests/s5_access.py tests a server. The commands and routes are listed here.
+Tests/Process/attacks/s5_access.py tests a server. The commands and routes are listed here.
 """
 
 import re
@@ -63,7 +63,7 @@ def page() -> str:
     cases = re.findall(r'^  case (\w+)(?: = "([\w.]+)")?$', read("Sources/Core/AccessControl/Action.swift"), re.MULTILINE)
     actions = [name or case for case, name in cases if case != "peer"]  # no rule can grant it
     require_same(ALLOWS, actions, "ALLOWS and Action differ in")
-    tested = runpy.run_path(str(ROOT / "Tests/AttackTests/method_actions.py"))
+    tested = runpy.run_path(str(ROOT / "Tests/Harness/harness/security/method_actions.py"))
     needs = {method: tested["METHODS"].get(method, tested["SERVICES"].get(method.split("/")[0])) for method in grpc_methods()}
     require_same((method for method, any_of in needs.items() if any_of is None), [], "method_actions.py lacks")
 

@@ -4,7 +4,7 @@ import Maintenance
 import Raft
 import Replication
 
-/// Memory that a server shares with a process test (Tests/Python/maintenance.py), which can then pause maintenance and wait
+/// Memory that a server shares with a process test (Tests/Harness/harness/maintenance.py), which can then pause maintenance and wait
 /// until it is idle.
 final class MaintenanceControl {
   private struct Words {

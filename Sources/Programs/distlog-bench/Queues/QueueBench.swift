@@ -5,7 +5,7 @@ internal import NIOPosix
 internal import RPC
 internal import TLS
 
-/// The loads of scripts/bench/queue_rows.py. Each prints its figures as one JSON object.
+/// The loads of Benchmarks/loads/queue_rows.py. Each prints its figures as one JSON object.
 struct QueueBench: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "queue", abstract: "Add jobs to a queue, handle them, or time their delivery.",

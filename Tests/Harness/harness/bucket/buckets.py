@@ -14,11 +14,9 @@ import time
 import urllib.parse
 from xml.etree import ElementTree
 
-import authority
-import bucketproxy
-import checks
-import clusters
-import servers
+from harness import checks, clusters, servers
+from harness.bucket import bucketproxy
+from harness.security import authority
 
 KEY, SECRET, REGION, NAME = "distlog", "a-secret/of+the-tests", "us-east-1", "logs"
 

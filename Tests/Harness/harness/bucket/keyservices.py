@@ -6,7 +6,7 @@ import threading
 import time
 import urllib.parse
 
-import testclock
+from harness import testclock
 
 ROLE = "arn:aws:iam::123456789012:role/distlog"
 ROLES = "/latest/meta-data/iam/security-credentials/"

@@ -3,8 +3,8 @@
 import hashlib
 import hmac
 
-import buckets
-import testclock
+from harness import testclock
+from harness.bucket import buckets
 
 
 def error(status, code, message=""):

@@ -2,9 +2,9 @@
 
 import json
 
-import web
-from checks import HANG, equal
-from stubs import log_pb2
+from harness.checks import HANG, equal
+from harness.clients import web
+from harness.clients.stubs import log_pb2
 
 UNARY = [method for service in log_pb2.DESCRIPTOR.services_by_name.values() for method in service.methods
          if not method.client_streaming and not method.server_streaming]

@@ -3,10 +3,9 @@
 import sys
 import time
 
-import checks
-import servers
-import stubs
-from stubs import health_pb2_grpc, log_pb2, log_pb2_grpc
+from harness import checks, servers
+from harness.clients import stubs
+from harness.clients.stubs import health_pb2_grpc, log_pb2, log_pb2_grpc
 
 LONG = checks.HANG  # seconds; no call here may take longer
 

@@ -1,7 +1,7 @@
 """Produce requests that take long to parse."""
 
-import rawgrpc
-from stubs import log_pb2 as pb
+from harness.clients import rawgrpc
+from harness.clients.stubs import log_pb2 as pb
 
 PRODUCE = "/log.v1.Log/Produce"
 UNKNOWN_FIELD = b"\x80\x7d\x00"

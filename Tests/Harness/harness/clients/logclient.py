@@ -2,9 +2,9 @@
 
 import time
 
-import stubs
-import testclock
-from stubs import log_pb2 as pb, log_pb2_grpc as rpc
+from harness import testclock
+from harness.clients import stubs
+from harness.clients.stubs import log_pb2 as pb, log_pb2_grpc as rpc
 
 
 class Client:

@@ -17,8 +17,7 @@ import subprocess
 import sys
 import threading
 
-import servers
-import testclock
+from harness import servers, testclock
 
 _libc = ctypes.CDLL(None, use_errno=True)
 _PIDFD_GETFD = 438  # the same number on every architecture
@@ -54,7 +53,7 @@ class Client:
     def _program(self):
         if self.around.language == "swift":
             return [servers.program("distlog-client"), *self.words]
-        return [sys.executable, str(pathlib.Path(__file__).with_name(self.python)), *self.words]
+        return [sys.executable, "-m", self.python, *self.words]
 
     def _begin(self, read, *others):
         self.reader = threading.Thread(target=read, daemon=True)
@@ -126,7 +125,7 @@ def _end(descriptor, resets):
 class Producer(Client):
     """An idempotent producer. `rhythm(random)` returns the pause before the next records, and their number."""
 
-    python = "producer_program.py"
+    python = "harness.programs.producer_program"
 
     def __init__(self, around, name, rhythm, key=None, rests=False):
         super().__init__(around, name, [] if around.language == "python" else [
@@ -227,7 +226,7 @@ class Reading:
 class Follower(Client):
     """A consumer that reads the log from its start, either all records or those with one key."""
 
-    python = "consumer_program.py"
+    python = "harness.programs.consumer_program"
 
     def __init__(self, around, name, producers, key=None, before=None):
         self.producers, self.reading = producers, before.reading if before else Reading(name, key)

@@ -1,4 +1,4 @@
-"""What schemathesis loads for ProcessTests/http/description.py."""
+"""What schemathesis loads for Tests/Process/http/description.py."""
 
 import schemathesis
 

@@ -10,13 +10,12 @@ import time
 
 import grpc
 
-import clusters
-import rawkafka
-import stubs
-from checks import HANG, equal, scaled, true, within
-from logclient import Client, request
-from stubs import log_pb2 as pb
-from stubs import log_pb2_grpc as rpc
+from harness import clusters
+from harness.checks import HANG, equal, scaled, true, within
+from harness.clients import stubs
+from harness.clients.logclient import Client, request
+from harness.clients.stubs import log_pb2 as pb, log_pb2_grpc as rpc
+from harness.kafka import rawkafka
 
 LOG = "orders"
 TASKS = 10_000

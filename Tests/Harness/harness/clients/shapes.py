@@ -3,7 +3,7 @@
 from google.protobuf import message_factory
 from grpc_reflection.v1alpha import reflection_pb2
 
-from stubs import health_pb2, log_pb2
+from harness.clients.stubs import health_pb2, log_pb2
 
 METHODS = {
     f"/{service.full_name}/{method.name}": method

@@ -5,9 +5,9 @@ import itertools
 import json
 import threading
 
-import clusters
-import web
-from checks import equal
+from harness import clusters
+from harness.checks import equal
+from harness.clients import web
 
 TEXT, JSON, BYTES = "text/plain", "application/json", "application/octet-stream"
 _numbers = itertools.count()

@@ -8,7 +8,7 @@ import tempfile
 import grpc
 from grpc_tools import protoc
 
-from servers import REPOSITORY
+from harness.servers import REPOSITORY
 
 
 def generate(*names):

@@ -4,10 +4,10 @@ import contextlib
 
 import confluent_kafka as confluent
 
-import checks
-import rawkafka
-from logclient import Client
-from stubs import log_pb2 as pb
+from harness import checks
+from harness.clients.logclient import Client
+from harness.clients.stubs import log_pb2 as pb
+from harness.kafka import rawkafka
 
 
 def write(cluster, topic, records, **settings):

@@ -2,8 +2,8 @@
 
 import struct
 
-from checks import equal
-from rawkafka import error
+from harness.checks import equal
+from harness.kafka.rawkafka import error
 
 HOUR = 3_600_000
 

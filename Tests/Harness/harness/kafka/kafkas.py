@@ -7,11 +7,9 @@ import time
 
 import jwt
 
-import checks
-import clusters
-import rawkafka
-import servers
-import web
+from harness import checks, clusters, servers
+from harness.clients import web
+from harness.kafka import rawkafka
 
 
 class Cluster(clusters.Cluster):

@@ -4,9 +4,8 @@ import struct
 
 import confluent_kafka as confluent
 
-import kafkas
-import rawkafka
-from checks import equal, within
+from harness.checks import equal, within
+from harness.kafka import kafkas, rawkafka
 
 Partition = tuple[str, int]
 

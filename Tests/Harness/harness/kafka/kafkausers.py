@@ -1,14 +1,19 @@
 """Users, logins and ACLs through Kafka's own requests, on a `rawkafka.Connection`."""
 
 import base64
+import contextlib
 import hashlib
 import hmac
 import os
 import struct
+from collections.abc import Callable
 from typing import Any
 
-from checks import equal
-from rawkafka import Connection, error
+from harness.checks import HANG, equal
+from harness.clients import stubs
+from harness.clients.stubs import log_pb2 as pb
+from harness.kafka import kafkas
+from harness.kafka.rawkafka import Connection, error
 
 MECHANISMS = ["PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512"]
 PASSWORD = "pencil"
@@ -71,3 +76,13 @@ def log_in(connection: Connection, name: str, password: str = PASSWORD, mechanis
     except PermissionError as refusal:
         return str(refusal)
     return None
+
+
+def change(cluster: kafkas.Cluster, method: str, **fields: Any) -> None:
+    request = getattr(pb, f"{method}Request")(**fields)
+    cluster.leader().call(lambda channel: getattr(stubs.log_pb2_grpc.UsersStub(channel), method)(request, timeout=HANG))
+
+
+def closes(call: Callable[..., Any], *arguments: Any, **options: Any) -> None:
+    with contextlib.suppress(ConnectionError):
+        raise AssertionError(f"the server has answered: {call(*arguments, **options)}")

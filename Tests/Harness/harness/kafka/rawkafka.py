@@ -9,8 +9,8 @@ from kafka.protocol import admin, consumer, metadata, producer, sasl
 from kafka.record import MemoryRecords
 from kafka.record.default_records import DefaultRecordBatchBuilder
 
-import checks
-import crc32c
+from harness import checks
+from harness.storage import crc32c
 
 CODECS = ["none", "gzip", "snappy", "lz4", "zstd"]
 # The newest version of each request that the server serves.

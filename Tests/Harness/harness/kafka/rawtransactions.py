@@ -5,8 +5,8 @@ import copy
 
 from kafka import errors
 
-from checks import equal
-from rawkafka import batch, error
+from harness.checks import equal
+from harness.kafka.rawkafka import batch, error
 
 
 class Producer:
@@ -74,3 +74,11 @@ class Producer:
 
     def describe(self):
         return self.connection.ask("DescribeTransactions", transactional_ids=[self.name]).transaction_states[0]
+
+
+def closes(request):
+    try:
+        answer = request()
+    except ConnectionError:
+        return
+    raise AssertionError(f"the request got the answer {answer}")

@@ -6,9 +6,8 @@ import pathlib
 import subprocess
 import sys
 
-import checks
-import clusters
-from checks import equal, within
+from harness import checks, clusters
+from harness.checks import equal, within
 
 # A JVM that outlives its test is killed.
 BOUND = ["setpriv", "--pdeathsig", "KILL"]

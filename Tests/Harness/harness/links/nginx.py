@@ -6,10 +6,9 @@ import shutil
 import subprocess
 import urllib.parse
 
-import clusters
-import servers
-import web
-from checks import HANG, true, within
+from harness import clusters, servers
+from harness.checks import HANG, true, within
+from harness.clients import web
 
 # Browsers and curl resolve it to loopback themselves, but to a server it is a name like any other.
 HOST = "logs.example.localhost"

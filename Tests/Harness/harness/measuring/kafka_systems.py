@@ -15,11 +15,8 @@ from unittest import mock
 from confluent_kafka import KafkaException
 from confluent_kafka.admin import AdminClient, NewTopic
 
-import checks
-import clusters
-import kafkas
-import release
-import servers
+from harness import checks, clusters, servers
+from harness.kafka import kafkas, release
 
 
 def written_bytes(path: pathlib.Path) -> int:

@@ -7,7 +7,7 @@ import threading
 import grpc
 from opentelemetry.proto.collector.trace.v1 import trace_service_pb2, trace_service_pb2_grpc
 
-import checks
+from harness import checks
 
 
 def attributes(pairs):

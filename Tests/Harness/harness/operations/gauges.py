@@ -9,10 +9,9 @@ import pathlib
 import sys
 from collections.abc import Callable, Iterator, Sequence
 
-import faults
-import servers
-import testclock
-from checks import true, within
+from harness import SUPPORT, servers, testclock
+from harness.checks import true, within
+from harness.storage import faults
 
 STACK_BYTES = 256 << 10
 # What a round may add; a leak adds more with each. Each worker thread of libdispatch slowly fills a cache of 64 KiB.
@@ -35,7 +34,7 @@ class Usage:
 
 def prepare(server: servers.Server) -> servers.Server:
     """From its next start on, the server has small stacks, and reports its allocated memory."""
-    library = faults.compile_library(server.workspace.path, testclock.TESTS / "Deployment/heap.c")
+    library = faults.compile_library(server.workspace.path, SUPPORT / "Probes/heap.c")
     libraries = ":".join(filter(None, [str(library), os.environ.get("LD_PRELOAD")]))
     server.wrapper = ["prlimit", f"--stack={STACK_BYTES}", "env", f"LD_PRELOAD={libraries}",
                       f"DISTLOG_HEAP_FILE={server.data}.heap", "DISTLOG_HEAP_MILLISECONDS=50",

@@ -9,10 +9,8 @@ import signal
 import subprocess
 import tempfile
 
-import clusters
-import servers
-import testclock
-from checks import HANG, equal, true, within
+from harness import clusters, servers, testclock
+from harness.checks import HANG, equal, true, within
 
 BLOCK = re.compile(r"(?:^<!-- ([^\n]*) -->\n)?^```(\w*)\n(.*?)^```$", re.M | re.S)
 # A busy machine must neither depose the leader nor make a client give up.

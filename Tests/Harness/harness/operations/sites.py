@@ -9,11 +9,10 @@ from cryptography import x509
 from cryptography.hazmat.primitives import hashes
 from cryptography.hazmat.primitives.asymmetric import ec
 
-import authority
-import clusters
-import servers
-from authority import DAY
-from checks import equal, within
+from harness import clusters, servers
+from harness.checks import equal, within
+from harness.security import authority
+from harness.security.authority import DAY
 
 RULES = (servers.REPOSITORY / "certs" / "policy.csv").read_text()
 LOOPBACK = x509.IPAddress(ipaddress.ip_address("127.0.0.1"))

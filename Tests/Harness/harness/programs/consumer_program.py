@@ -6,10 +6,7 @@ Servers and certificates come from the environment.
 """
 
 import argparse
-import pathlib
 import sys
-
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Sources" / "Client" / "Python"))
 
 import distlog
 

@@ -4,10 +4,7 @@ Servers and certificates come from the environment.
 """
 
 import collections
-import pathlib
 import sys
-
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[2] / "Sources" / "Client" / "Python"))
 
 import distlog
 

@@ -1,11 +1,12 @@
-"""The areas of `make test AREA=...`. Each has the scripts of its folder in ProcessTests, and the folders of Tests named here."""
+"""The areas of `make test AREA=...`. Each has its folder of Tests/Process, and the Swift targets and folders named here."""
 
 AREAS = {
     "bucket": ["BucketTests", "S3Tests"],
     "clients": ["ClientProgramTests", "DistlogClientTests", "ProcessTests"],
     "cluster": ["BootstrapTests", "ReplicaRunnerTests", "ReplicationTests", "RaftCoreTests"],
     "groups": ["ReplicationTests", "LogStateTests"],
-    "grpc": ["CodecTests", "GRPCFrontendTests", "GRPCWireTests", "HTTP2Tests", "InteropTests", "ProtobufTests", "RPCTests"],
+    "grpc": ["CodecTests", "GRPCFrontendTests", "GRPCWireTests", "HTTP2Tests", "InteropTests", "ProtobufTests", "RPCTests",
+             "interop"],
     "http": ["JSONTests", "ProtobufJSONTests"],
     "kafka": ["KafkaFrontendTests", "KafkaWireTests", "ExpressionsTests", "ReplicationTests"],
     "logs": ["ReplicationTests", "LogOperationsTests", "LogStateTests"],
@@ -13,12 +14,12 @@ AREAS = {
     "operations": ["MetricsTests", "ObservabilityTests", "PortsTests", "SettingsTests"],
     "queues": ["JobsTests", "ReplicationTests", "LogStateTests"],
     "recovery": ["CommitLogTests", "ReplicationTests"],
-    "security": ["AccessControlTests", "AccessGateTests", "AccessTokensTests", "AttackTests", "FuzzTests", "TLSTests"],
+    "security": ["AccessControlTests", "AccessGateTests", "AccessTokensTests", "attacks", "FuzzTests", "TLSTests"],
     "storage": ["CommitLogTests", "DiskPlannerTests"],
-    "tools": ["BenchTests", "Benchmarks", "Python", "SimulationTests"],
+    "tools": ["BenchTests", "SimulationTests", "loads"],
 }
 
 
 def contains(area: str, folder: str) -> bool:
-    """`folder` is relative to Tests."""
-    return folder == f"ProcessTests/{area}" or folder in AREAS[area]
+    """`folder` is the name of a Swift target, or of the folder of a script."""
+    return folder == area or folder in AREAS[area]

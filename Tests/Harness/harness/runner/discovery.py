@@ -1,6 +1,6 @@
 """Finds the tests, and checks what they print.
 
-Each Swift test target is a run of `make test`. Every program in a folder of FOLDERS is a test, too, and has to print `ok <name>`
+Each Swift test target is a run of `make test`. Every program of SCRIPTS is a test, too, and has to print `ok <name>`
 for each function under `@check`. Comments at the start of a line give its runs; without any, it has one in the tier `ci`:
 
     # test: --disk ext4                         a run of `make test`, with these arguments
@@ -17,10 +17,12 @@ import re
 import shlex
 import sys
 
-TESTS = pathlib.Path(__file__).resolve().parents[1]
-FOLDERS = {"AttackTests": "*.py", "InteropTests": "*.py", "ProcessTests": "**/*.py", "Benchmarks": "*.py", "Python": "test_*.py"}
+from harness import REPOSITORY
+
+SCRIPTS = ("Tests/Process/*/*.py", "Benchmarks/loads/measure_*.py")
+SWIFT_TESTS = "Tests/*/*/*Tests/*.swift"
 TIERS = ("test", "ci", "long", "bench")
-QUICK_BUILD = TESTS.parent / ".build/debug"
+QUICK_BUILD = REPOSITORY / ".build/debug"
 NOT_TRIED = re.compile(r"^.*NOT TRIED.*", re.M)
 
 
@@ -43,7 +45,7 @@ class Run:
 
     @property
     def floods(self):
-        return self.folder == "AttackTests"
+        return self.folder == "attacks"
 
     def faults(self, code, output, may_skip, errors=""):
         """What is wrong with a run. If a script stops early, names are missing, whatever its exit code is."""
@@ -77,7 +79,7 @@ class SwiftRun:
 
     @property
     def command(self):
-        return [sys.executable, TESTS / "Python/testclock.py", QUICK_BUILD / "distlogPackageTests.xctest", "--no-parallel",
+        return [sys.executable, "-m", "harness.testclock", QUICK_BUILD / "distlogPackageTests.xctest", "--no-parallel",
                 "--filter", rf"^{self.folder}\."]
 
     def faults(self, code, output, may_skip, errors=""):
@@ -103,8 +105,8 @@ def runs_of(script, folder, tier):
     return runs
 
 
-def all_runs(tiers, tests=TESTS):
-    targets = {path.parent.name for path in tests.glob("*Tests/*.swift") if "test" in tiers}
-    scripts = [script for folder, pattern in FOLDERS.items() for script in sorted((tests / folder).glob(pattern))]
+def all_runs(tiers, root=REPOSITORY):
+    targets = {path.parent.name for path in root.glob(SWIFT_TESTS) if "test" in tiers}
+    scripts = [script for pattern in SCRIPTS for script in sorted(root.glob(pattern))]
     return [SwiftRun(name) for name in sorted(targets)] + [
-        run for script in scripts for tier in tiers for run in runs_of(script, str(script.parent.relative_to(tests)), tier)]
+        run for script in scripts for tier in tiers for run in runs_of(script, script.parent.name, tier)]

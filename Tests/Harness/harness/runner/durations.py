@@ -2,9 +2,11 @@
 
 import pathlib
 
-# For a new clone. `run.py --record` writes it.
+from harness import REPOSITORY
+
+# For a new clone. The runner's `--record` writes it.
 SHARED = pathlib.Path(__file__).with_suffix(".txt")
-LOCAL = pathlib.Path(__file__).resolve().parents[2] / ".build/test-durations.txt"
+LOCAL = REPOSITORY / ".build/test-durations.txt"
 
 
 def read(*paths: pathlib.Path) -> dict[str, float]:

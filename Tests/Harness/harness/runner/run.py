@@ -13,10 +13,8 @@ import tempfile
 import threading
 import time
 
-import areas
-import certpool
-import discovery
-import durations
+from harness import REPOSITORY, certpool
+from harness.runner import areas, discovery, durations
 
 HANGS_AFTER = 3600  # seconds; scripts have lower limits of their own
 PROCESSORS = len(os.sched_getaffinity(0))
@@ -105,7 +103,7 @@ def build(runs):
     tests = sorted({run.folder for run in runs if run.is_swift})
     if not tests and "DISTLOG_BIN_DIR" in os.environ:
         return 0
-    script = discovery.TESTS.parent / "scripts/build/quick.sh"
+    script = REPOSITORY / "scripts/build/quick.sh"
     programs = ["distlogd", "distlog-client"]
     scripts = [run.script.read_text() for run in runs if not run.is_swift]
     programs += [name for name in ("distlog-bench", "scripted-worker") if any(f'"{name}"' in text for text in scripts)]
@@ -116,18 +114,18 @@ def select(tier, area, pattern):
     if area and area not in areas.AREAS:
         sys.exit(f"there is no area {area!r}; the areas are {', '.join(areas.AREAS)}")
     try:
-        wanted = re.compile(re.sub(r"^(\./)?Tests/(ProcessTests/(?=.))?", "", pattern), re.IGNORECASE)
+        wanted = re.compile(re.sub(r"^(\./)?(Tests/(Process/(Swift/)?|Unit/\w+/)|Benchmarks/)(?=.)", "", pattern), re.IGNORECASE)
     except re.error as error:
         sys.exit(f"{pattern!r} is no regular expression ({error}); a part of a name is enough, as in ONLY=kafka")
     runs = [run for run in discovery.all_runs([tier] if tier else ["test", "ci"])
             if wanted.search(str(run)) and (not area or areas.contains(area, run.folder))]
     if not runs:
-        sys.exit(f"no test{f' of {area}' if area else ''} matches {pattern!r}; `python3 Tests/Python/run.py --list` lists all")
+        sys.exit(f"no test{f' of {area}' if area else ''} matches {pattern!r}; the runner's --list shows all")
     return runs
 
 
 def main():
-    parser = argparse.ArgumentParser(description=__doc__)
+    parser = argparse.ArgumentParser(prog="python -m harness.runner", description=__doc__)
     parser.add_argument("pattern", nargs="?", default="", help="only runs whose path and arguments match this expression")
     parser.add_argument("--area", help=", ".join(areas.AREAS))
     parser.add_argument("--tier", choices=discovery.TIERS, help="default: test and ci; those of bench run one at a time")
@@ -151,10 +149,3 @@ def main():
     signal.signal(signal.SIGINT, signal.default_int_handler)
     certpool.folder()
     return 1 if options.build and build(runs) or run_all(runs, options.lanes) else 0
-
-
-if __name__ == "__main__":
-    try:
-        sys.exit(main())
-    except KeyboardInterrupt:
-        sys.exit(130)

@@ -4,22 +4,17 @@ Arguments of a script: names of checks to run, `--strict` (a new call must be an
 `--long`.
 """
 
-import pathlib
 import socket
 import ssl
 import struct
 import sys
 import time
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "Python"))
-
 import hpack
 
-import checks
-import rawgrpc
-import servers
-from rawgrpc import Connection, frame
-from stubs import log_pb2
+from harness import checks, servers
+from harness.clients import rawgrpc
+from harness.clients.rawgrpc import Connection, frame
 
 DATA, HEADERS, PRIORITY, RST_STREAM, SETTINGS, PUSH_PROMISE, PING, GOAWAY, WINDOW_UPDATE, CONTINUATION = range(10)
 END_STREAM, END_HEADERS, PADDED, WITH_PRIORITY = 1, 4, 8, 32

@@ -2,7 +2,7 @@
 
 import json
 
-from checks import HANG, equal, within
+from harness.checks import HANG, equal, within
 
 MESSAGE = "an administrative change"
 OMITTED = "further lines for the same change were omitted in the last second"

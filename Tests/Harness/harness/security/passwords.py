@@ -4,15 +4,11 @@ import base64
 import contextlib
 import pathlib
 
-import clusters
 import grpc
-import logclient
-import servers
-import stubs
-import web
-from checks import HANG
-from stubs import log_pb2 as pb
-from stubs import log_pb2_grpc as rpc
+from harness import clusters, servers
+from harness.checks import HANG
+from harness.clients import logclient, stubs, web
+from harness.clients.stubs import log_pb2 as pb, log_pb2_grpc as rpc
 
 FLAGS = ["--tls-client-auth", "optional", "--listen-http", "127.0.0.1:0"]
 

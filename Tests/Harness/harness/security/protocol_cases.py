@@ -6,9 +6,11 @@ Outcomes: `C:<code>` a connection error (GOAWAY), `S:<code>` a stream error (RST
 
 import struct
 
-import rawgrpc
-from attack import (CONSUME_STREAM, CONTINUATION, DATA, END_HEADERS, END_STREAM, GOAWAY, HEADERS, PADDED, PING, PRIORITY,
-                    PUSH_PROMISE, RST_STREAM, SETTINGS, WINDOW_UPDATE, WITH_PRIORITY, frame, u32)
+from harness.clients import rawgrpc
+from harness.security.attack import (
+    CONSUME_STREAM, CONTINUATION, DATA, END_HEADERS, END_STREAM, GOAWAY, HEADERS, PADDED, PING, PRIORITY, PUSH_PROMISE,
+    RST_STREAM, SETTINGS, WINDOW_UPDATE, WITH_PRIORITY, frame, u32,
+)
 
 PROTOCOL, FLOW_CONTROL, STREAM_CLOSED, FRAME_SIZE, COMPRESSION = 1, 3, 5, 6, 9
 HEAD = END_HEADERS | END_STREAM

@@ -1,4 +1,4 @@
-"""Disk faults for a real server. Builds the library in Tests/Faults, and loads it into the server (LD_PRELOAD)."""
+"""Disk faults for a real server. Builds the library in Tests/Support/Faults, and loads it into the server (LD_PRELOAD)."""
 
 import errno
 import mmap
@@ -7,9 +7,9 @@ import pathlib
 import struct
 import subprocess
 
-from servers import REPOSITORY
+from harness.servers import REPOSITORY
 
-SOURCES = REPOSITORY / "Tests" / "Faults"
+SOURCES = REPOSITORY / "Tests" / "Support" / "Faults"
 WRITE, SYNC, OPEN, MAP, RESERVE, TRUNCATE, RENAME, UNLINK = (1 << bit for bit in range(8))
 SHORT_WRITE = 4096  # used as an errno: the call succeeds, but writes only a part
 _NUMBERS = ["kinds", "first", "lasting", "error", "torn", "delay", "forget_syncs", "count", "faults", "fault_time"]

@@ -1,4 +1,4 @@
-"""Finds event loops that wait for a disk. Loads Tests/Faults/loops.c into a real server."""
+"""Finds event loops that wait for a disk. Loads Tests/Support/Faults/loops.c into a real server."""
 
 import mmap
 import os
@@ -6,9 +6,9 @@ import re
 import struct
 import subprocess
 
-import faults
-import servers
-from checks import HANG, true
+from harness import servers
+from harness.checks import HANG, true
+from harness.storage import faults
 
 _NUMBERS = ["misses_every", "cold_bytes", "holds_reads", "lacks_nowait", "looks", "misses", "held", "loops"]
 

@@ -1,9 +1,9 @@
 """A server's packs and segments, and waits for their cleaning."""
 
-from checks import within
-from logclient import Client
-from maintenance import await_idle
-from stubs import log_pb2 as pb, log_pb2_grpc as rpc
+from harness.checks import within
+from harness.clients.logclient import Client
+from harness.clients.stubs import log_pb2 as pb, log_pb2_grpc as rpc
+from harness.maintenance import await_idle
 
 
 def files(server, *patterns):

@@ -1,4 +1,4 @@
-"""Computes what a disk may contain after a power cut, from the journal of Tests/Faults.
+"""Computes what a disk may contain after a power cut, from the journal of Tests/Support/Faults.
 
 The model is the strict reading of POSIX. Bytes are durable once a sync of their file has returned, names once a sync of
 their folder has. Later changes may be on the disk or not: see `VARIANTS`. Data of a failed sync never becomes durable,

@@ -8,14 +8,14 @@ import base64
 from google.protobuf.json_format import MessageToDict, ParseDict
 from grpc import StatusCode as Code
 
-import rawkafka
-import servers
-import web
-from checks import HANG, equal, true, within
-from kafka_groups import subscription
-from logclient import Client, request
-from rawkafka import error
-from stubs import expect, log_pb2 as pb, log_pb2_grpc as rpc
+from harness import servers
+from harness.checks import HANG, equal, true, within
+from harness.clients import web
+from harness.clients.logclient import Client, request
+from harness.clients.stubs import expect, log_pb2 as pb, log_pb2_grpc as rpc
+from harness.kafka import rawkafka
+from harness.kafka.kafkamembers import subscription
+from harness.kafka.rawkafka import error
 
 HOUR_MS = 3_600_000
 CENTURY_MS = 100 * 365 * 24 * HOUR_MS

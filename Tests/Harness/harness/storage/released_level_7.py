@@ -5,14 +5,14 @@ Nothing here expires with the date: a transaction ages only while a server leads
 
 from google.protobuf.json_format import MessageToDict
 
-import rawkafka
-from checks import HANG, equal, true, within
-from consumer_groups import Group
-from kafkamembers import subscription
-from rawkafka import Record, batch, error
-from rawtransactions import Producer
-from released_level_6 import CENTURY_MS, HOUR_MS, kafka
-from stubs import log_pb2 as pb, log_pb2_grpc as rpc
+from harness.checks import HANG, equal, true, within
+from harness.clients.stubs import log_pb2 as pb, log_pb2_grpc as rpc
+from harness.kafka import rawkafka
+from harness.kafka.kafkamembers import subscription
+from harness.kafka.rawkafka import Record, batch, error
+from harness.kafka.rawtransactions import Producer
+from harness.storage.released_level_6 import CENTURY_MS, HOUR_MS, kafka
+from harness.workers.groupcalls import Group
 
 TOPIC_SETTINGS = {"max.message.bytes": "123456", "message.timestamp.type": "CreateTime", "segment.ms": "7654321"}
 YEAR_2200_MS = 7_258_118_400_000

@@ -5,23 +5,21 @@ Nothing that is compared expires with the date: the grace lasts a century, and a
 
 from typing import Any
 
-import kafkausers
-import rawkafka
-import released_level_7 as level_7
-import servers
-import web
-from checks import HANG, equal, within
-from compacted_letters import write
-from dead_letters import Taker
 from google.protobuf.json_format import MessageToDict
-from kafka_topics import describe, replace
-from kafkateam import heartbeat
-from logclient import Client
-from passwords import Administrator, User, reason, rule
-from rawkafka import Record, batch, error
-from rawtransactions import Producer
-from released_level_6 import CENTURY_MS, kafka
-from stubs import log_pb2 as pb
+from harness import servers
+from harness.checks import HANG, equal, within
+from harness.clients import web
+from harness.clients.logclient import Client
+from harness.clients.stubs import log_pb2 as pb
+from harness.kafka import kafkausers, rawkafka
+from harness.kafka.kafkateam import heartbeat
+from harness.kafka.rawkafka import Record, batch, error
+from harness.kafka.rawtransactions import Producer
+from harness.kafka.topicadmin import describe, replace
+from harness.security.passwords import Administrator, User, reason, rule
+from harness.storage import released_level_7 as level_7
+from harness.storage.released_level_6 import CENTURY_MS, kafka
+from harness.workers.deadletters import Taker, write
 
 FLAGS = ["--tls-client-auth", "optional"]
 GROUP_RESOURCE, UNKNOWN_MEMBER_ID = 32, 25

@@ -6,11 +6,11 @@ An id window lasts a year at most, so the notes of finished jobs are only scanne
 
 from typing import Any
 
-import servers
-from checks import HANG, equal
 from google.protobuf.json_format import MessageToDict
-from logclient import Client
-from stubs import log_pb2 as pb, log_pb2_grpc as rpc
+from harness import servers
+from harness.checks import HANG, equal
+from harness.clients.logclient import Client
+from harness.clients.stubs import log_pb2 as pb, log_pb2_grpc as rpc
 
 YEAR_MS = 365 * 86_400_000
 LEASE_MS = 3_000_000

@@ -8,13 +8,11 @@ import subprocess
 
 import grpc
 
-import checks
-import clusters
-import ext4
-import servers
-import stubs
-from logclient import Client
-from stubs import log_pb2, log_pb2_grpc
+from harness import checks, clusters, servers
+from harness.clients import stubs
+from harness.clients.logclient import Client
+from harness.clients.stubs import log_pb2, log_pb2_grpc
+from harness.storage import ext4
 
 MIB = 1 << 20
 LONG = checks.HANG  # seconds

@@ -8,11 +8,9 @@ import signal
 import subprocess
 from collections.abc import Collection
 
-import checks
-import clusters
-import servers
-from kafkaclients import stored
-from stubs import log_pb2 as pb
+from harness import checks, clusters, servers
+from harness.clients.stubs import log_pb2 as pb
+from harness.kafka.kafkaclients import stored
 
 EXAMPLES = servers.REPOSITORY / "Examples/http-workers"
 LANGUAGES = ["javascript", "shell", "go", "java"]

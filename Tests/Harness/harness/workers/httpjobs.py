@@ -3,9 +3,9 @@
 import itertools
 import json
 
-import web
-from checks import equal
-from streams import JSON, Stream
+from harness.checks import equal
+from harness.clients import web
+from harness.clients.streams import JSON, Stream
 
 turns = itertools.count()
 

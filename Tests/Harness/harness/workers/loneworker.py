@@ -1,8 +1,8 @@
 """Puts a consumer group into the states that operators watch for."""
 
-from checks import HANG, within
-from logclient import Client
-from stubs import log_pb2 as pb, log_pb2_grpc as rpc
+from harness.checks import HANG, within
+from harness.clients.logclient import Client
+from harness.clients.stubs import log_pb2 as pb, log_pb2_grpc as rpc
 
 
 class Worker:

@@ -7,12 +7,10 @@ import json
 import os
 
 import grpc
-import stubs
-import web
-from checks import HANG, equal, within
-from logclient import Client
-from stubs import log_pb2 as pb
-from stubs import log_pb2_grpc as rpc
+from harness.checks import HANG, equal, within
+from harness.clients import stubs, web
+from harness.clients.logclient import Client
+from harness.clients.stubs import log_pb2 as pb, log_pb2_grpc as rpc
 
 Job = collections.namedtuple("Job", "offset value attempt id")
 Answer = collections.namedtuple("Answer", "receipt jobs not_accepted notes lease_ended")

@@ -1,4 +1,4 @@
-"""Workers whose handler asks a test what to do, in Python and over HTTP. Tests/ScriptedWorker is the one in Swift.
+"""Workers whose handler asks a test what to do, in Python and over HTTP. Tests/Support/ScriptedWorker is the one in Swift.
 
 Each is a process that exchanges lines of JSON with the test:
 
@@ -23,7 +23,7 @@ import time
 import types
 
 import distlog
-import web
+from harness.clients import web
 
 
 class Script:

@@ -16,13 +16,12 @@ import unittest.mock
 import grpc
 
 import distlog
-import scriptedworkers
-import servers
-import web
-from checks import equal, true, within
-from logclient import Client
-from stubs import log_pb2 as pb
-from stubs import log_pb2_grpc as rpc
+from harness import servers
+from harness.checks import equal, true, within
+from harness.clients import web
+from harness.clients.logclient import Client
+from harness.clients.stubs import log_pb2 as pb, log_pb2_grpc as rpc
+from harness.workers import scriptedworkers
 
 _numbers = itertools.count()
 # Importing gRPC would take most of a worker's time, so the workers are forks of a process that has done it.

@@ -11,9 +11,9 @@ import ssl
 import threading
 from collections.abc import Callable
 
-import checks
-import kafkas
-import web
+from harness import checks
+from harness.clients import web
+from harness.kafka import kafkas
 
 
 class WorkProxy(http.server.ThreadingHTTPServer):

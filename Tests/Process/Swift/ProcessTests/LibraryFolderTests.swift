@@ -17,7 +17,7 @@ extension RealProcesses {
         try log.truncatePrefix(before: kept.lowerBound)
         try log.close()
       }
-      let report = try await PythonScript("ProcessTests/storage/truncated_log.py").run([
+      let report = try await PythonScript("Process/storage/truncated_log.py").run([
         data, "\(kept.lowerBound)", "\(kept.upperBound)",
       ])
       #expect(report.faults(expecting: Self.checks) == [])

@@ -78,9 +78,10 @@ let codecMessagesByName = Dictionary(
 /// The root of the package.
 let packageFolder = URL(filePath: #filePath)
   .deletingLastPathComponent().deletingLastPathComponent().deletingLastPathComponent()
+  .deletingLastPathComponent().deletingLastPathComponent()
 
 let descriptorFiles = ["log.v1.golden.desc", "kinds.desc"].map {
-  packageFolder.appending(path: "Tests/CodecTests/Golden/\($0)")
+  packageFolder.appending(path: "Tests/Unit/Core/CodecTests/Golden/\($0)")
 }
 
 /// SplitMix64: the same numbers for the same seed, on every machine.

@@ -9,7 +9,7 @@ final class Box<Value: Sendable & Equatable>: Sendable, Equatable {
   static func == (left: Box, right: Box) -> Bool { left.value == right.value }
 }
 
-/// The message in Tests/Protos/kinds.proto, with every type of field. Floating-point values
+/// The message in Tests/Support/Protos/kinds.proto, with every type of field. Floating-point values
 /// are stored as their bits.
 struct Kinds: ProtobufMessage {
   var doubleValue: UInt64 = 0

@@ -42,7 +42,7 @@ enum Python {
     let process = Process()
     process.executableURL = try path()
     process.arguments =
-      [packageFolder.appending(path: "Tests/CodecTests/judge.py").path()]
+      [packageFolder.appending(path: "Tests/Unit/Core/CodecTests/judge.py").path()]
       + descriptorFiles.map { $0.path() }
     let output = Pipe()
     let input = try FileHandle(forReadingFrom: source)

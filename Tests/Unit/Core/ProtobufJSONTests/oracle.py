@@ -10,11 +10,9 @@ import pathlib
 import random
 import sys
 
-sys.path.insert(0, str(pathlib.Path(__file__).resolve().parents[1] / "Python"))
-
 from google.protobuf import json_format
 from google.protobuf.descriptor import FieldDescriptor as Field
-from stubs import log_pb2
+from harness.clients.stubs import log_pb2
 
 SEED = 7
 PER_TYPE = 16

@@ -8,7 +8,7 @@ import Testing
 ///
 /// With DISTLOG_REWRITE=1 the files are rewritten, so that a change shows as a diff.
 @Suite struct TranscriptTests {
-  static let folder = Programs.repository + "/Tests/RaftCoreTests/Transcripts"
+  static let folder = Programs.repository + "/Tests/Unit/Core/RaftCoreTests/Transcripts"
 
   static var names: [String] {
     let found = (try? FileManager.default.contentsOfDirectory(atPath: folder)) ?? []

@@ -6,7 +6,8 @@ import Testing
 /// Data folders in Tests/Fixtures that released versions have written. This version must read them.
 @Suite struct FixtureTests {
   private static let fixtures = URL(filePath: #filePath)
-    .deletingLastPathComponent().deletingLastPathComponent().appending(path: "Fixtures")
+    .deletingLastPathComponent().deletingLastPathComponent().deletingLastPathComponent()
+    .deletingLastPathComponent().appending(path: "Fixtures")
 
   /// A record as one line of text.
   private static func line(_ record: Record) -> String {

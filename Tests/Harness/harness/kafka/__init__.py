@@ -1,0 +1,1 @@
+"""Clients of the Kafka port, from single requests to whole applications."""

@@ -1,0 +1,5 @@
+"""What the benchmarks share."""
+
+from harness import REPOSITORY
+
+NATIVE = REPOSITORY / "Benchmarks/native"

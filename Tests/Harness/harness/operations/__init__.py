@@ -1,0 +1,1 @@
+"""What an operator works with: configuration, the manual, metrics and traces."""

@@ -1,0 +1,1 @@
+"""Finds, builds and runs the tests: `python -m harness.runner --help`."""

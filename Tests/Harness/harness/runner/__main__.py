@@ -1,0 +1,8 @@
+import sys
+
+from harness.runner import run
+
+try:
+    sys.exit(run.main())
+except KeyboardInterrupt:
+    sys.exit(130)

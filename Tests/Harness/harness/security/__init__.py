@@ -1,0 +1,1 @@
+"""Certificates, tokens, access rules, and clients that break the protocol."""

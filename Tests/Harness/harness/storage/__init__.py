@@ -1,0 +1,1 @@
+"""Data folders, and disks that fail, fill up or lose power."""

@@ -1,0 +1,1 @@
+"""Members of consumer groups and workers of queues, as tests play them."""
