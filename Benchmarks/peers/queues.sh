@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Measures a peer's work queue for `make bench-queues`, on three nodes on loopback. Unpacks its server if needed; no service starts.
+# Measures a peer's work queue for `make bench ONLY=queues`, on three nodes on loopback. Unpacks its server if needed; no service starts.
 #
 #   Benchmarks/peers/queues.sh nats|rabbitmq
 #
@@ -41,7 +41,7 @@ rabbitmq)
   exit 64
   ;;
 esac
-../deps.sh bench-queues >&2
+../../scripts/deps.sh bench-queues >&2
 cmp -s queuebench.go "$tools/queuebench.go" ||
   { GO111MODULE=off GOPATH=/usr/share/gocode GOFLAGS='' go build -o "$tools/queuebench" queuebench.go && cp queuebench.go "$tools"; }
 PARTS=queue SIZES=128 PYTHONPATH=. exec python3 -B "$1/bench.py" "$server" "$tools/queuebench"

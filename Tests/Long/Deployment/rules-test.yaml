@@ -1,5 +1,5 @@
 # For `promtool test rules`: each alert is quiet just below its limit, fires, and clears. One value a minute.
-rule_files: [../../deploy/prometheus/rules.yaml]
+rule_files: [../../../deploy/prometheus/rules.yaml]
 tests:
   - interval: 1m
     input_series:
