@@ -17,7 +17,7 @@ OPTIMIZED := DISTLOG_BIN_DIR="$(CURDIR)/.build/release"
 # AREA and ONLY select tests.
 RUN_TESTS = $(PYTHON) -m harness.runner $(if $(AREA),--area '$(AREA)') $(if $(ONLY),'$(ONLY)')
 
-.PHONY: help deps deps-run deps-test deps-bucket test-bucket build release run up down test test-release test-long test-go test-kafka test-kafka-java check fix ci simulator simulations test-sim release-check certs protos docs bench bench-cold bench-bucket bench-kafka bench-zones bench-passwords bench-workers bench-queues bench-stalls bench-counts bench-logs old dist install \
+.PHONY: help deps deps-run deps-test deps-bucket test-bucket build release run up down test test-release test-long test-go test-kafka test-kafka-java check fix ci simulator simulations test-sim release-check certs protos docs bench old dist install \
 	uninstall test-dist test-deploy test-kubernetes soak chaos test-upgrade fuzz sim test-tsan test-asan clean
 
 # Where the simulator is built.
@@ -96,7 +96,7 @@ test-bucket: deps-bucket ## install MinIO, and run the bucket's tests in their l
 test-go: deps-test release ## stock clients in Go and Python write through a follower while leaders are killed: ROUNDS (20)
 	@$(OPTIMIZED) scripts/test/go.sh --rounds $${ROUNDS:-20}
 
-test-kafka: deps-test release ## sarama, rsyslog and quixstreams on the Kafka port; its clients and transactions through ROUNDS (30) failovers
+test-kafka: deps-test release ## sarama, rsyslog and quixstreams on the Kafka port, and kafka-go from KAFKA_GO=<GOPATH>; its clients and transactions through ROUNDS (30) failovers
 	$(OPTIMIZED) scripts/test/kafka.sh
 	$(OPTIMIZED) $(PYTHON) Tests/Process/kafka/kafka_failover.py --rounds $${ROUNDS:-30}
 	$(OPTIMIZED) $(PYTHON) Tests/Process/kafka/kafka_bank.py --rounds $${ROUNDS:-30}
@@ -160,53 +160,19 @@ sim: simulator ## simulated clusters: SEED SEEDS PROFILE NODES, 60 simulated sec
 	@$(SIM_BUILD)/release/distlog-sim --seed $${SEED:-1} --seeds $${SEEDS:-100} \
 	  $${LENGTH:+--seconds $$LENGTH} $${PROFILE:+--profile $$PROFILE} $${NODES:+--nodes $$NODES} $${MUTANTS:+--mutants}
 
-TRANSACTION_ROWS := txn-rate,txn-end,txn-small
-bench: deps-test release certs ## measure three servers; PEERS=<folder>: other systems, too; KAFKA=<folder>: bench-kafka, too; AGAINST=<commit, version or folder>: is this build slower?
-	scripts/build/release.sh distlog-bench
-	@$(if $(AGAINST),Benchmarks/drivers/compare.sh '$(AGAINST)',Benchmarks/drivers/bench.sh $(if $(PEERS),'$(PEERS)'))
-	@$(if $(AGAINST)$(DISTLOG_BENCH_PARTS),,$(MAKE) bench-cold OLD= OPTIONS=)
-	@$(if $(AGAINST)$(DISTLOG_BENCH_PARTS),,$(MAKE) bench-bucket OPTIONS=)
-	@$(if $(KAFKA),$(MAKE) bench-kafka,$(if $(AGAINST)$(DISTLOG_BENCH_PARTS),,$(MAKE) bench-kafka OLD= OPTIONS='--rows $(TRANSACTION_ROWS)'))
+BENCH = @$(PYTHON) -B Benchmarks/bench.py --against '$(AGAINST)' --old '$(OLD)' --kafka '$(KAFKA)' \
+  --peers '$(PEERS:scripts/peers%=Benchmarks/peers%)'
+bench: deps-test certs ## measure three servers in three minutes; ONLY=list shows the other benchmarks, ONLY=all runs them; AGAINST=<commit, version or folder>: is this build slower?
+	$(BENCH) --only '$(ONLY)' -- $(OPTIONS)
 
-bench-cold: deps-test release ## measure compaction, get and compressed history; OLD=<folder with distlogd of 1.1.0>; OPTIONS=--help
-	@$(OPTIMIZED) $(PYTHON) -B Benchmarks/loads/cold_rows.py --old "$(or $(OLD),$$(scripts/build/old.sh 1.1.0))" $(OPTIONS)
+# Earlier names of `make bench ONLY=...`.
+BENCH_ALIASES := $(addprefix bench-,cold bucket kafka zones passwords workers queues counts logs)
+.PHONY: $(BENCH_ALIASES) bench-stalls
+$(BENCH_ALIASES): deps-test certs
+	$(BENCH) --only $(@:bench-%=%) -- $(OPTIONS)
 
-bench-bucket: deps-bucket deps-test release ## measure uploads to a bucket and reads from it; OPTIONS=--help
-	@$(OPTIMIZED) $(PYTHON) -B Benchmarks/loads/bucket_rows.py $(OPTIONS)
-
-bench-kafka: deps-test release ## measure with a librdkafka client; beside KAFKA=<folder of a distribution> and OLD=<folder with distlogd>; OPTIONS=--help
-	@scripts/deps.sh bench-kafka
-	@$(if $(KAFKA),scripts/deps.sh java)
-	@$(OPTIMIZED) $(PYTHON) -B Benchmarks/loads/kafka_rows.py $(if $(KAFKA),--kafka '$(KAFKA)') $(if $(OLD),--old '$(OLD)') $(OPTIONS)
-
-bench-zones: deps-test release ## measure with slow disks and long round trips; beside OLD=<folder with distlogd>; OPTIONS=--help
-	@scripts/deps.sh bench-kafka
-	@$(OPTIMIZED) $(PYTHON) -B Benchmarks/loads/zone_rows.py $(if $(OLD),--old '$(OLD)') $(OPTIONS)
-
-bench-passwords: deps-test release ## measure clients with a password, also under a flood of wrong ones; OPTIONS=--help
-	@$(OPTIMIZED) $(PYTHON) -B Benchmarks/loads/password_rows.py $(OPTIONS)
-
-bench-workers: deps-test release ## measure workers over HTTP beside JetStream, whose installation needs root
-	scripts/build/release.sh distlog-bench
-	@Benchmarks/drivers/http-workers.sh
-
-bench-queues: deps-test release ## measure queues beside JetStream and RabbitMQ, which needs micromamba, mamba or conda; OPTIONS=--help
-	scripts/build/release.sh distlog-bench
-	@$(OPTIMIZED) $(PYTHON) -B Benchmarks/loads/queue_rows.py $(OPTIONS)
-
-bench-stalls: deps-test release certs ## hold stalls, latencies and CPU costs to their targets; ONLY=<pattern> of scripts; needs an idle machine
-	$(OPTIMIZED) $(RUN_TESTS) --tier bench
-	$(if $(AREA)$(ONLY),,$(QUICK_BUILD) FuzzTests CodecTests --build-tests && \
-	  DISTLOG_STRICT=1 .build/debug/distlogPackageTests.xctest --no-parallel --filter 'KeptInputTests|MergeTests')
-
-bench-counts: deps-test release certs ## count instructions, system calls, wake-ups and messages for one write; OLD=<folder with distlogd>: ratios
-	@scripts/deps.sh bench-counts
-	scripts/build/release.sh distlog-bench
-	@Benchmarks/drivers/counts.sh $(if $(OLD),'$(OLD)')
-
-bench-logs: release certs ## measure three servers with 100,000 named logs
-	scripts/build/release.sh distlog-bench
-	@Benchmarks/drivers/logs.sh
+bench-stalls: deps-test certs
+	$(BENCH) --only stalls -- $(if $(AREA),--area '$(AREA)') $(if $(ONLY),'$(ONLY)')
 
 old: deps-run ## build the release programs of an earlier VERSION (scripts/versions.txt, or a commit)
 	@scripts/build/old.sh '$(VERSION)'
@@ -238,7 +204,7 @@ test-deploy: deps-bucket deps-test dist ## test-dist, plus what the Helm chart r
 	for test in chart.py alerts.py "runbooks.py $(if $(OLD),--old $(OLD))"; do \
 	  DISTLOG_BIN_DIR=$$PWD/dist/image/usr/bin $(PYTHON) Tests/Long/Deployment/$$test; done
 
-test-kubernetes: deps-bucket deps-test dist ## the manual's commands, rollouts and an upgrade of the chart on a real Kubernetes (needs root); CHECK: only these
+test-kubernetes: deps-bucket deps-test dist ## the manual's commands, rollouts and an upgrade of the chart on a real Kubernetes (needs root and cgroup v1); CHECK: only these
 	$(PYTHON) Tests/Long/Deployment/on_kubernetes.py --programs dist/image/usr/bin --previous $(PREVIOUS) \
 	  --old "$(or $(OLD),$$(scripts/build/old.sh $(PREVIOUS)))" $(CHECK)
 

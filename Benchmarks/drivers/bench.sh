@@ -1,13 +1,16 @@
 #!/usr/bin/env bash
 # Measures clusters of three release servers on this machine, on loopback with mutual TLS, and writes a report with plots
-# to bench/out. Takes 10 to 15 minutes. Needs the release build and the certificates (`make bench` makes both).
+# to bench/out. Needs the release build and the certificates (`make bench` makes both).
 #
-#   Benchmarks/drivers/bench.sh [PEERS]     PEERS: a folder with a NAME/run.sh for each other system, such as Benchmarks/peers
+#   Benchmarks/drivers/bench.sh [--old FOLDER] [PEERS]     all targets, beside 1.1.0; takes 10 to 15 minutes
+#   Benchmarks/drivers/bench.sh --headline [PEERS]         the README's rows of this build, to bench/out/headline; three minutes
 #
-#   DISTLOG_BENCH_SECONDS   how long to measure each row (default 4; with PEERS 1.5)
+#   PEERS                   a folder with a NAME/run.sh for each other system, such as Benchmarks/peers
+#   DISTLOG_BENCH_SECONDS   how long to measure each row (default 4; with PEERS or --headline 1.5)
 #   DISTLOG_BENCH_PARTS     runs only these parts, and keeps the results of the others: pair-1, pair-2 and so on, peer-NAME,
-#                           groups, http-workers, followers, kafka, memory, failover, readers, large-log, references, curves; or only: report
-#   DISTLOG_BENCH_OLD       a folder with distlogd of 1.1.0, to which the targets refer (default: scripts/build/old.sh builds it)
+#                           groups, http-workers, followers, kafka, memory, failover, readers, large-log, references, curves;
+#                           with --headline: round-1 to round-3, peer-NAME, kills, curves; or only: report
+#   DISTLOG_BENCH_OLD       like --old: a folder with distlogd of 1.1.0, to which the targets refer (default: scripts/build/old.sh builds it)
 #   DISTLOG_BENCH_FOLDER    where the data goes, on the disk to measure (default: bench/data)
 #   DISTLOG_BIN_DIR         where the programs are (default: the release build)
 set -euo pipefail
@@ -15,6 +18,11 @@ cd "$(dirname "$0")/../.."
 source Benchmarks/drivers/servers.sh
 source Benchmarks/drivers/pairs.sh
 
+headline='' old=${DISTLOG_BENCH_OLD:-}
+case ${1:-} in
+--headline) headline=$1 && shift ;;
+--old) old=${2:?--old needs a folder} && shift 2 ;;
+esac
 systems=${1:-}
 peers=()
 for script in ${systems:+"$systems"/*/run.sh}; do
@@ -23,12 +31,13 @@ for script in ${systems:+"$systems"/*/run.sh}; do
   # It stores nothing, so the table has no column for it.
   [ "$name" = transport ] || peers+=("peer-$name")
 done
-seconds=${DISTLOG_BENCH_SECONDS:-$([ $# -gt 0 ] && echo 1.5 || echo 4)}
+seconds=${DISTLOG_BENCH_SECONDS:-$([ -n "$systems$headline" ] && echo 1.5 || echo 4)}
 tools=${DISTLOG_BIN_DIR:-$(swift build -c release --show-bin-path)}
-old=${DISTLOG_BENCH_OLD:-$(scripts/build/old.sh 1.1.0)}
+[ -n "$headline$old" ] || old=$(scripts/build/old.sh 1.1.0)
 clean_up_at_exit
-make_work_folder 16
-out=bench/out
+make_work_folder "$([ -n "$headline" ] && echo 8 || echo 16)"
+out=bench/out${headline:+/headline}
+mkdir -p "$out"
 
 step() { printf '%4d s  %s\n' "$SECONDS" "$1" >&2; }
 
@@ -50,7 +59,7 @@ peer() { # <name>
   case $1 in nats) parts=always,default,workers ;; etcd) parts=put ;; transport) parts=grpc ;; esac
   # `timeout` passes SIGTERM on to its process group, and the scripts then stop their servers.
   PARTS=$parts SIZES=128 CONC=1,64,256 BENCH_SECS=$seconds TMPDIR=$(realpath "$work") \
-    timeout 900 "${systems:-scripts/peers}/$1/run.sh" </dev/null >"$out/peer-$1.csv" 2>"$out/peer-$1.log" &
+    timeout 900 "${systems:-Benchmarks/peers}/$1/run.sh" </dev/null >"$out/peer-$1.csv" 2>"$out/peer-$1.log" &
   await || fail "$1 ended with exit code $?: $(tail -n 5 "$out/peer-$1.log")"
 }
 
@@ -121,12 +130,17 @@ run_part() { # <part>; in a subshell, with servers and a folder of its own
     "$work/bare" "$work" "$seconds" >"$work/bare.json"
     mv "$work/bare.json" "$out/bare-${1#pair-}.json"
     ;;
+  round-*)
+    launch_cluster "$tools" --raft-election-timeout 1500ms # so that a stall of the machine causes no election
+    rows "new-${1#round-}-all" "$leader" "${cluster[*]}"
+    ;;
+  kills) lines failover targets leader_kills ;;
   peer-*) peer "${1#peer-}" ;;
   groups) lines groups groups --peers "$out" ;;
   http-workers) lines "$1" http_workers --peers "$out" ;;
   followers | kafka) lines "$1" "$1" ;;
   memory) lines "$1" targets --old "$old" memory_and_disk ;;
-  failover) lines "$1" targets --old "$old" failover ;;
+  failover) lines "$1" targets leader_kills leader_freezes ;;
   readers) lines "$1" targets --old "$old" busy_readers consumers_at_followers sse_followers ;;
   large-log) lines "$1" targets --old "$old" large_log ;;
   references | curves) "$1" ;;
@@ -140,6 +154,7 @@ if [ ${#parts[@]} = 0 ]; then
   rm -f "$out"/*.{json,csv,md,svg,log}
   # The pairs and the other systems take turns, so that a machine that gets slower or faster affects all.
   parts=(pair-1 "${peers[@]:0:2}" groups http-workers pair-2 "${peers[@]:2}" pair-3 followers kafka memory failover readers curves references large-log)
+  [ -z "$headline" ] || parts=(round-1 "${peers[@]:0:2}" round-2 "${peers[@]:2}" round-3 kills curves)
 fi
 failed=()
 for part in "${parts[@]}"; do
@@ -148,5 +163,5 @@ for part in "${parts[@]}"; do
   await || failed+=("$part")
 done
 step 'done'
-.tools/venv/bin/python -B Benchmarks/reports/report.py "$out" || failed+=(report)
-[ ${#failed[@]} = 0 ] || fail "some parts have failed; repeat them with DISTLOG_BENCH_PARTS='${failed[*]}'"
+.tools/venv/bin/python -B Benchmarks/reports/report.py "$out" $headline || failed+=(report)
+[ ${#failed[@]} = 0 ] || fail "some parts have failed; repeat them with ONLY=$([ -n "$headline" ] && echo headline || echo targets) DISTLOG_BENCH_PARTS='${failed[*]}'"

@@ -4,7 +4,7 @@
 # release build and the certificates (`make bench AGAINST=...` makes both).
 #
 #   Benchmarks/drivers/compare.sh BUILD     a folder with distlogd, a version of scripts/versions.txt, or a commit
-#   Benchmarks/drivers/compare.sh BUILD ROW...   measures these rows of `make bench`, the builds in turn, in 3 pairs, and only prints ratios.
+#   Benchmarks/drivers/compare.sh BUILD ROW...   measures these rows of `make bench ONLY=targets`, the builds in turn, in 3 pairs, and only prints ratios.
 #                                A ROW is all, logs (10,000 in turn), or part of a name: '256 in', ' 1 in', '128 B, 8', '1 KiB'
 #
 #   DISTLOG_BENCH_PAIRS     how many pairs of old and new (default 16)

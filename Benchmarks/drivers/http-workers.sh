@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Measures JetStream's pull consumer, and then only the rows of `make bench` for workers over HTTP.
+# Measures JetStream's pull consumer, and then only the rows of `make bench ONLY=targets` for workers over HTTP.
 # Takes the arguments of Benchmarks/loads/measure_http_workers.py, and DISTLOG_BIN_DIR and DISTLOG_BENCH_FOLDER as bench.sh does.
 set -euo pipefail
 cd "$(dirname "$0")/../.."

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Measures three release servers with 100,000 named logs, and how long one takes to start after kill -9. Needs the release
-# build and the certificates (`make bench-logs` makes both).
+# build and the certificates (`make bench ONLY=logs` makes both).
 #
 #   Benchmarks/drivers/logs.sh [OPTION...]    options of `distlog-bench named-logs`
 #

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Shows where three servers spend their CPU time in the produce rows of `make bench` that have PART in their name.
+# Shows where three servers spend their CPU time in the produce rows of `make bench ONLY=targets` that have PART in their name.
 # Needs perf, and what `make bench` builds. The profile stays in bench/out/perf.data, for `perf report`.
 #
 #   Benchmarks/drivers/profile.sh PART        such as '1 KiB' or '256 in flight'

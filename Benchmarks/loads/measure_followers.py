@@ -1,4 +1,4 @@
-"""Measures 1,000 SSE followers of one log, spread over three servers, for `make bench`."""
+"""Measures 1,000 SSE followers of one log, spread over three servers, for `make bench ONLY=targets`."""
 
 # no test: a benchmark
 

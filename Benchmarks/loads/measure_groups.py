@@ -1,4 +1,4 @@
-"""Measures the targets of `make bench` for consumer groups; docs/performance.md has the method.
+"""Measures the targets of `make bench ONLY=targets` for consumer groups; docs/performance.md has the method.
 
     measure_groups.py [--folder FOLDER] [--json FILE] [--peers FOLDER] [--scale SHARE] [name of a measurement...]
 """

@@ -1,4 +1,4 @@
-"""Measures the targets of `make bench` for workers over HTTP; docs/performance.md has the method.
+"""Measures the targets of `make bench ONLY=targets` for workers over HTTP; docs/performance.md has the method.
 
     measure_http_workers.py [--folder FOLDER] [--json FILE] [--peers FOLDER] [--scale SHARE] [name of a measurement...]
 """

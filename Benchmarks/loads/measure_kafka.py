@@ -1,4 +1,4 @@
-"""Measures the targets of `make bench` for the Kafka port, with librdkafka; docs/performance.md has the method.
+"""Measures the targets of `make bench ONLY=targets` for the Kafka port, with librdkafka; docs/performance.md has the method.
 
     measure_kafka.py [--folder FOLDER] [--json FILE] [--records N] [--kills N] [name of a measurement...]
 """

@@ -1,6 +1,6 @@
-"""Measures the targets of `make bench` that are no rates: memory, restarts, failover, and readers beside writers.
+"""Measures the targets of `make bench ONLY=targets` that are no rates: memory, restarts, failover, and readers beside writers.
 
-    measure_targets.py --folder FOLDER --json FILE --old PROGRAMS [name of a measurement...]
+    measure_targets.py --folder FOLDER --json FILE [--old PROGRAMS] [name of a measurement...]
 
 Each gives lines of the report: title, figure, target, and whether it is reached. FOLDER is on the disk to measure.
 """
@@ -39,6 +39,7 @@ def against_old(function):
     """For a measurement that yields title, figure and unit. It also runs with the old server, whose figures are the targets."""
     @functools.wraps(function)
     def both(workspace):
+        checks.true(options.old, "this measurement needs --old")
         program = servers.program
         with servers.Workspace(workspace.path) as other, mock.patch.multiple(
                 servers, POLICY=servers.REPOSITORY / "Tests/Fixtures/policy-1.0.csv",
@@ -82,15 +83,22 @@ def memory_and_disk(workspace):
     yield "kept on all disks, pipelined", kept / records, "B"
 
 
-@measurement
-def failover(workspace):
+def failover(workspace, title, most, fail, recover):
     cluster = clusters.Cluster(workspace).start()
     stream = outages.Stream(cluster)
-    for title, most, fail, recover in (("after kill -9", 100, clusters.Node.kill, clusters.Node.start),
-                                       ("after the leader freezes", 600, clusters.Node.freeze, lambda node: node.signal(signal.SIGCONT))):
-        gaps = [outages.turn(cluster, stream, fail, recover) for _ in range(9)]
-        note(f"no acknowledgement {title}, median of 9", 1000 * statistics.median(gaps), most, "ms")
+    gaps = [outages.turn(cluster, stream, fail, recover) for _ in range(9)]
+    note(f"no acknowledgement {title}, median of 9", 1000 * statistics.median(gaps), most, "ms")
     stream.finish()
+
+
+@measurement
+def leader_kills(workspace):
+    failover(workspace, "after kill -9", 100, clusters.Node.kill, clusters.Node.start)
+
+
+@measurement
+def leader_freezes(workspace):
+    failover(workspace, "after the leader freezes", 600, clusters.Node.freeze, lambda node: node.signal(signal.SIGCONT))
 
 
 @measurement
@@ -163,7 +171,7 @@ if __name__ == "__main__":
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--folder", type=lambda path: pathlib.Path(path).resolve())
     parser.add_argument("--json")
-    parser.add_argument("--old", type=pathlib.Path, required=True, help="a folder with the distlogd to compare with")
+    parser.add_argument("--old", type=pathlib.Path, help="a folder with the distlogd to compare with")
     parser.add_argument("only", nargs="*")
     options = parser.parse_args()
     checks.give_up_after(900)

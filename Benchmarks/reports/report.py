@@ -1,6 +1,6 @@
 """Makes report.md and its plots from what Benchmarks/drivers/bench.sh has measured, and prints the result.
 
-    report.py FOLDER
+    report.py FOLDER [--headline]     --headline: only the README's rows
 
 Also writes manual.md: the marked blocks of docs/performance.md, to be copied there. They have no targets and no earlier versions.
 """
@@ -54,6 +54,9 @@ FIGURES = {RATE: ("{:,.0f}/s", "rate"), "p50": ("{:,.0f} µs", "p50"), CPU: ("{:
 ACCEPTED_LOSS = 0.03
 # The parts of bench.sh that write lines of the table.
 PARTS = "followers", "memory", "failover", "readers", "large-log", "groups", "http-workers", "kafka"
+# The lines of the README.
+HEADLINE = ("256 callers, one record a call", "1 caller, p50", "pipelined produce, 8 connections", "consume in batches",
+            "no acknowledgement after kill -9, median of 9")
 
 Line = collections.namedtuple("Line", "title figure target is_reached ahead to_old", defaults=({}, ""))
 
@@ -179,6 +182,16 @@ def summary(results):
     return "\n\n".join([sentence, table(head, rows, left={0, len(head) - 2, len(head) - 1}), note])
 
 
+def short_summary(results):
+    found = [each for each in lines(results) if each.title in HEADLINE]
+    systems = other_systems(found)
+    note = f"Medians of {len(results.rounds)} rounds; records have 128 bytes, and connections use mutual TLS."
+    if systems:
+        note += "\nA factor under another system says how many times better distlog is."
+    rows = [[each.title, each.figure, *factors(each, systems)] for each in found]
+    return "\n\n".join([f"{headline(results)}.", table(["Three servers", "distlog", *systems], rows, {0}), note])
+
+
 def latency(row):
     times = row.get("latencyMicroseconds")
     return f"{times['p50'] / 1000:.2f} / {times['p99'] / 1000:.2f}" if times else ""
@@ -233,12 +246,15 @@ def charts(results):
 def main():
     folder = pathlib.Path(sys.argv[1])
     results = Results(folder)
+    is_short = "--headline" in sys.argv[2:]
     if not results.rounds:
-        raise SystemExit(f"{folder} has no results of a pair: run the part pair-1")
-    (folder / "manual.md").write_text(manual(results))
-    first = summary(results)
-    print(f"\n{first}\nPlots and references: {folder / 'report.md'}")
-    parts = ["# Results", first, "## The limit of one leader", leader_limit(results), "## References of the same run"]
+        raise SystemExit(f"{folder} has no rates: run the part {'round-1' if is_short else 'pair-1'}")
+    first = short_summary(results) if is_short else summary(results)
+    print(f"\n{first}\nThe report, with plots: {folder / 'report.md'}")
+    parts = ["# Results", first]
+    if not is_short:
+        (folder / "manual.md").write_text(manual(results))
+        parts += ["## The limit of one leader", leader_limit(results), "## References of the same run"]
     try:
         if (folder / "one-server.json").exists():
             parts += references(results)

@@ -18,7 +18,7 @@ from harness import crashes, testclock
 PATIENCE = float(os.environ.get("DISTLOG_PATIENCE", 4))
 # Seconds after which a wait counts as hanging. A timeout that must not be the cause of an event is set far above this.
 HANG = 15 * PATIENCE
-# Whether this run is a benchmark (`make bench-stalls`), in which durations have targets.
+# Whether this run is a benchmark (`make bench ONLY=stalls`), in which durations have targets.
 STRICT = "--strict" in sys.argv or bool(os.environ.get("DISTLOG_STRICT"))
 # The usual soft limit of 1,024 is too low for tests with many connections.
 OPEN_FILES = min(resource.getrlimit(resource.RLIMIT_NOFILE)[1], 1 << 20)

@@ -4,7 +4,7 @@ Requests arrive in one TLS record, so that they share a write. The difference of
 Timers and turns that run out of time add allocations. So the server's clock is slowed, and the lowest of several counts is used.
 
 Unoptimized code also allocates for generic loops and closures. It has limits of its own.
-`make bench-stalls` runs this with the optimized server. When a change saves allocations, lower the limits.
+`make bench ONLY=stalls` runs this with the optimized server. When a change saves allocations, lower the limits.
 """
 
 # ci:

@@ -2,7 +2,7 @@
 
     page.py [name of a check...]
 
-DISTLOG_SCREENSHOTS=docs writes the pictures of the README. The times are printed; `make bench-stalls` holds them to their targets.
+DISTLOG_SCREENSHOTS=docs writes the pictures of the README. The times are printed; `make bench ONLY=stalls` holds them to their targets.
 """
 
 # bench:

@@ -6,7 +6,7 @@ for each function under `@check`. Comments at the start of a line give its runs;
     # test: --disk ext4                         a run of `make test`, with these arguments
     # ci: --rounds ${ROUNDS:-4} => all_rounds   a run of CI and of its area, which has to print these names, too
     # long: --minutes 5                         a run of `make test-long`
-    # bench: --rounds 20                        a run of `make bench-stalls`, where durations have targets
+    # bench: --rounds 20                        a run of `make bench ONLY=stalls`, where durations have targets
     # no test: `make test-upgrade` runs it      CI leaves it out
 """
 

@@ -20,7 +20,7 @@ import Testing
       let once = try seconds(5_000)
       return try seconds(10_000) / once
     }
-    guard getenv("DISTLOG_STRICT") != nil else { return }  // `make bench-stalls`
+    guard getenv("DISTLOG_STRICT") != nil else { return }  // `make bench ONLY=stalls`
     #expect(ratios.min() ?? .infinity <= 2.5, "\(ratios)")
   }
 

@@ -24,7 +24,7 @@ import Testing
       #expect(throws: Never.self, "\(target.rawValue)/\(file)") {
         try input.withUnsafeBytes { try target.run($0) }
       }
-      guard getenv("DISTLOG_STRICT") != nil else { continue }  // `make bench-stalls`
+      guard getenv("DISTLOG_STRICT") != nil else { continue }  // `make bench ONLY=stalls`
       #expect(processorSeconds() - started < 5, "\(target.rawValue)/\(file)")
     }
   }
