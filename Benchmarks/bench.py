@@ -5,6 +5,7 @@ import dataclasses
 import os
 import pathlib
 import shlex
+import signal
 import subprocess
 import sys
 
@@ -111,6 +112,21 @@ def build() -> None:
     os.environ["DISTLOG_BIN_DIR"] = os.path.abspath(folder or ".build/release")
 
 
+def run(command: list[str]) -> None:
+    """Unlike `subprocess.check_call`, lets an interrupted benchmark stop its servers and remove its data."""
+    with subprocess.Popen(command) as process:
+        try:
+            code = process.wait()
+        except KeyboardInterrupt:  # the terminal has sent the signal to both
+            process.wait()
+            raise
+        except SystemExit:
+            process.terminate()
+            raise
+    if code:
+        raise subprocess.CalledProcessError(code, command)
+
+
 def measure(benchmark: Benchmark, folders: dict[str, str], options: list[str]) -> None:
     for command in benchmark.needs:
         subprocess.check_call(shlex.split(command))
@@ -123,7 +139,7 @@ def measure(benchmark: Benchmark, folders: dict[str, str], options: list[str]) -
         if variable in folders:
             arguments += [flag, folders[variable]] if flag else [folders[variable]]
     interpreter = [sys.executable, "-B"] if script.endswith(".py") else []
-    subprocess.check_call([*interpreter, f"Benchmarks/{script}", *arguments, *options])
+    run([*interpreter, f"Benchmarks/{script}", *arguments, *options])
 
 
 def measure_all(names: list[str], folders: dict[str, str], options: list[str]) -> None:
@@ -165,6 +181,7 @@ def main() -> None:
 
 
 if __name__ == "__main__":
+    signal.signal(signal.SIGTERM, lambda number, _: sys.exit(128 + number))
     try:
         main()
     except subprocess.CalledProcessError as failure:
