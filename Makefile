@@ -138,7 +138,7 @@ release-check: ## the release list of CONTRIBUTING.md; resumes after the last st
 certs: deps-run ## make development certificates, unless there are good ones
 	@scripts/certs.sh
 
-protos: deps-test ## generate the reference C codec for the tests
+protos: deps-test ## generate the descriptors of Protos for the server, the Python client and the tests
 	@scripts/build/protos.sh
 
 docs: deps-run ## make the documentation of the two libraries; any warning is an error
@@ -244,4 +244,4 @@ test-asan: deps-bucket deps-test certs ## the tests of raw memory and a server a
 	@scripts/test/sanitize.sh address '$(ONLY)'
 
 clean: ## remove what was built; certificates stay
-	rm -rf .build .build-* fuzz-out .tools bench/out bench/data dist Examples/.build
+	rm -rf .build .build-* fuzz-out .tools bench/out bench/data dist Examples/.build Tests/Support/CLogProto

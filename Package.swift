@@ -258,10 +258,6 @@ let tests: [Target] = [
     uses: "GRPCWire", "KafkaWire", "ClusterProtocol", "CommitLog", "Passwords", "Compression",
     "FuzzTargets"),
   test("Unit/Core", "GRPCWireTests", uses: "GRPCWire", "Protobuf"),
-  cOracle("CLogProto"),
-  test(
-    "Unit/Core", "CodecTests",
-    uses: "Protobuf", "GRPCWire", "Raft", "ClusterProtocol", "LogAPI", "CLogProto"),
   test("Unit/IO", "CommitLogTests", uses: "CommitLog", "SimulatedDisk"),
   test("Unit/Core", "AccessControlTests", uses: "AccessControl"),
   test("Unit/IO", "ExpressionsTests", uses: "Expressions"),
@@ -345,6 +341,16 @@ let tests: [Target] = [
     "Process/Swift", "ProcessTests", uses: "CommitLog", "TestSupport"),
 ]
 
+/// The tests that need the code of scripts/build/c-codec.sh. A variable selects them, and not that
+/// code's presence, because SwiftPM caches what the manifest has found.
+let codecTests: [Target] = [
+  cOracle("CLogProto"),
+  test(
+    "Unit/Core", "CodecTests",
+    uses: "Protobuf", "GRPCWire", "Raft", "ClusterProtocol", "LogAPI", "CLogProto"),
+]
+let hasCCodec: Bool = Context.environment["DISTLOG_C_CODEC"] != nil
+
 /// What `make fuzz` builds; libFuzzer brings its `main`, so that an ordinary build cannot link it.
 let fuzzing: [Target] =
   Context.environment["DISTLOG_FUZZ"] == nil
@@ -363,7 +369,8 @@ let package = Package(
     .package(url: "https://github.com/apple/swift-distributed-tracing", from: "1.7.3"),
     .package(url: "https://github.com/jpsim/Yams", from: "6.2.2"),
   ],
-  targets: core + io + client + node + simulation + programs + tests + fuzzing,
+  targets: core + io + client + node + simulation + programs + tests + fuzzing
+    + (hasCCodec ? codecTests : []),
   swiftLanguageModes: [.v6]
 )
 
@@ -430,7 +437,7 @@ func re2Library() -> String {
   return isDebian && header?.contains("absl/") == false ? ":libre2.a" : "re2"
 }
 
-/// What `make protos` generates for libprotobuf-c, which tests compare the codec with.
+/// What is generated for libprotobuf-c, which tests compare the codec with.
 func cOracle(_ name: String) -> Target {
   .target(
     name: name, path: "Tests/Support/\(name)", linkerSettings: [.linkedLibrary("protobuf-c")])

@@ -12,6 +12,12 @@ while [[ $# -gt 0 && $1 != -* ]]; do
   shift
 done
 
+# CodecTests needs generated code, whether it is named or all tests are built.
+if [[ "|${DISTLOG_BUILD_ONLY:-}|" == *'|CodecTests|'* || (-z ${DISTLOG_BUILD_ONLY:-} && " $* " == *' --build-tests '*) ]]; then
+  scripts/build/c-codec.sh
+  export DISTLOG_C_CODEC=1
+fi
+
 read -ra flags <<<"${BUILD_FLAGS:-}"
 flags+=(--disable-index-store -debug-info-format none)
 # One compiler process for each module, so that each declaration is checked once. SwiftPM expects an object file for each

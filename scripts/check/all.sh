@@ -47,7 +47,7 @@ only_libraries_are_public() {
 }
 
 files_are_short() {
-  git ls-files -co --exclude-standard -- Sources Tests Benchmarks Examples ':!Tests/Support/CLogProto' |
+  git ls-files -co --exclude-standard -- Sources Tests Benchmarks Examples |
     grep -E '\.(swift|c|h|py)$' | tr '\n' '\0' | xargs -0 -r wc -l |
     awk '$2 != "total" && $1 > 500 { print $2 ": " $1 " lines, at most 500"; long = 1 } END { exit long }'
 }

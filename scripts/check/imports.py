@@ -6,6 +6,7 @@ The compiler also accepts a module that only a dependency lists. The manifest's 
 
 import argparse
 import json
+import os
 import re
 import subprocess
 import sys
@@ -31,7 +32,8 @@ class Target:
 
 def read_targets(root: Path) -> list[Target]:
     """The targets, in the manifest's order."""
-    dump = subprocess.run(["swift", "package", "dump-package"], cwd=root, stdout=subprocess.PIPE, check=False)
+    variables = os.environ | {"DISTLOG_C_CODEC": "1"}
+    dump = subprocess.run(["swift", "package", "dump-package"], cwd=root, env=variables, stdout=subprocess.PIPE, check=False)
     if dump.returncode != 0:
         sys.exit("Package.swift cannot be read")
     entries = json.loads(dump.stdout)["targets"]

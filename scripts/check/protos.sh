@@ -25,9 +25,7 @@ diff -u Sources/Client/Python/distlog/descriptors.py "$fresh/descriptors.py" || 
   echo "check-protos: descriptors.py is out of date; run 'make protos' and commit what it writes" >&2
   exit 1
 }
-for part in Support/CLogProto Unit/Core/CodecTests/Golden; do
-  diff -ru "Tests/$part" "$fresh/$part" || {
-    echo "check-protos: Tests/$part is out of date; run 'make protos' and commit what it writes" >&2
-    exit 1
-  }
-done
+diff -ru Tests/Unit/Core/CodecTests/Golden "$fresh/Unit/Core/CodecTests/Golden" || {
+  echo "check-protos: the descriptors of CodecTests are out of date; run 'make protos' and commit what it writes" >&2
+  exit 1
+}

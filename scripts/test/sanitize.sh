@@ -14,6 +14,8 @@ case $kind in
     ;;
   address)
     scratch=.build-asan library=plain_malloc
+    scripts/build/c-codec.sh
+    export DISTLOG_C_CODEC=1
     suites='CommitLogTests|HTTP2Tests|TLSTests|AccessTokensTests|RPCTests|CodecTests|ProtobufTests|GRPCWireTests|LogOperationsTests|GRPCFrontendTests|JSONTests|KafkaWireTests|FuzzTests'
     ;;
   *) echo "usage: $0 thread|address [PATTERN]" >&2; exit 2 ;;
