@@ -32,10 +32,10 @@ def a_dropped_consumer_is_collected_in_any_thread(server):
                 next(cycle[0]), next(cycle[0]), next(cycle[1])
                 del cycle
                 if name == "library":
-                    client._loop.call_soon_threadsafe(gc.collect)
+                    client._reactor.post(gc.collect)
                 else:
                     with producer._changed:  # as in `send`, while the library's thread needs the lock
-                        client._loop.call_soon_threadsafe(producer._hand_over)
+                        client._reactor.post(producer._hand_over)
                         gc.collect()
                 while not client.cursor(name).next_offset:
                     time.sleep(0.01)
@@ -87,16 +87,16 @@ def after_a_fork_a_record_is_written_or_refused(server):
         with distlog.Client() as client, client.producer() as producer:
             in_child(lambda: producer.send("lost"), write)
             producer.send("parent").result()
-            in_child(lambda: producer.send("lost"), producer.flush, producer.close, lambda: client.produce("lost"), write)
+            in_child(lambda: producer.send("lost"), producer.flush, producer.close, lambda: client.produce("same"), write)
             producer.send("parent")
             client.cursor("none"), list(client.consume(stop="end"))
         in_child(write)
-        for _ in range(5):  # gRPC is still shutting down at each of these forks
+        for _ in range(5):
             write()
             in_child(write)
         """)
-    equal(done.stdout.split(), ["refused", "done"] + ["refused"] * 5 + ["done"] * 6, "what the children report")
-    equal(Client(server).read("forked"), [b"child", b"parent", b"parent"] + [b"child"] * 11, "the log")
+    equal(done.stdout.split(), ["refused", "done"] + ["refused"] * 3 + ["done"] * 8, "what the children report")
+    equal(Client(server).read("forked"), [b"child", b"parent", b"same", b"child", b"parent"] + [b"child"] * 11, "the log")
 
 
 @check

@@ -26,7 +26,8 @@ def a_certificate_is_used_when_its_key_has_come_too(server, ca):
         client.produce("after")
         equal(next(reader).value, b"after")
         reader.close()
-        within(10, lambda: len(client._client._cluster._channels._calls) == 1, "the former connections are closed")
+        within(10, lambda: len(client._client._cluster._channels.get(server.address).connections) == 1,
+               "the former connections are closed")
 
 
 @check

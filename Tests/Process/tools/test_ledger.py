@@ -13,6 +13,7 @@ import grpc
 from distlog.groups.ledger import Ledger
 from distlog.groups.session import Session
 from distlog.messages import message
+from distlog.runtime import AsyncioRuntime
 from distlog.types import DistlogError, message_of
 from harness import checks
 from harness.checks import equal, true
@@ -219,7 +220,7 @@ class Scripted(Session):
 
     def __init__(self):
         join = {"config": {"logs": ["in"]}, "start": {"start": "START_EARLIEST"}}
-        super().__init__(types.SimpleNamespace(_message=message_of, _open=set()), "g", join, False, None)
+        super().__init__(types.SimpleNamespace(runtime=AsyncioRuntime(), parts=set()), message_of, "g", join, False, None)
         self.loop, self.calls, self.started = asyncio.new_event_loop(), [], []
         self.handler = types.SimpleNamespace(max_records=None, give=self.note_start)
 

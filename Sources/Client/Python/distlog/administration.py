@@ -2,17 +2,16 @@
 
 from __future__ import annotations
 
-import asyncio
 import logging
 import time
 from collections.abc import AsyncGenerator
+from contextlib import closing
 from typing import Any
 
 import grpc
 
 from .cluster import GET_SERVERS, Cluster, is_temporary
 from .messages import message
-from .reading import next_message
 from .status import AccessDecision, BucketVerification, Checksum, ClusterStatus, Identity, copy_of, status_of
 from .types import DistlogError, Server
 
@@ -45,16 +44,17 @@ class AdministrationCalls:
         foreign: set[str] = set()  # servers of another cluster, found since the last answer
         while True:
             server = await self._cluster.reader(failed=server)
-            call, has_answered = self._cluster.start(server, "/log.v1.Cluster/WatchServers", request), False
+            has_answered = False
             try:
-                # The stream has no heartbeats, so a silent server may hang: the next one is asked then.
-                while response := await next_message(call, server, timeout / 3):
-                    has_answered, foreign = True, set()
-                    if newest is None or _replaces(response, newest):
-                        newest = response
-                        if _servers(response) != reported:
-                            reported = _servers(response)
-                            yield list(reported)
+                with closing(await self._cluster.start(server, "/log.v1.Cluster/WatchServers", request, timeout / 3)) as call:
+                    # The stream has no heartbeats, so a silent server may hang: the next one is asked then.
+                    while response := await call.read(timeout / 3):
+                        has_answered, foreign = True, set()
+                        if newest is None or _replaces(response, newest):
+                            newest = response
+                            if _servers(response) != reported:
+                                reported = _servers(response)
+                                yield list(reported)
             except DistlogError as error:
                 if has_answered:
                     limit = time.monotonic() + timeout
@@ -64,9 +64,7 @@ class AdministrationCalls:
                     if server in foreign:  # all others were asked in between
                         raise
                     foreign.add(server)
-            finally:
-                call.cancel()
-            await asyncio.sleep(0.05)
+            await self._cluster.runtime.sleep(0.05)
 
     async def cluster_status(self) -> ClusterStatus:
         """The status as the leader sees it, or another server if there is no leader."""
@@ -109,18 +107,17 @@ class AdministrationCalls:
         server, has_begun, limit = "", False, time.monotonic() + timeout
         while True:
             server = await self._cluster.reader(failed=server)
-            call = self._cluster.start(server, "/log.v1.Cluster/Backup", message("log.v1.BackupRequest")(local=local))
+            request = message("log.v1.BackupRequest")(local=local)
             try:
-                while chunk := await next_message(call, server, timeout if has_begun else timeout / 2):
-                    has_begun = True
-                    yield chunk.data
+                with closing(await self._cluster.start(server, "/log.v1.Cluster/Backup", request, timeout / 2)) as call:
+                    while chunk := await call.read(timeout if has_begun else timeout / 2):
+                        has_begun = True
+                        yield chunk.data
                 return
             except DistlogError as error:
                 if has_begun or not (is_temporary(error) or error.code == grpc.StatusCode.DATA_LOSS) or time.monotonic() > limit:
                     raise
-            finally:
-                call.cancel()
-            await asyncio.sleep(0.2)
+            await self._cluster.runtime.sleep(0.2)
 
     async def verify_bucket(self) -> BucketVerification:
         """Has the leader download all current objects, and rewrite damaged ones whose records a server still has."""

@@ -15,8 +15,8 @@ import logging
 import os
 import secrets
 import socket
-from collections.abc import AsyncGenerator, AsyncIterator, Callable, Iterator, Sequence
-from contextlib import AsyncExitStack, ExitStack, aclosing, asynccontextmanager
+from collections.abc import AsyncGenerator, Awaitable, Callable, Iterator, Sequence
+from contextlib import AsyncExitStack, aclosing
 from typing import TYPE_CHECKING, Any, Literal
 
 import grpc
@@ -24,19 +24,19 @@ import grpc
 from . import forks, jobs, losses, topics
 from .administration import AdministrationCalls
 from .cluster import Cluster, is_temporary, trace_metadata
-from .groups.base_session import BaseSession
 from .groups.calls import GroupCalls, GroupOptions, config_of, start_of
 from .groups.member import Member as Member
 from .groups.session import Session
 from .jobs import Delay
 from .logs import LogCalls
 from .messages import method
-from .producing import Producer as Producer, Writer
+from .producing import Producer as Producer, Writers
 from .queues import termination
 from .queues.calls import QueueCalls
 from .queues.job import Job
 from .queues.session import QueueSession
 from .reading import Batch, Read, ReadOptions, follow, locate, locate_in_topic
+from .runtime import AsyncioRuntime, Poller, Runtime, Semaphore
 from .settings import Settings
 from .times import Seconds, seconds_of
 from .transactions import TransactionCalls
@@ -46,12 +46,12 @@ from .users import UserCalls
 if TYPE_CHECKING:
     from typing_extensions import Unpack
 
-_MAX_PRODUCE_CALLS = 64  # at the same time; each needs a producer id
 _log = logging.getLogger("distlog")
 
 
 class Client(LogCalls, GroupCalls, QueueCalls, TransactionCalls, UserCalls, AdministrationCalls):
-    """A client of one cluster. Goes on at another server when one fails. Can be shared by any number of tasks.
+    """A client of one cluster. Goes on at another server when one fails. Can be shared by any number of tasks,
+    by event loops, and with forked children.
 
     `servers` is a list of host:port, separated by commas, or its parts; others are learned from them. What is not given
     comes from the environment (DISTLOG_SERVERS, DISTLOG_CA, DISTLOG_CERT and so on), or from the context that
@@ -63,10 +63,11 @@ class Client(LogCalls, GroupCalls, QueueCalls, TransactionCalls, UserCalls, Admi
     Every argument in seconds, here and in the methods, may also be a `datetime.timedelta`.
     """
 
+    _runtime_type: Callable[[], Runtime] = AsyncioRuntime
+
     def __init__(self, servers: str | Sequence[str] = "", *, ca: str = "", cert: str = "", key: str = "",
                  token_file: str = "", server_name: str = "", log: str | None = None, timeout: Seconds | None = None,
                  token: str = "", tracing: bool = False, user: str = "", password: str = "", password_file: str = "") -> None:
-        forks.check_grpc()
         settings = Settings(SERVERS=servers if isinstance(servers, str) else ",".join(servers), CA=ca, CERT=cert, KEY=key,
                             TOKEN=token, TOKEN_FILE=token_file, SERVER_NAME=server_name, LOG=log or "",
                             USER=user, PASSWORD=password, PASSWORD_FILE=password_file)
@@ -74,13 +75,24 @@ class Client(LogCalls, GroupCalls, QueueCalls, TransactionCalls, UserCalls, Admi
             _log.warning('`log` is empty, so the log "%s" is used', settings.log or "default")
         if timeout is not None:
             settings.timeout = seconds_of(timeout)
-        self._cluster = Cluster(settings)
-        self._call = self._cluster.call
+        self._settings: Settings = settings
         self._tracing = importlib.import_module(".tracing", __package__) if tracing else None
-        self._open: set[Producer | CursorKeeper | BaseSession] = set()
-        self._writers: asyncio.LifoQueue[Writer] = asyncio.LifoQueue()
-        for _ in range(_MAX_PRODUCE_CALLS):
-            self._writers.put_nowait(Writer(self._cluster))
+        self._clusters: dict[int, Cluster] = {}  # by process
+        self._writers: dict[Poller, Writers] = {}
+        self._is_closed: bool = False
+
+    @property
+    def _cluster(self) -> Cluster:
+        """A forked child begins anew, without its parent's connections, producer ids and open parts."""
+        process: int = os.getpid()
+        if process not in self._clusters:
+            forks.close_inherited()
+            self._clusters.setdefault(process, Cluster(self._settings, self._runtime_type()))
+            for other in self._clusters.copy().keys() - {process}:
+                self._clusters.pop(other, None)
+            if self._is_closed:
+                self._clusters[process].close()
+        return self._clusters[process]
 
     async def __aenter__(self) -> Client:
         return self
@@ -90,12 +102,20 @@ class Client(LogCalls, GroupCalls, QueueCalls, TransactionCalls, UserCalls, Admi
 
     async def close(self) -> None:
         """Sends what producers have collected, commits what consumers have processed, and closes the connections."""
-        if forks.is_grpc_broken():  # all that is the parent's to do
-            return
+        try:
+            await self._close_parts()
+        finally:
+            self._disconnect()
+            await asyncio.sleep(0)  # the sockets close in the event loop's next pass
+
+    async def _close_parts(self) -> None:
         async with AsyncExitStack() as closing:
-            closing.push_async_callback(self._cluster.close)
-            for part in self._open:
+            for part in list(self._cluster.parts):
                 closing.push_async_callback(part.close)
+
+    def _disconnect(self) -> None:
+        self._is_closed = True
+        self._cluster.close()
 
     # Records
 
@@ -112,23 +132,27 @@ class Client(LogCalls, GroupCalls, QueueCalls, TransactionCalls, UserCalls, Admi
         another with that id is unfinished or has ended lately. For any other log, these arguments fail with NOT_A_QUEUE.
         """
         log = self._cluster.log(log)
-        with ExitStack() as traced:
-            if self._tracing:
-                traced.enter_context(self._tracing.send_span(log, len(records)))
-                traced.callback(trace_metadata.reset, trace_metadata.set(self._tracing.headers()))
+
+        def write() -> Awaitable[Acknowledgement]:
             messages = [self._message(record) for record in records]
-            if jobs.add_headers(messages, id, delay, at):
-                log = jobs.destination(log, partitioner)
-            async with self._writer() as writer:
-                return await writer.write(topics.destination(log, partitioner), messages, expected_offset)
+            name = jobs.destination(log, partitioner) if jobs.add_headers(messages, id, delay, at) else log
+            to = topics.destination(name, partitioner)
+            return self._own_writers().lend(lambda writer: writer.write(to, messages, expected_offset))
+        if not self._tracing:
+            return await write()
+        with self._tracing.send_span(log, len(records)):
+            former = trace_metadata.set(self._tracing.headers())
+            try:
+                return await write()
+            finally:
+                trace_metadata.reset(former)
 
     async def produce_all(self, *appends: Append) -> list[Acknowledgement]:
         """Like `produce`, for up to 1,000 logs: appends to all of them or to none. Returns the first offset in each."""
         if not appends or not all(isinstance(append, Append) for append in appends):
             raise TypeError("`produce_all` takes one distlog.Append for each log")
         requests = [self._request(append) for append in appends]
-        async with self._writer() as writer:
-            return await writer.write_all(requests)
+        return await self._own_writers().lend(lambda writer: writer.write_all(requests))
 
     def _request(self, append: Append) -> dict[str, Any]:
         log, messages = self._cluster.log(append.log), [self._message(record) for record in append.records]
@@ -136,13 +160,11 @@ class Client(LogCalls, GroupCalls, QueueCalls, TransactionCalls, UserCalls, Admi
             log = jobs.destination(log)
         return {"log": log, "records": messages, "expected_offset": append.expected_offset}
 
-    @asynccontextmanager
-    async def _writer(self) -> AsyncIterator[Writer]:
-        writer = await self._writers.get()
-        try:
-            yield writer
-        finally:
-            self._writers.put_nowait(writer)
+    def _own_writers(self) -> Writers:
+        """Those of this process and event loop."""
+        cluster = self._cluster
+        poller = cluster.runtime.poller()
+        return self._writers.get(poller) or self._writers.setdefault(poller, Writers(cluster))
 
     def _message(self, record: Record | str | bytes) -> Any:
         message = message_of(record)
@@ -199,9 +221,9 @@ class Client(LogCalls, GroupCalls, QueueCalls, TransactionCalls, UserCalls, Admi
         if keeper and not read.all_partitions:
             read.start, read.log_id = keeper.cursor.next_offset, read.log_id or keeper.cursor.log_id
         try:
-            async with aclosing(follow(self._cluster, await read.request())) as responses:
+            async with aclosing(follow(read.cluster, await read.request())) as responses:
                 async for response in responses:
-                    await losses.await_losses(response, response.log or read.name, read.on_lost, read.on_gap)
+                    await losses.await_losses(read.cluster.runtime, response, response.log or read.name, read.on_lost, read.on_gap)
                     yield response
         except DistlogError as error:
             if keeper and error.reason == "POSITION_MISMATCH":
@@ -217,12 +239,13 @@ class Client(LogCalls, GroupCalls, QueueCalls, TransactionCalls, UserCalls, Admi
         """A worker that shares `logs` with the other members of a group: one log, or names and prefixes such as `orders-*`.
 
         The first member creates the group, at `start`. With `stop="end"`, the worker ends when the whole group has passed what
-        the source has now. `on_gap` is called, in the client's event loop, before the worker passes records that were deleted
+        the source has now. `on_gap` is called, beside the heartbeats, before the worker passes records that were deleted
         unread; by default a warning is logged. `GroupOptions` has the other arguments.
         """
         if stop not in (None, "end"):
             raise ValueError('`stop` must be "end" or None')
-        return Member(Session(self, name, {"config": config_of(logs, options), "start": start_of(start)}, stop == "end", on_gap))
+        join = {"config": config_of(logs, options), "start": start_of(start)}
+        return Member(Session(self._cluster, self._message, name, join, stop == "end", on_gap))
 
     def queue(self, name: str, *, lease: Seconds = 30, worker: str = "") -> Member[Job]:
         """A worker of a queue, with the loop, handlers, outputs and outcomes of a group's member. It does not create the queue.
@@ -232,7 +255,7 @@ class Client(LogCalls, GroupCalls, QueueCalls, TransactionCalls, UserCalls, Admi
         Unless the application handles SIGTERM, that signal gives the running jobs back before it ends the process.
         """
         termination.prepare()
-        return Member(QueueSession(self, name, seconds_of(lease), worker))
+        return Member(QueueSession(self._cluster, self._message, name, seconds_of(lease), worker))
 
     # Cursors
 
@@ -243,8 +266,8 @@ class Client(LogCalls, GroupCalls, QueueCalls, TransactionCalls, UserCalls, Admi
         """
         log = self._cluster.log(log)
         try:
-            answer = await self._call("/log.v1.Cursors/GetCursor", log=topics.topic_of(log) if all_partitions else log,
-                                      name=name, whole_topic=all_partitions)
+            answer = await self._cluster.call("/log.v1.Cursors/GetCursor", log=topics.topic_of(log) if all_partitions else log,
+                                              name=name, whole_topic=all_partitions)
         except DistlogError as error:
             if error.reason == "CURSOR_NOT_FOUND":
                 return None
@@ -268,7 +291,7 @@ class Client(LogCalls, GroupCalls, QueueCalls, TransactionCalls, UserCalls, Admi
         request.log = self._cluster.log(log)
         if expected_revision is not None:
             request.expected_revision = expected_revision
-        answer = await self._call(path, request, repeats=not allow_rewind if expected_revision is None else metadata != "")
+        answer = await self._cluster.call(path, request, repeats=not allow_rewind if expected_revision is None else metadata != "")
         topics.warn_of_plain_name(self._cluster, request.log, answer.partitions)
         return _cursor(answer)
 
@@ -282,16 +305,16 @@ class Client(LogCalls, GroupCalls, QueueCalls, TransactionCalls, UserCalls, Admi
     async def _commit_position(self, name: str, topic: str, position: bytes, owner: str = "", allow_rewind: bool = False,
                                revision: int | None = None) -> Cursor:
         # Servers that would ignore the position refuse this offset.
-        return _cursor(await self._call("/log.v1.Cursors/CommitCursor", log=topic, name=name, position=position,
-                                        next_offset=2**64 - 1, metadata=owner, allow_rewind=allow_rewind,
-                                        expected_revision=revision, repeats=not allow_rewind))
+        return _cursor(await self._cluster.call("/log.v1.Cursors/CommitCursor", log=topic, name=name, position=position,
+                                                next_offset=2**64 - 1, metadata=owner, allow_rewind=allow_rewind,
+                                                expected_revision=revision, repeats=not allow_rewind))
 
     async def cursors(self, prefix: str = "", *, log: str | None = None) -> list[Cursor]:
         """The cursors whose names start with `prefix`. Here `log` may be a prefix, too, such as `orders-*` or `*`."""
         found: list[Cursor] = []
         while True:
-            page = await self._call("/log.v1.Cursors/ListCursors", log=self._cluster.log(log), prefix=prefix,
-                                    after=found[-1].name if found else "", after_log=found[-1].log if found else "")
+            page = await self._cluster.call("/log.v1.Cursors/ListCursors", log=self._cluster.log(log), prefix=prefix,
+                                            after=found[-1].name if found else "", after_log=found[-1].log if found else "")
             found += map(_cursor, page.cursors)
             if page.cursors and not self._cluster.log(log).endswith("*"):
                 topics.warn_of_plain_name(self._cluster, self._cluster.log(log), page.cursors[0].partitions)
@@ -301,8 +324,8 @@ class Client(LogCalls, GroupCalls, QueueCalls, TransactionCalls, UserCalls, Admi
     async def delete_cursor(self, name: str, *, log: str | None = None, all_partitions: bool = False) -> None:
         if all_partitions:  # fails with a server that would delete it only in partition 0
             await self.cursor(name, log=log, all_partitions=True)
-        await self._call("/log.v1.Cursors/DeleteCursor", log=self._cluster.log(log), name=name, whole_topic=all_partitions,
-                         repeats=False)
+        await self._cluster.call("/log.v1.Cursors/DeleteCursor", log=self._cluster.log(log), name=name, whole_topic=all_partitions,
+                                 repeats=False)
 
 
 class CursorKeeper:
@@ -315,15 +338,16 @@ class CursorKeeper:
         self._reached: tuple[int, int | None] = (cursor.next_offset, None)
         self._tried: tuple[int, int | None] = self._reached  # the same for the last commit, which may have got no response
         self._failure: Exception | None = None
-        self._lock = asyncio.Lock()
-        self._work = asyncio.create_task(self._run(interval))
-        client._open.add(self)
+        self._cluster: Cluster = client._cluster
+        self._lock = Semaphore(self._cluster.runtime, 1)
+        self._work = self._cluster.runtime.spawn(self._run(interval))
+        self._cluster.parts.add(self)
 
     @classmethod
     async def open(cls, client: Client, read: Read, interval: float) -> CursorKeeper:
         name, start, log = read.cursor, read.start, read.name
         # A loop that was left with `break` closes its keeper only when Python finalizes the generator.
-        for earlier in list(client._open):
+        for earlier in list(client._cluster.parts):
             if isinstance(earlier, CursorKeeper) and (earlier.cursor.log, earlier.cursor.name) == (log.removesuffix("@0"), name):
                 await earlier._try_commit()
         # Says who has committed. The random part makes it an idempotency key.
@@ -369,18 +393,19 @@ class CursorKeeper:
 
     async def close(self) -> None:
         """Commits what is processed, and stops."""
-        if forks.is_grpc_broken():
+        if self._cluster.runtime.process != os.getpid():  # that is the parent's to do
             return
         self._work.cancel()
         try:
-            if self in self._client._open:
+            if self in self._cluster.parts:
                 await self._commit()
         finally:
-            self._client._open.discard(self)
+            self._cluster.parts.discard(self)
 
     async def _run(self, interval: float) -> None:
         while not self._failure:
-            await asyncio.sleep(interval)
+            await self._cluster.runtime.sleep(interval)
+            forks.check_owner(self._cluster.runtime.process)
             await self._try_commit()
 
     async def _try_commit(self) -> None:

@@ -46,7 +46,7 @@ def call(method: Callable[Concatenate[Any, _Arguments], Coroutine[Any, Any, _Val
          ) -> Callable[Concatenate[Client, _Arguments], _Value]:
     @functools.wraps(method)
     def blocking(self: Client, /, *arguments: _Arguments.args, **options: _Arguments.kwargs) -> _Value:
-        return self._run(method(self._client, *arguments, **options))
+        return self._reactor.run(method(self._client, *arguments, **options))
     return blocking
 
 

@@ -1,4 +1,4 @@
-"""The blocking client. It runs the client for asyncio in a thread of its own.
+"""The blocking client. It runs the coroutines of the client for asyncio on a `Reactor`.
 
     with distlog.Client("a:8400,b:8400", ca="ca.pem", cert="me.pem", key="me-key.pem") as client:
         client.produce("hello")
@@ -8,7 +8,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import atexit
 import concurrent.futures
 import datetime
@@ -16,9 +15,9 @@ import logging
 import os
 import threading
 import weakref
-from collections.abc import AsyncGenerator, AsyncIterator, Callable, Coroutine, Generator, Sequence
+from collections.abc import AsyncGenerator, AsyncIterator, Callable, Generator, Sequence
 from contextlib import ExitStack, closing, suppress
-from typing import TYPE_CHECKING, Any, Literal, TypeVar
+from typing import TYPE_CHECKING, Any, Literal, TypeVar, cast
 
 from . import aio, blocking, forks
 from .futures import OffsetFuture
@@ -26,6 +25,7 @@ from .groups.blocking_member import Member
 from .groups.calls import GroupOptions
 from .jobs import Delay
 from .queues.job import Job
+from .reactor import Reactor
 from .reading import Batch, Read, ReadOptions
 from .times import Seconds, seconds_of
 from .topics import Partitioner
@@ -35,54 +35,24 @@ if TYPE_CHECKING:
     from typing_extensions import Unpack
 
 _Value = TypeVar("_Value")
+_clients: weakref.WeakSet[Client] = weakref.WeakSet()  # one that has work left is reachable from its thread
+
+
+class _Coroutines(aio.Client):
+    _runtime_type = Reactor
 
 
 class Client:
-    """A client of one cluster; see `aio.Client` for the arguments. Can be shared by any number of threads."""
+    """A client of one cluster; see `aio.Client` for the arguments. Can be shared by threads, and with forked children."""
 
     def __init__(self, servers: str | Sequence[str] = "", **options: Unpack[blocking.ClientOptions]) -> None:
-        forks.check_grpc()
-        self._process = os.getpid()
-        self._loop = asyncio.new_event_loop()
+        self._client = _Coroutines(servers, **options)
         self._producers: set[Producer] = set()
-        self._thread = threading.Thread(target=self._loop.run_forever, name="distlog", daemon=True)
-        self._thread.start()
-        try:
-            self._client = self._run(_result_of(lambda: aio.Client(servers, **options)))
-        except BaseException:
-            self._loop.call_soon_threadsafe(self._loop.stop)
-            raise
-        atexit.register(self.close)  # what a producer has collected must not end with the program
+        _clients.add(self)
 
-    def _check_may_wait(self) -> None:
-        forks.check_owner(self._process)
-        if not self._thread.is_alive():
-            raise ValueError("the client is closed")
-        if threading.current_thread() is self._thread:
-            raise RuntimeError("a future's callback runs in the client's own thread, so it cannot wait for the client")
-
-    def _start(self, work: Callable[[], Coroutine[Any, Any, None]]) -> None:
-        """Starts a cleanup, and takes no lock that the calling thread may hold."""
-        if self._thread.is_alive():
-            self._loop.call_soon_threadsafe(lambda: self._loop.create_task(work()).add_done_callback(_log_failure))
-
-    def _run(self, work: Coroutine[Any, Any, _Value]) -> _Value:
-        try:
-            self._check_may_wait()
-        except Exception:
-            work.close()
-            raise
-        future = asyncio.run_coroutine_threadsafe(work, self._loop)
-        try:
-            while self._thread.is_alive() and not future.done():  # another thread may close the client
-                with suppress(concurrent.futures.TimeoutError):
-                    future.exception(1)
-            if not future.done():
-                raise ValueError("the client is closed")
-            return future.result()
-        except BaseException:  # Ctrl-C must end the call, too
-            future.cancel()
-            raise
+    @property
+    def _reactor(self) -> Reactor:
+        return cast("Reactor", self._client._cluster.runtime)
 
     def __enter__(self) -> Client:
         return self
@@ -92,17 +62,18 @@ class Client:
 
     def close(self) -> None:
         """Sends what producers have collected, commits what consumers have processed, and closes the connections."""
-        if not self._thread.is_alive():
+        reactor = self._reactor
+        if reactor.is_closed:
             return
-        self._check_may_wait()
-        atexit.unregister(self.close)
+        reactor.check_may_wait()
+        _clients.discard(self)
         with ExitStack() as steps:  # runs all of them, the last one first
-            steps.callback(self._thread.join)
-            steps.callback(self._loop.call_soon_threadsafe, self._loop.stop)
-            steps.callback(self._run, _cancel_others())
-            steps.callback(self._run, self._client.close())
+            steps.callback(reactor.join)
+            steps.callback(self._client._disconnect)
+            steps.callback(lambda: self._client._cluster.parts and reactor.run_in_background(self._client._close_parts()))
             for producer in list(self._producers):
-                steps.callback(producer.close)
+                if producer._reactor is reactor:  # and not the parent's
+                    steps.callback(producer.close)
 
     def producer(self, *, max_records: int = 1000, linger: Seconds = 0.005, log: str | None = None, name: str = "",
                  max_in_flight: int = 5, partitioner: Partitioner | None = None) -> Producer:
@@ -110,7 +81,8 @@ class Client:
         async def create() -> aio.Producer:
             return await self._client.producer(max_records=max_records, linger=linger, log=log, name=name,
                                                max_in_flight=max_in_flight, partitioner=partitioner).__aenter__()
-        producer = self._run(create())
+        # Only a producer with a name has work to do before its first record.
+        producer = (self._reactor.run_in_background if name else self._reactor.run)(create())
         return Producer(self, producer, producer._max_waiting)
 
     def consume(self, start: Start = "earliest", *, cursor: str = "", stop: Stop = None, key: bytes = b"",
@@ -127,7 +99,8 @@ class Client:
         read = Read(self._client._cluster, start, stop, key, on_lost, cursor, **options)
         commit_every = seconds_of(commit_every)
         aio.check_commit_every(commit_every, cursor)
-        keeper = self._run(aio.CursorKeeper.open(self._client, read, commit_every)) if cursor else None
+        reactor = self._reactor
+        keeper = reactor.run_in_background(aio.CursorKeeper.open(self._client, read, commit_every)) if cursor else None
         # The cycle collector may end this generator in any thread, and while that holds any lock. Then waiting for the commit
         # could deadlock. It first clears the weak references to what it frees, at least those with a callback.
         marker: set[None] = set()
@@ -137,10 +110,16 @@ class Client:
                 for response in responses:
                     yield from aio.records_in(response, read, keeper)
         finally:
-            if keeper and (reachable() is None or threading.current_thread() is self._thread):
-                self._start(keeper.close)
-            elif keeper and self._thread.is_alive():
-                self._run(keeper.close())
+            if keeper and (reachable() is None or reactor.is_in_background):
+                reactor.post(lambda: reactor.spawn(self._close_dropped(keeper)))
+            elif keeper and reactor.is_usable:
+                reactor.run_in_background(keeper.close())
+
+    async def _close_dropped(self, keeper: aio.CursorKeeper) -> None:
+        try:
+            await keeper.close()
+        except Exception as error:
+            logging.getLogger("distlog").warning("could not close a consumer that was dropped: %s", error)
 
     def batches(self, start: Start = "earliest", *, stop: Stop = None, key: bytes = b"",
                 on_lost: OnLost = "fail", **options: Unpack[ReadOptions]) -> Generator[Batch, None, None]:
@@ -152,11 +131,13 @@ class Client:
                     yield batch
 
     def _iterate(self, responses: AsyncGenerator[_Value, None]) -> Generator[_Value, None, None]:
+        reactor = self._reactor
         try:
-            while (response := self._run(_next(responses))) is not None:
+            while (response := reactor.run(_next(responses))) is not None:
                 yield response
         finally:
-            self._start(lambda: _close(responses))
+            with suppress(StopIteration):  # closing a read neither waits nor takes a lock
+                responses.aclose().send(None)
 
     def group(self, name: str, logs: str | Sequence[str], *, start: Start = "earliest", stop: Literal["end"] | None = None,
               on_gap: Callable[[Gap], object] | None = None, **options: Unpack[GroupOptions]) -> Member:
@@ -169,7 +150,7 @@ class Client:
 
     def commit(self, name: str, next_offset: int, **options: Unpack[blocking.CommitOptions]) -> Cursor:
         """Moves a cursor, or creates it; see `aio.Client.commit`."""
-        return self._run(self._client.commit(name, next_offset, **options))
+        return self._reactor.run(self._client.commit(name, next_offset, **options))
 
     produce = blocking.call(aio.Client.produce)
     produce_all = blocking.call(aio.Client.produce_all)
@@ -239,32 +220,16 @@ class Client:
     check_access = blocking.call(aio.Client.check_access)
 
 
-async def _result_of(function: Callable[[], _Value]) -> _Value:
-    return function()
-
-
-def _log_failure(cleanup: asyncio.Task[None]) -> None:
-    if not cleanup.cancelled() and cleanup.exception():
-        logging.getLogger("distlog").warning("could not close a consumer that was dropped: %s", cleanup.exception())
-
-
-async def _cancel_others() -> None:
-    others = asyncio.all_tasks() - {asyncio.current_task()}
-    for task in others:
-        task.cancel()
-    await asyncio.gather(*others, return_exceptions=True)
+@atexit.register
+def _close_all() -> None:
+    """What a producer has collected must not end with the program."""
+    with ExitStack() as steps:
+        for client in list(_clients):
+            steps.callback(client.close)
 
 
 async def _next(responses: AsyncIterator[Any]) -> Any:
     return await anext(responses, None)
-
-
-async def _close(responses: AsyncGenerator[Any, None]) -> None:
-    while True:
-        try:
-            return await responses.aclose()
-        except RuntimeError:  # After Ctrl-C, the last read may not have ended yet.
-            await asyncio.sleep(0.01)
 
 
 class Producer:
@@ -274,7 +239,8 @@ class Producer:
     """
 
     def __init__(self, client: Client, producer: aio.Producer, max_queued: int) -> None:
-        self._client, self._producer, self._process = client, producer, client._process
+        self._client, self._producer, self._process = client, producer, producer._process
+        self._reactor: Reactor = client._reactor
         self._queued: list[tuple[Any, concurrent.futures.Future[int]]] = []
         # Number of records without an outcome, and the maximum. The lock protects it and `_queued`.
         self._open, self._max_open = 0, max_queued
@@ -287,7 +253,8 @@ class Producer:
         return self
 
     def __exit__(self, *_: object) -> None:
-        self.close()
+        if self._process == os.getpid():  # a child may leave its parent's `with`
+            self.close()
 
     def send(self, record: Record | str | bytes, *, id: str | None = None, delay: Delay | None = None,
              at: datetime.datetime | None = None) -> concurrent.futures.Future[int]:
@@ -300,7 +267,7 @@ class Producer:
         message = self._producer._message(record, id, delay, at)
         with self._changed:
             # A future's callback may send, too. It would wait for its own thread.
-            while self._open >= self._max_open and threading.current_thread() is not self._client._thread:
+            while self._open >= self._max_open and not self._reactor.is_in_background:
                 self._changed.wait()
             if self._is_closed:
                 raise ValueError("the producer is closed")
@@ -310,14 +277,15 @@ class Producer:
             self._queued.append((message, future))
         # Once for many records: each wake-up of the other thread takes longer than a record.
         if is_first:
-            self._client._loop.call_soon_threadsafe(self._hand_over)
+            self._reactor.post(self._hand_over)
+            self._reactor.stand_in(future.done)
         return future
 
     def flush(self) -> None:
         """Waits until all records sent so far are acknowledged. Raises the error if one is not."""
         forks.check_owner(self._process)
         if self._open:
-            self._client._run(self._flush())
+            self._reactor.run_in_background(self._flush())
         self._producer._report()
 
     async def _flush(self) -> None:
@@ -338,12 +306,12 @@ class Producer:
     def close(self) -> None:
         """Waits until all records are acknowledged. Raises the error if one is not."""
         if not self._is_closed:
-            self._client._check_may_wait()
+            self._reactor.check_may_wait()
         with self._changed:
             was_closed, self._is_closed = self._is_closed, True
         if not was_closed:
             self._client._producers.discard(self)
-            self._client._run(self._close())
+            self._reactor.run_in_background(self._close())
 
     async def _close(self) -> None:
         self._hand_over()

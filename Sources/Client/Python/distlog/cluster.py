@@ -2,21 +2,23 @@
 
 from __future__ import annotations
 
-import asyncio
 import contextvars
 import pathlib
 import random
 import time
+import weakref
 from collections.abc import Awaitable, Callable, Sequence
-from typing import Any
+from typing import Any, Protocol
 
 import grpc
 
 from . import typed_text
-from .channels import Channels
 from .messages import method
 from .pace import Pace
+from .runtime import Condition, Runtime
 from .settings import Settings
+from .transport.calls import Call
+from .transport.channels import Channels
 from .types import DistlogError
 
 GET_SERVERS = "/log.v1.Log/GetServers"
@@ -34,7 +36,6 @@ _FIRST_ATTEMPT = 0.7
 _FIRST_QUESTION = 0.5  # the same for the question who leads
 _FIRST_CONTACT = 5  # seconds until the first answer of any server
 _REFUSAL_DELAY = 2  # seconds within which a server refuses a wrong password
-_CONNECTING = (grpc.ChannelConnectivity.IDLE, grpc.ChannelConnectivity.CONNECTING)
 
 
 def is_temporary(error: DistlogError) -> bool:
@@ -61,13 +62,22 @@ def _check_one_cluster(answers: dict[str, Any]) -> None:
                            f"the servers belong to different clusters: {found}. Restore a backup on one server only")
 
 
+class Part(Protocol):
+    """A producer, consumer or worker."""
+
+    async def close(self) -> None: ...
+
+
 class Cluster:
     """The cluster of the servers that answer first. Each call names it, so a server of another cluster refuses the call."""
 
-    def __init__(self, settings: Settings) -> None:
+    def __init__(self, settings: Settings, runtime: Runtime) -> None:
         self.settings = settings
+        self.runtime: Runtime = runtime
+        self.parts: set[Part] = set()  # those that close with the client
         self._servers = list(settings.servers)
-        self._channels = Channels(settings)
+        self._channels = Channels(runtime, settings)
+        weakref.finalize(self, self._channels.close).atexit = False
         self._token = ""  # the last one in the token file
         self._id = ""
         self._refusal: DistlogError | None = None  # of the password, during the latest survey
@@ -79,8 +89,8 @@ class Cluster:
         self.read_pace = Pace(SILENCE)
         self._next_read = random.randrange(1024)
 
-    async def close(self) -> None:
-        await self._channels.close()
+    def close(self) -> None:
+        self._channels.close()
 
     def log(self, name: str | None) -> str:
         """The log of a call: the one that it names, or else the client's."""
@@ -90,19 +100,16 @@ class Cluster:
 
     async def _attempt(self, server: str, path: str, request: Any, connect: float, timeout: float, pace: Pace | None) -> Any:
         """One unary call. It starts when there is a connection, so that a timeout before that leaves no doubt."""
-        limit = time.monotonic() + connect
-        while self._channels.get(server).get_state(try_to_connect=True) in _CONNECTING:
-            if time.monotonic() > limit:
-                raise DistlogError(grpc.StatusCode.UNAVAILABLE, "UNREACHABLE", f"no connection to {server} within {connect:.1f} s")
-            await asyncio.sleep(0.005)
+        channel = self._channels.get(server)
+        connection = channel.ready() or await channel.connect(connect)
         began = time.monotonic()
         login = self.settings.login
         if login and login.refused_since is not None:
             timeout += _REFUSAL_DELAY
         try:
-            response = await self.start(server, path, request, timeout)
-        except grpc.aio.AioRpcError as error:
-            raise self.noting(DistlogError.of(error, server)) from None
+            response = await Call(channel, connection, path, self._metadata(), request, timeout).response(timeout)
+        except DistlogError as error:
+            raise self.noting(error) from None
         if login:
             login.refused_since = None
         if pace:
@@ -117,23 +124,16 @@ class Cluster:
             self._refusal = error
         return error
 
-    def start(self, server: str, path: str, request: Any, timeout: float | None = None) -> Any:
-        """Starts one call: with a timeout a unary one, otherwise a stream of responses."""
+    async def start(self, server: str, path: str, request: Any, connect: float) -> Call:
+        """Starts a call with a stream of responses."""
         channel = self._channels.get(server)
-        make = channel.unary_unary if timeout else channel.unary_stream
-        call = make(path, request_serializer=type(request).SerializeToString, response_deserializer=method(path)[1].FromString)
-        return self._channels.track(channel, call(request, timeout=timeout, metadata=self._metadata()))
+        return Call(channel, await channel.connect(connect), path, self._metadata(), request)
 
-    @property
-    def is_leader_connected(self) -> bool:
-        return bool(self._leader) and self._channels.get(self._leader).get_state() == grpc.ChannelConnectivity.READY
-
-    def open_stream(self, path: str) -> Any:
-        """Starts a stream of requests and responses. Only if `is_leader_connected`."""
-        request, response = method(path)
-        channel = self._channels.get(self._leader)
-        call = channel.stream_stream(path, request.SerializeToString, response.FromString)
-        return self._channels.track(channel, call(metadata=self._metadata()))
+    def open_stream(self, path: str, changed: Condition) -> Call | None:
+        """Starts a stream of requests and responses; None without a connection to the leader."""
+        if self._leader and (connection := (channel := self._channels.get(self._leader)).ready()):
+            return Call(channel, connection, path, self._metadata(), changed=changed)
+        return None
 
     def _metadata(self) -> tuple[tuple[str, str], ...]:
         metadata = [("distlog-cluster", self._id)] if self._id else []
@@ -191,7 +191,7 @@ class Cluster:
             is_harmless = repeats and is_temporary(failure) or is_certain and not failure._is_final
             if not is_harmless or time.monotonic() + 0.1 > limit:
                 raise failure
-            await asyncio.sleep(0.05)
+            await self.runtime.sleep(0.05)
             if is_in_doubt and may_repeat and not await may_repeat():
                 raise failure
 
@@ -212,7 +212,7 @@ class Cluster:
                 return response
             attempt = max(min(max(attempt, 2 * (time.monotonic() - sent - wait)), limit - time.monotonic()), SILENCE)
             self._reader = await self.reader(failed=server)
-            await asyncio.sleep(0.05)
+            await self.runtime.sleep(0.05)
 
     async def reader(self, failed: str) -> str:
         """The server for the next read: each in turn, or the one after that which has failed."""
@@ -267,21 +267,23 @@ class Cluster:
         """Asks all given servers at once, which must be of one cluster. Returns their answers."""
         began, timeout = time.monotonic(), min(self.settings.timeout, _FIRST_CONTACT)
         self._refusal = None
-        questions = {server: asyncio.create_task(self._ask(server, timeout)) for server in dict.fromkeys(self.settings.servers)}
+        questions = {server: self.runtime.spawn(self._ask(server, timeout), ends_with_call=True)
+                     for server in dict.fromkeys(self.settings.servers)}
 
         def answered() -> dict[str, Any]:
             return {server: question.result() for server, question in questions.items() if question.done() and question.result()}
         try:
             pending = set(questions.values())
             while pending and not any(answer.leader_id for answer in answered().values()):
-                done, pending = await asyncio.wait(pending, timeout=_FIRST_QUESTION, return_when=asyncio.FIRST_COMPLETED)
+                done = await self.runtime.wait(pending, _FIRST_QUESTION, any)
+                pending = {question for question in pending if not question.done()}
                 # A server that has refused gets another chance, even if the others hang.
                 if not done and (answered() or len(pending) < len(questions) and time.monotonic() - began > timeout / 2):
                     break
             # No need to wait for members: one of them may hang.
             members = {member.rpc_addr for answer in answered().values() for member in answer.servers}
             if others := [question for server, question in questions.items() if server not in members]:
-                await asyncio.wait(others, timeout=max(min(self.settings.timeout / 10, 2), time.monotonic() - began))
+                await self.runtime.wait(others, max(min(self.settings.timeout / 10, 2), time.monotonic() - began))
             answers = answered()
         finally:
             for question in questions.values():

@@ -7,8 +7,6 @@ import pathlib
 import ssl
 import time
 
-import grpc
-
 _CHECK_INTERVAL: float = 1.0  # seconds
 _log: logging.Logger = logging.getLogger("distlog")
 
@@ -17,53 +15,50 @@ class Certificates:
     """The last contents of the files for CA, certificate and key that were usable together."""
 
     def __init__(self, ca: str, cert: str, key: str) -> None:
-        # grpcio would end the process for a missing key, and report a wrong one as a server that is down.
         if bool(cert) != bool(key):
             raise ValueError("a certificate needs its key: give both `cert` and `key`, or DISTLOG_CERT and DISTLOG_KEY")
-        # In gRPC's order. Absolute, because the program may change its folder; not resolved, because a renewal may move a link.
+        # Absolute, because the program may change its folder; not resolved, because a renewal may move a link.
         self._paths: list[pathlib.Path] = [pathlib.Path(path).absolute() for path in (ca, key, cert) if path]
         self._contents: list[bytes] = self._read()
-        self._check_key()
-        self.current: grpc.ChannelCredentials = grpc.ssl_channel_credentials(*self._contents)
+        self.current: ssl.SSLContext = self._context(self._contents[0])
         self._checked: float = time.monotonic()
         self._problem: str = ""
 
-    def reload(self) -> bool:
-        """Reads the files, at most once a second. Returns whether `current` has changed."""
+    def reload(self) -> None:
+        """Reads the files, at most once a second. Replaces `current` if they have changed."""
         if time.monotonic() - self._checked < _CHECK_INTERVAL:
-            return False
+            return
         self._checked = time.monotonic()
         try:
             contents: list[bytes] = self._read()
             if contents == self._contents:
                 self._problem = ""
-                return False
-            self._check_ca()
-            self._check_key()
+                return
+            context: ssl.SSLContext = self._context(contents[0])
             if contents != self._read():  # what was checked is newer
-                return False
+                return
         except (OSError, ValueError) as error:
             if str(error) != self._problem:
                 _log.warning("the changed certificate files cannot be used, so the former ones stay in use: %s", error)
             self._problem = str(error)
-            return False
-        self._contents, self.current, self._problem = contents, grpc.ssl_channel_credentials(*contents), ""
+            return
+        self._contents, self.current, self._problem = contents, context, ""
         _log.info("loaded the changed certificate files")
-        return True
 
     def _read(self) -> list[bytes]:
         return [path.read_bytes() for path in self._paths]
 
-    def _check_ca(self) -> None:
+    def _context(self, ca: bytes) -> ssl.SSLContext:
+        context: ssl.SSLContext = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        context.set_alpn_protocols(["h2"])
         try:
-            ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).load_verify_locations(self._paths[0])
-        except ssl.SSLError as error:
+            context.load_verify_locations(cadata=ca.decode("ascii", errors="ignore"))
+        except (ssl.SSLError, ValueError) as error:
             raise ValueError(f"{self._paths[0]} is not a file of CA certificates: {error}") from None
-
-    def _check_key(self) -> None:
         if self._paths[1:]:
             _, key, cert = self._paths
             try:
-                ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT).load_cert_chain(cert, key, password="")
+                context.load_cert_chain(cert, key, password="")
             except ssl.SSLError as error:
                 raise ValueError(f"{key} is not the unencrypted key of the certificate {cert}: {error}") from None
+        return context

@@ -7,6 +7,7 @@ import logging
 from collections.abc import Callable
 from typing import Any
 
+from .runtime import Runtime
 from .types import Gap, OnLost
 
 _log: logging.Logger = logging.getLogger("distlog")
@@ -32,11 +33,12 @@ def report_losses(response: Any, log: str, on_lost: OnLost, on_gap: Callable[[Ga
             _log.warning("skipped records that were already deleted: %d", response.lost_records)
 
 
-async def await_losses(response: Any, log: str, on_lost: OnLost, on_gap: Callable[[Gap], object] | None) -> None:
-    """Calls the `async` functions, in the client's event loop."""
+async def await_losses(runtime: Runtime, response: Any, log: str, on_lost: OnLost,
+                       on_gap: Callable[[Gap], object] | None) -> None:
+    """Calls the `async` functions."""
     for callback, argument in _calls(response, log, on_lost, on_gap):
         if inspect.iscoroutinefunction(callback):
-            await callback(argument)
+            await runtime.call_back(callback(argument))
 
 
 def _calls(response: Any, log: str, on_lost: OnLost,

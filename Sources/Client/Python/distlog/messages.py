@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import base64
+import functools
 from typing import Any
 
 from google.protobuf import descriptor_pb2, descriptor_pool, message_factory
+from google.protobuf.message import DecodeError as DecodeError
 
 from .descriptors import DESCRIPTORS
 
@@ -20,6 +22,7 @@ def message(name: str) -> Any:
     return message_factory.GetMessageClass(_pool.FindMessageTypeByName(name))
 
 
+@functools.cache
 def method(path: str) -> tuple[Any, Any]:
     """The classes of a method's request and response. `path`: as in /log.v1.Log/Produce."""
     service, name = path.strip("/").split("/")

@@ -2,18 +2,15 @@
 
 from __future__ import annotations
 
-import asyncio
 import time
 from collections import deque
 from dataclasses import dataclass
 from typing import Any
 
-import grpc
-
 from .cluster import Cluster, leaves_doubt
+from .transport.calls import Call
+from .transport.streams import CODES
 from .types import DistlogError
-
-_CODES = {code.value[0]: code for code in grpc.StatusCode}
 
 
 @dataclass
@@ -28,31 +25,27 @@ class Pending:
 class Pipeline:
     """One call of ProduceStream. It repeats nothing: after a failure it ends, and leaves the `doubts` of its batches true.
 
-    Failures are asked for inline. The status of a call cannot say what was written, because gRPC may drop the responses
+    Failures are asked for inline. The status of a call cannot say what was written, because a proxy may drop the responses
     before it.
     """
 
-    def __init__(self, cluster: Cluster, changed: asyncio.Event) -> None:
-        self._cluster, self._changed = cluster, changed
-        self._requests: asyncio.Queue[Any] = asyncio.Queue()
+    def __init__(self, cluster: Cluster, call: Call) -> None:
+        self._cluster: Cluster = cluster
+        self.call: Call = call
         self._unanswered: deque[Pending] = deque()
         self._due_since = 0.0
         self._has_refusal = False
-        self.responses: deque[Any] = deque()  # to the acknowledged batches, for the producer to take
-        self._call = cluster.open_stream("/log.v1.Log/ProduceStream")
-        self._writing, self._reading = asyncio.create_task(self._write()), asyncio.create_task(self._read())
-        for task in self._writing, self._reading:
-            task.add_done_callback(lambda ended: ended.cancelled() or ended.exception())  # the repetition reports the cause
-        self._reading.add_done_callback(lambda _: changed.set())
 
     @property
     def is_healthy(self) -> bool:
-        return not self._has_refusal and not self._reading.done()
+        return not self._has_refusal and not self.call.has_ended
 
     @property
     def patience(self) -> float:
         """For how many more seconds a response is worth waiting for."""
-        return 0 if self._reading.done() else self._due_since + self._cluster.call_pace.limit - time.monotonic()
+        if self.call.has_ended or self._has_refusal and not self._unanswered:
+            return 0
+        return self._due_since + self._cluster.call_pace.limit - time.monotonic()
 
     def send(self, batch: Pending, request: Any) -> None:
         if not self._unanswered:
@@ -60,39 +53,24 @@ class Pipeline:
         batch.doubts += 1
         request.inline_failures = True
         self._unanswered.append(batch)
-        self._requests.put_nowait(request)
+        self.call.send(request)
 
-    def close(self) -> None:
-        if self.is_healthy and not self._unanswered:
-            self._requests.put_nowait(None)  # the server would count a cancelled call as failed
-            asyncio.get_running_loop().call_later(self._cluster.call_pace.limit, self._cancel)
-        else:
-            self._cancel()
-
-    async def wait_closed(self) -> None:
-        await asyncio.wait([self._reading])
-
-    def _cancel(self) -> None:
-        self._writing.cancel()
-        self._reading.cancel()
-        self._call.cancel()
-
-    async def _write(self) -> None:
-        while (request := await self._requests.get()) is not None:
-            await self._call.write(request)
-        await self._call.done_writing()
-
-    async def _read(self) -> None:
-        async for response in self._call:
+    def take(self) -> Any:
+        """The response to the next batch that is acknowledged; None if there is none yet."""
+        while self._unanswered and (response := self.call.take()) is not None:
             batch, now = self._unanswered.popleft(), time.monotonic()
             self._cluster.call_pace.took(min(now - self._due_since, self._cluster.call_pace.limit))
             self._due_since = now
             if response.HasField("failure"):
                 self._has_refusal = True
-                if not leaves_doubt(DistlogError(_CODES[response.failure.code], response.failure.reason, "")):
+                if not leaves_doubt(DistlogError(CODES[response.failure.code], response.failure.reason, "")):
                     batch.doubts -= 1
             elif not self._has_refusal:
-                self.responses.append(response)
-                self._changed.set()
-            if self._has_refusal and not self._unanswered:
-                return
+                return response
+        return None
+
+    def close(self) -> None:
+        if self.is_healthy and not self._unanswered:
+            self.call.send(None)  # the server would count a cancelled call as failed
+        else:
+            self.call.close()

@@ -9,9 +9,9 @@ import math
 import os
 import re
 import time
-from collections.abc import Callable, Iterable
+from collections.abc import Awaitable, Callable, Iterable
 from contextlib import closing
-from typing import TYPE_CHECKING, Any
+from typing import Any, Protocol, TypeVar
 
 import grpc
 
@@ -21,15 +21,15 @@ from .futures import AsyncOffsetFuture
 from .jobs import Delay
 from .messages import message
 from .pipeline import Pending, Pipeline
+from .runtime import Condition, Semaphore
 from .times import Seconds, seconds_of
 from .types import Acknowledgement, DistlogError, PartitionOffset, Record, acknowledgement_of
 
-if TYPE_CHECKING:
-    from .aio import Client
-
+_Value = TypeVar("_Value")
 _ProduceRequest = message("log.v1.ProduceRequest")
 _ProduceAllRequest = message("log.v1.ProduceAllRequest")
 _MAX_BATCH_BYTES, _MAX_BATCH_RECORDS = 1 << 20, 10_000
+_MAX_PRODUCE_CALLS: int = 64  # at the same time; each needs a producer id
 _MAX_IN_FLIGHT = 64  # servers recognize only so many of a producer's latest requests
 _MAX_KEYED_IN_FLIGHT: int = 32  # the same with a partitioner
 _REFUSALS: tuple[str, ...] = ("OFFSET_MISMATCH", "LOG_", "QUEUE_FULL", "NOT_A_QUEUE")  # they use no sequence number
@@ -112,13 +112,37 @@ class Writer:
             raise
 
 
+class Writers:
+    """Lends a writer to each call of `produce`."""
+
+    def __init__(self, cluster: Cluster) -> None:
+        self._cluster: Cluster = cluster
+        self._idle: list[Writer] = []
+        self._turns: Semaphore = Semaphore(cluster.runtime, _MAX_PRODUCE_CALLS)
+
+    async def lend(self, write: Callable[[Writer], Awaitable[_Value]]) -> _Value:
+        async with self._turns:
+            writer: Writer = self._idle.pop() if self._idle else Writer(self._cluster)
+            try:
+                return await write(writer)
+            finally:
+                self._idle.append(writer)
+
+
+class _Client(Protocol):
+    @property
+    def _cluster(self) -> Cluster: ...
+
+    def _message(self, record: Record | str | bytes) -> Any: ...
+
+
 class Producer:
     """Collects records into batches. Each is in the log exactly once, whatever fails in between, and in order.
 
     A record that the servers refuse, for example for its size, fails alone. Any other failure stops the producer.
     """
 
-    def __init__(self, client: Client, max_records: int, linger: Seconds, log: str | None = None, name: str = "",
+    def __init__(self, client: _Client, max_records: int, linger: Seconds, log: str | None = None, name: str = "",
                  max_in_flight: int = 5, partitioner: topics.Partitioner | None = None) -> None:
         most: int = _MAX_KEYED_IN_FLIGHT if partitioner else _MAX_IN_FLIGHT
         if not 1 <= max_in_flight <= most:
@@ -126,7 +150,8 @@ class Producer:
         if max_records < 1:
             raise ValueError("`max_records` must be 1 or more")
         self._client, self._max_records, self._linger = client, max_records, seconds_of(linger)
-        self._to, self._name, self._awaits_name = topics.destination(client._cluster.log(log), partitioner), name, bool(name)
+        self._cluster: Cluster = client._cluster
+        self._to, self._awaits_name = topics.destination(self._cluster.log(log), partitioner), bool(name)
         self.on_end: Callable[[int], None] = lambda count: None  # called with the number of records that have an outcome
         self._waiting: list[tuple[Any, Any]] = []  # records without an outcome, each with the future for its offset
         self._settled = 0  # number of records with an outcome
@@ -134,20 +159,25 @@ class Producer:
         self._accepted_size = 63 << 10  # of the largest batch so far; servers take at least 64 KiB
         self._max_in_flight, self._max_waiting = max_in_flight, (max_in_flight + 3) * max_records
         self._refusal: DistlogError | None = None  # the first one since the last flush
-        self._arrived, self._ended = asyncio.Event(), asyncio.Event()
+        self._arrived, self._ended = Condition(self._cluster.runtime), Condition(self._cluster.runtime)
         self.failure: BaseException | None = None  # why records are no longer accepted
         self._is_closed = False
-        self._process = os.getpid()
-        self._work = asyncio.create_task(self._run())
-        self._work.add_done_callback(self._work_ended)
-        client._open.add(self)
+        self._process = self._cluster.runtime.process
+        self._writer: Writer = Writer(self._cluster, name)
+        self._may_stream: bool = False
+        self._pipeline: Pipeline | None = None  # the latest
+        self._work: asyncio.Future[None] | None = None  # runs only while there is something to do
+        if name:
+            self._start()
+        self._cluster.parts.add(self)
 
     async def __aenter__(self) -> Producer:
         await self._wait(lambda: not self._awaits_name)
         return self
 
     async def __aexit__(self, *_: object) -> None:
-        await self.close()
+        if self._process == os.getpid():  # a child may leave its parent's `with`
+            await self.close()
 
     async def send(self, record: Record | str | bytes, *, id: str | None = None, delay: Delay | None = None,
                    at: datetime.datetime | None = None) -> asyncio.Future[int]:
@@ -156,7 +186,8 @@ class Producer:
         `id`, `delay` and `at` are as in `Client.produce`. If the log is no queue, they stop the producer.
         """
         forks.check_owner(self._process)
-        await self._wait(lambda: len(self._waiting) < self._max_waiting)
+        if len(self._waiting) >= self._max_waiting:
+            await self._wait(lambda: len(self._waiting) < self._max_waiting)
         self._check_running()
         future = AsyncOffsetFuture()
         self._add([(self._message(record, id, delay, at), future)])
@@ -173,11 +204,15 @@ class Producer:
         """Waits until all records are acknowledged. Raises the error if one is not."""
         forks.check_owner(self._process)
         self._is_closed = True
-        self._arrived.set()
         try:
-            await self._work
+            if self._work and not self._work.done():
+                await self._work
+            if (pipeline := self._pipeline) and not self.failure:
+                await self._arrived.until(lambda: pipeline.call.has_ended, self._cluster.call_pace.limit)
         finally:
-            self._client._open.discard(self)
+            if self._pipeline:
+                self._pipeline.call.close()
+            self._cluster.parts.discard(self)
         self._report()
 
     def _message(self, record: Record | str | bytes, id: str | None, delay: Delay | None, at: datetime.datetime | None) -> Any:
@@ -200,42 +235,41 @@ class Producer:
         if self._is_closed:
             raise ValueError("the producer is closed")
         self._waiting += records
-        self._arrived.set()
         if self.failure:
             self._fail(len(self._waiting), _not_sent(self.failure))
+        elif self._work and not self._work.done():
+            self._arrived.notify()
+        else:
+            self._start()
 
     async def _wait(self, holds: Callable[[], bool]) -> None:
         while not self.failure and not holds():
-            self._ended.clear()
             await self._ended.wait()
 
+    def _start(self) -> None:
+        self._work = self._cluster.runtime.spawn(self._run())
+        self._work.add_done_callback(self._work_ended)
+
     async def _run(self) -> None:
-        writer = Writer(self._client._cluster, self._name)
         try:
-            if self._name:
-                await writer.identify(self._to["log"])
+            if self._awaits_name and not self.failure:
+                await self._writer.identify(self._to["log"])
                 self._awaits_name = False
-                self._ended.set()
-            may_stream, pipeline = False, None
-            while self._waiting or not self._is_closed:
-                if not self._waiting:
-                    self._arrived.clear()
-                    await self._arrived.wait()
-                    if len(self._waiting) < self._max_records and not self._is_closed:
-                        await asyncio.sleep(self._linger)
-                    may_stream = may_stream and len(self._waiting) > self._max_records  # one batch needs no stream
-                    continue
-                if may_stream and self._fits_stream(self._batch(0)) and self._client._cluster.is_leader_connected:
-                    with closing(Pipeline(self._client._cluster, self._arrived)) as pipeline:
-                        await self._stream(writer, pipeline)
+                self._ended.notify()
+            if 0 < len(self._waiting) < self._max_records and not self._is_closed:
+                await self._cluster.runtime.sleep(self._linger)
+            self._may_stream &= len(self._waiting) > self._max_records  # one batch needs no stream
+            while self._waiting:
+                if self._may_stream and self._fits_stream(self._batch(0)) and (
+                        call := self._cluster.open_stream("/log.v1.Log/ProduceStream", self._arrived)):
+                    with closing(Pipeline(self._cluster, call)) as self._pipeline:
+                        await self._stream(self._writer, self._pipeline)
                 if self._waiting:
-                    may_stream = await self._write(writer) and self._max_in_flight > 1
-            if pipeline:
-                await pipeline.wait_closed()
+                    self._may_stream = await self._write(self._writer) and self._max_in_flight > 1
         except Exception as error:
             self._stop(error)
 
-    def _work_ended(self, work: asyncio.Task[None]) -> None:
+    def _work_ended(self, work: asyncio.Future[None]) -> None:
         if work.cancelled():
             reason = "OUTCOME_UNKNOWN" if self._in_doubt() else "CANCELLED"
             self._stop(DistlogError(grpc.StatusCode.CANCELLED, reason, "the producer was cancelled"))
@@ -261,10 +295,9 @@ class Producer:
         """Pipelines batches until none is left, or the first one needs `_write`."""
         sent, next_partial = 0, 0.0
         while True:
-            self._arrived.clear()
-            while pipeline.responses:
+            while (response := pipeline.take()) is not None:
                 writer.advance(len(self._batches[0].records))
-                self._acknowledge(writer.acknowledgement(self._to["log"], pipeline.responses.popleft()))
+                self._acknowledge(writer.acknowledgement(self._to["log"], response))
                 sent -= 1
             wait = math.inf
             while pipeline.is_healthy and sent < self._max_in_flight:
@@ -281,9 +314,7 @@ class Producer:
                     next_partial = time.monotonic() + self._linger
             if not sent or pipeline.patience <= 0:
                 return
-            timer = asyncio.get_running_loop().call_later(min(wait, pipeline.patience), self._arrived.set)
-            await self._arrived.wait()
-            timer.cancel()
+            await self._arrived.wait(min(wait, pipeline.patience))
 
     async def _write(self, writer: Writer) -> bool:
         """Writes the first batch in a call of its own, which finds the leader and is repeated. False if it is refused."""
@@ -347,7 +378,7 @@ class Producer:
         del self._waiting[:count]
         self._settled += count
         self.on_end(count)
-        self._ended.set()
+        self._ended.notify()
 
 
 def _count(batches: Iterable[Pending]) -> int:

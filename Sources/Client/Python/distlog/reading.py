@@ -2,11 +2,10 @@
 
 from __future__ import annotations
 
-import asyncio
 import datetime
 import time
 from collections.abc import AsyncGenerator, Callable, Sequence
-from contextlib import aclosing
+from contextlib import aclosing, closing
 from dataclasses import dataclass
 from typing import Any, TypedDict
 
@@ -189,30 +188,30 @@ async def follow(cluster: Cluster, request: Any) -> AsyncGenerator[Any, None]:
     unreadable: dict[str, float] = {}  # since when objects of the bucket fail; heartbeats do not end that outage
     while True:
         server = await cluster.reader(failed=server)
-        call = cluster.start(server, "/log.v1.Log/ConsumeStream", request)
         try:
-            asked = time.monotonic()
-            while (response := await next_message(call, server, silence)) is not None:
-                if request.whole_topic and not response.partitions:
-                    raise topics.unsupported()
-                if response.records:
-                    unreadable.clear()
-                    cluster.read_pace.took(min(time.monotonic() - asked, silence))
-                if response.records or response.next_offset >= response.end_offset and not is_of_several:
-                    silence = cluster.read_pace.limit
-                wait.note(response.open_transaction)
-                yield response
-                _resume(request, response)
-                # Later there may be no leader to ask. But a server that lags has another end, and other cursors.
-                if not (is_of_several and request.stop or request.cursor):
-                    request.ClearField("consistency")
-                heard = asked = time.monotonic()
-                if response.stalled:
-                    break
-            else:
-                if request.whole_topic and not request.position:
-                    raise topics.unsupported()
-                return
+            with closing(await cluster.start(server, "/log.v1.Log/ConsumeStream", request, silence)) as call:
+                asked = time.monotonic()
+                while (response := await call.read(silence)) is not None:
+                    if request.whole_topic and not response.partitions:
+                        raise topics.unsupported()
+                    if response.records:
+                        unreadable.clear()
+                        cluster.read_pace.took(min(time.monotonic() - asked, silence))
+                    if response.records or response.next_offset >= response.end_offset and not is_of_several:
+                        silence = cluster.read_pace.limit
+                    wait.note(response.open_transaction)
+                    yield response
+                    _resume(request, response)
+                    # Later there may be no leader to ask. But a server that lags has another end, and other cursors.
+                    if not (is_of_several and request.stop or request.cursor):
+                        request.ClearField("consistency")
+                    heard = asked = time.monotonic()
+                    if response.stalled:
+                        break
+                else:
+                    if request.whole_topic and not request.position:
+                        raise topics.unsupported()
+                    return
             continue
         except DistlogError as error:
             cluster.noting(error)
@@ -224,25 +223,7 @@ async def follow(cluster: Cluster, request: Any) -> AsyncGenerator[Any, None]:
             # If retention has overtaken the read, the next request skips and counts what is lost.
             if rest < 0 or not (is_temporary(error) or error.reason == "OFFSET_TRUNCATED" and request.on_truncated):
                 raise
-        finally:
-            call.cancel()
-        await asyncio.sleep(0.05)
-
-
-async def next_message(call: Any, server: str, silence: float) -> Any:
-    """The next message of a stream; None at its end."""
-    # Before Python 3.12, `wait_for` drops a cancellation that arrives together with the result.
-    read = asyncio.ensure_future(call.read())
-    read.add_done_callback(lambda _: read.cancelled() or read.exception())
-    try:
-        await asyncio.wait([read], timeout=silence)
-        if not read.done():
-            raise DistlogError(grpc.StatusCode.DEADLINE_EXCEEDED, "STREAM_STALLED", f"{server} sent nothing")
-        return read.result() or None  # grpc.aio.EOF is false
-    except grpc.aio.AioRpcError as error:
-        raise DistlogError.of(error, server) from None
-    finally:
-        read.cancel()
+        await cluster.runtime.sleep(0.05)
 
 
 def _resume(request: Any, response: Any) -> None:

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+import base64
 import datetime
 from collections.abc import Callable, Mapping, Sequence
-from contextlib import AbstractContextManager
+from contextlib import AbstractContextManager, suppress
 from dataclasses import KW_ONLY, dataclass, field
 from typing import Any, Literal, Union
 
@@ -12,7 +13,7 @@ import grpc
 
 from . import denials
 from .jobs import Delay
-from .messages import message
+from .messages import DecodeError, message
 from .times import with_zone
 
 
@@ -191,29 +192,30 @@ class DistlogError(Exception):
 
     @classmethod
     def of(cls, error: grpc.aio.AioRpcError, server: str) -> DistlogError:
-        """The error with which a call has ended."""
-        reason, metadata = "", {}
-        for key, value in error.trailing_metadata() or ():
-            if key == "grpc-status-details-bin":
-                for detail in _StatusDetails.FromString(value).details:
-                    if detail.type_url.endswith("google.rpc.ErrorInfo"):
-                        info = _ErrorInfo.FromString(detail.value)
-                        reason, metadata = info.reason, info.metadata
-        details = error.details() or ""
-        if reason == "ACL_DENIED":
-            details += denials.advice(metadata)
-        if not reason and "failed to connect" in details.lower():
-            reason = "UNREACHABLE"  # the request was not sent
-            if "TSI_DATA_CORRUPTED" in details:
-                details = f"{server} refuses this client's certificate: is it from the CA that the servers trust?"
-            elif "CERTIFICATE_VERIFY_FAILED" in details:
-                details = f"the certificate of {server} is not from the CA that this client trusts: check `ca` or DISTLOG_CA"
-        kind: type[DistlogError] = QueueFull if reason == "QUEUE_FULL" else cls
-        return kind(error.code(), reason, details if reason else f"{server}: {details}", metadata)
+        """The error with which a call of grpcio has ended."""
+        details = next((value for key, value in error.trailing_metadata() or () if key == "grpc-status-details-bin"), b"")
+        text = error.details() or ""
+        if not details and "failed to connect" in text.lower():
+            return cls(error.code(), "UNREACHABLE", text)
+        return error_of(error.code(), text, base64.b64encode(details), server, cls)
 
 
 class QueueFull(DistlogError):
     """The queue has as many unfinished jobs as it takes, so nothing was written. It has room again once workers catch up."""
+
+
+def error_of(code: grpc.StatusCode, text: str, details: bytes, server: str,
+             kind: type[DistlogError] = DistlogError) -> DistlogError:
+    """The error of a status. `details`: its google.rpc.Status in Base64, with or without padding."""
+    reason, metadata = "", {}
+    with suppress(ValueError, DecodeError):
+        for detail in _StatusDetails.FromString(base64.b64decode(details + b"==")).details:
+            if detail.type_url.endswith("google.rpc.ErrorInfo"):
+                info = _ErrorInfo.FromString(detail.value)
+                reason, metadata = info.reason, info.metadata
+    if reason == "ACL_DENIED":
+        text += denials.advice(metadata)
+    return (QueueFull if reason == "QUEUE_FULL" else kind)(code, reason, text if reason else f"{server}: {text}", metadata)
 
 
 def _error(kind: type[DistlogError], *args: object) -> DistlogError:

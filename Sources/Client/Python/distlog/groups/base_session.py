@@ -10,33 +10,32 @@ import re
 import socket
 import time
 from collections.abc import Collection
-from typing import TYPE_CHECKING
 
-from .. import forks
+from ..cluster import Cluster
+from ..runtime import Runtime
 from .tracebacks import Tracebacks
 from .turn import Taker, Turn, is_interruption
 from .watchdog import Watchdog
-
-if TYPE_CHECKING:
-    from ..aio import Client
 
 _log: logging.Logger = logging.getLogger("distlog")
 
 
 class BaseSession(abc.ABC):
-    """Gives turns to takers, and stores their outcomes. It belongs to the client's event loop."""
+    """Gives turns to takers, and stores their outcomes. Only the tasks of its runtime may use it."""
 
-    def __init__(self, client: Client, kind: str, name: str) -> None:
-        self._client: Client = client
+    def __init__(self, cluster: Cluster, kind: str, name: str) -> None:
+        self._cluster: Cluster = cluster
+        self.runtime: Runtime = cluster.runtime
+        self.owner: object = None  # a blocking client, which has to stay so that the program's exit closes the session
         self.name: str = name
         self.title: str = f'{kind} "{name}"'
         self.watchdog: Watchdog = Watchdog(self)
-        self.process: int = os.getpid()
+        self.process: int = cluster.runtime.process
         self.lent: Turn | None = None  # what the body of a loop has
         self.has_crashed: bool = False  # a handler ends the member
         self.is_stopping: bool = False
         self.dead_letters: int = 0
-        self._closing: asyncio.Task[None] | None = None
+        self._closing: asyncio.Future[None] | None = None
         self._failure: BaseException | None = None
         self._tracebacks: Tracebacks = Tracebacks()
 
@@ -104,7 +103,7 @@ class BaseSession(abc.ABC):
     def settle_loop(self, error: BaseException | None) -> None:
         """Ends the turn of a loop whose `with` ends."""
         turn, self.lent = self.lent, None
-        if turn:
+        if turn and self.process == os.getpid():
             turn.has_returned = True
             if error is not None:
                 turn.raised(error, self.title, self._tracebacks, is_loop=True)
@@ -122,15 +121,16 @@ class BaseSession(abc.ABC):
 
     # Leaving
 
-    def begin_close(self) -> asyncio.Task[None]:
-        self._closing = self._closing or asyncio.create_task(self._leave())
+    def begin_close(self) -> asyncio.Future[None]:
+        self._closing = self._closing or self.runtime.spawn(self._leave())
         return self._closing
 
     async def close(self) -> None:
         """Commits what is handled, and leaves. Raises the error that has stopped the member, once."""
-        if forks.is_grpc_broken():
+        if self.process != os.getpid():  # that is the parent's to do
             return
-        await asyncio.shield(self.begin_close())
+        await self.runtime.wait([self.begin_close()])
+        self.begin_close().result()
         failure, self._failure = self._failure, None
         if failure:
             raise failure

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-import threading
 import weakref
 from collections.abc import Callable, Generator
-from typing import TYPE_CHECKING, Any, Generic, cast
+from typing import Any, Generic, cast
 
+from ..reactor import Reactor
 from ..times import Seconds
 from . import interrupts
 from .base_session import BaseSession
@@ -14,19 +14,18 @@ from .member import prepare_run, prepare_stop
 from .threads import ThreadPool, ThreadTaker
 from .work import AnyWork
 
-if TYPE_CHECKING:
-    from ..client import Client
-
 
 class Member(Generic[AnyWork]):
     """A worker of a group or a queue; see `aio.Member`. Heartbeats and commits run in the client's thread."""
 
-    def __init__(self, client: Client, session: BaseSession) -> None:
-        self._client, self._session = client, session
+    def __init__(self, client: object, session: BaseSession) -> None:
+        self._session: BaseSession = session
+        self._reactor: Reactor = cast("Reactor", session.runtime)
+        session.owner = client
         self._is_entered = False
 
     def __enter__(self) -> Member[AnyWork]:
-        self._client._run(self._session.open())
+        self._reactor.run_in_background(self._session.open())
         self._is_entered = True
         return self
 
@@ -35,8 +34,8 @@ class Member(Generic[AnyWork]):
         self.close()
 
     def __iter__(self) -> Generator[AnyWork, None, None]:
-        self._client._run(self._session.open())
-        taker, turn = ThreadTaker(self._client, self._session, interrupts.prepare()), self._session.take_back()
+        self._reactor.run_in_background(self._session.open())
+        taker, turn = ThreadTaker(self._reactor, self._session, interrupts.prepare()), self._session.take_back()
         # As in `Client.consume`: the cycle collector must not wait.
         marker: set[None] = set()
         reachable = weakref.ref(marker, id)
@@ -49,8 +48,8 @@ class Member(Generic[AnyWork]):
             if turn:
                 turn.has_returned = turn.is_left = True
             if turn is None or not (self._is_entered or self._session.has_left):
-                if reachable() is None or threading.current_thread() is self._client._thread:
-                    self._client._start(self._session.close)
+                if reachable() is None or self._reactor.is_in_background:
+                    self._reactor.post(lambda: self._reactor.spawn(self._session.close()))
                 else:
                     self.close()
 
@@ -71,9 +70,9 @@ class Member(Generic[AnyWork]):
     def _run(self, handler: Callable[[Any], object], max_records: int | None, concurrency: int,
              max_abandoned: int | None) -> None:
         prepare_run(self._session, handler, max_records, concurrency, max_abandoned)
-        self._client._run(self._session.open())
-        self._client._loop.call_soon_threadsafe(self._session.finish, self._session.take_back())
-        pool = ThreadPool(self._client, self._session, handler, max_records)
+        self._reactor.run_in_background(self._session.open())
+        self._reactor.post(self._session.finish, self._session.take_back())
+        pool = ThreadPool(self._reactor, self._session, handler, max_records)
         try:
             if concurrency == 1 and max_abandoned is None:
                 pool.serve_here()
@@ -82,7 +81,7 @@ class Member(Generic[AnyWork]):
                     pool.add()
                 pool.wait()
         finally:
-            self._client._loop.call_soon_threadsafe(self._session.stop)
+            self._reactor.post(self._session.stop)
             pool.wait()
             self.close()
         if pool.errors:
@@ -96,9 +95,9 @@ class Member(Generic[AnyWork]):
     def stop(self, *, timeout: Seconds | None = None) -> None:
         """See `aio.Member.stop`. For any thread, and for signal handlers."""
         seconds: float | None = prepare_stop(self._session, timeout)
-        self._client._loop.call_soon_threadsafe(self._session.stop, seconds)
+        self._reactor.post(self._session.stop, seconds)
 
     def close(self) -> None:
         """Commits what is handled, and hands the slots or the other jobs over."""
-        if self._client._thread.is_alive():
-            self._client._run(self._session.close())
+        if self._reactor.is_usable:
+            self._reactor.run_in_background(self._session.close())

@@ -9,23 +9,21 @@ import secrets
 import time
 from collections.abc import Callable, Collection, Coroutine
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import grpc
 
-from ..cluster import is_temporary
+from ..cluster import Cluster, is_temporary
 from ..losses import check_has_run
+from ..runtime import Condition
 from ..topics import warn_of_plain_name
 from ..transactions import TransactionWait
-from ..types import DistlogError, Gap, record_of
+from ..types import DistlogError, Gap, Record, record_of
 from .base_session import BaseSession, process_name
 from .calls import warn_of_kept_settings, warn_of_unused_start
 from .ledger import MAX_UNCOMMITTED, Commit, Ledger, Slot
 from .turn import Taker, Turn
 from .work import name_of, naming, text_of
-
-if TYPE_CHECKING:
-    from ..aio import Client
 
 _READ_WAIT, _POLL = 2.0, 0.1  # seconds
 _REFUSED_OUTPUT = ("RECORD_TOO_LARGE", "MESSAGE_TOO_LARGE", "INVALID_ARGUMENT")
@@ -39,35 +37,35 @@ _log = logging.getLogger("distlog")
 class Session(BaseSession):
     """A membership in a group, which is renewed when the servers end it."""
 
-    def __init__(self, client: Client, group: str, join: dict[str, Any], stops_at_end: bool,
-                 on_gap: Callable[[Gap], object] | None) -> None:
-        super().__init__(client, "group", group)
+    def __init__(self, cluster: Cluster, encode: Callable[[Record | str | bytes], Any], group: str, join: dict[str, Any],
+                 stops_at_end: bool, on_gap: Callable[[Gap], object] | None) -> None:
+        super().__init__(cluster, "group", group)
         self.group, self._stops_at_end, self._on_gap = group, stops_at_end, on_gap
         self._join_fields: dict[str, Any] = dict(join, member_name=f"{process_name()}-{secrets.token_hex(4)}")
-        self._ledger = Ledger(client._message)
+        self._ledger = Ledger(encode)
         self._level, self._is_paused = 0, False
         self._group_id = self._member = self._generation = 0  # `_member` is 0 between two memberships
         self._duration = self._expiry = 0.0
         self._end: int | None = None  # the member stops when all slots of the group are there
         self._known: set[Slot] = set()  # the active slots at the last read
         self._takers: list[Taker] = []
-        self._waiters: dict[asyncio.Future[None], Callable[[], object]] = {}
-        self._tasks: list[asyncio.Task[None]] = []
+        self._condition: Condition = Condition(self.runtime)
+        self._tasks: list[asyncio.Future[None]] = []
         self._sent: tuple[Commit, int] | None = None  # the commit without a response, and its member
         self._is_sent_outdated: bool = False  # a slot of that commit is lost or has a new epoch
         self._drops: int = 0  # how often a refused commit has made the member forget its positions
-        self._look_ups: dict[str, asyncio.Task[None]] = {}  # by the log of an output
+        self._look_ups: dict[str, asyncio.Future[None]] = {}  # by the log of an output
         self._has_warned_of_wait: bool = False
 
     async def open(self) -> None:
         if self._closing:
             raise ValueError("the member has left its group: call `group` again")
         if not self._tasks:
-            self._client._open.add(self)
+            self._cluster.parts.add(self)
             self._tasks = [self._spawn(work) for work in (
                 self._commit(), self._beat(), self._read(), self._await_end(), self._hand_over(), self._report())]
         try:
-            await self._until(lambda: self._group_id or self.is_stopping)
+            await self._condition.until(lambda: self._group_id or self.is_stopping)
         finally:
             if not self._group_id:
                 await self.close()
@@ -119,32 +117,32 @@ class Session(BaseSession):
                     await self._await_commits()
             for task in self._tasks:
                 task.cancel()
-            await asyncio.gather(*self._tasks, return_exceptions=True)
+            await self.runtime.wait(self._tasks)
             # A batch that ends each worker counts against no record. As a death, it makes the servers isolate its slots.
             if self._member and not (self.has_crashed and self._ledger.is_narrowing):
                 with suppress(DistlogError, asyncio.TimeoutError):  # then the session expires
-                    await asyncio.wait_for(self._call("LeaveGroup", member_id=self._member), self._duration)
-            await asyncio.gather(*self._look_ups.values(), return_exceptions=True)
+                    await self.runtime.within(self._duration, self._call("LeaveGroup", member_id=self._member))
+            await self.runtime.wait(list(self._look_ups.values()))
         finally:
-            self._client._open.discard(self)
+            self._cluster.parts.discard(self)
 
     async def _await_commits(self) -> None:
-        await self._until(lambda: self._tasks[0].done() or not (self._ledger.is_commit_due or self._sent))
+        await self._condition.until(lambda: self._tasks[0].done() or not (self._ledger.is_commit_due or self._sent))
 
     async def _hand_over(self) -> None:
         """Tells the servers at once that the member stops, so that its idle slots do not wait for the busy ones."""
-        await self._until(lambda: self.is_stopping)
+        await self._condition.until(lambda: self.is_stopping)
         if self._member and self.turns:
             await self._heartbeat(wait=0)
 
     # Tasks
 
-    def _spawn(self, work: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
-        def ended(task: asyncio.Task[None]) -> None:
+    def _spawn(self, work: Coroutine[Any, Any, None]) -> asyncio.Future[None]:
+        def ended(task: asyncio.Future[None]) -> None:
             if error := not task.cancelled() and task.exception():
                 self._failure = self._failure or error
             self.stop()
-        task = asyncio.create_task(work)
+        task = self.runtime.spawn(work)
         task.add_done_callback(ended)
         return task
 
@@ -161,21 +159,10 @@ class Session(BaseSession):
                 turn.taker.give(turn)
             else:
                 break
-        for waiter, holds in self._waiters.items():
-            if not waiter.done() and holds():
-                waiter.set_result(None)
-
-    async def _until(self, holds: Callable[[], object]) -> None:
-        while not holds():
-            waiter: asyncio.Future[None] = asyncio.get_running_loop().create_future()
-            self._waiters[waiter] = holds
-            try:
-                await waiter
-            finally:
-                del self._waiters[waiter]
+        self._condition.notify()
 
     async def _call(self, method: str, wait: float = 0, at_leader: bool = False, **fields: Any) -> Any:
-        cluster = self._client._cluster
+        cluster = self._cluster
         call: Callable[..., Any] = cluster.call_reader if method.startswith("Read") and not at_leader else cluster.call
         if wait:
             fields["wait_ms"] = int(wait * 1000)
@@ -192,7 +179,7 @@ class Session(BaseSession):
                 if not has_warned:
                     _log.warning('group "%s": %s has failed, and is repeated: %s', self.group, method, error)
                 has_warned = True
-            await asyncio.sleep(_POLL)
+            await self.runtime.sleep(_POLL)
 
     # Membership
 
@@ -211,7 +198,7 @@ class Session(BaseSession):
             while self._member:
                 # A response that was long on its way has not renewed the session far enough to wait again.
                 await self._heartbeat(wait=self._duration / 3 if self._expiry - time.monotonic() > self._duration / 2 else 0)
-            await self._until(lambda: self._takers and not self._ledger.running)
+            await self._condition.until(lambda: self._takers and not self._ledger.running)
 
     async def _warn_of_unused_arguments(self) -> None:
         has_start = self._join_fields["start"] != {"start": "START_EARLIEST"}
@@ -229,7 +216,7 @@ class Session(BaseSession):
     async def _report(self) -> None:
         while True:
             self._changed()
-            await self._until(lambda: self._ledger.is_report_due and self._member)
+            await self._condition.until(lambda: self._ledger.is_report_due and self._member)
             await self._heartbeat(wait=0, reports=True)
             self._ledger.is_report_due = False
 
@@ -271,7 +258,7 @@ class Session(BaseSession):
     async def _commit(self) -> None:
         while True:
             self._changed()
-            await self._until(lambda: self._sent or self._ledger.is_commit_due)
+            await self._condition.until(lambda: self._sent or self._ledger.is_commit_due)
             commit, member = self._sent or (self._ledger.next_commit(), self._member)
             if not commit.progress:
                 continue
@@ -310,7 +297,7 @@ class Session(BaseSession):
     def _warn_after(self, commit: Commit) -> None:
         for log in (append["log"] for append in commit.appends):
             if "@" not in log and log not in self._look_ups and len(self._look_ups) < _MAX_CHECKED_LOGS:
-                self._look_ups[log] = asyncio.create_task(self._warn_if_partitioned(log))
+                self._look_ups[log] = self.runtime.spawn(self._warn_if_partitioned(log))
         if self._stops_at_end and not self._has_warned_of_wait and any(
                 each.get("retry_after_ms", 0) >= _LONG_WAIT_MS for each in commit.progress.values()):
             self._has_warned_of_wait = True
@@ -318,7 +305,8 @@ class Session(BaseSession):
 
     async def _warn_if_partitioned(self, log: str) -> None:
         with suppress(DistlogError):  # a member needs no right to describe
-            warn_of_plain_name(self._client._cluster, log, (await self._client.describe_log(log or "default")).partitions)
+            info: Any = await self._cluster.call("/log.v1.Logs/DescribeLog", name=log or "default")
+            warn_of_plain_name(self._cluster, log, info.partitions)
 
     def _report_dead_letters(self, commit: Commit, assignment: Any) -> None:
         numbers = assignment.dead_letter_slots
@@ -333,7 +321,7 @@ class Session(BaseSession):
 
     async def _read(self) -> None:
         while True:
-            await self._until(lambda: not self.is_stopping and self._ledger.to_read(bool(self._takers)))
+            await self._condition.until(lambda: not self.is_stopping and self._ledger.to_read(bool(self._takers)))
             try:
                 slots = self._ledger.to_read(bool(self._takers))
                 if redriven := [slot for slot in slots if slot.state.redrive_end]:
@@ -342,7 +330,7 @@ class Session(BaseSession):
                     await self._read_once(others, may_wait=not redriven)
             except Exception as error:
                 if not (isinstance(error, DistlogError) and is_temporary(error)):
-                    await self._until(lambda: self._ledger.is_drained)  # the member ends at the obstacle, not before
+                    await self._condition.until(lambda: self._ledger.is_drained)  # the member ends at the obstacle, not before
                 raise
 
     async def _read_redriven(self, slots: list[Slot]) -> None:
@@ -351,20 +339,20 @@ class Session(BaseSession):
             "ReadRedriven", group_id=self._group_id, slots=[slot.state.slot for slot in slots], positions=positions)
         await self._add(slots, response)
         if list(response.positions) == positions:  # the server lags, or the epoch is over
-            await asyncio.sleep(_POLL)
+            await self.runtime.sleep(_POLL)
 
     async def _read_once(self, slots: list[Slot], may_wait: bool) -> None:
         # A gained slot cancels a read that may wait. The next one does not wait, so frequent changes cannot starve all reads.
         known = set(self._ledger.active)
         wait = 0 if known - self._known or not may_wait else _READ_WAIT if len(slots) == len(known) else _POLL
         self._known = known
-        call = asyncio.create_task(self._call(
+        call = self.runtime.spawn(self._call(
             "ReadGroup", wait, group_id=self._group_id, **self._ledger.read_limits(slots),
             slots=[slot.state.slot for slot in slots], positions=[slot.read for slot in slots]))
         call.add_done_callback(lambda _: call.cancelled() or call.exception())
         call.add_done_callback(lambda _: self._changed())
         try:
-            await self._until(lambda: call.done() or wait and not known.issuperset(self._ledger.active))
+            await self._condition.until(lambda: call.done() or wait and not known.issuperset(self._ledger.active))
             if not call.done():
                 return
         finally:
@@ -374,7 +362,7 @@ class Session(BaseSession):
             self._end = response.end_position
         await self._add(slots, response)
         if response.closed:  # such a read does not wait
-            await asyncio.sleep(_POLL)
+            await self.runtime.sleep(_POLL)
 
     async def _add(self, slots: list[Slot], response: Any) -> None:
         for loss in response.losses:
@@ -382,7 +370,7 @@ class Session(BaseSession):
                 _log.warning('group "%s" passes %s deleted records of %s: %s',
                              self.group, loss.records or "some", loss.log or "its source", loss.cause)
             elif inspect.isawaitable(result := self._on_gap(Gap(loss.log, loss.cause, True, loss.records))):
-                await result
+                await self.runtime.call_back(result)
             else:
                 check_has_run(result, "`on_gap` must not yield")
         self._ledger.add(slots, response)
@@ -390,7 +378,7 @@ class Session(BaseSession):
 
     async def _await_end(self) -> None:
         """Returns when the whole group is at the end. Slots of another member come here if that one dies."""
-        await self._until(lambda: self._group_id and self._stops_at_end or self._end is not None)
+        await self._condition.until(lambda: self._group_id and self._stops_at_end or self._end is not None)
         wait: TransactionWait = TransactionWait(follows=False)
         while True:
             group = await self._call("DescribeGroup")
@@ -399,8 +387,8 @@ class Session(BaseSession):
             is_past = all(slot.state.position >= end for slot in group.slots)
             if not group.redriving and (is_past or not (group.lag or group.lost or await self._has_losses(group, end))):
                 return
-            await asyncio.sleep(_POLL)
-            await self._until(self._has_reached_end)
+            await self.runtime.sleep(_POLL)
+            await self._condition.until(self._has_reached_end)
 
     async def _has_losses(self, group: Any, end: int) -> bool:
         """Whether a group without lag has yet to pass deleted records. For several logs, only a read finds them."""

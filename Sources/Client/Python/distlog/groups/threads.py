@@ -5,15 +5,13 @@ from __future__ import annotations
 import queue
 import threading
 from collections.abc import Callable
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from ..losses import check_has_run
+from ..reactor import Reactor
 from . import interrupts
 from .base_session import BaseSession
 from .turn import Turn
-
-if TYPE_CHECKING:
-    from ..client import Client
 
 _LAST_CHANCE: float = 2.0  # seconds for the main thread, after its member has left
 
@@ -21,8 +19,8 @@ _LAST_CHANCE: float = 2.0  # seconds for the main thread, after its member has l
 class ThreadTaker:
     """The thread of a `for` loop. An interruption would end the loop, so it comes only when the member has left."""
 
-    def __init__(self, client: Client, session: BaseSession, is_main: bool) -> None:
-        self._client: Client = client
+    def __init__(self, reactor: Reactor, session: BaseSession, is_main: bool) -> None:
+        self._reactor: Reactor = reactor
         self._session: BaseSession = session
         self._is_main: bool = is_main
         self._answers: queue.SimpleQueue[Turn | None] = queue.SimpleQueue()
@@ -30,17 +28,18 @@ class ThreadTaker:
         self.max_records: int | None = None
 
     def next(self, ended: Turn | None) -> Turn | None:
-        # Not `Client._run`: a task and two futures for each record would cost more than all the rest.
-        self._client._check_may_wait()
+        # Not `run_in_background`: a task and two futures for each record would cost more than all the rest.
+        self._reactor.check_may_wait()
         try:
-            self._client._loop.call_soon_threadsafe(self._exchange, ended)
+            self._reactor.post(self._exchange, ended)
+            self._reactor.stand_in(self._answers.qsize)
             while True:
                 try:
                     return self._answers.get(timeout=1)
                 except queue.Empty:
-                    self._client._check_may_wait()
+                    self._reactor.check_may_wait()
         except BaseException:
-            self._client._loop.call_soon_threadsafe(self._session.desert, self)
+            self._reactor.post(self._session.desert, self)
             raise
 
     def _exchange(self, ended: Turn | None) -> None:
@@ -64,7 +63,7 @@ class _HandlerThread(ThreadTaker):
     """A thread of `run`. If its handler hangs, the main thread is interrupted, and any other is replaced."""
 
     def __init__(self, pool: ThreadPool, is_main: bool) -> None:
-        super().__init__(pool.client, pool.session, is_main)
+        super().__init__(pool.reactor, pool.session, is_main)
         self._pool: ThreadPool = pool
         self._inside: Turn | None = None  # whose handler runs; an interruption must not hit the library
         self.max_records = pool.max_records
@@ -115,8 +114,8 @@ class _HandlerThread(ThreadTaker):
 class ThreadPool:
     """The threads of one call of `run`. It does not wait for abandoned ones."""
 
-    def __init__(self, client: Client, session: BaseSession, handler: Callable[[Any], object], max_records: int | None) -> None:
-        self.client: Client = client
+    def __init__(self, reactor: Reactor, session: BaseSession, handler: Callable[[Any], object], max_records: int | None) -> None:
+        self.reactor: Reactor = reactor
         self.session: BaseSession = session
         self.handler: Callable[[Any], object] = handler
         self.max_records: int | None = max_records
@@ -128,7 +127,7 @@ class ThreadPool:
         """Handles records in the calling thread. If that was replaced and comes back, it takes over again."""
         while not self.session.is_stopping:
             _HandlerThread(self, interrupts.prepare()).serve()
-            self.client._loop.call_soon_threadsafe(self._retire_all)
+            self.reactor.post(self._retire_all)
             self.wait()
 
     def add(self) -> None:
@@ -148,7 +147,7 @@ class ThreadPool:
     def wait(self) -> None:
         with self._changed:
             while self._live:
-                self.client._check_may_wait()
+                self.reactor.check_may_wait()
                 self._changed.wait(1)
 
     def _retire_all(self) -> None:
@@ -166,4 +165,4 @@ class ThreadPool:
 
     def _fail(self, error: BaseException) -> None:
         self.errors.append(error)
-        self.client._loop.call_soon_threadsafe(self.session.stop)
+        self.reactor.post(self.session.stop)

@@ -17,7 +17,7 @@ _log: logging.Logger = logging.getLogger("distlog")
 
 
 class Taker(Protocol):
-    """A thread or task that handles one turn at a time. Its methods are called in the client's event loop."""
+    """A thread or task that handles one turn at a time. Its methods are called by the session's tasks."""
 
     is_replaceable: bool  # whether the member can go on without it
     max_records: int | None  # of a batch; None for single records

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import logging
 import math
 import time
@@ -26,7 +25,7 @@ _log: logging.Logger = logging.getLogger("distlog")
 
 
 class Watchdog:
-    """A timer in the client's event loop, which runs while handlers do. It outlasts the session's tasks."""
+    """A timer in the session's runtime, which runs while handlers do. It outlasts the session's tasks."""
 
     def __init__(self, session: BaseSession) -> None:
         self._session: BaseSession = session
@@ -39,7 +38,7 @@ class Watchdog:
     def watch(self, now: float) -> None:
         if self.ticked == math.inf:
             self.ticked = now
-            asyncio.get_running_loop().call_later(_TICK, self._tick)
+            self._session.runtime.call_later(_TICK, self._tick)
 
     def _tick(self) -> None:
         now: float = time.monotonic()

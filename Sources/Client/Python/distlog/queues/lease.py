@@ -58,7 +58,7 @@ class Lease:
     async def keep(self) -> None:
         """Renews the lease while a handler has its jobs. Runs until it is cancelled."""
         while True:
-            await asyncio.sleep(self._session.lease_seconds / 3)
+            await self._session.runtime.sleep(self._session.lease_seconds / 3)
             if self._is_renewed:
                 receipt: bytes = self._receipt
                 try:
@@ -83,7 +83,7 @@ class Lease:
             if is_temporary(error) and error.reason not in ("DISK_FULL", "RATE_LIMITED"):
                 return
         try:
-            await asyncio.wait_for(self._call(leave=True), _MAX_WAIT)
+            await self._session.runtime.within(_MAX_WAIT, self._call(leave=True))
         except (DistlogError, asyncio.TimeoutError) as error:
             if self._is_renewed:
                 _log.warning("%s: jobs could not be given back, and wait for the end of their lease: %r",

@@ -6,21 +6,18 @@ import asyncio
 import logging
 import math
 import time
-from collections.abc import Collection, Iterable
+from collections.abc import Callable, Collection, Iterable
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
-from ..cluster import is_temporary
+from ..cluster import Cluster, is_temporary
 from ..groups.base_session import BaseSession, process_name
 from ..groups.turn import Taker, Turn
-from ..types import DistlogError
+from ..types import DistlogError, Record
 from . import termination
 from .calls import call
 from .job import Job
 from .lease import Lease
-
-if TYPE_CHECKING:
-    from ..aio import Client
 
 _PAUSE: float = 0.1  # seconds, as are the next three
 _MIN_LEASE: float = 0.1
@@ -32,17 +29,19 @@ _log: logging.Logger = logging.getLogger("distlog")
 class QueueSession(BaseSession):
     """Asks for jobs only when a taker waits, so none waits here that another worker could begin."""
 
-    def __init__(self, client: Client, queue: str, lease_seconds: float, worker: str) -> None:
+    def __init__(self, cluster: Cluster, encode: Callable[[Record | str | bytes], Any], queue: str, lease_seconds: float,
+                 worker: str) -> None:
         if not _MIN_LEASE <= lease_seconds <= _MAX_LEASE:
             raise ValueError(f"`lease` is {lease_seconds}, not {_MIN_LEASE} to {_MAX_LEASE} seconds")
-        super().__init__(client, "queue", queue)
+        super().__init__(cluster, "queue", queue)
+        self._encode: Callable[[Record | str | bytes], Any] = encode
         self.lease_seconds: float = lease_seconds
         self.worker: str = worker or process_name()
-        self._waiting: dict[Taker, tuple[Lease, asyncio.Task[None]]] = {}
+        self._waiting: dict[Taker, tuple[Lease, asyncio.Future[None]]] = {}
         self._running: dict[Turn, Lease] = {}
-        self._renewals: dict[Lease, asyncio.Task[None]] = {}  # for each lease that is waiting or running
-        self._leaving: dict[Lease, asyncio.Task[None]] = {}
-        self._settings: asyncio.Task[None] | None = None
+        self._renewals: dict[Lease, asyncio.Future[None]] = {}  # for each lease that is waiting or running
+        self._leaving: dict[Lease, asyncio.Future[None]] = {}
+        self._settings: asyncio.Future[None] | None = None
         self._last_note: str = ""
 
     async def open(self) -> None:
@@ -51,9 +50,9 @@ class QueueSession(BaseSession):
         if not self._settings:
             await self._read_settings()
         if not (self._settings or self._closing):
-            self._settings = asyncio.create_task(self._follow_settings())
-            self._client._open.add(self)
-            termination.sessions[self] = asyncio.get_running_loop()
+            self._settings = self.runtime.spawn(self._follow_settings())
+            self._cluster.parts.add(self)
+            termination.sessions[self] = self.runtime.poller()
 
     @property
     def turns(self) -> Collection[Turn]:
@@ -67,8 +66,8 @@ class QueueSession(BaseSession):
             lease.settle(ended)
         else:
             lease = Lease(self)
-            self._renewals[lease] = asyncio.create_task(lease.keep())
-        self._waiting[taker] = lease, asyncio.create_task(self._serve(taker, lease))
+            self._renewals[lease] = self.runtime.spawn(lease.keep())
+        self._waiting[taker] = lease, self.runtime.spawn(self._serve(taker, lease))
 
     def finish(self, turn: Turn | None) -> None:
         if turn and (lease := self._running.pop(turn, None)):
@@ -83,7 +82,7 @@ class QueueSession(BaseSession):
             taker.give(None)
 
     def job(self, taken: Any) -> Job:
-        return Job(taken, self.name, self._client._message)
+        return Job(taken, self.name, self._encode)
 
     def report(self, notes: Iterable[str]) -> None:
         """Logs what the servers say. They repeat some of it in each response, such as that the queue is paused."""
@@ -97,7 +96,7 @@ class QueueSession(BaseSession):
         has_warned: bool = False
         while True:
             try:
-                return await call(self._client._cluster, method, queue=self.name, **fields)
+                return await call(self._cluster, method, queue=self.name, **fields)
             except DistlogError as error:
                 may_pass: bool = is_temporary(error) or error.reason == "QUEUE_FULL"
                 if not (may_pass and self._settings) or self.is_stopping and not fields.get("extend"):
@@ -105,7 +104,7 @@ class QueueSession(BaseSession):
                 if not has_warned:
                     _log.warning("%s: %s has failed, and is repeated: %s", self.title, method, error)
                 has_warned = True
-            await asyncio.sleep(_PAUSE)
+            await self.runtime.sleep(_PAUSE)
 
     async def _serve(self, taker: Taker, lease: Lease) -> None:
         try:
@@ -129,7 +128,7 @@ class QueueSession(BaseSession):
 
         if renewal := self._renewals.pop(lease, None):
             renewal.cancel()
-        self._leaving[lease] = asyncio.create_task(leave())
+        self._leaving[lease] = self.runtime.spawn(leave())
 
     async def _leave(self) -> None:
         self.take_back()
@@ -139,17 +138,17 @@ class QueueSession(BaseSession):
         if self._settings:
             self._settings.cancel()
         try:
-            await asyncio.gather(*self._leaving.values(), return_exceptions=True)
+            await self.runtime.wait(list(self._leaving.values()))
             for lease in list(self._leaving):  # at its end, `asyncio.run` cancels all tasks
                 await lease.leave()
         finally:
-            self._client._open.discard(self)
+            self._cluster.parts.discard(self)
             termination.sessions.pop(self, None)
 
     async def _follow_settings(self) -> None:
         with suppress(DistlogError):  # WorkQueue reports it, too
             while True:
-                await asyncio.sleep(_SETTINGS_INTERVAL)
+                await self.runtime.sleep(_SETTINGS_INTERVAL)
                 await self._read_settings()
 
     async def _read_settings(self) -> None:

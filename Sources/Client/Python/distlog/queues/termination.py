@@ -2,18 +2,17 @@
 
 from __future__ import annotations
 
-import asyncio
 import concurrent.futures
 import os
 import signal
 import threading
-from contextlib import suppress
 
 from ..groups.base_session import BaseSession
+from ..runtime import Poller
 
 _MAX_WAIT: float = 5  # seconds
 
-sessions: dict[BaseSession, asyncio.AbstractEventLoop] = {}
+sessions: dict[BaseSession, Poller] = {}
 """The open workers of queues."""
 
 
@@ -25,26 +24,27 @@ def prepare() -> None:
 
 def _terminate(_signal: int, _frame: object) -> None:
     signal.signal(signal.SIGTERM, signal.SIG_DFL)
-    own: dict[BaseSession, asyncio.AbstractEventLoop] = sessions.copy()
-    if asyncio._get_running_loop() in own.values():  # it needs this thread
+    own: dict[BaseSession, Poller] = sessions.copy()
+    if any(poller.needs_this_thread for poller in own.values()):
         threading.Thread(target=_end, args=[own], name="distlog termination").start()
     else:
         _end(own)
 
 
-def _end(own: dict[BaseSession, asyncio.AbstractEventLoop]) -> None:
+def _end(own: dict[BaseSession, Poller]) -> None:
     leaving: list[concurrent.futures.Future[None]] = []
-    for session, loop in own.items():
-        with suppress(RuntimeError):  # the loop is closed
-            leaving.append(asyncio.run_coroutine_threadsafe(_leave(session), loop))
+    for session, poller in own.items():
+        if session.process == os.getpid():
+            leaving.append(concurrent.futures.Future())
+            poller.post(_leave, session, leaving[-1])
     concurrent.futures.wait(leaving, _MAX_WAIT)
     os.kill(os.getpid(), signal.SIGTERM)
     os._exit(128 + signal.SIGTERM)  # the first process of a container gets no signal that it does not handle
 
 
-async def _leave(session: BaseSession) -> None:
+def _leave(session: BaseSession, left: concurrent.futures.Future[None]) -> None:
     session.lent = None  # its loop was not left by an exception
-    await asyncio.shield(session.begin_close())
+    session.begin_close().add_done_callback(lambda _: left.set_result(None))
 
 
 def _in_child() -> None:

@@ -1,0 +1,422 @@
+"""Runs the library's coroutines for the blocking client, without an event loop of asyncio.
+
+A call runs in its caller's thread. Tasks that outlast a call share one background thread, which exists only while they do.
+One lock is held except while waiting, so coroutines take turns as they do in asyncio. Of the waiting threads, one polls the
+sockets for all. Locks, threads and `select` are looked up at each use, so gevent's replacements apply.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import logging
+import math
+import os
+import select
+import socket
+import threading
+import time
+from collections import deque
+from collections.abc import Awaitable, Callable, Coroutine
+from contextlib import suppress
+from typing import Any, TypeVar, cast
+
+from . import forks
+from .runtime import Poller, Runtime, Timer
+
+_Value = TypeVar("_Value")
+_MAX_WAIT: float = 1.0  # seconds; makes up for a wake-up that a signal has interrupted
+_LINGER: float = 1.0  # seconds for which the background thread waits for new tasks
+_log: logging.Logger = logging.getLogger("distlog")
+
+
+class _Timer:
+    def __init__(self, timers: dict[_Timer, Callable[[], object]], due: float) -> None:
+        self._timers: dict[_Timer, Callable[[], object]] = timers
+        self.due: float = due
+
+    def cancel(self) -> None:
+        self._timers.pop(self, None)
+
+
+class _Agenda:
+    """What one thread has to run. To its futures it is their event loop."""
+
+    def __init__(self) -> None:
+        self.ready: deque[tuple[Callable[..., object], tuple[object, ...]]] = deque()
+        self.timers: dict[_Timer, Callable[[], object]] = {}
+        self.due: float = math.inf  # no timer is due before
+        self.tasks: set[_Task] = set()
+        self.alarm: list[Callable[[], object]] = []  # ends the thread's wait; a list, because `pop` needs no lock
+
+    def call_soon(self, action: Callable[..., object], *arguments: object, context: object = None) -> None:
+        self.ready.append((action, arguments))
+        self.wake()
+
+    def wake(self) -> None:
+        if self.alarm:
+            with suppress(IndexError, OSError):
+                self.alarm.pop()()
+
+    def run_due(self) -> None:
+        if self.due <= (now := time.monotonic()):
+            for timer in [timer for timer in self.timers if timer.due <= now]:
+                self.ready.append((self.timers.pop(timer), ()))
+            self.due = min((timer.due for timer in self.timers), default=math.inf)
+        for _ in range(len(self.ready)):
+            action, arguments = self.ready.popleft()
+            action(*arguments)
+
+    def call_exception_handler(self, context: dict[str, Any]) -> None:
+        _log.error("%s", context["message"], exc_info=context.get("exception"))
+
+    def get_debug(self) -> bool:
+        return False
+
+    def is_closed(self) -> bool:
+        return False
+
+
+class _Task(asyncio.Future[Any]):
+    """Like `asyncio.Task`, which would need a running event loop."""
+
+    def __init__(self, agenda: _Agenda, work: Coroutine[Any, Any, Any]) -> None:
+        super().__init__(loop=cast("asyncio.AbstractEventLoop", agenda))
+        self.work: Coroutine[Any, Any, Any] = work
+        self._agenda: _Agenda = agenda
+        self._awaited: asyncio.Future[Any] | None = None
+        self._is_cancel_due: bool = False
+        agenda.tasks.add(self)
+        agenda.call_soon(self._step)
+
+    def cancel(self, msg: object = None) -> bool:
+        if not (self.done() or self._awaited and self._awaited.cancel()):
+            self._is_cancel_due = True
+        return not self.done()
+
+    def _step(self, _: object = None) -> None:
+        self._awaited = None
+        try:
+            if self._is_cancel_due:
+                self._is_cancel_due = False
+                awaited: asyncio.Future[Any] = self.work.throw(asyncio.CancelledError())
+            else:
+                awaited = self.work.send(None)
+        except StopIteration as end:
+            self.set_result(end.value)
+        except asyncio.CancelledError:
+            super().cancel()
+        except BaseException as error:
+            self.set_exception(error)
+            if not isinstance(error, Exception):
+                self.exception()  # marks it as seen
+                raise
+        else:
+            awaited._asyncio_future_blocking = False
+            awaited.add_done_callback(self._step)
+            self._awaited = awaited
+            if self._is_cancel_due and awaited.cancel():
+                self._is_cancel_due = False
+        finally:
+            if self.done():
+                self._agenda.tasks.discard(self)
+
+
+class Reactor(Runtime, Poller):
+    """The runtime of one blocking client in one process."""
+
+    def __init__(self) -> None:
+        Runtime.__init__(self)
+        Poller.__init__(self)
+        self._lock: Any = threading.RLock()  # a signal handler may call the client while its thread is in a call
+        self._background: _Agenda = _Agenda()
+        self._current: _Agenda = self._background  # of the thread that has the lock
+        self._thread: threading.Thread | None = None
+        self._vacancy: list[bool] = [True]  # whoever pops this starts the background thread
+        self.lacks_thread: bool = False  # that has failed
+        self._polling: tuple[_Agenda, int, float] | None = None  # who polls, in which thread, and since when
+        self._sleeping: dict[_Agenda, None] = {}
+        self._bell: tuple[socket.socket, ...] = ()  # a pair of sockets that ends a poll
+        self._closing: list[socket.socket] = []  # those that a poll still has
+
+    @property
+    def is_usable(self) -> bool:
+        return not self.is_closed and self.process == os.getpid()
+
+    @property
+    def is_in_background(self) -> bool:
+        return self._thread is threading.current_thread()
+
+    @property
+    def needs_this_thread(self) -> bool:
+        return bool(self._lock._is_owned())
+
+    def check_may_wait(self) -> None:
+        forks.check_owner(self.process)
+        if self.is_closed:
+            raise ValueError("the client is closed")
+        if self._thread and self.is_in_background:
+            raise RuntimeError("a future's callback runs in the client's own thread, so it cannot wait for the client")
+
+    def run(self, work: Coroutine[Any, Any, _Value]) -> _Value:
+        """Runs a coroutine in the calling thread. An exception such as that of Ctrl-C cancels it."""
+        try:
+            self.check_may_wait()
+            with self._lock:
+                return self._drive(work)
+        finally:
+            work.close()
+
+    def run_in_background(self, work: Coroutine[Any, Any, _Value]) -> _Value:
+        """Like `run`, for work on the state of tasks, which no signal may interrupt."""
+        try:
+            self.check_may_wait()
+        except Exception:
+            work.close()
+            raise
+        with self._lock:
+            task: asyncio.Future[_Value] = self.spawn(work)
+            try:
+                self.stand_in(task.done)
+                self._drive(self.wait([task]))
+            except BaseException:
+                task.cancel()
+                raise
+        if task.cancelled() and self.is_closed:
+            raise ValueError("the client is closed")
+        return task.result()
+
+    def stand_in(self, is_done: Callable[[], object]) -> None:
+        """Does the background thread's work if there can be none, as while Python 3.12 exits."""
+        while self.lacks_thread and not (self.is_closed or is_done()):
+            with self._lock:
+                self._turn(self._background)
+                self._pass_on()
+
+    def join(self) -> None:
+        """After `close`: waits for the end of the background thread."""
+        if thread := self._thread:
+            with suppress(RuntimeError):  # it has not started yet
+                thread.join(None if not self.needs_this_thread else 0)
+
+    def poller(self) -> Poller:
+        return self
+
+    def future(self) -> asyncio.Future[Any]:
+        return asyncio.Future(loop=cast("asyncio.AbstractEventLoop", self._current))
+
+    def call_later(self, seconds: float, action: Callable[[], object]) -> Timer:
+        timer: _Timer = _Timer(self._current.timers, time.monotonic() + seconds)
+        self._current.timers[timer] = action
+        self._current.due = min(self._current.due, timer.due)
+        return timer
+
+    def spawn(self, work: Coroutine[Any, Any, _Value], *, ends_with_call: bool = False) -> asyncio.Future[_Value]:
+        task: _Task = _Task(self._current if ends_with_call else self._background, work)
+        if not ends_with_call:
+            self._ensure_thread()
+        return task
+
+    def post(self, action: Callable[..., object], *arguments: object) -> None:
+        if self.is_usable:
+            self._background.call_soon(action, *arguments)
+            self._ensure_thread()
+
+    def defer(self, action: Callable[[], None]) -> None:
+        if self.process != os.getpid():
+            return
+        self._deferred.append(action)
+        if self.needs_this_thread:
+            return
+        if self._lock.acquire(blocking=False):
+            try:
+                self._run_deferred()
+            finally:
+                self._lock.release()
+        else:
+            self._end_poll()
+
+    async def call_back(self, callback: Awaitable[object]) -> None:
+        async def main() -> None:
+            await callback
+        ended: asyncio.Future[BaseException | None] = self.future()
+        self.in_thread(lambda: asyncio.run(main()), lambda _, error: None if ended.done() else ended.set_result(error))
+        if error := await ended:
+            raise error
+
+    def watch(self, sock: socket.socket, on_ready: Callable[[], None], writes: bool) -> None:
+        if sock not in self._watched or self._watched[sock][1] != writes:
+            self._watched[sock] = (on_ready, writes)
+            self._end_poll()
+
+    def close_socket(self, sock: socket.socket) -> None:
+        self._watched.pop(sock, None)
+        if self._polling:
+            self._closing.append(sock)
+            self._end_poll()
+        else:
+            sock.close()
+
+    def close(self) -> None:
+        def end() -> None:
+            for agenda in (self._background, *self._sleeping):
+                agenda.wake()
+            for sock in self._bell:
+                self.close_socket(sock)
+        self.defer(end)
+
+    def _drive(self, work: Coroutine[Any, Any, _Value]) -> _Value:
+        outer: _Agenda = self._current
+        agenda: _Agenda = _Agenda()
+        try:
+            self._current = agenda
+            while True:
+                awaited: asyncio.Future[Any] = work.send(None)
+                awaited.add_done_callback(id)  # any callback wakes the thread
+                while not awaited.done():
+                    if self.is_closed and not (self._thread and self._background.tasks):
+                        raise ValueError("the client is closed")
+                    self._turn(agenda)
+        except StopIteration as end:
+            return cast("_Value", end.value)
+        except BaseException:
+            if getattr(work, "cr_frame", None):
+                with suppress(asyncio.CancelledError):
+                    work.throw(asyncio.CancelledError())  # `close` would not reach an asynchronous generator
+            raise
+        finally:
+            for task in agenda.tasks:
+                task.work.close()
+            agenda.tasks.clear()
+            agenda.ready.clear()
+            self._current = outer
+            self._pass_on()
+
+    def _pass_on(self) -> None:
+        """Before a thread leaves: another one has to poll."""
+        if self.process == os.getpid():
+            self._run_deferred()
+        if self._sleeping and not self._polling:
+            (self._background if self._background in self._sleeping else next(iter(self._sleeping))).wake()
+
+    def _turn(self, agenda: _Agenda) -> None:
+        """Waits until there is something to do, and does it."""
+        self._run_deferred()
+        now: float = time.monotonic()
+        timeout: float = min(max(agenda.due - now, 0), _MAX_WAIT)
+        if self._polling:  # a signal handler may hold that thread up
+            polls: bool = self._polling[1] == threading.get_ident() or now - self._polling[2] > 2 * _MAX_WAIT
+        else:
+            polls = agenda is self._background or not self._thread
+        try:
+            if polls and not self.is_closed:
+                self._poll(agenda, timeout, now)
+            else:
+                self._sleep(agenda, timeout)
+        finally:
+            agenda.alarm.clear()
+        agenda.run_due()
+
+    def _sleep(self, agenda: _Agenda, timeout: float) -> None:
+        gate: threading.Lock = threading.Lock()
+        gate.acquire()
+        self._pass_on()
+        agenda.alarm.append(gate.release)
+        try:
+            self._sleeping[agenda] = None
+            self._unlocked(agenda, lambda: agenda.ready or gate.acquire(timeout=timeout))
+        finally:
+            self._sleeping.pop(agenda, None)
+
+    def _poll(self, agenda: _Agenda, timeout: float, now: float) -> None:
+        if not self._bell:
+            self._bell = tuple(map(forks.own, socket.socketpair()))
+            for sock in self._bell:
+                sock.setblocking(False)
+            self._watched[self._bell[0]] = (self._hear_bell, False)
+        watched: dict[int, tuple[socket.socket, bool]] = {
+            sock.fileno(): (sock, writes) for sock, (_, writes) in self._watched.items()}
+        polling: tuple[_Agenda, int, float] = (agenda, threading.get_ident(), now)
+        agenda.alarm.append(self._ring_bell)
+        try:
+            self._polling = polling
+            numbers: list[int] = self._unlocked(
+                agenda, lambda: _select(watched, 0 if agenda.ready or self._deferred else timeout))
+        finally:
+            agenda.alarm.clear()
+            if self._polling is polling:
+                self._polling = None
+            while self._closing:
+                self._closing.pop().close()
+        for number in numbers:
+            if entry := self._watched.get(watched[number][0]):
+                entry[0]()
+
+    def _unlocked(self, agenda: _Agenda, wait: Callable[[], _Value]) -> _Value:
+        state: object = self._lock._release_save()  # as in `threading.Condition`
+        try:
+            return wait()
+        finally:
+            self._lock._acquire_restore(state)
+            self._current = agenda
+            forks.check_owner(self.process)  # greenlets survive a fork
+
+    def _end_poll(self) -> None:
+        if polling := self._polling:
+            polling[0].wake()
+
+    def _ring_bell(self) -> None:
+        self._bell[1].send(b"\0")
+
+    def _hear_bell(self) -> None:
+        with suppress(BlockingIOError):
+            self._bell[0].recv(4096)
+
+    def _ensure_thread(self) -> None:
+        if self._vacancy and self._claim_vacancy():
+            try:
+                self._thread = threading.Thread(target=self._serve, name="distlog", daemon=True)
+                self._thread.start()
+                self.lacks_thread = False
+            except RuntimeError:
+                self._thread = None
+                self.lacks_thread = True
+                self._vacancy.append(True)
+
+    def _claim_vacancy(self) -> bool:
+        try:
+            return self._vacancy.pop()
+        except IndexError:
+            return False
+
+    def _serve(self) -> None:
+        agenda: _Agenda = self._background
+        busy_at: float = time.monotonic()
+        with self._lock:
+            while self.process == os.getpid():
+                if agenda.tasks or agenda.ready or agenda.timers and not self.is_closed:
+                    busy_at = time.monotonic()
+                elif self.is_closed or time.monotonic() - busy_at >= _LINGER:
+                    self._thread = None
+                    self._vacancy.append(True)
+                    if not (agenda.ready and self._claim_vacancy()):  # `post` takes no lock
+                        return self._pass_on()
+                    self._thread = threading.current_thread()
+                for task in list(agenda.tasks) if self.is_closed else ():
+                    task.cancel()
+                try:
+                    self._current = agenda
+                    self._turn(agenda)
+                except BaseException:
+                    if self.process == os.getpid():
+                        _log.exception("a callback in the client's thread has failed")
+
+
+def _select(watched: dict[int, tuple[socket.socket, bool]], timeout: float) -> list[int]:
+    """The descriptors that are ready. `select.select` takes none above 1023, and `poll` is not on every system."""
+    if not hasattr(select, "poll"):
+        writers: list[int] = [number for number, (_, writes) in watched.items() if writes]
+        return [number for numbers in select.select(list(watched), writers, writers, timeout) for number in numbers]
+    poll: select.poll = select.poll()
+    for number, (_, writes) in watched.items():
+        poll.register(number, select.POLLIN | select.POLLOUT * writes)
+    return [number for number, _ in poll.poll(math.ceil(timeout * 1000))]
