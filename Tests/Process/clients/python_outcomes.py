@@ -84,10 +84,11 @@ def after_a_fork_a_record_is_written_or_refused(server):
         def write():
             with distlog.Client() as own:
                 own.produce("child")
-        with distlog.Client() as client, client.producer() as producer:
+        with distlog.Client() as client, client.producer(name="parent") as producer, client.producer() as plain:
             in_child(lambda: producer.send("lost"), write)
             producer.send("parent").result()
-            in_child(lambda: producer.send("lost"), producer.flush, producer.close, lambda: client.produce("same"), write)
+            in_child(lambda: producer.send("lost"), producer.flush, producer.close, lambda: client.produce("same"), write,
+                     lambda: plain.send("plain"), plain.close)
             producer.send("parent")
             client.cursor("none"), list(client.consume(stop="end"))
         in_child(write)
@@ -95,8 +96,8 @@ def after_a_fork_a_record_is_written_or_refused(server):
             write()
             in_child(write)
         """)
-    equal(done.stdout.split(), ["refused", "done"] + ["refused"] * 3 + ["done"] * 8, "what the children report")
-    equal(Client(server).read("forked"), [b"child", b"parent", b"same", b"child", b"parent"] + [b"child"] * 11, "the log")
+    equal(done.stdout.split(), ["refused", "done"] + ["refused"] * 3 + ["done"] * 10, "what the children report")
+    equal(Client(server).read("forked"), [b"child", b"parent", b"same", b"child", b"plain", b"parent"] + [b"child"] * 11, "the log")
 
 
 @check

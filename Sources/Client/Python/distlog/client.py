@@ -13,13 +13,14 @@ import concurrent.futures
 import datetime
 import logging
 import os
+import sys
 import threading
 import weakref
 from collections.abc import AsyncGenerator, AsyncIterator, Callable, Generator, Sequence
 from contextlib import ExitStack, closing, suppress
 from typing import TYPE_CHECKING, Any, Literal, TypeVar, cast
 
-from . import aio, blocking, forks
+from . import aio, blocking
 from .futures import OffsetFuture
 from .groups.blocking_member import Member
 from .groups.calls import GroupOptions
@@ -228,8 +229,29 @@ def _close_all() -> None:
             steps.callback(client.close)
 
 
+def _flush_in_child() -> None:
+    """A child of `multiprocessing` ends without `atexit`. Its other threads may still use the producers."""
+    if "multiprocessing" in sys.modules and sys.modules["multiprocessing"].parent_process():
+        for producer in [each for client in list(_clients) for each in list(client._producers) if each._reactor.is_usable]:
+            try:
+                producer.flush()
+            except Exception as error:
+                logging.getLogger("distlog").error("a producer has failed at the end of its process: %s", error)
+
+
+with suppress(RuntimeError):  # imported during the exit
+    threading._register_atexit(_flush_in_child)
+
+
 async def _next(responses: AsyncIterator[Any]) -> Any:
-    return await anext(responses, None)
+    hooks = sys.get_asyncgen_hooks()
+    if not hooks.firstiter:
+        return await anext(responses, None)
+    sys.set_asyncgen_hooks(None, None)  # an event loop in this thread would end the read when it ends itself
+    try:
+        return await anext(responses, None)
+    finally:
+        sys.set_asyncgen_hooks(*hooks)
 
 
 class Producer:
@@ -246,14 +268,15 @@ class Producer:
         self._open, self._max_open = 0, max_queued
         self._changed = threading.Condition(threading.Lock())
         producer.on_end = self._ended
-        self._is_closed = False
+        self._is_closed = producer._is_closed
+        self._heirs: dict[int, Producer] = {}  # by process
         client._producers.add(self)
 
     def __enter__(self) -> Producer:
         return self
 
     def __exit__(self, *_: object) -> None:
-        if self._process == os.getpid():  # a child may leave its parent's `with`
+        if os.getpid() in (self._process, *self._heirs):  # a child may leave its parent's `with`
             self.close()
 
     def send(self, record: Record | str | bytes, *, id: str | None = None, delay: Delay | None = None,
@@ -262,7 +285,8 @@ class Producer:
 
         `id`, `delay` and `at` are as in `Client.produce`. If the log is no queue, they stop the producer.
         """
-        forks.check_owner(self._process)
+        if self._process != os.getpid():
+            return self._heir().send(record, id=id, delay=delay, at=at)
         future = OffsetFuture(self._process)
         message = self._producer._message(record, id, delay, at)
         with self._changed:
@@ -283,10 +307,15 @@ class Producer:
 
     def flush(self) -> None:
         """Waits until all records sent so far are acknowledged. Raises the error if one is not."""
-        forks.check_owner(self._process)
+        if self._process != os.getpid():
+            return self._heir().flush()
         if self._open:
             self._reactor.run_in_background(self._flush())
         self._producer._report()
+
+    def _heir(self) -> Producer:
+        return self._heirs.get(os.getpid()) or self._heirs.setdefault(
+            os.getpid(), Producer(self._client, self._producer._for_child(), self._max_open))
 
     async def _flush(self) -> None:
         self._hand_over()
@@ -305,6 +334,8 @@ class Producer:
 
     def close(self) -> None:
         """Waits until all records are acknowledged. Raises the error if one is not."""
+        if self._process != os.getpid():
+            return self._heir().close()
         if not self._is_closed:
             self._reactor.check_may_wait()
         with self._changed:

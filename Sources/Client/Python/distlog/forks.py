@@ -26,7 +26,7 @@ def close_inherited() -> None:
 def check_owner(process: int) -> None:
     """Raises an error unless `process`, which has created a producer, consumer or worker, is this one."""
     if process != os.getpid():
-        raise ValueError(f"this producer, consumer or worker belongs to process {process}, and does not work after a fork: "
+        raise ValueError(f"this consumer, worker or named producer belongs to process {process}, and does not work after a fork: "
                          "create it in the child, which can use the same client")
 
 

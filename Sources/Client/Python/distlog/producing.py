@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import asyncio
 import datetime
+import functools
 import itertools
+import logging
 import math
 import os
 import re
@@ -163,6 +165,10 @@ class Producer:
         self.failure: BaseException | None = None  # why records are no longer accepted
         self._is_closed = False
         self._process = self._cluster.runtime.process
+        self._name: str = name
+        self._anew: Callable[[], Producer] = functools.partial(
+            Producer, client, max_records, linger, log, "", max_in_flight, partitioner)
+        self._heirs: dict[int, Producer] = {}  # by process
         self._writer: Writer = Writer(self._cluster, name)
         self._may_stream: bool = False
         self._pipeline: Pipeline | None = None  # the latest
@@ -176,7 +182,7 @@ class Producer:
         return self
 
     async def __aexit__(self, *_: object) -> None:
-        if self._process == os.getpid():  # a child may leave its parent's `with`
+        if os.getpid() in (self._process, *self._heirs):  # a child may leave its parent's `with`
             await self.close()
 
     async def send(self, record: Record | str | bytes, *, id: str | None = None, delay: Delay | None = None,
@@ -185,7 +191,8 @@ class Producer:
 
         `id`, `delay` and `at` are as in `Client.produce`. If the log is no queue, they stop the producer.
         """
-        forks.check_owner(self._process)
+        if self._process != os.getpid():
+            return await self._heir().send(record, id=id, delay=delay, at=at)
         if len(self._waiting) >= self._max_waiting:
             await self._wait(lambda: len(self._waiting) < self._max_waiting)
         self._check_running()
@@ -195,14 +202,16 @@ class Producer:
 
     async def flush(self) -> None:
         """Waits until all records sent so far are acknowledged. Raises the error if one is not."""
-        forks.check_owner(self._process)
+        if self._process != os.getpid():
+            return await self._heir().flush()
         goal = self._settled + len(self._waiting)
         await self._wait(lambda: self._settled >= goal)
         self._report()
 
     async def close(self) -> None:
         """Waits until all records are acknowledged. Raises the error if one is not."""
-        forks.check_owner(self._process)
+        if self._process != os.getpid():
+            return await self._heir().close()
         self._is_closed = True
         try:
             if self._work and not self._work.done():
@@ -214,6 +223,17 @@ class Producer:
                 self._pipeline.call.close()
             self._cluster.parts.discard(self)
         self._report()
+
+    def _heir(self) -> Producer:
+        return self._heirs.get(os.getpid()) or self._heirs.setdefault(os.getpid(), self._for_child())
+
+    def _for_child(self) -> Producer:
+        """An empty producer with its own id. With a name, it would fence the parent's."""
+        if self._name:
+            forks.check_owner(self._process)
+        heir: Producer = self._anew()
+        heir._is_closed = self._is_closed
+        return heir
 
     def _message(self, record: Record | str | bytes, id: str | None, delay: Delay | None, at: datetime.datetime | None) -> Any:
         """For any thread. From the first record with one of these arguments on, requests say that the log must be a queue."""
@@ -272,6 +292,9 @@ class Producer:
     def _work_ended(self, work: asyncio.Future[None]) -> None:
         if work.cancelled():
             reason = "OUTCOME_UNKNOWN" if self._in_doubt() else "CANCELLED"
+            if self._waiting and not self._is_closed:  # nobody may be left to get the error
+                logging.getLogger("distlog").error("a producer was cancelled, and %d records may not be written: "
+                                                   "close it before its event loop ends", len(self._waiting))
             self._stop(DistlogError(grpc.StatusCode.CANCELLED, reason, "the producer was cancelled"))
 
     def _batch(self, place: int) -> Pending:

@@ -5,6 +5,7 @@ from __future__ import annotations
 import logging
 import os
 import signal
+import sys
 import threading
 import time
 from collections.abc import Callable
@@ -20,9 +21,14 @@ class HandlerTimeout(BaseException):
     """Raised inside a handler that has run for too long. Like KeyboardInterrupt, it passes `except Exception`."""
 
 
+def has_greenlets() -> bool:
+    """Whether gevent has replaced threads. A signal then arrives in any greenlet, mostly in one that must not wait."""
+    return "gevent.monkey" in sys.modules and bool(sys.modules["gevent.monkey"].is_module_patched("threading"))
+
+
 def prepare() -> bool:
     """Returns whether this is the main thread. Makes it interruptible, unless the application uses the signal."""
-    if threading.current_thread() is not threading.main_thread():
+    if threading.current_thread() is not threading.main_thread() or has_greenlets():
         return False
     if _SIGNAL and signal.getsignal(_SIGNAL) == signal.SIG_DFL:
         signal.signal(_SIGNAL, _deliver)

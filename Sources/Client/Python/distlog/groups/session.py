@@ -306,7 +306,7 @@ class Session(BaseSession):
     async def _warn_if_partitioned(self, log: str) -> None:
         with suppress(DistlogError):  # a member needs no right to describe
             info: Any = await self._cluster.call("/log.v1.Logs/DescribeLog", name=log or "default")
-            warn_of_plain_name(self._cluster, log, info.partitions)
+            warn_of_plain_name(self._cluster, log, info.config.partitions)
 
     def _report_dead_letters(self, commit: Commit, assignment: Any) -> None:
         numbers = assignment.dead_letter_slots

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import _thread
 import concurrent.futures
 import os
 import signal
 import threading
 
 from ..groups.base_session import BaseSession
+from ..groups.interrupts import has_greenlets
 from ..runtime import Poller
 
 _MAX_WAIT: float = 5  # seconds
@@ -25,7 +27,9 @@ def prepare() -> None:
 def _terminate(_signal: int, _frame: object) -> None:
     signal.signal(signal.SIGTERM, signal.SIG_DFL)
     own: dict[BaseSession, Poller] = sessions.copy()
-    if any(poller.needs_this_thread for poller in own.values()):
+    if has_greenlets():
+        _thread.start_new_thread(_end, (own,))  # `Thread.start` would wait
+    elif any(poller.needs_this_thread for poller in own.values()):
         threading.Thread(target=_end, args=[own], name="distlog termination").start()
     else:
         _end(own)
