@@ -97,7 +97,8 @@ def after_a_fork_a_record_is_written_or_refused(server):
             in_child(write)
         """)
     equal(done.stdout.split(), ["refused", "done"] + ["refused"] * 3 + ["done"] * 10, "what the children report")
-    equal(Client(server).read("forked"), [b"child", b"parent", b"same", b"child", b"plain", b"parent"] + [b"child"] * 11, "the log")
+    equal(Client(server).read("forked"), [b"child", b"parent", b"same", b"child", b"plain", b"parent"] + [b"child"] * 11,
+          "the log")
 
 
 @check

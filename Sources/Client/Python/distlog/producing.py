@@ -25,7 +25,7 @@ from .messages import message
 from .pipeline import Pending, Pipeline
 from .runtime import Condition, Semaphore
 from .times import Seconds, seconds_of
-from .types import Acknowledgement, DistlogError, PartitionOffset, Record, acknowledgement_of
+from .types import Acknowledgement, DistlogError, PartitionOffset, Record, acknowledgement_of, framed_size
 
 _Value = TypeVar("_Value")
 _ProduceRequest = message("log.v1.ProduceRequest")
@@ -303,11 +303,12 @@ class Producer:
             records: list[Any] = []
             size, start = 0, _count(self._batches)
             for record, _ in self._waiting[start:start + min(self._max_records, _MAX_BATCH_RECORDS)]:
-                size += record.ByteSize()
-                if records and size > _MAX_BATCH_BYTES:
+                more: int = framed_size(record)
+                if records and size + more > _MAX_BATCH_BYTES:
                     break
+                size += more
                 records.append(record)
-            self._batches.append(Pending(records, _ProduceRequest(records=records).ByteSize()))
+            self._batches.append(Pending(records, size))
         return self._batches[place]
 
     def _fits_stream(self, batch: Pending) -> bool:

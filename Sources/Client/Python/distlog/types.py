@@ -258,6 +258,12 @@ def message_of(record: Record | str | bytes) -> Any:
                    has_empty_key=record.has_empty_key, has_null_value=record.has_null_value or record.value is NULL)
 
 
+def framed_size(message: Any) -> int:
+    """The bytes of a record in a request: tag, length and content."""
+    size: int = message.ByteSize()
+    return 1 + ((size | 1).bit_length() + 6) // 7 + size
+
+
 def bytes_of(value: str | bytes) -> bytes:
     return value.encode() if isinstance(value, str) else value
 

@@ -12,7 +12,7 @@ from .. import jobs
 from ..jobs import Delay
 from ..times import Seconds, seconds_of
 from ..topics import Partitioner, destination
-from ..types import DistlogError, Record, headers_of
+from ..types import DistlogError, Record, framed_size, headers_of
 
 if TYPE_CHECKING:
     from typing_extensions import TypeVar
@@ -83,7 +83,7 @@ class Work(Record):
             destination(log, partitioner)  # validates both
         messages = [self._encode(record) for record in records]
         is_job: bool = jobs.add_headers(messages, id, delay, at) and bool(jobs.destination(log, partitioner))
-        count, size = self._count + len(messages), self._bytes + sum(map(_framed_size, messages))
+        count, size = self._count + len(messages), self._bytes + sum(map(framed_size, messages))
         if count > _MAX_RECORDS or size > _MAX_BYTES or len({(log, partitioner), *self._outputs}) > _MAX_LOGS:
             raise ValueError(f"the outputs of one record are limited to {_MAX_RECORDS} records, {_MAX_BYTES} bytes "
                              f"and {_MAX_LOGS} logs")
@@ -136,12 +136,6 @@ def naming(error: DistlogError, title: str, record: Record) -> DistlogError:
     error.args = (f"{error} ({title}, {name_of(record)})",)
     error.metadata.update(record_log=record.log, record_offset=str(record.offset))
     return error
-
-
-def _framed_size(message: Any) -> int:
-    """The bytes of a record in a request: tag, length and content."""
-    size: int = message.ByteSize()
-    return 1 + ((size | 1).bit_length() + 6) // 7 + size
 
 
 def text_of(error: BaseException | str) -> str:
