@@ -9,6 +9,8 @@ packages="grpcio==1.85.1 grpcio-tools==1.85.1 grpcio-reflection==1.85.1 protobuf
 packages="$packages confluent-kafka==2.16.2 kafka-python==3.0.13 aiokafka==0.15.0 cramjam==2.15.1 lz4==4.4.5 python-snappy==0.7.3 zstandard==0.26.0"
 # A client of the Connect protocol, and a tester of OpenAPI descriptions.
 packages="$packages connectrpc==0.13.0 schemathesis==4.32.5"
+# Web servers in which the Python client runs, and the builder of its wheel.
+packages="$packages django==5.2.20 gunicorn==27.0.1 gevent==26.9.0 uvicorn==0.59.0 setuptools==84.2.1"
 venv=.tools/venv
 
 # An editable installation of the harness and the client. Its paths are relative, so a copy of the tree uses its own.
