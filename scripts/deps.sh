@@ -70,6 +70,8 @@ find_missing() {
     need nghttp2-client has nghttp
     need python3 has python3
     need python3-venv python_makes_environments
+    # Unlike the package uwsgi, this starts no service.
+    need uwsgi-plugin-python3 has uwsgi_python3
   fi
   if [ "$scope" = test-long ]; then
     need golang-go has go

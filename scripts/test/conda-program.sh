@@ -1,12 +1,14 @@
 #!/usr/bin/env bash
 # Prints the path of a program that Debian lacks. A missing one is installed from conda-forge, in .tools/<program>.
 #
-#   scripts/test/conda-program.sh <program> <package>
+#   scripts/test/conda-program.sh <program> <package> [<folder>]
+#
+# With <folder>, for a program whose version matters, it is installed in .tools/<folder>, and one on the PATH does not count.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 
-program=$1 package=$2 folder=$PWD/.tools/$1
-command -v "$program" && exit
+program=$1 package=$2 folder=$PWD/.tools/${3:-$1}
+[ $# -lt 3 ] && command -v "$program" && exit
 if [ ! -x "$folder/bin/$program" ]; then
   conda=$(command -v micromamba || command -v mamba || command -v conda) || {
     echo "$program: put $program on the PATH, or micromamba, mamba or conda, with which this script installs $package"

@@ -18,6 +18,7 @@ class ForwardProxy(socketserver.ThreadingTCPServer):
         self.tls, self.url = tls, f"http{'s' if tls else ''}://127.0.0.1:{self.server_address[1]}"
         self.refusals = []  # the statuses with which it answers the next requests
         self.requests = []  # the method and the port of each connection's first
+        self.heads = []  # those requests, as text
 
     def __enter__(self):
         threading.Thread(target=self.serve_forever, args=(0.02,), daemon=True).start()
@@ -45,6 +46,7 @@ class _Handler(socketserver.BaseRequestHandler):
         method, target = (word.decode() for word in head.split()[:2])
         port = urllib.parse.urlsplit(f"//{target}" if method == "CONNECT" else target).port
         self.server.requests.append((method, port))
+        self.server.heads.append(head.partition(b"\r\n\r\n")[0].decode(errors="replace"))
         if self.server.refusals:
             status = self.server.refusals.pop(0)
             self.request.sendall(b"HTTP/1.1 %d No\r\ncontent-length: 0\r\nconnection: close\r\n\r\n" % status)

@@ -34,6 +34,13 @@ def running(server, has_tls):
     }.items():
         true(old in site, f"the manual has {old}")
         site = site.replace(old, str(new))
+    with serving(folder, site):
+        yield f"https://{HOST}:{port}"
+
+
+@contextlib.contextmanager
+def serving(folder, site):
+    """Runs nginx in a new folder, with `site` in its block `http`."""
     folder.mkdir()
     paths = " ".join(f"{name}_temp_path {folder / name};" for name in _TEMPORARY)
     (folder / "nginx.conf").write_text(
@@ -45,7 +52,7 @@ def running(server, has_tls):
             # It writes this file after it has opened its port.
             within(HANG, lambda: (folder / "pid").exists() or process.poll() is not None, "nginx starts")
             true(process.poll() is None, "nginx runs")
-            yield f"https://{HOST}:{port}"
+            yield
         finally:
             process.kill()
 
