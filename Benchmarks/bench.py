@@ -39,6 +39,8 @@ BENCHMARKS: dict[str, Benchmark] = {
     "passwords": Benchmark("clients with a password, also under a flood of wrong ones", "loads/password_rows.py"),
     "workers": Benchmark("workers over HTTP beside JetStream, whose installation needs root", "drivers/http-workers.sh"),
     "queues": Benchmark("queues beside JetStream and RabbitMQ, which needs micromamba, mamba or conda", "loads/queue_rows.py"),
+    "python": Benchmark("CPU of the Python library beside Dramatiq and Celery; needs micromamba, mamba or conda",
+                        "loads/python_rows.py"),
     "logs": Benchmark("100,000 named logs", "drivers/logs.sh"),
     "bursts": Benchmark("bursts of writes to 90,000 logs", "loads/measure_bursts.py"),
     "streams": Benchmark("the HTTP port", "loads/measure_streams.py"),
