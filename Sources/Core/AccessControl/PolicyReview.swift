@@ -75,8 +75,13 @@ package struct PolicyReview {
 
   /// A group may have any name. Other names have to be those of clients.
   private func review(subject: String, isDenied: Bool) -> Finding? {
-    guard !groups.contains(ExactName(subject)), let oddity = Self.oddity(of: subject) else {
-      return nil
+    guard !groups.contains(ExactName(subject)) else { return nil }
+    guard let oddity = Self.oddity(of: subject) else {
+      // A group such as role:admin may have no members yet.
+      let mayBeGroup: Bool = ["role:", "group:"].contains { subject.utf8.starts(with: $0.utf8) }
+      return SubjectReview.wrongPrefix(of: subject).map {
+        ("\(quoted(subject)) \($0)", isDenied || !mayBeGroup)
+      }
     }
     // A wildcard certificate does have a name such as *.example.com.
     return ("\(quoted(subject)) \(oddity)", isDenied || !subject.utf8.starts(with: "*.".utf8))

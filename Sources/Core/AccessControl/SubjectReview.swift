@@ -53,9 +53,12 @@ package struct SubjectReview {
     if name.utf8.contains(UInt8(ascii: ",")), !name.utf8.contains(UInt8(ascii: "=")) {
       return "is one name, not a list: give each subject its own rules"
     }
-    guard Self.isCertificate(subject), user(meantBy: subject) == nil,
-      let colon = name.firstIndex(of: ":")
-    else { return nil }
+    return user(meantBy: subject) == nil ? Self.wrongPrefix(of: subject) : nil
+  }
+
+  /// Why a name such as Kafka's `User:alice` is hardly that of a certificate, as the end of a sentence.
+  static func wrongPrefix(of name: String) -> String? {
+    guard isCertificate(name), let colon = name.firstIndex(of: ":") else { return nil }
     let (kind, rest): (String, Substring) = (
       name[..<colon].lowercased(), name[colon...].dropFirst()
     )
@@ -65,7 +68,8 @@ package struct SubjectReview {
     case "certificate", "cert", "group", "role": meant = String(rest)
     default: return nil
     }
-    return "matches only a certificate whose name has this prefix; did you mean \(quoted(meant))?"
+    return
+      "matches only a certificate whose name has this prefix; did you mean \"\(PolicyError.printable(meant))\"?"
   }
 
   private static func isCertificate(_ subject: String) -> Bool {

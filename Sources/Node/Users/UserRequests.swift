@@ -109,6 +109,9 @@ package struct UserRequests: Sendable {
     var response = ListRulesResponse()
     let table: AccessTable = try await operations.current()
     var review = RuleReview(operations.gate.currentRules, table)
+    if request.after.isEmpty {
+      response.warnings = Array(operations.gate.mistakesInRules.prefix(Self.itemsPerPage))
+    }
     for access in table.subjects(after: request.after)
     where !access.rules.isEmpty
       && (request.subject.isEmpty || request.subject.isExactly(access.subject))

@@ -24,6 +24,11 @@ import Testing
     ("p, \u{201C}bob\u{201D}, payroll, consume, deny", "quotes", true),
     ("p, Bob, payroll, consume, deny", "does not apply to \"bob\"", true),
     ("p, eve, payroll, consume, deny", "does not apply to \"token:eve\"", true),
+    ("p, User:alice, salaries, consume, deny", "did you mean \"user:alice\"", true),
+    ("g, User:alice, contractors", "did you mean \"user:alice\"", true),
+    ("p, Token:eve, *, produce", "did you mean \"token:eve\"", true),
+    ("p, group:staff, payroll, consume, deny", "did you mean \"staff\"", true),
+    ("p, role:new, *, consume", "has this prefix", false),
     ("p, bob, *, peer, deny", "tls.peerNames", true),
     ("p, bob, payroll, metrics, deny", "counts only on", true),
     ("# not bob\rp, bob, *, consume, deny", "CR alone", true),
@@ -43,6 +48,8 @@ import Testing
     "", "g, bob, team #1\np, team #1, *, produce", "g, bob, t-*\np, t-*, a, consume, deny",
     "g, token:a#EXT#@b, staff", "p, gone, *, consume, deny", "p, bob, def*, metrics",
     "g, ann, inner\ng, inner, staff", "p, O'Neil, *, produce", "# a, b\r\n",
+    "p, user:alice, salaries, consume, deny", "g, bob, role:admin\np, role:admin, *, produce",
+    "p, spiffe://example.org/billing, *, produce",
   ])
   func `lines that do what they say get no warning`(lines: String) throws {
     #expect(try warnings(after: lines).isEmpty)
