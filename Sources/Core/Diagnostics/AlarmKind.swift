@@ -124,7 +124,7 @@ package enum AlarmKind: CaseIterable, Sendable {
     case .crlExpires: Row("CRL_EXPIRES", .problem, "A revocation list expires soon.", "Put a new one into `tls.crl`.")
     case .crlOutdated: Row("CRL_OUTDATED", .problem,
       "`tls.crl` is older than a list that a server has had, and both apply. Or only other servers have `tls.crl`.",
-      "Put the CA's newest list there. To go back on purpose, delete `revocations.pem` in each data folder, and send SIGHUP.")
+      "Put the CA's newest list there. Servers keep a revocation, so give a client that was revoked by mistake a new certificate.")
     case .rulesDiffer: Row("RULES_DIFFER", .problem,
       "The file `acl.policy` has differed between servers for two minutes.", "Copy the right one to all servers.")
     case .rulesIneffective: Row("RULES_INEFFECTIVE", .problem, "A rule cannot do what it seems to.", "Correct the named line.")

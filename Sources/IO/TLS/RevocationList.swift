@@ -2,6 +2,9 @@ internal import COpenSSL
 
 /// The certificates that one CA has revoked (RFC 5280 section 5).
 final class RevocationList {
+  /// What a list says about a certificate (RFC 5280 section 5.3.1). Only a delta list names one that is released.
+  enum Status { case unlisted, onHold, released, revoked }
+
   let pointer: OpaquePointer
 
   init(owning pointer: OpaquePointer) { self.pointer = pointer }
@@ -22,13 +25,15 @@ final class RevocationList {
     return (0..<OPENSSL_sk_num(stack)).compactMap { OpaquePointer(OPENSSL_sk_value(stack, $0)) }
   }
 
-  /// The number that grows with each list of a CA; 0 if there is none.
-  var number: Int {
-    guard let found = X509_CRL_get_ext_d2i(pointer, NID_crl_number, nil, nil) else { return 0 }
-    let number = found.assumingMemoryBound(to: ASN1_INTEGER.self)
-    defer { ASN1_INTEGER_free(number) }
-    return max(0, ASN1_INTEGER_get(number))
-  }
+  /// The number that grows with each list of a CA, in DER; empty if there is none. It may have 20 bytes (RFC 5280
+  /// section 5.2.3). DER begins with the length, so these bytes compare as the numbers do.
+  var number: [UInt8] { bytes(of: NID_crl_number) }
+
+  /// Whether this list has only the changes since a complete one (RFC 5280 section 5.2.4).
+  var isDelta: Bool { !bytes(of: NID_delta_crl).isEmpty }
+
+  /// The same text for those lists of a CA that succeed each other (RFC 5280 section 5.2.3).
+  var scope: String { "\(bytes(of: NID_issuing_distribution_point)) \(isDelta)" }
 
   static func text(of lists: [RevocationList]) throws(TLSError) -> String {
     try CertificateMaker.text { output in
@@ -63,32 +68,34 @@ final class RevocationList {
     X509_CRL_get0_by_serial(pointer, nil, serial) != 0
   }
 
-  /// False for a certificate that is only on hold, which a later list may end (RFC 5280 section 5.3.1).
-  func revokesForGood(_ certificate: OpaquePointer) -> Bool {
+  func status(of certificate: OpaquePointer) -> Status {
     var entry: OpaquePointer?
-    guard X509_CRL_get0_by_cert(pointer, &entry, certificate) == 1 else { return false }
+    guard X509_CRL_get0_by_cert(pointer, &entry, certificate) != 0 else { return .unlisted }
     let reason: UnsafeMutablePointer<ASN1_ENUMERATED>? = X509_REVOKED_get_ext_d2i(
       entry, NID_crl_reason, nil, nil)?.assumingMemoryBound(to: ASN1_ENUMERATED.self)
     defer { ASN1_ENUMERATED_free(reason) }
-    return ASN1_ENUMERATED_get(reason) != Int(CRL_REASON_CERTIFICATE_HOLD)
+    return switch ASN1_ENUMERATED_get(reason) {
+    case Int(CRL_REASON_CERTIFICATE_HOLD): .onHold
+    case Int(CRL_REASON_REMOVE_FROM_CRL): .released
+    default: .revoked
+    }
   }
 
-  /// The same text for lists that succeed each other: those with one signer and scope (RFC 5280 section 5.2.3).
-  func series(among authorities: [CertificateFile]) -> String {
+  /// The same text for all lists of one CA. RFC 5280 goes by the name alone, but private CAs often share a name.
+  func authority(among authorities: [CertificateFile]) -> String {
     let signer: Int? = authorities.flatMap(\.certificates).firstIndex(where: isSigned)
-    let key: String = signer.map { "\($0)" } ?? "\(bytes(of: NID_authority_key_identifier))"
-    let isDelta: Bool = !bytes(of: NID_delta_crl).isEmpty
-    return "\(issuer) \(key) \(bytes(of: NID_issuing_distribution_point)) \(isDelta)"
+    return signer.map { "\($0)" } ?? "\(issuer) \(bytes(of: NID_authority_key_identifier))"
   }
 
-  /// Whether `other`, of the same series, is no longer needed. Clocks go wrong, and a CA that is restored uses numbers
-  /// again. So a list that drops entries must be later by both.
-  func replaces(_ other: RevocationList) -> Bool {
+  /// Whether `other`, of the same CA and scope, is no longer needed. Clocks go wrong, and a CA that is restored uses numbers
+  /// again. So a list that drops entries must be later by both. A list without a number precedes all that have one.
+  /// - Parameter now: until its own date, a list replaces none whose date has come. `.max` ignores that.
+  func replaces(_ other: RevocationList, at now: Int64) -> Bool {
     let (own, theirs): (Int64, Int64) = (validity.start, other.validity.start)
-    // A number is DER, which begins with its length. So bytes compare as numbers do.
-    let numbers: [[UInt8]] = [other, self].map { $0.bytes(of: NID_crl_number) }
+    if theirs <= now, now < own { return false }
     let isLater: Bool =
-      numbers.contains([]) ? own > theirs : numbers[0].lexicographicallyPrecedes(numbers[1])
+      number.isEmpty && other.number.isEmpty
+      ? own > theirs : other.number.lexicographicallyPrecedes(number)
     let hasAll: Bool = other.entries.allSatisfy { has(X509_REVOKED_get0_serialNumber($0)) }
     return hasAll ? isLater || own >= theirs : isLater && own >= theirs
   }

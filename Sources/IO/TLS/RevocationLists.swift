@@ -1,9 +1,32 @@
 internal import COpenSSL
+internal import Glibc
 
 /// The revocation lists of a file, and the newer ones that a server has seen before.
 package final class RevocationLists: @unchecked Sendable {  // OpenSSL locks a list that it sorts
-  /// A list, and what identifies the series that it belongs to.
-  private typealias Entry = (list: RevocationList, series: String)
+  /// A list, and what identifies its CA.
+  private struct Entry {
+    let list: RevocationList
+    let authority: String
+
+    init(_ list: RevocationList, _ signers: [CertificateFile]) {
+      self.list = list
+      authority = list.authority(among: signers)
+    }
+
+    func isReplaced(by others: [Entry], at now: Int64) -> Bool {
+      others.contains {
+        $0.authority == authority && $0.list.scope == list.scope && $0.list.replaces(list, at: now)
+      }
+    }
+
+    /// Whether a file with these lists should have this one, too. Numbers of different scopes cannot be compared.
+    func isMissing(in file: [Entry]) -> Bool {
+      let own: [RevocationList] = file.filter { $0.authority == authority }.map(\.list)
+      return own.contains { $0.scope == list.scope }
+        ? !isReplaced(by: file, at: .max)
+        : own.allSatisfy { $0.validity.start < list.validity.start }
+    }
+  }
 
   /// Those of the file, and earlier ones of the same CAs that the file does not replace.
   let inForce: [RevocationList]
@@ -11,6 +34,8 @@ package final class RevocationLists: @unchecked Sendable {  // OpenSSL locks a l
   private let newest: [RevocationList]
   /// The names of the CAs whose list in the file is not the newest.
   package let outdated: [String]
+  /// When the next of the lists that are dated ahead replaces earlier ones, in seconds since 1970.
+  package let nextStart: Int64?
   private let signers: [CertificateFile]
 
   /// - Parameters:
@@ -22,35 +47,34 @@ package final class RevocationLists: @unchecked Sendable {  // OpenSSL locks a l
     TLSContext.startLibrary()
     let signers: [CertificateFile] = authorities.compactMap { try? CertificateFile($0) }
     self.signers = signers
-    func entry(_ list: RevocationList) -> Entry { (list, list.series(among: signers)) }
-    func isReplaced(_ old: Entry, by others: [Entry]) -> Bool {
-      others.contains { $0.series == old.series && $0.list.replaces(old.list) }
-    }
-    let given: [Entry] = try TLSFiles.revocationLists(path).map(entry)
+    let now: Int64 = .init(time(nil))
+    let given: [Entry] = try TLSFiles.revocationLists(path).map { Entry($0, signers) }
     var kept: [Entry] = []
-    for old in earlier.flatMap(\.newest).map(entry) where !isReplaced(old, by: given + kept) {
-      kept.append(old)
+    for old in earlier.flatMap(\.newest).map({ Entry($0, signers) })
+    where !old.isReplaced(by: given + kept, at: now) {
+      kept = kept.filter { !$0.isReplaced(by: [old], at: now) } + [old]
     }
-    let missed: [Entry] = kept.filter { old in given.contains { $0.series == old.series } }
+    // Of any scope: a serial number names one certificate of its CA (RFC 5280 section 5.1.2.6).
+    let missed: [Entry] = kept.filter { old in given.contains { $0.authority == old.authority } }
     inForce = (given + missed).map(\.list)
-    newest = (kept + given.filter { !isReplaced($0, by: kept) }).map(\.list)
-    outdated = Set(missed.map(\.list.issuer)).sorted()
+    newest = (kept + given.filter { !$0.isReplaced(by: kept, at: now) }).map(\.list)
+    outdated = Set(missed.filter { $0.isMissing(in: given) }.map(\.list.issuer)).sorted()
+    nextStart = inForce.map(\.validity.start).filter { $0 > now }.min()
   }
 
   private init(only lists: [RevocationList]) {
     (inForce, newest, outdated, signers) = (lists, lists, [], [])
+    nextStart = nil
   }
 
   /// Those of another server's lists that are newer than the ones in force from the same CAs; nil if there are none.
   /// - Parameter text: the lists in PEM form.
   package func newer(in text: [UInt8]) -> RevocationLists? {
-    let own: [Entry] = newest.map { ($0, $0.series(among: signers)) }
-    let used: [String] = inForce.map { $0.series(among: signers) }
-    let found: [RevocationList] = RevocationList.all(in: text).filter { list in
-      let series: String = list.series(among: signers)
-      return used.contains(series)
-        && !own.contains { $0.series == series && $0.list.replaces(list) }
-    }
+    let now: Int64 = .init(time(nil))
+    let own: [Entry] = newest.map { Entry($0, signers) }
+    let used: [String] = inForce.map { $0.authority(among: signers) }
+    let found: [RevocationList] = RevocationList.all(in: text).map { Entry($0, signers) }
+      .filter { used.contains($0.authority) && !$0.isReplaced(by: own, at: now) }.map(\.list)
     return found.isEmpty ? nil : RevocationLists(only: found)
   }
 
@@ -71,8 +95,8 @@ package final class RevocationLists: @unchecked Sendable {  // OpenSSL locks a l
     X509_STORE_set_flags(store, UInt(X509_V_FLAG_CRL_CHECK | X509_V_FLAG_CRL_CHECK_ALL))
   }
 
-  /// Whether any list of its CA revokes the certificate that a verification has reached. OpenSSL reads only one list, which
-  /// it chooses by date.
+  /// Whether any list of its CA revokes the certificate that a verification has reached, or has it on a hold that no later
+  /// list ends. OpenSSL reads only one list, which it chooses by date.
   static func revokeCurrent(of verification: OpaquePointer) -> Bool {
     let flags: UInt = X509_VERIFY_PARAM_get_flags(X509_STORE_CTX_get0_param(verification))
     guard flags & UInt(X509_V_FLAG_CRL_CHECK) != 0,
@@ -85,8 +109,17 @@ package final class RevocationLists: @unchecked Sendable {  // OpenSSL locks a l
     let lists: [RevocationList] = (0..<OPENSSL_sk_num(found)).compactMap {
       OpaquePointer(OPENSSL_sk_value(found, $0)).map(RevocationList.init(owning:))
     }
-    return lists.contains {
-      $0.revokesForGood(certificate) && $0.isSigned(by: OpaquePointer(issuer))
+    let now: Int64 = .init(time(nil))
+    func isReleased(after hold: RevocationList) -> Bool {
+      lists.contains {
+        $0.status(of: certificate) == ($0.isDelta ? .released : .unlisted)
+          && $0.replaces(hold, at: now) && $0.isSigned(by: OpaquePointer(issuer))
+      }
+    }
+    return lists.contains { list in
+      let status: RevocationList.Status = list.status(of: certificate)
+      return (status == .revoked || status == .onHold && !isReleased(after: list))
+        && list.isSigned(by: OpaquePointer(issuer))
     }
   }
 }

@@ -6,7 +6,8 @@ package final class Revoker {
   private let list: RevocationList
   /// The lists of other CAs in the same file.
   private var others: [RevocationList] = []
-  private var lastNumber = 0
+  /// The lists of this CA that the new one replaces.
+  private var continued: [RevocationList] = []
 
   /// - Parameter file: a file with the lists so far; nil if there are none.
   package init(authority: CertificateMaker.Pair, continuing file: String?) throws(TLSError) {
@@ -29,8 +30,8 @@ package final class Revoker {
     let lists: [RevocationList] = try TLSFiles.revocationLists(file)
     // By the signature, because two CAs may have the same name.
     let own: [RevocationList] = lists.filter { $0.isSigned(by: signer.certificate) }
+    continued += own
     for earlier in own {
-      lastNumber = max(lastNumber, earlier.number)
       let new: [OpaquePointer] = earlier.entries.filter {
         !list.has(X509_REVOKED_get0_serialNumber($0))
       }
@@ -74,7 +75,9 @@ package final class Revoker {
   /// Returns the new contents of the file, in PEM form. Times are in seconds since 1970.
   package func sign(at now: Int64, until end: Int64) throws(TLSError) -> String {
     let pointer = list.pointer
-    let number = ASN1_INTEGER_new()
+    let number: UnsafeMutablePointer<ASN1_INTEGER>? = nextNumber()
+    // An hour ago, for readers whose clock is slow. Not before a continued list, which would then seem to be the later one.
+    let start: Int64 = continued.reduce(now - 3600) { max($0, min($1.validity.start, now)) }
     var context = X509V3_CTX()
     X509V3_set_ctx(&context, signer.certificate, nil, nil, pointer, 0)
     let keyID = X509V3_EXT_nconf_nid(nil, &context, NID_authority_key_identifier, "keyid,issuer")
@@ -84,15 +87,23 @@ package final class Revoker {
     }
     guard X509_CRL_set_version(pointer, 1) == 1,  // 1 means version 2
       X509_CRL_set_issuer_name(pointer, X509_get_subject_name(signer.certificate)) == 1,
-      // Valid since an hour ago, for servers whose clock is slow.
-      Self.set(now - 3600, { X509_CRL_set1_lastUpdate(pointer, $0) }),
+      Self.set(start, { X509_CRL_set1_lastUpdate(pointer, $0) }),
       Self.set(end, { X509_CRL_set1_nextUpdate(pointer, $0) }),
-      ASN1_INTEGER_set_uint64(number, UInt64(lastNumber) + 1) == 1,
+      number != nil,
       X509_CRL_add1_ext_i2d(pointer, NID_crl_number, number, 0, 0) == 1,
       X509_CRL_add_ext(pointer, keyID, -1) == 1, X509_CRL_sort(pointer) == 1,
       X509_CRL_sign(pointer, signer.key, nil) > 0  // with the default hash of the key's type
     else { throw .setup(OpenSSLError.takeText()) }
     return try RevocationList.text(of: others + [list])
+  }
+
+  /// One more than the highest number so far; nil without memory. The caller frees it.
+  private func nextNumber() -> UnsafeMutablePointer<ASN1_INTEGER>? {
+    let last: [UInt8] = continued.map(\.number).max { $0.lexicographicallyPrecedes($1) } ?? []
+    let digits: [UInt8] = Array(last.dropFirst(2))  // after DER's tag and length
+    guard let number = BN_bin2bn(digits, Int32(clamping: digits.count), nil) else { return nil }
+    defer { BN_free(number) }
+    return BN_add_word(number, 1) == 1 ? BN_to_ASN1_INTEGER(number, nil) : nil
   }
 
   private func add(_ entry: OpaquePointer?) throws(TLSError) {

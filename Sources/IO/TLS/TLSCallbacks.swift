@@ -4,6 +4,11 @@ internal import COpenSSL
 enum VerifyCallback {
   static let function: @convention(c) (Int32, OpaquePointer?) -> Int32 = { accepted, store in
     guard let store else { return accepted }
+    // A list that is dated ahead is the CA's newest word. RFC 5280 section 6.3.3 tests only its end.
+    if accepted != 1, X509_STORE_CTX_get_error(store) == X509_V_ERR_CRL_NOT_YET_VALID {
+      X509_STORE_CTX_set_error(store, X509_V_OK)
+      return 1
+    }
     let raw = X509_STORE_CTX_get_ex_data(store, SSL_get_ex_data_X509_STORE_CTX_idx())
     if accepted == 1, RevocationLists.revokeCurrent(of: store) {
       X509_STORE_CTX_set_error(store, X509_V_ERR_CERT_REVOKED)

@@ -53,8 +53,6 @@ enum VerifyText {
     case X509_V_ERR_CRL_HAS_EXPIRED:
       "cannot be checked: the revocation list of its CA (\(issuer)) has expired; "
         + "get a new list from the CA and put it in the file named by tls.crl"
-    case X509_V_ERR_CRL_NOT_YET_VALID:
-      "cannot be checked: the revocation list of its CA (\(issuer)) is not valid yet; are the clocks right?"
     case X509_V_ERR_CRL_SIGNATURE_FAILURE:
       "cannot be checked: the revocation list of its CA (\(issuer)) has an invalid signature"
     case X509_V_ERR_EE_KEY_TOO_SMALL, X509_V_ERR_CA_KEY_TOO_SMALL: "has a key that is too weak"

@@ -23,6 +23,7 @@ package final class AccessGate: Sendable {
   private let verified = Mutex(WireMap<(caller: Caller, generation: Int, time: Int64)>())
   private static let maxVerified = 1_024
   private let replaced = Atomic<Int>(0)
+  private let postponesCertificates: Atomic<Bool> = .init(false)
   /// The warnings about the rules in force.
   let review = Mutex<[PolicyWarning]>([])
   /// What `tokens` was made from, if its keys came from a URL.
@@ -60,6 +61,13 @@ package final class AccessGate: Sendable {
     replaced.add(1, ordering: .acquiringAndReleasing)
   }
 
+  /// Whether clients with a certificate have to try again, because this server may lack the list that revokes it.
+  package func postponeCertificates(_ postpones: Bool) {
+    guard postponesCertificates.exchange(postpones, ordering: .acquiringAndReleasing) != postpones
+    else { return }
+    replaced.add(1, ordering: .acquiringAndReleasing)
+  }
+
   package var keyWarnings: [String] { tokens.withLock { $0?.warnings ?? [] } }
 
   /// Hash of the file of access rules that is in force.
@@ -85,6 +93,13 @@ package final class AccessGate: Sendable {
 
   private func caller(_ identity: PeerIdentity?, or anonymous: String?) -> Result<Caller, Status> {
     if let identity {
+      guard !postponesCertificates.load(ordering: .acquiring) else {
+        return .failure(
+          Status(
+            reason: .notReady,
+            "this server has yet to join a cluster and get its leader's revocation lists",
+            retryAfter: .milliseconds(200)))
+      }
       var subject = identity.subject(from: certificateName) ?? ""
       // The name in a certificate must not look like that of a token. No rule allows an empty subject anything.
       if subject.utf8.starts(with: tokenPrefix.utf8) {

@@ -107,8 +107,8 @@ package final class Agent: Sendable {
       files: files, addresses: try ListenCheck(configuration))
   }
 
-  /// Starts a server: opens its log or, if it has none, first joins or forms a cluster. Returns when the server accepts
-  /// client calls. Throws `CancellationError` if the task is cancelled before.
+  /// Starts a server: opens its log or, if it has none, first joins or forms a cluster. Returns when the server listens
+  /// for client calls. Throws `CancellationError` if the task is cancelled before.
   package static func start(_ settings: LiveSettings, logger: Logger, progress: StopProgress)
     async throws -> Agent
   {
@@ -147,6 +147,7 @@ package final class Agent: Sendable {
     readiness = Readiness(
       electionTimeout: configuration.electionTimeout, maxVoters: configuration.maxVoters)
     gate = prepared.gate
+    gate.postponeCertificates(prepared.certificates.revocations.hasOnlyFile)
     gate.passwords.onWrongPassword {
       logger.info("a user's password was wrong", metadata: ["user": "\($0)"])
     }
@@ -196,13 +197,15 @@ package final class Agent: Sendable {
       configuration, at: ports.advertised, kafka: ports.kafkaAddresses?.advertised, runner,
       endpoint, logger)
     limit(runner.log.engine.cache)
-    let service: LogService = await serve(runner)
     let alarms = OutsideAlarms(runner)
     let reloader = Reloader(live, prepared, ports, runner, alarms, logger)
+    let service: LogService = await serve(runner)
     stopProgress.waits(for: "the revocation lists of other servers")
-    await reloader.catchUpOnRevocations()
-    slot.fill(service)
-    readiness.serve(runner)
+    await reloader.catchUpOnRevocations { [gate, slot, readiness] in
+      gate.postponeCertificates(false)
+      slot.fill(service)
+      readiness.serve(runner)
+    }
     running.withLock {
       $0.membership = membership
       $0.keepingMembership = Task { await membership.keep() }
@@ -477,6 +480,7 @@ package final class Agent: Sendable {
     disk.stop()
     coldReads.stop()
     scans.stop()
+    parts.reloader?.revocationCopy.stop()
     parts.service?.core.bucketThreads.stop()
     return closed
   }

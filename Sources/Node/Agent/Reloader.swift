@@ -1,6 +1,8 @@
 import AccessGate
 import ClusterProtocol
+import Glibc
 import ReplicaRunner
+import Replication
 import Logging
 import Observability
 import Ports
@@ -30,6 +32,9 @@ actor Reloader {
   private let runner: ReplicaRunner
   private let alarms: OutsideAlarms
   private let logger: Logger
+  let revocationCopy: RevocationCopy
+  /// Whether this server has joined with an empty disk, and has yet to get the leader's revocation lists.
+  private var awaitsLeader: Bool
   private var certificates: Certificates
   private var files: WatchedFiles
   private var configurationFile: [Int]?
@@ -50,6 +55,14 @@ actor Reloader {
     _ settings: LiveSettings, _ prepared: Agent.Prepared, _ ports: Ports, _ runner: ReplicaRunner,
     _ alarms: OutsideAlarms, _ logger: Logger
   ) {
+    let folder: String = settings.configuration.dataFolder
+    let revocations: Revocations = prepared.certificates.revocations
+    let copy: RevocationCopy = .init(in: folder, logger)
+    awaitsLeader =
+      revocations.hasOnlyFile && copy.awaitsLeader(isJoining: ClusterFolder(folder).wantsToJoin)
+    revocationCopy = copy
+    // Before the runner answers other servers, which would take no lists for no newer ones.
+    runner.revocations.withLock { $0 = SharedRevocations(Array(revocations.text.utf8)) }
     self.settings = settings
     files = prepared.files
     configurationFile = settings.file.map(WatchedFiles.state)
@@ -62,12 +75,26 @@ actor Reloader {
     self.logger = logger
   }
 
-  /// Puts the newest revocation lists of the servers that answer in force. Clients must wait for this.
-  func catchUpOnRevocations() async {
+  /// Puts the newest revocation lists of the servers that answer in force, then calls `admitClients`. On a server that has
+  /// to join first, that happens after the return.
+  func catchUpOnRevocations(then admitClients: @escaping @Sendable () -> Void) async {
     keepRevocations()
-    guard certificates.revocations.lists != nil else { return }
-    await RevocationExchange(runner) { await self.learn(revocations: $0) }
-      .askAll(seeds: configuration.seeds)
+    if certificates.revocations.lists != nil {
+      await RevocationExchange(runner) { await self.learn(revocations: $0) }
+        .askAll(seeds: configuration.seeds)
+    }
+    guard awaitsLeader else { return admitClients() }
+    logger.info(
+      "admitting no client until this server is a member and has the leader's revocation lists")
+    let waiting = Task {
+      var exchange: RevocationExchange = .init(runner) { await self.learn(revocations: $0) }
+      guard await exchange.awaitLeader(), !isStopped else { return }
+      awaitsLeader = false
+      saveRevocations()
+      admitClients()
+      logger.info("admitting clients: this server has the leader's revocation lists")
+    }
+    tasks.append(waiting)
   }
 
   /// Fetches the keys if they are at a URL, and checks the files periodically until `stop` is called.
@@ -88,12 +115,15 @@ actor Reloader {
     }
     let checking = Task {
       while (try? await Task.sleep(for: Self.checkInterval)) != nil {
-        try? certificates.revocations.save()  // A failure was logged at the first attempt.
+        if revocationCopy.hasFailed { saveRevocations() }
+        if let start = certificates.revocations.lists?.nextStart, start <= time(nil) {
+          await inTurn { await self.reloadAtStartOfList() }
+        }
         raiseAlarms()
         if needsKeys(after: Self.maxKeyAge) { gate.keyDemand.request() }
       }
     }
-    tasks = [fetching, checking]
+    tasks += [fetching, checking]
   }
 
   func stop() async {
@@ -145,6 +175,12 @@ actor Reloader {
       try await reloadTLS(learned: newer).merging([
         "why": "another server has a newer revocation list"
       ]) { $1 }
+    }
+  }
+
+  private func reloadAtStartOfList() async {
+    await reload(.certificates, false) {
+      try await reloadTLS().merging(["why": "the date of a revocation list has come"]) { $1 }
     }
   }
 
@@ -246,13 +282,13 @@ actor Reloader {
     let shared: SharedRevocations = .init(Array(certificates.revocations.text.utf8))
     runner.revocations.withLock { $0 = shared }
     if let warning = certificates.revocations.warning { warn([warning]) }
-    do {
-      try certificates.revocations.save()
-    } catch {
-      logger.warning(
-        "cannot store the revocation lists yet: after a restart, only tls.crl would have them",
-        metadata: ["error": "\(error)"])
-    }
+    saveRevocations()
+  }
+
+  /// A server with a copy does not wait for the leader's lists at its next start, so none is stored without them.
+  private func saveRevocations() {
+    guard certificates.revocations.lists != nil, !awaitsLeader, !isStopped else { return }
+    revocationCopy.save(certificates.revocations.text)
   }
 
   private func reloadRules() async throws -> Logger.Metadata {

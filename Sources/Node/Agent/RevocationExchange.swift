@@ -9,6 +9,8 @@ import Synchronization
 struct RevocationExchange {
   private static let interval: Duration = .seconds(10)
   private static let firstInterval: Duration = .milliseconds(20)
+  /// A server that admits no client without the answer gives a slow leader this long.
+  private static let leaderTimeout: Duration = .seconds(10)
 
   private let runner: ReplicaRunner
   /// Returns false if it has to get the same lists again.
@@ -34,6 +36,22 @@ struct RevocationExchange {
     }
   }
 
+  /// Returns true once this server is a member and has the leader's lists; false if the task is cancelled.
+  mutating func awaitLeader() async -> Bool {
+    repeat {
+      let status: RaftStatus = runner.status
+      guard runner.isMember, let leader = status.leader else { continue }
+      let others: [Member] = status.members.filter { $0.id != runner.id }
+      if others.isEmpty { return true }
+      // If this server was elected meanwhile, any other one has to do.
+      for member in others where leader == member.id || leader == runner.id {
+        await ask(member, timeout: Self.leaderTimeout)
+        if seen[member.id] != nil { return true }
+      }
+    } while (try? await Task.sleep(for: Self.firstInterval * 5)) != nil
+    return false
+  }
+
   /// Runs until its task is cancelled.
   mutating func run() async {
     var pause: Duration = Self.firstInterval
@@ -52,9 +70,11 @@ struct RevocationExchange {
     return request
   }
 
-  private mutating func ask(_ member: Member) async {
+  private mutating func ask(_ member: Member, timeout: Duration = .seconds(1)) async {
     let request: ReportRequest = request(seen: seen[member.id])
-    guard let text = await runner.report(of: member, request)?.revocations else { return }
+    guard let text = await runner.report(of: member, request, timeout: timeout)?.revocations else {
+      return
+    }
     if text.isEmpty {
       seen[member.id] = request.seenRevocations
     } else if await learn(text) {

@@ -53,13 +53,13 @@ extension ReplicaRunner {
 
   /// Asks another member for its status; nil if it does not respond. Uses the existing connection, because clients may
   /// cause many such requests. If that connection is broken, asks again on a new one.
-  package func report(of member: Member, _ request: ReportRequest = .init()) async
-    -> ServerReport?
-  {
+  package func report(
+    of member: Member, _ request: ReportRequest = .init(), timeout: Duration = .seconds(1)
+  ) async -> ServerReport? {
     let asked = ContinuousClock.now
     let link = try? await eventLoop.submit { self.links[member.id]?.requestChannel }.get()
     let answer = try? await (link ?? nil)?.unary(
-      RaftMethod.report.path, request.serialized(), timeout: .seconds(1))
+      RaftMethod.report.path, request.serialized(), timeout: timeout)
     if let answer { return try? ServerReport(serialized: answer) }
     guard asked.duration(to: .now) < .milliseconds(500), let address = PeerAddress(member.address)
     else { return nil }
