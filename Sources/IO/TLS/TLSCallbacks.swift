@@ -25,17 +25,16 @@ enum VerifyCallback {
     return 0
   }
 
-  /// Whether OpenSSL lacks a revocation list for the trusted intermediate CA that ends a partial chain. That would be the
-  /// root's list, which cannot be verified without the root.
+  /// Whether OpenSSL lacks a revocation list that covers the trusted CA at the end of a chain, which needs none (RFC 5280
+  /// section 6.1). A root's list may cover only clients, and cannot be verified in a partial chain.
   private static func concernsListOfAnchor(_ store: OpaquePointer) -> Bool {
     let depth = X509_STORE_CTX_get_error_depth(store)
     let errors = [
       X509_V_ERR_UNABLE_TO_GET_CRL, X509_V_ERR_UNABLE_TO_GET_CRL_ISSUER,
-      X509_V_ERR_CRL_SIGNATURE_FAILURE,
+      X509_V_ERR_CRL_SIGNATURE_FAILURE, X509_V_ERR_DIFFERENT_CRL_SCOPE,
     ]
     return errors.contains(X509_STORE_CTX_get_error(store)) && depth > 0
       && depth == OPENSSL_sk_num(X509_STORE_CTX_get0_chain(store)) - 1
-      && X509_self_signed(X509_STORE_CTX_get_current_cert(store), 0) == 0
   }
 }
 
