@@ -79,6 +79,24 @@ def rules_that_are_invalid_or_without_effect_raise_alarms(workspace):
 
 
 @check
+def a_subject_in_kafkas_spelling_gets_the_warning_of_acl_grant(workspace):
+    rules = "p, User:alice, salaries, consume, deny\n" + RULES
+    warning = 'matches only a certificate whose name has this prefix; did you mean "user:alice"?'
+    site = Site(workspace, rules=rules).start()
+    for said in site.check(), site.client("acl", "list"):
+        true(f'policy.csv:1: "User:alice" {warning}' in said, said)
+    site.logs("policy.csv:1: ", "User:alice", "did you mean")
+    site.await_alarms("RULES_INEFFECTIVE")
+    true(warning in site.client("acl", "grant", "User:alice", "--read", "other"), "acl grant has another warning")
+    site.client("acl", "grant", "user:alice", "--read", "salaries")
+    site.client("acl", "check", "user:alice", "consume", "salaries")
+    site.write("policy.csv", rules.replace("User:", "user:"))
+    site.await_alarms()
+    true("policy.csv:1" in site.client("acl", "check", "user:alice", "consume", "salaries", code=10), "another rule decides")
+    true("policy.csv" not in site.client("acl", "list") + site.check(), "the warning stays")
+
+
+@check
 def expiry_is_judged_by_the_lifetime(workspace):
     ca = Authority("CA")
     sites.put(workspace, ca, node1=sites.leaf(ca, "node1"), root=sites.leaf(ca, "root"))

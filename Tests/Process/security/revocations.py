@@ -6,18 +6,23 @@ import pathlib
 import re
 import shutil
 import signal
+import subprocess
 import sys
 import types
 
+import grpc
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 
 from harness import checks, clusters, servers, testclock
 from harness.checks import equal, true, within
+from harness.clients import stubs
+from harness.clients.stubs import log_pb2, log_pb2_grpc
 from harness.operations import sites
 from harness.operations.sites import RULES, Site
 from harness.security import authority
 from harness.security.authority import DAY, Authority, replace
+from harness.storage import faults
 
 check = checks.Checks()
 LEARNED = "another server has a newer revocation list"
@@ -54,10 +59,29 @@ def keep(workspace: servers.Workspace, name: str, copy: str) -> None:
         shutil.copy(workspace.certificates / (name + end), workspace.certificates / (copy + end))
 
 
-def signed(ca: Authority, number: int, days_ago: int, *serials: int, hold: bool = False,
-           lasts: datetime.timedelta = 9 * DAY) -> bytes:
+def own_ca(workspace: servers.Workspace) -> types.SimpleNamespace:
+    return types.SimpleNamespace(
+        name=x509.load_pem_x509_certificate((workspace.certificates / "ca.pem").read_bytes()).subject,
+        key=serialization.load_pem_private_key((workspace.certificates / "ca-key.pem").read_bytes(), None))
+
+
+def create(workspace: servers.Workspace, name: str) -> int:
+    """Returns the serial number of a new client's certificate."""
+    cert(workspace, "create", name, "--client")
+    return x509.load_pem_x509_certificate((workspace.certificates / f"{name}.pem").read_bytes()).serial_number
+
+
+def await_copy(server: servers.Server, lists: bytes) -> None:
+    copy = server.data / "revocations.pem"
+    within(30, lambda: copy.exists() and lists in copy.read_bytes(), "the data folder has the lists")
+
+
+def signed(ca: Authority, number: int, days_ago: float, *serials: int, hold: bool = False,
+           lasts: datetime.timedelta = 9 * DAY, scope: x509.ExtensionType | None = None) -> bytes:
     builder = (x509.CertificateRevocationListBuilder().issuer_name(ca.name).add_extension(x509.CRLNumber(number), False)
                .last_update(authority.now() - days_ago * DAY).next_update(authority.now() + lasts))
+    if scope:
+        builder = builder.add_extension(scope, True)
     reason = x509.CRLReason(x509.ReasonFlags.certificate_hold if hold else x509.ReasonFlags.key_compromise)
     for serial in serials:
         entry = x509.RevokedCertificateBuilder().serial_number(serial).revocation_date(authority.now() - DAY)
@@ -73,6 +97,7 @@ def an_older_list_revives_no_certificate_even_after_a_restart(workspace: servers
     true(works(site, "alice"), "alice is refused too early")
     load(site, new)
     load(site, old)
+    await_copy(site, new)
     for _ in "reloaded", "restarted":
         true(not works(site, "alice"), "alice is back")
         true("copy.crl is behind" in site.await_alarms("CRL_OUTDATED"), "the alarm names the file")
@@ -81,7 +106,7 @@ def an_older_list_revives_no_certificate_even_after_a_restart(workspace: servers
         site.start()
     load(site, new)
     site.await_alarms()
-    site.reload({"tls.crl": None}, "tls.crl is not set", "work again")
+    site.reload({"tls.crl": None}, "tls.crl is not set", "work again", "delete that file and restart")
     equal(site.terminate(), 0)
     sites.run("distlogd", "verify", site.data)
     site.set({"tls.crl": workspace.path / "copy.crl"})
@@ -89,6 +114,9 @@ def an_older_list_revives_no_certificate_even_after_a_restart(workspace: servers
     true("delete the copy" in site.check(code=78), "a damaged copy is not ignored")
     (site.data / "revocations.pem").unlink()
     equal(site.check(), "", "warnings")
+    site.set({"tls.crl": None})
+    equal(site.check(), "", "warnings without tls.crl")
+    true(works(site.start(), "alice"), "alice is refused without a list")
 
 
 def pair(workspace: servers.Workspace, first: list[object], second: list[object]) -> clusters.Cluster:
@@ -109,30 +137,189 @@ def refuses_alice(node: clusters.Node) -> bool:
                                   "--key", alice.key, "servers", code=None)
 
 
+def answer(node: clusters.Node, name: str, writes: bool = False) -> str:
+    """What one call of a client gets: OK, the reason of a refusal, or gRPC's code."""
+    def call(channel: grpc.Channel) -> object:
+        if writes:
+            request = log_pb2.ProduceRequest(record=log_pb2.Record(value=b"x"))
+            return log_pb2_grpc.LogStub(channel).Produce(request, timeout=checks.HANG)
+        return log_pb2_grpc.AccessStub(channel).WhoAmI(log_pb2.WhoAmIRequest(), timeout=checks.HANG)
+    try:
+        node.call(call, node.workspace.certificate(name))
+    except grpc.RpcError as error:
+        info = stubs.Failure(error).info
+        return info.reason if info else error.code().name
+    return "OK"
+
+
 @check
-def a_server_with_an_empty_disk_and_an_older_list_gets_the_newest_from_the_others(workspace: servers.Workspace) -> None:
+def a_server_with_an_empty_disk_admits_no_client_until_it_has_the_lists_of_the_leader(workspace: servers.Workspace) -> None:
     cert(workspace, "create", "alice", "--client")
-    old, new = workspace.path / "old.crl", workspace.path / "new.crl"
-    old.write_bytes(revoke(workspace, "--renew"))
+    old, new, old_list = workspace.path / "old.crl", workspace.path / "new.crl", revoke(workspace, "--renew")
+    old.write_bytes(old_list)
     new.write_bytes(revoke(workspace, "alice"))
-    cluster = pair(workspace, ["--tls-crl", new], ["--tls-crl", old])
-    added = cluster.nodes[1]
-    # A start waits only a second for the others, and its log is written on another thread. A busy machine can miss either.
-    has_learned = LEARNED in added.log()
-    for _ in range(2):
-        if not has_learned:
-            added.kill()
-            (added.data / "revocations.pem").unlink(missing_ok=True)
-            before = added.log().count(LEARNED)
-            has_learned = cluster.start([added]) and added.log().count(LEARNED) > before
-    true(has_learned, "it is ready before it has the list")
+    one_voter = ["--join-voters", "1"]
+    cluster = pair(workspace, ["--tls-crl", new, *one_voter], one_voter).await_followers()
+    first, without_list = cluster.nodes
+    # The seed tells it of the cluster. The only server with the list answers when this check lets it.
+    cluster.seeds = [without_list.address]
+    added = cluster.another()
+    added.flags = [*clusters.CALM, *one_voter, "--tls-crl", str(old), "--tls-reload", "0s"]
+
+    def admits_nobody(when: str) -> None:
+        equal([answer(added, "alice"), answer(added, "root"), answer(added, "root", writes=True)], ["NOT_READY"] * 3, when)
+    first.freeze()
+    cluster.start([added])
+    admits_nobody("before it has joined")
+    replace(old, b"damaged")  # no reload succeeds, so it joins without the list
+    first.signal(signal.SIGCONT)
+    within(60, lambda: "a member of the cluster now" in added.log(), "it joins")
+    admits_nobody("as a member")
+    equal(added.terminate(), 0)
+    sites.run("distlogd", "verify", added.data)
+    replace(old, old_list)
+    first.freeze()
+    cluster.start([added])
+    admits_nobody("after a restart")
+    first.signal(signal.SIGCONT)
+
+    def admits_root() -> bool:
+        true(answer(added, "alice") != "OK", "alice is back")
+        return answer(added, "root") == "OK"
+    within(60, admits_root, "it admits clients")
     true(refuses_alice(added), "alice is back")
+    cluster.client("produce", "x", servers_at=added.address)
     with testclock.hurried(20):
         within(300, lambda: "old.crl is behind" in added.log(), "the alarm names the file")
+    await_copy(added, new.read_bytes())
     for node in cluster.nodes:
         node.kill()
     cluster.start([added])
     true(refuses_alice(added), "alice is back while no other server runs")
+    equal(answer(added, "root"), "OK", "a restart with data needs no leader")
+
+
+@check
+def no_revocation_waits_for_a_disk_that_hangs(workspace: servers.Workspace) -> None:
+    for name in "alice", "bob":
+        cert(workspace, "create", name, "--client")
+    file, policy = workspace.path / "all.crl", workspace.path / "policy.csv"
+    file.write_bytes(revoke(workspace, "--renew"))
+    policy.write_text(RULES + "g, alice, root\ng, bob, root\n")
+    cluster = clusters.Cluster(workspace, flags=["--tls-crl", str(file), "--tls-reload", "0s", "--acl-policy", str(policy)])
+    disks = {node: faults.Faults(workspace, node) for node in cluster.nodes}
+    leader = cluster.start_without_timeouts().leader()
+    follower = next(node for node in cluster.nodes if node is not leader)
+    await_copy(follower, file.read_bytes())
+    disks[follower]["delay"] = 3600 * 10**9
+    for reloads, name in enumerate(["alice", "bob"], 1):
+        equal(answer(follower, name, writes=True), "OK", f"a write of {name} before the revocation")
+        replace(file, revoke(workspace, name))
+        follower.signal(signal.SIGHUP)
+        within(30, lambda reloads=reloads: follower.log().count("certificates were reloaded") == reloads, "it reloads")
+        equal(answer(follower, name, writes=True), "UNAVAILABLE", f"a write of {name}")
+    equal(len(x509.load_pem_x509_crl((follower.data / "revocations.pem").read_bytes())), 0, "stored entries")
+    disks[follower]["delay"] = 0
+    await_copy(follower, file.read_bytes())
+
+
+@check
+def a_list_that_has_spread_by_mistake_stays_and_the_client_gets_a_new_certificate(workspace: servers.Workspace) -> None:
+    cert(workspace, "create", "alice", "--client")
+    files = [workspace.path / "first.crl", workspace.path / "second.crl"]
+    right, wrong = revoke(workspace, "--renew"), revoke(workspace, "alice")
+    for file in files:
+        file.write_bytes(wrong)
+    cluster = pair(workspace, ["--tls-crl", files[0]], ["--tls-crl", files[1]])
+    for node, file in zip(cluster.nodes, files, strict=True):
+        await_copy(node, wrong)
+        replace(file, right)
+        (node.data / "revocations.pem").unlink()
+        node.signal(signal.SIGHUP)
+        await_copy(node, wrong)
+        true(refuses_alice(node), "alice is back")
+    within(30, lambda: "revoked by mistake a new certificate" in alarms(cluster), "the alarm has the advice")
+    cert(workspace, "create", "alice", "--client", "--force")
+    for node, file in zip(cluster.nodes, files, strict=True):
+        equal(answer(node, "alice"), "OK", "the new certificate")
+        replace(file, wrong)
+        node.signal(signal.SIGHUP)
+    within(30, lambda: "is behind" not in alarms(cluster), "the alarm ends")
+
+
+def alarms(cluster: clusters.Cluster) -> str:
+    root = cluster.root
+    return sites.run("distlog-client", "--servers", cluster.addresses(), "--ca", root.ca, "--cert", root.certificate,
+                     "--key", root.key, "--timeout", servers.CLIENT_TIMEOUT, "cluster", "status", code=None)
+
+
+@check
+def a_list_that_is_dated_ahead_revokes_at_once_and_the_earlier_one_stays_until_then(workspace: servers.Workspace) -> None:
+    ca, alice, bob = own_ca(workspace), create(workspace, "alice"), create(workspace, "bob")
+    site = site_with(workspace, signed(ca, 1, 1, bob))
+    with testclock.idle_time(), testclock.with_date():
+        site.start()
+        ahead = signed(ca, 2, -2 / 1440, alice)
+        load(site, ahead)
+        await_copy(site, ahead)
+        for when in "after the reload", "after a restart":
+            equal([works(site, name) for name in ("root", "alice", "bob")], [True, False, False], when)
+            site.await_alarms()
+            site.kill()
+            site.start()
+        with testclock.hurried(40):
+            within(600, lambda: "the date of a revocation list has come" in site.log(), "it reloads")
+        equal([works(site, name) for name in ("root", "alice", "bob")], [True, False, True], "at its date")
+    site.kill()
+    (site.data / "revocations.pem").unlink()
+    site.write("copy.crl", signed(ca, 3, -1, alice))
+    equal([works(site.start(), "root"), works(site, "alice")], [True, False], "without an earlier list")
+
+
+@check
+def cert_revoke_continues_a_list_without_a_number_or_with_a_long_one(workspace: servers.Workspace) -> None:
+    folder, alice = workspace.certificates, create(workspace, "alice")
+    (folder / "index.txt").touch()
+    (folder / "openssl.cnf").write_text("[ca]\ndefault_ca = own\n[own]\ndatabase = index.txt\ndefault_md = sha256\n")
+    subprocess.run(["openssl", "ca", "-config", "openssl.cnf", "-gencrl", "-crldays", "30", "-cert", "ca.pem",
+                    "-keyfile", "ca-key.pem", "-out", "ca.crl"], cwd=folder, check=True, capture_output=True)
+    plain = (folder / "ca.crl").read_bytes()
+    equal(len(x509.load_pem_x509_crl(plain).extensions), 0, "extensions of the list of openssl")
+    site = site_with(workspace, plain).start()
+    backdated = signed(own_ca(workspace), 1, 1 / 24, alice)  # as 1.4 continued it
+    load(site, backdated)
+    site.await_alarms()
+    load(site, plain)
+    true(not works(site, "alice"), "a list without a number has revived alice")
+    continued = revoke(workspace, "alice")
+    true(x509.load_pem_x509_crl(continued).last_update_utc >= x509.load_pem_x509_crl(plain).last_update_utc, "the date goes back")
+    load(site, continued)
+    site.await_alarms()
+    longest = (1 << 158) + 255  # 20 bytes
+    replace(folder / "ca.crl", signed(own_ca(workspace), longest, 0, alice))
+    load(site, (folder / "ca.crl").read_bytes())
+    continued = revoke(workspace, "--renew")
+    equal(x509.load_pem_x509_crl(continued).extensions.get_extension_for_class(x509.CRLNumber).value.crl_number, longest + 1)
+    load(site, continued)
+    site.await_alarms()
+
+
+@check
+def a_revocation_counts_whatever_the_scope_or_date_of_its_list(workspace: servers.Workspace) -> None:
+    ca, alice, bob = own_ca(workspace), create(workspace, "alice"), create(workspace, "bob")
+    whole = signed(ca, 7, 3)
+    only_users = x509.IssuingDistributionPoint(None, None, True, False, None, False, False)
+    site = site_with(workspace, signed(ca, 1, 2, alice, scope=only_users)).start()
+    equal([works(site, "alice"), works(site, "bob")], [False, True], "with a list that does not cover the CA itself")
+    load(site, whole)
+    true(not works(site, "alice"), "an older list of another scope has revived alice")
+    site.await_alarms("CRL_OUTDATED")
+    # OpenSSL would read only the one with the later date.
+    load(site, signed(ca, 8, 1) + signed(ca, 9, 2, bob, hold=True))
+    true(not works(site, "bob"), "the hold in the list with the highest number has no effect")
+    load(site, signed(ca, 10, 0.5))
+    true(works(site, "bob"), "a later list ends the hold")
+    site.await_alarms()
 
 
 @check
@@ -158,9 +345,7 @@ def a_server_without_a_list_raises_an_alarm_and_asks_the_others_when_it_gets_an_
 
 @check
 def a_list_that_the_own_file_replaces_causes_no_endless_reloads(workspace: servers.Workspace) -> None:
-    ca = types.SimpleNamespace(
-        name=x509.load_pem_x509_certificate((workspace.certificates / "ca.pem").read_bytes()).subject,
-        key=serialization.load_pem_private_key((workspace.certificates / "ca-key.pem").read_bytes(), None))
+    ca = own_ca(workspace)
     # The CA's clock was ahead at first. Each list replaces the one before, but the third does not replace the first.
     first, second, third = signed(ca, 1, 1, 77), signed(ca, 2, 5, 77), signed(ca, 3, 4)
     files = [workspace.path / "own.crl", workspace.path / "other.crl"]
@@ -182,11 +367,15 @@ def lists_that_cannot_be_stored_stay_in_force(workspace: servers.Workspace) -> N
     cert(workspace, "create", "alice", "--client")
     old, new = revoke(workspace, "--renew"), revoke(workspace, "alice")
     site = site_with(workspace, old).start()
+    await_copy(site, old)
     (site.data / "revocations.pem.new").mkdir()
     load(site, new)
     site.logs("cannot store the revocation lists")
     load(site, old)
     true(not works(site, "alice"), "alice is back")
+    (site.data / "revocations.pem.new").rmdir()
+    with testclock.hurried(20):
+        await_copy(site, new)
 
 
 @check
@@ -194,7 +383,9 @@ def a_ca_from_a_backup_revokes_more_but_never_less(workspace: servers.Workspace)
     for name in "alice", "bob":
         cert(workspace, "create", name, "--client")
     shutil.copytree(workspace.certificates, workspace.path / "backup")
-    site = site_with(workspace, revoke(workspace, "alice")).start()
+    lost = revoke(workspace, "alice")
+    site = site_with(workspace, lost).start()
+    await_copy(site, lost)
     shutil.rmtree(workspace.certificates)
     os.rename(workspace.path / "backup", workspace.certificates)
     load(site, revoke(workspace, "bob"))
