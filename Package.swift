@@ -43,7 +43,7 @@ let core: [Target] = [
     uses: "Protobuf", "Diagnostics", "GRPCWire", "Raft"),
   layer(
     "Core", "LogAPI",
-    uses: "Protobuf", "TextFormats", "Diagnostics", "GRPCWire", "SavedText"),
+    uses: "Protobuf", "TextFormats", "Diagnostics", "GRPCWire", "SavedText", "JSON"),
 ]
 
 let io: [Target] = [
@@ -172,7 +172,7 @@ let node: [Target] = [
     "Page/queue.js", "Page/queue-actions.js", "Page/queues.js"),
   layer(
     "Node", "KafkaFrontend",
-    uses: "Protobuf", "GRPCWire", "AccessControl", "Metrics", "KafkaWire", "Raft",
+    uses: "Protobuf", "GRPCWire", "AccessControl", "Metrics", "Jobs", "KafkaWire", "Raft",
     "ClusterProtocol", "LogAPI", "CommitLog", "TLS", "Passwords", "Expressions", "Compression",
     "KafkaRecords", "Serving", "RPC", "LogState", "Replication", "Coordinators", "ReplicaAccess",
     "LogOperations", "AccessGate", "Users",

@@ -1,4 +1,4 @@
-import LogAPI
+package import LogAPI
 
 /// The start position of a read, as given by `--from`.
 package enum StartPosition: Equatable, Sendable {

@@ -3,6 +3,8 @@ internal import GRPCWire
 internal import Glibc
 package import JSON
 
+internal import enum LogAPI.TimePoint
+
 /// Converts records from and to JSON, with bytes in base64. Also reads the protobuf JSON form of log.v1.Record,
 /// and the records view of the HTTP port.
 package enum RecordJSON {
@@ -45,14 +47,15 @@ package enum RecordJSON {
   ) throws(Unreadable) -> Record {
     do {
       let (record, json) = try readBase64(bytes, warn: warn)
-      let fields: JobFields = try JobJSON.fields({ json[$0] }, defaults: job)
+      let fields: JobFields = try JobJSON.fields({ json[$0] }, defaults: job, warn: warn)
       warnOfPlace(has: { json[$0] != nil }, warn)
       onBase64(json)
       return fields.isEmpty ? record : record.asJob(fields)
     } catch {
       guard let view = RecordsViewJSON(bytes) else { throw error }
       warnOfPlace(has: { view.text($0) != nil }, warn)
-      let (record, fields) = try (view.record(), JobJSON.fields(view.value, defaults: job))
+      let record: Record = try view.record()
+      let fields: JobFields = try JobJSON.fields(view.value, defaults: job, warn: warn)
       return fields.isEmpty ? record : record.asJob(fields)
     }
   }

@@ -64,12 +64,14 @@ package struct JobHeaders {
       if delay != nil { flaw = "it has \(Self.delayName) twice" }
       delay = Self.duration(value)
       guard delay == nil else { return }
-      flaw = "\(Self.delayName) must be a duration with a unit, as in 1500ms, 90s, 10m, 1h30m or 7d"
+      flaw =
+        "\(Self.delayName) must be a duration of up to a hundred years with the units ms, s, m, h, d or w, as in 1h30m"
     } else if Self.matches(name, "distlog-at") {
       if at != nil { flaw = "it has \(Self.atName) twice" }
       at = value.count <= 64 ? CalendarTime.parse(String(decoding: value, as: UTF8.self)) : nil
       guard at == nil else { return }
-      flaw = "\(Self.atName) must be a time with a zone in RFC 3339, as in 2030-01-31T12:00:00Z"
+      flaw =
+        "\(Self.atName) must be a time from 1970 to 2553 with a zone in RFC 3339, as in 2030-01-31T12:00:00Z"
     }
   }
 

@@ -90,7 +90,7 @@ schemas:
       hasNullValue: *optionalFlag
       id: {type: [string, number, "null"], description: Only for a queue. It drops a job whose id it knows.}
       delay: &delay {type: [number, string, "null"], description: "Only for a queue. Seconds until the job is due, or a text such as 10m."}
-      at: &at {type: [string, "null"], description: Only for a queue. When the job is due; RFC 3339.}
+      at: &at {type: [string, integer, "null"], description: "Only for a queue. When the job is due; RFC 3339, or seconds since 1970."}
       offset: &ignored {description: "Has no effect, so that a Record is valid input."}
       log: *ignored
       partition: *ignored

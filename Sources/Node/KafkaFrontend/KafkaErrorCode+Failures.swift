@@ -51,6 +51,8 @@ extension KafkaErrorCode {
       case .log(.beyondEnd): .offsetOutOfRange
       case .log(.tooManyLabels), .log(.defaultNotCompacted): .invalidConfig
       case .log(.partitions): .invalidPartitions
+      // Clients retry this code. After `policyViolation`, kafka-python fails all later sends.
+      case .log(.queue(_, .full)), .log(.queue(_, .clusterFull)): addressee.storage
       case .log(.queue(_, .badJob)): .invalidRecord
       case .log(.queue(_, .unconverted)): addressee.busy
       case .log(.tooMany), .log(.subjectLimit), .log(.readOnly), .log(.closed), .log(.stream),
@@ -89,7 +91,7 @@ extension KafkaErrorCode {
   private init(_ report: ErrorReport, _ addressee: Addressee) {
     self =
       switch (ErrorReason(report.reason), report.kind) {
-      case (.diskFull, _), (.tooManyFiles, _), (.storageFailed, _), (_, .dataLoss):
+      case (.diskFull, _), (.queueFull, _), (.tooManyFiles, _), (.storageFailed, _), (_, .dataLoss):
         addressee.storage
       case (.rateLimited, _): addressee.busy
       case (.recordTooLarge, _), (.messageTooLarge, _): .messageTooLarge

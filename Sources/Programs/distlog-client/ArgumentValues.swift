@@ -3,6 +3,8 @@ import ClientProgram
 import DistlogClient
 import Glibc
 
+import enum LogAPI.TimePoint
+
 // Parsing of command-line values. An invalid value is rejected with a list of the accepted forms.
 
 extension Framing: ExpressibleByArgument {}

@@ -1,6 +1,7 @@
 import ArgumentParser
 import ClientProgram
 import DistlogClient
+import LogAPI
 
 struct ConsumeCommand: Verb {
   static let configuration = CommandConfiguration(

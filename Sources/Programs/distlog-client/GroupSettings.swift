@@ -2,6 +2,8 @@ import ArgumentParser
 import ClientProgram
 import DistlogClient
 
+import enum LogAPI.TimePoint
+
 /// The settings of a group that `group create` sets, and that `group set` and `consume --group` can change.
 struct GroupSettings: ParsableArguments {
   @Option(

@@ -86,15 +86,14 @@ struct ProduceCommand: Verb {
   var id: String?
 
   @Option(
-    help: ArgumentHelp("The jobs are due this long after their write.", valueName: "duration"),
-    transform: DurationValue.read)
-  var delay: DurationValue?
+    help: ArgumentHelp("The jobs are due this long after their write.", valueName: "duration"))
+  var delay: String?
 
   @Option(
     help: ArgumentHelp(
       "The jobs are due at this time: RFC 3339 (2030-01-31T12:00:00Z), or seconds since 1970.",
-      valueName: "time"), transform: DueTime.read)
-  var at: DueTime?
+      valueName: "time"))
+  var at: String?
 
   @Option(help: ArgumentHelp("Maximum records per request, up to 10000.", valueName: "n"))
   var batch = 10_000
@@ -134,8 +133,15 @@ struct ProduceCommand: Verb {
     return options.usableInFlight
   }
 
-  private var job: JobFields {
-    JobFields(id: id, due: delay.map { .after($0.duration) } ?? at.map { .at($0.nanoseconds) })
+  private func job(warn: (String) -> Void = { _ in }) throws -> JobFields {
+    var job = JobFields(id: id)
+    do throws(JobTimeParser.Refusal) {
+      if let delay { job.due = .after(try JobTimeParser.flags.delay(delay, warn: warn)) }
+      if let at { job.due = .at(try JobTimeParser.flags.time(at, warn: warn)) }
+    } catch {
+      throw ValidationError(error.text)
+    }
+    return job
   }
 
   func validate() throws {
@@ -167,7 +173,7 @@ struct ProduceCommand: Verb {
     guard delay == nil || at == nil else {
       throw ValidationError("Give --delay or --at, not both.")
     }
-    guard partitioner == nil || job.isEmpty else {
+    guard try job().isEmpty || partitioner == nil else {
       throw ValidationError(
         "--partitioner excludes --id, --delay and --at: a queue has one partition.")
     }
@@ -194,7 +200,7 @@ struct ProduceCommand: Verb {
     settings.keySeparator = Array((keySep ?? "").utf8)
     settings.headers = header.map(\.header)
     settings.timestamp = timestamp?.resolved(now: WallClock.now) ?? 0
-    settings.job = job
+    settings.job = try job { context.notes.warn($0) }
     settings.maxRecords = batch
     if let linger { settings.linger = linger.duration }
     settings.maxInFlight = usableInFlight

@@ -40,19 +40,3 @@ struct DistanceValue: ArgumentValue {
       .map { DistanceValue(records: isBack ? -Int128($0) : Int128($0)) }
   }
 }
-
-/// An absolute time, in the forms of a `TimePoint`.
-struct DueTime: ArgumentValue {
-  static let forms: String = "RFC 3339 (2030-01-31T12:00:00Z), or seconds, ms, us or ns since 1970"
-  let nanoseconds: UInt64
-
-  static func parse(_ text: String) -> DueTime? {
-    guard case .at(let time)? = TimePoint.parse(text) else { return nil }
-    return DueTime(nanoseconds: time)
-  }
-
-  static func ambiguity(of text: String) -> String? {
-    DurationText.parse(String(text.drop { "+-".contains($0) })) == nil
-      ? TimePoint.ambiguity(of: text) : "for a duration, use --delay"
-  }
-}

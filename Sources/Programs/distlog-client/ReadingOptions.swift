@@ -3,6 +3,8 @@ import ClientProgram
 import DistlogClient
 import Foundation
 
+import enum LogAPI.TimePoint
+
 /// The flags shared by `consume`, `cat` and `tail`: how much to read and how to print records.
 struct ReadingOptions: ParsableArguments {
   @Option(

@@ -3,6 +3,7 @@ import ClientProgram
 import CommitLog
 import Foundation
 import KafkaRecords
+import LogAPI
 import Observability
 
 struct RestoreCommand: ParsableCommand {

@@ -7,9 +7,11 @@ import asyncio
 import concurrent.futures
 import contextlib
 import datetime
+import os
 import signal
 import sys
 import threading
+import time
 import unittest.mock
 from collections.abc import Callable, Iterator
 
@@ -118,6 +120,64 @@ def a_refused_job_writes_nothing(_: clusters.Cluster, client: Client) -> None:
     raises(DistlogError, lambda: client.delete_queue("plain"), "NOT_A_QUEUE")
     raises(DistlogError, lambda: next(iter(client.queue("plain"))), "NOT_A_QUEUE")
     raises(DistlogError, lambda: next(iter(client.queue("missing"))), "LOG_NOT_FOUND")
+
+
+@check
+def a_timedelta_stands_for_any_seconds(cluster: clusters.Cluster, _: Client) -> None:
+    minute, moment = datetime.timedelta(minutes=1), datetime.timedelta(milliseconds=10)
+    with connect(cluster.leader(), timeout=datetime.timedelta(seconds=HANG)) as client:
+        log = client.create_log("timed", retention_seconds=60 * minute, compact=True, compact_after_seconds=minute,
+                                tombstone_retention_seconds=2 * minute)
+        equal((log.retention_seconds, log.compact_after_seconds, log.tombstone_retention_seconds), (HOUR, 60, 120))
+        client.create_group("timed", "timed", session=minute, processing_limit=2 * minute)
+        options = client.update_group("timed", retry=moment).options
+        equal((options["session"], options["processing_limit"], options["retry"]), (60, 120, 0.01))
+        client.create_queue("deltas", retry=moment, processing_limit=minute, id_window=0 * minute)
+        options = client.describe_queue("deltas").options
+        equal((options["retry"], options["processing_limit"], options["id_window"]), (0.01, 60, 0))
+        with client.producer(log="timed", linger=moment) as producer:
+            sent = producer.send("a")
+            equal((sent.result(HANG * 100 * moment), sent.exception(minute)), (0, None))
+        equal(len(list(client.consume(log="timed", cursor="c", stop="end", commit_every=moment))), 1)
+        equal(client.cursor("c", log="timed").next_offset, 1)
+        client.produce("", log="deltas", id="later")
+        with client.queue("deltas", lease=50 * minute) as worker:
+            for job in worker:
+                job.retry_after(60 * minute)
+                worker.stop(timeout=minute)
+        job = client.job("deltas", "later")
+        true(job.due_unix_nano - job.record.timestamp >= HOUR * 10**9, "the job is put off for an hour")
+        raises(ValueError, lambda: client.rotate_password("nobody", "secret", keep_old=-minute), "`keep_old` is -60")
+
+    async def read() -> list[bytes]:
+        async with connect(cluster.leader(), kind=distlog.aio.Client) as other:
+            other.queue("deltas").stop(timeout=minute)
+            return [record.value async for record in other.consume(log="timed", cursor="d", stop="end", commit_every=moment)]
+    equal(asyncio.run(read()), [b"a"])
+
+
+@contextlib.contextmanager
+def local_zone(zone: str) -> Iterator[None]:
+    try:
+        with unittest.mock.patch.dict(os.environ, TZ=zone):
+            time.tzset()
+            yield
+    finally:
+        time.tzset()
+
+
+@check
+def a_time_without_a_zone_gets_one_warning_that_names_the_zone(_: clusters.Cluster, client: Client) -> None:
+    client.create_queue("zones")
+    noon = datetime.datetime(2100, 1, 1, 12)
+    in_utc = noon.replace(tzinfo=datetime.timezone.utc)
+    for zone, name, hours in (("CET-1", "CET (UTC+0100)", -1), ("EST5", "EST (UTC-0500)", 5)):
+        with local_zone(zone), unittest.TestCase().assertLogs("distlog") as logged:
+            client.produce("", log="zones", at=in_utc)
+            equal(logged.output, [], "warnings for a time with a zone")
+            offsets = [client.produce("", log="zones", at=noon) for _ in range(2)]
+        equal([name in line for line in logged.output], [True], logged.output)
+        equal(client.job("zones", offsets[0]).due_unix_nano, (int(in_utc.timestamp()) + hours * HOUR) * 10**9)
 
 
 @check

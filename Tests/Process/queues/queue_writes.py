@@ -4,8 +4,10 @@ import concurrent.futures
 import json
 import sys
 import time
+import unittest
 
 import confluent_kafka as confluent
+import kafka as kafka_python
 from grpc import StatusCode as Code
 
 import distlog
@@ -16,7 +18,7 @@ from harness.clients.logclient import Client, request
 from harness.clients.stubs import expect, log_pb2 as pb, log_pb2_grpc as rpc
 from harness.kafka import kafkaclients, kafkas
 from harness.kafka.compactedtopics import read
-from harness.kafka.rawkafka import error
+from harness.kafka.rawkafka import Record, batch, error
 from harness.operations.observations import HEALTH, samples
 from harness.storage.packedlogs import FLAGS, MIB, noise, stored_bytes
 from harness.storage.packfiles import await_cleaning
@@ -78,12 +80,12 @@ def a_request_can_insist_on_a_queue(cluster):
     for more in {}, producer:
         equal(queue.post("records/plain", {"value": "v", "id": "a"}, status=409, **more).reason(), "NOT_A_QUEUE")
         equal(queue.post("records/missing", {"value": "v", "delay": 1}, status=404, **more).reason(), "LOG_NOT_FOUND")
-    for wrong in {"delay": -1}, {"delay": "10"}, {"at": 5}, {"id": ""}, {"delay": 1, "at": "2030-01-31T12:00:00Z"}:
+    for wrong in {"delay": -1}, {"delay": "10"}, {"at": -5}, {"id": ""}, {"delay": 1, "at": "2030-01-31T12:00:00Z"}:
         true(b"line 2" in queue.post("records/named", {"value": "v"}, {"value": "v", **wrong}, status=400).body, wrong)
     queue.post("records/named", {"value": "v", "id": 17, "delay": 600.0001}, {"value": "v", "delay": "10m", "id": None},
                {"value": "v", "at": "2130-01-31T12:00:00Z"}, **producer)
     equal([headers_of(record) for record in queue.stored()[3:]],
-          [{"id": "17", "delay": "600001ms"}, {"delay": "10m"}, {"at": "2130-01-31T12:00:00Z"}])
+          [{"id": "17", "delay": "600001ms"}, {"delay": "600000ms"}, {"at": "2130-01-31T12:00:00.000000000Z"}])
     equal(client.read("plain"), [])
     true("missing" not in client.names()[0], "no log was created")
 
@@ -167,11 +169,85 @@ def a_stock_kafka_client_adds_jobs(cluster):
     kafkaclients.write(cluster, "kafka", [{"value": b"late", "timestamp": 1, "headers": {"distlog-delay": "300ms"}}])
     (late,) = queue.take()
     true(0 <= time.time_ns() - late.timestamp_unix_nano - 3 * 10**8 < 10**11, "the delay counts from the write")
-    producer, codes = confluent.Producer(cluster.librdkafka(enable_idempotence=True)), []
-    for headers in {"distlog-at": "noon"}, {}, {}, {}:
-        producer.produce("kafka", b"v", headers=headers, on_delivery=lambda failure, _: codes.append(failure and failure.name()))
-        equal(producer.flush(HANG), 0)
-    equal(codes, ["INVALID_RECORD", None, None, "POLICY_VIOLATION"])
+
+
+@check
+def kafka_clients_wait_for_space_in_a_full_queue(cluster):
+    queue = Queue(cluster, "crowded", max_jobs=1)
+    queue.client.create("roomy")
+    queue.add(job(b"first"))
+    with cluster.raw() as raw:
+        equal(error(raw.produce("crowded", batch(b"v"))), "KAFKA_STORAGE_ERROR")
+    producer = kafka_python.KafkaProducer(**cluster.python())
+    with unittest.TestCase().assertLogs("kafka.producer.sender") as logged:
+        waiting = producer.send("crowded", b"second")
+        within(HANG, lambda: waiting.is_done or any("limit of 1 unfinished" in line for line in logged.output), "a refusal")
+        equal(producer.send("roomy", b"v").get(HANG).offset, 0)
+        equal(queue.handle(2), [b"first", b"second"])
+    equal(waiting.get(HANG).offset, 1)
+    producer.close()
+
+    # Several batches are under way when the first is refused.
+    producer = confluent.Producer(cluster.librdkafka(enable_idempotence=True, batch_num_messages=1, retry_backoff_max_ms=100))
+    values, outcomes = [b"%d" % number for number in range(6)], []
+    for value in values:
+        producer.produce("crowded", value, on_delivery=lambda failure, sent: outcomes.append(failure or sent.offset()))
+    equal((queue.handle(6), producer.flush(HANG), outcomes), (values, 0, list(range(2, 8))))
+
+
+@check
+def a_kafka_client_learns_which_jobs_of_a_batch_are_invalid(cluster):
+    queue = Queue(cluster, "mixed")
+    delays = [None, b"soon", b"1s", b"36526d"]
+    headers = [[("distlog-delay", delay)] if delay else [] for delay in delays]
+    with cluster.raw() as raw:
+        def named(*records):
+            answer = raw.produce("mixed", batch(*(Record(b"v" * 100, headers=each) for each in records), codec="gzip"))
+            equal((error(answer), "distlog-delay must be" in answer.error_message), ("INVALID_RECORD", True))
+            return [each.batch_index for each in answer.record_errors]
+        equal((named(*headers[:3]), named(*headers)), ([1], [1, 3]))
+        equal((named(*[headers[1]] * 100), named(*[headers[1]] * 101)), (list(range(100)), []))
+
+    producer = kafka_python.KafkaProducer(**cluster.python(linger_ms=60_000))
+    futures = [producer.send("mixed", b"v", headers=each) for each in headers]
+    producer.flush(HANG)
+    equal([type(future.exception).__name__ for future in futures], ["KafkaError", "InvalidRecordError"] * 2)
+    true("up to a hundred years" in str(futures[3].exception), futures[3].exception)
+    producer.close()
+
+    # If a response names only one record, librdkafka gives all of them its code.
+    producer = confluent.Producer(cluster.librdkafka(enable_idempotence=True, batch_num_messages=4, linger_ms=200_000))
+    codes = []
+    for records in headers, [[]] * 4:
+        for each in records:
+            producer.produce("mixed", b"v", headers=each, on_delivery=lambda failure, _: codes.append(failure and failure.name()))
+        within(HANG, lambda: producer.poll(0.1) is not None and len(producer) == 0, "the batch has its answer")
+    equal(codes, ["_INVALID_DIFFERENT_RECORD", "INVALID_RECORD"] * 2 + [None] * 4)
+    equal(len(queue.stored()), 4)
+
+
+@check
+def http_takes_the_times_of_the_flags_and_warns_of_likely_mistakes(cluster):
+    queue = Queue(cluster, "times")
+    for member, value, header, warning in [
+            ("delay", "10 minutes", "600000ms", None), ("delay", "36525d", "3155760000000ms", None),
+            ("delay", 1800000000, "1800000000000ms", "line 2: `delay` is more than 31 years: it looks like a time"),
+            ("at", "2130-01-31 13:00+0100", "2130-01-31T12:00:00.000000000Z", None),
+            ("at", 4102444800, "2100-01-01T00:00:00.000000000Z", None),
+            ("at", 600, "1970-01-01T00:10:00.000000000Z", "line 2: `at` is a number that means a time before 2001")]:
+        answer = queue.post("records/times", {"value": "v"}, *[{"value": "v", member: value}] * 2)
+        said = answer.headers["distlog-warning"]
+        true(said.startswith(f'"{warning}') and said.count('"') == 2 if warning else said is None, f"{value} warns: {said}")
+        equal(headers_of(queue.stored()[-1]), {member: header})
+    for member, value, cause in [("delay", "10", "the unit is missing"), ("delay", "36526d", "more than a hundred years"),
+                                 ("delay", True, "must be a duration"), ("at", "2130-01-31T12:00:00", "zone is missing")]:
+        answer = queue.post("records/times", {"value": "v", member: value}, status=400)
+        true(cause.encode() in answer.body, answer.body)
+
+    first = queue.post("queues/times/work", {"worker": "w"}).json()
+    results = [{"id": first["records"][0]["id"], "outputs": [{"log": "times", "value": "v", "delay": 1800000000}]}]
+    answer = queue.post("queues/times/work", {"worker": "w", "receipt": first["receipt"], "results": results, "leave": True})
+    true("looks like a time" in answer.headers["distlog-warning"], "a worker's output gets the warning, too")
 
 
 @check

@@ -62,10 +62,7 @@ package struct JobFields: Equatable, Sendable {
     switch due {
     case nil: break
     case .at(let time)?: texts.append((JobHeaders.atName, CalendarTime.format(time)))
-    case .after(let delay)?:
-      // Rounded up: no job begins early.
-      let (whole, rest) = max(0, delay.inNanoseconds).quotientAndRemainder(dividingBy: 1_000_000)
-      texts.append((JobHeaders.delayName, "\(whole + rest.signum())ms"))
+    case .after(let delay)?: texts.append((JobHeaders.delayName, JobTimeParser.header(for: delay)))
     }
     return texts.map { Record.Header(name: $0.name, value: Array($0.value.utf8)) }
   }

@@ -22,6 +22,7 @@ enum RecordLines {
     var notJSON: Int?
     var records = CheckedRecords(core.validator)
     var ignored: Set<String> = []
+    var firstLines: [String: Int] = [:]  // of each warning about a job
     let lineEnd: UInt8 = body.contains(0x0A) ? 0x0A : 0x0D
     var (rest, number) = (body[...], 0)
     while !rest.isEmpty {
@@ -33,7 +34,9 @@ enum RecordLines {
       do {
         let text = JSONPart(bytes: UnsafeRawBufferPointer(rebasing: line), name: "the line")
         var members: [String: JSONPart] = try members(of: text)
-        let ofJob: [Header] = try takeJobHeaders(from: &members)
+        let ofJob: [Header] = try takeJobHeaders(from: &members) {
+          firstLines[$0] = firstLines[$0] ?? number
+        }
         var record: Record = try record(
           members, of: text, maxHeaders: core.limits.headers, ignored: &ignored)
         if !ofJob.isEmpty {
@@ -56,7 +59,8 @@ enum RecordLines {
       throw .badRequest(
         "the body is empty: send a line such as {\"value\": \"text\"} for each record")
     }
-    return (records, warnings(about: ignored), notJSON)
+    let ofJobs: [String] = firstLines.map { "line \($0.value): \($0.key)" }.sorted()
+    return (records, ofJobs + warnings(about: ignored), notJSON)
   }
 
   static func warnings(about ignored: Set<String>) -> [String] {

@@ -30,7 +30,7 @@ struct WorkBody: Sendable {
   private(set) var encoding: RecordText.Encoding?
   /// The names of members that have no effect.
   private var ignored: Set<String> = []
-  /// Warnings about members that count with another value.
+  /// Warnings about members that count with another value, or are probably meant otherwise.
   private var adjustments: Set<String> = []
 
   var waitMs: UInt32 { request.waitMs }
@@ -252,7 +252,7 @@ struct WorkBody: Sendable {
     var record: Record
     let ofJob: [Header]
     do {
-      ofJob = try RecordLines.takeJobHeaders(from: &members)
+      ofJob = try RecordLines.takeJobHeaders(from: &members) { adjustments.insert($0) }
       record = try RecordLines.record(
         members, of: output, maxHeaders: limits.headers, ignored: &ignored)
     } catch {

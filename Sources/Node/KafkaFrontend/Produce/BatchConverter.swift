@@ -1,6 +1,7 @@
 import CommitLog
 import Compression
 import GRPCWire
+import Jobs
 import KafkaRecords
 import KafkaWire
 import Replication
@@ -172,7 +173,28 @@ struct BatchConverter: ~Copyable {
       }
     }
     if !records.isCanonical { summary.isFaithful = false }
+    if rules.isQueue { try checkJobs(all) }
     return summary
+  }
+
+  /// The append checks them, too, but stops at the first invalid one.
+  private mutating func checkJobs(_ all: KafkaRecordIterator) throws(BatchRefusal) {
+    var records: KafkaRecordIterator = all
+    var badJobs: [KafkaProduceResponse.RecordError] = []
+    var index: Int32 = 0
+    while badJobs.count <= ProduceLimits.recordErrors, let record = try? records.next() {
+      defer { index += 1 }
+      guard !record.headers.isEmpty else { continue }
+      record.withFields(timestamp: 0, &headers) { fields in
+        guard let flaw = JobHeaders(fields.headers).flaw else { return }
+        badJobs.append(
+          .init {
+            $0.batchIndex = index
+            $0.batchIndexErrorMessage = "the queue refuses the job: \(flaw)"
+          })
+      }
+    }
+    guard badJobs.isEmpty else { throw BatchRefusal(badJobs: badJobs) }
   }
 
   private mutating func noteTrace(in headers: KafkaRecord.Headers) {

@@ -10,6 +10,8 @@ struct BatchRefusal: Error {
   let message: String
   /// The limit that holds the client back, for operators.
   var limit: String?
+  /// The records at fault, in the batch's order (KIP-467). Clients give the others an error that says so.
+  var recordErrors: [KafkaProduceResponse.RecordError] = []
 
   /// Clients retry this code, and know that nothing was stored.
   static func later(_ reason: String) -> BatchRefusal { BatchRefusal(.notLeaderOrFollower, reason) }
@@ -21,6 +23,13 @@ struct BatchRefusal: Error {
   }
 
   init(_ error: KafkaWireError) { self.init(error.errorCode, error.description) }
+
+  /// - Parameter badJobs: not empty.
+  init(badJobs: [KafkaProduceResponse.RecordError]) {
+    self.init(.invalidRecord, badJobs[0].batchIndexErrorMessage ?? "")
+    // A part of the list would tell the client that the other records are valid.
+    if badJobs.count <= ProduceLimits.recordErrors { recordErrors = badJobs }
+  }
 
   init(_ failure: LogFailure) {
     switch failure {

@@ -13,6 +13,7 @@ struct BatchRules: Sendable {
   let hasAppendTimes: Bool
   /// Whether batches may be stored as they were sent.
   let keepsBatches: Bool
+  let isQueue: Bool
   /// The server's clock, in milliseconds.
   let now: Int64
   private let batchBytes: Int?
@@ -24,6 +25,7 @@ struct BatchRules: Sendable {
     let log: LogHandle? = core.log(topic: topic, partition: 0)
     let rules: TopicRules = TopicRules(of: log)
     keepsBatches = log?.keepsBatches ?? false
+    isQueue = log?.isQueue ?? false
     (hasAppendTimes, batchBytes) = (rules.hasAppendTimes, rules.batchBytes)
     recordBytes = batchBytes == nil ? core.limits.recordBytes : LogAPI.Record.maxBytes
     now = Int64(core.clock() / Self.nanosecondsInMillisecond)

@@ -9,6 +9,8 @@ enum ProduceLimits {
   /// The least that it adds.
   static let minBytesOfRecord: Int = 15
   static let headers = 1_024
+  /// The most invalid records of one batch that a response names.
+  static let recordErrors: Int = 100
   /// When the batches of a request have expanded to this size and to twice its own, the client has to send the others again.
   static let expandedBytes = 64 << 20
   /// An uncompressed request up to this size is converted on the event loop.

@@ -243,7 +243,9 @@ final class ProduceRun {
       if let arrival = partition.arrival {
         response.logAppendTimeMs = time == 0 ? arrival : Int64(time / 1_000_000)
       }
-    case .failure(let why): (response.errorCode, response.errorMessage) = (why.code, why.message)
+    case .failure(let why):
+      (response.errorCode, response.errorMessage) = (why.code, why.message)
+      response.recordErrors = why.recordErrors
     case nil: preconditionFailure("partition \(partition.index) is answered without an outcome")
     }
     if response.errorCode == .none,

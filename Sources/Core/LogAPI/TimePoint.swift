@@ -1,5 +1,4 @@
-internal import JSON
-import LogAPI
+import JSON
 
 /// A time on the command line: absolute, or relative to now.
 package enum TimePoint: Equatable, Sendable {
@@ -47,7 +46,7 @@ package enum TimePoint: Equatable, Sendable {
   }
 
   /// Rewrites a time without seconds, or with a zone such as ` UTC` (as `cert show` prints it), `+0200` or `+02`.
-  static func asRFC3339(_ text: String) -> String {
+  package static func asRFC3339(_ text: String) -> String {
     let time = text.dropFirst(11).prefix { $0.isNumber || $0 == ":" || $0 == "." }
     guard !time.isEmpty else { return text }
     var zone = TypedText.trimmed(text[time.endIndex...])
