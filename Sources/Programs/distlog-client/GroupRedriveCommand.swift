@@ -41,8 +41,8 @@ struct GroupRedriveCommand: Verb {
     let client: DistlogClient = try context.client()
     let chosen: String = all ? "" : await chosenLetters(client)
     let goesOn: Bool = try await confirmation.permits(context) {
-      let group: GroupDescription = try await client.describeGroup(name)
-      let count: UInt64 = all ? group.deadLettersWaiting : UInt64(Set(offsets).count)
+      let count: UInt64 = try await client.previewRedrive(
+        ofGroup: name, offsets: all ? nil : offsets, discards: discard)
       return Confirmation.Effect(
         text: "\(discard ? "discard" : "redrive") \(letters(count))\(chosen)", json: json(count))
     }

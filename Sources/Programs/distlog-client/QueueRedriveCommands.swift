@@ -27,14 +27,14 @@ struct DeadJobArguments: ParsableArguments {
       throw ProgramFailure.usage("Name the jobs by id or --offset, or give --all alone.")
     }
     let (client, outcome) = (try context.client(), discards ? "discarded" : "redriven")
+    let chosen: [JobDescription.Name]? = all ? nil : names
     let goesOn: Bool = try await confirmation.permits(context) {
-      let count: UInt64 = try await all ? client.describeQueue(name).dead : UInt64(Set(names).count)
+      let count: UInt64 = try await client.previewRedrive(chosen, in: name, discards: discards)
       return Confirmation.Effect(
         text: "\(discards ? "permanently discard" : "redrive") \(jobs(count))",
         json: [outcome: count])
     }
     guard goesOn else { return }
-    let chosen: [JobDescription.Name]? = all ? nil : names
     let count: UInt64 =
       try await discards
       ? client.discardJobs(chosen, in: name) : client.redriveJobs(chosen, in: name)

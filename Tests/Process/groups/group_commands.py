@@ -214,8 +214,10 @@ def a_command_puts_records_off_or_rejects_them_and_a_redrive_brings_them_back(cl
     equal(numbers(run(cluster, "consume --group picky --exec", reject, code=1, says="\n15000\n")), [1] * 4)
     equal([error[-11:] for error in letter_errors(cluster, "rejected")], ["29999\n30000"] * 3)
     run(cluster, "group redrive picky 0 --discard --yes")
-    run(cluster, "group redrive picky 0 1 --yes", code=12)
+    equal(json.loads(run(cluster, "group redrive picky --all --dry-run -o json")), {"redriven": 2})
     for flag in "--dry-run", "--yes":
+        run(cluster, "group redrive picky 0 1", flag, code=12, says="offset 0 is no waiting dead letter")
+        run(cluster, "group redrive picky 99 --discard", flag, code=12, says="offset 99 is no waiting dead letter")
         equal(run(cluster, "group redrive picky 2", flag).split(": ")[-1], "letter 2 (offset 3 of picky)\n")
     report = 'echo "$(cat) $RECORD_LOG $RECORD_OFFSET $RECORD_KEY $RECORD_HEADER_TRACE_ID $RECORD_HEADERS"'
     equal(run(cluster, "consume --group picky --exec", report), '3 picky 3 k $(x) [{"name":"trace-id","value":"JCh4KQ=="}]\n')

@@ -95,7 +95,7 @@ def valid_request(path, end, member):
             found.worker, found.receipt = "w", receipt
         elif method == "ListJobs":
             found.state = log_pb2.JOB_RUNNING
-        elif method == "RedriveJobs":
+        elif method in ("RedriveJobs", "PreviewRedriveJobs"):
             found.all = next(NUMBER) % 2 == 0
     elif method == "ConsumeStream":
         found.start, found.stop = log_pb2.START_TAIL, log_pb2.STOP_END

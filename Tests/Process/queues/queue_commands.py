@@ -5,6 +5,7 @@
 
 import base64
 import contextlib
+import itertools
 import json
 import os
 import signal
@@ -132,6 +133,20 @@ def produce_gives_jobs_ids_and_times_or_writes_nothing(cluster):
 
 
 @check
+def produce_warns_of_a_duration_as_time_and_of_a_time_as_duration(cluster):
+    run(cluster, "queue create doubtful")
+    for number in 1200, 600:
+        run(cluster, f"produce --log doubtful --at {number} x", says="--at is a number that means a time before 2001")
+    for line in b'{"value":"","delay":1800000000}', b'{"encoding":"text","value":"","delay":1800000000}':
+        run(cluster, "produce --log doubtful --frame json", text=line, says="`delay` is more than 31 years: it looks like a time")
+    run(cluster, "produce --log doubtful --frame json", text=b'{"value":"","at":600}', says="before 2001")
+    run(cluster, "produce --log doubtful --id words x --delay", "10 minutes")
+    run(cluster, "produce --log doubtful --delay 36526d x", code=64, says="--delay is more than a hundred years")
+    run(cluster, "produce --log doubtful --at 10m x", code=64, says="for a duration, use --delay")
+    await_counts(cluster, "doubtful", ready=3, delayed=3)
+
+
+@check
 def a_command_chooses_among_four_outcomes_and_dead_jobs_are_redriven(cluster):
     run(cluster, "queue create four --max-attempts 2 --retry-delay 1ms")
     names = ["$(echo run)", "fails", "later", "never"]
@@ -151,7 +166,11 @@ def a_command_chooses_among_four_outcomes_and_dead_jobs_are_redriven(cluster):
     true("later" in run(cluster, "queue jobs four --state retrying"), "the job that was put off is listed")
     refusal = run(cluster, "queue cancel four --yes", names[0], code=12)
     true(refusal.startswith("nothing was cancelled: "), f"a handled job is not cancelled: {refusal}")
-    run(cluster, "queue redrive four fails later --yes", code=12, says="not dead")
+    for verb, flag in itertools.product(("redrive", "discard"), ("--dry-run", "--yes")):
+        run(cluster, f"queue {verb} four fails later {flag}", code=12, says="not dead")
+        run(cluster, f"queue {verb} four typo {flag}", code=1, says='no job with the id "typo"')
+        run(cluster, f"queue {verb} typo fails {flag}", code=1, says='no queue "typo"')
+    equal(ask(cluster, "queue discard four fails --offset 1 --dry-run"), {"discarded": 1}, "one job under two names")
     run(cluster, "queue discard four --all", text=b"", code=64, says="discard 2 dead jobs")
     equal(ask(cluster, "queue discard four --offset 3 --yes"), {"discarded": 1})
     equal(ask(cluster, "queue redrive four --all --yes"), {"redriven": 1})

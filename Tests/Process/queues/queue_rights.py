@@ -49,15 +49,16 @@ def each_method_needs_its_action_on_its_queue(cluster):
             request.queue = name
             if method.name == "WorkQueue":
                 request.worker = "w"
-            for discards in (False, True) if method.name == "RedriveJobs" else (False,):
+            for discards in (False, True) if method.name.endswith("RedriveJobs") else (False,):
                 if discards:
                     request.discard = True
                 if reason(call) != "ACL_DENIED":
-                    found.add("discard" if discards else method.name)
+                    found.add(f"{method.name} that discards" if discards else method.name)
         return found
     implied = {"work": {"describe"}, "read": {"consume", "describe"}, "write": {"describe", "create"}}
     needs = {method.name: METHODS.get(f"Queues/{method.name}", SERVICES["Queues"]) for method in methods}
-    needs["RedriveJobs"], needs["discard"] = ([action] for action in needs["RedriveJobs"])
+    for name in "RedriveJobs", "PreviewRedriveJobs":
+        needs[name], needs[f"{name} that discards"] = ([action] for action in needs[name])
     for action in "read", "write", "consume", "describe", "create", "configure", "truncate", "delete", "work":
         change(cluster, grant=[(action, queue.name)])
         expected = {name for name, any_of in needs.items() if {action, *implied.get(action, ())} & set(any_of)}

@@ -35,7 +35,7 @@ The action that each command and gRPC method needs. [Access](../access.md#access
 
 {actions}
 
-For a method in two rows, either action is enough, but RedriveJobs needs `truncate` to discard, and `work` otherwise.
+For a method in two rows, either action is enough, but RedriveJobs and its preview need `truncate` to discard, else `work`.
 Some requests need more than one action:
 
 | Request | Also needs |

@@ -59,9 +59,7 @@ extension DistlogClient {
     _ name: String, offsets: [UInt64]? = nil, discards: Bool = false
   ) async throws(DistlogError) -> UInt64 {
     guard offsets != [] else { return 0 }
-    var request: RedriveGroupRequest = .init()
-    (request.group, request.discard) = (name, discards)
-    (request.all, request.offsets) = (offsets == nil, offsets ?? [])
+    let request = RedriveGroupRequest(name, offsets: offsets, discards: discards)
     let response: RedriveGroupResponse = try await callGroups(
       .redrive, request, isRepeatable: false)
     return response.count
@@ -74,5 +72,15 @@ extension DistlogClient {
     request.group = name
     fill(&request)
     return GroupDescription(try await callGroups(.update, request, isRepeatable: true))
+  }
+}
+
+extension RedriveGroupRequest {
+  init(_ group: String, offsets: [UInt64]?, discards: Bool) {
+    self.init()
+    self.group = group
+    self.offsets = offsets ?? []
+    all = offsets == nil
+    discard = discards
   }
 }

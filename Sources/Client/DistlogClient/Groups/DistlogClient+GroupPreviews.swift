@@ -26,6 +26,18 @@ extension DistlogClient {
     return (GroupDescription(info), preview)
   }
 
+  /// Counts the letters that `redriveGroup` would take, and throws where it would. Servers before 1.5 check nothing.
+  package func previewRedrive(ofGroup name: String, offsets: [UInt64]?, discards: Bool)
+    async throws(DistlogError) -> UInt64
+  {
+    var request = DescribeGroupRequest()
+    request.group = name
+    request.previewRedrive = RedriveGroupRequest(name, offsets: offsets, discards: discards)
+    let info: GroupInfo = try await callGroups(.describe, request, isRepeatable: true)
+    return info.redrivePreview?.count ?? offsets.map { UInt64(Set($0).count) }
+      ?? info.deadLettersWaiting
+  }
+
   /// Of the groups that this client may see: those that are deleted with a log, and those whose dead-letter log it is.
   package func groups(needing log: String) async throws(DistlogError) -> (
     deleted: [GroupDescription], withLetters: [GroupDescription]

@@ -64,10 +64,34 @@ extension DistlogClient {
     try await redrive(names, in: queue, discards: true)
   }
 
+  /// Counts the jobs that a redrive or a discard would take, and throws where it would. Servers before 1.5 check nothing.
+  package func previewRedrive(_ names: [JobDescription.Name]?, in queue: String, discards: Bool)
+    async throws(DistlogError) -> UInt64
+  {
+    let request: RedriveJobsRequest = try redriveRequest(names, in: queue, discards: discards)
+    do {
+      let preview: RedrivePreview = try await callQueues(
+        .previewRedrive, request, isRepeatable: true)
+      return preview.count
+    } catch {
+      guard error.reason == .unimplemented else { throw error }
+      guard let names else { return try await describeQueue(queue).dead }
+      return UInt64(Set(names).count)
+    }
+  }
+
   private func redrive(
     _ names: [JobDescription.Name]?, in queue: String, discards: Bool
   ) async throws(DistlogError) -> UInt64 {
     guard names != [] else { return 0 }
+    let request: RedriveJobsRequest = try redriveRequest(names, in: queue, discards: discards)
+    let response: RedriveJobsResponse = try await callQueues(.redrive, request, isRepeatable: false)
+    return response.count
+  }
+
+  private func redriveRequest(
+    _ names: [JobDescription.Name]?, in queue: String, discards: Bool
+  ) throws(DistlogError) -> RedriveJobsRequest {
     var request = RedriveJobsRequest()
     (request.queue, request.all, request.discard) = (queue, names == nil, discards)
     for name in names ?? [] {
@@ -76,8 +100,7 @@ extension DistlogClient {
       case .offset(let offset): request.offsets.append(offset)
       }
     }
-    let response: RedriveJobsResponse = try await callQueues(.redrive, request, isRepeatable: false)
-    return response.count
+    return request
   }
 }
 

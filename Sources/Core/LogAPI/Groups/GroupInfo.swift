@@ -26,6 +26,7 @@ package struct GroupInfo: APIMessage {
   /// The escaped id of a transaction that has held records of the source back for a second or more.
   package var openTransaction: String = ""
   package var resetPreview: ResetPreview?
+  package var redrivePreview: RedrivePreview?
 
   package init() {}
 
@@ -53,6 +54,7 @@ package struct GroupInfo: APIMessage {
     .strings(21, "notes", \.notes),
     .string(22, "open_transaction", \.openTransaction),
     .message(23, "reset_preview", \.resetPreview),
+    .message(24, "redrive_preview", \.redrivePreview),
   ]
 }
 
@@ -71,6 +73,16 @@ package struct ResetPreview: APIMessage {
     .uint32(3, "skipped_blockers", \.skippedBlockers),
     .bool(4, "estimated", \.estimated),
   ]
+}
+
+/// How many dead letters or jobs a redrive or a discard would take.
+package struct RedrivePreview: APIMessage {
+  package var count: UInt64 = 0
+
+  package init() {}
+  package init(count: UInt64) { self.count = count }
+
+  package static let table: [TableField<Self>] = [.uint64(1, "count", \.count)]
 }
 
 package struct GroupMemberInfo: APIMessage {

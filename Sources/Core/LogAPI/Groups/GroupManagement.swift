@@ -60,6 +60,7 @@ package struct DescribeGroupRequest: APIMessage {
   package var group = ""
   package var withRecords = false
   package var previewReset: GroupStart?
+  package var previewRedrive: RedriveGroupRequest?
 
   package init() {}
 
@@ -67,6 +68,7 @@ package struct DescribeGroupRequest: APIMessage {
     .string(1, "group", \.group),
     .bool(2, "with_records", \.withRecords),
     .message(3, "preview_reset", \.previewReset),
+    .message(4, "preview_redrive", \.previewRedrive),
   ]
 }
 

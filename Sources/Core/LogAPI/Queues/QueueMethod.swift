@@ -9,6 +9,7 @@ package enum QueueMethod: String, CaseIterable, Sendable {
   case listJobs = "/log.v1.Queues/ListJobs"
   case cancel = "/log.v1.Queues/CancelJob"
   case redrive = "/log.v1.Queues/RedriveJobs"
+  case previewRedrive = "/log.v1.Queues/PreviewRedriveJobs"
 
   package var path: String { rawValue }
 
@@ -21,7 +22,7 @@ package enum QueueMethod: String, CaseIterable, Sendable {
     case .work: ["work"]
     case .getJob, .listJobs: ["consume", "work"]
     case .cancel: ["truncate"]
-    case .redrive: ["work", "truncate"]
+    case .redrive, .previewRedrive: ["work", "truncate"]
     }
   }
 }

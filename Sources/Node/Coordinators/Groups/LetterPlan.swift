@@ -1,5 +1,5 @@
 import ClusterProtocol
-import LogState
+package import LogState
 
 /// Decides how a group's lists of dead letters change, and keeps them within their limits.
 struct LetterPlan {
@@ -60,5 +60,14 @@ struct LetterPlan {
     change.removed = letters.waiting.subtracting(kept).numbers
     if !redrive.discards { change.queued = taken.numbers }
     return (change, taken.letterCount)
+  }
+}
+
+extension GroupRedrive {
+  /// How many letters this would take now. Throws what the coordinator would.
+  package func count(in group: ConsumerGroup, of groups: GroupTable, start: (UInt64) -> UInt64?)
+    throws(GroupRefusal) -> UInt64
+  {
+    try LetterPlan(group.letters, totalRuns: groups.totals.letterRuns, start: start).taking(self).1
   }
 }

@@ -66,7 +66,7 @@ extension QueueMethod {
   package var isAdministrative: Bool {
     switch self {
     case .create, .update, .cancel, .redrive: true
-    case .describe, .list, .work, .getJob, .listJobs: false
+    case .describe, .list, .work, .getJob, .listJobs, .previewRedrive: false
     }
   }
 

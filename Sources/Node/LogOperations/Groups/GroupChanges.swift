@@ -274,6 +274,29 @@ package struct GroupChanges {
 
   func redrive(_ request: RedriveGroupRequest) async throws(OperationError) -> RedriveGroupResponse
   {
+    let (group, redrive, rights) = try await authorize(request)
+    let outcome: GroupOutcome = try await submit(.redrive(redrive), to: group, by: rights)
+    var response: RedriveGroupResponse = RedriveGroupResponse()
+    (response.count, response.group) = (outcome.redriven, try await info(outcome))
+    return response
+  }
+
+  /// Any server can answer this.
+  func preview(_ request: RedriveGroupRequest) async throws(OperationError) -> RedrivePreview {
+    try await core.groups.requireRedriveLevel()
+    let (group, redrive, _) = try await authorize(request)
+    let state: CommittedLogs = core.runner.logs
+    do {
+      return RedrivePreview(
+        count: try redrive.count(in: group, of: state.groups, start: state.start))
+    } catch {
+      throw OperationError(error, of: name)
+    }
+  }
+
+  private func authorize(_ request: RedriveGroupRequest) async throws(OperationError)
+    -> (ConsumerGroup, GroupRedrive, CallRights)
+  {
     guard request.all == request.offsets.isEmpty, request.offsets.count <= Self.maxChosenLetters
     else {
       throw .invalid("offsets", "give either `all`, or 1 to \(Self.maxChosenLetters) offsets")
@@ -293,11 +316,7 @@ package struct GroupChanges {
       guard let current else { throw OperationError(.notALetter(offset: first), of: name) }
       choice = .offsets(Set(request.offsets), log: current)
     }
-    let outcome: GroupOutcome = try await submit(
-      .redrive(GroupRedrive(choice, discards: request.discard)), to: group, by: rights)
-    var response: RedriveGroupResponse = RedriveGroupResponse()
-    (response.count, response.group) = (outcome.redriven, try await info(outcome))
-    return response
+    return (group, GroupRedrive(choice, discards: request.discard), rights)
   }
 
   func delete() async throws(OperationError) -> DeleteGroupResponse {

@@ -105,11 +105,11 @@ package struct GroupOperations: Sendable {
     try Self.check(request.group, mayBeKafka: true)
     try caller.require([], in: request.group)
     guard await core.runner.linearizableEnd() != nil else { throw .noLeaderToAsk }
+    let changes = GroupChanges(core: core, name: request.group, caller: caller)
     var preview: ResetPreview?
-    if let start = request.previewReset {
-      preview = try await GroupChanges(core: core, name: request.group, caller: caller)
-        .previewReset(to: start)
-    }
+    var redrivePreview: RedrivePreview?
+    if let start = request.previewReset { preview = try await changes.previewReset(to: start) }
+    if let redrive = request.previewRedrive { redrivePreview = try await changes.preview(redrive) }
     guard let group = core.runner.logs.groups[request.group] else {
       let kafka = try await core.kafkaGroups.known()
       guard let group = kafka.groups[request.group] else { throw .noSuchGroup(request.group) }
@@ -117,6 +117,7 @@ package struct GroupOperations: Sendable {
     }
     var info = await details(of: group, for: caller)
     info.resetPreview = preview
+    info.redrivePreview = redrivePreview
     var bytes = 0
     for slot in group.slots where request.withRecords && slot.attempts > 0 {
       let found = try await core.lookUp(in: group.source, for: caller.subject) {

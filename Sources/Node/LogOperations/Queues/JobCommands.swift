@@ -66,10 +66,8 @@ struct JobCommands {
   }
 
   func redrive(_ request: RedriveJobsRequest) async throws(OperationError) -> RedriveJobsResponse {
-    let (count, most) = (request.offsets.count + request.ids.count, QueueRequest.maxChosen)
-    guard request.all == (count == 0), count <= most else {
-      throw .invalid("offsets", "give either `all`, or 1 to \(most) offsets and ids")
-    }
+    let named: [FoundJob] = try await namedJobs(of: request)
+    let most: Int = QueueRequest.maxChosen
     var response = RedriveJobsResponse()
     func change(_ jobs: [FoundJob]) async throws(OperationError) {
       let offsets: [UInt64] = Set(jobs.compactMap(\.offset)).sorted()
@@ -93,13 +91,29 @@ struct JobCommands {
           reason: .outcomeUnknown, "stopped after \(response.count) jobs: \(error.message)")
       }
     } else {
-      try await change(deadJobs(request.offsets.map { ("", $0) } + request.ids.map { ($0, 0) }))
+      try await change(named)
     }
     response.queue = try await queue.infoAfterChange()
     return response
   }
 
+  func preview(_ request: RedriveJobsRequest) async throws(OperationError) -> RedrivePreview {
+    let named: Set<UInt64> = Set(try await namedJobs(of: request).compactMap(\.offset))
+    return RedrivePreview(count: request.all ? try await queue.info().dead : UInt64(named.count))
+  }
+
   // MARK: Finding jobs
+
+  /// Empty for `all`.
+  private func namedJobs(of request: RedriveJobsRequest) async throws(OperationError) -> [FoundJob]
+  {
+    let (count, most) = (request.offsets.count + request.ids.count, QueueRequest.maxChosen)
+    guard request.all == (count == 0), count <= most else {
+      throw .invalid("offsets", "give either `all`, or 1 to \(most) offsets and ids")
+    }
+    guard !request.all else { return [] }
+    return try await deadJobs(request.offsets.map { ("", $0) } + request.ids.map { ($0, 0) })
+  }
 
   private func deadJobs(_ chosen: [(id: String, offset: UInt64)]) async throws(OperationError)
     -> [FoundJob]

@@ -75,6 +75,12 @@ package struct QueueOperations: Sendable {
       } _: { on, request throws(Failure) in
         try await on.jobs(of: request.queue).redrive(request)
       }
+    case .previewRedrive:
+      return try await run(of: \RedriveJobsRequest.queue) {
+        [$0.discard ? "truncate" : "work"]
+      } _: { on, request throws(Failure) in
+        try await on.jobs(of: request.queue).preview(request)
+      }
     }
   }
 

@@ -19,6 +19,7 @@ METHODS = {
     "Queues/CreateQueue": ["create"], "Queues/UpdateQueue": ["configure"], "Queues/DescribeQueue": ["describe"],
     "Queues/ListQueues": ["describe"], "Queues/GetJob": ["consume", "work"], "Queues/ListJobs": ["consume", "work"],
     "Queues/CancelJob": ["truncate"], "Queues/RedriveJobs": ["work", "truncate"],  # the second one discards
+    "Queues/PreviewRedriveJobs": ["work", "truncate"],
 }
 # For the other methods of these services.
 SERVICES = {"Groups": ["group"], "Transactions": ["transaction"], "Users": ["access"], "Queues": ["work"]}

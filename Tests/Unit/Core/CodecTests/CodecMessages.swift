@@ -37,7 +37,7 @@ let codecMessages: [any ProtobufMessage.Type] = [
   SkipGroupRecordRequest.self, DeleteGroupRequest.self, DeleteGroupResponse.self, GroupInfo.self,
   UpdateGroupRequest.self, RedriveGroupRequest.self, RedriveGroupResponse.self,
   GroupMemberInfo.self, GroupSlotInfo.self, KafkaGroupInfo.self, KafkaPartitionInfo.self,
-  ResetPreview.self,
+  ResetPreview.self, RedrivePreview.self,
   LogStart.self, LogSettings.self, AppendedRequest.self,
   ReportRequest.self, ServerReport.self, ServerAlarm.self, FetchRequest.self, FetchResponse.self,
   StateRequest.self, StateChunk.self, ForwardedAppends.self, ForwardedAppend.self,
