@@ -164,9 +164,10 @@ groups:
           summary: "{{ $value }} dead jobs of the queue {{ $labels.queue }} wait to be redriven or discarded."
           runbook: docs/operations.md#dead-jobs
 
+      # Workers that crash in a loop count until DistlogQueueWithoutWorkers takes over.
       - alert: DistlogQueueJobsWait
         expr: max by (namespace, job, queue) (distlog_queue_oldest_ready_seconds) > 300
-          and max by (namespace, job, queue) (distlog_queue_workers) > 0
+          and max by (namespace, job, queue) (max_over_time(distlog_queue_workers[11m])) > 0
           unless on (namespace, job, queue) distlog_queue_paused == 1
         for: 10m
         labels: {severity: warning}

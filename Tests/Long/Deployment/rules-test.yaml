@@ -286,6 +286,21 @@ tests:
     promql_expr_test:
       - {expr: 'count by (alertname) (ALERTS{alertname!="DistlogServerDown", alertstate="firing"})', eval_time: 11m,
          exp_samples: [{labels: '{alertname="DistlogQueueJobsWait"}', value: 1}]}
+  # Workers crash in a loop, and are up for one minute in five. Then they stay away.
+  - interval: 1m
+    input_series:
+      - {series: 'distlog_queue_oldest_ready_seconds{job="distlog", instance="a", queue="q"}', values: 301+60x35}
+      - {series: 'distlog_queue_workers{job="distlog", instance="a", queue="q"}', values: 1 0x3 1 0x3 1 0x3 1 0x3 1 0x14}
+      - {series: 'distlog_queue_jobs{job="distlog", instance="a", queue="q", state="ready"}', values: 5x35}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertname!="DistlogServerDown", alertstate="firing"})', eval_time: 10m,
+         exp_samples: [{labels: '{alertname="DistlogQueueJobsWait"}', value: 1}]}
+      - {expr: 'count by (alertname) (ALERTS{alertname!="DistlogServerDown", alertstate="firing"})', eval_time: 19m,
+         exp_samples: [{labels: '{alertname="DistlogQueueJobsWait"}', value: 1}]}
+      - {expr: 'count by (alertname) (ALERTS{alertname!="DistlogServerDown", alertstate="firing"})', eval_time: 30m,
+         exp_samples: [{labels: '{alertname="DistlogQueueJobsWait"}', value: 1}]}
+      - {expr: 'count by (alertname) (ALERTS{alertname!="DistlogServerDown", alertstate="firing"})', eval_time: 32m,
+         exp_samples: [{labels: '{alertname="DistlogQueueWithoutWorkers"}', value: 1}]}
   - interval: 1m
     input_series:
       - {series: 'distlog_queue_jobs{job="distlog", instance="a", queue="q", state="ready"}', values: 5x11}
