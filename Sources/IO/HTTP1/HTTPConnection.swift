@@ -63,6 +63,8 @@ final class HTTPConnection: ChannelInboundHandler {
   private(set) var hasAsked = false
   /// Whether the client asked for another protocol. The decoder then stops, so nothing may be read after this request.
   private var isLastRequest = false
+  /// Whether the head of a response is written, and its end is not.
+  private var isResponding: Bool = false
 
   init(_ loop: HTTPLoop, _ tls: TLSSession?, address: String) {
     self.loop = loop
@@ -130,6 +132,7 @@ final class HTTPConnection: ChannelInboundHandler {
   func errorCaught(context: ChannelHandlerContext, error: any Error) {
     loop.configuration.logger.debug(
       "a connection failed", metadata: ["peer": "\(address)", "error": "\(error)"])
+    if error is HTTPParserError, !isResponding { refuseMalformedRequest(context) }
     guard case .sending = phase, error is HTTPParserError else {
       return context.close(promise: nil)
     }
@@ -290,6 +293,16 @@ final class HTTPConnection: ChannelInboundHandler {
     send(own ?? .text(status, reason + "\n"), head, id: request.id, closes: true)
   }
 
+  /// NIO's own response to such a request has no `Date`.
+  private func refuseMalformedRequest(_ context: ChannelHandlerContext) {
+    let headers: HTTPHeaders = [
+      "connection": "close", "content-length": "0", "date": loop.date.current(),
+    ]
+    let head = HTTPResponseHead(version: .http1_1, status: .badRequest, headers: headers)
+    context.write(wrapOutboundOut(.head(head)), promise: nil)
+    context.writeAndFlush(wrapOutboundOut(.end(nil)), promise: nil)
+  }
+
   func send(_ response: HTTPResponse, _ head: HTTPRequestHead, id: String, closes: Bool) {
     undecided.take()?.cancel()
     guard let context else { return }
@@ -314,11 +327,13 @@ final class HTTPConnection: ChannelInboundHandler {
     if !response.headers.contains(where: { $0.name == "cache-control" }) {
       headers.add(name: "cache-control", value: "no-store")
     }
+    headers.add(name: "date", value: loop.date.current())
     headers.add(name: "x-content-type-options", value: "nosniff")
     headers.add(name: "x-request-id", value: id)
     if closes { headers.add(name: "connection", value: "close") }
     let start = HTTPResponseHead(
       version: head.version, status: .init(statusCode: response.status), headers: headers)
+    isResponding = true
     context?.write(wrapOutboundOut(.head(start)), promise: nil)
   }
 
@@ -330,6 +345,7 @@ final class HTTPConnection: ChannelInboundHandler {
   func endResponse(closes: Bool) {
     guard let context else { return }
     phase = .sending
+    isResponding = false
     deadline = .now() + HTTPLimits.response
     let bound = NIOLoopBound(self, eventLoop: loop.eventLoop)
     let sent = context.eventLoop.makePromise(of: Void.self)

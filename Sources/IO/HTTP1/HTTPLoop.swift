@@ -22,6 +22,7 @@ final class HTTPLoop {
   private var trimmer: MemoryTrimmer = .init()
   /// Time before which no further unknown `Content-Encoding` is logged.
   var nextEncodingWarning = NIODeadline.distantPast
+  var date: HTTPDate = .init()
 
   init(
     _ eventLoop: any EventLoop, _ configuration: HTTPServer.Configuration,

@@ -123,7 +123,8 @@ package final class HTTPServer: Sendable {
     var encoding = HTTPResponseEncoder.Configuration()
     encoding.automaticallySetFramingHeaders = false
     try pipeline.configureHTTPServerPipeline(
-      withEncoderConfiguration: encoding, withDecoderLimitConfiguration: limits)
+      withErrorHandling: false, withEncoderConfiguration: encoding,
+      withDecoderLimitConfiguration: limits)
     try pipeline.addHandler(connection)
   }
 

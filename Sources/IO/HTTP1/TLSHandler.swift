@@ -1,4 +1,5 @@
 import NIOCore
+import RPC
 import TLS
 
 /// Encrypts a connection. The handlers after it in the pipeline see plaintext.
@@ -127,6 +128,7 @@ final class TLSHandler: ChannelDuplexHandler {
       "This port speaks HTTPS. Use https:// with the cluster's CA, and a client certificate, password or access token.\n"
     let response =
       "HTTP/1.1 400 Bad Request\r\ncontent-type: text/plain; charset=utf-8\r\n"
+      + "date: \(HTTPDate.now)\r\n"
       + "content-length: \(body.utf8.count)\r\nconnection: close\r\n\r\n\(body)"
     context.writeAndFlush(wrapOutboundOut(ByteBuffer(string: response)), promise: nil)
     // The input stays open: unread input would cause a TCP reset, and the client could lose the response.

@@ -58,6 +58,7 @@ struct PlainTextResponse {
     let body = sentence + "\n"
     return Array(
       ("HTTP/1.1 400 Bad Request\r\ncontent-type: text/plain; charset=utf-8\r\n"
+        + "date: \(HTTPDate.now)\r\n"
         + "content-length: \(body.utf8.count)\r\nconnection: close\r\n\r\n" + body).utf8)
   }
 

@@ -37,6 +37,7 @@ final class ResponseHeaders {
     let list = HTTP2HeaderList()
     list.append(":status", "\(status)")
     if status == 405 { list.append("allow", "POST") }
+    list.append("date", HTTPDate.now)
     list.append("content-length", "0")
     return list
   }

@@ -6,11 +6,14 @@
 # test:
 
 import base64
+import email.utils
+import http.client
 import json
+import socket
 import subprocess
 import sys
 
-from harness import checks, clusters, servers
+from harness import checks, clusters, servers, testclock
 from harness.checks import equal, true
 from harness.clients import stubs, web
 from harness.clients.stubs import log_pb2, log_pb2_grpc
@@ -121,6 +124,27 @@ def errors_say_what_is_wrong(workspace):
 
 
 @check
+def each_response_has_the_date(workspace):
+    one = server(workspace, data="date").start()
+    port, tls = web.port(one), web.context(workspace.certificate("root"))
+
+    def malformed():
+        with tls.wrap_socket(socket.create_connection(("127.0.0.1", port), checks.HANG), server_hostname="localhost") as connection:
+            connection.sendall(b"GET / HTTP/1.1\r\nno colon\r\n\r\n")
+            response = http.client.HTTPResponse(connection)
+            response.begin()
+            return web.Answer(response)
+    for status, ask in ((200, lambda: web.ask(port, path="/livez", tls=tls)), (404, lambda: web.ask(port, "HEAD", "/nothing", tls=tls)),
+                        (400, malformed), (400, lambda: web.ask(port)), (400, lambda: web.ask(one.port))):
+        before, answer, after = testclock.date(), ask(), testclock.date()
+        equal(answer.status, status)
+        # The server's coarse clock may lag by a tick.
+        dates = [email.utils.formatdate(second, usegmt=True) for second in range(int(before) - 1, int(after) + 1)]
+        true(answer.headers["date"] in dates, f"{answer.headers['date']} is none of {dates}")
+    one.kill()
+
+
+@check
 def pages_of_other_sites_are_refused(workspace):
     plain = server(workspace, "--http-tls", "off", data="sites", rules=ANONYMOUS).start()
     port = web.port(plain)
@@ -156,7 +180,6 @@ def slow_and_idle_connections_make_room(workspace):
     """More connections than the port takes, all of them without a request."""
     if not checks.may_open(2048, "idle connections"):
         return
-    import socket
     one = server(workspace, "--limits-http-connections", "512", data="places").start()
     port, tls = web.port(one), web.context(workspace.certificate("root"))
     idle = [socket.create_connection(("127.0.0.1", port)) for _ in range(1100)]
