@@ -89,6 +89,9 @@ def a_stock_client_works_in_a_group(node, _):
         equal(call("GetLatest", log=name, key=b"k").record.value, b"done")
         call("LeaveGroup", group=name, member_id=member.member_id)
         true(call("UpdateGroup", group=name, pause=True).paused, "the group is paused")
+        still = call("UpdateGroup", group=name, pause=False)
+        true(still.paused and any("`resume`" in note for note in still.notes), f"{still.notes} name `resume`")
+        equal(list(call("UpdateGroup", group=name, resume=True).notes), [])
         call("DeleteGroup", group=name)
 
 

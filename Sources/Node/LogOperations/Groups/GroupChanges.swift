@@ -268,7 +268,9 @@ package struct GroupChanges {
       return .update(update)
     }
     var result: GroupInfo = try await info(outcome)
-    if let group = outcome.group { result.notes += GroupNotes.notes(on: request, updated: group) }
+    if let group = outcome.group {
+      result.notes += GroupNotes.notes(on: request, updated: group, isPaused: result.paused)
+    }
     return result
   }
 

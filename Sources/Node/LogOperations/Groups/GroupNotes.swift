@@ -60,14 +60,23 @@ enum GroupNotes {
     return ignored.isEmpty ? [] : ["The group existed, so these had no effect: \(ignored)."]
   }
 
-  /// Names the settings that do not reach running members.
-  static func notes(on request: UpdateGroupRequest, updated group: ConsumerGroup) -> [String] {
-    guard let session = request.config?.sessionMs, session > 0,
+  /// Names what an update seems to do, but does not.
+  static func notes(on request: UpdateGroupRequest, updated group: ConsumerGroup, isPaused: Bool)
+    -> [String]
+  {
+    var notes: [String] = []
+    // Protobuf does not tell false from absent.
+    if isPaused, !request.pause {
+      notes.append("Only `resume` ends the pause. Setting `pause` to false has no effect.")
+    }
+    if let session = request.config?.sessionMs, session > 0,
       case let count = group.members.count(where: { $0.sessionMs != session }), count > 0
-    else { return [] }
-    return [
-      "The new session applies to members that join from now on. Running ones keep theirs: \(count)."
-    ]
+    {
+      notes.append(
+        "The new session applies to members that join from now on. Running ones keep theirs: \(count)."
+      )
+    }
+    return notes
   }
 
   private static func isolation(_ info: GroupInfo) -> String {
