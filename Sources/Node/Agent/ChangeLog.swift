@@ -9,7 +9,7 @@ struct ChangeLog: Sendable {
   /// An application may call these for each record, also without changing anything. So many lines would make a journal drop
   /// those that matter.
   private static let routine: Set<String> = [
-    "CommitCursor", "CreateLog", "CreateGroup", "CreateQueue", "CancelJob",
+    "CommitCursor", "OffsetCommit", "CreateLog", "CreateGroup", "CreateQueue", "CancelJob",
   ]
 
   private let logger: Logger

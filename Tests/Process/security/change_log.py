@@ -17,7 +17,7 @@ from harness.checks import HANG, equal, true, within
 from harness.clients import connectcalls, stubs
 from harness.clients.logclient import Client
 from harness.clients.stubs import log_pb2 as pb
-from harness.kafka import kafkas, kafkausers, rawkafka, rawtransactions
+from harness.kafka import kafkamembers, kafkas, kafkausers, rawkafka, rawtransactions
 from harness.kafka.rawkafka import error
 from harness.security import changelines, passwords
 from harness.security.passwords import Administrator, reason, rule
@@ -219,6 +219,26 @@ def each_request_of_kafka_has_its_line(cluster):
     secrets = [form for key in ("salt", "salted_password")
                for form in (credential[key].hex(), base64.b64encode(credential[key]).decode())]
     equal([text for text in secrets if text in node.log()], [])
+
+
+@check
+def a_reset_by_kafkas_tools_has_its_line_and_a_consumers_commit_has_none(cluster):
+    leader = cluster.leader()
+    with Lines(cluster) as lines, cluster.raw() as kafka:
+        def reset(group, offset):
+            equal(error(kafka.commit(group, "orders", offset)), None)
+            equal(lines.next(leader, ("OffsetCommit", group)), f"orders to {offset}")
+        lines.call(leader, "CreateLog", "orders", name="orders")
+        Client(leader).produce("orders", b"a", b"b", b"c")
+        equal([error(kafka.commit("self-assigned", "orders", offset)) for offset in (1, 2, 2)], [None] * 3)
+        reset("self-assigned", 0)
+        member = kafkamembers.Member(cluster, "subscribed").enter()
+        equal([member.commit(2), member.commit(1)], [None] * 2)
+        true(error(kafka.commit("subscribed", "orders", 0)), "a group with members is not reset")
+        equal(member.leave(), None)
+        reset("subscribed", 3)
+        kafka.client_id = "adminclient-1"
+        reset("new", 3)
 
 
 @check

@@ -128,6 +128,8 @@ package struct KafkaMemberClaim: Equatable, Sendable {
   package var generation: Int32
   /// Of a heartbeat: the `ConnectionStamp.number` of its connection.
   package var connection: UInt64?
+  /// Of a commit: whether its client id is that of Kafka's admin client.
+  package var isAdminClient: Bool = false
 
   package init(_ id: String = "", instance: String? = nil, generation: Int32 = -1) {
     (self.id, self.instance, self.generation) = (id, instance ?? "", generation)

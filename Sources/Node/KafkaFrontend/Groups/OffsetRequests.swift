@@ -10,9 +10,10 @@ enum OffsetRequests {
   static func commit(
     _ request: KafkaOffsetCommitRequest, _ call: KafkaCall<KafkaOffsetCommitResponse>
   ) {
-    let claim: KafkaMemberClaim = MemberText.claim(
+    var claim: KafkaMemberClaim = MemberText.claim(
       request.memberId, instance: request.groupInstanceId,
       generation: request.generationIdOrMemberEpoch)
+    claim.isAdminClient = claim.generation < 0 && call.clientId.hasPrefix("adminclient-")
     // A restore may have lost the group. From version 9, Kafka answers GROUP_ID_NOT_FOUND, on which clients give up.
     let lost: KafkaErrorCode = call.version >= 9 ? .unknownMemberId : .illegalGeneration
     check(request.topics, of: request.groupId, call) { topics in

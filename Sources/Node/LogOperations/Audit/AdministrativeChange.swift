@@ -22,6 +22,16 @@ package struct AdministrativeChange: Sendable {
     action = String(method.split(separator: "/").last ?? "")
     (self.object, self.details) = (object, details)
   }
+
+  /// A reset of the offsets of a group of Kafka clients.
+  init(resetting group: String, to offsets: [KafkaOffset]) {
+    let maxNamed: Int = 64
+    var moves: [String] = offsets.prefix(maxNamed).map {
+      "\($0.log) to \($0.next.map { "\($0)" } ?? "none")"
+    }
+    if offsets.count > maxNamed { moves.append("and \(offsets.count - maxNamed) more") }
+    self.init("OffsetCommit", of: group, .text(moves.joined(separator: ", ")))
+  }
 }
 
 // These switches have no default, so that a new method does not compile until it has its place here.

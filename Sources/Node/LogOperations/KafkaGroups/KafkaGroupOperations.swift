@@ -28,10 +28,30 @@ package struct KafkaGroupOperations: Sendable {
       beat.heldTopics = held((beat.topics ?? []) + (beat.matched ?? []), by: caller)
       return try await request(.consumerHeartbeat(beat), in: name, as: claim, by: caller)
     }
+    var changes: [AdministrativeChange] = action.changes(of: name)
+    if case .commit(let offsets) = action, claim.generation < 0,
+      try await isReset(offsets, of: name, as: claim)
+    {
+      changes.append(AdministrativeChange(resetting: name, to: offsets))
+    }
     return try await core.changeReports.run(
-      action.changes(of: name), by: caller, isDone: Self.hasEffect
+      changes, by: caller, isDone: Self.hasEffect
     ) { (caller: Requester) async throws(OperationError) -> KafkaGroupOutcome in
       try await requestInPieces(action, in: name, as: claim, by: caller)
+    }
+  }
+
+  /// A tool resets offsets with the same request by which a consumer commits that assigns its partitions itself. But such a
+  /// consumer only moves forward, and its group has never had members.
+  private func isReset(_ offsets: [KafkaOffset], of name: String, as claim: KafkaMemberClaim)
+    async throws(OperationError) -> Bool
+  {
+    let view: KafkaGroupView = try await known()
+    if claim.isAdminClient || view.groups[name]?.hasConsumers == true { return true }
+    let cursorName: String = KafkaGroupName.cursorPrefix + name
+    return offsets.contains { offset in
+      let old: CursorState? = view.logs[offset.log].flatMap { view.cursors[cursorName, of: $0.id] }
+      return (offset.next ?? 0) < (old?.nextOffset ?? 0)
     }
   }
 

@@ -113,6 +113,7 @@ class Connection:
         if tls:
             self.socket = tls.wrap_socket(self.socket, server_hostname=host)
         self._sent, self._unanswered = 0, collections.deque()
+        self.client_id = "tests"
 
     def __enter__(self):
         return self
@@ -126,7 +127,7 @@ class Connection:
     def send(self, api, version=None, /, **fields):
         message = request(api, version, **fields)
         self._sent += 1
-        message.with_header(self._sent, "tests")
+        message.with_header(self._sent, self.client_id)
         self.socket.sendall(message.encode(header=True, framed=True))
         if message.expect_response():
             self._unanswered.append(message.header)
