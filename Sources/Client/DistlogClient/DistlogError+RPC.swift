@@ -47,6 +47,9 @@ extension DistlogError {
 
   var awaitsCredentials: Bool { isTokenExpired || awaitsPassword }
 
+  /// Whether the error no longer applies once a server has accepted the client.
+  var delaysLogin: Bool { awaitsCredentials || reason == .notReady }
+
   /// Whether the server ended the call because the access token has expired. A new call sends the renewed token.
   var isTokenExpired: Bool { reason == .tokenExpired }
 

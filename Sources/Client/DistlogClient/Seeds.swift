@@ -191,7 +191,7 @@ actor Seeds {
         guard let backoff = backoffs[address], backoff.until > .now else {
           backoffs[address] = nil
           hasAnswered = true
-          if refusal?.failure.awaitsCredentials == true { refusal = nil }
+          if refusal?.failure.delaysLogin == true { refusal = nil }
           return channel
         }
         leader = nil
@@ -206,6 +206,8 @@ actor Seeds {
         let mayRecover: Bool = try credentials.mayRecover(from: error)
         guard mayRecover || retries && (hasAnswered || isRetryable) else { throw error }
         failure = error
+        // The time may end while the server holds the next login.
+        if mayRecover, error.reason == .notReady { refusal = (error.notWritten, .now) }
         // There can be no new token before its source is read again.
         if error.isTokenExpired { wait = CurrentToken.maxAge }
       }

@@ -8,6 +8,8 @@ package final class SharedAnswer<Value: Sendable>: Sendable {
     var lastWaiter: UInt64 = 0
     /// Callers that wait for the next result.
     var waiters: [UInt64: CheckedContinuation<Value?, Never>] = [:]
+    /// Callers that wait for the result that is being computed.
+    var served: [UInt64: CheckedContinuation<Value?, Never>] = [:]
   }
 
   private let state = Mutex(State())
@@ -40,23 +42,25 @@ package final class SharedAnswer<Value: Sendable>: Sendable {
   }
 
   private func leave(_ waiter: UInt64) {
-    state.withLock { $0.waiters.removeValue(forKey: waiter) }?.resume(returning: nil)
+    state.withLock {
+      $0.waiters.removeValue(forKey: waiter) ?? $0.served.removeValue(forKey: waiter)
+    }?.resume(returning: nil)
   }
 
   private func answerAll(_ make: () async -> Value) async {
-    while let waiters = takeWaiters() {
+    while serveWaiters() {
       let value = await make()
-      for waiter in waiters.values { waiter.resume(returning: value) }
+      let served = state.withLock { exchange(&$0.served, with: [:]) }
+      for waiter in served.values { waiter.resume(returning: value) }
     }
   }
 
-  /// Returns the callers that get the next result. Nil if there are none, so that nothing needs to be computed.
-  private func takeWaiters() -> [UInt64: CheckedContinuation<Value?, Never>]? {
+  /// Chooses the callers that get the next result. Returns false if there are none, so that nothing needs to be computed.
+  private func serveWaiters() -> Bool {
     state.withLock { state in
       state.isBusy = !state.waiters.isEmpty
-      guard state.isBusy else { return nil }
-      defer { state.waiters = [:] }
-      return state.waiters
+      state.served = exchange(&state.waiters, with: [:])
+      return state.isBusy
     }
   }
 }

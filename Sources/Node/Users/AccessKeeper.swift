@@ -15,8 +15,10 @@ import Synchronization
 package final class AccessKeeper: AccessSource {
   /// Asks the leader for the committed revision. The response is an `AccessChanges` with only that.
   private static let revisionMethod: String = "/raft.v1.Raft/AccessRevision"
-  /// How long `catchUp` waits for a leader and its entries.
+  /// How long `nextCatchUp` waits for a leader and its entries.
   private static let longestCatchUp: Duration = .seconds(3)
+  /// How long a login waits for that. After 2 s, clients take a server for one that hangs.
+  private static let longestLoginWait: Duration = .milliseconds(1_500)
   /// Anybody can cause a question to the leader, with a wrong password.
   private static let questionInterval: Duration = .milliseconds(100)
   /// How often a follower looks whether it is behind: one that applies nothing still forwards its users' writes.
@@ -60,7 +62,7 @@ package final class AccessKeeper: AccessSource {
     let following = Task { await follow(runner) }
     let confirming = Task {
       while !Task.isCancelled {
-        if !gate.users.isConfirmed || revision > 0 && !runner.isLeader { _ = await catchUp() }
+        if !gate.users.isConfirmed || revision > 0 && !runner.isLeader { _ = await nextCatchUp() }
         if gate.users.isConfirmed { try? await Task.sleep(for: Self.checkInterval) }
       }
     }
@@ -75,7 +77,7 @@ package final class AccessKeeper: AccessSource {
     }
     for task in tasks { task.cancel() }
     for task in tasks { await task.value }
-    _ = await catchUp()
+    _ = await nextCatchUp()
   }
 
   // MARK: Following the replica
@@ -114,6 +116,10 @@ package final class AccessKeeper: AccessSource {
   // MARK: Catching up
 
   package func catchUp() async -> Bool {
+    await within(Self.longestLoginWait) { await self.nextCatchUp() }
+  }
+
+  private func nextCatchUp() async -> Bool {
     await catchUps.next { [self] in
       guard let runner = state.withLock({ $0.runner }) else { return false }
       try? await Task.sleep(until: state.withLock { $0.nextQuestion })

@@ -323,6 +323,21 @@ def a_password_is_printed_whenever_it_may_be_stored(cluster):
     equal([who(user="unsure", password=unsure), who(user="partly", password=partly)], ["user:unsure", "user:partly"])
 
 
+@check
+def a_user_waits_at_a_server_that_has_restarted_without_a_majority(cluster):
+    """The last check: it ends the cluster."""
+    file, login = create(cluster, "patient", "--read default")
+    for node in cluster.nodes:
+        node.kill()
+    alone = cluster.nodes[0].start()
+    with testclock.idle_time():
+        began = testclock.now()
+        error = run(f"consume {login} --timeout 5s", 75, "waits for a leader.*a majority", SERVERS=alone.address)
+        true(testclock.now() - began > 4 and "hangs" not in error, error)
+        error = raised(lambda: who(user="patient", password=file.read_text().strip(), servers=alone.address, timeout=4))
+        has(error, "waits for a leader")
+
+
 if __name__ == "__main__":
     checks.give_up_after(240)
     with servers.Workspace() as workspace:

@@ -81,6 +81,7 @@ class Cluster:
         self._token = ""  # the last one in the token file
         self._id = ""
         self._refusal: DistlogError | None = None  # of the password, during the latest survey
+        self._unready: DistlogError | None = None  # a NOT_READY since the latest list of the servers
         self._instance = ""  # tells apart copies that were restored with the same cluster id
         self._leader = ""  # empty: asked for before the next call
         self._last_leader = ""
@@ -190,6 +191,11 @@ class Cluster:
             failure.is_outcome_unknown = failure.is_outcome_unknown or is_in_doubt
             is_harmless = repeats and is_temporary(failure) or is_certain and not failure._is_final
             if not is_harmless or time.monotonic() + 0.1 > limit:
+                # The last attempt may be shorter than a server waits for its leader.
+                if self._unready and repeats and failure.reason == "DEADLINE_EXCEEDED":
+                    unready, self._unready = self._unready, None
+                    unready.is_outcome_unknown = failure.is_outcome_unknown
+                    raise unready
                 raise failure
             await self.runtime.sleep(0.05)
             if is_in_doubt and may_repeat and not await may_repeat():
@@ -259,9 +265,13 @@ class Cluster:
     async def _ask(self, server: str, timeout: float) -> Any:
         """A server's list of the servers; None if it gives none."""
         try:
-            return await self._attempt(server, GET_SERVERS, method(GET_SERVERS)[0](), timeout, timeout, self._question_pace)
-        except DistlogError:
+            answer = await self._attempt(server, GET_SERVERS, method(GET_SERVERS)[0](), timeout, timeout, self._question_pace)
+        except DistlogError as error:
+            if error.reason == "NOT_READY":
+                self._unready = error
             return None
+        self._unready = None
+        return answer
 
     async def _survey(self) -> dict[str, Any]:
         """Asks all given servers at once, which must be of one cluster. Returns their answers."""

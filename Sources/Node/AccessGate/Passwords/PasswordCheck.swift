@@ -168,7 +168,8 @@ extension Status {
     "the user name or the password is wrong", reason: .passwordInvalid)
 
   static let accessNotReady: Status = .init(
-    reason: .notReady, "this server has yet to get the latest users and access rules from a leader",
+    reason: .notReady,
+    "this server waits for a leader, to get the latest users and access rules: a majority of the servers must be up",
     retryAfter: .milliseconds(200))
 
   static let tooManyLogins: Status = .init(

@@ -7,7 +7,7 @@ import Synchronization
 
 /// The cluster, as the origin of a server's users and stored rules.
 package protocol AccessSource: AnyObject, Sendable {
-  /// Puts all changes in force that were committed before the call. Returns false if that fails within a few seconds.
+  /// Puts all changes in force that were committed before the call. Returns false unless that succeeds before a client would give up.
   func catchUp() async -> Bool
   /// Waits until a revision is in force on all servers. Returns the names of those that do not confirm it in time; nil
   /// if this one stops.

@@ -46,6 +46,15 @@ import Testing
     #expect(maker.count == 2)
   }
 
+  @Test func `a cancelled caller does not wait for the answer that is being computed`() async {
+    let maker = Maker()
+    let first = maker.ask()
+    await maker.settle(waiting: 0)
+    first.cancel()
+    #expect(await first.value == nil)
+    maker.letOneGo()
+  }
+
   @Test func `no answer is computed for cancelled callers`() async {
     let maker = Maker()
     let first = maker.ask()
