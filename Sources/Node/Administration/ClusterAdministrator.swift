@@ -149,6 +149,7 @@ package struct ClusterAdministrator: ClusterOperations {
     _ status: RaftStatus, _ reports: [NodeID: (report: ServerReport, took: Duration)]
   ) -> [ReplicaStatus] {
     let leader = status.leader.flatMap { reports[$0]?.report }
+    let fitness: [NodeID: Fitness] = runner.fitness(from: reports.mapValues { $0.report })
     return status.members.compactMap { member in
       guard let (report, took) = reports[member.id] else { return nil }
       var replica = ReplicaStatus()
@@ -166,7 +167,7 @@ package struct ClusterAdministrator: ClusterOperations {
       replica.logs = report.logs
       replica.records = report.records
       replica.mayBeIncomplete = report.mayBeIncomplete
-      replica.unfit = Fitness(bits: report.conditions).obstacle(to: .acknowledge)?.text ?? ""
+      replica.unfit = fitness[member.id]?.obstacle(to: .acknowledge)?.text ?? ""
       replica.lastContactMs = UInt64(clamping: took.inNanoseconds) / 1_000_000
       if let leader {
         replica.lagRecords = leader.endOffset - min(leader.endOffset, report.endOffset)
@@ -365,16 +366,19 @@ package struct ClusterAdministrator: ClusterOperations {
           reason: .serverUnreachable, "\(request.toID) is down: choose another server",
           metadata: [("id", request.toID)])
       }
-      if let obstacle = await runner.obstacle(of: member.id, to: .lead, patience: .seconds(1)) {
+      if let obstacle = await obstacleToLeading(of: member.id) {
         return leaderRefusal()
           ?? OperationError(
             reason: .transferFailed,
-            "\(request.toID) \(obstacle.text): wait for `cluster health`, or choose another server",
+            "\(request.toID) \(obstacle): wait for `cluster health`, or choose another server",
             metadata: [("id", request.toID)])
       }
       target = member.id
-    } else {
+    } else if members.count(where: { !$0.isLearner }) > 1 {
       await runner.awaitSuccessor(within: .seconds(1))
+      guard await runner.testSuccessor(nil, within: .seconds(2)) else {
+        return leaderRefusal() ?? Self.notTransferred("no other voter is fit to lead")
+      }
     }
     if let refusal = await runner.transferLeadership(to: target, within: .seconds(2), by: rights) {
       return OperationError(.caller(refusal))
@@ -385,9 +389,22 @@ package struct ClusterAdministrator: ClusterOperations {
         reason: .transferFailed, "there is no other voter: add servers first"
       )
     }
-    return OperationError(
-      reason: .transferFailed, as: .unavailable,
-      "leadership was not transferred: no other voter took over in time", retryAfter: .seconds(1))
+    return Self.notTransferred("no other voter took over in time")
+  }
+
+  private static func notTransferred(_ why: String) -> OperationError {
+    OperationError(
+      reason: .transferFailed, as: .unavailable, "leadership was not transferred: \(why)",
+      retryAfter: .seconds(1))
+  }
+
+  /// Why a voter should not lead, as in `Fitness.Condition.text`; nil if it may.
+  private func obstacleToLeading(of node: NodeID) async -> String? {
+    if let known = await runner.obstacle(of: node, to: .lead, patience: .seconds(1)) {
+      return known.text
+    }
+    if await runner.testSuccessor(node, within: .seconds(2)) { return nil }
+    return await runner.obstacle(of: node, to: .lead, patience: .zero)?.text ?? "stores no entries"
   }
 
   func leaderRefusal() -> OperationError? {

@@ -1,4 +1,5 @@
 import ClusterProtocol
+import NIOCore
 import ReplicaAccess
 import ReplicaRunner
 import Observability
@@ -28,15 +29,19 @@ final class StopHold: Sendable {
     upTo limit: Duration, _ runner: ReplicaRunner, _ alarms: OutsideAlarms, _ progress: StopProgress
   ) async {
     let began: ContinuousClock.Instant = .now
-    var committed: (index: UInt64, at: ContinuousClock.Instant) = (runner.status.commitIndex, began)
+    var required: (index: UInt64, at: ContinuousClock.Instant)?
     while began.duration(to: .now) < limit {
       progress.noteHeld()
       defer { progress.noteHeld() }
-      var obstacle: String? = await Self.obstacle(runner, committed: committed.index)
+      if required.map({ $0.at.duration(to: .now) > Self.maxLag }) ?? true {
+        required = (await Self.recentIndex(runner), .now)
+      }
+      let index: UInt64 = required?.index ?? 0
+      var obstacle: String? = await Self.obstacle(runner, requiring: index)
       if obstacle == nil {
         // Of two servers that decide at the same time, at least one sees the other's decision in its second look.
         isLeaving.store(true, ordering: .sequentiallyConsistent)
-        obstacle = await Self.obstacle(runner, committed: committed.index)
+        obstacle = await Self.obstacle(runner, requiring: index)
       }
       guard let obstacle else { return }
       isLeaving.store(false, ordering: .sequentiallyConsistent)
@@ -45,16 +50,22 @@ final class StopHold: Sendable {
           "this server waits to stop, because the others would have no majority: \(obstacle)"
         alarms.replace(.stop, with: [ServerAlarm(Self.alarm, message)])
       }
-      if committed.at.duration(to: .now) > Self.maxLag {
-        committed = (runner.status.commitIndex, .now)
-      }
       // At random, so that those two do not meet again.
       try? await Task.sleep(for: .milliseconds(Int.random(in: 100...600)))
     }
   }
 
+  /// The entry that a voter must have applied to count. It is a new one, because an idle server does not know that its disk hangs.
+  private static func recentIndex(_ runner: ReplicaRunner) async -> UInt64 {
+    guard runner.fitness.allows(.campaign), runner.status.members.count > 1,
+      let index = await runner.testEntry(within: .seconds(1))
+    else { return runner.status.commitIndex }
+    await runner.wait(within: .milliseconds(200)) { $0.appliedIndex >= index }
+    return index
+  }
+
   /// Why the cluster needs this server; nil if it does not.
-  private static func obstacle(_ runner: ReplicaRunner, committed: UInt64) async -> String? {
+  private static func obstacle(_ runner: ReplicaRunner, requiring index: UInt64) async -> String? {
     let members: [Member] = runner.status.members
     let voters: [Member] = members.filter { !$0.isLearner }
     guard voters.contains(where: { $0.id == runner.id }), runner.fitness.allows(.campaign) else {
@@ -63,10 +74,12 @@ final class StopHold: Sendable {
     let others: [Member] = members.filter { $0.id != runner.id && $0.isOrBecomesVoter }
     let reports: [NodeID: ServerReport] = await reports(of: others, runner)
     let (status, majority): (RaftStatus, Int) = (runner.status, voters.count / 2 + 1)
+    let fitness: [NodeID: Fitness] = runner.fitness(from: reports)
     let problems: [String] = others.compactMap { member in
-      problem(of: reports[member.id], term: status.term, committed: committed).map {
-        "\(member.name) \($0)"
-      }
+      let why: String? =
+        fitness[member.id]?.obstacle(to: .acknowledge)?.text
+        ?? problem(of: reports[member.id], term: status.term, requiring: index)
+      return why.map { "\(member.name) \($0)" }
     }
     guard others.count - problems.count < majority else { return nil }
     let running: Int = 1 + voters.count { reports[$0.id] != nil }
@@ -78,16 +91,14 @@ final class StopHold: Sendable {
     return problems.isEmpty ? "the cluster has only two voters" : problems.joined(separator: ", ")
   }
 
-  /// Why a server does not count for a majority; nil if it does.
-  private static func problem(of report: ServerReport?, term: UInt64, committed: UInt64) -> String?
+  /// Why a server that is not known to be unfit does not count for a majority; nil if it does.
+  private static func problem(of report: ServerReport?, term: UInt64, requiring index: UInt64)
+    -> String?
   {
     guard let report else { return "does not answer" }
-    if let obstacle = Fitness(bits: report.conditions).obstacle(to: .acknowledge) {
-      return obstacle.text
-    }
     guard report.state != "learner" else { return "has no vote yet" }
     let follows: Bool = ["leader", "follower"].contains(report.state) && report.term == term
-    return follows && report.appliedIndex >= committed ? nil : Fitness.Condition.catchingUp.text
+    return follows && report.appliedIndex >= index ? nil : Fitness.Condition.catchingUp.text
   }
 
   private static func reports(of members: [Member], _ runner: ReplicaRunner) async

@@ -124,7 +124,8 @@ extension ReplicaRunner {
     report.namedRecords = logs.named.recordsEver &+ 1
     report.logs = UInt64(logs.named.count) + 1
     report.records = logs.named.records &+ UInt64(available.count)
-    (report.conditions, report.mayBeIncomplete) = (fitness.bits, fitness.has(.incomplete))
+    report.conditions = fitness.without(.full).bits
+    report.mayBeIncomplete = fitness.has(.incomplete)
     report.newestLogTime = log.tail.lastLogTime
     let space = DiskSpace(replica.disk.engine.folder)
     // As for storage.low and storage.full, the reserve counts as free.

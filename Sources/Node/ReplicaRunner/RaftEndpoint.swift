@@ -175,6 +175,7 @@ package final class RaftEndpoint: Sendable {
   {
     switch call.method {
     case ReplicaRunner.repeatDeletionsMethod: return runner.repeatDeletions(call.request)
+    case ReplicaRunner.testEntryMethod: return await runner.appendTestEntryForOtherServer()
     case BucketRunner.saveMethod: return await runner.saveForOtherServer()
     case BucketRunner.suspectMethod:
       runner.bucket?.suspect(String(decoding: call.request, as: UTF8.self))

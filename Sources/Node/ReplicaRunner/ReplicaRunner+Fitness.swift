@@ -1,3 +1,6 @@
+package import ClusterProtocol
+import GRPCWire
+import Protobuf
 import ReplicaAccess
 package import Replication
 package import NIOCore
@@ -5,8 +8,15 @@ package import Raft
 
 /// Asks the replica what the servers are fit for.
 extension ReplicaRunner {
+  /// The method of a `ForwardedCall` for `testEntry`. Its response is a `ServerReport` with only `lastIndex`.
+  static let testEntryMethod: String = "/raft.v1.Raft/TestEntry"
+
   /// As in `Replica`; the first step of a stop. A leader that hands over waits for its successor, but not longer than `limit`.
   package func retire(within limit: TimeAmount) async {
+    let choices: Int = await onLoop { [self] in
+      status.reachable.count(where: replica.core.mayLead)
+    }
+    if choices > 1 { _ = await testSuccessor(nil, within: Duration(limit) / 2) }
     let handsOver: Bool = await onLoop { [self] in
       step { replica.retire(at: $0) }
       if !isStopping { publish() }
@@ -30,6 +40,50 @@ extension ReplicaRunner {
     }
   }
 
+  /// Whether `node`, or else the successor that a transfer would choose, passes a `WriteTest`. True if no write is at stake.
+  package func testSuccessor(_ node: NodeID?, within limit: Duration) async -> Bool {
+    guard let test = await beginTestIfStoring() else { return true }
+    let isApproved: @Sendable () -> Bool = { [self] in
+      (node ?? replica.core.successor).map { test.approves(successor: $0, replica.core) } ?? false
+    }
+    await poll(for: limit) { [self] in isApproved() || replica.core.successor == nil }
+    return await onLoop(isApproved)
+  }
+
+  /// Has the leader append an empty entry, which a server whose disk hangs never applies. Returns its index; nil if no
+  /// write is at stake, or the leader is of an earlier version or does not answer within `limit`.
+  package func testEntry(within limit: Duration) async -> UInt64? {
+    if isLeader { return await beginTestIfStoring()?.index }
+    let call = Task { await askLeader(ForwardedCall(Self.testEntryMethod, [], by: "")) }
+    let timer = Task {
+      try await Task.sleep(for: limit)
+      call.cancel()
+    }
+    defer { timer.cancel() }
+    guard case .success(let answer)? = await call.value,
+      let index = try? ServerReport(serialized: answer).lastIndex, index > 0
+    else { return nil }
+    return index
+  }
+
+  func appendTestEntryForOtherServer() async -> Result<ForwardedResponse, Status> {
+    var answer = ServerReport()
+    answer.lastIndex = await beginTestIfStoring()?.index ?? 0
+    return .success(ForwardedResponse(answer.serialized()))
+  }
+
+  /// The fitness of the servers that have sent `reports`, and of this one. Any server can ask this.
+  package func fitness(from reports: [NodeID: ServerReport]) -> [NodeID: Fitness] {
+    var all: [NodeID: Fitness] = reports.mapValues { report in
+      Fitness(bits: report.conditions)
+        .with(.full, if: report.alarms.contains { $0.kind == AlarmKind.diskFull })
+    }
+    all[id] = all[id] ?? fitness
+    let voters: [Fitness] = status.members.filter { !$0.isLearner }
+      .map { all[$0.id] ?? Fitness().with(.silent) }
+    return all.mapValues { $0.counted(among: voters) }
+  }
+
   /// On the leader: the followers whose disks hang or have failed. Call on the event loop.
   var sickFollowers: Set<NodeID> {
     guard replica.core.role == .leader else { return [] }
@@ -41,13 +95,7 @@ extension ReplicaRunner {
 
   /// Those of `nodes` that pass a `WriteTest`.
   package func storing(among nodes: Set<NodeID>) async throws(CommandRefusal) -> Set<NodeID> {
-    let begun: Result<WriteTest, CommandRefusal> = await onLoop { [self] in
-      guard !isStopping else { return .failure(.raft(.notLeader(nil))) }
-      let (test, effects) = replica.beginWriteTest(at: Self.now())
-      step { _ in effects }
-      return test
-    }
-    let test: WriteTest = try begun.get()
+    let test: WriteTest = try await onLoop { [self] in beginWriteTest() }.get()
     while await pause() {
       let passed: Set<NodeID>? = await onLoop { [self] in
         isStopping ? [] : replica.result(of: test, among: nodes, at: Self.now())
@@ -55,6 +103,18 @@ extension ReplicaRunner {
       if let passed { return passed }
     }
     return []
+  }
+
+  private func beginWriteTest() -> Result<WriteTest, CommandRefusal> {
+    guard !isStopping else { return .failure(.raft(.notLeader(nil))) }
+    let (test, effects) = replica.beginWriteTest(at: Self.now())
+    step { _ in effects }
+    return test
+  }
+
+  /// Full disks may be unable to take even an empty entry, which would hold up a transfer.
+  private func beginTestIfStoring() async -> WriteTest? {
+    await onLoop { [self] in replica.core.storesRecords ? try? beginWriteTest().get() : nil }
   }
 
   private func poll(for limit: Duration, until isDone: @escaping @Sendable () -> Bool) async {

@@ -267,7 +267,7 @@ package final class Replica<D: Disk> {
       let packet = Packet(
         message, clock: clock.stamp(for: message, voters: core.membership.voters, at: now),
         featureLevel: level,
-        fitness: message.isHeartbeatResponse ? fitness : .init(),
+        fitness: message.isHeartbeatResponse ? fitness.without(.full) : .init(),
         space: message.hasSpaceReport ? spaceReport : nil)
       effects.append(.send(packet, to: node))
     case .saveHardState(let state): diskQueue.add(.save(state))
@@ -281,7 +281,7 @@ package final class Replica<D: Disk> {
     case .commit(let index): apply(through: index)
     case .roleChanged:
       upgrade.roleChanged()
-      space.roleChanged()
+      space.roleChanged(at: now)
       pace?.roleChanged()
       promotion.roleChanged()
       maintenance.stopCompaction()

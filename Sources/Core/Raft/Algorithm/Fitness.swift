@@ -1,7 +1,9 @@
 /// What is wrong with a server, and so what it is fit for (rule 60). Each decision about a server asks `obstacle`.
 package struct Fitness: Equatable, Sendable {
   package enum Duty: Sendable {
-    /// To count in a majority, when a voter is removed or added.
+    /// To store new records now.
+    case storeRecords
+    /// To count in a majority, when a voter is removed, added or stopped.
     case acknowledge
     /// To be chosen as the next leader.
     case lead
@@ -29,18 +31,20 @@ package struct Fitness: Equatable, Sendable {
     case catchingUp = 7
     /// Its log may have lost its end (rule 32).
     case inDoubt = 8
-    /// It has no room for records, and a majority has.
+    /// It has no free space for records. Servers derive this from each other's space reports and alarms, which earlier
+    /// versions send too. The bit is never sent, because those versions do not know `counted`.
     case full = 9
 
     package func prevents(_ duty: Duty) -> Bool {
       switch self {
       case .notMember: true
-      case .diskFailed, .diskHangs, .stopping: duty != .serveReads
+      case .diskFailed, .diskHangs: duty != .serveReads
+      case .stopping: duty != .serveReads && duty != .storeRecords
       case .stale: duty == .serveReads || duty == .takeClients
-      case .silent, .incomplete: duty == .acknowledge || duty == .lead
-      case .catchingUp: duty != .serveReads && duty != .campaign
+      case .silent, .full: duty == .storeRecords || duty == .acknowledge || duty == .lead
+      case .incomplete: duty == .acknowledge || duty == .lead
+      case .catchingUp: duty == .acknowledge || duty == .lead || duty == .takeClients
       case .inDoubt: duty == .lead
-      case .full: duty == .acknowledge
       }
     }
 
@@ -82,4 +86,14 @@ package struct Fitness: Equatable, Sendable {
   }
 
   package func allows(_ duty: Duty) -> Bool { obstacle(to: duty) == nil }
+
+  /// The fitness by which decisions go. A full disk counts only while a majority stores records: otherwise no write is
+  /// at stake, and the cluster must still be able to replace and restart its servers.
+  package func counted(among voters: @autoclosure () -> [Fitness]) -> Fitness {
+    has(.full) && !Self.majorityStoresRecords(voters()) ? without(.full) : self
+  }
+
+  static func majorityStoresRecords(_ voters: [Fitness]) -> Bool {
+    voters.count { $0.allows(.storeRecords) } > voters.count / 2
+  }
 }

@@ -9,24 +9,41 @@ extension RaftCore {
 
   package var fitness: Fitness {
     Fitness().with(.diskFailed, if: isFenced).with(.diskHangs, if: isStalled)
-      .with(.stopping, if: isStopping).with(.inDoubt, if: isInDoubt)
+      .with(.stopping, if: isStopping).with(.inDoubt, if: isInDoubt).with(.full, if: isFull)
   }
 
   /// On the leader: what a follower has reported, and what its responses show.
   package func fitness(of node: NodeID) -> Fitness {
     guard let place = place(of: node) else { return Fitness().with(.notMember) }
-    let isSilent: Bool =
-      progress[place].round == 0
-      || now.since(progress[place].lastResponse) >= settings.electionTimeout.lowerBound
     let getsSnapshot: Bool =
       progress[place].state == .receivingSnapshot && !Mutant.incompleteCountsAsUp.isOn
-    return progress[place].reported.with(.silent, if: isSilent).with(.catchingUp, if: getsSnapshot)
+    return counted(assumedFitness(of: progress[place]))
+      .with(.silent, if: progress[place].round == 0).with(.catchingUp, if: getsSnapshot)
   }
 
-  /// Whether a follower is fit, and lags so little that commits would not have to wait for it as a voter.
+  /// On the leader, as in `Fitness.counted`.
+  package func counted(_ fitness: Fitness) -> Fitness { fitness.counted(among: voterFitness) }
+
+  /// On the leader: whether it and a majority can store records now.
+  package var storesRecords: Bool { !isFull && Fitness.majorityStoresRecords(voterFitness) }
+
+  private var voterFitness: [Fitness] {
+    membership.voters.map { voter in
+      place(of: voter).map { assumedFitness(of: progress[$0]) } ?? fitness
+    }
+  }
+
+  /// A new leader assumes for one election timeout that a follower is fit.
+  private func assumedFitness(of follower: Progress) -> Fitness {
+    follower.reported.with(
+      .silent, if: now.since(follower.lastResponse) >= settings.electionTimeout.lowerBound)
+  }
+
+  /// Whether a follower is fit apart from its free space, and lags so little that commits would not have to wait for it as a voter.
   package func hasCaughtUp(_ node: NodeID) -> Bool {
     guard let place = place(of: node) else { return false }
-    return fitness(of: node).allows(.acknowledge) && progress[place].state == .replicating
+    return fitness(of: node).without(.full).allows(.acknowledge)
+      && progress[place].state == .replicating
       && progress[place].match >= membershipIndex
       && progress[place].match + Self.smallLag >= log.lastIndex
   }
@@ -59,9 +76,13 @@ extension RaftCore {
     membership.isVoter(node) && fitness(of: node).allows(.lead)
   }
 
-  /// The fit voter with the most entries.
-  package var successor: NodeID? {
-    progress.filter { mayLead($0.node) }.max { $0.match < $1.match }?.node
+  /// The fit voter with the most entries. One with free space comes first.
+  package var successor: NodeID? { successor(having: 0) }
+
+  private func successor(having index: UInt64) -> NodeID? {
+    let fit: [Progress] = progress.filter { mayLead($0.node) && $0.match >= index }
+    let withSpace: [Progress] = fit.filter { !$0.reported.has(.full) }
+    return (withSpace.isEmpty ? fit : withSpace).max { $0.match < $1.match }?.node
   }
 
   func beginTransfer(to node: NodeID) {
@@ -95,7 +116,7 @@ extension RaftCore {
 
   /// Sends TimeoutNow at once. For a leader that must step down.
   func transferImmediately() {
-    guard let successor, match(of: successor) >= commit else { return }
+    guard let successor = successor(having: commit) else { return }
     send(.timeoutNow(term: hard.term), to: successor)
   }
 

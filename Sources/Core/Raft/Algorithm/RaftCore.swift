@@ -109,6 +109,8 @@ package final class RaftCore {
   var forwardedReads = ForwardedReads()
   /// For the next acknowledgements, as in `AppendResponse`. A linearizable read clears it.
   package var waivesNotice: Bool = false
+  /// Whether this server has no free space for records.
+  package var isFull: Bool = false
 
   // State of the leader.
   var progress: [Progress] = []

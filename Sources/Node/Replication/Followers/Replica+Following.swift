@@ -25,7 +25,8 @@ extension Replica {
         pace.stored(through: core.match(of: node), on: node, at: self.now)
       }
       if packet.message.isHeartbeatResponse {
-        perform(core.handle(.reported(packet.fitness, by: node), at: now))
+        let reported: Fitness = packet.fitness.with(.full, if: packet.space?.room.records == 0)
+        perform(core.handle(.reported(reported, by: node), at: now))
       } else if case .heartbeat = packet.message {
         diskQueue.heardLeader()
         if core.leader == node { clock.follow(packet.clock, at: now) }

@@ -14,10 +14,8 @@ extension Replica {
 
   /// On the leader, for any member.
   package func fitness(of node: NodeID) -> Fitness {
-    let isOwn: Bool = node == id
-    let known: Fitness =
-      !isOwn ? core.fitness(of: node) : Mutant.incompleteCountsAsUp.isOn ? .init() : fitness
-    return known.with(.full, if: !isOwn && space.cluster.isFull(node) && admits(records: 0))
+    guard node == id else { return core.fitness(of: node) }
+    return Mutant.incompleteCountsAsUp.isOn ? .init() : core.counted(fitness)
   }
 
   /// Call when the server's stop begins. From then on it does not lead, if another server can.

@@ -1,4 +1,4 @@
-import Raft
+package import Raft
 
 /// Finds the members that store entries now: the leader appends an empty entry, and waits for it and for a heartbeat.
 /// Reports alone are too old for a change of voters: a server may have crashed since, and an idle one does not know that its
@@ -7,8 +7,14 @@ package struct WriteTest: Sendable {
   let term: UInt64
   /// The last heartbeat round before the test.
   let round: UInt64
-  let index: UInt64
+  package let index: UInt64
   let began: Instant
+
+  /// Whether `node` has passed, and is fit to lead.
+  package func approves(successor node: NodeID, _ core: RaftCore) -> Bool {
+    core.mayLead(node)
+      && core.followers.contains { $0.node == node && $0.round > round && $0.match >= index }
+  }
 
   /// Those of `nodes` that have passed; nil while one of them, or the leader itself, still may.
   func result(

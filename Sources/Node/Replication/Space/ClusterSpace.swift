@@ -49,6 +49,9 @@ struct ClusterSpace {
 
   private var peers: [Peer] = []
   private var quorum = 1
+  private var voters: Int = 1
+  /// When this server's role changed, while the first reports may still be on their way.
+  private var newSince: Instant?
   /// The smallest of all members.
   private(set) var window = Room.unlimited.records
   /// Since when a majority of the voters is exhausted; nil if none is.
@@ -67,12 +70,19 @@ struct ClusterSpace {
     peers.removeAll { now.since($0.heard) > timeout || !membership.contains($0.node) }
     for place in peers.indices { peers[place].isVoter = membership.isVoter(peers[place].node) }
     quorum = membership.quorum
+    voters = membership.voters.count
+    if let newSince, now.since(newSince) > timeout { self.newSince = nil }
     window = peers.reduce(Room.unlimited.records) { $1.isVoter ? min($0, $1.report.window) : $0 }
     let exhausted = peers.count { $0.isVoter && $0.report.isExhausted } + (isExhausted ? 1 : 0)
     exhaustedSince = exhausted >= quorum ? exhaustedSince ?? now : nil
   }
 
   mutating func restartExhaustion() { exhaustedSince = nil }
+
+  mutating func roleChanged(at now: Instant) {
+    restartExhaustion()
+    newSince = now
+  }
 
   private func room(_ peer: Peer, _ appended: UInt64) -> Room {
     peer.report.room.less(appended - min(appended, peer.appended))
@@ -85,7 +95,9 @@ struct ClusterSpace {
       responding += 1
       if fits(room(peer, appended)) { fitting += 1 }
     }
-    return fitting >= quorum || responding < quorum
+    // A full voter may be the first to answer a new leader. Writes then wait for the others, by `needsLaggingVoter`.
+    let awaited: Int = newSince == nil ? 0 : max(0, voters - responding)
+    return fitting + awaited >= quorum || responding < quorum
   }
 
   /// Whether a commit would have to wait for a voter that lags, or use one for which `fits` is false. The room of the first
@@ -100,10 +112,6 @@ struct ClusterSpace {
   /// For commands, as reported.
   func room(of node: NodeID) -> UInt64 {
     peers.first { $0.node == node }?.report.room.commands ?? .max
-  }
-
-  func isFull(_ node: NodeID) -> Bool {
-    peers.contains { $0.node == node && $0.report.room.records == 0 }
   }
 
   var leastRoom: UInt64 { peers.reduce(UInt64.max) { min($0, $1.report.room.records) } }

@@ -125,6 +125,7 @@ extension Replica {
 
   /// Called at the end of each turn.
   func checkSpace() {
+    core.isFull = room.records == 0
     if diskQueue.isBlocked { dropNeedlessWrites() }
     // Cleaning comes first: it needs the reserve for this server's own state.
     if case let index = ahead.index, index != space.plannedAhead,

@@ -87,9 +87,9 @@ final class SpaceControl {
   /// Whether this disk or that of a follower is low on space, by this server's thresholds.
   var isLowAnywhere: Bool { min(budget.room.records, cluster.leastRoom) <= budget.lowRoom }
 
-  func roleChanged() {
+  func roleChanged(at now: Instant) {
     otherDefaults = []
-    cluster.restartExhaustion()
+    cluster.roleChanged(at: now)
   }
 
   /// Whether an entry that may use the reserve of a full follower has waited long for a commit.

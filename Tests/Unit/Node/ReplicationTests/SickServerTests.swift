@@ -38,6 +38,33 @@ import Testing
     #expect(group[leader].fitness(of: id(others[0])).obstacle(to: .acknowledge) == .diskHangs)
   }
 
+  private func fill(_ numbers: [Int]) {
+    for number in 1...3 { group.limit(number, room: numbers.contains(number) ? -1 : 1 << 20) }
+    group.run(milliseconds: 200)
+  }
+
+  @Test(arguments: [0, 1], [false, true])
+  func `rule 60: a full follower is not chosen to lead`(_ full: Int, _ isStopping: Bool) {
+    fill([others[full]])
+    #expect(group[others[full]].fitness.has(.full))
+    group.carryOut(leader, group[leader].transferLeadership(to: id(others[full]), at: group.now))
+    #expect(!group[leader].core.isHandingOver)
+    group.carryOut(
+      leader,
+      isStopping
+        ? group[leader].retire(at: group.now)
+        : group[leader].transferLeadership(to: nil, at: group.now))
+    group.deliver()
+    #expect(group.leader == others[1 - full])
+  }
+
+  @Test func `rule 60: full disks prevent nothing while no majority stores records`() {
+    fill([others[0]])
+    fill([leader, others[0]])
+    for number in 1...3 { #expect(group[leader].fitness(of: id(number)) == Fitness()) }
+    #expect(group[leader].core.successor == id(others[1]))
+  }
+
   @Test func `rule 23: a committed append is done, although the leader's own write fails`() throws {
     group.ownWriteGrace = 1_000_000_000
     for number in 1...3 {
