@@ -150,7 +150,7 @@ let node: [Target] = [
   layer(
     "Node", "Observability",
     uses: "Metrics", "JSON", "Raft", "ClusterProtocol", "LogAPI", "CommitLog", "Serving", "RPC",
-    "LogState", "Maintenance", "Replication", "ReplicaAccess", "ReplicaRunner",
+    "LogState", "Maintenance", "Replication", "ReplicaAccess", "ReplicaRunner", "LogOperations",
     products: nio + logging),
   layer(
     "Node", "APIDescription",

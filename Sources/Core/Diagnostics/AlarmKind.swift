@@ -4,7 +4,7 @@ package enum AlarmKind: CaseIterable, Sendable {
   case slowServer, slowDisk, storageFailed, commitStalled, corruption, incomplete, lossInDoubt
   case stopHeld, newDataFolder, otherCluster, clusterSplit, oldVersion, clock
   case bucketBehind, bucketNotOwned, bucketDamaged, groupBlocked, groupFailing
-  case queueFull, idWindowShrunk
+  case queueFull, queueUnreadable, idWindowShrunk
   case certificateExpires, crlExpires, crlOutdated, rulesDiffer, rulesIneffective
   case retentionDiffers, reloadFailed
 
@@ -114,6 +114,9 @@ package enum AlarmKind: CaseIterable, Sendable {
     case .queueFull: Row("QUEUE_FULL", .application,
       "A queue, or all together, have nine tenths of their limit of unfinished jobs. At the limit, producers are refused.",
       "[Add workers, or raise the limit](operations.md#a-queue-is-full).")
+    case .queueUnreadable: Row("QUEUE_UNREADABLE", .problem,
+      "The leader cannot read some of the named queue's jobs, as when they are evicted and the bucket is down. Those jobs wait, and so do new ones with an id.",
+      "Remove the cause that the alarm names. For a bucket, see `bucket status`.")
     case .idWindowShrunk: Row("ID_WINDOW_SHRUNK", .warning,
       "A queue has too many ids, and forgets them before their window ends. A late repeat of a job can run again.",
       "Shorten the id window with `queue set`, or give ids only to jobs that need one.")

@@ -22,15 +22,22 @@ package struct RecordPlace: Equatable, Sendable {
 
 /// A job that waits for its time, or for a worker.
 package struct WaitingJob: Equatable, Sendable {
+  package enum Kind: Sendable {
+    /// `due` is only the time of the write. The job is due even if the clock has gone back since.
+    case immediate
+    case delayed
+    /// `due` is from the job's note.
+    case retry
+  }
+
   /// In nanoseconds since 1970, by the cluster's time.
   package var due: UInt64
   package var id: JobID
   package var place: RecordPlace
-  /// Whether `due` is only the time of the write. Such a job is due even if the clock has gone back since.
-  package var isImmediate: Bool
+  package var kind: Kind
 
-  package init(_ place: RecordPlace, id: JobID, due: UInt64, isImmediate: Bool) {
-    (self.place, self.id, self.due, self.isImmediate) = (place, id, due, isImmediate)
+  package init(_ place: RecordPlace, id: JobID, due: UInt64, kind: Kind) {
+    (self.place, self.id, self.due, self.kind) = (place, id, due, kind)
   }
 }
 

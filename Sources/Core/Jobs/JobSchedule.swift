@@ -6,8 +6,9 @@ package struct JobSchedule: Sendable {
   private var plain: ArraySlice<WaitingJob> = []
   /// The jobs with an id that are due at once, by offset.
   private var identified = ChunkedList<WaitingJob>()
-  private var timed = JobHeap()
-  private var backlog = JobBacklog()
+  private var delayed = TimedJobs()
+  /// The jobs that have a note. On a full disk they go on while the others wait.
+  private var retries = TimedJobs()
   /// The due times of the timed jobs that are gone, by offset.
   private var withdrawn: [UInt64: UInt64] = [:]
 
@@ -18,61 +19,55 @@ package struct JobSchedule: Sendable {
 
   /// When `first` or `sortBacklog` must be called again, if that is after `time`.
   package func nextDue(after time: UInt64) -> UInt64? {
-    if let job = backlog.first, job.due > time { return time + 1 }
-    return timed.first.flatMap { $0.due > time ? $0.due : nil }
+    let next: UInt64 = min(delayed.nextDue(after: time), retries.nextDue(after: time))
+    return next < .max ? next : nil
   }
 
   package mutating func addPlain(_ jobs: [WaitingJob]) { plain = (Array(plain) + jobs)[...] }
 
   package mutating func add(_ job: WaitingJob) {
-    if job.isImmediate { identified.append(job) } else { timed.add(job) }
+    switch job.kind {
+    case .immediate: identified.append(job)
+    case .delayed: delayed.add(job)
+    case .retry: retries.add(job)
+    }
   }
 
-  /// Moves `step` timed jobs to the backlog, if so many are due. Returns whether it has.
+  /// Moves `step` timed jobs to a backlog, if so many are due. Returns whether it has.
   package mutating func sortBacklog(at time: UInt64, step: Int) -> Bool {
-    for _ in 0..<step {
-      // After the clock has gone back, such a job would hide due ones.
-      guard let job = backlog.first, job.due > time else { break }
-      backlog.removeFirst()
-      timed.add(job)
-    }
-    guard timed.count >= step, timed.dueCount(at: time, upTo: step) == step else { return false }
-    backlog.add((0..<step).compactMap { _ in timed.removeDue(at: time) })
-    return true
+    delayed.sortBacklog(at: time, step: step) || retries.sortBacklog(at: time, step: step)
   }
 
   /// The job that `removeFirst` removes; nil if none is due.
-  package func first(at time: UInt64) -> WaitingJob? {
+  package func first(at time: UInt64, onlyRetries: Bool = false) -> WaitingJob? {
+    guard !onlyRetries else { return retries.first(at: time, or: nil) }
     var first: WaitingJob? = plain.first
     if let job = identified.first, first.map(job.precedes) != false { first = job }
-    if let job = backlog.first, job.due <= time, first.map(job.precedes) != false { first = job }
-    if let job = timed.first, job.due <= time, first.map(job.precedes) != false { first = job }
-    return first
+    return retries.first(at: time, or: delayed.first(at: time, or: first))
   }
 
   /// - Parameter job: from `first`.
   package mutating func removeFirst(_ job: WaitingJob) {
-    guard !job.isImmediate else {
-      return job.id == .missing ? plain.removeFirst(1) : identified.removeFirst()
+    switch job.kind {
+    case .immediate: return job.id == .missing ? plain.removeFirst(1) : identified.removeFirst()
+    case .delayed: delayed.removeFirst(job)
+    case .retry: retries.removeFirst(job)
     }
-    if !withdrawn.isEmpty, withdrawn[job.place.offset] == job.due {
-      withdrawn[job.place.offset] = nil
-    }
-    if backlog.first == job { backlog.removeFirst() } else { timed.removeFirst() }
+    if !withdrawn.isEmpty { withdrawn[job.place.offset] = nil }
   }
 
   /// Notes that a timed job is gone. So a cancelled job that was due in a year is not counted, and keeps no memory.
   package mutating func withdraw(_ offset: UInt64, due: UInt64) {
     withdrawn[offset] = due
-    guard withdrawn.count > (timed.count + backlog.count) / 4 else { return }
+    guard withdrawn.count > (delayed.count + retries.count) / 4 else { return }
     let gone: [UInt64: UInt64] = exchange(&withdrawn, with: [:])
-    timed.removeAll { gone[$0.place.offset] != nil }
-    backlog.removeAll { gone[$0.place.offset] != nil }
+    delayed.removeAll { gone[$0.place.offset] != nil }
+    retries.removeAll { gone[$0.place.offset] != nil }
   }
 
   /// How many jobs are not due yet.
   package func delayedCount(at time: UInt64) -> Int {
-    let waiting: Int = timed.count - timed.dueCount(at: time) + backlog.delayedCount(at: time)
+    let waiting: Int = delayed.delayedCount(at: time) + retries.delayedCount(at: time)
     return max(0, waiting - withdrawn.values.count { $0 > time })
   }
 }

@@ -247,10 +247,16 @@ package enum Mutant: String, CaseIterable, Codable, Sendable {
   case historyKeepsLeases
   /// Breaks the queues' invariant 4: jobs are due by the log's time.
   case jobsDueByLogTime
+  /// Breaks the queues' invariant 4: delays begin by the cluster time, although a clock that is behind may have set it.
+  case delaysBeginByClusterTime
+  /// Breaks the queues' invariant 4: a delay that has begun by a clock that was ahead is not corrected.
+  case falseStampsStay
   /// Breaks the queues' invariant 5: an id is free as soon as its job has ended.
   case idsWithoutWindow
   /// Breaks the queues' invariant 6: no job ends while the disks are full.
   case jobEndNeedsSpace
+  /// Breaks the queues' invariant 6: on full disks, the notes of jobs may take all room for commands.
+  case notesTakeAllRoom
   /// Breaks the bucket's invariant 3: a manifest lists objects that the leader has not read back.
   case uploadsWithoutReadBack
   /// Breaks the bucket's invariant 3: a server evicts packs without reading the tables of their objects itself.

@@ -246,7 +246,8 @@ package final class Agent: Sendable {
     let rest = await service?.core.groups.total(after: GroupHealth.maxSeries).map { [$0] } ?? []
     let missed: [String: UInt64] =
       service?.core.groups.missedRecords(ofFirst: GroupHealth.maxSeries) ?? [:]
-    let queues: String = await QueueHealth.metrics(service?.core.queues.summaries() ?? [])
+    let queues: String = await QueueHealth.metrics(
+      service?.core.queues.summaries().map(\.info) ?? [])
     return await metrics.text(ports.rpc, runner, version: configuration.version)
       + ports.kafkaMetrics + queues
       + GroupHealth.metrics(groups + rest, missed: missed, at: wallClock())

@@ -36,7 +36,7 @@ package final class LogServiceCore: Sendable {
   let assignments: AssignmentWatch
   let openTurns = OpenTurns()
   let jobReaders = JobReaders()
-  let queueSummaries = SharedAnswer<[QueueInfo]>()
+  let queueSummaries = SharedAnswer<[QueueSummary]>()
   /// Called with the times that a batch of write requests took, when its outcome is known. Runs on the event loop that
   /// received the batch.
   let onWrite: @Sendable (WriteTimes) -> Void

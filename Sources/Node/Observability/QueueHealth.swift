@@ -1,6 +1,7 @@
 import ClusterProtocol
 import ReplicaAccess
 package import LogAPI
+import LogOperations
 import Metrics
 
 /// The metrics and the alarms of queues. Only the leader has them.
@@ -43,8 +44,20 @@ package enum QueueHealth {
     queue.config?.paused == .on ? 1 : 0
   }
 
-  static func alarms(_ queues: [QueueInfo]) -> [ServerAlarm] {
-    [full(queues), shrunkWindow(queues)].compactMap { $0 }
+  static func alarms(_ summaries: [QueueSummary]) -> [ServerAlarm] {
+    let queues: [QueueInfo] = summaries.map(\.info)
+    return [full(queues), unreadable(summaries), shrunkWindow(queues)].compactMap { $0 }
+  }
+
+  private static func unreadable(_ queues: [QueueSummary]) -> ServerAlarm? {
+    for queue in queues {
+      guard let cause = queue.readFailure else { continue }
+      return ServerAlarm(
+        .queueUnreadable,
+        "some jobs of the queue \"\(queue.info.name)\" wait, because it cannot be read whole: \(cause)"
+      )
+    }
+    return nil
   }
 
   /// A batch is refused before its queue is at the limit, so the alarm comes at nine tenths.

@@ -1,6 +1,7 @@
 import ClusterProtocol
 import ReplicaAccess
-package import LogAPI
+import LogAPI
+package import LogOperations
 package import ReplicaRunner
 import Synchronization
 
@@ -26,14 +27,14 @@ package struct SurroundingsCheck {
   private let runner: ReplicaRunner
   private let alarms: OutsideAlarms
   private let rulesHash: @Sendable () -> UInt64
-  private let queues: @Sendable () async -> [QueueInfo]
+  private let queues: @Sendable () async -> [QueueSummary]
   private var otherRules: Difference = .init()
   private var missingLists: Difference = .init()
 
   /// - Parameter rulesHash: returns the hash of the access rules in force.
   package init(
     _ runner: ReplicaRunner, _ alarms: OutsideAlarms, rulesHash: @escaping @Sendable () -> UInt64,
-    queues: @escaping @Sendable () async -> [QueueInfo]
+    queues: @escaping @Sendable () async -> [QueueSummary]
   ) {
     self.runner = runner
     self.alarms = alarms

@@ -26,7 +26,7 @@ final class DeliverCall: ServerCallHandler {
   func receive(
     _ message: UnsafeRawBufferPointer, on call: ServerCall, kept: () -> ArraySlice<UInt8>
   ) {
-    let packet: Packet
+    var packet: Packet
     let traces: [String]
     do {
       var received: PeerMessage = PeerMessage()
@@ -37,6 +37,7 @@ final class DeliverCall: ServerCallHandler {
         featureLevel: received.featureLevel,
         fitness: Fitness(bits: received.conditions).with(.incomplete, if: received.isIncomplete),
         space: SpaceReport(received))
+      packet.clockUncertainty = received.clockUncertainty
       traces = received.traces
     } catch let error as PeerMessage.Fault {
       return call.fail(Status(.invalidArgument, "\(error.text), from \(hello.from)"))

@@ -52,6 +52,7 @@ final class PeerLink {
     var message: PeerMessage = PeerMessage()
     message.set(packet.message)
     message.clock = packet.clock
+    message.clockUncertainty = packet.clockUncertainty
     message.featureLevel = packet.featureLevel
     (message.conditions, message.isIncomplete) = (
       packet.fitness.bits, packet.fitness.has(.incomplete)

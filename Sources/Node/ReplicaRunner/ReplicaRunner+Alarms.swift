@@ -86,7 +86,9 @@ extension ReplicaRunner {
     }
     return
       "writes resume at \(((space.plan.resume - 1) >> 20) + 1) MiB free: delete or truncate a large log "
-      + "(see \"distlog-client log list\"), or enlarge the disk"
+      + "(see \"distlog-client log list\"), "
+      + (replica.states.applied.logs.jobs > 0 ? "let workers empty a large queue, " : "")
+      + "or enlarge the disk"
       + (replica.settings.maintenance.packs
         ? "" : "; storage.pack is off, so only the oldest records free space")
   }

@@ -264,11 +264,12 @@ package final class Replica<D: Disk> {
     switch action {
     case .send(let message, let node):
       let level = message.isHeartbeatResponse ? settings.featureLevel : 0
-      let packet = Packet(
+      var packet = Packet(
         message, clock: clock.stamp(for: message, voters: core.membership.voters, at: now),
         featureLevel: level,
         fitness: message.isHeartbeatResponse ? fitness.without(.full) : .init(),
         space: message.hasSpaceReport ? spaceReport : nil)
+      if case .heartbeat = message { packet.clockUncertainty = clock.uncertainty }
       effects.append(.send(packet, to: node))
     case .saveHardState(let state): diskQueue.add(.save(state))
     case .truncate(let index): truncate(from: index)

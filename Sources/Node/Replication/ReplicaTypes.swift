@@ -11,6 +11,8 @@ package struct Packet: Sendable, Equatable {
   package var frames: ArraySlice<UInt8>
   /// Nanoseconds since 1970: the sender's clock in replies, the cluster time (`ClusterTime`) in heartbeats. 0 = none.
   package var clock: UInt64
+  /// In heartbeats, `ClusterTime.uncertainty`.
+  package var clockUncertainty: UInt64 = 0
   /// In heartbeat replies, the highest feature level that the sender supports.
   package var featureLevel: UInt32
   /// In heartbeat replies, `Replica.fitness` of the sender.

@@ -22,7 +22,13 @@ extension JobDescription {
     "the job \(id.map { JSONText.quoted($0).escapingBidiControls + " " } ?? "")at offset \(offset)"
   }
 
-  var sentence: String { "\(title) is \(state.rawValue)" }
+  var sentence: String { "\(title) is \(stateText)" }
+
+  private var stateText: String {
+    state == .finished
+      ? "finished: it was handled, cancelled or discarded, or it was a duplicate and never ran"
+      : state.rawValue
+  }
 
   func json() throws -> JSONObject {
     [
@@ -34,7 +40,7 @@ extension JobDescription {
 
   var table: String {
     let rows: [[String]] = [
-      ["offset", "\(offset)"], ["id", id ?? ""], ["state", state.rawValue], ["worker", worker],
+      ["offset", "\(offset)"], ["id", id ?? ""], ["state", stateText], ["worker", worker],
       ["written", Self.text(record?.timestamp ?? 0)], ["due", Self.text(due)],
       ["failed attempts", "\(attempts)"], ["changed", Self.text(changed)], ["error", error],
       ["value", record.map { Self.text($0.value) } ?? ""],

@@ -99,7 +99,7 @@ struct QueueCancelCommand: Verb {
     discussion: """
         distlog-client queue cancel emails welcome-17 --yes
 
-      If the job is running, its outputs are not stored. Exits with 12 if it has ended otherwise.
+      If the job is running, its outputs are not stored. The id of a discarded job becomes free, too. Exits with 12 if the job has ended otherwise.
       """)
 
   @OptionGroup(visibility: ConnectionOptions.visibility) var connection: ConnectionOptions
@@ -113,6 +113,10 @@ struct QueueCancelCommand: Verb {
     let goesOn: Bool = try await confirmation.permits(context) {
       let job: JobDescription = try await client.describeJob(name, in: target.queue)
       let json: JSONObject = try job.json()
+      if job.state == .discarded {
+        return Confirmation.Effect(
+          text: "free the id of \(job.title), which is discarded", json: json)
+      }
       guard job.record != nil else { return Confirmation.Effect(state: job.sentence, json: json) }
       // Another job may get the id while the prompt waits.
       name = .offset(job.offset)

@@ -91,7 +91,8 @@ extension Mutant {
       .bucketIgnoresOwner:
       .prefix
     case .newLeaderSkipsJobs, .lostJobKeepsOutputs, .repeatTakesNewJobs, .snapshotWithoutLeases,
-      .historyKeepsLeases, .jobsDueByLogTime, .idsWithoutWindow, .jobEndNeedsSpace:
+      .historyKeepsLeases, .jobsDueByLogTime, .idsWithoutWindow, .jobEndNeedsSpace,
+      .delaysBeginByClusterTime, .falseStampsStay, .notesTakeAllRoom:
       .queues
     case .onlyOffsetsHold: .topics
     case .offsetsIgnoreGeneration, .generationBeforeCommit, .rebalanceEndsEarly,

@@ -29,6 +29,8 @@ package struct PeerMessage: ProtobufMessage {
   /// In heartbeats the cluster's time, in vote and heartbeat responses the sender's clock, in nanoseconds since 1970. 0
   /// if unknown, and in all other messages.
   package var clock: UInt64 = 0
+  /// Only in heartbeats: by how many nanoseconds the true time may be later.
+  package var clockUncertainty: UInt64 = 0
   /// Only in heartbeat responses: the highest feature level (set of features) that the sender's version supports.
   package var featureLevel: UInt32 = 0
   /// Only in AppendEntries: the trace contexts of traced requests in the entries.
@@ -62,6 +64,7 @@ package struct PeerMessage: ProtobufMessage {
     FieldDescription(16, "clock", .fixed64), FieldDescription(17, "feature_level", .uint32),
     FieldDescription(18, "traces", .string, repeated: true),
     FieldDescription(19, "is_incomplete", .bool),
+    FieldDescription(23, "clock_uncertainty", .uint64),
     FieldDescription(24, "record_room", .uint64), FieldDescription(25, "command_room", .uint64),
     FieldDescription(26, "space_window", .uint64), FieldDescription(27, "is_exhausted", .bool),
     FieldDescription(28, "retention_defaults", .uint32), FieldDescription(29, "is_blocked", .bool),
@@ -96,6 +99,7 @@ package struct PeerMessage: ProtobufMessage {
       case .varint(17): featureLevel = try reader.uint32()
       case .length(18): traces.append(try reader.string(field: 18))
       case .varint(19): isIncomplete = try reader.bool()
+      case .varint(23): clockUncertainty = try reader.varint()
       case .varint(24): recordRoom = try reader.varint()
       case .varint(25): commandRoom = try reader.varint()
       case .varint(26): spaceWindow = try reader.varint()
@@ -129,6 +133,7 @@ package struct PeerMessage: ProtobufMessage {
     writer.varint(17, featureLevel)
     for trace in traces { writer.string(18, trace, always: true) }
     writer.bool(19, isIncomplete)
+    writer.varint(23, clockUncertainty)
     writer.varint(24, recordRoom)
     writer.varint(25, commandRoom)
     writer.varint(26, spaceWindow)

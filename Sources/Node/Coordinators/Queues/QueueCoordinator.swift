@@ -13,7 +13,6 @@ final class QueueCoordinator: Coordinator {
   /// A queue with timers gets a write at least so often, in nanoseconds, which notices a change of the clock. If one is late
   /// by as much, this server has stood still, and workers could not reach it.
   private static let maxInterval: UInt64 = 1_000_000_000
-  private static let pauseAfterFailedScan: UInt64 = 200_000_000
   /// How long a command waits for scans. Counts are then answered as far as they are known.
   private static let patience: (counts: UInt64, others: UInt64) = (500_000_000, 20_000_000_000)
   /// Size in bytes at which a write takes no more requests.
@@ -34,7 +33,12 @@ final class QueueCoordinator: Coordinator {
 
   var hasRequests: Bool { !requests.isEmpty }
   var addsState: Bool { false }
-  var nextBytes: UInt64 { requests.first?.request.recordBytes ?? 0 }
+  var nextBytes: UInt64 {
+    requests.contains(where: \.request.mayPassOutputs) ? 0 : firstOutputBytes
+  }
+  private var firstOutputBytes: UInt64 {
+    requests.lazy.map(\.request.outputBytes).first { $0 > 0 } ?? 0
+  }
 
   // MARK: Requests
 
@@ -101,10 +105,10 @@ final class QueueCoordinator: Coordinator {
 
   func finish(_ read: any CoordinatorRead, on host: any CoordinatorHost) {
     guard let done = read as? QueueScan, let queue = queues[done.queue] else { return }
-    let (isUsable, ends): (Bool, Int) = (done.isUsable, queue.index.ids.endCount)
-    guard queue.index.finish(done, isUsable: isUsable) else { return }
+    let ends: Int = queue.index.ids.endCount
+    let isCurrent: Bool = queue.index.finish(done, at: host.now)
     endedIDs += queue.index.ids.endCount - ends
-    if !isUsable { queue.nextScan = host.now + Self.pauseAfterFailedScan }
+    guard isCurrent else { return }
     if let failure = done.failure, queue.nextWarning <= host.now {
       queue.nextWarning = host.now + 60 * Self.maxInterval
       let name: String = host.applied.logs[id: queue.id]?.name ?? ""
@@ -118,11 +122,14 @@ final class QueueCoordinator: Coordinator {
 
   /// Returns whether a scan has begun.
   @discardableResult private func scan(_ queue: ServedQueue, on host: any CoordinatorHost) -> Bool {
-    guard isStarted, queue.nextScan <= host.now else { return false }
+    guard isStarted, queue.indexedEntry < host.applied.tail.nextIndex else { return false }
     let table: LogTable = host.applied.logs
     guard let jobs = table[id: queue.id], let notes = table[id: LogTable.notesID(of: queue.id)]
     else { return false }
-    let scans: [QueueScan] = queue.index.beginScans(jobs, notes, queue.settings)
+    let source = QueueScan.Source(
+      jobs: jobs, notes: notes, settings: (jobs.settings.queue ?? QueueSettings()).effective,
+      clock: host.jobClock)
+    let scans: [QueueScan] = queue.index.beginScans(source, at: host.now)
     for scan in scans { host.emit(.readForCoordinator(scan)) }
     return !scans.isEmpty
   }
@@ -140,7 +147,7 @@ final class QueueCoordinator: Coordinator {
     let arrived: [UInt64] = active.flatMap { $0.arrivals.map(\.id) }
     host.proposeEntries { (builder: EntryBuilder) -> [PendingEntry] in
       let state: ReplicatedState = host.latest
-      var write = QueueWrite(builder, after: state, on: host, limits)
+      var write = QueueWrite(builder, after: state, on: host, limits, queues: queues)
       for queue in active { serve(queue, after: state, &write) }
       outcomes += write.outcomes
       return write.builder.entries
@@ -150,7 +157,10 @@ final class QueueCoordinator: Coordinator {
     host.answerWhenCommitted(outcomes)
     for queue in active {
       scan(queue, on: host)
-      if queue.nextScan > now { queue.due = min(queue.due, queue.nextScan) }
+      queue.due = min(queue.due, queue.index.scanner.nextRetry(after: now))
+      if queue.indexedEntry >= host.applied.tail.nextIndex {
+        queue.due = min(queue.due, now + Self.maxInterval / 10)
+      }
       due = min(due, queue.due)
     }
   }
@@ -164,18 +174,33 @@ final class QueueCoordinator: Coordinator {
       active = queues.filter { $0.value.due <= host.now }
       due = queues.values.reduce(.never) { $1.due <= host.now ? $0 : min($0, $1.due) }
     }
-    var (count, bytes): (Int, UInt64) = (0, 0)
-    for (id, request) in host.delays(records: nextBytes) ? [] : requests {
-      bytes += request.recordBytes
-      guard count == 0 || bytes <= min(host.window, Self.maxWriteBytes) else { break }
-      count += 1
+    for (id, request) in takeRequests(on: host) {
       active[request.queue] = queues[request.queue]
       if queues[request.queue]?.arrivals.append((id, request.action)) == nil {
         outcomes.append((id, .refused(.queue(.notFound))))
       }
     }
-    requests.removeFirst(count)
     return active.values.sorted { $0.id < $1.id }
+  }
+
+  /// The requests that fit in this write. Outputs may have to wait for room, and only other outputs wait behind them.
+  private func takeRequests(on host: any CoordinatorHost) -> [(id: UInt64, request: QueueRequest)] {
+    var holdsOutputs: Bool = host.delays(records: firstOutputBytes)
+    var taken: [(id: UInt64, request: QueueRequest)] = []
+    var bytes: UInt64 = 0
+    let limit: UInt64 = min(host.window, Self.maxWriteBytes)
+    for (id, request) in exchange(&requests, with: []) {
+      let size: UInt64 = request.entryBytes
+      let fits: Bool = size == 0 || bytes == 0 || bytes + size <= limit
+      if fits, request.mayPassOutputs || !holdsOutputs {
+        bytes += size
+        taken.append((id, request))
+      } else {
+        holdsOutputs = true
+        requests.append((id, request))
+      }
+    }
+    return taken
   }
 
   private func serve(_ queue: ServedQueue, after latest: ReplicatedState, _ write: inout QueueWrite)
@@ -188,46 +213,53 @@ final class QueueCoordinator: Coordinator {
       (queues[queue.id], queue.due, endedIDs) = (nil, .never, endedIDs - ends)
       return
     }
-    queue.settings = settings.effective
-    queue.index.judge()
-    if !write.takesCommands || now.since(queue.due) > Self.maxInterval {
-      queue.leases.renewAll(at: now)
+    let logTime: UInt64 = write.builder.logTime
+    let clock: JobClock =
+      Mutant.jobsDueByLogTime.isOn
+      ? JobClock(earliest: logTime, latest: logTime) : write.builder.jobClock
+    if queue.index.isOutdated(by: clock, at: now) {
+      queue.scanAgain(log, state, limits, last: latest.tail.nextIndex - 1)
     }
-    let clock: UInt64 = Mutant.jobsDueByLogTime.isOn ? write.builder.logTime : write.builder.clock
-    var edit = QueueEdit(
-      queue, log, state, time: clock > 0 ? clock : write.builder.logTime, at: now)
-    let mark = QueueIndex.Mark(jobs: log.stableEnd, notes: notes.stableEnd)
+    queue.update(settings, noteBytes: notes.bytes, isDiskFull: write.room.isDiskFull)
+    let storesResults: Bool = write.room.admits(0, for: .result)
+    if !storesResults || now.since(queue.due) > Self.maxInterval { queue.leases.renewAll(at: now) }
+    var edit = QueueEdit(queue, log, state, clock, logTime: logTime, at: now)
+    let mark = QueueMark(jobs: log.stableEnd, notes: notes.stableEnd)
     let arrivals: [(id: UInt64, action: QueueRequest.Action)] = exchange(&queue.arrivals, with: [])
-    addCommands(among: arrivals, to: queue, mark, at: now)
-    edit.runCommands(at: clock, &write)
+    addCommands(among: arrivals, to: queue, mark, jobsEnd: log.offsets.upperBound, at: now)
+    edit.runCommands(&write)
     edit.serveWorkers(among: arrivals, mark, &write)
-    var hasMore: Bool = queue.index.schedule.sortBacklog(at: clock, step: limits.scanRecords / 4)
+    var hasMore: Bool = queue.index.schedule.sortBacklog(
+      at: clock.earliest, step: limits.scanRecords / 4)
     if write.takesCommands {
-      edit.expireLeases(&write)
-      if !settings.isPaused { edit.grantJobs(at: clock, &write) }
       let share: Int = max(limits.endedIDs - (endedIDs - ends), limits.endedIDs / queues.count)
-      if edit.cleanIDs(at: clock, maxIDs: share) { hasMore = true }
+      if edit.cleanIDs(maxIDs: share) { hasMore = true }
+      edit.expireLeases(&write)
+      if !settings.isPaused {
+        edit.grantJobs(newNoteBytes: notes.bytes - queue.noteBytesBeforeFull, &write)
+      }
       edit.flush(to: &write.builder)
     }
     for waiter in queue.waiters.removeExpired(at: now, queue.index) {
       write.answer(waiter.id, .work(waiter.grant))
     }
     endedIDs += queue.index.ids.endCount - ends
-    queue.due = hasMore ? now : nextWrite(of: queue, at: clock, now, write.takesCommands)
+    queue.due = hasMore ? now : nextWrite(of: queue, at: clock.earliest, now, storesResults)
   }
 
   private func addCommands(
     among arrivals: [(id: UInt64, action: QueueRequest.Action)], to queue: ServedQueue,
-    _ mark: QueueIndex.Mark, at now: Instant
+    _ mark: QueueMark, jobsEnd: UInt64, at now: Instant
   ) {
     for (id, action) in arrivals {
       var patience: UInt64 = Self.patience.others
       switch action {
       case .work, .withdraw: continue
       case .count: patience = Self.patience.counts
-      case .find, .list, .cancel, .redrive: break
+      case .find, .list, .cancel, .freeID, .redrive: break
       }
-      queue.commands.append(.init(id: id, action: action, mark: mark, deadline: now + patience))
+      queue.commands.append(
+        .init(id: id, action: action, mark: mark, jobsEnd: jobsEnd, deadline: now + patience))
     }
   }
 
@@ -249,7 +281,18 @@ final class QueueCoordinator: Coordinator {
 }
 
 extension QueueRequest {
-  fileprivate var recordBytes: UInt64 {
-    if case .work(let turn) = action { turn.recordBytes } else { 0 }
+  fileprivate var outputBytes: UInt64 {
+    if case .work(let turn) = action { turn.outputBytes } else { 0 }
+  }
+
+  /// About the size of its outputs and errors.
+  fileprivate var entryBytes: UInt64 {
+    guard case .work(let turn) = action else { return 0 }
+    return turn.results.reduce(turn.outputBytes) { $0 + $1.noteBytes(hasID: false) }
+  }
+
+  /// Whether it may run before earlier requests that wait. The end of a wait must follow its request.
+  fileprivate var mayPassOutputs: Bool {
+    if case .withdraw = action { false } else { outputBytes == 0 }
   }
 }

@@ -11,17 +11,16 @@ extension QueueEdit {
   private static let maxRemovals: Int = 16_384
 
   /// Must come before the workers' turns, while the leases are those of `state`.
-  mutating func runCommands(at clock: UInt64, _ write: inout QueueWrite) {
+  mutating func runCommands(_ write: inout QueueWrite) {
     for command in exchange(&queue.commands, with: []) {
-      let isScanned: Bool = queue.index.hasScanned(command.mark)
       do throws(CommandRefusal) {
-        if isScanned, let outcome = try run(command.action, at: clock, &write) {
+        if queue.index.hasJudged(command.mark), let outcome = try run(command, &write) {
           write.answer(command.id, outcome)
         } else if command.deadline > now {
           queue.commands.append(command)
         } else {
           guard case .count = command.action else { throw .queue(.notReady) }
-          write.answer(command.id, .counts(counts(at: clock, isCounting: true)))
+          write.answer(command.id, .counts(counts(isCounting: true)))
         }
       } catch {
         write.refuse(command.id, error)
@@ -30,33 +29,40 @@ extension QueueEdit {
     }
   }
 
-  /// Returns nil if a note that it needs is not scanned yet.
-  private mutating func run(
-    _ action: QueueRequest.Action, at clock: UInt64, _ write: inout QueueWrite
-  ) throws(CommandRefusal) -> QueueOutcome? {
-    switch action {
-    case .work, .withdraw: preconditionFailure("\(action) is no command of an operator")
-    case .count: return .counts(counts(at: clock, isCounting: false))
-    case .find(let names): return find(names, at: clock).map(QueueOutcome.found)
-    case .list(let list, let from, let limit):
-      return .found(jobs(list, from: from, limit: limit, at: clock))
+  /// Returns nil if a record that it needs is not scanned yet.
+  private mutating func run(_ command: ServedQueue.Command, _ write: inout QueueWrite)
+    throws(CommandRefusal) -> QueueOutcome?
+  {
+    switch command.action {
+    case .work, .withdraw: preconditionFailure("\(command.action) is no command of an operator")
+    case .count:
+      return queue.index.hasScanned(command.mark) ? .counts(counts(isCounting: false)) : nil
+    case .find(let names):
+      let isHeldBack: Bool = queue.index.judgedEnd < command.jobsEnd
+      return find(names, isHeldBack: isHeldBack).map(QueueOutcome.found)
+    case .list(let list, let from, let limit): return .found(jobs(list, from: from, limit: limit))
     case .cancel(let job):
-      guard write.takesCommands else { throw .diskFull }
       guard !queue.index.awaitingNotes.contains(job.place.offset) else { return nil }
+      guard write.admit(QueueRoom.noteBytes, for: .command) else { throw .diskFull }
       return .changed(jobs: cancel(job, write.builder) ? 1 : 0)
+    case .freeID(let id, let note, let offset):
+      guard write.admit(QueueRoom.noteBytes, for: .command) else { throw .diskFull }
+      return .changed(jobs: free(id, blockedBy: note, of: offset, write.builder) ? 1 : 0)
     case .redrive(let offsets, let discards):
-      guard write.takesCommands, discards || write.admit(records: 128 * UInt64(offsets.count))
-      else { throw .diskFull }
+      guard write.admit(QueueRoom.noteBytes * UInt64(offsets.count), for: .command) else {
+        throw .diskFull
+      }
       return .changed(jobs: offsets.count { redrive($0, discards: discards, write.builder) })
     }
   }
 
   // MARK: Looking
 
-  private func counts(at clock: UInt64, isCounting: Bool) -> QueueCounts {
+  private func counts(isCounting: Bool) -> QueueCounts {
     let index: QueueIndex = queue.index
+    let present: UInt64 = clock.earliest
     var counts = QueueCounts()
-    counts.delayed = UInt64(index.schedule.delayedCount(at: clock))
+    counts.delayed = UInt64(index.schedule.delayedCount(at: present))
     (counts.running, counts.dead) = (UInt64(state.running), UInt64(index.dead.count))
     // Jobs that have come after the request may be delayed.
     let end: UInt64 = isCounting ? log.stableEnd : max(index.judgedEnd, index.plainFrom)
@@ -65,15 +71,19 @@ extension QueueEdit {
       counts.delayed + counts.running + counts.dead
       + UInt64(index.awaitingNotes.count + index.duplicates.count)
     counts.ready = known - min(known, others)
-    counts.oldestWait = firstDue(at: clock).map { clock - min(clock, $0.due) } ?? 0
+    counts.oldestWait = firstDue().map { present - min(present, $0.due) } ?? 0
     counts.workers = queue.waiters.count + state.workers.count { !$0.jobs.isEmpty }
     (counts.handled, counts.failures) = (state.handled, state.failures)
     counts.duplicates = state.duplicates + UInt64(index.duplicates.count)
-    (counts.isCounting, counts.hasShrunkWindow) = (isCounting, clock < queue.shrunkUntil)
+    counts.isCounting = isCounting
+    counts.hasShrunkWindow =
+      present < min(queue.shrunk.until, queue.shrunk.from + queue.settings.idWindow)
+    counts.readFailure = index.scanner.failure.map { "\($0)" }
     return counts
   }
 
-  private func find(_ names: [JobName], at clock: UInt64) -> [FoundJob]? {
+  /// - Parameter isHeldBack: whether an open transaction keeps the scan from jobs that were written before the request.
+  private func find(_ names: [JobName], isHeldBack: Bool) -> [FoundJob]? {
     let index: QueueIndex = queue.index
     var found: [FoundJob] = []
     // The places in `found` of the jobs that may be running, by offset.
@@ -82,15 +92,20 @@ extension QueueEdit {
       let offset: UInt64
       switch name {
       case .offset(let named):
-        guard named < log.stableEnd else { continue }
+        guard named < log.offsets.upperBound else { continue }
+        guard named < index.judgedEnd else { return nil }
         offset = named
       case .id(let id):
-        guard let holder = index.ids[id] else { continue }
-        switch holder {
-        case .ended(let end):
+        switch index.ids[id] {
+        case nil:
+          if isHeldBack { return nil }
+          continue
+        case .ended(let end, _)?:
+          // A later job may have the id.
+          if isHeldBack { return nil }
           found.append(FoundJob(offset: nil, state: .finished, note: end.note.offset))
           continue
-        case .unfinished(let held):
+        case .unfinished(let held)?:
           guard !isGone(held) else { return nil }
           offset = held
         }
@@ -113,9 +128,7 @@ extension QueueEdit {
     return found
   }
 
-  private func jobs(_ list: JobList, from offset: UInt64, limit: Int, at clock: UInt64)
-    -> [FoundJob]
-  {
+  private func jobs(_ list: JobList, from offset: UInt64, limit: Int) -> [FoundJob] {
     switch list {
     case .dead: queue.index.dead.values(from: offset, limit: limit).map { FoundJob($0, .dead) }
     case .retrying:
@@ -152,10 +165,22 @@ extension QueueEdit {
       index.schedule.withdraw(offset, due: retry.due)
     } else if let leased = takeFromWorker(offset) {
       job = leased
-    } else if !waiting.isImmediate {
+    } else if waiting.kind != .immediate {
       index.schedule.withdraw(offset, due: waiting.due)
     }
     end(job, as: .cancelled, freesID: true, builder)
+    return true
+  }
+
+  /// Within the window, all jobs so far have been duplicates, so the new note changes no judgement.
+  private mutating func free(
+    _ id: JobID, blockedBy note: UInt64, of offset: UInt64, _ builder: borrowing EntryBuilder
+  ) -> Bool {
+    guard case .ended(let end, let until)? = queue.index.ids[id], end.note.offset == note,
+      time < until
+    else { return false }
+    let job = TakenJob(RecordPlace(offset: offset, bytes: 0), id: id)
+    addLastNote(of: job, .cancelled, freesID: true, builder)
     return true
   }
 
@@ -186,27 +211,37 @@ extension QueueEdit {
 
   // MARK: Ids
 
-  /// Removes the duplicates, and then the last notes whose windows have ended. So a new leader judges each job the same way.
+  /// Removes the duplicates, and then the last notes that no longer block their ids. So a new leader judges each job the same way.
   /// - Parameter maxIDs: the window shrinks to so many ids.
   /// - Returns: whether there is more to remove.
-  mutating func cleanIDs(at clock: UInt64, maxIDs: Int) -> Bool {
+  mutating func cleanIDs(maxIDs: Int) -> Bool {
     let index: QueueIndex = queue.index
     drop(index.duplicates.prefix(Self.maxRemovals))
     index.duplicates =
       index.duplicates.count > Self.maxRemovals ? index.duplicates.dropFirst(Self.maxRemovals) : []
+    // A later duplicate may be one of the job that has taken the id.
+    let nextDuplicate: UInt64 = index.duplicates.first?.offset ?? .max
+    while let (note, job) = index.superseded.first, job < nextDuplicate {
+      remove(note: note)
+      index.superseded = index.superseded.count > 1 ? index.superseded.dropFirst() : []
+    }
     guard index.duplicates.isEmpty else { return true }
-    if index.judgedEnd >= queue.nextJudged.end {
-      queue.judgedTime = queue.nextJudged.time
-      queue.nextJudged = (log.offsets.upperBound, clock)
+    if index.judgedEnd >= index.nextJudged.end {
+      index.judgedTime = index.nextJudged.time
+      index.nextJudged = (log.offsets.upperBound, clock.earliest)
     }
     for _ in 0..<Self.maxRemovals {
-      guard let end = index.ids.oldestEnd, end.logEnd <= index.judgedEnd else { return false }
-      if end.until > min(queue.judgedTime, clock) {
-        guard index.ids.endCount > maxIDs else { return false }
-        if end.until > clock { queue.shrunkUntil = end.until }
+      guard let (end, until) = index.ids.oldestEnd, end.logEnd <= index.judgedEnd else {
+        return false
+      }
+      if end.state != .superseded {
+        if until > min(index.judgedTime, clock.earliest) {
+          guard index.ids.endCount > maxIDs else { return false }
+          if until > clock.earliest { queue.shrunk = (end.time, until) }
+        }
+        remove(note: end.note)
       }
       index.ids.removeOldestEnd()
-      remove(note: end.note)
     }
     return true
   }

@@ -16,9 +16,11 @@ extension QueueEdit {
   private static let maxGrantBytes: Int = 2 << 20
   /// A write ends no further leases once they have had so many jobs.
   private static let maxExpiredJobs: Int = 10_000
+  /// About the size of a worker in an entry.
+  private static let leaseBytes: UInt64 = 128
 
   mutating func serveWorkers(
-    among requests: [(id: UInt64, action: QueueRequest.Action)], _ mark: QueueIndex.Mark,
+    among requests: [(id: UInt64, action: QueueRequest.Action)], _ mark: QueueMark,
     _ write: inout QueueWrite
   ) {
     for (id, action) in requests {
@@ -37,11 +39,11 @@ extension QueueEdit {
   }
 
   private mutating func serve(
-    _ turn: QueueTurn, id: UInt64, mark: QueueIndex.Mark, _ write: inout QueueWrite
+    _ turn: QueueTurn, id: UInt64, mark: QueueMark, _ write: inout QueueWrite
   ) throws(CommandRefusal) {
     let key: UInt64 = queue.workerID(of: turn)
     guard turn.purpose != .extend else { return write.answer(id, .work(extend(key, turn, write))) }
-    guard write.takesCommands else { throw .diskFull }
+    guard write.admit(Self.leaseBytes, for: .result) else { throw .diskFull }
     if let old = worker(key), old.isVoid(in: write.histories.current) {
       expire(old, busy: 0, &write)
     }
@@ -87,7 +89,7 @@ extension QueueEdit {
     guard var known = worker(key), known.turn == turn.turn, !known.jobs.isEmpty,
       !known.isVoid(in: write.histories.current)
     else { return QueueGrant(turn: turn.turn, hasLeaseEnded: true) }
-    if let lease = turn.leaseMs, lease != known.leaseMs, write.takesCommands {
+    if let lease = turn.leaseMs, lease != known.leaseMs, write.room.admits(0, for: .result) {
       known.leaseMs = lease
       store(known, continues: true)
     }
@@ -102,7 +104,7 @@ extension QueueEdit {
   ) throws(CommandRefusal) {
     let requests: [AppendBatch.AtomicRequest] = turn.outputs?.requests ?? []
     if Mutant.lostJobKeepsOutputs.isOn, worker.jobs.isEmpty, let owner = turn.outputs,
-      write.builder.refusal(ofOutputs: requests, by: turn.subject, of: log.id) == nil
+      write.builder.refusal(ofOutputs: requests, by: turn.subject, unlimited: [log.id]) == nil
     {
       add(requests, from: owner)
     }
@@ -110,10 +112,16 @@ extension QueueEdit {
     var held = [UInt64: TakenJob](worker.held.map { ($0.place.offset, $0) }) { first, _ in first }
     let accepted: [JobVerdict] = turn.results.filter { held[$0.offset] != nil }
     grant.notAccepted.removeAll { held[$0] != nil }
-    let refusal: CommandRefusal? = refusal(of: accepted, requests, in: turn, &write)
+    var refusal: CommandRefusal? = refusal(of: accepted, in: turn, by: worker.id, &write)
+    let storesOutputs: Bool = refusal == nil
     var stored: [AppendBatch.AtomicRequest] = []
-    for result in accepted where refusal == nil || !result.needsRoom {
-      guard let job = held.removeValue(forKey: result.offset) else { continue }
+    for result in accepted where storesOutputs || !result.needsRoomForRecords {
+      guard let job = held[result.offset] else { continue }
+      guard write.admit(result.noteBytes(hasID: job.id != .missing), for: .result) else {
+        refusal = .diskFull
+        continue
+      }
+      held[result.offset] = nil
       stored += requests[result.outputs]
       if store(result.kind, of: job, outputs: requests[result.outputs], write.builder) {
         grant.died.append(result.offset)
@@ -126,26 +134,36 @@ extension QueueEdit {
       if rest.jobCount < worker.jobCount { store(rest) }
       throw refusal
     }
+    write.take(UInt64(rest.jobCount) * QueueRoom.noteBytes)
     // A worker that never answers a job must not get it again and again, before all others.
     for job in rest.held { if turn.purpose == .leave { returnToFront(job) } else { putBack(job) } }
     (grant.unanswered, rest.jobs) = (rest.jobCount, [])
     store(rest)
   }
 
-  /// Why the results that need room cannot be stored.
+  /// Why the results with outputs cannot be stored.
+  /// - Parameter worker: its id.
   private func refusal(
-    of results: [JobVerdict], _ requests: [AppendBatch.AtomicRequest], in turn: QueueTurn,
-    _ write: inout QueueWrite
+    of results: [JobVerdict], in turn: QueueTurn, by worker: UInt64, _ write: inout QueueWrite
   ) -> CommandRefusal? {
-    guard let first = results.first(where: \.needsRoom) else { return nil }
-    guard write.admit(records: turn.recordBytes) else { return .diskFull }
+    guard results.contains(where: \.needsRoomForRecords) else { return nil }
+    guard write.admit(records: turn.outputBytes) else { return .diskFull }
+    let requests: [AppendBatch.AtomicRequest] = turn.outputs?.requests ?? []
+    var unlimited: Set<UInt64> = [log.id]
     func failure(_ some: [JobVerdict]) -> LogFailure? {
       let outputs: [AppendBatch.AtomicRequest] = some.flatMap { requests[$0.outputs] }
       return outputs.isEmpty
-        ? nil : write.builder.refusal(ofOutputs: outputs, by: turn.subject, of: log.id)
+        ? nil : write.builder.refusal(ofOutputs: outputs, by: turn.subject, unlimited: unlimited)
     }
-    guard let found = failure(results) else { return nil }
-    return .queue(.outputs(of: (results.first { failure([$0]) == found } ?? first).offset, found))
+    guard failure(results) != nil else { return nil }
+    unlimited = write.queues(waitingFor: log.id)
+    // If no job is refused alone, each has created its missing logs.
+    let refused: [RefusedOutputs] = results.compactMap { result in
+      failure([result]).map { RefusedOutputs(offset: result.offset, failure: $0) }
+    }
+    let awaited: [UInt64] = refused.compactMap { $0.fullQueue.flatMap(write.builder.find)?.id }
+    queue.awaitedQueues[worker] = awaited.isEmpty ? nil : Set(awaited)
+    return refused.isEmpty ? nil : .queue(.outputs(refused))
   }
 
   /// Returns whether the job is dead.
@@ -181,9 +199,12 @@ extension QueueEdit {
     if write.totals.workers > write.limits.workers / 2 { queue.leases.makeRoom(at: now) }
     var jobs: Int = 0
     for (id, busy) in queue.leases.expired(at: now) {
-      guard jobs < Self.maxExpiredJobs else { return queue.leases.end(id) }
+      guard jobs < Self.maxExpiredJobs, write.room.admits(0, for: .result) else {
+        return queue.leases.end(id)
+      }
       guard let worker = worker(id) else { continue }
       jobs += 1 + worker.jobCount
+      write.take(Self.leaseBytes + UInt64(worker.jobCount) * 2 * QueueRoom.noteBytes)
       expire(worker, busy: busy, &write)
       flushIfLarge(to: &write.builder)
     }
@@ -213,43 +234,51 @@ extension QueueEdit {
   }
 
   /// Gives the due jobs to the workers that wait.
-  /// - Parameter clock: the cluster's time; 0 while it is unknown.
-  mutating func grantJobs(at clock: UInt64, _ write: inout QueueWrite) {
+  /// - Parameter newNoteBytes: as for `QueueRoom.firstAttempts`.
+  mutating func grantJobs(newNoteBytes: UInt64, _ write: inout QueueWrite) {
+    var firstAttempts: Int = .max
+    if write.room.isDiskFull, !Mutant.notesTakeAllRoom.isOn {
+      firstAttempts = write.room.firstAttempts(newNoteBytes: newNoteBytes, running: running)
+    }
     while !queue.waiters.isEmpty, write.totals.running < write.limits.runningJobs,
-      firstDue(at: clock) != nil, let waiter = queue.waiters.removeFirst()
+      write.room.admits(0, for: .result), firstDue(onlyRetries: firstAttempts == 0) != nil,
+      let waiter = queue.waiters.removeFirst()
     {
       var grant: QueueGrant = waiter.grant
-      (grant.turn, grant.jobs) = (write.newTurn, take(waiter.turn.maxJobs, at: clock))
+      (grant.turn, grant.jobs) = (write.newTurn, take(waiter.turn.maxJobs, &firstAttempts))
       var new = QueueWorker()
       (new.id, new.name, new.held) = (waiter.worker, waiter.turn.name, grant.jobs)
       (new.turn, new.previousTurn) = (grant.turn, waiter.turn.turn)
       let kept: UInt32 = waiter.turn.leaseMs ?? worker(waiter.worker)?.leaseMs ?? 0
       new.leaseMs = kept > 0 ? kept : QueueTurn.defaultLeaseMs
       store(new)
+      // The numbers of a lease are varints.
+      write.take(6 * UInt64(new.jobs.count))
       write.totals.running += grant.jobs.count
       write.answer(waiter.id, .work(grant))
       flushIfLarge(to: &write.builder)
     }
   }
 
-  func firstDue(at clock: UInt64) -> WaitingJob? {
-    while let job = queue.index.schedule.first(at: clock) {
+  func firstDue(onlyRetries: Bool = false) -> WaitingJob? {
+    while let job = queue.index.schedule.first(at: clock.earliest, onlyRetries: onlyRetries) {
       guard isGone(job.place.offset) else { return job }
       queue.index.schedule.removeFirst(job)
     }
     return nil
   }
 
-  private func take(_ count: Int, at clock: UInt64) -> [TakenJob] {
+  /// - Parameter firstAttempts: how many of the jobs may be others than retries.
+  private func take(_ count: Int, _ firstAttempts: inout Int) -> [TakenJob] {
     let index: QueueIndex = queue.index
     var (jobs, bytes): ([TakenJob], Int) = ([], 0)
-    while jobs.count < max(1, count), let next = firstDue(at: clock) {
-      let retry: QueueIndex.Retry? =
-        next.isImmediate || index.retries.isEmpty ? nil : index.retries[next.place.offset]
+    while jobs.count < max(1, count), let next = firstDue(onlyRetries: firstAttempts == 0) {
+      let retry: QueueIndex.Retry? = next.kind == .retry ? index.retries[next.place.offset] : nil
       bytes += Int(next.place.bytes)
       guard jobs.isEmpty || retry?.runsAlone != true && bytes <= Self.maxGrantBytes else { break }
       index.schedule.removeFirst(next)
       jobs.append(retry?.job ?? TakenJob(next.place, id: next.id))
+      if next.kind != .retry { firstAttempts -= 1 }
       guard let retry else { continue }
       index.retries[next.place.offset] = nil
       if retry.runsAlone { break }
@@ -263,23 +292,19 @@ extension JobVerdict {
     if case .handled(let outputs) = kind { outputs } else { 0..<0 }
   }
 
-  /// Whether a full disk refuses it. The other results free space.
-  fileprivate var needsRoom: Bool {
-    guard case .handled = kind, !Mutant.jobEndNeedsSpace.isOn else { return true }
-    return !outputs.isEmpty
+  fileprivate var needsRoomForRecords: Bool { !outputs.isEmpty || Mutant.jobEndNeedsSpace.isOn }
+
+  /// About the size of the note that it adds.
+  func noteBytes(hasID: Bool) -> UInt64 {
+    switch kind {
+    case .handled: hasID ? QueueRoom.noteBytes : 0
+    case .failed(let text), .rejected(let text), .retryAfter(_, let text):
+      QueueRoom.noteBytes + UInt64(text.utf8.count)
+    }
   }
 }
 
 extension QueueTurn {
-  /// About the disk space of its outputs and errors.
-  var recordBytes: UInt64 {
-    results.reduce(UInt64(outputs?.batch.maxEntryBytes ?? 0)) {
-      (sum: UInt64, result: JobVerdict) -> UInt64 in
-      switch result.kind {
-      case .handled: sum + (Mutant.jobEndNeedsSpace.isOn ? 1 : 0)
-      case .failed(let text), .rejected(let text), .retryAfter(_, let text):
-        sum + 128 + UInt64(text.utf8.count)
-      }
-    }
-  }
+  /// About the disk space of its outputs.
+  var outputBytes: UInt64 { UInt64(outputs?.batch.maxEntryBytes ?? 0) }
 }

@@ -20,6 +20,7 @@ struct QueueEdit {
   let state: QueueState
   /// The cluster's time, or the log's while that is unknown.
   let time: UInt64
+  let clock: JobClock
   let now: Instant
 
   private var change = QueueChange()
@@ -39,8 +40,13 @@ struct QueueEdit {
   /// The end of the queue's log before this entry, once it is known.
   private var logEnd: UInt64?
 
-  init(_ queue: ServedQueue, _ log: NamedLog, _ state: QueueState, time: UInt64, at now: Instant) {
-    (self.queue, self.log, self.state, self.time, self.now) = (queue, log, state, time, now)
+  /// - Parameter logTime: of this write.
+  init(
+    _ queue: ServedQueue, _ log: NamedLog, _ state: QueueState, _ clock: JobClock, logTime: UInt64,
+    at now: Instant
+  ) {
+    (self.queue, self.log, self.state, self.clock, self.now) = (queue, log, state, clock, now)
+    time = clock.earliest > 0 ? clock.earliest : logTime
     storedPlainFrom = state.plainFrom
   }
 
@@ -51,10 +57,16 @@ struct QueueEdit {
     return changed.turn == 0 ? nil : changed
   }
 
+  /// Number of jobs that the workers hold.
+  var running: Int {
+    workers.values.reduce(state.running) { $0 + $1.jobCount - (state.worker($1.id)?.jobCount ?? 0) }
+  }
+
   /// - Parameter continues: whether the worker goes on with its jobs.
   mutating func store(_ worker: QueueWorker, continues: Bool = false) {
     workers[worker.id] = worker
     changedWorkers.append(worker.id)
+    if worker.jobs.isEmpty, !queue.awaitedQueues.isEmpty { queue.awaitedQueues[worker.id] = nil }
     bytes += 64 + worker.name.utf8.count + 6 * worker.jobs.count
     queue.leases.follow(
       worker, at: now, limitMs: queue.settings.processingLimitMs, continues: continues)
@@ -73,12 +85,17 @@ struct QueueEdit {
     removed.jobs.append(job.place)
     if fate == .handled { change.handled += 1 } else { removedByCommands.insert(job.place.offset) }
     if let note = job.note { removed.notes.append(note) }
-    guard job.id != .missing else { return }
-    var note = JobNote(of: job, fate, until: time + UInt64(queue.settings.idWindowMs) * 1_000_000)
+    if job.id != .missing { addLastNote(of: job, fate, freesID: freesID, builder) }
+  }
+
+  mutating func addLastNote(
+    of job: TakenJob, _ fate: JobNote.Fate, freesID: Bool, _ builder: borrowing EntryBuilder
+  ) {
+    var note = JobNote(of: job, fate, until: clock.latest + queue.settings.idWindow)
     // The builder does not have the outputs of this entry yet.
     if logEnd == nil { logEnd = builder.find(log.name)?.end }
     (note.logEnd, note.freesID) = (logEnd ?? 0, freesID)
-    add(note)
+    add(note, stamp: clock.latest)
   }
 
   /// Counts an attempt. Returns whether the job is dead.
@@ -92,9 +109,9 @@ struct QueueEdit {
     let isDead: Bool = isFinal || job.attempts >= queue.settings.maxAttempts
     let pause: UInt64 = Backoff.pause(
       after: job.attempts, of: job.place.offset, firstMs: queue.settings.retryDelayMs)
-    var note = JobNote(of: job, isDead ? .dead : .waiting, until: time + (isDead ? 0 : pause))
+    var note = JobNote(of: job, isDead ? .dead : .waiting, until: time)
     (note.error, note.runsAlone) = (error, hasKilled)
-    replaceNote(of: job, with: note)
+    replaceNote(of: job, with: note, pause: isDead ? 0 : pause)
     return isDead
   }
 
@@ -102,9 +119,9 @@ struct QueueEdit {
   mutating func putBack(
     _ job: TakenJob, after pause: UInt64 = 0, _ reason: String = "", runsAlone: Bool = false
   ) {
-    var note = JobNote(of: job, .waiting, until: time + pause)
+    var note = JobNote(of: job, .waiting, until: time)
     (note.error, note.runsAlone) = (reason, runsAlone)
-    replaceNote(of: job, with: note)
+    replaceNote(of: job, with: note, pause: pause)
   }
 
   /// Like `putBack`, for a job that was interrupted. It does not wait behind the backlog again.
@@ -126,15 +143,19 @@ struct QueueEdit {
     bytes += owner.batch.maxEntryBytes
   }
 
-  private mutating func replaceNote(of job: TakenJob, with note: JobNote) {
+  /// - Parameter pause: unless it is 0, it replaces the note's due time.
+  private mutating func replaceNote(of job: TakenJob, with note: JobNote, pause: UInt64 = 0) {
     if let old = job.note { removed.notes.append(old) }
     queue.index.awaitingNotes.insert(job.place.offset)
-    add(note)
+    guard pause > 0 else { return add(note, stamp: time) }
+    var delayed: JobNote = note
+    delayed.until = clock.latest + pause
+    add(delayed, stamp: clock.latest)
   }
 
-  private mutating func add(_ note: JobNote) {
+  private mutating func add(_ note: JobNote, stamp: UInt64) {
     var record = Record(value: note.serialized())
-    record.timestamp = time
+    record.timestamp = stamp
     notes.append(record)
     bytes += 32 + record.value.count
   }

@@ -3,6 +3,7 @@ import CommitLog
 import Jobs
 import LogState
 import Mutants
+import Raft
 
 /// What the leader derives from scans of a queue's two logs. A new leader scans again.
 ///
@@ -10,12 +11,6 @@ import Mutants
 /// `awaitingNotes`, or in `duplicates`. A job leaves a lease only by its end or with a new note, and the scan of that note
 /// brings it back here.
 final class QueueIndex {
-  /// The ends of both logs at some time.
-  struct Mark {
-    let jobs: UInt64
-    let notes: UInt64
-  }
-
   struct Retry {
     let job: TakenJob
     let due: UInt64
@@ -31,141 +26,147 @@ final class QueueIndex {
   var awaitingNotes: Set<UInt64> = []
   /// The jobs to remove because of their ids.
   var duplicates: ArraySlice<RecordPlace> = []
+  /// The last notes to remove because a job has taken their id, each with the offset of that job.
+  var superseded: ArraySlice<(note: RecordPlace, by: UInt64)> = []
+  /// All jobs that were written before this cluster time have been judged, so earlier windows can end.
+  var judgedTime: UInt64 = 0
+  /// What `judgedTime` becomes when `judgedEnd` has reached this offset.
+  var nextJudged: (end: UInt64, time: UInt64) = (0, 0)
+  private(set) var scanner: QueueScanner
 
-  private var noteCursor = LogCursor(nextOffset: 0)
-  /// For the jobs with an id or a delay.
-  private var jobCursor = LogCursor(nextOffset: 0)
-  /// Plain jobs have a cursor of their own: they need not wait for a scan of all others, and a backlog of them takes no memory.
-  private var plainCursor: LogCursor
-  /// `plainFrom` when this index was made.
-  private let plainStart: UInt64
-  private var scans: (all: QueueScan?, plain: QueueScan?) = (nil, nil)
   /// A finished scan for `judge`, and how far the scans before it have come.
   private var unjudged: QueueScan?
-  private var judged = Mark(jobs: 0, notes: 0)
+  private var judged = QueueMark(jobs: 0, notes: 0)
   /// Where the jobs ended when this index was made, and those among them that earlier leaders have handed out.
   private var inherited: (end: UInt64, jobs: Set<UInt64>)
   /// The notes of the jobs that were leased at that time.
   private var leasedNotes: Set<UInt64>
-  /// As in `QueueLimits`.
-  private let scanRecords: Int
+  /// The latest time at which a delay or a window in this index begins.
+  private var latestStart: UInt64 = 0
+  /// The present, as of the first scan that had to guess such a time.
+  private var guess: (time: UInt64, at: Instant)?
 
-  /// Takes the state at the log's end.
+  /// Takes the state at the log's end. Scans must wait until that is applied.
   init(_ log: NamedLog, _ state: QueueState, scanRecords: Int) {
-    self.scanRecords = scanRecords
     let leased: [TakenJob] = state.workers.flatMap(\.held)
     inherited = (log.offsets.upperBound, Set(leased.map(\.place.offset)))
     leasedNotes = Set(leased.compactMap(\.note?.offset))
-    plainStart = state.plainFrom
-    plainCursor = LogCursor(
-      nextOffset: Mutant.newLeaderSkipsJobs.isOn ? log.stableEnd : state.plainFrom)
+    scanner = QueueScanner(log, state, scanRecords: scanRecords)
   }
 
   /// As in `QueueState`, once the jobs that have left `schedule` are leased.
-  var plainFrom: UInt64 { schedule.firstPlainOffset ?? plainCursor.nextOffset }
-  /// With fewer plain jobs in `schedule`, more are read. By default, they fill two of the largest batches.
-  private var plainAhead: Int { max(1, scanRecords / 8) }
+  var plainFrom: UInt64 { schedule.firstPlainOffset ?? scanner.plainEnd }
   /// The ids of the jobs before this offset have been compared.
   var judgedEnd: UInt64 { judged.jobs }
 
+  /// Whether the ids and the notes before the mark are known.
+  func hasJudged(_ mark: QueueMark) -> Bool { judged.covers(mark) }
+
   /// Whether `schedule` has a due job, if there is one before the mark.
-  func hasScanned(_ mark: Mark) -> Bool {
-    judged.notes >= mark.notes && judgedEnd >= mark.jobs
-      && (plainCursor.nextOffset >= mark.jobs || schedule.plainCount > 0)
+  func hasScanned(_ mark: QueueMark) -> Bool {
+    hasJudged(mark)
+      && (schedule.plainCount > 0 || scanner.plainEnd >= mark.jobs && !scanner.hasSkippedJobs)
   }
 
-  /// Begins the scans that are needed. They are not begun again before `finish`.
-  /// - Parameters:
-  ///   - jobs: as of an applied entry of this leader's term.
-  ///   - notes: as of the same entry.
-  func beginScans(_ jobs: NamedLog, _ notes: NamedLog, _ settings: QueueSettings) -> [QueueScan] {
-    var new: [QueueScan] = []
-    let wantsPlain: Bool =
-      scans.plain == nil && schedule.plainCount < plainAhead
-      && plainCursor.nextOffset < jobs.stableEnd
-    let isShared: Bool =
-      wantsPlain && scans.all == nil && plainCursor.nextOffset == jobCursor.nextOffset
-      && notes.stableEnd - noteCursor.nextOffset <= UInt64(plainAhead)
-    if wantsPlain, !isShared {
-      new.append(
-        QueueScan(
-          settings, jobs: .init(jobs, from: plainCursor), notes: nil, takesPlain: true,
-          plainStart: plainStart,
-          maxRecords: scanRecords / 4))
-      scans.plain = new.last
-    }
-    if scans.all == nil,
-      jobCursor.nextOffset < jobs.stableEnd || noteCursor.nextOffset < notes.stableEnd
-    {
-      new.append(
-        QueueScan(
-          settings, jobs: .init(jobs, from: jobCursor), notes: .init(notes, from: noteCursor),
-          takesPlain: isShared, plainStart: plainStart, maxRecords: scanRecords))
-      scans.all = new.last
-      if isShared { scans.plain = new.last }
-    }
-    return new
+  /// Whether the index rests on a time that has turned out wrong, so that the queue must be scanned again.
+  func isOutdated(by clock: JobClock, at now: Instant) -> Bool {
+    // With the tolerance of a scan, the same record could outdate the next index, too.
+    let margin: UInt64 = 2 * JobClock.tolerance
+    if latestStart > clock.latest + margin { return !Mutant.falseStampsStay.isOn }
+    return guess.map { clock.earliest > $0.time + now.since($0.at) + margin } ?? false
   }
 
-  /// Returns whether the scan is one of this index. What it has found is dropped unless it `isUsable`.
-  func finish(_ scan: QueueScan, isUsable: Bool) -> Bool {
-    guard scan === scans.all || scan === scans.plain else { return false }
-    if scan === scans.plain {
-      scans.plain = nil
-      if isUsable {
-        plainCursor = scan.jobPass.cursor
-        schedule.addPlain(scan.plain)
-      }
-    }
-    guard let pass = scan.notePass else { return true }
-    scans.all = nil
-    guard isUsable else { return true }
+  func beginScans(_ source: QueueScan.Source, at now: Instant) -> [QueueScan] {
+    scanner.begin(source, plainCount: schedule.plainCount, at: now)
+  }
+
+  /// Returns whether the scan is one of this index.
+  func finish(_ scan: QueueScan, at now: Instant) -> Bool {
     judge()
-    (unjudged, noteCursor, jobCursor) = (scan, pass.cursor, scan.jobPass.cursor)
+    guard let lanes = scanner.finish(scan, plainCount: schedule.plainCount, at: now) else {
+      return false
+    }
+    for lane in lanes {
+      switch lane {
+      case .all: unjudged = scan
+      case .plain: schedule.addPlain(scan.plain)
+      case .local: addAhead(scan)
+      case .skipped: for job in scan.plain { addOutOfOrder(job) }
+      }
+      guard scan.notePass != nil else { continue }
+      latestStart = max(latestStart, scan.latestStart)
+      if guess == nil, scan.hasGuessed { guess = (scan.source.clock.latest, now) }
+    }
     return true
   }
 
   /// Adds the notes and jobs of the last scan. `finish` leaves that to the next write, so that the next scan runs meanwhile.
   func judge() {
-    guard let scan = unjudged.take() else { return }
-    for (note, place) in scan.notes { add(note, at: place) }
-    for (job, written) in scan.others { add(job, written: written) }
-    judged = Mark(jobs: jobCursor.nextOffset, notes: noteCursor.nextOffset)
+    guard let scan = unjudged.take(), let notePass = scan.notePass else { return }
+    let known: (jobs: Range<UInt64>, notes: Range<UInt64>) = scanner.readAhead
+    let window: UInt64 = scan.source.settings.idWindow
+    ids.shortenWindows(to: window)
+    for found in scan.notes {
+      if found.note.isLast {
+        addEnd(found, window: window)
+      } else if !known.notes.contains(found.place.offset) {
+        add(found.note, at: found.place)
+      }
+    }
+    for (job, written) in scan.others
+    where job.id != .missing || !known.jobs.contains(job.place.offset) {
+      add(job, written: written)
+    }
+    judged = QueueMark(jobs: scan.jobPass.cursor.nextOffset, notes: notePass.cursor.nextOffset)
     if judgedEnd >= inherited.end, !inherited.jobs.isEmpty { inherited.jobs = [] }
+    // A scan that has stopped at the bucket has only just opened the lane.
+    if scan.localStart == nil { scanner.judged(through: judged) }
+  }
+
+  /// Adds what does not depend on earlier records.
+  private func addAhead(_ scan: QueueScan) {
+    for found in scan.notes where !found.note.isLast && found.place.offset >= judged.notes {
+      add(found.note, at: found.place)
+    }
+    for (job, written) in scan.others where job.id == .missing && job.place.offset >= judgedEnd {
+      add(job, written: written)
+    }
+  }
+
+  private func addEnd(_ found: QueueScan.FoundNote, window: UInt64) {
+    let note: JobNote = found.note
+    let end = JobIDs.End(
+      JobID(low: note.idLow, high: note.idHigh), note: found.place, time: found.start,
+      logEnd: note.logEnd, freesID: note.freesID || Mutant.idsWithoutWindow.isOn)
+    ids.add(end, of: note.offset, window: min(window, note.until - min(note.until, found.start)))
   }
 
   private func add(_ note: JobNote, at place: RecordPlace) {
-    let id = JobID(low: note.idLow, high: note.idHigh)
-    guard !note.isLast else {
-      let end = JobIDs.End(
-        id, note: place, until: note.until, logEnd: note.logEnd,
-        freesID: note.freesID || Mutant.idsWithoutWindow.isOn)
-      return ids.add(end, of: note.offset)
-    }
     guard leasedNotes.remove(place.offset) == nil else { return }
     if note.offset >= judgedEnd, note.offset < inherited.end { inherited.jobs.insert(note.offset) }
     awaitingNotes.remove(note.offset)
+    let id = JobID(low: note.idLow, high: note.idHigh)
     let job = TakenJob(
       RecordPlace(offset: note.offset, bytes: note.bytes), id: id, attempts: note.attempts,
       note: place)
     guard note.fate == .waiting else { return dead[note.offset] = job }
     retries[note.offset] = Retry(job: job, due: note.until, runsAlone: note.runsAlone)
-    schedule.add(WaitingJob(job.place, id: id, due: note.until, isImmediate: false))
+    schedule.add(WaitingJob(job.place, id: id, due: note.until, kind: .retry))
   }
 
   private func add(_ job: WaitingJob, written: UInt64) {
     let offset: UInt64 = job.place.offset
     let wasTaken: Bool = inherited.jobs.contains(offset)
-    if job.id != .missing {
-      guard wasTaken || !ids.drops(job.id, at: offset, written: written) else {
-        return duplicates.append(job.place)
-      }
-      ids.add(job.id, at: offset)
+    guard job.id != .missing else { return wasTaken ? () : addOutOfOrder(job) }
+    guard wasTaken || !ids.drops(job.id, at: offset, written: written) else {
+      return duplicates.append(job.place)
     }
-    guard !wasTaken else { return }
-    var job: WaitingJob = job
-    // A plain job gets here only if a forced recovery has lost its note. It is out of the order of the others.
-    if job.id == .missing { job.isImmediate = false }
-    schedule.add(job)
+    if let note = ids.add(job.id, at: offset) { superseded.append((note, offset)) }
+    if !wasTaken { schedule.add(job) }
+  }
+
+  /// Adds a job without an id by its due time. It is a plain one only if that was skipped, or a forced recovery has lost its note.
+  private func addOutOfOrder(_ job: WaitingJob) {
+    schedule.add(WaitingJob(job.place, id: .missing, due: job.due, kind: .delayed))
   }
 }

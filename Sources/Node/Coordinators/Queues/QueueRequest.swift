@@ -18,6 +18,9 @@ package struct QueueRequest: Sendable {
     case list(JobList, from: UInt64, limit: Int)
     /// Takes the job as `QueueSettings.job` makes it from its record. The outcome is `changed`, with 0 if it had ended before.
     case cancel(WaitingJob)
+    /// Frees the id of the discarded job whose last note is at this offset. The outcome is `changed`, with 0 if that note no
+    /// longer blocks the id.
+    case freeID(JobID, note: UInt64, job: UInt64)
     /// Takes those of at most `maxChosen` jobs that are dead. The outcome is `changed`.
     case redrive([UInt64], discards: Bool)
   }
@@ -129,13 +132,15 @@ package struct QueueCounts: Equatable, Sendable {
   package var isCounting: Bool = false
   /// Whether ids were forgotten early, within the length of the window.
   package var hasShrunkWindow: Bool = false
+  /// Why some jobs cannot be read; nil if all can.
+  package var readFailure: String?
 }
 
 /// Where to read what became of a job. Its record or note may be removed before they are read: then ask again.
 package struct FoundJob: Equatable, Sendable {
   package enum State: Equatable, Sendable {
-    /// With the cluster's time, to tell whether it is due. Its note says when, or else its record.
-    case waiting(at: UInt64)
+    /// With the present, to tell whether it is due. Its note says when, or else its record.
+    case waiting(at: JobClock)
     case running(worker: String)
     case dead
     /// Its note, if there is one, says how.
@@ -149,12 +154,27 @@ package struct FoundJob: Equatable, Sendable {
   package let note: UInt64?
 }
 
+/// Why the outputs of a job are not stored.
+package struct RefusedOutputs: Equatable, Sendable {
+  /// The job's offset.
+  package let offset: UInt64
+  package let failure: LogFailure
+
+  /// The queue that has no space for them; nil if they are refused for good.
+  package var fullQueue: String? {
+    switch failure {
+    case .log(.queue(let name, .full)), .log(.queue(let name, .clusterFull)): name
+    default: nil
+    }
+  }
+}
+
 package enum JobRefusal: Error, Equatable, Sendable {
   case notFound
   /// The cluster has so many workers of queues.
   case tooManyWorkers(limit: Int)
-  /// The outputs of this job are refused. The worker keeps it and its lease, and its other results may be stored.
-  case outputs(of: UInt64, LogFailure)
+  /// The worker keeps its lease and its jobs with outputs. Its other results are stored.
+  case outputs([RefusedOutputs])
   /// The leader has not read the queue yet, or cannot read it.
   case notReady
 }
@@ -165,13 +185,25 @@ extension QueueSettings {
     return JobID(low: hash.low, high: hash.high)
   }
 
-  /// - Parameter headers: from the stored record.
-  package func job(_ headers: JobHeaders, at place: RecordPlace) -> WaitingJob {
-    let due: UInt64? = headers.due
+  /// In nanoseconds. The settings must be `effective`.
+  var idWindow: UInt64 { UInt64(idWindowMs) * 1_000_000 }
+
+  /// - Parameters:
+  ///   - headers: from the stored record.
+  ///   - start: where its delay begins, if not at its timestamp.
+  package func job(_ headers: JobHeaders, at place: RecordPlace, start: UInt64? = nil) -> WaitingJob
+  {
+    let start: UInt64 = start ?? headers.written
+    let due: UInt64? = headers.due.map { headers.hasDelay ? $0 - headers.written + start : $0 }
     return WaitingJob(
-      place, id: headers.id.map(id) ?? .missing, due: due ?? headers.written,
-      isImmediate: due == nil)
+      place, id: headers.id.map(id) ?? .missing, due: due ?? start,
+      kind: due == nil ? .immediate : .delayed)
   }
+}
+
+extension JobHeaders {
+  /// Whether the due time counts from the record's timestamp.
+  var hasDelay: Bool { at == nil && due != nil }
 }
 
 extension Command {

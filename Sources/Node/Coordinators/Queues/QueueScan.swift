@@ -1,4 +1,4 @@
-import ClusterProtocol
+package import ClusterProtocol
 package import CommitLog
 import Jobs
 import LogState
@@ -8,6 +8,24 @@ import Replication
 /// One step of reading a queue's two logs, as of one applied entry. It reads jobs only after all notes, so a job is never
 /// judged without the end of an earlier one with its id.
 package final class QueueScan: CoordinatorRead, @unchecked Sendable {
+  /// The queue as of an applied entry of this leader's term.
+  struct Source {
+    let jobs: NamedLog
+    let notes: NamedLog
+    /// With the defaults.
+    let settings: QueueSettings
+    let clock: JobClock
+
+    var end: QueueMark { QueueMark(jobs: jobs.stableEnd, notes: notes.stableEnd) }
+  }
+
+  struct FoundNote {
+    /// Without its error. Its `until` counts from `start`.
+    let note: JobNote
+    let place: RecordPlace
+    let start: UInt64
+  }
+
   /// A reader's way through one of the logs.
   struct Pass {
     let log: PartTree
@@ -15,9 +33,9 @@ package final class QueueScan: CoordinatorRead, @unchecked Sendable {
     var cursor: LogCursor
     var count: UInt64 = 0
 
-    init(_ log: NamedLog, from cursor: LogCursor) {
+    init(_ log: NamedLog, from cursor: LogCursor, upTo limit: UInt64 = .max) {
       (self.log, self.cursor) = (log.parts, cursor)
-      offsets = cursor.nextOffset..<max(cursor.nextOffset, log.stableEnd)
+      offsets = cursor.nextOffset..<max(cursor.nextOffset, min(limit, log.stableEnd))
     }
 
     /// A reader passes over records that a newer state has removed, once packing has dropped them.
@@ -30,56 +48,84 @@ package final class QueueScan: CoordinatorRead, @unchecked Sendable {
   private static let maxRecordsOnLoop: Int = 512
   private static let readBytes: Int = 128 << 10
 
-  package let queue: UInt64
-  /// Whether it collects the plain jobs.
-  let takesPlain: Bool
+  let source: Source
   /// Nil if it collects only the plain jobs.
   private(set) var notePass: Pass?
   private(set) var jobPass: Pass
-  private(set) var notes: [(note: JobNote, place: RecordPlace)] = []
+  private(set) var notes: [FoundNote] = []
   private(set) var plain: [WaitingJob] = []
-  /// The jobs with an id or a delay, the plain ones before `plainStart`, and their timestamps.
+  /// The jobs with an id or a delay, the plain ones before `plainStart`, and when each was written at the earliest.
   private(set) var others: [(job: WaitingJob, written: UInt64)] = []
+  /// The latest time at which one of their delays or windows begins, and whether `JobClock` had to guess one.
+  private(set) var latestStart: UInt64 = 0
+  private(set) var hasGuessed: Bool = false
+  /// If it has stopped or failed at evicted records: where those on this disk begin.
+  private(set) var localStart: QueueMark?
   package private(set) var failure: CommitLogError?
-  private let settings: QueueSettings
+  private let takesPlain: Bool
   private let plainStart: UInt64
   /// Large ones count several times.
   private let maxRecords: Int
+  private let stopsAtBucket: Bool
 
   init(
-    _ settings: QueueSettings, jobs: Pass, notes: Pass?, takesPlain: Bool, plainStart: UInt64,
-    maxRecords: Int
+    _ source: Source, jobs: LogCursor, upTo limit: UInt64, notes: LogCursor?, takesPlain: Bool,
+    plainStart: UInt64, maxRecords: Int, stopsAtBucket: Bool
   ) {
+    self.source = source
+    jobPass = Pass(source.jobs, from: jobs, upTo: limit)
+    notePass = notes.map { Pass(source.notes, from: $0) }
+    self.takesPlain = takesPlain
     self.plainStart = plainStart
-    (queue, self.settings, self.takesPlain) = (jobs.log.log, settings, takesPlain)
-    (jobPass, notePass, self.maxRecords) = (jobs, notes, maxRecords)
+    self.maxRecords = maxRecords
+    self.stopsAtBucket = stopsAtBucket
   }
 
+  package var queue: UInt64 { source.jobs.id }
   var isUsable: Bool { failure == nil && !jobPass.hasSkipped && notePass?.hasSkipped != true }
 
   package func perform(_ reader: LogReader<some Disk>, reach: Reach) -> Bool {
     var left: Int = reach == .memory ? min(maxRecords, Self.maxRecordsOnLoop) : maxRecords
+    let limited: Reach = stopsAtBucket ? min(reach, .disk) : reach
     do throws(CommitLogError) {
       if var pass = notePass {
         defer { notePass = pass }
-        guard try read(&pass, reader, reach, left: &left, add(note:at:)) else {
+        guard try read(&pass, reader, limited, left: &left, add(note:at:logTime:)) else {
           return reach != .memory
         }
       }
       var pass: Pass = jobPass
       defer { jobPass = pass }
-      return try read(&pass, reader, reach, left: &left, add(job:at:)) || reach != .memory
+      return try read(&pass, reader, limited, left: &left, add(job:at:logTime:)) || reach != .memory
     } catch {
-      if error == .needsStore, reach < .bucket { return false }
-      failure = error
+      if error == .needsStore, reach < (stopsAtBucket ? .disk : .bucket) { return false }
+      if error != .needsStore || !stopsAtBucket { failure = error }
+      if error == .needsStore || error.isRemote { localStart = findLocalStart(reader.local) }
       return true
+    }
+  }
+
+  /// Both offsets are at the same entry, so a job from there on has no earlier note.
+  private func findLocalStart(_ reader: LogReader<some Disk>) -> QueueMark {
+    let entry: UInt64 = reader.engine.evictedThrough + 1
+    func first(of log: NamedLog, from offset: UInt64) throws(CommitLogError) -> UInt64 {
+      let rest: Range<UInt64> = offset..<max(offset, log.stableEnd)
+      let found: UInt64 = try reader.firstOffset(of: log.parts, in: rest, fromEntry: entry)
+      return min(found, rest.upperBound)
+    }
+    do throws(CommitLogError) {
+      return QueueMark(
+        jobs: try first(of: source.jobs, from: jobPass.cursor.nextOffset),
+        notes: try first(of: source.notes, from: notePass?.cursor.nextOffset ?? .max))
+    } catch {
+      return source.end
     }
   }
 
   /// Returns whether the pass is complete.
   private func read(
     _ pass: inout Pass, _ reader: LogReader<some Disk>, _ reach: Reach, left: inout Int,
-    _ add: (UnsafeRawBufferPointer, RecordPlace) -> Void
+    _ add: (UnsafeRawBufferPointer, RecordPlace, _ logTime: UInt64) -> Void
   ) throws(CommitLogError) -> Bool {
     while pass.cursor.nextOffset < pass.offsets.upperBound {
       guard left > 0 else { return false }
@@ -91,7 +137,8 @@ package final class QueueScan: CoordinatorRead, @unchecked Sendable {
         let part: PartHeader = reader.lastPart
         for record in StoredRecords(run) {
           let share: UInt64 = part.bytes(ofRecord: record.offset, size: record.field.count)
-          add(record.content, RecordPlace(offset: record.offset, bytes: UInt32(clamping: share)))
+          let place = RecordPlace(offset: record.offset, bytes: UInt32(clamping: share))
+          add(record.content, place, part.logTime)
         }
         (count, bytes) = (run.count, run.bytes.count)
       }
@@ -102,33 +149,54 @@ package final class QueueScan: CoordinatorRead, @unchecked Sendable {
     return true
   }
 
-  private func add(note record: UnsafeRawBufferPointer, at place: RecordPlace) {
-    guard var note = JobNote(stored: record) else {
+  private func add(note record: UnsafeRawBufferPointer, at place: RecordPlace, logTime: UInt64) {
+    guard case (var note, let stamp)? = JobNote.decode(stored: record) else {
       return failure = .corrupt(
         file: "the notes of the queue with id \(queue)", position: 0, offset: place.offset,
         what: "the note cannot be decoded")
     }
+    let start: UInt64 = start(stamp: stamp, logTime: logTime)
     note.error = ""
-    notes.append((note, place))
+    note.move(from: stamp, to: start)
+    notes.append(FoundNote(note: note, place: place, start: start))
   }
 
-  private func add(job record: UnsafeRawBufferPointer, at place: RecordPlace) {
+  private func add(job record: UnsafeRawBufferPointer, at place: RecordPlace, logTime: UInt64) {
     let headers = JobHeaders(record)
-    if headers.id == nil, headers.due == nil, place.offset >= plainStart {
-      if takesPlain { plain.append(settings.job(headers, at: place)) }
-    } else if notePass != nil {
-      others.append((settings.job(headers, at: place), headers.written))
-    }
+    let isPlain: Bool = headers.id == nil && headers.due == nil && place.offset >= plainStart
+    guard isPlain ? takesPlain : notePass != nil else { return }
+    let written: UInt64 = min(headers.written, logTime, source.clock.latest)
+    let start: UInt64 =
+      headers.hasDelay ? start(stamp: headers.written, logTime: logTime) : written
+    let job: WaitingJob = source.settings.job(headers, at: place, start: start)
+    if isPlain { plain.append(job) } else { others.append((job, written)) }
+  }
+
+  private func start(stamp: UInt64, logTime: UInt64) -> UInt64 {
+    let (time, isGuess): (UInt64, Bool) = source.clock.start(stamp: stamp, logTime: logTime)
+    latestStart = max(latestStart, time)
+    hasGuessed = hasGuessed || isGuess
+    return time
   }
 }
 
 extension JobNote {
+  /// Lets the pause or the window begin at `start`, in place of the note's timestamp.
+  package mutating func move(from stamp: UInt64, to start: UInt64) {
+    until = until >= stamp ? start + (until - stamp) : min(until, start)
+  }
+
   /// - Parameter record: an encoded log.v1.Record, which begins with its value unless that is empty.
-  fileprivate init?(stored record: UnsafeRawBufferPointer) {
+  fileprivate static func decode(stored record: UnsafeRawBufferPointer) -> (Self, stamp: UInt64)? {
     var reader = WireReader(record)
     do throws(ProtobufError) {
       guard case .length(1)? = try reader.next() else { return nil }
-      try self.init(reading: reader.content())
+      let note: Self = try Self(reading: reader.content())
+      while let tag = try reader.next() {
+        if case .fixed64(9) = tag { return (note, try reader.fixed64()) }
+        try reader.skip(tag)
+      }
+      return (note, 0)
     } catch {
       return nil
     }

@@ -8,20 +8,27 @@ struct QueueWrite {
   private(set) var outcomes: [(id: UInt64, outcome: CommandOutcome)] = []
   let host: any CoordinatorHost
   let histories: Histories
-  /// Whether there is room for entries without outputs and errors.
+  /// Whether there is room for entries that free space.
   let takesCommands: Bool
+  private(set) var room: QueueRoom
+  /// All queues of this leader, by their ids.
+  let queues: [UInt64: ServedQueue]
   let limits: QueueLimits
   /// The sums over all queues.
   var totals: (workers: Int, running: Int)
-  /// The bytes of outputs and errors so far.
+  /// The bytes of outputs so far.
   private var recordBytes: UInt64 = 0
 
   init(
     _ builder: EntryBuilder, after state: ReplicatedState, on host: any CoordinatorHost,
-    _ limits: QueueLimits
+    _ limits: QueueLimits, queues: [UInt64: ServedQueue]
   ) {
+    self.queues = queues
     (self.builder, self.host, self.limits) = (builder, host, limits)
     (histories, totals, takesCommands) = (state.histories, state.queues.totals, host.takesCommands)
+    room = QueueRoom(
+      takesCommands ? host.commandRoom : 0, allowance: host.commandAllowance,
+      isDiskFull: !host.admits(records: 0))
   }
 
   /// A number that no receipt of an earlier write has, in any history.
@@ -32,6 +39,29 @@ struct QueueWrite {
     guard host.admits(records: recordBytes + bytes) else { return false }
     recordBytes += bytes
     return true
+  }
+
+  /// Takes room for notes or leases, if that leaves the margin of their use.
+  mutating func admit(_ bytes: UInt64, for use: QueueRoom.Use) -> Bool {
+    guard room.admits(bytes, for: use) else { return false }
+    room.take(bytes)
+    return true
+  }
+
+  /// Takes room for what follows from something that was admitted.
+  mutating func take(_ bytes: UInt64) { room.take(bytes) }
+
+  /// The queue, and those whose workers wait for space in it, also by way of others. Their limits do not apply to its outputs,
+  /// or none of them would ever shrink.
+  func queues(waitingFor queue: UInt64) -> Set<UInt64> {
+    var found: Set<UInt64> = [queue]
+    var rest: [ServedQueue] = queues.values.filter { !$0.awaitedQueues.isEmpty }
+    while let place = rest.firstIndex(where: { other in
+      other.awaitedQueues.values.contains { !$0.isDisjoint(with: found) }
+    }) {
+      found.insert(rest.remove(at: place).id)
+    }
+    return found
   }
 
   mutating func answer(_ id: UInt64, _ outcome: QueueOutcome) {

@@ -9,14 +9,18 @@ final class ServedQueue {
   struct Command {
     let id: UInt64
     let action: QueueRequest.Action
-    let mark: QueueIndex.Mark
+    let mark: QueueMark
+    /// The end of the jobs at that time, with those that an open transaction holds back.
+    let jobsEnd: UInt64
     let deadline: Instant
   }
 
   let id: UInt64
   /// With the defaults, as of the last write.
-  var settings: QueueSettings
-  let index: QueueIndex
+  private(set) var settings: QueueSettings
+  private(set) var index: QueueIndex
+  /// Scans for `index` begin when this entry is applied.
+  private(set) var indexedEntry: UInt64 = 0
   var leases = LeaseTimers()
   var waiters = WaitingWorkers()
   var commands: [Command] = []
@@ -24,15 +28,13 @@ final class ServedQueue {
   var arrivals: [(id: UInt64, action: QueueRequest.Action)] = []
   /// When it needs a write even without requests.
   var due: Instant
-  /// After a failed scan, the next one waits until then.
-  var nextScan: Instant = .zero
   var nextWarning: Instant = .zero
-  /// All jobs that were written before this cluster time are in the index, so earlier windows can end.
-  var judgedTime: UInt64 = 0
-  /// What `judgedTime` becomes when the index has reached this offset.
-  var nextJudged: (end: UInt64, time: UInt64) = (0, 0)
-  /// Until this cluster time, a repeated id may be missed.
-  var shrunkUntil: UInt64 = 0
+  /// The end of the last job whose id was forgotten early, and of its window. Until then, a repeated id may be missed.
+  var shrunk: (from: UInt64, until: UInt64) = (0, 0)
+  /// The least size of its notes since the disks last had room for records.
+  private(set) var noteBytesBeforeFull: UInt64 = .max
+  /// The ids of the full queues for which outputs wait, by the id of their worker.
+  var awaitedQueues: [UInt64: Set<UInt64>] = [:]
 
   /// Takes the state at the log's end.
   /// - Parameter history: leases from earlier ones end at once.
@@ -46,6 +48,20 @@ final class ServedQueue {
       leases.follow(worker, at: now, limitMs: settings.processingLimitMs)
       if worker.isVoid(in: history) { leases.end(worker.id) }
     }
+  }
+
+  /// Call at the start of each write.
+  func update(_ stored: QueueSettings, noteBytes: UInt64, isDiskFull: Bool) {
+    settings = stored.effective
+    index.judge()
+    index.ids.shortenWindows(to: settings.idWindow)
+    noteBytesBeforeFull = isDiskFull ? min(noteBytesBeforeFull, noteBytes) : noteBytes
+  }
+
+  /// Forgets what the scans have found. Takes the state at the log's end, which is the entry `last`.
+  func scanAgain(_ log: NamedLog, _ state: QueueState, _ limits: QueueLimits, last: UInt64) {
+    index = QueueIndex(log, state, scanRecords: limits.scanRecords)
+    indexedEntry = last
   }
 
   /// Removes all requests that wait, and returns their ids.

@@ -12,7 +12,7 @@ struct WaitingWorkers {
     let grant: QueueGrant
     let deadline: Instant
     /// It gets no empty answer before these are scanned.
-    let mark: QueueIndex.Mark
+    let mark: QueueMark
   }
 
   /// How much longer a turn waits for a scan, in nanoseconds.

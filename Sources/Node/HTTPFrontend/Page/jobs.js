@@ -36,7 +36,8 @@ function actions(queue, job) {
 function openJob(queue, job) {
   const { offset, attempts, error, worker, added, dueUnixNano: due, changedUnixNano: changed } = job;
   openRecord(queue, job.record, actions(queue, job), `${queue}, ${jobName(job)}`, [
-    ["State", { text: String(job.state).replace("JOB_", "").toLowerCase(), kind: job.state === "JOB_DEAD" ? "bad strong" : "" }], ["Offset", job.id && String(offset)], ["Worker", worker],
+    ["State", { text: String(job.state).replace("JOB_", "").toLowerCase(), kind: job.state === "JOB_DEAD" ? "bad strong" : "" }],
+    ["Outcome", job.state === "JOB_FINISHED" && "It was handled, cancelled or discarded, or it was a duplicate and never ran."], ["Offset", job.id && String(offset)], ["Worker", worker],
     ["Added", moment(added)], ["Due", moment(due)], ["Failed attempts", job.state !== "JOB_FINISHED" && number(attempts)],
     [job.record ? "Last attempt ended" : "Ended", moment(changed)], ["Last error", error && { text: error, kind: "bad" }],
   ]);

@@ -9,7 +9,10 @@ import Protobuf
 
 /// One request about the jobs of a queue, on the leader, which has applied all acknowledged changes.
 struct JobCommands {
-  private typealias Described = (info: JobInfo, job: WaitingJob?)
+  private typealias Described = (info: JobInfo, job: WaitingJob?, note: UInt64?)
+  private typealias Stored = (
+    record: LogAPI.Record, content: [UInt8], bytes: UInt32, logTime: UInt64
+  )
 
   /// Default and maximum number of jobs in a response, which takes no further ones after so many bytes.
   private static let page: (jobs: Int, bytes: Int) = (100, 2 << 20)
@@ -51,9 +54,13 @@ struct JobCommands {
     return response
   }
 
-  /// A job that has ended already is only described.
+  /// A job that has ended already is only described, but for a discarded one that is named by its id: that id becomes free.
   func cancel(_ request: JobRequest) async throws(OperationError) -> JobInfo {
-    var (info, job): Described = try await lookUp(request)
+    var (info, job, note): Described = try await lookUp(request)
+    if info.state == .discarded, let note, case .id(let id) = try name(request.id, 0) {
+      _ = try await queue.submit(.freeID(id, note: note, job: info.offset))
+      info.state = .cancelled
+    }
     guard let job else { return info }
     if try await queue.submit(.cancel(job)) == .changed(jobs: 1) {
       info.state = .cancelled
@@ -79,10 +86,16 @@ struct JobCommands {
     }
     if request.all {
       var rest: Range<UInt64> = try queue.log().offsets
+      var step: Int = most
       do throws(OperationError) {
         while !rest.isEmpty {
-          let dead: [FoundJob] = try await find(.list(.dead, from: rest.lowerBound, limit: most))
-          try await change(dead)
+          let dead: [FoundJob] = try await find(.list(.dead, from: rest.lowerBound, limit: step))
+          do throws(OperationError) { try await change(dead) } catch {
+            // A full disk may have room for fewer notes.
+            guard error.reason == .diskFull, step > 1 else { throw error }
+            step /= 10
+            continue
+          }
           rest = min(dead.last?.offset.map { $0 + 1 } ?? .max, rest.upperBound)..<rest.upperBound
         }
       } catch {
@@ -191,11 +204,18 @@ struct JobCommands {
   /// Nil if the job's record or note has been removed since it was found.
   private func describe(_ found: FoundJob) async throws(OperationError) -> Described? {
     var (info, note): (JobInfo, JobNote) = (JobInfo(), JobNote())
+    func start(of stored: Stored) -> UInt64 {
+      let stamp: UInt64 = stored.record.timestampUnixNano
+      guard case .waiting(let clock) = found.state else { return min(stamp, stored.logTime) }
+      return clock.start(stamp: stamp, logTime: stored.logTime).time
+    }
     if let offset = found.note {
       guard let stored = try await read(offset, of: LogTable.notesID(of: queue.id)),
         let decoded = try? JobNote(serialized: stored.record.value)
       else { return nil }
-      (note, info.changedUnixNano) = (decoded, stored.record.timestampUnixNano)
+      note = decoded
+      info.changedUnixNano = start(of: stored)
+      note.move(from: stored.record.timestampUnixNano, to: info.changedUnixNano)
     }
     (info.offset, info.attempts) = (found.offset ?? note.offset, note.attempts)
     // Errors often quote their job.
@@ -206,40 +226,43 @@ struct JobCommands {
         .handled: .handled, .cancelled: .cancelled, .discarded: .discarded,
       ]
       info.state = ends[note.fate] ?? .finished
-      return (info, nil)
+      return (info, nil, found.note)
     }
     guard let stored = try await read(info.offset, of: queue.id) else { return nil }
     let settings: QueueSettings = try queue.log().settings.queue ?? QueueSettings()
     let job: WaitingJob = stored.content.withUnsafeBytes { content in
       let headers = JobHeaders(content)
       if mayRead, let id = headers.id { info.id = String(decoding: id, as: UTF8.self) }
-      return settings.job(headers, at: RecordPlace(offset: info.offset, bytes: stored.bytes))
+      let place = RecordPlace(offset: info.offset, bytes: stored.bytes)
+      return settings.job(headers, at: place, start: start(of: stored))
     }
     if mayRead { info.record = stored.record }
     switch found.state {
-    case .waiting(let now):
-      let isAtOnce: Bool = found.note == nil && job.isImmediate
+    case .waiting(let clock):
+      let isAtOnce: Bool = found.note == nil && job.kind == .immediate
       info.dueUnixNano = found.note == nil ? job.due : note.until
-      info.state = isAtOnce || info.dueUnixNano <= now ? .ready : .delayed
+      info.state = isAtOnce || info.dueUnixNano <= clock.earliest ? .ready : .delayed
     case .running(let worker): (info.state, info.worker) = (.running, worker)
     case .dead, .finished: info.state = .dead
     }
-    return (info, job)
+    return (info, job, found.note)
   }
 
   private func read(_ offset: UInt64, of log: UInt64) async throws(OperationError)
-    -> (record: LogAPI.Record, content: [UInt8], bytes: UInt32)?
+    -> Stored?
   {
-    let found: ([UInt8], UInt64)? = try await queue.core.jobReaders.read(
+    let found: ([UInt8], UInt64, UInt64)? = try await queue.core.jobReaders.read(
       log, on: queue.core, upTo: offset, for: caller.subject
     ) { (reader, log) throws(JobReader.Failure) in
       var found: ([UInt8], UInt64)?
       try reader.read(offset..<offset + 1, of: log) { found = (Array($0.content), $1) }
-      return found
+      return found.map { ($0, $1, reader.lastLogTime) }
     }.mapError { queue.core.failure(of: $0.error) }.get()
-    guard let (content, bytes) = found, let record = try? LogAPI.Record(serialized: content) else {
+    guard let (content, bytes, logTime) = found,
+      let record = try? LogAPI.Record(serialized: content)
+    else {
       return nil
     }
-    return (record, content, UInt32(clamping: bytes))
+    return (record, content, UInt32(clamping: bytes), logTime)
   }
 }

@@ -26,6 +26,9 @@ final class JobReader: @unchecked Sendable {
     (self.reader, self.reach) = (reader, reach)
   }
 
+  /// The log time of the record that was read last.
+  var lastLogTime: UInt64 { reader.lastPart.logTime }
+
   /// Passes the records that are not removed to `body`, each with its share of the log's bytes.
   func read(
     _ offsets: Range<UInt64>, of log: NamedLog, _ body: (StoredRecords.Element, UInt64) -> Void

@@ -9,8 +9,8 @@ import Protobuf
 struct JobResults {
   private(set) var verdicts: [JobVerdict] = []
   private(set) var outputs: GroupOutputs?
-  /// The logs of the outputs, each with the first job that writes to it.
-  private(set) var logs: [String: UInt64] = [:]
+  /// The logs of the outputs, each with the offsets of the jobs that write to it.
+  private(set) var logs: [String: [UInt64]] = [:]
   /// Sentences for the worker.
   private(set) var notes: [String] = []
   private let validator: RequestValidator
@@ -28,13 +28,16 @@ struct JobResults {
     }
   }
 
-  /// Makes a job fail whose outputs the leader has refused. Returns false if it has none.
-  mutating func fail(_ offset: UInt64, byOutput why: String) -> Bool {
-    guard let place = verdicts.firstIndex(where: { $0.offset == offset }),
-      case .handled = verdicts[place].kind
-    else { return false }
-    verdicts[place] = JobVerdict(offset, failure(of: offset, byOutput: why))
-    return true
+  /// Makes the jobs fail whose outputs are refused. Returns false if none of them was handled.
+  /// - Parameter causes: by the job's offset.
+  @discardableResult mutating func fail(byOutputs causes: [UInt64: String]) -> Bool {
+    var hasFailed: Bool = false
+    for (place, verdict) in verdicts.enumerated() {
+      guard let why = causes[verdict.offset], case .handled = verdict.kind else { continue }
+      verdicts[place] = JobVerdict(verdict.offset, failure(of: verdict.offset, byOutput: why))
+      hasFailed = true
+    }
+    return hasFailed
   }
 
   private mutating func failure(of offset: UInt64, byOutput why: String) -> JobVerdict.Kind {
@@ -80,7 +83,7 @@ struct JobResults {
         Result { () throws(OperationError) in try appends.add(bytes) }
       }.get()
     }
-    for log in appends.logs where logs[log] == nil { logs[log] = offset }
+    for log in appends.logs { logs[log, default: []].append(offset) }
     return first..<all.batch.requests.count
   }
 

@@ -58,13 +58,7 @@ struct LeaderTurn {
   private func submit(_ results: inout JobResults, call: UInt64) async throws(OperationError)
     -> QueueGrant
   {
-    if let (log, job) = results.logs.first(where: { !caller.permits("produce", $0.key) }) {
-      // An expired token denies everything, and its worker repeats the request with a new one.
-      try queue.rights?.check()
-      let denial: OperationError = .aclDenied(
-        subject: caller.subject, action: "produce", object: log)
-      throw await end(by: denial, inOutputOf: job, results)
-    }
+    try failDenied(&results)
     var next: QueueTurn = turn
     (next.outputs, next.call) = (results.outputs, call)
     while true {
@@ -80,28 +74,28 @@ struct LeaderTurn {
         }
         return grant
       } catch {
-        guard case .outputs(let job, _)? = outcome.answer(as: JobRefusal.self) else {
-          throw error
+        guard case .outputs(let refused)? = outcome.answer(as: JobRefusal.self) else { throw error }
+        var causes: [UInt64: String] = [:]
+        for job in refused where job.fullQueue == nil {
+          causes[job.offset] = OperationError(job.failure).message
         }
-        if error.endsWorker { throw await end(by: error, inOutputOf: job, results) }
-        guard error.report.kind == .invalidArgument, results.fail(job, byOutput: error.message)
-        else { throw error }
+        guard results.fail(byOutputs: causes) else { throw error }
       }
     }
   }
 
-  /// A missing log or right ends the worker. Its jobs must neither wait for its lease, nor be blamed.
-  private func end(by error: OperationError, inOutputOf job: UInt64, _ results: JobResults) async
-    -> OperationError
-  {
-    let withoutOutputs: [JobVerdict] = results.verdicts.filter {
-      if case .handled(let outputs) = $0.kind { outputs.isEmpty } else { true }
+  /// Makes the jobs fail that have an output to a log which the worker may not write.
+  private func failDenied(_ results: inout JobResults) throws(OperationError) {
+    var causes: [UInt64: String] = [:]
+    for (log, jobs) in results.logs where !caller.permits("produce", log) {
+      let denial: OperationError = .aclDenied(
+        subject: caller.subject, action: "produce", object: log)
+      for job in jobs { causes[job] = denial.message }
     }
-    _ = try? await leave(at: turn.turn, withoutOutputs)
-    var report: ErrorReport = error.report
-    report.message += " (an output of the job at offset \(job) of \"\(queue.name)\")"
-    report.metadata += [("record_log", queue.name), ("record_offset", "\(job)")]
-    return .reported(report)
+    guard !causes.isEmpty else { return }
+    // An expired token denies everything, and its worker repeats the request with a new one.
+    try queue.rights?.check()
+    results.fail(byOutputs: causes)
   }
 
   private func leave(at number: UInt64, _ results: [JobVerdict]) async throws(OperationError)

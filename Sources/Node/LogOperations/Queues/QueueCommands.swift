@@ -48,7 +48,7 @@ struct QueueCommands {
       }
       return found.count <= limit
     }
-    response.queues = try await QueueHandle.infos(of: Array(found.prefix(limit)))
+    response.queues = try await QueueHandle.summaries(of: Array(found.prefix(limit))).map(\.info)
     response.more = found.count > limit
     return response
   }

@@ -1,9 +1,16 @@
 import ClusterProtocol
 import Coordinators
 import ReplicaAccess
-import LogAPI
+package import LogAPI
 import Replication
 import LogState
+
+/// What the metrics and the alarms need to know of a queue.
+package struct QueueSummary: Sendable {
+  package let info: QueueInfo
+  /// Why some jobs cannot be read; nil if all can.
+  package let readFailure: String?
+}
 
 /// One queue on the leader, as one caller uses it: submits requests to its coordinator.
 struct QueueHandle: Sendable {
@@ -34,7 +41,9 @@ struct QueueHandle: Sendable {
     return log
   }
 
-  func info() async throws(OperationError) -> QueueInfo {
+  func info() async throws(OperationError) -> QueueInfo { try await summary().info }
+
+  func summary() async throws(OperationError) -> QueueSummary {
     guard case .counts(let counts) = try await submit(.count) else { throw .notReady }
     let log: NamedLog = try log()
     var info = QueueInfo()
@@ -46,16 +55,16 @@ struct QueueHandle: Sendable {
     (info.duplicates, info.bytes) = (counts.duplicates, log.bytes)
     (info.counting, info.idWindowShrunk) = (counts.isCounting, counts.hasShrunkWindow)
     info.createdUnixNano = log.created
-    return info
+    return QueueSummary(info: info, readFailure: counts.readFailure)
   }
 
   /// By name, and without those that were deleted meanwhile. Several share each wait for a write.
-  static func infos(of queues: [QueueHandle]) async throws(OperationError) -> [QueueInfo] {
-    var all: [QueueInfo] = []
+  static func summaries(of queues: [QueueHandle]) async throws(OperationError) -> [QueueSummary] {
+    var all: [QueueSummary] = []
     for start in stride(from: 0, to: queues.count, by: maxCountsAtOnce) {
-      let results = await withTaskGroup(of: Result<QueueInfo, OperationError>.self) { group in
+      let results = await withTaskGroup(of: Result<QueueSummary, OperationError>.self) { group in
         for queue in queues[start...].prefix(maxCountsAtOnce) {
-          group.addTask { await .of(queue.info) }
+          group.addTask { await .of(queue.summary) }
         }
         return await group.reduce(into: []) { $0.append($1) }
       }
@@ -65,7 +74,7 @@ struct QueueHandle: Sendable {
         }
       }
     }
-    return all.sorted { $0.name < $1.name }
+    return all.sorted { $0.info.name < $1.info.name }
   }
 
   /// Its error does not say that nothing was changed, so the request is not sent to the next leader.
@@ -95,10 +104,13 @@ struct QueueHandle: Sendable {
       throw OperationError(
         reason: .tooManyMembers, "the queues have \(limit) workers, which is the limit",
         metadata: [("limit", "\(limit)")], retryAfter: .seconds(5))
-    case .outputs(_, let failure)?: throw OperationError(failure, isIdempotent: true)
+    case .outputs(let refused)?:
+      throw OperationError(refused.first?.failure ?? .noLeader, isIdempotent: true)
     case .notReady?:
       throw OperationError(
-        reason: .notReady, "the leader has not read the queue \"\(name)\" yet",
+        reason: .notReady,
+        "the leader has not read all of the queue \"\(name)\" yet: it is new in its role, evicted jobs are out "
+          + "of reach, or a transaction is open",
         retryAfter: .milliseconds(200))
     case nil:
       // A repeated redrive would fail, or take jobs that have died again.

@@ -93,16 +93,16 @@ package struct QueueOperations: Sendable {
   }
 
   /// All queues by name, for the metrics and the alarms. Empty unless this server leads, and can count them in time.
-  package func summaries() async -> [QueueInfo] {
+  package func summaries() async -> [QueueSummary] {
     guard core.runner.isLeader, core.runner.logs.named.queueCount > 0 else { return [] }
-    return await withTaskGroup(of: [QueueInfo]?.self) { group in
+    return await withTaskGroup(of: [QueueSummary]?.self) { group in
       group.addTask {
         await core.queueSummaries.next { [core] in
           let ids: [UInt64] = await core.runner.readState { $0.queues.ids } ?? []
           let queues: [QueueHandle] = ids.compactMap(core.runner.log(id:)).map {
             QueueHandle($0, core, rights: nil)
           }
-          return (try? await QueueHandle.infos(of: queues)) ?? []
+          return (try? await QueueHandle.summaries(of: queues)) ?? []
         }
       }
       group.addTask {

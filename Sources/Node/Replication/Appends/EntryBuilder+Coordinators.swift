@@ -48,23 +48,24 @@ extension EntryBuilder {
       return nil
     }
     var targets = requests.map { target(of: $0, for: subject) }
-    if let failure = prepare(&targets, for: requests, by: subject, as: .worker(of: nil)) {
+    if let failure = prepare(&targets, for: requests, by: subject, as: .groupWorker) {
       return failure
     }
     append(zip(targets, requests).flatMap { runs(of: $1, in: $0.log) }, with: changes)
     return nil
   }
 
-  /// Why the outputs of a job of `queue` are refused. If they are not, creates their missing logs.
+  /// Why the outputs of a job are refused. If they are not, creates their missing logs.
+  /// - Parameter unlimited: the ids of the queues that take them beyond their limits.
   package mutating func refusal(
-    ofOutputs requests: [AppendBatch.AtomicRequest], by subject: String, of queue: UInt64
+    ofOutputs requests: [AppendBatch.AtomicRequest], by subject: String, unlimited: Set<UInt64>
   ) -> LogFailure? {
     var targets: [Target] = requests.map { target(of: $0, for: subject) }
-    return prepare(&targets, for: requests, by: subject, as: .worker(of: queue))
+    return prepare(&targets, for: requests, by: subject, as: .queueWorker(unlimited: unlimited))
   }
 
   /// Appends a change of a queue, its notes and outputs as one entry.
-  /// - Parameter outputs: have passed this builder's `refusal(ofOutputs:by:of:)`.
+  /// - Parameter outputs: have passed this builder's `refusal(ofOutputs:by:unlimited:)`.
   package mutating func append(
     _ change: QueueChange, outputs: [AppendBatch.AtomicRequest], notes: BatchRecords?
   ) {

@@ -26,8 +26,10 @@ extension EntryBuilder {
   /// Who writes to a queue.
   enum Writer {
     case producer
-    /// A worker of this queue, or of a group. It cannot split its outputs, so they may exceed a limit that is not reached yet.
-    case worker(of: UInt64?)
+    /// A worker cannot split its outputs, so they may exceed a limit that is not reached yet.
+    case groupWorker
+    /// With the ids of the queues that can shrink only if this worker goes on. Their limits do not apply.
+    case queueWorker(unlimited: Set<UInt64>)
   }
 
   mutating func target(_ name: String?, for subject: String) -> Target {
@@ -73,12 +75,17 @@ extension EntryBuilder {
       guard let flaw = JobHeaders(job.headers).flaw else { continue }
       return refused(.badJob(records.count - rest.count - 1, flaw: flaw))
     }
-    guard case .worker(let own) = writer else {
+    switch writer {
+    case .producer:
       return limit(reachedBy: pending + UInt64(records.count), in: target).map(refused)
+    case .groupWorker: return limit(reachedBy: 1, in: target).map(refused)
+    case .queueWorker(let unlimited):
+      if !unlimited.contains(target.log), case .full(let most)? = limit(reachedBy: 1, in: target) {
+        return refused(.full(limit: most))
+      }
+      // Only workers free the cluster's places. But jobs that multiply must not exhaust the leader's memory.
+      return logs.jobs < QueueSettings.maxJobsInCluster / 2 * 3 ? nil : refused(.clusterFull)
     }
-    guard own == target.log else { return limit(reachedBy: 1, in: target).map(refused) }
-    // Jobs that multiply must not exhaust the leader's memory.
-    return logs.jobs < QueueSettings.maxJobsInCluster / 2 * 3 ? nil : refused(.clusterFull)
   }
 
   /// The limit that so many more jobs in a queue would exceed.

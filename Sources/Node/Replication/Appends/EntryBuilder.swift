@@ -1,5 +1,6 @@
 import ClusterProtocol
 import CommitLog
+package import Jobs
 package import LogState
 import Maintenance
 import Mutants
@@ -49,6 +50,8 @@ package struct EntryBuilder {
   package let logTime: UInt64
   /// The cluster time, by which logs expire; 0 if it is unknown. `logTime` is later if a clock was wrong.
   package let clock: UInt64
+  /// As `JobClock.latest`.
+  private let latestClock: UInt64
   /// The finished entries.
   package private(set) var entries: [PendingEntry] = []
   /// Whether a client, given by its subject, creates a log by appending to it.
@@ -63,7 +66,7 @@ package struct EntryBuilder {
   init(
     _ batch: FrameBatch, after tail: LogTail, _ producers: ProducerTable, _ logs: LogTable,
     _ settings: LogSettings, term: UInt64, committed: UInt64, clock: UInt64,
-    answered: UInt64? = nil, limits: SubjectLimits = SubjectLimits(),
+    latestClock: UInt64? = nil, answered: UInt64? = nil, limits: SubjectLimits = SubjectLimits(),
     mayCreate: @escaping (String, String) -> Bool = { _, _ in false },
     earlierEntry: @escaping (UInt64) -> RepeatedEntries.Lookup = { _ in .known(nil) }
   ) {
@@ -74,13 +77,15 @@ package struct EntryBuilder {
     self.producers = ChangedProducers(producers, committed: answered ?? committed)
     self.logs = logs
     (self.term, self.committed, self.clock) = (term, committed, clock)
+    self.latestClock = latestClock ?? clock
     self.limits = limits
     self.mayCreate = mayCreate
     self.earlierEntry = earlierEntry
     logTime = max(clock, tail.lastLogTime)
   }
 
-  /// The timestamp of this batch's jobs.
+  package var jobClock: JobClock { JobClock(earliest: clock, latest: latestClock) }
+  /// The timestamp of this batch's jobs, unless their delays begin later.
   package var jobTime: UInt64 { clock == 0 ? logTime : clock }
 
   /// Appends the requests to the entries being built, or records why a request is rejected.
@@ -376,12 +381,16 @@ package struct EntryBuilder {
   private mutating func append(jobs: BatchRecords) -> (firstOffset: UInt64, timestamp: UInt64) {
     let first: UInt64 = batch.nextOffsetInPart
     var rest: BatchRecords = jobs
+    let clocksAgree: Bool = latestClock == jobTime
+    var firstStamp: UInt64?
     while var job = rest.next() {
-      job.timestamp = jobTime
+      let isDelayed: Bool = !clocksAgree && JobHeaders(job.headers).delay ?? 0 > 0
+      job.timestamp = isDelayed ? latestClock : jobTime
+      firstStamp = firstStamp ?? job.timestamp
       batch.appendToPart(job)
     }
     newJobs += UInt64(jobs.count)
-    return (first, jobTime)
+    return (first, firstStamp ?? jobTime)
   }
 
   private mutating func append(_ sent: SentBatch, to log: UInt64) {

@@ -4,6 +4,7 @@ import Maintenance
 import Mutants
 package import Raft
 import CommitLog
+import Jobs
 
 /// Clients' records: queued, written in batches by the leader, and answered when a majority has them on disk. A server
 /// that does not lead passes them on to the leader (`Replica+Forwarding.swift`).
@@ -99,11 +100,13 @@ extension Replica {
     }
     // Calls among the arguments would make the compiler copy those before them.
     let limits: SubjectLimits = settings.subjectLimits.at(featureLevel: level)
-    let (committed, clock): (UInt64, UInt64) = (committedIndex, time(at: now) ?? 0)
+    let committed: UInt64 = committedIndex
+    let clock: JobClock = jobClock
     let answered: UInt64? = unwritten.lastIndex
     return EntryBuilder(
       frames, after: latest.tail, latest.producers, latest.logs, latest.settings,
-      term: core.hard.term, committed: committed, clock: clock, answered: answered, limits: limits,
+      term: core.hard.term, committed: committed, clock: clock.earliest, latestClock: clock.latest,
+      answered: answered, limits: limits,
       mayCreate: mayCreate, earlierEntry: entry)
   }
 

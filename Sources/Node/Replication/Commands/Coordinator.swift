@@ -1,4 +1,5 @@
 package import CommitLog
+package import Jobs
 package import LogState
 package import Protobuf
 package import Raft
@@ -78,9 +79,12 @@ package protocol CoordinatorHost: AnyObject {
   var now: Instant { get }
   var logTime: UInt64 { get }
   var idleTime: UInt64 { get }
+  var jobClock: JobClock { get }
 
   var takesCommands: Bool { get }
   var window: UInt64 { get }
+  var commandRoom: UInt64 { get }
+  var commandAllowance: UInt64 { get }
   func requireWritable() throws(CommandRefusal)
   func requireRoom() throws(CommandRefusal)
   func admit(state bytes: UInt64, expires: Bool) -> Bool

@@ -1,4 +1,5 @@
 import CommitLog
+package import Jobs
 package import LogState
 package import Raft
 
@@ -104,6 +105,7 @@ extension Replica: CoordinatorHost {
   package var hasCommittedInTerm: Bool { core.hasCommittedInTerm }
   /// The append time of the next entry, in nanoseconds since 1970.
   package var logTime: UInt64 { max(time(at: now) ?? 0, latest.tail.lastLogTime) }
+  package var jobClock: JobClock { clock.jobClock(at: now, voters: core.membership.voters) }
   /// As in `IdleClock`.
   package var idleTime: UInt64 { idleClock.time(at: now, after: latest, settings.sequenceLimits) }
 

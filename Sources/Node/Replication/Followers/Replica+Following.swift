@@ -29,7 +29,7 @@ extension Replica {
         perform(core.handle(.reported(reported, by: node), at: now))
       } else if case .heartbeat = packet.message {
         diskQueue.heardLeader()
-        if core.leader == node { clock.follow(packet.clock, at: now) }
+        if core.leader == node { clock.follow(packet, at: now) }
       }
     }
   }

@@ -79,6 +79,14 @@ extension Replica {
   /// As in `SpaceControl`.
   package var window: UInt64 { space.window }
 
+  /// How many bytes of commands this disk takes, and those of a majority.
+  package var commandRoom: UInt64 {
+    min(room.commands, space.cluster.commandRoom(appended: space.budget.appended))
+  }
+
+  /// As `SpacePlan.allowance`; 0 if the disk reports no size.
+  package var commandAllowance: UInt64 { space.budget.allowance }
+
   package func admits(records bytes: UInt64) -> Bool { space.admits(records: bytes, own: room) }
 
   /// Whether a coordinator's records have room, but must wait for earlier ones.

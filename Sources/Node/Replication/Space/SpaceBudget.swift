@@ -53,6 +53,7 @@ package struct SpaceBudget: Sendable {
   }
   package var level: FreeSpace.Level { room.records == 0 ? .full : measuredLevel }
   private(set) var lowRoom: UInt64 = 0
+  private(set) var allowance: UInt64 = 0
   private(set) var window = Room.unlimited.records
 
   /// How much it is worth to copy for more space.
@@ -65,6 +66,7 @@ package struct SpaceBudget: Sendable {
     guard let new else { return }
     (last, written, window) = (new, new.written, new.plan.window)
     (covered, lowRoom) = ((new.state, new.plan.headroom), new.plan.lowRoom)
+    allowance = new.plan.allowance
     measuredLevel = new.plan.level(free: new.free, before: measuredLevel)
     measuredRoom = Room(
       records: measuredLevel == .full ? 0 : new.free - new.plan.full,

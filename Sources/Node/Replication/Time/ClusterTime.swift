@@ -1,3 +1,4 @@
+package import Jobs
 package import Raft
 
 /// The cluster time: the time of day that all servers of a Raft group use. It is never later than the clocks of a
@@ -19,6 +20,11 @@ package struct ClusterTime: Sendable {
   private var readings: [Reading] = []
   /// The cluster time minus this server's monotonic clock, in nanoseconds; nil while the cluster time is unknown.
   package private(set) var distance: Int64?
+  /// By how many nanoseconds the true time may be later, if a majority of the clocks is right. It is large only if no server
+  /// knew the time at its start, and the clocks that were heard since disagree.
+  package private(set) var uncertainty: UInt64 = 0
+  /// Whether a clock shows a third time, apart from both ends of the uncertainty.
+  private var isAmbiguous: Bool = false
 
   package init(lifetime: UInt64 = 150_000_000) { self.lifetime = lifetime }
 
@@ -31,14 +37,24 @@ package struct ClusterTime: Sendable {
     }
   }
 
+  /// The bounds of the true time.
+  package func jobClock(at now: Instant) -> JobClock? {
+    time(at: now).map { time in
+      let latest: UInt64 = time + min(uncertainty, JobClock.unbounded)
+      return JobClock(earliest: time, latest: isAmbiguous ? JobClock.unbounded : latest)
+    }
+  }
+
   private static func distance(_ clock: UInt64, _ now: Instant) -> Int64 {
     Int64(clamping: clock) - Int64(clamping: now.nanoseconds)
   }
 
   /// Adopts the cluster time that the leader has sent. Forgets the voters' clocks from the time when this server was the
   /// leader, because they may have been corrected since.
-  package mutating func follow(_ time: UInt64, at now: Instant) {
+  package mutating func follow(_ time: UInt64, uncertainty: UInt64 = 0, at now: Instant) {
     readings = []
+    self.uncertainty = uncertainty
+    isAmbiguous = false
     distance = Self.distance(time, now)
   }
 
@@ -55,7 +71,21 @@ package struct ClusterTime: Sendable {
     readings.insert(reading, at: place ?? readings.count)
     let quorum = voters.count / 2 + 1
     guard readings.count >= quorum else { return }
-    let reached: Int64 = readings[readings.count - quorum].distance
-    distance = min(max(distance ?? reached, reached), readings[quorum - 1].distance)
+    // Each majority of the clocks has a right one.
+    narrow(to: readings[readings.count - quorum..<quorum])
+  }
+
+  /// Keeps as much of what is known as fits between the first and the last of these clocks.
+  private mutating func narrow(to possible: ArraySlice<Reading>) {
+    guard let first = possible.first?.distance, let last = possible.last?.distance else { return }
+    let knownLatest: Int128 = distance.map { Int128($0) + Int128(uncertainty) } ?? .max
+    let earliest: Int64 = min(max(distance ?? first, first), last)
+    let latest: Int128 = min(max(knownLatest, Int128(first)), Int128(last))
+    distance = earliest
+    uncertainty = UInt64(clamping: latest - Int128(earliest))
+    let tolerance = Int128(JobClock.tolerance)
+    isAmbiguous = possible.contains {
+      Int128($0.distance) > Int128(earliest) + tolerance && Int128($0.distance) < latest - tolerance
+    }
   }
 }

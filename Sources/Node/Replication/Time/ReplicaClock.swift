@@ -1,4 +1,5 @@
 import CommitLog
+import Jobs
 import Mutants
 import Raft
 
@@ -27,6 +28,20 @@ final class ReplicaClock {
     return cluster.time(at: now) ?? (isOnly(among: voters()) ? logClock() : nil)
   }
 
+  /// As in `ClusterTime`.
+  var uncertainty: UInt64 { cluster.uncertainty }
+
+  /// The time by which the delays of jobs begin and end.
+  func jobClock(at now: Instant, voters: @autoclosure () -> [NodeID]) -> JobClock {
+    if !Mutant.stampsByOwnClock.isOn, !Mutant.delaysBeginByClusterTime.isOn,
+      let bounds = cluster.jobClock(at: now)
+    {
+      return bounds
+    }
+    let time: UInt64? = time(at: now, voters: voters())
+    return JobClock(earliest: time ?? 0, latest: time ?? JobClock.unbounded)
+  }
+
   /// If this server was the only voter, the cluster time continues from the log's clock.
   func votersChanged(to voters: [NodeID], at now: Instant) {
     defer { wasOnlyVoter = isOnly(among: voters) }
@@ -52,8 +67,9 @@ final class ReplicaClock {
   }
 
   /// Adopts the time in the leader's heartbeat, if it has one.
-  func follow(_ time: UInt64, at now: Instant) {
-    if time > 0 { cluster.follow(time, at: now) }
+  func follow(_ heartbeat: Packet, at now: Instant) {
+    guard heartbeat.clock > 0 else { return }
+    cluster.follow(heartbeat.clock, uncertainty: heartbeat.clockUncertainty, at: now)
   }
 
   private func isOnly(among voters: [NodeID]) -> Bool { voters.count == 1 && voters[0] == id }

@@ -97,8 +97,10 @@ struct AnswerChecker {
   }
 
   private func checkRefusal(_ call: QueueCall, of turn: QueueTurn, _ queue: QueueModel) throws {
-    if case .outputs(_, .log(.queue(queue.name, let why)))? = call.refusal {
-      throw Breach("\(queue.name) refuses a job of its own worker: \(why)")
+    if case .outputs(let refused)? = call.refusal,
+      refused.contains(where: { $0.fullQueue == queue.name })
+    {
+      throw Breach("\(queue.name) refuses a job of its own worker: \(refused)")
     }
     guard call.outcome == .refused(.diskFull), let arrival = call.arrival, arrival.hadRoom,
       turn.outputs == nil,

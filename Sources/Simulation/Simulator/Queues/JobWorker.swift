@@ -80,9 +80,10 @@ struct JobWorker {
         now + random.below(most + 1) * 1_000_000, now + Self.renewalInterval
       )
     case (_, .notFound?): hasEnded = true
-    case (_, .outputs(let offset, _)?):
+    case (_, .outputs(let refused)?):
+      let offsets: [UInt64] = refused.map(\.offset)
       change(at: now) {
-        if $0.offset == offset { ($0.kind, $0.outputs) = (.handled(outputs: 0..<0), []) }
+        if offsets.contains($0.offset) { ($0.kind, $0.outputs) = (.handled(outputs: 0..<0), []) }
       }
     default:
       guard call.outcome == .refused(.diskFull), !hasFaults || random.oneIn(4) else { return }
