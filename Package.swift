@@ -277,7 +277,7 @@ let tests: [Target] = [
     uses: "Protobuf", "Raft", "ClusterProtocol", "CommitLog", "LogState"),
   test(
     "Unit/Node", "ReplicationTests",
-    uses: "Protobuf", "GRPCWire", "KafkaWire", "Raft", "DiskPlanner", "ClusterProtocol",
+    uses: "Protobuf", "GRPCWire", "Jobs", "KafkaWire", "Raft", "DiskPlanner", "ClusterProtocol",
     "CommitLog", "KafkaRecords", "LogState", "Maintenance", "Replication", "Coordinators",
     "SimulatedDisk", "Simulator", "TestSupport"),
   test(

@@ -112,7 +112,7 @@ extension QueueEdit {
     var held = [UInt64: TakenJob](worker.held.map { ($0.place.offset, $0) }) { first, _ in first }
     let accepted: [JobVerdict] = turn.results.filter { held[$0.offset] != nil }
     grant.notAccepted.removeAll { held[$0] != nil }
-    var refusal: CommandRefusal? = refusal(of: accepted, in: turn, by: worker.id, &write)
+    var refusal: CommandRefusal? = try refusal(of: accepted, in: turn, by: worker.id, &write)
     let storesOutputs: Bool = refusal == nil
     var stored: [AppendBatch.AtomicRequest] = []
     for result in accepted where storesOutputs || !result.needsRoomForRecords {
@@ -141,11 +141,11 @@ extension QueueEdit {
     store(rest)
   }
 
-  /// Why the results with outputs cannot be stored.
+  /// Why the results with outputs must wait. Throws if some are refused for good: the request then comes again as a whole.
   /// - Parameter worker: its id.
   private func refusal(
     of results: [JobVerdict], in turn: QueueTurn, by worker: UInt64, _ write: inout QueueWrite
-  ) -> CommandRefusal? {
+  ) throws(CommandRefusal) -> CommandRefusal? {
     guard results.contains(where: \.needsRoomForRecords) else { return nil }
     guard write.admit(records: turn.outputBytes) else { return .diskFull }
     let requests: [AppendBatch.AtomicRequest] = turn.outputs?.requests ?? []
@@ -161,6 +161,7 @@ extension QueueEdit {
     let refused: [RefusedOutputs] = results.compactMap { result in
       failure([result]).map { RefusedOutputs(offset: result.offset, failure: $0) }
     }
+    guard refused.allSatisfy({ $0.fullQueue != nil }) else { throw .queue(.outputs(refused)) }
     let awaited: [UInt64] = refused.compactMap { $0.fullQueue.flatMap(write.builder.find)?.id }
     queue.awaitedQueues[worker] = awaited.isEmpty ? nil : Set(awaited)
     return refused.isEmpty ? nil : .queue(.outputs(refused))

@@ -173,7 +173,7 @@ package enum JobRefusal: Error, Equatable, Sendable {
   case notFound
   /// The cluster has so many workers of queues.
   case tooManyWorkers(limit: Int)
-  /// The worker keeps its lease and its jobs with outputs. Its other results are stored.
+  /// The worker keeps its lease. If all these outputs only wait for full queues, its results without outputs are stored.
   case outputs([RefusedOutputs])
   /// The leader has not read the queue yet, or cannot read it.
   case notReady

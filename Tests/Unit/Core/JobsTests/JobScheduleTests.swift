@@ -17,11 +17,12 @@ import Testing
       let job = WaitingJob(
         RecordPlace(offset: offset, bytes: 1),
         id: kind == 1 ? JobID(low: 1, high: offset) : .missing,
-        due: kind == 2 ? time + 1 + random(200) : time, isImmediate: kind != 2)
+        due: kind == 2 ? time + 1 + random(200) : time,
+        kind: kind != 2 ? .immediate : offset % 2 == 0 ? .delayed : .retry)
       if kind == 0 { schedule.addPlain([job]) } else { schedule.add(job) }
       model.append(job)
       if case let place = Int(random(UInt64(model.count))), random(4) == 0,
-        !model[place].isImmediate
+        model[place].kind != .immediate
       {
         let cancelled = model.remove(at: place)
         gone.insert(cancelled.place.offset)
@@ -46,7 +47,7 @@ import Testing
     let jobs = (0..<3_000 as Range<UInt64>).map {
       let due = period + $0 * 11_400_714_819 % (3 * period)
       return WaitingJob(
-        RecordPlace(offset: $0, bytes: 1), id: .missing, due: due, isImmediate: false)
+        RecordPlace(offset: $0, bytes: 1), id: .missing, due: due, kind: .delayed)
     }
     var schedule = JobSchedule()
     for job in jobs { schedule.add(job) }
@@ -87,12 +88,23 @@ import Testing
     #expect(schedule.nextDue(after: time) == jobs.map(\.due).min())
   }
 
+  @Test func `a due retry can be taken before the jobs that are ahead of it`() {
+    var schedule = JobSchedule()
+    let jobs = zip(UInt64(0)..., [WaitingJob.Kind.delayed, .retry]).map {
+      WaitingJob(RecordPlace(offset: $0, bytes: 1), id: .missing, due: 10 + $0, kind: $1)
+    }
+    for job in jobs { schedule.add(job) }
+    #expect(schedule.first(at: 11) == jobs[0])
+    #expect(schedule.first(at: 10, onlyRetries: true) == nil)
+    #expect(schedule.first(at: 11, onlyRetries: true) == jobs[1])
+  }
+
   @Test func `a job without a delay is due even if the clock has gone back`() {
     var schedule = JobSchedule()
-    let job = WaitingJob(RecordPlace(offset: 0, bytes: 1), id: .missing, due: 50, isImmediate: true)
+    let job = WaitingJob(RecordPlace(offset: 0, bytes: 1), id: .missing, due: 50, kind: .immediate)
     schedule.addPlain([job])
     schedule.add(
-      WaitingJob(RecordPlace(offset: 1, bytes: 1), id: .missing, due: 20, isImmediate: false))
+      WaitingJob(RecordPlace(offset: 1, bytes: 1), id: .missing, due: 20, kind: .delayed))
     #expect(schedule.first(at: 10) == job)
     #expect(schedule.nextDue(after: 10) == 20)
   }

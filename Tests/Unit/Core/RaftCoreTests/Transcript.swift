@@ -1,9 +1,6 @@
 import Raft
 
 /// Runs the commands of a transcript, and writes what happens after each.
-///
-/// Output begins with `|`, comments begin with `#`, all other lines are commands. Output in the
-/// input is skipped, so a result can be run again and gives itself.
 struct Transcript {
   struct Fault: Error, CustomStringConvertible {
     let description: String
@@ -11,21 +8,7 @@ struct Transcript {
 
   private var lab: Lab?
 
-  static func run(_ text: String) throws -> String {
-    var transcript = Transcript()
-    var out = ""
-    for line in text.split(separator: "\n", omittingEmptySubsequences: false) {
-      if line.hasPrefix("|") { continue }
-      out += line + "\n"
-      guard !line.isEmpty, !line.hasPrefix("#") else { continue }
-      for happened in try transcript.perform(String(line)) { out += "| \(happened)\n" }
-    }
-    // After the last newline, `split` finds an empty line.
-    while out.hasSuffix("\n\n") { out.removeLast() }
-    return out
-  }
-
-  private mutating func perform(_ line: String) throws -> [String] {
+  mutating func perform(_ line: String) throws -> [String] {
     let words = line.split(separator: " ").map(String.init)
     if words[0] == "nodes" {
       let learners = words.firstIndex(of: "learners").flatMap { Int(words[$0 + 1]) } ?? 0

@@ -1,3 +1,4 @@
+import Jobs
 import Raft
 import Replication
 import Testing
@@ -31,6 +32,31 @@ import Testing
     }
     time.follow(clock, at: start)
     #expect(time.time(at: .never) != nil)
+  }
+
+  @Test func `clocks that disagree leave the time uncertain, but never again once it is known`() {
+    var time = ClusterTime()
+    time.note(100_000, of: voters[0], voters: voters, at: start)
+    time.note(900_000, of: voters[1], voters: voters, at: start)
+    #expect(time.jobClock(at: start) == JobClock(earliest: 100_000, latest: 900_000))
+    time.note(100_000, of: voters[2], voters: voters, at: start)
+    #expect(time.jobClock(at: start) == JobClock(earliest: 100_000, latest: 100_000))
+    for uncertainty: UInt64 in [0, 5] {
+      time.follow(100_000, uncertainty: uncertainty, at: start)
+      time.note(100_000, of: voters[0], voters: voters, at: start)
+      time.note(900_000, of: voters[1], voters: voters, at: start)
+      #expect(time.jobClock(at: start)?.latest == 100_000 + uncertainty)
+    }
+  }
+
+  @Test func `three different times of five servers leave no time to fall back on`() {
+    let five = (1...5).map { NodeID(low: $0) }
+    var time = ClusterTime()
+    for (voter, minutes) in zip(five, [1, 2, 3, 2, 2] as [UInt64]) {
+      time.note(minutes * 60_000_000_000, of: voter, voters: five, at: start)
+      if voter == five[2] { #expect(time.jobClock(at: start)?.latest == JobClock.unbounded) }
+    }
+    #expect(time.jobClock(at: start)?.latest == 120_000_000_000)
   }
 
   @Test func `only the clocks of voters count`() {

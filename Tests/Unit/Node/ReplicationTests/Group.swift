@@ -74,6 +74,11 @@ final class Group {
   static let fullBytes = 128 << 10
   var entryReads: [(number: Int, read: EntryRead)] = []
   var holdsEntryReads = false
+  private var scans: [(node: Node, read: any CoordinatorRead)] = []
+  /// Whether the reads of coordinators wait.
+  var holdsScans = false
+  /// Called before a server's disk gets entries.
+  var onWrite: (Node, FrameBatch) -> Void = { _, _ in }
   /// Whether requests for packed records stay unanswered.
   var holdsFetches = false
   /// The server whose answers to fetches are invalid.
@@ -285,6 +290,17 @@ final class Group {
         carryOut(number, node.endTurn(at: now))
       }
       deliver(until: isDone)
+      if !holdsScans { finishScans() }
+    }
+  }
+
+  private func finishScans() {
+    while !scans.isEmpty {
+      let (node, read) = scans.removeFirst()
+      guard let place = nodes.firstIndex(where: { $0 === node }) else { continue }
+      _ = read.perform(LogReader(node.engine, reach: .disk), reach: .disk)
+      carryOut(place + 1, node.finish(read, at: now) + node.endTurn(at: now))
+      deliver()
     }
   }
 
@@ -316,7 +332,10 @@ final class Group {
   func carryOut(_ number: Int, _ effects: [ReplicaEffect]) {
     for effect in effects {
       switch effect {
-      case .disk(let list): jobs[number - 1] = list
+      case .disk(let list):
+        jobs[number - 1] = list
+        for case .write(let frames, _, _) in list { onWrite(self[number], frames) }
+      case .readForCoordinator(let read): scans.append((self[number], read))
       case .readSnapshot(let reader, let session):
         guard snapshotTime > 0 else {
           readSnapshot(number, for: reader, session)
