@@ -18,8 +18,8 @@ public struct QueueWork: Sendable {
   /// Appends a record together with this job's end: exactly once, and not if this attempt fails. For a further job, use
   /// `Record.asJob(id:delay:)`; it may have the id of this one.
   ///
-  /// The attempt fails if its outputs exceed 5,000 records, 50 logs or 3 MiB, or if one is too large or invalid. While a disk or
-  /// another queue is full, the worker waits. Other refusals, such as for a missing log or right, end the worker.
+  /// The attempt fails if its outputs exceed 5,000 records, 50 logs or 3 MiB, or if one is refused, as for a missing log or right.
+  /// While a disk or another queue is full, the worker waits.
   public func produce(_ output: Record, to log: String) {
     lease.produce(output, to: log, partitioner: nil, for: self)
   }

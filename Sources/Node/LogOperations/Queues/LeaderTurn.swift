@@ -88,9 +88,9 @@ struct LeaderTurn {
   private func failDenied(_ results: inout JobResults) throws(OperationError) {
     var causes: [UInt64: String] = [:]
     for (log, jobs) in results.logs where !caller.permits("produce", log) {
-      let denial: OperationError = .aclDenied(
-        subject: caller.subject, action: "produce", object: log)
-      for job in jobs { causes[job] = denial.message }
+      for job in jobs {
+        causes[job] = "\"\(caller.subject)\" may not produce to the log \"\(log)\""
+      }
     }
     guard !causes.isEmpty else { return }
     // An expired token denies everything, and its worker repeats the request with a new one.
