@@ -69,7 +69,9 @@ class Call:
     async def response(self, timeout: float) -> Any:
         """The only response."""
         try:
-            if not await self._until(lambda: self._stream.status, timeout):
+            if not self._stream.status:
+                await self._changed.wait(timeout, lambda: self._stream.status)
+            if not (self._stream.status or await self._until(lambda: self._stream.status, 0)):
                 raise self._error(Status(grpc.StatusCode.DEADLINE_EXCEEDED, "Deadline Exceeded"))
         finally:
             self.close()

@@ -55,6 +55,7 @@ class Connection:
         self._proxy_answer: bytes | None = b"" if route.tunnel else None  # None once there is a way to the server
         self._buffer: memoryview = memoryview(bytearray(_READ_SIZE))
         self._unsent: memoryview = memoryview(route.tunnel)
+        self._awaits_room: bool = True  # the poller also calls when the socket is writable
         self._is_in_use: bool = False
         self._is_flush_due: bool = False
         self._socket: socket.socket = forks.own(socket.socket(address[0]))
@@ -138,7 +139,8 @@ class Connection:
             if not self.problem and (self.is_connected or self._check_connected()):
                 while max_reads and self._read():
                     max_reads -= 1
-                self._write()
+                if self.session.has_output or self._outgoing.pending or self._awaits_room:
+                    self._write()
         if self.session.is_ready and not (was_ready or self.problem):
             self._on_change(self)
 
@@ -195,13 +197,18 @@ class Connection:
                 if self._is_secure and self.session.has_output and (data := self.session.output()):
                     self._tls.write(data)
                 elif not self._outgoing.pending:
-                    return self._poller.watch(self._socket, self.poll, writes=False)
+                    return self._watch(False)
                 self._unsent = memoryview(self._outgoing.read())
             try:
                 self._unsent = self._unsent[self._socket.send(self._unsent):]
                 self._written_at = time.monotonic()
             except (BlockingIOError, ConnectionError):  # the next read has the last responses, and the cause of an error
-                return self._poller.watch(self._socket, self.poll, writes=True)
+                return self._watch(True)
+
+    def _watch(self, writes: bool) -> None:
+        if writes != self._awaits_room:
+            self._awaits_room = writes
+            self._poller.watch(self._socket, self.poll, writes)
 
     def _explain(self, error: BaseException) -> str:
         server: str = self._route.server

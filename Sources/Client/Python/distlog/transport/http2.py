@@ -10,7 +10,7 @@ from typing import cast
 
 import hpack
 
-from .streams import CANCEL, REFUSED, WINDOW, Headers, Status, Stream, status_of_reset
+from .streams import CANCEL, PREFIX, REFUSED, WINDOW, Headers, Status, Stream, status_of_reset
 
 _DATA, _HEADERS, _PRIORITY, _RST_STREAM, _SETTINGS, _PUSH_PROMISE, _PING, _GOAWAY, _WINDOW_UPDATE, _CONTINUATION = range(10)
 _END_STREAM, _ACK, _END_HEADERS, _PADDED, _HAS_PRIORITY = 0x1, 0x1, 0x4, 0x8, 0x20
@@ -20,7 +20,8 @@ _FIXED_SIZES: dict[int, int] = {_PRIORITY: 5, _RST_STREAM: 4, _PING: 8, _WINDOW_
 _HEAD: struct.Struct = struct.Struct(">IBI")  # length and type, flags, stream
 _LARGEST: int = 2**31 - 1  # window or stream id
 _DEFAULT_WINDOW: int = 65_535
-_MAX_FRAME: int = 64 << 10  # bytes, as are the next two
+_DEFAULT_FRAME: int = 16 << 10  # bytes, as are the next three
+_MAX_FRAME: int = 64 << 10
 _MAX_HEADERS: int = 256 << 10
 _MAX_TURN: int = 256 << 10  # of one stream in one `output`
 _MAX_QUEUED: int = 100_000  # parts of frames, for a server that asks for acknowledgements and does not read them
@@ -45,7 +46,7 @@ class Session:
         self._authority: str = authority
         self._next_id: int = 1
         self._max_streams: int = _LARGEST  # this and the next three are the server's limits
-        self._max_frame: int = 16 << 10
+        self._max_frame: int = _DEFAULT_FRAME
         self._stream_window: int = _DEFAULT_WINDOW
         self._window: int = _DEFAULT_WINDOW
         self._received: int = 0  # bytes of DATA since the last WINDOW_UPDATE
@@ -104,8 +105,18 @@ class Session:
         return stream
 
     def send(self, stream: Stream, message: bytes | None, is_last: bool) -> None:
-        if stream.status is None:
-            stream.add(message, is_last)
+        """Without a message, it only ends the requests."""
+        if stream.status:
+            return
+        stream.has_last = is_last
+        head: bytes = b"" if message is None else PREFIX.pack(0, len(message))
+        size: int = len(head) + len(message or b"")
+        if size <= min(stream.window, self._window, _DEFAULT_FRAME) and not stream.unsent:
+            self._queue(_DATA, _END_STREAM * is_last, stream.id, head + (message or b""))
+            stream.window -= size
+            self._window -= size
+        else:
+            stream.unsent += memoryview(head), memoryview(message or b"")
             self._sending[stream.id] = stream
 
     def take(self, stream: Stream) -> bytes:
@@ -147,7 +158,8 @@ class Session:
             part: memoryview = unsent.popleft()
             if len(part) > (size := min(len(part), room, self._max_frame)):
                 unsent.appendleft(part[size:])
-            self._queue(_DATA, _END_STREAM * (stream.has_last and not unsent), stream.id, part[:size])
+            if size or not unsent:
+                self._queue(_DATA, _END_STREAM * (stream.has_last and not unsent), stream.id, part[:size])
             room -= size
             stream.window -= size
             self._window -= size
@@ -162,15 +174,16 @@ class Session:
         """Takes any part of the server's bytes. After a ProtocolError, the session must be closed."""
         data: memoryview = memoryview(b"".join((self._partial_frame, *chunks) if self._partial_frame else chunks))
         start: int = 0
-        while len(data) - start >= 9:
+        size: int = len(data)
+        while size - start >= 9:
             word, flags, stream_id = _HEAD.unpack_from(data, start)
             if word >> 8 > _MAX_FRAME:
                 raise ProtocolError(f"a frame has {word >> 8} bytes, more than {_MAX_FRAME}", _FRAME_SIZE_ERROR)
-            if (end := start + 9 + (word >> 8)) > len(data):
+            if (end := start + 9 + (word >> 8)) > size:
                 break
             self._receive_frame(word & 0xFF, flags, stream_id & _LARGEST, data[start + 9:end])
             start = end
-        self._partial_frame = bytes(data[start:])
+        self._partial_frame = bytes(data[start:]) if start < size else b""
         if len(self._frames) > _MAX_QUEUED:
             raise ProtocolError("the server does not read the answers to its frames", _ENHANCE_YOUR_CALM)
 
@@ -181,7 +194,7 @@ class Session:
             if not (self._partial_block and kind == _CONTINUATION and stream_id == self._partial_block[0]):
                 raise ProtocolError("a header block is interrupted, or has not begun")
             return self._receive_fragment(*self._partial_block, payload, flags)
-        if len(payload) != _FIXED_SIZES.get(kind, len(payload)):
+        if kind in _FIXED_SIZES and len(payload) != _FIXED_SIZES[kind]:
             raise ProtocolError(f"a frame of type {kind} has {len(payload)} bytes", _FRAME_SIZE_ERROR)
         if kind > _CONTINUATION or kind == _PRIORITY and stream_id:
             return
@@ -192,6 +205,8 @@ class Session:
         stream: Stream | None = self.streams.get(stream_id)
         if kind == _DATA:
             self._receive_data(stream, flags, payload)
+        elif kind == _HEADERS and flags & ~_END_STREAM == _END_HEADERS:  # whole, and without padding or priority
+            self._receive_block(stream, flags, bytes(payload))
         elif kind == _HEADERS:
             fragment: memoryview = _content(payload, flags, 5 if flags & _HAS_PRIORITY else 0)
             self._receive_fragment(stream_id, flags, bytearray(), fragment, flags)
@@ -236,13 +251,14 @@ class Session:
                 raise ProtocolError(f"an initial window of {value} bytes is too large", _FLOW_CONTROL_ERROR)
 
     def _receive_data(self, stream: Stream | None, flags: int, payload: memoryview) -> None:
-        self._received += len(payload)
+        size: int = len(payload)
+        self._received += size
         if self._received > _LARGEST // 2:
             self._queue(_WINDOW_UPDATE, 0, 0, struct.pack(">I", self._received))
             self._received = 0
-        content: memoryview = _content(payload, flags, 0)
+        content: memoryview = _content(payload, flags, 0) if flags & _PADDED else payload
         if stream:
-            stream.received += len(payload)
+            stream.received += size
             if stream.received > WINDOW:
                 raise ProtocolError(f"stream {stream.id} has exceeded its window", _FLOW_CONTROL_ERROR)
             if status := stream.receive_data(content, bool(flags & _END_STREAM)):
@@ -255,25 +271,27 @@ class Session:
             raise ProtocolError(f"a header block has more than {_MAX_HEADERS} bytes", _ENHANCE_YOUR_CALM)
         self._partial_block = None if flags & _END_HEADERS else (stream_id, first_flags, block)
         if flags & _END_HEADERS:
-            headers: Headers = self._decode(bytes(block))  # also for a stream that has ended: it may change the table
-            is_last: bool = bool(first_flags & _END_STREAM)
-            if (stream := self.streams.get(stream_id)) and (status := stream.receive_headers(headers, is_last)):
-                self.end(stream, status, resets=not (is_last and stream.has_last and not stream.unsent))
+            self._receive_block(self.streams.get(stream_id), first_flags, bytes(block))
+
+    def _receive_block(self, stream: Stream | None, flags: int, block: bytes) -> None:
+        headers: Headers = self._decoded.get(block) or self._decode(block)  # also without a stream: it may change the table
+        is_last: bool = flags & _END_STREAM != 0
+        if stream and (status := stream.receive_headers(headers, is_last)):
+            self.end(stream, status, resets=not (is_last and stream.has_last and not stream.unsent))
 
     def _decode(self, block: bytes) -> Headers:
-        """Decoding costs more than all the rest of a small call, and most responses have the same blocks."""
-        if (headers := self._decoded.get(block)) is None:
-            table: hpack.table.HeaderTable = self._decoder.header_table
-            size: int = table.maxsize
-            entries: list[object] = list(table.dynamic_entries)
-            try:
-                headers = dict(cast("list[tuple[bytes, bytes]]", self._decoder.decode(block, raw=True)))
-            except (hpack.HPACKError, ValueError) as error:
-                raise ProtocolError(f"a header block is malformed: {error}", _COMPRESSION_ERROR) from None
-            if size != table.maxsize or entries != list(table.dynamic_entries) or len(self._decoded) >= _MAX_CACHED:
-                self._decoded.clear()
-            else:
-                self._decoded[block] = headers
+        """Keeps the result: decoding costs more than all the rest of a small call, and most responses have the same blocks."""
+        table: hpack.table.HeaderTable = self._decoder.header_table
+        size: int = table.maxsize
+        entries: list[object] = list(table.dynamic_entries)
+        try:
+            headers: Headers = dict(cast("list[tuple[bytes, bytes]]", self._decoder.decode(block, raw=True)))
+        except (hpack.HPACKError, ValueError) as error:
+            raise ProtocolError(f"a header block is malformed: {error}", _COMPRESSION_ERROR) from None
+        if size != table.maxsize or entries != list(table.dynamic_entries) or len(self._decoded) >= _MAX_CACHED:
+            self._decoded.clear()
+        else:
+            self._decoded[block] = headers
         return headers
 
 

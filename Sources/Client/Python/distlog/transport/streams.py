@@ -13,10 +13,9 @@ from grpc import StatusCode
 Headers = dict[bytes, bytes]
 CODES: dict[int, StatusCode] = {code.value[0]: code for code in StatusCode}
 CANCEL: int = 8  # an error code of HTTP/2
-WINDOW: int = 4 << 20  # bytes, as are the next two
+WINDOW: int = 4 << 20  # bytes, as is the next one
 _MAX_MESSAGE: int = 16 << 20
-_MAX_COPIED: int = 16 << 10
-_PREFIX: struct.Struct = struct.Struct(">BI")  # whether a message is compressed, and its length
+PREFIX: struct.Struct = struct.Struct(">BI")  # whether a message is compressed, and its length
 _OF_RESET: dict[int, StatusCode] = {
     CANCEL: StatusCode.CANCELLED, 11: StatusCode.RESOURCE_EXHAUSTED, 12: StatusCode.PERMISSION_DENIED}
 _OF_HTTP: dict[bytes, StatusCode] = {
@@ -58,20 +57,11 @@ class Stream:
         self._has_headers: bool = False
         self._unread: int = 0  # bytes of `messages`, with their prefixes
         self._parts: list[memoryview] = []  # of the next prefix or message, which lacks `_missing` bytes
-        self._missing: int = _PREFIX.size
+        self._missing: int = PREFIX.size
         self._is_in_message: bool = False
 
-    def add(self, message: bytes | None, is_last: bool) -> None:
-        self.has_last = is_last
-        if message is None:
-            self.unsent.append(memoryview(b""))
-        elif len(message) <= _MAX_COPIED:
-            self.unsent.append(memoryview(_PREFIX.pack(0, len(message)) + message))
-        else:
-            self.unsent += memoryview(_PREFIX.pack(0, len(message))), memoryview(message)
-
     def take(self) -> bytes:
-        self._unread -= _PREFIX.size + len(self.messages[0])
+        self._unread -= PREFIX.size + len(self.messages[0])
         return self.messages.popleft()
 
     def window_increment(self) -> int:
@@ -90,6 +80,9 @@ class Stream:
     def receive_data(self, data: memoryview, is_last: bool) -> Status | None:
         if not self._has_headers:
             return Status(StatusCode.INTERNAL, "the response has no headers")
+        if not (self._parts or self._is_in_message) and data[:PREFIX.size] == PREFIX.pack(0, max(len(data) - PREFIX.size, 0)):
+            self._add(bytes(data[PREFIX.size:]))  # exactly one message, as is usual
+            data = data[:0]
         while data:
             self._parts.append(part := data[:self._missing])
             data = data[self._missing:]
@@ -99,7 +92,7 @@ class Stream:
             whole: bytes = b"".join(self._parts)
             self._parts = []
             if not self._is_in_message:
-                is_compressed, self._missing = _PREFIX.unpack(whole)
+                is_compressed, self._missing = PREFIX.unpack(whole)
                 if is_compressed:
                     return Status(StatusCode.INTERNAL, "a response is compressed, which was not asked for")
                 if self._missing > _MAX_MESSAGE:
@@ -108,11 +101,9 @@ class Stream:
                 self._is_in_message = True
                 whole = b""
             if not self._missing:
-                self.messages.append(whole)
-                self._unread += _PREFIX.size + len(whole)
-                self._missing = _PREFIX.size
+                self._missing = PREFIX.size
                 self._is_in_message = False
-                self._on_change()
+                self._add(whole)
         return Status(StatusCode.INTERNAL, "the response has ended without a status") if is_last else None
 
     def receive_headers(self, headers: Headers, is_last: bool) -> Status | None:
@@ -132,3 +123,8 @@ class Stream:
             return Status(StatusCode.UNKNOWN, "the response has ended without a status")
         self._has_headers = True
         return None
+
+    def _add(self, message: bytes) -> None:
+        self.messages.append(message)
+        self._unread += PREFIX.size + len(message)
+        self._on_change()
