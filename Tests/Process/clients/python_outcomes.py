@@ -102,6 +102,36 @@ def after_a_fork_a_record_is_written_or_refused(server):
 
 
 @check
+def a_signal_handler_may_use_and_close_the_client_whose_call_it_interrupts(server):
+    done = run(server, "handled", """
+        client = distlog.Client()
+        def handle(*_):
+            client.produce("called")
+            client.producer().send("collected")
+            client.close()
+        signal.signal(signal.SIGALRM, handle)
+        signal.pthread_sigmask(signal.SIG_UNBLOCK, [signal.SIGALRM])
+        records = client.consume(client.produce("first"), key="none")
+        signal.setitimer(signal.ITIMER_REAL, 0.2)
+        try:
+            next(records)
+        except ValueError as error:
+            print(error)
+        """)
+    equal((done.stdout, Client(server).read("handled")), ("the client is closed\n", [b"first", b"called", b"collected"]))
+
+
+@check
+def a_blocking_read_outlasts_the_event_loop_in_which_it_began(server):
+    async def first():
+        return next(records).value
+    with library(server, "outlasts") as client:
+        client.produce(*"abcde")
+        records = client.consume(max_records=2, stop="end")
+        equal([asyncio.run(first()), *(record.value for record in records)], [b"a", b"b", b"c", b"d", b"e"])
+
+
+@check
 def a_refused_record_fails_alone(server):
     bad = [(bytes(2 << 20), "RECORD_TOO_LARGE"), (bytes(5 << 20), "MESSAGE_TOO_LARGE"),
            (distlog.Record(b"", headers=[("", b"")]), "INVALID_ARGUMENT"),
