@@ -19,6 +19,8 @@ if [ "${2:-}" != long ]; then
   simulate --seconds 8 --seed 9 --seeds 4 --profile transactions
   simulate --seconds 10 --seeds 6 --profile queues
   simulate --seconds 10 --seed 2000000006 --seeds 2 --profile queues # with a bucket
+  simulate --seconds 8 --seed 2 --seeds 1 --profile drain
+  simulate --seconds 12 --seed 2 --seeds 3 --profile skew
   simulate --seconds 10 --seeds 5 --profile bucket
   simulate --seconds 8 --nodes 3 --seed 13 --seeds 1 --profile bucket # a snapshot skips evicted entries
   simulate --seconds 10 --seeds 10 --profile prefix
@@ -40,6 +42,8 @@ simulate --seconds 20 --seeds 40 --profile topics
 simulate --seconds 20 --seeds 100 --profile compaction
 simulate --seconds 20 --seeds 100 --profile transactions
 simulate --seconds 20 --seed 2000000000 --seeds 100 --profile queues
+simulate --seconds 20 --seed 2100000000 --seeds 24 --profile drain
+simulate --seconds 20 --seed 2100000000 --seeds 100 --profile skew
 simulate --seconds 20 --seeds 100 --profile bucket
 simulate --seconds 20 --seeds 200 --profile prefix
 simulate --seconds 20 --seeds 100 --profile slow

@@ -5,7 +5,7 @@ extension Mutant {
     [
       .packsByUncommitted, .packsBeyondApplied, .fetchedCountsAsCurrent, .snapshotBeforeFetch,
       .incompleteCountsAsUp,
-    ].contains(self) || profile == .space || profile == .queues || profile.hasKeyedLogs
+    ].contains(self) || profile == .space || profile.hasQueues || profile.hasKeyedLogs
   }
 
   /// For a mutant that few runs detect: a seed whose run of 20 s does. It only saves time, and may become outdated.
@@ -23,7 +23,6 @@ extension Mutant {
     case .compactionStopsWhenFull, .endNeedsSpace: 16
     case .preVotesCountedAsVotes, .staleVotesCounted: 21
     case .resendsWholeLog: 26
-    case .jobEndNeedsSpace: 28
     case .confirmedByFirstAppend: 30
     case .packsByUncommitted: 31
     case .incompleteCountsAsUp: 36
@@ -91,9 +90,10 @@ extension Mutant {
       .bucketIgnoresOwner:
       .prefix
     case .newLeaderSkipsJobs, .lostJobKeepsOutputs, .repeatTakesNewJobs, .snapshotWithoutLeases,
-      .historyKeepsLeases, .jobsDueByLogTime, .idsWithoutWindow, .jobEndNeedsSpace,
-      .delaysBeginByClusterTime, .falseStampsStay, .notesTakeAllRoom:
+      .historyKeepsLeases, .jobsDueByLogTime, .idsWithoutWindow:
       .queues
+    case .jobEndNeedsSpace, .notesTakeAllRoom: .drain
+    case .delaysBeginByClusterTime, .falseStampsStay: .skew
     case .onlyOffsetsHold: .topics
     case .offsetsIgnoreGeneration, .generationBeforeCommit, .rebalanceEndsEarly,
       .failoverEndsSessions:

@@ -49,7 +49,12 @@ package enum Profile: String, CaseIterable, Codable, Sendable {
   case sick
   /// Queues with their producers, workers and operator, under the faults of another profile: `QueueClients`. One run in four has those of `history`, and one a bucket.
   case queues
+  /// A backlog of jobs that workers must finish while the disks stay full: `Backlog`.
+  case drain
+  /// Queues on servers that all restart, a minority with wrong clocks. Delays and windows are judged by the true time.
+  case skew
 
+  var hasQueues: Bool { self == .queues || self == .drain || self == .skew }
   var hasKeyedLogs: Bool { self == .compaction || self == .transactions || self == .bucket }
 
   func hasBucket(seed: UInt64) -> Bool {
@@ -58,7 +63,7 @@ package enum Profile: String, CaseIterable, Codable, Sendable {
 
   /// Whether it adds clients, which need the latest feature level, to the faults of another profile.
   var addsClients: Bool {
-    self == .groups || self == .producers || self == .topics || self == .queues || hasKeyedLogs
+    self == .groups || self == .producers || self == .topics || hasQueues || hasKeyedLogs
   }
 
   /// Picks the faults of the servers for a profile that adds clients.
@@ -73,6 +78,7 @@ package enum Profile: String, CaseIterable, Codable, Sendable {
 
   /// Picks a profile by seed. Profiles that need a rare combination of faults are listed more than once.
   static func chosen(for seed: UInt64, _ random: inout SeededRandom) -> Profile {
+    if seed % 37 < 2, seed >= 2_100_000_000 { return seed % 37 == 0 ? .drain : .skew }
     if seed % 31 < 4, seed >= 2_000_000_000 { return .queues }
     // Seeds that have failed before there was this profile keep theirs.
     if seed % 7 == 6, !(100_000..<4_000_000).contains(seed) { return .space }
@@ -102,11 +108,12 @@ extension Plan {
   ) {
     let hasTrials: Bool = profile == .slow
     var profile: Profile = profile
-    if leadersMayLag, profile.addsClients, random.oneIn(4) { profile = .slow }
+    let borrowsFaults: Bool = profile.addsClients && profile != .drain && profile != .skew
+    if leadersMayLag, borrowsFaults, random.oneIn(4) { profile = .slow }
     if profile.hasKeyedLogs || profile == .queues, random.oneIn(2) {
       profile = [.trims, .trims, .space, .space, .rot][random.below(5)]
     }
-    if profile.addsClients { profile = Profile.underGroups(&random) }
+    if borrowsFaults, profile.addsClients { profile = Profile.underGroups(&random) }
     var writer = PlanWriter(nodes: nodes, end: duration - 4 * Plan.second, random: random.fork())
     if writer.random.oneIn(5) { writer.plan.conditions.largestRecord = 256 << 10 }
     switch profile {
@@ -128,8 +135,10 @@ extension Plan {
     case .space: writer.space()
     case .slow: writer.slow(withTrials: hasTrials)
     case .sick: writer.sick()
+    case .drain: writer.drain()
+    case .skew: writer.skew()
     }
-    if ![.space, .slow, .sick].contains(profile) { writer.joins() }
+    if ![.space, .slow, .sick, .drain, .skew].contains(profile) { writer.joins() }
     if hasBucket { writer.bucket() }
     self = writer.plan
     for second in 0..<duration / (12 * Plan.second) {

@@ -199,7 +199,7 @@ extension Simulation {
     freeSpace()
     for node in nodes.indices {
       nodes[node].slowness = 0
-      nodes[node].clock.jump(to: 0)
+      if verdict.profile != .skew { nodes[node].clock.jump(to: 0) }
       nodes[node].pausedUntil = min(nodes[node].pausedUntil, now)
       nodes[node].disk.faults.failingCall = nil
       if !nodes[node].isUp, !nodes[node].isUnrepairable { start(node) }

@@ -38,7 +38,7 @@ extension Simulation {
     settings.upgradeDelay = startsUpgraded ? 0 : 2_000_000_000
     settings.promotionDelay = 500_000_000
     settings.forwardBytes = 64
-    if verdict.profile != .topics, verdict.profile != .queues, !verdict.profile.hasKeyedLogs {
+    if verdict.profile != .topics, !verdict.profile.hasQueues, !verdict.profile.hasKeyedLogs {
       settings.sequenceLimits = SequenceClients.limits
     }
     var groups = GroupLimits()

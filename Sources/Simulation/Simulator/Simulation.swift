@@ -34,7 +34,7 @@ package struct Simulation {
   var keyed: KeyedClients?
   /// Nil unless `hasTransactions`.
   var transactions: TransactionClients?
-  /// Nil outside the profile `queues`.
+  /// Nil unless the profile `hasQueues`.
   var queues: QueueClients?
   /// Nil outside the profile `bucket`.
   let bucket: SimulatedBucket?
@@ -82,12 +82,12 @@ package struct Simulation {
     random = root.fork()
     named = NamedClients(random: root.fork())
     let profile = options.profile ?? Profile.chosen(for: options.seed, &planRandom)
-    if profile.hasKeyedLogs || profile == .slow || profile == .queues { options.profile = profile }
+    if profile.hasKeyedLogs || profile == .slow || profile.hasQueues { options.profile = profile }
     self.options = options
     sequences =
       profile == .producers ? SequenceClients(seed: options.seed) : nil
     group = profile == .groups ? GroupClients(seed: options.seed) : nil
-    queues = profile == .queues ? QueueClients(seed: options.seed) : nil
+    queues = profile.hasQueues ? QueueClients(profile, seed: options.seed) : nil
     let hasBucket: Bool = profile.hasBucket(seed: options.seed)
     var plan =
       options.plan

@@ -12,7 +12,7 @@ struct HistoryQueues {
   private var oracle = Oracle(initialMembers: [])
 
   init(seed: UInt64, on cluster: HistoryCluster) {
-    clients = QueueClients(seed: seed)
+    clients = QueueClients(.queues, seed: seed)
     (cluster.archive, cluster.queueLimits) = (clients.archive, QueueClients.limits(seed: seed))
   }
 

@@ -102,18 +102,28 @@ struct AnswerChecker {
     {
       throw Breach("\(queue.name) refuses a job of its own worker: \(refused)")
     }
+    let receipt = JobBook.Receipt(instance: turn.instance, turn: turn.turn)
+    let held: [UInt64] = queue.leases.values.first { $0.receipt == receipt }?.offsets ?? []
+    let waiting: [JobVerdict] = turn.results.filter { result in
+      if case .handled(let outputs) = result.kind, !outputs.isEmpty { return false }
+      return held.contains(result.offset)
+    }
+    // After a lasting refusal, the request comes again at once.
+    if case .outputs(let refused)? = call.refusal, refused.allSatisfy({ $0.fullQueue != nil }),
+      let result = waiting.first
+    {
+      throw Breach("behind outputs: the result of \(receipt) for job \(result.offset) waits")
+    }
     guard call.outcome == .refused(.diskFull), let arrival = call.arrival, arrival.hadRoom,
-      turn.outputs == nil,
-      turn.results.allSatisfy({ if case .handled = $0.kind { true } else { false } })
+      turn.outputs == nil || !waiting.isEmpty
     else { return }
     // The room may have gone for a moment between the arrival and the write.
     // Copies of a turn that wait together meet the same moment, and count once.
-    let receipt = JobBook.Receipt(instance: turn.instance, turn: turn.turn)
     let earlier: (count: Int, time: UInt64) = book.refusals[receipt] ?? (0, 0)
     guard arrival.time >= earlier.time else { return }
     book.refusals[receipt] = (earlier.count + 1, now)
     if earlier.count == 2 {
-      throw Breach("no space: a full disk refuses the turns of \(receipt), which have no outputs")
+      throw Breach("no space: a full disk refuses \(receipt) more than its outputs")
     }
   }
 
@@ -140,7 +150,7 @@ struct AnswerChecker {
     throws
   {
     guard isQuiet(queue, arrival), !counts.isCounting, queue.open.isEmpty,
-      let times = times(since: arrival)
+      !queue.jobs.values.contains(where: \.isDoubted), let times = times(since: arrival)
     else { return }
     let waiting: [QueueModel.Job] = queue.jobs.values.filter { !$0.isDead && $0.holder == nil }
     let unsure: Int = waiting.count {

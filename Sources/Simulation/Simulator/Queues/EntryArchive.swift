@@ -12,8 +12,8 @@ final class EntryArchive {
   struct Stamp {
     /// Simulated time.
     let time: UInt64
-    /// Nil if the leader did not know it.
-    let clusterTime: UInt64?
+    /// Nil if the leader did not know it. With `JobBook.usesTrueTime`, the checker puts the true time here.
+    var clusterTime: UInt64?
   }
 
   struct Stored {

@@ -9,14 +9,14 @@ struct IDModel {
   }
 
   struct End {
-    let index: UInt64
-    /// The end of its window; nil if the cluster's time was not known.
-    let until: UInt64?
+    var index: UInt64
+    /// Nil if the job has no last note.
+    var window: IDWindow?
     /// Nil if the entry does not show whether the job was handled or cancelled.
-    let freesID: Bool?
+    var freesID: Bool?
     /// The label of its output that has its id.
     let heir: UInt64?
-    /// Whether the cluster's time has ever reached `until`. It may have gone back since.
+    /// Whether the cluster's time has ever reached the window's end. It may have gone back since.
     var isOver: Bool = false
   }
 
@@ -28,10 +28,36 @@ struct IDModel {
 
   /// Notes the cluster's time of an entry that has removed notes.
   mutating func pass(_ time: UInt64) {
+    change { if let end = $0.end?.window?.earliestEnd, end <= time { $0.end?.isOver = true } }
+  }
+
+  mutating func changeWindows(_ body: (inout IDWindow) -> Void) {
+    change { use in
+      guard var window = use.end?.window else { return }
+      body(&window)
+      use.end?.window = window
+    }
+  }
+
+  /// The leader may judge the unfinished jobs by the windows before a change, or by those after it.
+  mutating func forgetVerdicts() {
+    change { if $0.end == nil { $0.verdict = .either } }
+  }
+
+  /// An operator frees the id of a discarded job.
+  mutating func free(_ offset: UInt64, in index: UInt64) {
+    change { use in
+      guard use.offset == offset else { return }
+      use.end?.freesID = true
+      use.end?.index = index
+    }
+  }
+
+  private mutating func change(_ body: (inout Use) -> Void) {
     uses = uses.mapValues { all in
       all.map { use in
         var use: Use = use
-        if let until = use.end?.until, until <= time { use.end?.isOver = true }
+        body(&use)
         return use
       }
     }
@@ -39,7 +65,8 @@ struct IDModel {
 
   /// - Parameter isOpen: whether the job's transaction may still abort.
   mutating func add(
-    _ job: JobBook.Sent, at offset: UInt64, in index: UInt64, written: UInt64, isOpen: Bool
+    _ job: JobBook.Sent, at offset: UInt64, in index: UInt64, written: ClosedRange<UInt64>,
+    isOpen: Bool
   ) {
     guard let id = job.id else { return }
     var verdict: Verdict = isOpen ? .either : .kept
@@ -60,12 +87,14 @@ struct IDModel {
   }
 
   /// Nil if both are right.
-  private static func drops(_ end: End, _ job: JobBook.Sent, in index: UInt64, written: UInt64)
+  private static func drops(
+    _ end: End, _ job: JobBook.Sent, in index: UInt64, written: ClosedRange<UInt64>
+  )
     -> Bool?
   {
     if end.heir == job.label { return false }
-    guard let until = end.until, let frees = end.freesID else { return nil }
-    if frees || written >= until { return end.index == index ? nil : false }
-    return end.isOver ? nil : true
+    guard let window = end.window, let frees = end.freesID else { return nil }
+    if frees || written.lowerBound >= window.latestEnd { return end.index == index ? nil : false }
+    return end.isOver || written.upperBound >= window.earliestEnd ? nil : true
   }
 }

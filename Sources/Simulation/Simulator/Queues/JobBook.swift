@@ -15,8 +15,8 @@ final class JobBook {
     var at: UInt64?
     var isOutput: Bool = false
     var isRefused: Bool = false
+    var isCompressible: Bool = false
 
-    /// The padding cannot be compressed.
     var record: Record {
       let texts: [(String, String?)] = [
         ("distlog-id", id), ("distlog-delay", delayMs.map { "\($0)ms" }),
@@ -24,7 +24,7 @@ final class JobBook {
       ]
       return Record(
         value: withUnsafeBytes(of: label) { Array($0) }
-          + (0..<label % 4 * 200).map { UInt8(truncatingIfNeeded: $0) },
+          + (0..<label % 4 * 200).map { isCompressible ? 0 : UInt8(truncatingIfNeeded: $0) },
         headers: texts.compactMap { name, text in
           text.map { Record.Header(name: name, value: Array($0.utf8)) }
         }, timestamp: label % 5 == 0 ? 1 : 0)
@@ -48,6 +48,8 @@ final class JobBook {
 
   static let queues: [String] = ["jobs.a", "jobs.b"]
   static let results: String = "jobs.results"
+  /// Nobody creates this log.
+  static let missing: String = "jobs.missing"
   static let ids: Int = 12
   static let leaseMs: UInt32 = 500
   static let processingLimitMs: UInt32 = 1_200
@@ -58,6 +60,7 @@ final class JobBook {
       ? .max : record.value.withUnsafeBytes { $0.loadUnaligned(as: UInt64.self) }
   }
 
+  let profile: Profile
   var sent: [Sent] = []
   /// Has each receipt that a worker has used for another purpose than `extend`.
   var turns: [Receipt: [Result]] = [:]
@@ -67,12 +70,31 @@ final class JobBook {
   var renewals: [Receipt: (time: UInt64, term: UInt64)] = [:]
   /// How often full disks with room for commands have refused a turn without outputs, and when last.
   var refusals: [Receipt: (count: Int, time: UInt64)] = [:]
+  /// When a leader last got outputs for another queue, by the id of the worker's queue.
+  private(set) var lastFeeds: [UInt64: UInt64] = [:]
   /// The labels of the jobs that the operator has named.
   var cancelled: Set<UInt64> = []
   var redriven: Set<UInt64> = []
   var discarded: Set<UInt64> = []
+  var freed: Set<UInt64> = []
   /// How many answers to the operator were compared with the model.
   var comparisons: Int = 0
+
+  init(_ profile: Profile) { self.profile = profile }
+
+  /// Whether the model goes by the true time, and not by the times that the servers know and store.
+  var usesTrueTime: Bool { profile == .skew }
+  /// By how many nanoseconds a delay or window may end early, because clocks are compared over the network, and late.
+  var tolerance: (early: UInt64, late: UInt64) {
+    usesTrueTime ? (50_000_000, 60 * Plan.second) : (0, 0)
+  }
+
+  func noteFeeds(of turn: QueueTurn, in queue: QueueModel, at now: UInt64) {
+    let results: [Result] = turns[Receipt(instance: turn.instance, turn: turn.turn)] ?? []
+    let logs: [String] = results.flatMap(\.outputs).map { sent[Int($0)].log }
+    guard logs.contains(where: { $0 != queue.name && Self.queues.contains($0) }) else { return }
+    lastFeeds[queue.id] = now
+  }
 
   func newRecord(for log: String) -> Sent {
     sent.append(Sent(label: UInt64(sent.count), log: log))

@@ -81,17 +81,21 @@ struct JobWorker {
       )
     case (_, .notFound?): hasEnded = true
     case (_, .outputs(let refused)?):
-      let offsets: [UInt64] = refused.map(\.offset)
-      change(at: now) {
-        if offsets.contains($0.offset) { ($0.kind, $0.outputs) = (.handled(outputs: 0..<0), []) }
+      // As `LeaderTurn` does: only a full queue is worth waiting for.
+      let failed: [UInt64] = refused.filter { $0.fullQueue == nil }.map(\.offset)
+      guard !failed.isEmpty else { return }
+      change(at: now) { result in
+        guard failed.contains(result.offset) else { return }
+        result.kind = .failed("its output is refused")
+        result.outputs = []
       }
     default:
       guard call.outcome == .refused(.diskFull), !hasFaults || random.oneIn(4) else { return }
-      change(at: now) { ($0.kind, $0.outputs) = (.handled(outputs: 0..<0), []) }
+      change(at: now) { $0.outputs = [] }
     }
   }
 
-  /// Gives up on results that the servers do not take.
+  /// Changes results that the servers do not take.
   private mutating func change(at now: UInt64, _ body: (inout JobBook.Result) -> Void) {
     guard var turn = open else { return }
     for place in turn.results.indices { body(&turn.results[place]) }
@@ -111,6 +115,8 @@ struct JobWorker {
         result.kind = .failed("it fails")
       } else if label % 41 == 3 {
         result.kind = .rejected("it is invalid")
+      } else if book.profile == .drain, label % 5 == 0, job.note == nil {
+        result.kind = Backlog.postponement
       } else if hasFaults, random.oneIn(12) {
         result.kind = .retryAfter(milliseconds: 1 + UInt32(random.below(800)), "later")
       } else if !random.oneIn(3) {
@@ -123,6 +129,9 @@ struct JobWorker {
 
   private mutating func outputs(of job: JobBook.Sent, at time: UInt64, addsJobs: Bool) -> [UInt64] {
     var labels: [UInt64] = [book.newRecord(for: JobBook.results).label]
+    if book.profile == .queues, job.label % 23 == 7 {
+      labels.append(book.newRecord(for: JobBook.missing).label)
+    }
     if addsJobs, random.oneIn(3) {
       let queue: String = random.oneIn(3) ? JobBook.queues[random.below(2)] : job.log
       labels.append(book.newJob(for: queue, at: time, &random).label)

@@ -34,9 +34,13 @@ struct QueueChecker {
     _ entry: DecodedEntry, _ oracle: Oracle, _ archive: EntryArchive, _ book: JobBook
   ) throws {
     let print: Oracle.Fingerprint = oracle.committed[Int(index - 1)]
-    let stamp = archive.stamp(of: print, at: index) ?? .init(time: termBegan, clusterTime: nil)
+    var stamp = archive.stamp(of: print, at: index) ?? .init(time: termBegan, clusterTime: nil)
+    if book.usesTrueTime { stamp.clusterTime = UInt64(WallClock.start) + stamp.time }
     followTerm(entry, stamp)
     for change in entry.logs.changes { follow(change) }
+    if let time = stamp.clusterTime, book.profile == .queues {
+      for id in queues.keys { queues[id]?.doubtStamps(at: time) }
+    }
     var records: [UInt64: [EntryArchive.Stored]] = [:]
     for part in oracle.parts[index] ?? [] where names[part.log] != nil {
       records[part.log] = archive.records(of: part.log, in: print, at: index)
@@ -64,7 +68,7 @@ struct QueueChecker {
     guard records.count == written.count else { throw Breach("notes without a change") }
     for (log, all) in written {
       let isOpen: Bool = entry.logs.sequences.contains { $0.log == log && $0.isTransactional }
-      try checkLimit(of: log, all, outputs)
+      try checkLimit(of: log, all, outputs, stamp, book)
       for stored in all { try add(stored, to: log, stamp, isOpen: isOpen, outputs, book) }
     }
   }
@@ -85,19 +89,21 @@ struct QueueChecker {
     if JobBook.owns(change.name) { names[change.log] = change.name }
     if let settings = change.settings?.queue, let name = names[change.log] {
       queues[change.log, default: QueueModel(id: change.log, name: name, settings: settings)]
-        .settings = settings
-      queues[change.log]?.changed = index
-      queues[change.log]?.released = index
+        .follow(settings, in: index)
     }
     if change.deletes { (queues[change.log], names[change.log]) = (nil, nil) }
   }
 
-  /// A request of a producer, or of another queue's worker, may pass the limit, but not begin beyond it.
-  private func checkLimit(of log: UInt64, _ all: [EntryArchive.Stored], _ outputs: [UInt64: UInt64])
-    throws
-  {
+  /// A request of a producer, or of another queue's worker, may pass the limit, but not begin beyond it. That worker may
+  /// while this queue's own workers wait for space in its queue.
+  private func checkLimit(
+    of log: UInt64, _ all: [EntryArchive.Stored], _ outputs: [UInt64: UInt64],
+    _ stamp: EntryArchive.Stamp, _ book: JobBook
+  ) throws {
+    let mayWait: Bool = book.lastFeeds[log].map { stamp.time < $0 + 3 * Plan.second } ?? false
+    let sources: [UInt64?] = all.map { outputs[JobBook.label(of: $0.record)] }
     guard let queue = queues[log], queue.jobs.count >= queue.settings.effective.maxJobs,
-      all.contains(where: { outputs[JobBook.label(of: $0.record)] != log })
+      sources.contains(where: { $0 == nil || $0 != log && !mayWait })
     else { return }
     throw Breach("\(queue.name) has \(queue.jobs.count) jobs, and takes more from a producer")
   }
@@ -117,10 +123,13 @@ struct QueueChecker {
       throw Breach("not once: the output \(label) is stored without the end of its job")
     }
     guard queues[log] != nil else { return }
-    guard record.timestamp == stamp.clusterTime ?? record.timestamp else {
+    // A delay begins at the latest time that it can be.
+    let time: UInt64 = stamp.clusterTime ?? record.timestamp
+    let latest: UInt64 = book.usesTrueTime ? time : record.timestamp
+    guard latest == time || latest > time && sent.delayMs != nil else {
       throw Breach("job \(record.offset) has the time \(record.timestamp), at \(stamp)")
     }
-    queues[log]?.add(stored, sent, in: index, isOpen: isOpen)
+    queues[log]?.add(stored, sent, in: index, written: time...latest, isOpen: isOpen, book)
   }
 
   /// Whether a server's log has no changes of the queue but those that were checked.

@@ -16,10 +16,12 @@ struct QueueClients {
   private static let patience: UInt64 = 5 * Plan.second
 
   let archive = EntryArchive()
-  let book = JobBook()
+  let book: JobBook
   var checker = QueueChecker()
   /// As in `AnswerChecker`.
   var troubledUntil: UInt64 = 0
+  /// Takes the place of `producers` in the profile `drain`.
+  var backlog: Backlog?
   private var producers: JobProducers
   private var workers: JobWorkers
   private var admin: QueueOperator
@@ -27,11 +29,13 @@ struct QueueClients {
   /// The calls that a leader has got, and not answered.
   private var open: [QueueCall] = []
   /// The least work that was left since the faults have ended, and since when; nil before.
-  private var backlog: (count: Int, since: UInt64)?
+  private var leastLeft: (count: Int, since: UInt64)?
   /// The cluster's time at the last step with a leader.
   private var time = UInt64(WallClock.start)
 
-  init(seed: UInt64) {
+  init(_ profile: Profile, seed: UInt64) {
+    book = JobBook(profile)
+    backlog = profile == .drain ? Backlog(book, seed: seed) : nil
     random = SeededRandom(seed: ~seed)
     producers = JobProducers(book, random: random.fork())
     workers = JobWorkers(book, random: random.fork())
@@ -65,21 +69,30 @@ struct QueueClients {
 
   /// Returns the calls for one of the `nodes` that takes itself for the leader; nil if none does.
   mutating func step(at now: UInt64, nodes: [Node]) -> (leader: Node, calls: [QueueCall])? {
-    var calls: [QueueCall] = workers.step(checker, at: now, time: time)
+    if book.usesTrueTime { time = UInt64(WallClock.start) + now }
+    let hasWorkers: Bool = backlog == nil || now >= Backlog.firstWorker
+    var calls: [QueueCall] = hasWorkers ? workers.step(checker, at: now, time: time) : []
     guard let leader = nodes.filter({ $0.core.role == .leader }).randomElement(using: &random),
       leader.applied.featureLevel >= FeatureLevel.queues
     else { return nil }
-    let known: UInt64? = leader.time(at: Instant(nanoseconds: now + Plan.second))
+    let known: UInt64? =
+      book.usesTrueTime ? nil : leader.time(at: Instant(nanoseconds: now + Plan.second))
     time = known ?? time
-    calls += admin.step(checker, leader, hasFaults: backlog == nil)
-    if backlog == nil { calls += producers.step(leader, at: now, time: time) }
+    calls += admin.step(checker, leader, hasFaults: leastLeft == nil)
+    if let backlog {
+      calls += backlog.step(checker, leader, at: now)
+    } else if leastLeft == nil {
+      calls += producers.step(leader, at: now, time: time)
+    }
     calls.shuffle(using: &random)
     for call in calls {
       let queue: QueueModel? = call.asked.flatMap { checker.queues[$0.queue] }
       call.arrival = QueueCall.Arrival(
         server: leader, time: now, clusterTime: known, term: leader.core.hard.term,
-        applied: leader.applied.position.index, hadRoom: leader.takesCommands,
+        applied: leader.applied.position.index,
+        hadRoom: leader.takesCommands && leader.commandRoom > leader.commandAllowance / 2,
         wasCurrent: call.turn == nil && queue.map { checker.isCurrent($0, on: leader) } == true)
+      if let queue, let turn = call.turn { book.noteFeeds(of: turn, in: queue, at: now) }
       if let turn = call.turn, turn.purpose != .extend {
         for earlier in open where earlier.turn?.instance == turn.instance {
           earlier.isReplaced = true
@@ -93,19 +106,23 @@ struct QueueClients {
   /// Ends the faults and the new jobs. Returns true when only the jobs and notes are left whose time is far off.
   mutating func finish(at now: UInt64) throws -> Bool {
     workers.hasFaults = false
-    let soon: UInt64 = time + Self.patience / 2
+    // On full disks, a queue may pause until its notes expire.
+    let pause: UInt64 = backlog == nil ? 0 : UInt64(Backlog.idWindowMs) * 1_000_000
+    let soon: UInt64 = time + Self.patience / 2 + pause
     let left: [String] = checker.queues.values.flatMap { queue -> [String] in
       let jobs = queue.jobs.filter { $1.due < soon || $1.isDead }.keys
       // Windows end in the order of their notes, also after the clock has gone back.
-      let ends = queue.notes.filter(\.value.isLast).sorted { $0.key < $1.key }
+      let ends = queue.windows.sorted { $0.key < $1.key }
       return jobs.map { "job \($0) of \(queue.name)" }
-        + ends.prefix { $0.value.until < soon }.map { "note \($0.key) of \(queue.name)" }
+        + ends.prefix { $0.value.end < soon }.map { "note \($0.key) of \(queue.name)" }
     }
-    if backlog.map({ left.count < $0.count }) ?? true { backlog = (left.count, now) }
-    if let backlog, now > backlog.since + Self.patience, let first = left.min() {
+    if leastLeft.map({ left.count < $0.count }) ?? true { leastLeft = (left.count, now) }
+    let patience: UInt64 = max(Self.patience + pause, book.tolerance.late)
+    if let leastLeft, now > leastLeft.since + patience, let first = left.min() {
       throw Breach(
         "queues: no progress without faults: \(first) stays, with \(left.count - 1) more")
     }
+    if left.isEmpty { backlog = nil }
     return left.isEmpty
   }
 

@@ -20,20 +20,33 @@ extension QueueModel {
   /// Returns the labels of the outputs of the jobs that the entry ends.
   mutating func apply(_ entry: Entry, _ book: JobBook) throws -> [UInt64] {
     let before: [UInt64: Lease] = leases
-    var lastNotes: [UInt64: JobNote] = [:]
+    var lastNotes: [UInt64: (note: JobNote, window: IDWindow)] = [:]
     changed = entry.index
     for record in entry.notes {
       let note = try JobNote(serialized: record.value)
       (notes[record.offset], notesEnd) = (note, record.offset + 1)
+      let stamp: UInt64 = book.usesTrueTime ? entry.stamp.clusterTime ?? 0 : record.timestamp
       if note.isLast {
-        lastNotes[note.offset] = note
+        guard stamp >= entry.stamp.clusterTime ?? 0 else {
+          throw Breach("early: the window of job \(note.offset) begins before \(entry.stamp)")
+        }
+        let window = IDWindow(from: stamp, length: windowLength, book)
+        lastNotes[note.offset] = (note, window)
+        windows[record.offset] = window
       } else {
-        try follow(note, at: record.offset, entry, book)
+        try follow(note, at: record.offset, stamp: stamp, entry, book)
       }
     }
     var outputs: [UInt64] = []
     for offset in DeletionVector.offsets(in: entry.change.removedJobs) {
-      outputs += try end(offset, lastNotes[offset], entry, book)
+      let last: (note: JobNote, window: IDWindow)? = lastNotes.removeValue(forKey: offset)
+      outputs += try end(offset, last?.note, last?.window, entry, book)
+    }
+    for offset in lastNotes.keys.sorted() {
+      guard jobs[offset] == nil, book.freed.contains(labels[Int(offset)]) else {
+        throw Breach("no cause: job \(offset) gets a last note, and does not end")
+      }
+      ids.free(offset, in: entry.index)
     }
     try removeNotes(entry)
     for worker in entry.change.workers { try release(worker, entry, book) }
@@ -46,9 +59,9 @@ extension QueueModel {
 
   // MARK: Attempts
 
-  private mutating func follow(_ note: JobNote, at offset: UInt64, _ entry: Entry, _ book: JobBook)
-    throws
-  {
+  private mutating func follow(
+    _ note: JobNote, at offset: UInt64, stamp: UInt64, _ entry: Entry, _ book: JobBook
+  ) throws {
     guard var job = jobs[note.offset] else {
       throw Breach("a note for the finished job \(note.offset)")
     }
@@ -57,7 +70,8 @@ extension QueueModel {
     guard
       let outcome = possible.first(where: {
         $0.attempts == note.attempts && $0.isDead == (note.fate == .dead)
-          && ($0.isDead || $0.pause == 0 || note.until >= (time ?? 0) + $0.pause)
+          && ($0.isDead || $0.pause == 0 || book.usesTrueTime
+            || note.until >= (time ?? 0) + $0.pause)
       })
     else {
       throw Breach(
@@ -68,6 +82,9 @@ extension QueueModel {
       accepted[lease.receipt, default: []].insert(note.offset)
     }
     (job.attempts, job.isDead, job.due) = (note.attempts, outcome.isDead, note.until)
+    if book.usesTrueTime { job.due = stamp + outcome.pause - book.tolerance.early }
+    job.stamp = stamp
+    job.isDoubted = false
     (job.note, job.holder, job.changed, job.runsAlone) = (offset, nil, entry.index, note.runsAlone)
     jobs[note.offset] = job
   }
@@ -137,9 +154,9 @@ extension QueueModel {
   // MARK: Ends
 
   /// Returns the labels of the job's outputs.
-  private mutating func end(_ offset: UInt64, _ note: JobNote?, _ entry: Entry, _ book: JobBook)
-    throws -> [UInt64]
-  {
+  private mutating func end(
+    _ offset: UInt64, _ note: JobNote?, _ window: IDWindow?, _ entry: Entry, _ book: JobBook
+  ) throws -> [UInt64] {
     guard let job = jobs[offset] else { throw Breach("job \(offset) ends twice") }
     let (label, verdict): (UInt64, IDModel.Verdict) = (
       job.sent.label, ids.verdict(offset, job.sent.id)
@@ -164,11 +181,8 @@ extension QueueModel {
     let heir: UInt64? = outputs.first {
       book.sent[Int($0)].log == name && book.sent[Int($0)].id == job.sent.id
     }
-    let window = UInt64(settings.effective.idWindowMs) * 1_000_000
     let frees: Bool? = fates.contains(.cancelled) ? (fates.count == 1 ? true : nil) : heir != nil
-    let end = IDModel.End(
-      index: entry.index, until: entry.stamp.clusterTime.map { $0 + window }, freesID: frees,
-      heir: heir)
+    let end = IDModel.End(index: entry.index, window: window, freesID: frees, heir: heir)
     ids.decide(offset, job.sent.id, fates.isEmpty ? .dropped : verdict, end: end)
     return outputs
   }
@@ -179,10 +193,10 @@ extension QueueModel {
       guard let note = notes.removeValue(forKey: offset), jobs[note.offset]?.note != offset else {
         throw Breach("note \(offset) is removed twice, or while its job needs it")
       }
-      guard note.isLast else { continue }
+      guard let until = windows.removeValue(forKey: offset)?.earliestEnd else { continue }
       endsWindow = true
-      if note.until > entry.stamp.clusterTime ?? .max {
-        throw Breach("the window of job \(note.offset) ends early")
+      if until > max(lastWritten, entry.stamp.clusterTime ?? .max) {
+        throw Breach("early: the window of job \(note.offset) ends at \(entry.stamp), not \(until)")
       }
     }
     if endsWindow { ids.pass(entry.stamp.clusterTime ?? .max) }
@@ -235,7 +249,7 @@ extension QueueModel {
       throw Breach("job \(offset) begins, but is finished, dead, behind a transaction or paused")
     }
     guard job.holder == nil else { throw Breach("two workers: job \(offset) is running") }
-    guard job.due <= entry.stamp.clusterTime ?? 0 else {
+    guard job.isDoubted || job.due <= entry.stamp.clusterTime ?? 0 else {
       throw Breach("early: job \(offset) is due at \(job.due), and begins at \(entry.stamp)")
     }
     guard ids.verdict(offset, job.sent.id) != .dropped else {

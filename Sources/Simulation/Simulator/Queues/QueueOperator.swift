@@ -27,7 +27,9 @@ struct QueueOperator {
       }
       guard hasFaults else { continue }
       if random.oneIn(30), let call = cancel(queue) { calls.append(call) }
+      if random.oneIn(30), let call = freeID(queue) { calls.append(call) }
       if random.oneIn(400) { calls.append(pause(queue, true)) }
+      if random.oneIn(400), book.profile != .drain { calls.append(changeWindow(queue)) }
       if queue.name == JobBook.queues[1], random.oneIn(1_500) {
         calls.append(change(queue.name, .delete))
       }
@@ -49,6 +51,10 @@ struct QueueOperator {
     queue.processingLimitMs = JobBook.processingLimitMs
     queue.idWindowMs = [-1, 300, 1_500, 1_500][random.below(4)]
     queue.maxJobs = random.oneIn(3) ? 20 : 120
+    if book.profile == .drain {
+      queue.maxJobs = 10_000
+      if queue.idWindowMs != 300 { queue.idWindowMs = Backlog.idWindowMs }
+    }
     (queue.secretLow, queue.secretHigh) = (random.next(), random.next())
     settings.queue = queue
     return settings
@@ -57,6 +63,14 @@ struct QueueOperator {
   private func pause(_ model: QueueModel, _ isPaused: Bool) -> QueueCall {
     var (settings, queue): (LogSettings, QueueSettings) = (LogSettings(), QueueSettings())
     queue.paused = isPaused ? 1 : -1
+    settings.queue = queue
+    return change(model.name, .update(settings))
+  }
+
+  private mutating func changeWindow(_ model: QueueModel) -> QueueCall {
+    var queue = QueueSettings()
+    queue.idWindowMs = [-1, 300, 1_500, 3_600_000][random.below(4)]
+    var settings = LogSettings()
     settings.queue = queue
     return change(model.name, .update(settings))
   }
@@ -83,6 +97,15 @@ struct QueueOperator {
     else { return nil }
     book.cancelled.insert(queue.labels[Int(offset)])
     return QueueCall(QueueRequest(queue.id, .cancel(job)))
+  }
+
+  private func freeID(_ queue: QueueModel) -> QueueCall? {
+    guard
+      let (place, note) = queue.notes.filter({ $1.fate == .discarded }).max(by: { $0.key < $1.key })
+    else { return nil }
+    book.freed.insert(queue.labels[Int(note.offset)])
+    let id = JobID(low: note.idLow, high: note.idHigh)
+    return QueueCall(QueueRequest(queue.id, .freeID(id, note: place, job: note.offset)))
   }
 
   /// Names some jobs that are not dead, too.

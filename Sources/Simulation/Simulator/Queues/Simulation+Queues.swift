@@ -16,6 +16,7 @@ extension Simulation {
       max(nodes[leader].pausedUntil, nodes[leader].stalledUntil) > now || nodes[leader].slowness > 0
         || mayRot(leader)
         || nodes[leader].replica?.takesCommands == false
+        || nodes[leader].replica?.admits(records: 0) == false
     {
       noteTrouble(until: now + QueueClients.interval)
     }
@@ -102,7 +103,9 @@ extension Simulation {
 
   /// Deletes all other records. The leader's disk must then have little more than the backlog, however old that is.
   private mutating func waitForCleaning() {
-    guard options.packs, options.seed % 2 == 0, let models = queues?.checker.queues.values else {
+    guard options.packs, options.seed % 2 == 0 || verdict.profile == .drain,
+      let models = queues?.checker.queues.values
+    else {
       return
     }
     let backlog: UInt64 = models.flatMap(\.jobs.values).reduce(0) { $0 + $1.stored.bytes }

@@ -6,7 +6,7 @@ import Testing
   private func run(_ seed: UInt64, _ mutant: Mutant? = nil) -> Simulation.Verdict {
     var options = Simulation.Options(seed: seed)
     options.duration = mutant == nil ? 6_000_000_000 : 20_000_000_000
-    (options.profile, options.mutant) = (.queues, mutant)
+    (options.profile, options.mutant) = (mutant?.profile ?? .queues, mutant)
     var simulation = Simulation(options)
     return simulation.run()
   }
@@ -30,5 +30,16 @@ import Testing
     let seedsWithRestores = stride(from: UInt64(2), to: 80, by: 8)
     #expect(
       seedsWithRestores.contains { run($0, mutant).breach?.contains(": \(breach): ") == true })
+  }
+
+  @Test(
+    .inSimulatorBuild,
+    arguments: [
+      (Mutant.jobEndNeedsSpace, "no space"), (.delaysBeginByClusterTime, "early"),
+      (.falseStampsStay, "no progress without faults"),
+    ])
+  func `full disks and wrong clocks reveal their mutants`(_ mutant: Mutant, _ breach: String) {
+    let seeds = (mutant.likelySeed ?? 1)..<40
+    #expect(seeds.contains { run($0, mutant).breach?.contains(": \(breach): ") == true })
   }
 }

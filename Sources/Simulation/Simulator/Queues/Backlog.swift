@@ -1,0 +1,76 @@
+import ClusterProtocol
+import CommitLog
+import Coordinators
+import LogState
+import Raft
+import Replication
+import SimulatedDisk
+
+/// The producer of the profile `drain`. It adds a backlog before any worker starts. Then it writes to another log whenever the
+/// disks take records, so that they stay full.
+struct Backlog {
+  /// Simulated times.
+  private static let lastJob: UInt64 = 3 * Plan.second
+  static let firstWorker: UInt64 = 4 * Plan.second
+  private static let compressedJobs: Int = 600
+  static let idWindowMs: Int64 = 3_000
+  /// The notes of one job in five with this result need more than the disks keep for commands.
+  static let postponement: JobVerdict.Kind = .retryAfter(
+    milliseconds: UInt32(idWindowMs), String(repeating: "not now ", count: 100))
+  /// How long full disks may refuse all commits of a cursor, in nanoseconds. It is shorter than the id window.
+  private static let patience: UInt64 = 2 * Plan.second
+
+  private let book: JobBook
+  /// Otherwise the jobs themselves fill the disks.
+  private let isCompressed: Bool
+  private let hasIDs: Bool
+  private var cursorRefusedSince: UInt64?
+
+  init(_ book: JobBook, seed: UInt64) {
+    self.book = book
+    isCompressed = seed / 2 % 2 == 1
+    hasIDs = seed % 3 != 0
+  }
+
+  func step(_ checker: QueueChecker, _ leader: Replica<SimulatedDisk>, at now: UInt64)
+    -> [QueueCall]
+  {
+    guard leader.latest.logs[StateKind.log] != nil else {
+      let creation = LogRequest(StateKind.log, .create(LogSettings(), ifNotExists: true))
+      return [QueueCall(.changeLog(creation))]
+    }
+    guard leader.admits(records: 1), !checker.queues.isEmpty else { return [] }
+    let call = QueueCall()
+    let batch = AppendBatch()
+    if now < Self.lastJob, !isCompressed || checker.places.count < Self.compressedJobs {
+      let jobs: [JobBook.Sent] = (0..<10).map { _ in newJob() }
+      call.firstLabels = [jobs[0].label]
+      call.labels = jobs.map(\.label)
+      batch.add(jobs.map(\.record), log: jobs[0].log, for: call)
+    } else {
+      let value: [UInt8] = (0..<3_000).map { UInt8(truncatingIfNeeded: $0) }
+      batch.add([Record(value: value)], log: StateKind.log, for: call)
+    }
+    call.request = .append(batch)
+    return [call]
+  }
+
+  /// Checks that the queue leaves room for the commands of other clients.
+  mutating func checkCursor(_ outcome: CommandOutcome, at now: UInt64) throws {
+    if case .cursor = outcome { cursorRefusedSince = nil }
+    guard outcome == .refused(.diskFull) else { return }
+    let since: UInt64 = cursorRefusedSince ?? now
+    cursorRefusedSince = since
+    if now > since + Self.patience {
+      throw Breach("queues: no commands: a cursor is refused for \((now - since) / 1_000_000) ms")
+    }
+  }
+
+  private func newJob() -> JobBook.Sent {
+    var job: JobBook.Sent = book.newRecord(for: JobBook.queues[0])
+    job.isCompressible = isCompressed
+    if hasIDs { job.id = "\(job.label)" }
+    book.sent[Int(job.label)] = job
+    return job
+  }
+}
