@@ -13,7 +13,7 @@ package struct JobClock: Equatable, Sendable {
   package let latest: UInt64
 
   package init(earliest: UInt64, latest: UInt64) {
-    self.earliest = earliest
+    self.earliest = min(earliest, Self.unbounded)
     self.latest = min(latest, Self.unbounded)
   }
 

@@ -9,6 +9,8 @@ package struct JobSchedule: Sendable {
   private var delayed = TimedJobs()
   /// The jobs that have a note. On a full disk they go on while the others wait.
   private var retries = TimedJobs()
+  /// Due jobs whose records cannot be read at present.
+  private var aside = ChunkedList<WaitingJob>()
   /// The due times of the timed jobs that are gone, by offset.
   private var withdrawn: [UInt64: UInt64] = [:]
 
@@ -36,6 +38,24 @@ package struct JobSchedule: Sendable {
   /// Moves `step` timed jobs to a backlog, if so many are due. Returns whether it has.
   package mutating func sortBacklog(at time: UInt64, step: Int) -> Bool {
     delayed.sortBacklog(at: time, step: step) || retries.sortBacklog(at: time, step: step)
+  }
+
+  /// Sets the next jobs aside while their offsets are before `end`, or with 0, brings them back. Returns whether it has moved `step` jobs.
+  package mutating func setAside(before end: UInt64, at time: UInt64, step: Int) -> Bool {
+    for _ in 0..<step {
+      if end == 0 {
+        guard var job = aside.first else { return false }
+        aside.removeFirst()
+        // The lists of immediate jobs take none out of order.
+        if job.kind == .immediate { job.kind = .delayed }
+        add(job)
+      } else {
+        guard let job = first(at: time), job.place.offset < end else { return false }
+        removeFirst(job)
+        aside.append(job)
+      }
+    }
+    return true
   }
 
   /// The job that `removeFirst` removes; nil if none is due.

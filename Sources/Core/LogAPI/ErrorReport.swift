@@ -65,12 +65,14 @@ package struct ErrorReport: Error, Sendable {
 
   /// The key of the metadata that names an unreadable object of the bucket.
   package static let bucketObjectKey: String = "object"
+  /// The same for a queue that the leader has not read whole.
+  package static let unreadQueueKey: String = "queue"
 
   /// Whether nothing was changed because the server does not lead, or does not lead any more.
   package var isFromNonLeader: Bool {
-    // A leader is NOT_READY, too, if it cannot read an object of the bucket.
+    // A leader is NOT_READY, too, if it cannot read an object of the bucket, or a queue.
     Self.reasonsOfNonLeader.contains(ErrorReason(reason))
-      && !metadata.contains { $0.0 == Self.bucketObjectKey }
+      && !metadata.contains { $0.0 == Self.bucketObjectKey || $0.0 == Self.unreadQueueKey }
   }
 
   /// The last ones mean that the leader has moved, and another server has its address.

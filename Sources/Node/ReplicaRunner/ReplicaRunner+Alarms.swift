@@ -84,13 +84,16 @@ extension ReplicaRunner {
     guard let space = replica.budget.last, space.free < space.plan.resume else {
       return "free disk space"
     }
+    let hasJobs: Bool = replica.states.applied.logs.jobs > 0
     return
       "writes resume at \(((space.plan.resume - 1) >> 20) + 1) MiB free: delete or truncate a large log "
       + "(see \"distlog-client log list\"), "
-      + (replica.states.applied.logs.jobs > 0 ? "let workers empty a large queue, " : "")
+      + (hasJobs ? "let workers empty a large queue, discard dead jobs, " : "")
       + "or enlarge the disk"
       + (replica.settings.maintenance.packs
-        ? "" : "; storage.pack is off, so only the oldest records free space")
+        ? ""
+        : "; storage.pack is off, so only the oldest records free space"
+          + (hasJobs ? ", and workers may stop until it is on" : ""))
   }
 
   private func retentionAlarm() -> ServerAlarm? {

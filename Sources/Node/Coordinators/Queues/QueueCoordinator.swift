@@ -14,7 +14,7 @@ final class QueueCoordinator: Coordinator {
   /// by as much, this server has stood still, and workers could not reach it.
   private static let maxInterval: UInt64 = 1_000_000_000
   /// How long a command waits for scans. Counts are then answered as far as they are known.
-  private static let patience: (counts: UInt64, others: UInt64) = (500_000_000, 20_000_000_000)
+  private static let patience: (counts: UInt64, others: UInt64) = (500_000_000, 3_000_000_000)
   /// Size in bytes at which a write takes no more requests.
   private static let maxWriteBytes: UInt64 = 16 << 20
 
@@ -52,6 +52,7 @@ final class QueueCoordinator: Coordinator {
     if case .work(let turn) = request.action {
       let limit: UInt32? = turn.results.isEmpty ? queue.settings.processingLimitMs : nil
       queue.leases.renew(queue.workerID(of: turn), at: host.now, limitMs: limit)
+      if let offset = turn.unreadableJob { queue.index.probe(offset) }
     }
     try host.requireWritable()
     requests.append((id, request))
@@ -128,7 +129,7 @@ final class QueueCoordinator: Coordinator {
     else { return false }
     let source = QueueScan.Source(
       jobs: jobs, notes: notes, settings: (jobs.settings.queue ?? QueueSettings()).effective,
-      clock: host.jobClock)
+      clock: host.jobClock, began: host.now)
     let scans: [QueueScan] = queue.index.beginScans(source, at: host.now)
     for scan in scans { host.emit(.readForCoordinator(scan)) }
     return !scans.isEmpty
@@ -229,8 +230,7 @@ final class QueueCoordinator: Coordinator {
     addCommands(among: arrivals, to: queue, mark, jobsEnd: log.offsets.upperBound, at: now)
     edit.runCommands(&write)
     edit.serveWorkers(among: arrivals, mark, &write)
-    var hasMore: Bool = queue.index.schedule.sortBacklog(
-      at: clock.earliest, step: limits.scanRecords / 4)
+    var hasMore: Bool = queue.index.sortJobs(at: clock.earliest, step: limits.scanRecords / 4)
     if write.takesCommands {
       let share: Int = max(limits.endedIDs - (endedIDs - ends), limits.endedIDs / queues.count)
       if edit.cleanIDs(maxIDs: share) { hasMore = true }
@@ -238,10 +238,13 @@ final class QueueCoordinator: Coordinator {
       if !settings.isPaused {
         edit.grantJobs(newNoteBytes: notes.bytes - queue.noteBytesBeforeFull, &write)
       }
+      if queue.index.hasUnreadableFirst(at: clock.earliest) { hasMore = true }
       edit.flush(to: &write.builder)
     }
     for waiter in queue.waiters.removeExpired(at: now, queue.index) {
-      write.answer(waiter.id, .work(waiter.grant))
+      var grant: QueueGrant = waiter.grant
+      grant.lacksRoom = edit.lacksRoom
+      write.answer(waiter.id, .work(grant))
     }
     endedIDs += queue.index.ids.endCount - ends
     queue.due = hasMore ? now : nextWrite(of: queue, at: clock.earliest, now, storesResults)

@@ -110,7 +110,8 @@ extension QueueEdit {
     }
     guard !worker.jobs.isEmpty else { return }
     var held = [UInt64: TakenJob](worker.held.map { ($0.place.offset, $0) }) { first, _ in first }
-    let accepted: [JobVerdict] = turn.results.filter { held[$0.offset] != nil }
+    var accepted: [JobVerdict] = turn.results.filter { held[$0.offset] != nil }
+    if write.room.isDiskFull { accepted = accepted.map(\.withShortError) }
     grant.notAccepted.removeAll { held[$0] != nil }
     var refusal: CommandRefusal? = try refusal(of: accepted, in: turn, by: worker.id, &write)
     let storesOutputs: Bool = refusal == nil
@@ -259,11 +260,15 @@ extension QueueEdit {
       write.answer(waiter.id, .work(grant))
       flushIfLarge(to: &write.builder)
     }
+    lacksRoom = firstAttempts == 0 && firstDue() != nil
   }
 
   func firstDue(onlyRetries: Bool = false) -> WaitingJob? {
     while let job = queue.index.schedule.first(at: clock.earliest, onlyRetries: onlyRetries) {
-      guard isGone(job.place.offset) else { return job }
+      // An unreadable job is set aside in the next write.
+      guard isGone(job.place.offset) else {
+        return job.place.offset < queue.index.scanner.unreadableEnd ? nil : job
+      }
       queue.index.schedule.removeFirst(job)
     }
     return nil
@@ -294,6 +299,16 @@ extension JobVerdict {
   }
 
   fileprivate var needsRoomForRecords: Bool { !outputs.isEmpty || Mutant.jobEndNeedsSpace.isOn }
+
+  fileprivate var withShortError: JobVerdict {
+    switch kind {
+    case .handled: self
+    case .failed(let text): JobVerdict(offset, .failed(QueueRoom.shortened(text)))
+    case .rejected(let text): JobVerdict(offset, .rejected(QueueRoom.shortened(text)))
+    case .retryAfter(let pause, let text):
+      JobVerdict(offset, .retryAfter(milliseconds: pause, QueueRoom.shortened(text)))
+    }
+  }
 
   /// About the size of the note that it adds.
   func noteBytes(hasID: Bool) -> UInt64 {

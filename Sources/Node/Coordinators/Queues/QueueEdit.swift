@@ -23,6 +23,9 @@ struct QueueEdit {
   let clock: JobClock
   let now: Instant
 
+  /// As in `QueueGrant`.
+  var lacksRoom: Bool = false
+
   private var change = QueueChange()
   private var storedPlainFrom: UInt64
   /// All workers that this write has changed.

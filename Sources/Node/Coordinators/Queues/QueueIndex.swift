@@ -76,6 +76,21 @@ final class QueueIndex {
     return guess.map { clock.earliest > $0.time + now.since($0.at) + margin } ?? false
   }
 
+  /// Has a job read until that succeeds. If it is evicted, all evicted jobs are set aside meanwhile.
+  func probe(_ offset: UInt64) { scanner.probe(offset) }
+
+  /// Moves up to `step` jobs within `schedule`. Returns whether there may be more to move.
+  func sortJobs(at time: UInt64, step: Int) -> Bool {
+    schedule.sortBacklog(at: time, step: step)
+      || schedule.setAside(before: scanner.unreadableEnd, at: time, step: step)
+  }
+
+  /// Whether `sortJobs` must set the next job aside.
+  func hasUnreadableFirst(at time: UInt64) -> Bool {
+    let end: UInt64 = scanner.unreadableEnd
+    return end > 0 && schedule.first(at: time)?.place.offset ?? end < end
+  }
+
   func beginScans(_ source: QueueScan.Source, at now: Instant) -> [QueueScan] {
     scanner.begin(source, plainCount: schedule.plainCount, at: now)
   }
@@ -92,10 +107,11 @@ final class QueueIndex {
       case .plain: schedule.addPlain(scan.plain)
       case .local: addAhead(scan)
       case .skipped: for job in scan.plain { addOutOfOrder(job) }
+      case .probe: break
       }
       guard scan.notePass != nil else { continue }
       latestStart = max(latestStart, scan.latestStart)
-      if guess == nil, scan.hasGuessed { guess = (scan.source.clock.latest, now) }
+      if guess == nil, scan.hasGuessed { guess = (scan.source.clock.latest, scan.source.began) }
     }
     return true
   }

@@ -57,6 +57,8 @@ package struct QueueTurn: Sendable {
   package var waitMs: UInt32 = 0
   /// Nil keeps the lease that the worker has.
   package var leaseMs: UInt32?
+  /// The offset of a job whose record the worker's server could not read.
+  package var unreadableJob: UInt64?
   /// Tells this request from all others, for `withdraw`.
   package var call: UInt64 = 0
 
@@ -114,6 +116,8 @@ package struct QueueGrant: Equatable, Sendable {
   package var unanswered: Int = 0
   /// For `extend`: whether the worker has no jobs any more.
   package var hasLeaseEnded: Bool = false
+  /// Whether jobs are held back because the disks have no room for their notes.
+  package var lacksRoom: Bool = false
 }
 
 package struct QueueCounts: Equatable, Sendable {

@@ -13,8 +13,9 @@ struct QueueRoom {
 
   /// The size of a note without its error.
   static let noteBytes: UInt64 = 96
-  /// The same with the longest error.
-  private static let maxNoteBytes: UInt64 = noteBytes + 1_024
+  /// On a full disk, a note keeps so much of its error.
+  private static let errorBytes: Int = 160
+  private static let maxNoteBytes: UInt64 = noteBytes + UInt64(errorBytes)
   /// On a full disk, a queue's new notes leave so many times their size to others.
   private static let leftForEachNoteByte: UInt64 = 3
   private static let maxUnit: UInt64 = 1 << 20
@@ -29,6 +30,16 @@ struct QueueRoom {
     self.isDiskFull = isDiskFull
     left = bytes
     unit = min(allowance / 32, Self.maxUnit)
+  }
+
+  /// The beginning of an error, for a note on a full disk.
+  static func shortened(_ error: String) -> String {
+    var bytes: Int = 0
+    return String(
+      error.prefix { (character: Character) -> Bool in
+        bytes += character.utf8.count
+        return bytes <= errorBytes
+      })
   }
 
   func admits(_ bytes: UInt64, for use: Use) -> Bool { bytes < spare(for: use) }

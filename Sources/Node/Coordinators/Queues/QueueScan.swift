@@ -3,6 +3,7 @@ package import CommitLog
 import Jobs
 import LogState
 import Protobuf
+import Raft
 import Replication
 
 /// One step of reading a queue's two logs, as of one applied entry. It reads jobs only after all notes, so a job is never
@@ -15,6 +16,7 @@ package final class QueueScan: CoordinatorRead, @unchecked Sendable {
     /// With the defaults.
     let settings: QueueSettings
     let clock: JobClock
+    let began: Instant
 
     var end: QueueMark { QueueMark(jobs: jobs.stableEnd, notes: notes.stableEnd) }
   }

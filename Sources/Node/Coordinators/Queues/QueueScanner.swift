@@ -17,6 +17,8 @@ struct QueueScanner {
     case local
     /// Plain jobs that `plain` has passed, because the bucket was out of reach.
     case skipped
+    /// A job that could not be read for its worker.
+    case probe
   }
 
   /// A place in each of the logs.
@@ -38,6 +40,9 @@ struct QueueScanner {
   private var plain: LogCursor
   private var local: (start: QueueMark, next: Cursors)?
   private var skipped: (next: LogCursor, end: UInt64)?
+  private var probed: UInt64?
+  /// The jobs before this offset are evicted, and the bucket is out of reach.
+  private(set) var unreadableEnd: UInt64 = 0
   private var running: [Lane: QueueScan] = [:]
   /// The lanes whose last scan was of no use.
   private var setbacks: [Lane: (retry: Instant, failure: CommitLogError?)] = [:]
@@ -70,6 +75,8 @@ struct QueueScanner {
     setbacks.values.reduce(.never) { $1.retry > now ? min($0, $1.retry) : $0 }
   }
 
+  mutating func probe(_ offset: UInt64) { probed = probed ?? offset }
+
   /// Begins the scans that are needed. They are not begun again before `finish`.
   /// - Parameter plainCount: how many plain jobs the index has.
   mutating func begin(_ source: QueueScan.Source, plainCount: Int, at now: Instant) -> [QueueScan] {
@@ -98,6 +105,9 @@ struct QueueScanner {
       add(.local, jobs: next.jobs, notes: next.notes)
     }
     if let skipped, isFree(.skipped) { add(.skipped, jobs: skipped.next, upTo: skipped.end) }
+    if let probed, isFree(.probe) {
+      add(.probe, jobs: LogCursor(nextOffset: probed), upTo: probed + 1)
+    }
     return new
   }
 
@@ -109,6 +119,7 @@ struct QueueScanner {
     for lane in lanes { running[lane] = nil }
     guard scan.isUsable else {
       for lane in lanes { setbacks[lane] = (now + Self.pauseAfterFailure, scan.failure) }
+      if lanes == [.probe] { unreadableEnd = scan.localStart?.jobs ?? 0 }
       // With no plain job in memory, the next entry stores the new `plainFrom`, so a later leader knows the skipped ones, too.
       if lanes == [.plain], plainCount == 0, skipped == nil, let start = scan.localStart?.jobs,
         start > plainEnd
@@ -139,6 +150,9 @@ struct QueueScanner {
     switch lane {
     case .plain: plain = jobs
     case .skipped: skipped = skipped.flatMap { jobs.nextOffset < $0.end ? (jobs, $0.end) : nil }
+    case .probe:
+      probed = nil
+      unreadableEnd = 0
     case .local:
       local?.next.jobs = jobs
       if let notes = scan.notePass?.cursor { local?.next.notes = notes }

@@ -12,6 +12,8 @@ import Protobuf
 struct LeaderTurn {
   /// How long a job waits whose record cannot be read.
   private static let unreadablePauseMs: UInt32 = 5_000
+  private static let lackOfRoom: String =
+    "the disks are full, so new jobs wait until retries end, dead jobs are discarded, or the id window passes"
 
   let queue: QueueHandle
   let caller: Requester
@@ -34,13 +36,13 @@ struct LeaderTurn {
     case .success(let found): jobs = found ?? []
     case .failure(let failure):
       let why: String = "the job cannot be read: " + queue.core.failure(of: failure.error).message
-      let delay: JobVerdict.Kind = .retryAfter(
-        milliseconds: Self.unreadablePauseMs, ParsedCommit.shortened(why))
-      grant.turn = try await leave(at: grant.turn, [JobVerdict(failure.offset, delay)]).turn
+      grant.turn = try await leave(at: grant.turn, puttingOff: failure.offset, why).turn
       notes.append("at offset \(failure.offset), \(why)")
     }
     if jobs.isEmpty, turn.purpose == .next, (try? queue.log())?.settings.queue?.isPaused == true {
       notes.append("the queue is paused")
+    } else if grant.lacksRoom {
+      notes.append(Self.lackOfRoom)
     }
     var writer = WireWriter(capacity: 64)
     QueueReceipt(instance: turn.instance, turn: grant.turn).write(to: &writer, as: 1)
@@ -98,11 +100,15 @@ struct LeaderTurn {
     results.fail(byOutputs: causes)
   }
 
-  private func leave(at number: UInt64, _ results: [JobVerdict]) async throws(OperationError)
-    -> QueueGrant
+  /// Gives back all jobs, because the one at `offset` cannot be read.
+  private func leave(at number: UInt64, puttingOff offset: UInt64, _ why: String)
+    async throws(OperationError) -> QueueGrant
   {
+    let delay: JobVerdict.Kind = .retryAfter(
+      milliseconds: Self.unreadablePauseMs, ParsedCommit.shortened(why))
     var last: QueueTurn = turn
-    (last.turn, last.purpose, last.results) = (number, .leave, results)
+    (last.turn, last.purpose, last.results) = (number, .leave, [JobVerdict(offset, delay)])
+    last.unreadableJob = offset
     guard case .work(let grant) = try await queue.submit(.work(last)) else { throw .notReady }
     return grant
   }

@@ -111,7 +111,7 @@ struct QueueHandle: Sendable {
         reason: .notReady,
         "the leader has not read all of the queue \"\(name)\" yet: it is new in its role, evicted jobs are out "
           + "of reach, or a transaction is open",
-        retryAfter: .milliseconds(200))
+        metadata: [(ErrorReport.unreadQueueKey, name)], retryAfter: .milliseconds(200))
     case nil:
       // A repeated redrive would fail, or take jobs that have died again.
       let mayBeRepeated: Bool = if case .redrive = action { false } else { true }

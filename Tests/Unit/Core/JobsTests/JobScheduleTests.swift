@@ -99,6 +99,18 @@ import Testing
     #expect(schedule.first(at: 11, onlyRetries: true) == jobs[1])
   }
 
+  @Test func `jobs that are set aside let later ones pass, and come back in their order`() {
+    var schedule = JobSchedule()
+    schedule.addPlain(
+      (0..<4 as Range<UInt64>).map {
+        WaitingJob(RecordPlace(offset: $0, bytes: 1), id: .missing, due: $0, kind: .immediate)
+      })
+    let moves = [2, 2].map { schedule.setAside(before: 3, at: 9, step: $0) }
+    #expect(moves == [true, false] && schedule.firstPlainOffset == 3)
+    _ = schedule.setAside(before: 0, at: 9, step: 9)
+    #expect(drain(&schedule, at: 9).map(\.place.offset) == [0, 1, 2, 3])
+  }
+
   @Test func `a job without a delay is due even if the clock has gone back`() {
     var schedule = JobSchedule()
     let job = WaitingJob(RecordPlace(offset: 0, bytes: 1), id: .missing, due: 50, kind: .immediate)

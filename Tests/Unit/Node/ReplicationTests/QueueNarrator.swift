@@ -40,7 +40,7 @@ final class QueueNarrator {
       let jobs = grant.jobs.map { "\($0.place.offset) (attempt \($0.attempts + 1))" }
       let parts = [
         list("gets", jobs), list("not accepted", grant.notAccepted), list("dead", grant.died),
-        grant.hasLeaseEnded ? "lease has ended" : nil,
+        grant.hasLeaseEnded ? "lease has ended" : nil, grant.lacksRoom ? "no room for notes" : nil,
       ].compactMap { $0 }
       return parts.isEmpty ? "no jobs" : parts.joined(separator: "; ")
     case .counts(let counts)?:
