@@ -1,9 +1,9 @@
 """Thousands of calls that end, continue or start at the same moment: the leader stays leader, and other clients hardly wait.
+A test checks the statuses, the leader and its term. Only a benchmark judges the waits.
 
 Prints `ok <name>` or `FAIL <name>: <why>` for each check. Usage: s18_bursts.py [--strict] [NAME...]
 """
 
-# no test: it judges only durations
 # bench:
 
 import sys
