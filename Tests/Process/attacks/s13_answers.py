@@ -13,9 +13,8 @@ from grpc import StatusCode
 from harness import checks
 from harness.checks import equal
 from harness.clients import shapes
-from harness.clients.rawgrpc import message
 from harness.security import attack, largeinputs
-from harness.security.attack import MIB, PRODUCE
+from harness.security.attack import MIB
 from harness.security.largeinputs import AT_ONCE, Caller
 
 SIZE = checks.scaled(14_000, 56_000)  # bytes; most methods accept 64 KiB
@@ -71,14 +70,11 @@ def long_header_values_are_refused_unless_they_are_valid(target):
 
 
 @check
-def large_produce_requests_are_accepted_or_refused(target):
+def large_produce_requests_are_accepted_or_refused_while_others_are_served(target):
     wrong = []
     for kind, octets in largeinputs.produce_requests(checks.scaled(MIB // 16, 4 * MIB - 100)).items():
-        with target.connect(timeout=60) as writer:
-            stream = writer.open(PRODUCE)
-            writer.data_in_windows(stream, message(octets), end=True)
-            if (status := writer.reply(stream).status) in FAULTS:
-                wrong.append(f"{kind}: {status}")
+        statuses, _ = largeinputs.produce_together(target, octets)
+        wrong += [f"{kind}: {status}" for status in statuses & FAULTS]
     equal(wrong, [], "faults")
     target.fresh_call()
 

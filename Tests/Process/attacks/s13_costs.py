@@ -8,14 +8,12 @@ Prints `ok <name>` or `FAIL <name>: <why>` for each check. Usage: s13_costs.py [
 # bench:
 
 import sys
-import time
 
 from harness import checks
 from harness.checks import equal, true
 from harness.clients import shapes
-from harness.clients.rawgrpc import message
 from harness.security import attack, largeinputs
-from harness.security.attack import GET_SERVERS, MIB, PRODUCE
+from harness.security.attack import MIB
 from harness.security.largeinputs import AT_ONCE, HEADERS, Caller
 
 SIZE = 28_000  # bytes; most methods accept 64 KiB
@@ -90,22 +88,7 @@ def other_clients_are_served_while_large_requests_are_parsed(target):
     """Seven requests of each kind and of the maximum size, whose last bytes arrive at the same time."""
     slowest = {}
     for kind, octets in largeinputs.produce_requests(4 * MIB - 100).items():
-        body = message(octets)
-        writers = [target.connect(timeout=60) for _ in range(7)]
-        with target.connect(timeout=60) as other:
-            equal(other.reply(other.start(GET_SERVERS, b"")).status, 0)
-            streams = [writer.open(PRODUCE) for writer in writers]
-            for writer, stream in zip(writers, streams):
-                writer.data_in_windows(stream, body[:-1], end=False)
-                writer.settle()
-            for writer, stream in zip(writers, streams):
-                writer.data(stream, body[-1:], end=True)
-            begun = time.monotonic()
-            equal(other.reply(other.start(GET_SERVERS, b"")).status, 0)
-            slowest[kind] = time.monotonic() - begun
-        for writer, stream in zip(writers, streams):
-            writer.reply(stream)
-            writer.close()
+        _, slowest[kind] = largeinputs.produce_together(target, octets)
     attack.figure(", ".join(f"{kind} {took * 1000:.0f} ms" for kind, took in slowest.items()))
     checks.in_time(max(slowest.values()), attack.FRESH_CALL_WITHIN, "another client's call")
     target.fresh_call()

@@ -1,5 +1,8 @@
 """Requests that are as costly to parse as their size allows, for each method, field and header, and a client that sends them."""
 
+import time
+
+from harness.checks import equal
 from harness.clients import shapes
 from harness.clients.rawgrpc import message
 from harness.security.attack import CONSUME_STREAM, GET_SERVERS, PRODUCE, PRODUCE_STREAM, RST_STREAM, frame, u32
@@ -71,3 +74,25 @@ def produce_requests(size):
         "empty headers": shapes.repeated((record, header), 1, size), "padded": shapes.repeated((record, header), 1, size, True),
         "names": shapes.repeated((record, header, name), 1, size, True), "records": shapes.repeated((record,), 0, size),
         "merged": shapes.repeated((record, header), 0, size), "batch": shapes.repeated((fields["records"],), 0, size, True)}
+
+
+def produce_together(target, octets):
+    """Sends seven requests whose last bytes arrive at the same time, and then another client's call, which has to succeed.
+    Returns the statuses of the seven, and the seconds that the other client has waited."""
+    body = message(octets)
+    writers = [target.connect(timeout=60) for _ in range(7)]
+    with target.connect(timeout=60) as other:
+        equal(other.reply(other.start(GET_SERVERS, b"")).status, 0, "another client's status before")
+        calls = [(writer, writer.open(PRODUCE)) for writer in writers]
+        for writer, stream in calls:
+            writer.data_in_windows(stream, body[:-1], end=False)
+            writer.settle()
+        for writer, stream in calls:
+            writer.data(stream, body[-1:], end=True)
+        begun = time.monotonic()
+        equal(other.reply(other.start(GET_SERVERS, b"")).status, 0, "another client's status")
+        waited = time.monotonic() - begun
+    statuses = {writer.reply(stream).status for writer, stream in calls}
+    for writer in writers:
+        writer.close()
+    return statuses, waited
