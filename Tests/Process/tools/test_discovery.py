@@ -36,6 +36,16 @@ def a_new_script_is_found_with_its_checks_and_arguments(folder):
 
 
 @check
+def tests_are_found_at_any_depth(folder):
+    for name in "Process/top.py", "Process/logs/deep/low.py", "Unit/FlatTests/A.swift", "Unit/Core/DeepTests/A.swift":
+        path = pathlib.Path(folder, "Tests", name)
+        path.parent.mkdir(parents=True, exist_ok=True)
+        path.write_text(TWO_CHECKS)
+    equal({str(one) for one in discovery.all_runs(["test", "ci"], pathlib.Path(folder))},
+          {"Process/top.py", "deep/low.py", "FlatTests", "DeepTests"})
+
+
+@check
 def only_a_script_that_completes_all_its_checks_passes(folder):
     faults = found(folder, TWO_CHECKS)[0].faults
     equal(faults(0, "ok one\nwords\nok two\n", False), [])

@@ -19,8 +19,9 @@ import sys
 
 from harness import REPOSITORY
 
-SCRIPTS = ("Tests/Process/*/*.py", "Benchmarks/loads/measure_*.py")
-SWIFT_TESTS = "Tests/*/*/*Tests/*.swift"
+# At any depth, so that a test in a wrong folder is run, or reported as being in no area.
+SCRIPTS = ("Tests/Process/**/*.py", "Benchmarks/loads/measure_*.py")
+SWIFT_TESTS = "Tests/**/*Tests/*.swift"
 TIERS = ("test", "ci", "long", "bench")
 QUICK_BUILD = REPOSITORY / ".build/debug"
 NOT_TRIED = re.compile(r"^.*NOT TRIED.*", re.M)
