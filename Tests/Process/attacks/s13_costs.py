@@ -10,7 +10,7 @@ Prints `ok <name>` or `FAIL <name>: <why>` for each check. Usage: s13_costs.py [
 import sys
 
 from harness import checks
-from harness.checks import equal, true
+from harness.checks import true
 from harness.clients import shapes
 from harness.security import attack, largeinputs
 from harness.security.attack import MIB
