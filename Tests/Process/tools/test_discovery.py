@@ -84,8 +84,18 @@ def every_test_is_in_an_area_and_make_test_has_a_script_of_each(_):
 @check
 def a_script_that_is_brief_in_ci_has_a_long_run(_):
     brief = {one.script for one in discovery.all_runs(["test", "ci"])
-             if not one.is_swift and one.folder != "tools" and "checks.scaled(" in one.script.read_text()}
+             if not one.is_swift and one.folder != "tools" and one.mentions("checks.scaled(")}
     equal(brief - {one.script for one in discovery.all_runs(["long"])}, set())
+
+
+@check
+def a_program_that_only_a_helper_starts_is_seen(folder):
+    name = 'distlog-bench'  # in double quotes, the runner would build it for this script
+    for line, expected in [("from harness.measuring import (\n    figures, grouploads,\n)", True),
+                           ("from harness.measuring.grouploads import launch", True),
+                           ("import harness.measuring.grouploads", True), ("from harness import checks", False)]:
+        discovery.helpers_of.cache_clear()
+        equal(found(folder, f"{line}\n{TWO_CHECKS}")[0].mentions(f'"{name}"'), expected, line)
 
 
 @check

@@ -11,6 +11,7 @@ for each function under `@check`. Comments at the start of a line give its runs;
 """
 
 import dataclasses
+import functools
 import os
 import pathlib
 import re
@@ -24,6 +25,8 @@ SCRIPTS = ("Tests/Process/**/*.py", "Benchmarks/loads/measure_*.py")
 SWIFT_TESTS = "Tests/**/*Tests/*.swift"
 TIERS = ("test", "ci", "long", "bench")
 QUICK_BUILD = REPOSITORY / ".build/debug"
+HARNESS = REPOSITORY / "Tests/Harness"
+IMPORT = re.compile(r"^ *(?:from|import) (harness[\w.]*)(?: import (\([^)]*\)|.*))?", re.M)
 NOT_TRIED = re.compile(r"^.*NOT TRIED.*", re.M)
 
 
@@ -47,6 +50,13 @@ class Run:
     @property
     def floods(self):
         return self.folder == "attacks"
+
+    def mentions(self, text):
+        """Whether the script has this text, or a module of the harness that it uses, also through others."""
+        files = [self.script]
+        for file in files:
+            files += helpers_of(file).difference(files)
+        return any(text in file.read_text() for file in files)
 
     def faults(self, code, output, may_skip, errors=""):
         """What is wrong with a run. If a script stops early, names are missing, whatever its exit code is."""
@@ -89,6 +99,16 @@ class SwiftRun:
         if not code and not re.search(r"Test run with [1-9]\d* tests? .*passed", output):
             found.append("no test has run")
         return found + ([] if may_skip else NOT_TRIED.findall(output))
+
+
+@functools.cache
+def helpers_of(file):
+    """The files of the harness that it imports, without the runner's own."""
+    names = set()
+    for module, members in IMPORT.findall(file.read_text()):
+        names |= {module, *(f"{module}.{member}" for member in re.findall(r"\w+", members))}
+    paths = {HARNESS / f"{name.replace('.', '/')}.py" for name in names if not name.startswith("harness.runner")}
+    return {path for path in paths if path.exists()}
 
 
 def runs_of(script, folder, tier):

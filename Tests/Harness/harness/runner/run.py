@@ -105,8 +105,8 @@ def build(runs):
         return 0
     script = REPOSITORY / "scripts/build/quick.sh"
     programs = ["distlogd", "distlog-client"]
-    scripts = [run.script.read_text() for run in runs if not run.is_swift]
-    programs += [name for name in ("distlog-bench", "scripted-worker") if any(f'"{name}"' in text for text in scripts)]
+    scripts = [run for run in runs if not run.is_swift]
+    programs += [name for name in ("distlog-bench", "scripted-worker") if any(run.mentions(f'"{name}"') for run in scripts)]
     return subprocess.call([script, *programs, *tests, *(["--build-tests"] if tests else [])])
 
 
