@@ -43,6 +43,8 @@ OUTPUT
 cp -r Sources/Client/Python "$folder/source"
 python=.tools/venv/bin/python
 "$python" -m pip install --quiet --disable-pip-version-check --no-deps --target "$folder/packages" "$folder/source"
+# Without it, this Python would take the library from Sources.
+[ -f "$folder/packages/distlog/__init__.py" ] || { echo "examples: pip has not installed the package distlog" >&2; exit 1; }
 run_python() {
   DISTLOG_SERVERS=$address DISTLOG_CA=certs/ca.pem DISTLOG_CERT=certs/root.pem DISTLOG_KEY=certs/root-key.pem \
     PYTHONPATH="$folder/packages" "$python" Examples/client.py
