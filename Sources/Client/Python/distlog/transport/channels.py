@@ -78,6 +78,7 @@ class Channel:
         return self._is_looking_up or bool(self._untried) or not all(each.session.is_ready for each in self.connections)
 
     def _advance(self, now: float) -> None:
+        self.connections = [each for each in self.connections if not each.problem]  # a signal may have interrupted `_note`
         for connection in self.connections:
             if not connection.session.is_ready and now - connection.began > _MAX_HANDSHAKE:
                 connection.close(f"no connection to {self.server} within {_MAX_HANDSHAKE} s")

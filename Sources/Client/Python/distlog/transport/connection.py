@@ -57,7 +57,6 @@ class Connection:
         self._unsent: memoryview = memoryview(route.tunnel)
         self._awaits_room: bool = True  # the poller also calls when the socket is writable
         self._is_in_use: bool = False
-        self._is_flush_due: bool = False
         self._socket: socket.socket = forks.own(socket.socket(address[0]))
         try:
             self._socket.setblocking(False)
@@ -123,12 +122,10 @@ class Connection:
         """Sends the session's output. While other calls are open, it lets them add theirs to the same system call."""
         if len(self.session.streams) <= 1:
             self._flush_now()
-        elif not self._is_flush_due:
+        else:
             self._poller.defer(self._flush_now)
-            self._is_flush_due = True
 
     def _flush_now(self) -> None:
-        self._is_flush_due = False
         with self:
             self._write()
 
