@@ -132,6 +132,45 @@ def a_blocking_read_outlasts_the_event_loop_in_which_it_began(server):
 
 
 @check
+def an_inherited_producer_loses_nothing_in_children_that_are_terminated(server):
+    run(server, "pooled", """
+        import multiprocessing
+        def work(number):
+            producer.send(str(number))
+        with distlog.Client() as client, client.producer(linger=3600) as producer:
+            with multiprocessing.get_context("fork").Pool(2) as pool:
+                pool.map(work, range(10))
+        """)
+    equal(sorted(map(int, Client(server).read("pooled"))), list(range(10)), "the log")
+
+
+@check
+def a_callback_that_exits_stops_its_producer_and_repeats_no_record(server):
+    with library(server, "exited") as client:
+        producer = client.producer(max_records=3, linger=0)
+        with client._reactor._lock:  # all three are in one batch, and have no outcome yet
+            futures = [producer.send(value) for value in "abc"]
+            futures[0].add_done_callback(sys.exit)
+        equal([future.exception().is_outcome_unknown for future in futures[1:]], [True, True], "the doubts")
+        raises(distlog.DistlogError, lambda: producer.send("d"), "PRODUCER_FAILED")
+        raises(distlog.DistlogError, producer.close)
+    equal(Client(server).read("exited"), [b"a", b"b", b"c"], "the log")
+
+
+@check
+def event_loops_in_several_threads_share_a_producer(server):
+    async def send(number):
+        return await (await producer.send(str(number)))
+    client = library(server, "shared", kind=distlog.aio.Client)
+    producer = client.producer()
+    with concurrent.futures.ThreadPoolExecutor(4) as pool:
+        offsets = list(pool.map(lambda number: asyncio.run(send(number)), range(20)))
+    asyncio.run(client.close())
+    stored = Client(server).read("shared")
+    equal(([int(stored[offset]) for offset in offsets], len(stored)), (list(range(20)), 20), "the log")
+
+
+@check
 def a_refused_record_fails_alone(server):
     bad = [(bytes(2 << 20), "RECORD_TOO_LARGE"), (bytes(5 << 20), "MESSAGE_TOO_LARGE"),
            (distlog.Record(b"", headers=[("", b"")]), "INVALID_ARGUMENT"),

@@ -286,7 +286,10 @@ class Producer:
         `id`, `delay` and `at` are as in `Client.produce`. If the log is no queue, they stop the producer.
         """
         if self._process != os.getpid():
-            return self._heir().send(record, id=id, delay=delay, at=at)
+            sent = self._heir().send(record, id=id, delay=delay, at=at)
+            if not self._client._reactor.is_in_background:
+                sent.result()  # nobody has promised to close it, and many children end without `atexit`
+            return sent
         future = OffsetFuture(self._process)
         message = self._producer._message(record, id, delay, at)
         with self._changed:
@@ -315,7 +318,7 @@ class Producer:
 
     def _heir(self) -> Producer:
         return self._heirs.get(os.getpid()) or self._heirs.setdefault(
-            os.getpid(), Producer(self._client, self._producer._for_child(), self._max_open))
+            os.getpid(), Producer(self._client, self._producer._new_heir(), self._max_open))
 
     async def _flush(self) -> None:
         self._hand_over()

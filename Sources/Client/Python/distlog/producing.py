@@ -10,6 +10,7 @@ import logging
 import math
 import os
 import re
+import threading
 import time
 from collections.abc import Awaitable, Callable, Iterable
 from contextlib import closing
@@ -23,7 +24,7 @@ from .futures import AsyncOffsetFuture
 from .jobs import Delay
 from .messages import message
 from .pipeline import Pending, Pipeline
-from .runtime import Condition, Semaphore
+from .runtime import Condition, Poller, Semaphore
 from .times import Seconds, seconds_of
 from .types import Acknowledgement, DistlogError, PartitionOffset, Record, acknowledgement_of, framed_size
 
@@ -167,8 +168,9 @@ class Producer:
         self._process = self._cluster.runtime.process
         self._name: str = name
         self._anew: Callable[[], Producer] = functools.partial(
-            Producer, client, max_records, linger, log, "", max_in_flight, partitioner)
-        self._heirs: dict[int, Producer] = {}  # by process
+            Producer, client, max_records, 0, log, "", max_in_flight, partitioner)
+        self._heirs: dict[Poller, Producer] = {}  # for other processes and event loops
+        self._claiming: threading.RLock = threading.RLock()  # for event loops in several threads
         self._writer: Writer = Writer(self._cluster, name)
         self._may_stream: bool = False
         self._pipeline: Pipeline | None = None  # the latest
@@ -182,7 +184,7 @@ class Producer:
         return self
 
     async def __aexit__(self, *_: object) -> None:
-        if os.getpid() in (self._process, *self._heirs):  # a child may leave its parent's `with`
+        if self._process == os.getpid():  # a child may leave its parent's `with`
             await self.close()
 
     async def send(self, record: Record | str | bytes, *, id: str | None = None, delay: Delay | None = None,
@@ -191,31 +193,43 @@ class Producer:
 
         `id`, `delay` and `at` are as in `Client.produce`. If the log is no queue, they stop the producer.
         """
-        if self._process != os.getpid():
-            return await self._heir().send(record, id=id, delay=delay, at=at)
-        if len(self._waiting) >= self._max_waiting:
+        if len(self._waiting) >= self._max_waiting and not self._is_elsewhere:
             await self._wait(lambda: len(self._waiting) < self._max_waiting)
-        self._check_running()
-        future = AsyncOffsetFuture()
-        self._add([(self._message(record, id, delay, at), future)])
-        return future
+        if self._process == os.getpid():
+            with self._claiming:
+                if not self._is_elsewhere:
+                    self._check_running()
+                    future = AsyncOffsetFuture()
+                    self._add([(self._message(record, id, delay, at), future)])
+                    return future
+        if self._is_closed:
+            raise ValueError("the producer is closed")
+        poller: Poller = self._client._cluster.runtime.poller()
+        heir: Producer = self._heirs.get(poller) or self._heirs.setdefault(poller, self._new_heir())
+        try:
+            await (sent := await heir.send(record, id=id, delay=delay, at=at))  # nobody has promised to close it
+        except BaseException:
+            self._heirs.pop(poller, None)
+            raise
+        return sent
 
     async def flush(self) -> None:
         """Waits until all records sent so far are acknowledged. Raises the error if one is not."""
-        if self._process != os.getpid():
-            return await self._heir().flush()
+        if self._is_elsewhere:  # `send` has waited
+            return
         goal = self._settled + len(self._waiting)
         await self._wait(lambda: self._settled >= goal)
         self._report()
 
     async def close(self) -> None:
         """Waits until all records are acknowledged. Raises the error if one is not."""
-        if self._process != os.getpid():
-            return await self._heir().close()
         self._is_closed = True
+        if self._is_elsewhere:
+            return
         try:
             if self._work and not self._work.done():
                 await self._work
+            self._abort()
             if (pipeline := self._pipeline) and not self.failure:
                 await self._arrived.until(lambda: pipeline.call.has_ended, self._cluster.call_pace.limit)
         finally:
@@ -224,13 +238,18 @@ class Producer:
             self._cluster.parts.discard(self)
         self._report()
 
-    def _heir(self) -> Producer:
-        return self._heirs.get(os.getpid()) or self._heirs.setdefault(os.getpid(), self._for_child())
+    @property
+    def _is_elsewhere(self) -> bool:
+        """Whether it belongs to another process, or is busy in another event loop."""
+        work: asyncio.Future[None] | None = self._work
+        return self._process != os.getpid() or (
+            isinstance(work, asyncio.Task) and not work.done() and work.get_loop() is not asyncio.get_running_loop())
 
-    def _for_child(self) -> Producer:
-        """An empty producer with its own id. With a name, it would fence the parent's."""
+    def _new_heir(self) -> Producer:
+        """An empty producer with its own id. With a name, it would fence this one."""
         if self._name:
             forks.check_owner(self._process)
+            raise ValueError(f'the producer "{self._name}" is in use in another event loop')
         heir: Producer = self._anew()
         heir._is_closed = self._is_closed
         return heir
@@ -288,14 +307,29 @@ class Producer:
                     self._may_stream = await self._write(self._writer) and self._max_in_flight > 1
         except Exception as error:
             self._stop(error)
+        except asyncio.CancelledError:
+            self._abort()
+            raise
+        except GeneratorExit:
+            raise
+        except BaseException as error:  # of a signal or a callback, so the batches may be half changed
+            self._batches = [Pending([record for record, _ in self._waiting], doubts=1)]
+            self._stop(DistlogError(grpc.StatusCode.ABORTED, "OUTCOME_UNKNOWN", f"the producer was interrupted by {error!r}"))
+            raise
 
     def _work_ended(self, work: asyncio.Future[None]) -> None:
-        if work.cancelled():
-            reason = "OUTCOME_UNKNOWN" if self._in_doubt() else "CANCELLED"
-            if self._waiting and not self._is_closed:  # nobody may be left to get the error
-                logging.getLogger("distlog").error("a producer was cancelled, and %d records may not be written: "
-                                                   "close it before its event loop ends", len(self._waiting))
-            self._stop(DistlogError(grpc.StatusCode.CANCELLED, reason, "the producer was cancelled"))
+        if work.cancelled() and work is self._work:  # perhaps before its first step
+            self._abort()
+
+    def _abort(self) -> None:
+        """Fails what the task has left undone."""
+        if self.failure or not (self._waiting or self._awaits_name):
+            return
+        if self._waiting and not self._is_closed:  # nobody may be left to get the error
+            logging.getLogger("distlog").error("a producer was cancelled, and %d records may not be written: "
+                                               "close it before its event loop ends", len(self._waiting))
+        reason = "OUTCOME_UNKNOWN" if self._in_doubt() else "CANCELLED"
+        self._stop(DistlogError(grpc.StatusCode.CANCELLED, reason, "the producer was cancelled"))
 
     def _batch(self, place: int) -> Pending:
         """One of `_batches`, or a new one after the last."""

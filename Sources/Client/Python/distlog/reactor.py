@@ -13,6 +13,7 @@ import math
 import os
 import select
 import socket
+import sys
 import threading
 import time
 from collections import deque
@@ -21,7 +22,7 @@ from contextlib import suppress
 from typing import Any, TypeVar, cast
 
 from . import forks
-from .runtime import Poller, Runtime, Timer
+from .runtime import Poller, Runtime, Timer, has_greenlets
 
 _Value = TypeVar("_Value")
 _MAX_WAIT: float = 1.0  # seconds; makes up for a wake-up that a signal has interrupted
@@ -86,14 +87,17 @@ class _Task(asyncio.Future[Any]):
         self._awaited: asyncio.Future[Any] | None = None
         self._is_cancel_due: bool = False
         agenda.tasks.add(self)
-        agenda.call_soon(self._step)
+        agenda.call_soon(self.step)
 
     def cancel(self, msg: object = None) -> bool:
         if not (self.done() or self._awaited and self._awaited.cancel()):
             self._is_cancel_due = True
         return not self.done()
 
-    def _step(self, _: object = None) -> None:
+    def step(self, _: object = None) -> None:
+        """Goes on, unless the task has to wait."""
+        if self.done() or self._awaited and not self._awaited.done():
+            return
         self._awaited = None
         try:
             if self._is_cancel_due:
@@ -112,7 +116,7 @@ class _Task(asyncio.Future[Any]):
                 raise
         else:
             awaited._asyncio_future_blocking = False
-            awaited.add_done_callback(self._step)
+            awaited.add_done_callback(self.step)
             self._awaited = awaited
             if self._is_cancel_due and awaited.cancel():
                 self._is_cancel_due = False
@@ -356,9 +360,18 @@ class Reactor(Runtime, Poller):
         try:
             return wait()
         finally:
-            self._lock._acquire_restore(state)
-            self._current = agenda
+            self._relock(state, agenda)
             forks.check_owner(self.process)  # greenlets survive a fork
+
+    def _relock(self, state: object, agenda: _Agenda) -> None:
+        try:
+            self._lock._acquire_restore(state)
+        except BaseException:  # gevent's timeouts interrupt this, too
+            if not self.needs_this_thread:
+                self._relock(state, agenda)
+            raise
+        finally:
+            self._current = agenda
 
     def _end_poll(self) -> None:
         if polling := self._polling:
@@ -377,10 +390,12 @@ class Reactor(Runtime, Poller):
                 self._thread = threading.Thread(target=self._serve, name="distlog", daemon=True)
                 self._thread.start()
                 self.lacks_thread = False
-            except RuntimeError:
+            except BaseException as error:
                 self._thread = None
-                self.lacks_thread = True
                 self._vacancy.append(True)
+                if not isinstance(error, RuntimeError):
+                    raise
+                self.lacks_thread = True
 
     def _claim_vacancy(self) -> bool:
         try:
@@ -391,8 +406,12 @@ class Reactor(Runtime, Poller):
     def _serve(self) -> None:
         agenda: _Agenda = self._background
         busy_at: float = time.monotonic()
+        checked_at: float = busy_at
         with self._lock:
-            while self.process == os.getpid():
+            while self.process == os.getpid() and self.is_in_background:
+                if not agenda.ready and time.monotonic() - checked_at > _MAX_WAIT:
+                    checked_at = time.monotonic()  # a signal may have interrupted a caller that was waking a task
+                    agenda.ready.extend((task.step, ()) for task in agenda.tasks)
                 if agenda.tasks or agenda.ready or agenda.timers and not self.is_closed:
                     busy_at = time.monotonic()
                 elif self.is_closed or time.monotonic() - busy_at >= _LINGER:
@@ -406,8 +425,11 @@ class Reactor(Runtime, Poller):
                 try:
                     self._current = agenda
                     self._turn(agenda)
-                except BaseException:
-                    if self.process == os.getpid():
+                except BaseException as error:
+                    if has_greenlets() and isinstance(error, (KeyboardInterrupt, SystemExit)):  # meant for the main greenlet
+                        hub: Any = sys.modules["gevent"].get_hub()
+                        hub.loop.run_callback(hub.handle_system_error, type(error), error)
+                    elif self.process == os.getpid():
                         _log.exception("a callback in the client's thread has failed")
 
 

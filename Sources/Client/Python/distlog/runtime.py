@@ -7,6 +7,7 @@ import asyncio
 import math
 import os
 import socket
+import sys
 import threading
 import time
 import weakref
@@ -17,6 +18,11 @@ from typing import Any, Protocol, TypeVar
 
 _Value = TypeVar("_Value")
 _BLIND_POLL: float = 0.002  # seconds
+
+
+def has_greenlets() -> bool:
+    """Whether gevent has replaced threads. A signal then arrives in any greenlet, mostly in one that must not wait."""
+    return "gevent.monkey" in sys.modules and bool(sys.modules["gevent.monkey"].is_module_patched("threading"))
 
 
 class Timer(Protocol):

@@ -5,10 +5,11 @@ from __future__ import annotations
 import logging
 import os
 import signal
-import sys
 import threading
 import time
 from collections.abc import Callable
+
+from ..runtime import has_greenlets
 
 GRACE: float = 10.0  # seconds in which a thread that cannot be replaced has to come back
 _REPEAT: float = 2.0  # seconds between interruptions: a handler's cleanup may hang, too
@@ -19,11 +20,6 @@ _pending: list[Interruption] = []
 
 class HandlerTimeout(BaseException):
     """Raised inside a handler that has run for too long. Like KeyboardInterrupt, it passes `except Exception`."""
-
-
-def has_greenlets() -> bool:
-    """Whether gevent has replaced threads. A signal then arrives in any greenlet, mostly in one that must not wait."""
-    return "gevent.monkey" in sys.modules and bool(sys.modules["gevent.monkey"].is_module_patched("threading"))
 
 
 def prepare() -> bool:

@@ -9,8 +9,7 @@ import signal
 import threading
 
 from ..groups.base_session import BaseSession
-from ..groups.interrupts import has_greenlets
-from ..runtime import Poller
+from ..runtime import Poller, has_greenlets
 
 _MAX_WAIT: float = 5  # seconds
 
