@@ -33,14 +33,14 @@ package final class LogService: Sendable {
 
   /// Sends the new list of servers to the clients that watch it. Any thread.
   package func serversChanged() {
-    core.openTurns.note(leader: core.runner.status.leader)
+    core.openWorkCalls.note(leader: core.runner.status.leader)
     for loop in loops { loop.eventLoop.execute { loop.serversChanged() } }
   }
 
   /// Ends the open streams. Requests that were accepted before still get their responses. Any thread.
   package func drain() {
     core.assignments.drain()
-    core.openTurns.drain()
+    core.openWorkCalls.drain()
     for loop in loops { loop.eventLoop.execute { loop.drain() } }
   }
 

@@ -34,7 +34,7 @@ package final class LogServiceCore: Sendable {
   let groupRate: CursorRateLimit
   let missedRecords: MissedRecords = MissedRecords()
   let assignments: AssignmentWatch
-  let openTurns = OpenTurns()
+  let openWorkCalls = OpenWorkCalls()
   let jobReaders = JobReaders()
   let queueSummaries = SharedAnswer<[QueueSummary]>()
   /// Called with the times that a batch of write requests took, when its outcome is known. Runs on the event loop that

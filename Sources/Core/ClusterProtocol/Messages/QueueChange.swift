@@ -62,9 +62,9 @@ package struct QueueWorker: ProtobufMessage, Equatable {
   /// The hash of its subject, name and instance.
   package var id: UInt64 = 0
   /// The number of its newest receipt, which no other receipt in any history has. In a change, 0 removes the worker.
-  package var turn: UInt64 = 0
+  package var receipt: UInt64 = 0
   /// The receipt in the request that has got the newest one.
-  package var previousTurn: UInt64 = 0
+  package var previousReceipt: UInt64 = 0
   package var leaseMs: UInt32 = 0
   package var name: String = ""
   /// Seven numbers for each job; Protos/raft.proto defines them.
@@ -86,8 +86,8 @@ package struct QueueWorker: ProtobufMessage, Equatable {
     while let tag = try reader.next() {
       switch tag {
       case .fixed64(1): id = try reader.fixed64()
-      case .varint(2): turn = try reader.varint()
-      case .varint(3): previousTurn = try reader.varint()
+      case .varint(2): receipt = try reader.varint()
+      case .varint(3): previousReceipt = try reader.varint()
       case .varint(4): leaseMs = try reader.uint32()
       case .length(5): name = try reader.string(field: 5)
       case .varint(6), .length(6): try reader.varints(tag, appendingTo: &jobs)
@@ -98,8 +98,8 @@ package struct QueueWorker: ProtobufMessage, Equatable {
 
   package func write(to writer: inout WireWriter) {
     writer.fixed64(1, id)
-    writer.varint(2, turn)
-    writer.varint(3, previousTurn)
+    writer.varint(2, receipt)
+    writer.varint(3, previousReceipt)
     writer.varint(4, leaseMs)
     writer.string(5, name)
     writer.packed(6, jobs) { $0.rawVarint($1) }

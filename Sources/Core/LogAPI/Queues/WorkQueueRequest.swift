@@ -1,6 +1,6 @@
 package import Protobuf
 
-/// One turn of a worker's loop.
+/// One request of a worker's loop.
 package struct WorkQueueRequest: APIMessage {
   package var queue: String = ""
   package var worker: String = ""

@@ -29,7 +29,7 @@ struct LeaseTimers {
   mutating func follow(
     _ worker: QueueWorker, at now: Instant, limitMs: UInt32, continues: Bool = false
   ) {
-    guard worker.turn != 0 else { return timers[worker.id] = nil }
+    guard worker.receipt != 0 else { return timers[worker.id] = nil }
     let lease: UInt64? = worker.jobs.isEmpty ? nil : UInt64(worker.leaseMs) * 1_000_000
     let began: Instant = continues ? timers[worker.id]?.began ?? now : now
     timers[worker.id] = Timer(deadline: now, began: began, lease: lease)

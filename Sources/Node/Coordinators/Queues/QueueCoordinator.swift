@@ -6,9 +6,9 @@ import Mutants
 import Raft
 import Replication
 
-/// The leader's part in all queues: it scans their logs, holds the workers that wait, and turns their requests into entries.
+/// The leader's part in all queues: it scans their logs, holds the workers that wait, and makes entries of their requests.
 ///
-/// A waiting turn may have stored its results before it is refused because the leader changes. Repeating it is always safe.
+/// A waiting request may have stored its results before it is refused because the leader changes. Repeating it is always safe.
 final class QueueCoordinator: Coordinator {
   /// A queue with timers gets a write at least so often, in nanoseconds, which notices a change of the clock. If one is late
   /// by as much, this server has stood still, and workers could not reach it.
@@ -49,10 +49,10 @@ final class QueueCoordinator: Coordinator {
       // A new leader may not know yet that it has been deposed again.
       throw host.hasCommittedInTerm ? .queue(.notFound) : .raft(.notReady)
     }
-    if case .work(let turn) = request.action {
-      let limit: UInt32? = turn.results.isEmpty ? queue.settings.processingLimitMs : nil
-      queue.leases.renew(queue.workerID(of: turn), at: host.now, limitMs: limit)
-      if let offset = turn.unreadableJob { queue.index.probe(offset) }
+    if case .work(let work) = request.action {
+      let limit: UInt32? = work.results.isEmpty ? queue.settings.processingLimitMs : nil
+      queue.leases.renew(queue.workerID(of: work), at: host.now, limitMs: limit)
+      if let offset = work.unreadableJob { queue.index.probe(offset) }
     }
     try host.requireWritable()
     requests.append((id, request))
@@ -285,13 +285,13 @@ final class QueueCoordinator: Coordinator {
 
 extension QueueRequest {
   fileprivate var outputBytes: UInt64 {
-    if case .work(let turn) = action { turn.outputBytes } else { 0 }
+    if case .work(let request) = action { request.outputBytes } else { 0 }
   }
 
   /// About the size of its outputs and errors.
   fileprivate var entryBytes: UInt64 {
-    guard case .work(let turn) = action else { return 0 }
-    return turn.results.reduce(turn.outputBytes) { $0 + $1.noteBytes(hasID: false) }
+    guard case .work(let request) = action else { return 0 }
+    return request.results.reduce(request.outputBytes) { $0 + $1.noteBytes(hasID: false) }
   }
 
   /// Whether it may run before earlier requests that wait. The end of a wait must follow its request.

@@ -10,7 +10,7 @@ extension QueueEdit {
   /// An entry removes at most so many duplicates, and so many notes of ids.
   private static let maxRemovals: Int = 16_384
 
-  /// Must come before the workers' turns, while the leases are those of `state`.
+  /// Must come before the workers' requests, while the leases are those of `state`.
   mutating func runCommands(_ write: inout QueueWrite) {
     for command in exchange(&queue.commands, with: []) {
       do throws(CommandRefusal) {

@@ -6,10 +6,10 @@ import Mutants
 import Raft
 import Replication
 
-/// The workers' turns. A request names the turn of the worker's last response:
+/// The workers' requests. Each has the receipt of its worker's last response:
 ///
-/// - The worker's newest turn: its results count, and it may get new jobs, with a new turn.
-/// - The turn before that: it is a repeat, and gets the same jobs again.
+/// - The worker's newest receipt: its results count, and it may get new jobs, with a new receipt.
+/// - The receipt before that: it is a repeat, and gets the same jobs again.
 /// - Any other: it is a late copy, and changes nothing.
 extension QueueEdit {
   /// A grant has no further job once it has so many bytes.
@@ -20,12 +20,12 @@ extension QueueEdit {
   private static let leaseBytes: UInt64 = 128
 
   mutating func serveWorkers(
-    among requests: [(id: UInt64, action: QueueRequest.Action)], _ mark: QueueMark,
+    among arrivals: [(id: UInt64, action: QueueRequest.Action)], _ mark: QueueMark,
     _ write: inout QueueWrite
   ) {
-    for (id, action) in requests {
-      if case .work(let turn) = action {
-        do throws(CommandRefusal) { try serve(turn, id: id, mark: mark, &write) } catch {
+    for (id, action) in arrivals {
+      if case .work(let request) = action {
+        do throws(CommandRefusal) { try serve(request, id: id, mark: mark, &write) } catch {
           write.refuse(id, error)
         }
         flushIfLarge(to: &write.builder)
@@ -39,25 +39,27 @@ extension QueueEdit {
   }
 
   private mutating func serve(
-    _ turn: QueueTurn, id: UInt64, mark: QueueMark, _ write: inout QueueWrite
+    _ request: WorkerRequest, id: UInt64, mark: QueueMark, _ write: inout QueueWrite
   ) throws(CommandRefusal) {
-    let key: UInt64 = queue.workerID(of: turn)
-    guard turn.purpose != .extend else { return write.answer(id, .work(extend(key, turn, write))) }
+    let key: UInt64 = queue.workerID(of: request)
+    guard request.purpose != .extend else {
+      return write.answer(id, .work(extend(key, request, write)))
+    }
     guard write.admit(Self.leaseBytes, for: .result) else { throw .diskFull }
     if let old = worker(key), old.isVoid(in: write.histories.current) {
       expire(old, busy: 0, &write)
     }
-    var grant = QueueGrant(turn: turn.turn, notAccepted: turn.results.map(\.offset))
+    var grant = QueueGrant(receipt: request.receipt, notAccepted: request.results.map(\.offset))
     if let known = worker(key) {
-      let isRepeat: Bool = turn.turn == known.previousTurn
-      if turn.turn == known.turn || isRepeat && Mutant.repeatTakesNewJobs.isOn {
-        try settle(known, turn, &grant, &write)
-      } else if isRepeat, turn.purpose == .leave {
+      let isRepeat: Bool = request.receipt == known.previousReceipt
+      if request.receipt == known.receipt || isRepeat && Mutant.repeatTakesNewJobs.isOn {
+        try settle(known, request, &grant, &write)
+      } else if isRepeat, request.purpose == .leave {
         // The worker has not seen these jobs.
         for job in known.held { returnToFront(job) }
       } else {
         // If a late copy has taken the worker's place, the receipt leads the worker to the jobs of that copy.
-        grant.turn = isRepeat || known.jobs.isEmpty ? known.turn : known.previousTurn
+        grant.receipt = isRepeat || known.jobs.isEmpty ? known.receipt : known.previousReceipt
         if isRepeat { grant.jobs = known.held }
         return write.answer(id, .work(grant))
       }
@@ -67,53 +69,55 @@ extension QueueEdit {
       throw .queue(.tooManyWorkers(limit: write.limits.workers))
     }
     if let earlier = queue.waiters.remove(key) { write.answer(earlier.id, .work(earlier.grant)) }
-    guard turn.purpose == .leave else {
-      var waiting: QueueTurn = turn
+    guard request.purpose == .leave else {
+      var waiting: WorkerRequest = request
       (waiting.results, waiting.outputs) = ([], nil)
-      let deadline: Instant = now + UInt64(turn.waitMs) * 1_000_000
+      let deadline: Instant = now + UInt64(request.waitMs) * 1_000_000
       return queue.waiters.add(
-        .init(id: id, worker: key, turn: waiting, grant: grant, deadline: deadline, mark: mark))
+        .init(id: id, worker: key, request: waiting, grant: grant, deadline: deadline, mark: mark))
     }
-    // It stays for a while, with a turn that no request on its way has.
+    // It stays for a while, with a receipt that no request on its way has.
     var left = QueueWorker()
-    (left.id, left.turn, left.previousTurn, grant.turn) = (
-      key, write.newTurn, write.newTurn, write.newTurn
+    (left.id, left.receipt, left.previousReceipt, grant.receipt) = (
+      key, write.newReceipt, write.newReceipt, write.newReceipt
     )
     store(left)
     write.answer(id, .work(grant))
   }
 
   /// The lease was renewed when the request arrived.
-  private mutating func extend(_ key: UInt64, _ turn: QueueTurn, _ write: QueueWrite) -> QueueGrant
+  private mutating func extend(_ key: UInt64, _ request: WorkerRequest, _ write: QueueWrite)
+    -> QueueGrant
   {
-    guard var known = worker(key), known.turn == turn.turn, !known.jobs.isEmpty,
+    guard var known = worker(key), known.receipt == request.receipt, !known.jobs.isEmpty,
       !known.isVoid(in: write.histories.current)
-    else { return QueueGrant(turn: turn.turn, hasLeaseEnded: true) }
-    if let lease = turn.leaseMs, lease != known.leaseMs, write.room.admits(0, for: .result) {
+    else { return QueueGrant(receipt: request.receipt, hasLeaseEnded: true) }
+    if let lease = request.leaseMs, lease != known.leaseMs, write.room.admits(0, for: .result) {
       known.leaseMs = lease
       store(known, continues: true)
     }
-    return QueueGrant(turn: turn.turn)
+    return QueueGrant(receipt: request.receipt)
   }
 
   // MARK: Results
 
   /// Stores the results, and gives back the worker's other jobs. If it throws, the worker keeps the jobs that have not ended.
   private mutating func settle(
-    _ worker: QueueWorker, _ turn: QueueTurn, _ grant: inout QueueGrant, _ write: inout QueueWrite
+    _ worker: QueueWorker, _ request: WorkerRequest, _ grant: inout QueueGrant,
+    _ write: inout QueueWrite
   ) throws(CommandRefusal) {
-    let requests: [AppendBatch.AtomicRequest] = turn.outputs?.requests ?? []
-    if Mutant.lostJobKeepsOutputs.isOn, worker.jobs.isEmpty, let owner = turn.outputs,
-      write.builder.refusal(ofOutputs: requests, by: turn.subject, unlimited: [log.id]) == nil
+    let appends: [AppendBatch.AtomicRequest] = request.outputs?.requests ?? []
+    if Mutant.lostJobKeepsOutputs.isOn, worker.jobs.isEmpty, let owner = request.outputs,
+      write.builder.refusal(ofOutputs: appends, by: request.subject, unlimited: [log.id]) == nil
     {
-      add(requests, from: owner)
+      add(appends, from: owner)
     }
     guard !worker.jobs.isEmpty else { return }
     var held = [UInt64: TakenJob](worker.held.map { ($0.place.offset, $0) }) { first, _ in first }
-    var accepted: [JobVerdict] = turn.results.filter { held[$0.offset] != nil }
+    var accepted: [JobVerdict] = request.results.filter { held[$0.offset] != nil }
     if write.room.isDiskFull { accepted = accepted.map(\.withShortError) }
     grant.notAccepted.removeAll { held[$0] != nil }
-    var refusal: CommandRefusal? = try refusal(of: accepted, in: turn, by: worker.id, &write)
+    var refusal: CommandRefusal? = try refusal(of: accepted, in: request, by: worker.id, &write)
     let storesOutputs: Bool = refusal == nil
     var stored: [AppendBatch.AtomicRequest] = []
     for result in accepted where storesOutputs || !result.needsRoomForRecords {
@@ -123,12 +127,12 @@ extension QueueEdit {
         continue
       }
       held[result.offset] = nil
-      stored += requests[result.outputs]
-      if store(result.kind, of: job, outputs: requests[result.outputs], write.builder) {
+      stored += appends[result.outputs]
+      if store(result.kind, of: job, outputs: appends[result.outputs], write.builder) {
         grant.died.append(result.offset)
       }
     }
-    if let owner = turn.outputs, !stored.isEmpty { add(stored, from: owner) }
+    if let owner = request.outputs, !stored.isEmpty { add(stored, from: owner) }
     var rest: QueueWorker = worker
     rest.held = held.values.sorted { $0.place.offset < $1.place.offset }
     if let refusal {
@@ -137,7 +141,9 @@ extension QueueEdit {
     }
     write.take(UInt64(rest.jobCount) * QueueRoom.noteBytes)
     // A worker that never answers a job must not get it again and again, before all others.
-    for job in rest.held { if turn.purpose == .leave { returnToFront(job) } else { putBack(job) } }
+    for job in rest.held {
+      if request.purpose == .leave { returnToFront(job) } else { putBack(job) }
+    }
     (grant.unanswered, rest.jobs) = (rest.jobCount, [])
     store(rest)
   }
@@ -145,16 +151,17 @@ extension QueueEdit {
   /// Why the results with outputs must wait. Throws if some are refused for good: the request then comes again as a whole.
   /// - Parameter worker: its id.
   private func refusal(
-    of results: [JobVerdict], in turn: QueueTurn, by worker: UInt64, _ write: inout QueueWrite
+    of results: [JobVerdict], in request: WorkerRequest, by worker: UInt64,
+    _ write: inout QueueWrite
   ) throws(CommandRefusal) -> CommandRefusal? {
     guard results.contains(where: \.needsRoomForRecords) else { return nil }
-    guard write.admit(records: turn.outputBytes) else { return .diskFull }
-    let requests: [AppendBatch.AtomicRequest] = turn.outputs?.requests ?? []
+    guard write.admit(records: request.outputBytes) else { return .diskFull }
+    let appends: [AppendBatch.AtomicRequest] = request.outputs?.requests ?? []
     var unlimited: Set<UInt64> = [log.id]
     func failure(_ some: [JobVerdict]) -> LogFailure? {
-      let outputs: [AppendBatch.AtomicRequest] = some.flatMap { requests[$0.outputs] }
+      let outputs: [AppendBatch.AtomicRequest] = some.flatMap { appends[$0.outputs] }
       return outputs.isEmpty
-        ? nil : write.builder.refusal(ofOutputs: outputs, by: turn.subject, unlimited: unlimited)
+        ? nil : write.builder.refusal(ofOutputs: outputs, by: request.subject, unlimited: unlimited)
     }
     guard failure(results) != nil else { return nil }
     unlimited = write.queues(waitingFor: log.id)
@@ -230,7 +237,7 @@ extension QueueEdit {
       }
     }
     var rest: QueueWorker = worker
-    if isVoid || worker.jobs.isEmpty { rest.turn = 0 }
+    if isVoid || worker.jobs.isEmpty { rest.receipt = 0 }
     rest.jobs = []
     store(rest)
   }
@@ -247,12 +254,12 @@ extension QueueEdit {
       let waiter = queue.waiters.removeFirst()
     {
       var grant: QueueGrant = waiter.grant
-      (grant.turn, grant.jobs) = (write.newTurn, take(waiter.turn.maxJobs, &firstAttempts))
+      (grant.receipt, grant.jobs) = (write.newReceipt, take(waiter.request.maxJobs, &firstAttempts))
       var new = QueueWorker()
-      (new.id, new.name, new.held) = (waiter.worker, waiter.turn.name, grant.jobs)
-      (new.turn, new.previousTurn) = (grant.turn, waiter.turn.turn)
-      let kept: UInt32 = waiter.turn.leaseMs ?? worker(waiter.worker)?.leaseMs ?? 0
-      new.leaseMs = kept > 0 ? kept : QueueTurn.defaultLeaseMs
+      (new.id, new.name, new.held) = (waiter.worker, waiter.request.name, grant.jobs)
+      (new.receipt, new.previousReceipt) = (grant.receipt, waiter.request.receipt)
+      let kept: UInt32 = waiter.request.leaseMs ?? worker(waiter.worker)?.leaseMs ?? 0
+      new.leaseMs = kept > 0 ? kept : WorkerRequest.defaultLeaseMs
       store(new)
       // The numbers of a lease are varints.
       write.take(6 * UInt64(new.jobs.count))
@@ -320,7 +327,7 @@ extension JobVerdict {
   }
 }
 
-extension QueueTurn {
+extension WorkerRequest {
   /// About the disk space of its outputs.
   var outputBytes: UInt64 { UInt64(outputs?.batch.maxEntryBytes ?? 0) }
 }

@@ -32,7 +32,7 @@ struct QueueEdit {
   private var workers: [UInt64: QueueWorker] = [:]
   /// Those among them that are in no entry yet. An id may repeat.
   private var changedWorkers: [UInt64] = []
-  /// The jobs that commands of this write have removed. They run before the workers' turns.
+  /// The jobs that commands of this write have removed. They run before the workers' requests.
   private var removedByCommands: Set<UInt64> = []
   private var removed: (jobs: [RecordPlace], notes: [RecordPlace]) = ([], [])
   private var notes: [Record] = []
@@ -57,7 +57,7 @@ struct QueueEdit {
 
   func worker(_ id: UInt64) -> QueueWorker? {
     guard let changed = workers[id] else { return state.worker(id) }
-    return changed.turn == 0 ? nil : changed
+    return changed.receipt == 0 ? nil : changed
   }
 
   /// Number of jobs that the workers hold.
@@ -209,5 +209,5 @@ extension JobNote {
 
 extension QueueWorker {
   /// Whether its lease is from before a restore or a recovery, which use offsets again.
-  func isVoid(in history: UInt64) -> Bool { turn < history && !Mutant.historyKeepsLeases.isOn }
+  func isVoid(in history: UInt64) -> Bool { receipt < history && !Mutant.historyKeepsLeases.isOn }
 }

@@ -7,8 +7,8 @@ package import Replication
 package struct QueueRequest: Sendable {
   package enum Action: Sendable {
     /// The outcome is `work`.
-    case work(QueueTurn)
-    /// Ends the wait of the turn with this `QueueTurn.call`, whose caller has gone. The outcome is `changed`.
+    case work(WorkerRequest)
+    /// Ends the wait of the request with this `WorkerRequest.call`, whose caller has gone. The outcome is `changed`.
     case withdraw(call: UInt64)
     /// The outcome is `counts`.
     case count
@@ -34,8 +34,8 @@ package struct QueueRequest: Sendable {
   package init(_ queue: UInt64, _ action: Action) { (self.queue, self.action) = (queue, action) }
 }
 
-/// One turn of a worker's loop.
-package struct QueueTurn: Sendable {
+/// One request of a worker: it stores results, and asks for jobs.
+package struct WorkerRequest: Sendable {
   package enum Purpose: Sendable { case next, extend, leave }
 
   package static let maxJobs: Int = 1_000
@@ -46,8 +46,8 @@ package struct QueueTurn: Sendable {
   package let name: String
   /// Differs for each start of the worker's loop.
   package let instance: UInt64
-  /// From the receipt: `QueueGrant.turn` of the last response; 0 in the first request.
-  package var turn: UInt64 = 0
+  /// `QueueGrant.receipt` of the last response; 0 in the first request.
+  package var receipt: UInt64 = 0
   package var purpose: Purpose = .next
   /// Each for another job.
   package var results: [JobVerdict] = []
@@ -70,7 +70,7 @@ package struct QueueTurn: Sendable {
 /// What a worker says about one job.
 package struct JobVerdict: Sendable {
   package enum Kind: Sendable {
-    /// With the places of its outputs among the requests of `QueueTurn.outputs`.
+    /// With the places of its outputs among the appends of `WorkerRequest.outputs`.
     case handled(outputs: Range<Int>)
     case failed(String)
     case retryAfter(milliseconds: UInt32, String)
@@ -102,10 +102,10 @@ package enum QueueOutcome: Equatable, Sendable {
   case changed(jobs: Int)
 }
 
-/// The answer to a `QueueTurn`. All that it rests on is committed.
+/// The answer to a `WorkerRequest`. All that it rests on is committed.
 package struct QueueGrant: Equatable, Sendable {
   /// For the worker's next request.
-  package var turn: UInt64
+  package var receipt: UInt64
   /// In the order in which they became due. A cancellation may have removed their records since.
   package var jobs: [TakenJob] = []
   /// The offsets of the results that this request has not stored.

@@ -32,7 +32,7 @@ struct QueueWrite {
   }
 
   /// A number that no receipt of an earlier write has, in any history.
-  var newTurn: UInt64 { histories.number(of: builder.nextIndex) }
+  var newReceipt: UInt64 { histories.number(of: builder.nextIndex) }
 
   /// Takes room for so many bytes of records, if the disks have it.
   mutating func admit(records bytes: UInt64) -> Bool {

@@ -71,14 +71,14 @@ final class ServedQueue {
   }
 
   /// Only the same subject can act as a worker again.
-  func workerID(of turn: QueueTurn) -> UInt64 {
+  func workerID(of request: WorkerRequest) -> UInt64 {
     var bytes: [UInt8] = []
-    bytes.reserveCapacity(9 + turn.name.utf8.count + turn.subject.utf8.count)
-    withUnsafeBytes(of: turn.instance.littleEndian) { bytes += $0 }
-    bytes += turn.name.utf8
+    bytes.reserveCapacity(9 + request.name.utf8.count + request.subject.utf8.count)
+    withUnsafeBytes(of: request.instance.littleEndian) { bytes += $0 }
+    bytes += request.name.utf8
     // No text has this byte.
     bytes.append(0xFF)
-    bytes += turn.subject.utf8
+    bytes += request.subject.utf8
     return bytes.withUnsafeBytes { settings.id($0).low }
   }
 }

@@ -1,13 +1,13 @@
 import Raft
 
-/// The turns that wait for a job of one queue, in the order of their arrival. A worker has at most one.
+/// The requests that wait for a job of one queue, in the order of their arrival. A worker has at most one.
 struct WaitingWorkers {
   struct Waiter {
     /// The id of the command.
     let id: UInt64
     let worker: UInt64
     /// Without its results.
-    let turn: QueueTurn
+    let request: WorkerRequest
     /// Its answer if no job comes.
     let grant: QueueGrant
     let deadline: Instant
@@ -15,17 +15,17 @@ struct WaitingWorkers {
     let mark: QueueMark
   }
 
-  /// How much longer a turn waits for a scan, in nanoseconds.
+  /// How much longer a request waits for a scan, in nanoseconds.
   private static let patience: UInt64 = 5_000_000_000
 
   private var byWorker: [UInt64: Waiter] = [:]
-  /// The workers, by `QueueTurn.call`.
+  /// The workers, by `WorkerRequest.call`.
   private var byCall: [UInt64: UInt64] = [:]
-  /// Also has turns that have ended.
+  /// Also has requests that have ended.
   private var order: ArraySlice<(worker: UInt64, id: UInt64)> = []
   /// When `removeExpired` must be called.
   private(set) var due: Instant = .never
-  /// Whether a turn waits only for a scan.
+  /// Whether a request waits only for a scan.
   private var awaitsScan: Bool = false
 
   var count: Int { byWorker.count }
@@ -34,9 +34,9 @@ struct WaitingWorkers {
 
   subscript(worker: UInt64) -> Waiter? { byWorker[worker] }
 
-  /// The worker must have no other turn here.
+  /// The worker must have no other request here.
   mutating func add(_ waiter: Waiter) {
-    (byWorker[waiter.worker], byCall[waiter.turn.call]) = (waiter, waiter.worker)
+    (byWorker[waiter.worker], byCall[waiter.request.call]) = (waiter, waiter.worker)
     order.append((waiter.worker, waiter.id))
     due = min(due, waiter.deadline)
     if order.count > 2 * count + 64 {
@@ -46,7 +46,7 @@ struct WaitingWorkers {
 
   mutating func remove(_ worker: UInt64) -> Waiter? {
     guard let waiter = byWorker.removeValue(forKey: worker) else { return nil }
-    byCall[waiter.turn.call] = nil
+    byCall[waiter.request.call] = nil
     return waiter
   }
 

@@ -5,7 +5,7 @@ import LogAPI
 import LogOperations
 import Protobuf
 
-/// The turn of a queue's worker over HTTP, which has the body and the response of a group's.
+/// The request of a queue's worker over HTTP, which has the body and the response of a group's.
 struct QueueWork {
   private var request = WorkQueueRequest()
   /// Starts with the results that are not sent on.

@@ -12,7 +12,7 @@ struct JobResults {
   /// The logs of the outputs, each with the offsets of the jobs that write to it.
   private(set) var logs: [String: [UInt64]] = [:]
   /// Sentences for the worker.
-  private(set) var notes: [String] = []
+  private(set) var remarks: [String] = []
   private let validator: RequestValidator
   private var outputCount: Int = 0
 
@@ -42,7 +42,7 @@ struct JobResults {
 
   private mutating func failure(of offset: UInt64, byOutput why: String) -> JobVerdict.Kind {
     let error: String = WorkResult.Failure.invalidOutput(why).text
-    notes.append("the job at offset \(offset) has failed, by an \(error)")
+    remarks.append("the job at offset \(offset) has failed, by an \(error)")
     return .failed(error)
   }
 

@@ -8,8 +8,8 @@ import Replication
 import LogState
 import Protobuf
 
-/// One turn of a queue's worker on the leader: submits its results, waits for its next jobs, and reads them.
-struct LeaderTurn {
+/// One request of a queue's worker on the leader: submits its results, waits for its next jobs, and reads them.
+struct LeaderWork {
   /// How long a job waits whose record cannot be read.
   private static let unreadablePauseMs: UInt32 = 5_000
   private static let lackOfRoom: String =
@@ -18,38 +18,39 @@ struct LeaderTurn {
   let queue: QueueHandle
   let caller: Requester
   /// Without its results.
-  let turn: QueueTurn
+  let request: WorkerRequest
 
   /// Returns the encoded response.
-  /// - Parameter call: from `OpenTurns`.
-  func run(_ request: [UInt8], call: UInt64) async throws(OperationError) -> [UInt8] {
-    var results: JobResults = try request.withUnsafeBytes { bytes in
+  /// - Parameter call: from `OpenWorkCalls`.
+  func run(_ encoded: [UInt8], call: UInt64) async throws(OperationError) -> [UInt8] {
+    var results: JobResults = try encoded.withUnsafeBytes { bytes in
       Result { () throws(OperationError) in try JobResults(bytes, queue.core.validator) }
     }.get()
     var grant: QueueGrant = try await submit(&results, call: call)
-    var notes: [String] = results.notes + grant.died.map { "the job at offset \($0) is dead" }
-    if grant.unanswered > 0, turn.purpose == .next {
-      notes.append("jobs without a result are not handled, and come again")
+    var remarks: [String] = results.remarks + grant.died.map { "the job at offset \($0) is dead" }
+    if grant.unanswered > 0, request.purpose == .next {
+      remarks.append("jobs without a result are not handled, and come again")
     }
     var jobs: [UInt8] = []
-    switch await encoded(grant.jobs) {
+    switch await jobsField(grant.jobs) {
     case .success(let found): jobs = found ?? []
     case .failure(let failure):
       let why: String = "the job cannot be read: " + queue.core.failure(of: failure.error).message
-      grant.turn = try await leave(at: grant.turn, puttingOff: failure.offset, why).turn
-      notes.append("at offset \(failure.offset), \(why)")
+      grant.receipt = try await leave(at: grant.receipt, puttingOff: failure.offset, why).receipt
+      remarks.append("at offset \(failure.offset), \(why)")
     }
-    if jobs.isEmpty, turn.purpose == .next, (try? queue.log())?.settings.queue?.isPaused == true {
-      notes.append("the queue is paused")
+    if jobs.isEmpty, request.purpose == .next, (try? queue.log())?.settings.queue?.isPaused == true
+    {
+      remarks.append("the queue is paused")
     } else if grant.lacksRoom {
-      notes.append(Self.lackOfRoom)
+      remarks.append(Self.lackOfRoom)
     }
     var writer = WireWriter(capacity: 64)
-    QueueReceipt(instance: turn.instance, turn: grant.turn).write(to: &writer, as: 1)
-    if !grant.notAccepted.isEmpty || !notes.isEmpty || grant.hasLeaseEnded {
+    QueueReceipt(instance: request.instance, number: grant.receipt).write(to: &writer, as: 1)
+    if !grant.notAccepted.isEmpty || !remarks.isEmpty || grant.hasLeaseEnded {
       var rest = WorkQueueResponse()
       (rest.notAccepted, rest.notes, rest.leaseEnded) = (
-        grant.notAccepted, notes, grant.hasLeaseEnded
+        grant.notAccepted, remarks, grant.hasLeaseEnded
       )
       rest.write(to: &writer)
     }
@@ -61,7 +62,7 @@ struct LeaderTurn {
     -> QueueGrant
   {
     try failDenied(&results)
-    var next: QueueTurn = turn
+    var next: WorkerRequest = request
     (next.outputs, next.call) = (results.outputs, call)
     while true {
       next.results = results.verdicts
@@ -106,15 +107,15 @@ struct LeaderTurn {
   {
     let delay: JobVerdict.Kind = .retryAfter(
       milliseconds: Self.unreadablePauseMs, ParsedCommit.shortened(why))
-    var last: QueueTurn = turn
-    (last.turn, last.purpose, last.results) = (number, .leave, [JobVerdict(offset, delay)])
+    var last: WorkerRequest = request
+    (last.receipt, last.purpose, last.results) = (number, .leave, [JobVerdict(offset, delay)])
     last.unreadableJob = offset
     guard case .work(let grant) = try await queue.submit(.work(last)) else { throw .notReady }
     return grant
   }
 
   /// The field `jobs` of the response, with the records as they are stored. Leaves out those that are cancelled.
-  private func encoded(_ jobs: [TakenJob]) async -> Result<[UInt8]?, JobReader.Failure> {
+  private func jobsField(_ jobs: [TakenJob]) async -> Result<[UInt8]?, JobReader.Failure> {
     guard let last = jobs.lazy.map(\.place.offset).max() else { return .success(nil) }
     return await queue.core.jobReaders.read(
       queue.id, on: queue.core, upTo: last, for: caller.subject

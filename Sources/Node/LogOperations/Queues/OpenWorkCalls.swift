@@ -3,7 +3,7 @@ import Synchronization
 
 /// The tasks that serve workers of queues. They can wait for long, here or on the leader, so they are cancelled when this
 /// server stops or the leader changes. Any thread.
-final class OpenTurns: Sendable {
+final class OpenWorkCalls: Sendable {
   /// Invariant: each task removes itself before it ends.
   private struct State: @unchecked Sendable {
     var tasks: [UInt64: UnsafeCurrentTask] = [:]

@@ -8,10 +8,10 @@ extension QueueOperations {
   /// Runs an encoded `WorkQueueRequest`, and returns the encoded response. If the task is cancelled, the wait ends.
   package func work(_ bytes: [UInt8], by caller: Requester) async throws(OperationError) -> [UInt8]
   {
-    let request = try SerializedTurn(bytes, by: caller.subject)
+    let request = try SerializedWork(bytes, by: caller.subject)
     let rights: CallRights = try await admit(caller, to: QueueMethod.work.actions, request.queue)
-    guard let call = core.openTurns.begin() else { throw .stopping }
-    defer { core.openTurns.end(call) }
+    guard let call = core.openWorkCalls.begin() else { throw .stopping }
+    defer { core.openWorkCalls.end(call) }
     let response: [UInt8]
     do throws(OperationError) {
       response = try await run(request, call: call, by: caller, rights)
@@ -30,7 +30,7 @@ extension QueueOperations {
   }
 
   private func run(
-    _ request: SerializedTurn, call: UInt64, by caller: Requester, _ rights: CallRights
+    _ request: SerializedWork, call: UInt64, by caller: Requester, _ rights: CallRights
   ) async throws(OperationError) -> [UInt8] {
     try await core.commands.anywhere(
       QueueMethod.work.path, request.bytes, making: [], by: caller, rights
@@ -43,7 +43,7 @@ extension QueueOperations {
       }
       let found: QueueHandle =
         if let queue { queue } else { try QueueHandle(request.queue, core, rights: rights) }
-      return try await LeaderTurn(queue: found, caller: caller, turn: request.turn).run(
+      return try await LeaderWork(queue: found, caller: caller, request: request.work).run(
         request.bytes, call: call)
     } decode: {
       $0
@@ -51,13 +51,13 @@ extension QueueOperations {
   }
 
   /// Lets the worker leave with the receipt of a response that it will not get. If that fails, its lease ends.
-  private func giveBack(_ response: [UInt8], of request: SerializedTurn) async {
+  private func giveBack(_ response: [UInt8], of request: SerializedWork) async {
     guard let lost = try? WorkQueueResponse(serialized: response), !lost.jobs.isEmpty else {
       return
     }
     var leave = WorkQueueRequest()
-    (leave.queue, leave.worker) = (request.queue, request.turn.name)
+    (leave.queue, leave.worker) = (request.queue, request.work.name)
     (leave.receipt, leave.leave) = (lost.receipt, true)
-    _ = try? await work(leave.serialized(), by: Requester(request.turn.subject) { _, _ in true })
+    _ = try? await work(leave.serialized(), by: Requester(request.work.subject) { _, _ in true })
   }
 }

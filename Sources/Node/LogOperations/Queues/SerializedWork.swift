@@ -3,7 +3,7 @@ import LogAPI
 import Protobuf
 
 /// An encoded `WorkQueueRequest` that is valid apart from its results, which only the leader decodes.
-struct SerializedTurn: Sendable {
+struct SerializedWork: Sendable {
   /// A forwarded call fails after a minute.
   private static let longestWaitMs: UInt32 = 50_000
 
@@ -11,7 +11,7 @@ struct SerializedTurn: Sendable {
   private(set) var bytes: [UInt8]
   private(set) var queue: String = ""
   /// Without its results.
-  private(set) var turn: QueueTurn
+  private(set) var work: WorkerRequest
 
   init(_ bytes: [UInt8], by subject: String) throws(OperationError) {
     var (request, results): (WorkQueueRequest, Int) = try bytes.withUnsafeBytes { bytes in
@@ -31,20 +31,20 @@ struct SerializedTurn: Sendable {
     }
     guard
       let receipt = request.receipt.isEmpty
-        ? QueueReceipt(instance: hash, turn: 0) : QueueReceipt(request.receipt)
+        ? QueueReceipt(instance: hash, number: 0) : QueueReceipt(request.receipt)
     else { throw .invalid("receipt", WorkRequest.damagedReceipt) }
     queue = request.queue
-    turn = QueueTurn(subject: subject, name: request.worker, instance: receipt.instance)
-    turn.turn = receipt.turn
-    turn.purpose = request.extend ? .extend : request.leave ? .leave : .next
-    turn.maxJobs = max(1, Int(request.max))
+    work = WorkerRequest(subject: subject, name: request.worker, instance: receipt.instance)
+    work.receipt = receipt.number
+    work.purpose = request.extend ? .extend : request.leave ? .leave : .next
+    work.maxJobs = max(1, Int(request.max))
     let isLarge: Bool = bytes.count > WorkRequest.large.bytes
-    turn.waitMs = min(request.waitMs, isLarge ? WorkRequest.large.waitMs : Self.longestWaitMs)
-    turn.leaseMs = request.leaseMs == 0 ? nil : request.leaseMs
+    work.waitMs = min(request.waitMs, isLarge ? WorkRequest.large.waitMs : Self.longestWaitMs)
+    work.leaseMs = request.leaseMs == 0 ? nil : request.leaseMs
   }
 
   private static func validate(_ request: WorkQueueRequest, results: Int) throws(OperationError) {
-    let (most, leases) = (QueueTurn.maxJobs, WorkRequest.leasesMs)
+    let (most, leases) = (WorkerRequest.maxJobs, WorkRequest.leasesMs)
     guard ShortName.isValid(request.worker) else {
       throw .invalid("worker", "a worker's name has \(ShortName.rule)")
     }
@@ -92,13 +92,13 @@ struct SerializedTurn: Sendable {
 /// Names a worker, and the response that it has got last.
 struct QueueReceipt {
   let instance: UInt64
-  let turn: UInt64
+  let number: UInt64
 
-  init(instance: UInt64, turn: UInt64) { (self.instance, self.turn) = (instance, turn) }
+  init(instance: UInt64, number: UInt64) { (self.instance, self.number) = (instance, number) }
 
   init?(_ bytes: [UInt8]) {
     guard bytes.count == 16 else { return nil }
-    (instance, turn) = bytes.withUnsafeBytes {
+    (instance, number) = bytes.withUnsafeBytes {
       (
         $0.loadUnaligned(as: UInt64.self).littleEndian,
         $0.loadUnaligned(fromByteOffset: 8, as: UInt64.self).littleEndian
@@ -107,6 +107,6 @@ struct QueueReceipt {
   }
 
   func write(to writer: inout WireWriter, as field: UInt32) {
-    withUnsafeBytes(of: (instance.littleEndian, turn.littleEndian)) { writer.bytes(field, $0) }
+    withUnsafeBytes(of: (instance.littleEndian, number.littleEndian)) { writer.bytes(field, $0) }
   }
 }

@@ -40,7 +40,7 @@ package struct QueueState: Keyed, Equatable {
       var old: Int?
       byID.change(worker.id) { (old, $0) = ($0.jobCount, worker) }
       running += worker.jobCount - (old ?? 0)
-      if worker.turn == 0 { byID.remove(worker.id) } else if old == nil { byID.insert(worker) }
+      if worker.receipt == 0 { byID.remove(worker.id) } else if old == nil { byID.insert(worker) }
     }
   }
 }

@@ -23,11 +23,13 @@ struct AnswerChecker {
       let arrival = call.arrival
     else { return }
     switch (asked.action, call.answer) {
-    case (.work(let turn), .work(let grant)?):
-      try check(grant, for: turn, queue, arrival)
+    case (.work(let request), .work(let grant)?):
+      try check(grant, for: request, queue, arrival)
       // Other answers come at once, and only wait for a commit.
-      if !call.isReplaced, grant.turn == turn.turn { try checkWait(grant, turn, queue, arrival) }
-    case (.work(let turn), nil): try checkRefusal(call, of: turn, queue)
+      if !call.isReplaced, grant.receipt == request.receipt {
+        try checkWait(grant, request, queue, arrival)
+      }
+    case (.work(let request), nil): try checkRefusal(call, of: request, queue)
     case (.count, .counts(let counts)?): try check(counts, queue, arrival)
     case (.find(let names), .found(let found)?): try check(found, for: names, queue, arrival)
     case (.list(let list, let from, let limit), .found(let found)?) where isQuiet(queue, arrival):
@@ -61,50 +63,54 @@ struct AnswerChecker {
   // MARK: Workers
 
   private func check(
-    _ grant: QueueGrant, for turn: QueueTurn, _ queue: QueueModel, _ arrival: QueueCall.Arrival
+    _ grant: QueueGrant, for request: WorkerRequest, _ queue: QueueModel,
+    _ arrival: QueueCall.Arrival
   ) throws {
-    let receipt = JobBook.Receipt(instance: turn.instance, turn: turn.turn)
-    guard turn.purpose != .extend else {
+    let receipt = JobBook.Receipt(instance: request.instance, number: request.receipt)
+    guard request.purpose != .extend else {
       if !grant.hasLeaseEnded { book.renewals[receipt] = (arrival.time, arrival.term) }
       return
     }
-    for result in turn.results
+    for result in request.results
     where !grant.notAccepted.contains(result.offset)
       && queue.accepted[receipt]?.contains(result.offset) != true
     {
       throw Breach("the result of \(receipt) for job \(result.offset) is accepted, but not stored")
     }
-    let leased: [TakenJob] = queue.granted[.init(instance: turn.instance, turn: grant.turn)] ?? []
-    guard grant.jobs.allSatisfy(leased.contains), grant.jobs.count <= turn.maxJobs else {
+    let leased: [TakenJob] =
+      queue.granted[.init(instance: request.instance, number: grant.receipt)] ?? []
+    guard grant.jobs.allSatisfy(leased.contains), grant.jobs.count <= request.maxJobs else {
       throw Breach("\(receipt) gets \(grant), but the committed lease has \(leased)")
     }
   }
 
   private func checkWait(
-    _ grant: QueueGrant, _ turn: QueueTurn, _ queue: QueueModel, _ arrival: QueueCall.Arrival
+    _ grant: QueueGrant, _ request: WorkerRequest, _ queue: QueueModel, _ arrival: QueueCall.Arrival
   ) throws {
-    let receipt = JobBook.Receipt(instance: turn.instance, turn: turn.turn)
-    guard grant.jobs.isEmpty, turn.purpose == .next, arrival.time > troubledUntil,
-      now >= arrival.time + UInt64(Self.longWaitMs) * 1_000_000, turn.waitMs >= Self.longWaitMs,
+    let receipt = JobBook.Receipt(instance: request.instance, number: request.receipt)
+    guard grant.jobs.isEmpty, request.purpose == .next, arrival.time > troubledUntil,
+      now >= arrival.time + UInt64(Self.longWaitMs) * 1_000_000, request.waitMs >= Self.longWaitMs,
       let times = times(since: arrival), let server = arrival.server,
       checker.isCurrent(queue, on: server),
       queue.leases.values.allSatisfy({
-        $0.receipt.instance != turn.instance || $0.receipt == receipt
+        $0.receipt.instance != request.instance || $0.receipt == receipt
       }),
       let offset = queue.ready(at: times.lowerBound, since: arrival.applied).first
     else { return }
     throw Breach("left waiting: job \(offset) of \(queue.name) is ready, and \(receipt) gets none")
   }
 
-  private func checkRefusal(_ call: QueueCall, of turn: QueueTurn, _ queue: QueueModel) throws {
+  private func checkRefusal(_ call: QueueCall, of request: WorkerRequest, _ queue: QueueModel)
+    throws
+  {
     if case .outputs(let refused)? = call.refusal,
       refused.contains(where: { $0.fullQueue == queue.name })
     {
       throw Breach("\(queue.name) refuses a job of its own worker: \(refused)")
     }
-    let receipt = JobBook.Receipt(instance: turn.instance, turn: turn.turn)
+    let receipt = JobBook.Receipt(instance: request.instance, number: request.receipt)
     let held: [UInt64] = queue.leases.values.first { $0.receipt == receipt }?.offsets ?? []
-    let waiting: [JobVerdict] = turn.results.filter { result in
+    let waiting: [JobVerdict] = request.results.filter { result in
       if case .handled(let outputs) = result.kind, !outputs.isEmpty { return false }
       return held.contains(result.offset)
     }
@@ -115,10 +121,10 @@ struct AnswerChecker {
       throw Breach("behind outputs: the result of \(receipt) for job \(result.offset) waits")
     }
     guard call.outcome == .refused(.diskFull), let arrival = call.arrival, arrival.hadRoom,
-      turn.outputs == nil || !waiting.isEmpty
+      request.outputs == nil || !waiting.isEmpty
     else { return }
     // The room may have gone for a moment between the arrival and the write.
-    // Copies of a turn that wait together meet the same moment, and count once.
+    // Copies of a request that wait together meet the same moment, and count once.
     let earlier: (count: Int, time: UInt64) = book.refusals[receipt] ?? (0, 0)
     guard arrival.time >= earlier.time else { return }
     book.refusals[receipt] = (earlier.count + 1, now)

@@ -33,7 +33,7 @@ final class JobBook {
 
   struct Receipt: Hashable {
     let instance: UInt64
-    let turn: UInt64
+    let number: UInt64
   }
 
   struct Result {
@@ -63,12 +63,12 @@ final class JobBook {
   let profile: Profile
   var sent: [Sent] = []
   /// Has each receipt that a worker has used for another purpose than `extend`.
-  var turns: [Receipt: [Result]] = [:]
+  var results: [Receipt: [Result]] = [:]
   /// The instances that have asked to leave.
   var left: Set<UInt64> = []
   /// When the leader of a term has got the last renewal that it has confirmed.
   var renewals: [Receipt: (time: UInt64, term: UInt64)] = [:]
-  /// How often full disks with room for commands have refused a turn without outputs, and when last.
+  /// How often full disks with room for commands have refused a request without outputs, and when last.
   var refusals: [Receipt: (count: Int, time: UInt64)] = [:]
   /// When a leader last got outputs for another queue, by the id of the worker's queue.
   private(set) var lastFeeds: [UInt64: UInt64] = [:]
@@ -89,8 +89,9 @@ final class JobBook {
     usesTrueTime ? (50_000_000, 60 * Plan.second) : (0, 0)
   }
 
-  func noteFeeds(of turn: QueueTurn, in queue: QueueModel, at now: UInt64) {
-    let results: [Result] = turns[Receipt(instance: turn.instance, turn: turn.turn)] ?? []
+  func noteFeeds(of request: WorkerRequest, in queue: QueueModel, at now: UInt64) {
+    let results: [Result] =
+      self.results[Receipt(instance: request.instance, number: request.receipt)] ?? []
     let logs: [String] = results.flatMap(\.outputs).map { sent[Int($0)].log }
     guard logs.contains(where: { $0 != queue.name && Self.queues.contains($0) }) else { return }
     lastFeeds[queue.id] = now

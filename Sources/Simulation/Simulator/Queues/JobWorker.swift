@@ -7,13 +7,13 @@ import Replication
 
 /// One loop of a queue's worker. It is less careful than the libraries: it works on after its lease, and forgets results.
 struct JobWorker {
-  private struct Turn {
-    var purpose: QueueTurn.Purpose
+  private struct OpenRequest {
+    var purpose: WorkerRequest.Purpose
     var results: [JobBook.Result]
     let waitMs: UInt32
     /// When it is sent again.
     var timeout: UInt64 = 0
-    /// `QueueTurn.call` of its last copy.
+    /// `WorkerRequest.call` of its last copy.
     var call: UInt64?
   }
 
@@ -31,8 +31,8 @@ struct JobWorker {
   private var running: [(job: QueueModel.Job, attempts: UInt32)] = []
   private var busyUntil: UInt64 = 0
   private var nextRenewal: UInt64 = 0
-  private var open: Turn?
-  private var turns: Int = 0
+  private var open: OpenRequest?
+  private var requestCount: Int = 0
   private var calls: UInt64 = 0
 
   init(_ instance: UInt64, of queue: UInt64, _ book: JobBook, random: SeededRandom) {
@@ -46,32 +46,33 @@ struct JobWorker {
     if now < busyUntil, hasFaults {
       guard now >= nextRenewal else { return [] }
       nextRenewal = now + Self.renewalInterval
-      return [call(Turn(purpose: .extend, results: [], waitMs: 0), number: 0)]
+      return [call(OpenRequest(purpose: .extend, results: [], waitMs: 0), number: 0)]
     }
     if open == nil || wantsToLeave && open?.purpose == .next {
       let results: [JobBook.Result] = open?.results ?? finishJobs(at: time, hasFaults: hasFaults)
       let wait: UInt32 = [0, 100, AnswerChecker.longWaitMs, AnswerChecker.longWaitMs][
         random.below(4)]
-      open = Turn(
+      open = OpenRequest(
         purpose: wantsToLeave ? .leave : .next, results: results, waitMs: wantsToLeave ? 0 : wait)
-      turns += 1
+      requestCount += 1
     }
-    guard !hasEnded, let turn = open, now >= turn.timeout else { return [] }
-    let withdrawn: UInt64? = random.oneIn(2) ? turn.call : nil
-    let copy: QueueCall = call(turn, number: turns)
+    guard !hasEnded, let sent = open, now >= sent.timeout else { return [] }
+    let withdrawn: UInt64? = random.oneIn(2) ? sent.call : nil
+    let copy: QueueCall = call(sent, number: requestCount)
     // Some repeats come while the first copy waits.
-    open?.timeout = now + UInt64(random.oneIn(8) ? 50 : turn.waitMs + 150) * 1_000_000
-    open?.call = copy.turn?.call
+    open?.timeout = now + UInt64(random.oneIn(8) ? 50 : sent.waitMs + 150) * 1_000_000
+    open?.call = copy.work?.call
     return (withdrawn.map { [QueueCall(QueueRequest(queue, .withdraw(call: $0)))] } ?? []) + [copy]
   }
 
   mutating func answered(_ call: QueueCall, _ model: QueueModel?, at now: UInt64, hasFaults: Bool) {
-    guard call.number == turns, let turn = open else { return }
+    guard call.number == requestCount, let sent = open else { return }
     switch (call.answer, call.refusal) {
     case (.work(let grant)?, _):
-      (open, receipt, hasEnded) = (nil, grant.turn, turn.purpose == .leave)
+      (open, receipt, hasEnded) = (nil, grant.receipt, sent.purpose == .leave)
       // An answer from before a restore has jobs that the model may not know.
-      let leased: [TakenJob] = model?.granted[.init(instance: instance, turn: grant.turn)] ?? []
+      let leased: [TakenJob] =
+        model?.granted[.init(instance: instance, number: grant.receipt)] ?? []
       running = grant.jobs.filter(leased.contains).compactMap { taken in
         model?.jobs[taken.place.offset].map { ($0, taken.attempts) }
       }
@@ -81,7 +82,7 @@ struct JobWorker {
       )
     case (_, .notFound?): hasEnded = true
     case (_, .outputs(let refused)?):
-      // As `LeaderTurn` does: only a full queue is worth waiting for.
+      // As `LeaderWork` does: only a full queue is worth waiting for.
       let failed: [UInt64] = refused.filter { $0.fullQueue == nil }.map(\.offset)
       guard !failed.isEmpty else { return }
       change(at: now) { result in
@@ -97,10 +98,10 @@ struct JobWorker {
 
   /// Changes results that the servers do not take.
   private mutating func change(at now: UInt64, _ body: (inout JobBook.Result) -> Void) {
-    guard var turn = open else { return }
-    for place in turn.results.indices { body(&turn.results[place]) }
-    turn.timeout = now
-    open = turn
+    guard var sent = open else { return }
+    for place in sent.results.indices { body(&sent.results[place]) }
+    sent.timeout = now
+    open = sent
   }
 
   /// A job's label says what it does to a worker.
@@ -141,13 +142,15 @@ struct JobWorker {
     return labels
   }
 
-  private mutating func call(_ turn: Turn, number: Int) -> QueueCall {
+  private mutating func call(_ sent: OpenRequest, number: Int) -> QueueCall {
     calls += 1
-    var request = QueueTurn(subject: "", name: "\(instance)", instance: instance)
-    (request.turn, request.purpose, request.call) = (receipt, turn.purpose, instance << 32 | calls)
-    (request.maxJobs, request.waitMs, request.leaseMs) = (maxJobs, turn.waitMs, JobBook.leaseMs)
-    if turn.results.contains(where: { !$0.outputs.isEmpty }) { request.outputs = GroupOutputs() }
-    request.results = turn.results.map { result in
+    var request = WorkerRequest(subject: "", name: "\(instance)", instance: instance)
+    (request.receipt, request.purpose, request.call) = (
+      receipt, sent.purpose, instance << 32 | calls
+    )
+    (request.maxJobs, request.waitMs, request.leaseMs) = (maxJobs, sent.waitMs, JobBook.leaseMs)
+    if sent.results.contains(where: { !$0.outputs.isEmpty }) { request.outputs = GroupOutputs() }
+    request.results = sent.results.map { result in
       guard let outputs = request.outputs, result.isHandled else {
         return JobVerdict(result.offset, result.kind)
       }
@@ -157,10 +160,10 @@ struct JobWorker {
       }
       return JobVerdict(result.offset, .handled(outputs: first..<outputs.batch.count))
     }
-    if turn.purpose != .extend {
-      book.turns[.init(instance: instance, turn: receipt), default: []] += turn.results
+    if sent.purpose != .extend {
+      book.results[.init(instance: instance, number: receipt), default: []] += sent.results
     }
-    if turn.purpose == .leave { book.left.insert(instance) }
+    if sent.purpose == .leave { book.left.insert(instance) }
     let call = QueueCall(QueueRequest(queue, .work(request)))
     call.number = number
     return call

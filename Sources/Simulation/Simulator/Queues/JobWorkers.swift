@@ -31,7 +31,7 @@ struct JobWorkers {
     if hasFaults, !workers.isEmpty, random.oneIn(50) { injectFault(at: now) }
     for place in workers.indices where workers[place].frozenUntil <= now {
       let instance: UInt64 = workers[place].instance
-      for call in Self.take(&answers, at: now, where: { $0.turn?.instance == instance }) {
+      for call in Self.take(&answers, at: now, where: { $0.work?.instance == instance }) {
         workers[place].answered(
           call, checker.queues[workers[place].queue], at: now, hasFaults: hasFaults)
       }

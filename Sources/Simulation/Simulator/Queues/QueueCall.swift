@@ -34,7 +34,7 @@ final class QueueCall: AppendCaller {
   var firstLabels: [UInt64] = []
   var labels: [UInt64] = []
   var arrival: Arrival?
-  /// Whether another turn of its worker has arrived since, which ends its wait.
+  /// Whether another request of its worker has arrived since, which ends its wait.
   var isReplaced: Bool = false
   /// When the call or its answer leaves the network.
   var due: UInt64 = 0
@@ -51,7 +51,7 @@ final class QueueCall: AppendCaller {
   init(_ asked: QueueRequest) { (request, self.asked) = (.command(.queue(asked)), asked) }
 
   var isAnswered: Bool { outcome != nil || failure != nil || !offsets.isEmpty }
-  var turn: QueueTurn? { if case .work(let turn)? = asked?.action { turn } else { nil } }
+  var work: WorkerRequest? { if case .work(let request)? = asked?.action { request } else { nil } }
   var answer: QueueOutcome? { outcome?.answer(as: QueueOutcome.self) }
   var refusal: JobRefusal? { outcome?.answer(as: JobRefusal.self) }
 

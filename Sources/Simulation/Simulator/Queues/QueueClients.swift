@@ -62,7 +62,7 @@ struct QueueClients {
       do { try answers.check(call) } catch {
         throw Breach("queues, after entry \(checker.index): \(error)")
       }
-      if call.turn != nil { workers.answered(call, at: now) }
+      if call.work != nil { workers.answered(call, at: now) }
     }
     open.removeAll { $0.isAnswered || $0.arrival?.server == nil }
   }
@@ -91,10 +91,10 @@ struct QueueClients {
         server: leader, time: now, clusterTime: known, term: leader.core.hard.term,
         applied: leader.applied.position.index,
         hadRoom: leader.takesCommands && leader.commandRoom > leader.commandAllowance / 2,
-        wasCurrent: call.turn == nil && queue.map { checker.isCurrent($0, on: leader) } == true)
-      if let queue, let turn = call.turn { book.noteFeeds(of: turn, in: queue, at: now) }
-      if let turn = call.turn, turn.purpose != .extend {
-        for earlier in open where earlier.turn?.instance == turn.instance {
+        wasCurrent: call.work == nil && queue.map { checker.isCurrent($0, on: leader) } == true)
+      if let queue, let request = call.work { book.noteFeeds(of: request, in: queue, at: now) }
+      if let request = call.work, request.purpose != .extend {
+        for earlier in open where earlier.work?.instance == request.instance {
           earlier.isReplaced = true
         }
       }

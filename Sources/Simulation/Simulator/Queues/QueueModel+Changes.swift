@@ -122,11 +122,11 @@ extension QueueModel {
   /// What the job's holder has sent with its current receipt.
   private func results(for job: Job, _ book: JobBook) -> [JobBook.Result] {
     guard let lease = job.holder.flatMap({ leases[$0] }), !lease.isVoid else { return [] }
-    return book.turns[lease.receipt]?.filter { $0.label == job.sent.label } ?? []
+    return book.results[lease.receipt]?.filter { $0.label == job.sent.label } ?? []
   }
 
   private func isGivenUp(_ lease: Lease, _ book: JobBook) -> Bool {
-    lease.isVoid || book.turns[lease.receipt] != nil || book.left.contains(lease.receipt.instance)
+    lease.isVoid || book.results[lease.receipt] != nil || book.left.contains(lease.receipt.instance)
   }
 
   /// A new leader gives each lease its full time again.
@@ -210,7 +210,7 @@ extension QueueModel {
   /// Checks the jobs that a worker loses without a note.
   private mutating func release(_ worker: QueueWorker, _ entry: Entry, _ book: JobBook) throws {
     guard let old = leases[worker.id] else { return }
-    let kept: [UInt64] = worker.turn == old.receipt.turn ? worker.held.map(\.place.offset) : []
+    let kept: [UInt64] = worker.receipt == old.receipt.number ? worker.held.map(\.place.offset) : []
     for offset in old.offsets where !kept.contains(offset) {
       guard isGivenUp(old, book) else {
         throw Breach("no cause: \(worker.name) loses the running job \(offset)")
@@ -218,13 +218,13 @@ extension QueueModel {
       _ = takeBack(offset)
       jobs[offset]?.changed = entry.index
     }
-    if worker.turn != old.receipt.turn { leases[worker.id] = nil }
+    if worker.receipt != old.receipt.number { leases[worker.id] = nil }
   }
 
   private mutating func lease(_ worker: QueueWorker, after old: Lease?, _ entry: Entry) throws {
     let held: [TakenJob] = worker.held
-    guard worker.turn != 0, let instance = UInt64(worker.name) else { return }
-    let receipt = JobBook.Receipt(instance: instance, turn: worker.turn)
+    guard worker.receipt != 0, let instance = UInt64(worker.name) else { return }
+    let receipt = JobBook.Receipt(instance: instance, number: worker.receipt)
     if let lease = leases[worker.id], old?.receipt == receipt, granted[receipt]?.isEmpty == false {
       guard lease.offsets.sorted() == held.map(\.place.offset).sorted() else {
         throw Breach("the receipt \(receipt) has \(held), not \(lease.offsets)")

@@ -16,7 +16,7 @@ struct ReplayedQueues {
       state.duplicates += change.duplicates
       for worker in change.workers {
         state.workers.removeAll { $0.id == worker.id }
-        if worker.turn != 0 { state.workers.append(worker) }
+        if worker.receipt != 0 { state.workers.append(worker) }
       }
       state.workers.sort { $0.id < $1.id }
       states[change.queue] = state

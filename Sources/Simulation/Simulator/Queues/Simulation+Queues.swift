@@ -43,7 +43,7 @@ extension Simulation {
 
   mutating func answered(_ call: QueueCall, _ outcome: CommandOutcome) {
     note(
-      "answer to \(call.turn.map { "\($0.name), call \($0.call)" } ?? "the operator"): \(outcome)")
+      "answer to \(call.work.map { "\($0.name), call \($0.call)" } ?? "the operator"): \(outcome)")
     call.resolved(outcome)
   }
 

@@ -49,7 +49,7 @@ final class QueueTranscript {
     open.removeAll { number, title in
       guard let outcome = group.outcomes[number] else { return false }
       if case .work(let grant)? = outcome.answer(as: QueueOutcome.self) {
-        workers[title]?.receipt = grant.turn
+        workers[title]?.receipt = grant.receipt
       }
       lines.append("\(title): \(narrator.text(of: outcome))")
       return true
@@ -124,8 +124,8 @@ final class QueueTranscript {
   }
 
   private func work(_ words: [String]) throws {
-    var request = QueueTurn(subject: "", name: words[1], instance: 1)
-    request.turn = workers[words[1]]?.receipt ?? 0
+    var request = WorkerRequest(subject: "", name: words[1], instance: 1)
+    request.receipt = workers[words[1]]?.receipt ?? 0
     request.call = lastNumber
     request.purpose = words.contains("leave") ? .leave : words.contains("extend") ? .extend : .next
     for (name, value) in options(words) {
@@ -147,7 +147,7 @@ final class QueueTranscript {
   }
 
   /// - Parameter parts: the job's offset, and the logs of its outputs.
-  private func addHandled(_ parts: [String], to request: inout QueueTurn) throws {
+  private func addHandled(_ parts: [String], to request: inout WorkerRequest) throws {
     let first = request.outputs?.batch.requests.count ?? 0
     for log in parts.dropFirst() {
       request.outputs = request.outputs ?? GroupOutputs()
