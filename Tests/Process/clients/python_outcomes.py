@@ -171,6 +171,18 @@ def event_loops_in_several_threads_share_a_producer(server):
 
 
 @check
+def a_write_that_another_thread_ends_by_closing_the_client_is_in_doubt(server):
+    link = SlowLink(server)
+    with patient(), library(server, "ended", link, timeout=3600) as client, concurrent.futures.ThreadPoolExecutor() as pool:
+        client.produce("first")
+        link.drops_responses = True
+        write = pool.submit(client.produce, "sent")
+        within(20, lambda: len(Client(server).read("ended")) == 2, "the record is written")
+        client.close()
+        equal(raises(distlog.DistlogError, write.result, "closed").is_outcome_unknown, True, "the doubt")
+
+
+@check
 def a_refused_record_fails_alone(server):
     bad = [(bytes(2 << 20), "RECORD_TOO_LARGE"), (bytes(5 << 20), "MESSAGE_TOO_LARGE"),
            (distlog.Record(b"", headers=[("", b"")]), "INVALID_ARGUMENT"),

@@ -8,6 +8,7 @@ sockets for all. Locks, threads and `select` are looked up at each use, so geven
 from __future__ import annotations
 
 import asyncio
+import itertools
 import logging
 import math
 import os
@@ -277,7 +278,7 @@ class Reactor(Runtime, Poller):
                 awaited: asyncio.Future[Any] = work.send(None)
                 awaited.add_done_callback(id)  # any callback wakes the thread
                 while not awaited.done():
-                    if self.is_closed and not (self._thread and self._background.tasks):
+                    if self.is_closed and not self._thread and self._background.tasks:  # nobody will end them
                         raise ValueError("the client is closed")
                     self._turn(agenda)
         except StopIteration as end:
@@ -356,11 +357,14 @@ class Reactor(Runtime, Poller):
                 entry[0]()
 
     def _unlocked(self, agenda: _Agenda, wait: Callable[[], _Value]) -> _Value:
-        state: object = self._lock._release_save()  # as in `threading.Condition`
+        saved: list[object] = []
         try:
+            # As in `threading.Condition`, but in one native step: no signal comes between releasing and noting that.
+            saved.extend(itertools.starmap(self._lock._release_save, [()]))
             return wait()
         finally:
-            self._relock(state, agenda)
+            if saved:
+                self._relock(saved[0], agenda)
             forks.check_owner(self.process)  # greenlets survive a fork
 
     def _relock(self, state: object, agenda: _Agenda) -> None:

@@ -111,7 +111,6 @@ class Call:
         return bool(holds())
 
     def _error(self, status: Status) -> DistlogError:
-        self._channel.check_open()
         if status.is_refused:
             return DistlogError(status.code, "UNREACHABLE", f"{self._channel.server}: {status.text}")
         return error_of(status.code, status.text, status.details, self._channel.server)

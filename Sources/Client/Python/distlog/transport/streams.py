@@ -13,7 +13,8 @@ from grpc import StatusCode
 Headers = dict[bytes, bytes]
 CODES: dict[int, StatusCode] = {code.value[0]: code for code in StatusCode}
 CANCEL: int = 8  # an error code of HTTP/2
-WINDOW: int = 4 << 20  # bytes, as is the next one
+WINDOW: int = 4 << 20  # bytes, as are the next two
+_MIN_VIEW: int = 4 << 10  # a smaller part is copied, because a view keeps all that was read with it
 _MAX_MESSAGE: int = 16 << 20
 PREFIX: struct.Struct = struct.Struct(">BI")  # whether a message is compressed, and its length
 _OF_RESET: dict[int, StatusCode] = {
@@ -56,7 +57,7 @@ class Stream:
         self._on_change: Callable[[], None] = on_change
         self._has_headers: bool = False
         self._unread: int = 0  # bytes of `messages`, with their prefixes
-        self._parts: list[memoryview] = []  # of the next prefix or message, which lacks `_missing` bytes
+        self._parts: list[bytes | memoryview] = []  # of the next prefix or message, which lacks `_missing` bytes
         self._missing: int = PREFIX.size
         self._is_in_message: bool = False
 
@@ -84,7 +85,8 @@ class Stream:
             self._add(bytes(data[PREFIX.size:]))  # exactly one message, as is usual
             data = data[:0]
         while data:
-            self._parts.append(part := data[:self._missing])
+            part: memoryview = data[:self._missing]
+            self._parts.append(part if len(part) >= _MIN_VIEW else bytes(part))
             data = data[self._missing:]
             self._missing -= len(part)
             if self._missing:
