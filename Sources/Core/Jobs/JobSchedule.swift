@@ -50,12 +50,19 @@ package struct JobSchedule: Sendable {
         if job.kind == .immediate { job.kind = .delayed }
         add(job)
       } else {
-        guard let job = first(at: time), job.place.offset < end else { return false }
+        guard let job = first(at: time, before: end) else { return false }
         removeFirst(job)
         aside.append(job)
       }
     }
     return true
+  }
+
+  /// The next job, or else the next retry, if its offset is before `end`.
+  package func first(at time: UInt64, before end: UInt64) -> WaitingJob? {
+    guard end > 0, let job = first(at: time) else { return nil }
+    guard job.place.offset >= end else { return job }
+    return first(at: time, onlyRetries: true).flatMap { $0.place.offset < end ? $0 : nil }
   }
 
   /// The job that `removeFirst` removes; nil if none is due.

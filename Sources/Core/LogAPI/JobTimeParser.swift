@@ -9,9 +9,11 @@ package struct JobTimeParser: Sendable {
     package let text: String
   }
 
-  package static let flags: Self = .init(delayName: "--delay", atName: "--at")
+  package static let flags: Self = .init(
+    delayName: "--delay", atName: "--at", takesDatesBefore1970: true)
   /// HTTP's warnings are quoted strings, so they have no quotes of their own.
-  package static let json: Self = .init(delayName: "`delay`", atName: "`at`")
+  package static let json: Self = .init(
+    delayName: "`delay`", atName: "`at`", takesDatesBefore1970: false)
 
   /// A hundred years, as in `JobHeaders`.
   private static let maxDelaySeconds: Double = 36_525 * 86_400
@@ -19,9 +21,12 @@ package struct JobTimeParser: Sendable {
   private static let timeLikeSeconds: Double = 1e9
   /// 2001-01-01T00:00:00Z, in nanoseconds.
   private static let earliestPlausible: UInt64 = 978_307_200_000_000_000
+  private static let maxTextBytes: Int = 256
 
   private let delayName: String
   private let atName: String
+  /// From a program, such a date is a value that was never set. The flag has always taken it.
+  private let takesDatesBefore1970: Bool
 
   /// The value of the header `distlog-delay`. It is rounded up, so that no job begins early.
   package static func header(for delay: Duration) -> String {
@@ -33,12 +38,12 @@ package struct JobTimeParser: Sendable {
   package func delay(_ text: String, isSeconds: Bool = false, warn: (String) -> Void)
     throws(Refusal) -> Duration
   {
+    try checkLength(of: text, named: delayName)
     let exact: Duration? = isSeconds ? nil : DurationText.parse(text)
     guard let seconds = isSeconds ? Double(text) : exact?.inSeconds, seconds >= 0 else {
-      let isTime: Bool = text.contains(":") && TimePoint.parse(text) != nil
       throw refusal(
         "\(delayName) must be a duration from 0 to a hundred years, such as 90s, 10m or 1h30m",
-        isTime ? "for a time, use \(atName)" : DurationText.ambiguity(of: text))
+        cause(ofDelay: text))
     }
     // Someone who means decades writes days.
     let hasManyDigits: Bool = isSeconds || text.prefix(while: \.isNumber).count >= 10
@@ -54,19 +59,47 @@ package struct JobTimeParser: Sendable {
 
   /// Takes the absolute forms of a `TimePoint`, and returns nanoseconds since 1970.
   package func time(_ text: String, warn: (String) -> Void) throws(Refusal) -> UInt64 {
-    let advice: String = "for a duration, use \(delayName)"
+    try checkLength(of: text, named: atName)
+    let forms: String =
+      "\(atName) must be a time in RFC 3339 (2030-01-31T12:00:00Z), or a number of seconds, ms, us or ns since 1970"
     guard case .at(let time)? = TimePoint.parse(text) else {
-      let isDuration: Bool = DurationText.parse(String(text.drop { "+-".contains($0) })) != nil
-      throw refusal(
-        "\(atName) must be a time before the year 2554, in RFC 3339 (2030-01-31T12:00:00Z) "
-          + "or as a whole number of seconds, ms, us or ns since 1970",
-        isDuration ? advice : TimePoint.ambiguity(of: text))
+      throw refusal(forms, cause(ofTime: text))
     }
-    let isDate: Bool = text.contains("-")
-    if !isDate, time < Self.earliestPlausible {
-      warn("\(atName) is a number that means a time before 2001, which is due at once: \(advice)")
+    if !text.contains("-"), time < Self.earliestPlausible {
+      warn(
+        "\(atName) is a number that means a time before 2001, which is due at once: for a duration, use \(delayName)"
+      )
+    } else if CalendarTime.nanoseconds(TimePoint.asRFC3339(TypedText.trimmed(text[...]))) ?? 0 < 0 {
+      guard takesDatesBefore1970 else { throw refusal(forms, "this date is before 1970") }
+      warn("\(atName) is a date before 1970, which is due at once")
     }
     return time
+  }
+
+  private func checkLength(of text: String, named name: String) throws(Refusal) {
+    guard text.utf8.count > Self.maxTextBytes else { return }
+    throw refusal("\(name) is longer than \(Self.maxTextBytes) bytes", nil)
+  }
+
+  private func cause(ofDelay text: String) -> String? {
+    if text.contains(":"), TimePoint.parse(text) != nil { return "for a time, use \(atName)" }
+    let isISO: Bool = text.hasPrefix("P") && text.contains(where: \.isNumber)
+    return isISO ? "the durations of ISO 8601 are not supported" : DurationText.ambiguity(of: text)
+  }
+
+  private func cause(ofTime text: String) -> String? {
+    if DurationText.parse(String(text.drop { "+-".contains($0) })) != nil {
+      return "for a duration, use \(delayName)"
+    }
+    if let cause = TimePoint.ambiguity(of: text) { return cause }
+    let tooLate: String = "it must be before the year 2554"
+    if CalendarTime.nanoseconds(TimePoint.asRFC3339(text)) != nil { return tooLate }
+    if Double(text) != nil {
+      return text.allSatisfy(\.isNumber) ? tooLate : "it must be a whole number"
+    }
+    // The same digits in a date that exists.
+    let shape: String = String(TimePoint.asRFC3339(text).map { $0.isNumber ? "1" : $0 })
+    return CalendarTime.nanoseconds(shape) == nil ? nil : "this date or time of day does not exist"
   }
 
   private func refusal(_ rule: String, _ cause: String?) -> Refusal {

@@ -76,6 +76,7 @@ extension DistlogClient {
     } catch {
       guard error.reason == .unimplemented else { throw error }
       guard let names else { return try await describeQueue(queue).dead }
+      warnings.say("the servers are older than 1.5, so the named jobs were not checked")
       return UInt64(Set(names).count)
     }
   }

@@ -76,7 +76,7 @@ final class QueueIndex {
     return guess.map { clock.earliest > $0.time + now.since($0.at) + margin } ?? false
   }
 
-  /// Has a job read until that succeeds. If it is evicted, all evicted jobs are set aside meanwhile.
+  /// Has a job read until that succeeds. If the bucket is down, all evicted jobs are set aside meanwhile.
   func probe(_ offset: UInt64) { scanner.probe(offset) }
 
   /// Moves up to `step` jobs within `schedule`. Returns whether there may be more to move.
@@ -87,8 +87,7 @@ final class QueueIndex {
 
   /// Whether `sortJobs` must set the next job aside.
   func hasUnreadableFirst(at time: UInt64) -> Bool {
-    let end: UInt64 = scanner.unreadableEnd
-    return end > 0 && schedule.first(at: time)?.place.offset ?? end < end
+    schedule.first(at: time, before: scanner.unreadableEnd) != nil
   }
 
   func beginScans(_ source: QueueScan.Source, at now: Instant) -> [QueueScan] {

@@ -84,6 +84,8 @@ package final class QueueScan: CoordinatorRead, @unchecked Sendable {
   }
 
   package var queue: UInt64 { source.jobs.id }
+  /// Whether it has failed because the whole bucket is out of reach, and not at a lost object.
+  var hasMetOutage: Bool { if case .remote(_, false, _)? = failure { true } else { false } }
   var isUsable: Bool { failure == nil && !jobPass.hasSkipped && notePass?.hasSkipped != true }
 
   package func perform(_ reader: LogReader<some Disk>, reach: Reach) -> Bool {

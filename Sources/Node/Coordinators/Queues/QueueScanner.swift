@@ -75,7 +75,7 @@ struct QueueScanner {
     setbacks.values.reduce(.never) { $1.retry > now ? min($0, $1.retry) : $0 }
   }
 
-  mutating func probe(_ offset: UInt64) { probed = probed ?? offset }
+  mutating func probe(_ offset: UInt64) { probed = offset }
 
   /// Begins the scans that are needed. They are not begun again before `finish`.
   /// - Parameter plainCount: how many plain jobs the index has.
@@ -119,7 +119,7 @@ struct QueueScanner {
     for lane in lanes { running[lane] = nil }
     guard scan.isUsable else {
       for lane in lanes { setbacks[lane] = (now + Self.pauseAfterFailure, scan.failure) }
-      if lanes == [.probe] { unreadableEnd = scan.localStart?.jobs ?? 0 }
+      if lanes == [.probe] { unreadableEnd = scan.hasMetOutage ? scan.localStart?.jobs ?? 0 : 0 }
       // With no plain job in memory, the next entry stores the new `plainFrom`, so a later leader knows the skipped ones, too.
       if lanes == [.plain], plainCount == 0, skipped == nil, let start = scan.localStart?.jobs,
         start > plainEnd
@@ -151,7 +151,7 @@ struct QueueScanner {
     case .plain: plain = jobs
     case .skipped: skipped = skipped.flatMap { jobs.nextOffset < $0.end ? (jobs, $0.end) : nil }
     case .probe:
-      probed = nil
+      if probed == scan.jobPass.offsets.lowerBound { probed = nil }
       unreadableEnd = 0
     case .local:
       local?.next.jobs = jobs

@@ -173,12 +173,14 @@ struct BatchConverter: ~Copyable {
       }
     }
     if !records.isCanonical { summary.isFaithful = false }
-    if rules.isQueue { try checkJobs(all) }
+    if let limit = rules.maxJobs { try checkJobs(all, atMost: limit) }
     return summary
   }
 
   /// The append checks them, too, but stops at the first invalid one.
-  private mutating func checkJobs(_ all: KafkaRecordIterator) throws(BatchRefusal) {
+  private mutating func checkJobs(_ all: KafkaRecordIterator, atMost limit: UInt64)
+    throws(BatchRefusal)
+  {
     var records: KafkaRecordIterator = all
     var badJobs: [KafkaProduceResponse.RecordError] = []
     var index: Int32 = 0
@@ -195,6 +197,10 @@ struct BatchConverter: ~Copyable {
       }
     }
     guard badJobs.isEmpty else { throw BatchRefusal(badJobs: badJobs) }
+    // Its client would repeat it for ever, as for a queue that is full.
+    guard UInt64(index) <= limit else {
+      throw .init(.messageTooLarge, "the batch has more jobs than the queue's limit of \(limit)")
+    }
   }
 
   private mutating func noteTrace(in headers: KafkaRecord.Headers) {

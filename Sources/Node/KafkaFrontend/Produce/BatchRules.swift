@@ -1,3 +1,4 @@
+import ClusterProtocol
 import CommitLog
 import ReplicaAccess
 import KafkaRecords
@@ -13,7 +14,8 @@ struct BatchRules: Sendable {
   let hasAppendTimes: Bool
   /// Whether batches may be stored as they were sent.
   let keepsBatches: Bool
-  let isQueue: Bool
+  /// The most unfinished jobs; nil unless the log is a queue.
+  let maxJobs: UInt64?
   /// The server's clock, in milliseconds.
   let now: Int64
   private let batchBytes: Int?
@@ -25,7 +27,7 @@ struct BatchRules: Sendable {
     let log: LogHandle? = core.log(topic: topic, partition: 0)
     let rules: TopicRules = TopicRules(of: log)
     keepsBatches = log?.keepsBatches ?? false
-    isQueue = log?.isQueue ?? false
+    maxJobs = log?.isQueue == true ? log?.settings.queue?.effective.maxJobs : nil
     (hasAppendTimes, batchBytes) = (rules.hasAppendTimes, rules.batchBytes)
     recordBytes = batchBytes == nil ? core.limits.recordBytes : LogAPI.Record.maxBytes
     now = Int64(core.clock() / Self.nanosecondsInMillisecond)

@@ -40,6 +40,7 @@ struct JobTimeTests {
     let causes = [
       "600": "the unit is missing", "3M": "minutes or months", "-5m": "from 0 to",
       "36526d": "more than a hundred years", "2030-01-31T12:00:00Z": "for a time, use --at",
+      "PT10M": "ISO 8601", String(repeating: "0s", count: 129): "longer than 256 bytes",
     ]
     for (text, cause) in causes { #expect(delay(text)[0].contains(cause), "\(text)") }
     let ofNumbers = ["-1": "from 0 to", "1e999": "hundred years", "1800000000000": "use --at"]
@@ -50,8 +51,18 @@ struct JobTimeTests {
     for text in ["0", "600", "1200", "@1200", "20300131", "203001311200", "978307199"] {
       #expect(try warns(at: text), "\(text)")
     }
-    for text in ["978307200", "1800000000000", "1999-12-31", "1969-12-31T00:00:00Z"] {
+    for text in ["978307200", "1800000000000", "1999-12-31", "1970-01-01T00:00:00Z"] {
       #expect(try !warns(at: text), "\(text)")
+    }
+  }
+
+  @Test func `a date before 1970 gets a warning as a flag, and is refused in JSON`() throws {
+    for text in ["1969-12-31T00:00:00Z", "0001-01-01T00:00:00Z", "0203-01-31T12:00:00Z"] {
+      #expect(try warns(at: text), "\(text)")
+      let refusal = #expect(throws: JobTimeParser.Refusal.self) {
+        try JobTimeParser.json.time(text) { _ in }
+      }
+      #expect(refusal?.text.hasSuffix("before 1970") == true, "\(text)")
     }
   }
 
@@ -59,6 +70,8 @@ struct JobTimeTests {
     let causes = [
       "10m": "use --delay", "+10m": "use --delay", "2030-01-31 12:00": "zone is missing",
       "2600-01-01": "before the year 2554", "1800000000.5": "whole number",
+      "2030-02-30T12:00:00Z": "does not exist", "2030-01-31T24:00:00Z": "does not exist",
+      String(repeating: "1", count: 257): "longer than 256 bytes",
     ]
     for (text, cause) in causes {
       let refusal = #expect(throws: JobTimeParser.Refusal.self) { try warns(at: text) }

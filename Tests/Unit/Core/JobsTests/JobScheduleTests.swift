@@ -97,6 +97,8 @@ import Testing
     #expect(schedule.first(at: 11) == jobs[0])
     #expect(schedule.first(at: 10, onlyRetries: true) == nil)
     #expect(schedule.first(at: 11, onlyRetries: true) == jobs[1])
+    schedule.add(WaitingJob(RecordPlace(offset: 9, bytes: 1), id: .missing, due: 1, kind: .delayed))
+    #expect(schedule.first(at: 11, before: 9) == jobs[1])
   }
 
   @Test func `jobs that are set aside let later ones pass, and come back in their order`() {
