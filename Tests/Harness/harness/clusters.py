@@ -244,6 +244,16 @@ class Cluster:
             return None
         return checks.within(within, found, "a majority knows the leader")
 
+    def lead(self, node):
+        """Makes `node` the leader."""
+        def leads():
+            request = log_pb2.TransferLeadershipRequest(to_id=node.id)
+            with contextlib.suppress(grpc.RpcError):
+                self.leader().call(lambda channel: log_pb2_grpc.ClusterStub(channel).TransferLeadership(request, timeout=30))
+            return self.leader() is node
+        checks.within(LONG, leads, f"{node.id} leads")
+        return self
+
     def addresses(self):
         return ",".join(node.address for node in self.nodes)
 

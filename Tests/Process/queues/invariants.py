@@ -10,13 +10,14 @@ import http.client
 import json
 import sys
 
-from harness import checks, servers
+from harness import checks, servers, testclock
 from harness.checks import HANG, equal, true, within
 from harness.clients import connectcalls, stubs, web
 from harness.clients.stubs import log_pb2 as pb, log_pb2_grpc as rpc
 from harness.kafka import kafkas
 from harness.security.passwords import reason
-from harness.workers.queueworkers import Queue, client, done, end_after_crash, failed, put_off, record, refusal, rejected, values
+from harness.workers.queueworkers import (
+    Queue, RefusedError, client, done, end_after_crash, failed, put_off, record, refusal, rejected, values)
 
 HOUR_MS = 3_600_000
 check = checks.Checks()
@@ -32,6 +33,11 @@ def on_both_ports(function):
 
 def numbered(count):
     return [b"%d" % number for number in range(count)]
+
+
+def change_leader(cluster):
+    leader = cluster.leader()
+    cluster.lead(next(node for node in cluster.nodes if node is not leader)).await_followers()
 
 
 def drain(worker, count):
@@ -173,7 +179,7 @@ def a_job_that_kills_workers_takes_no_other_with_it(cluster):
 
 
 @on_both_ports
-def an_invalid_output_fails_its_job_and_a_missing_log_ends_the_worker(cluster, port):
+def an_invalid_output_fails_its_job(cluster, port):
     queue = Queue(cluster, retry_delay_ms=HOUR_MS)
     queue.add(*numbered(4))
     worker = queue.worker(port)
@@ -185,10 +191,108 @@ def an_invalid_output_fails_its_job_and_a_missing_log_ends_the_worker(cluster, p
     equal((len(answer.notes), answer.not_accepted, queue.outputs()), (3, [], [b"good"]))
     equal([(job.attempts, job.error[:14]) for job in map(lambda offset: queue.job(offset=offset), range(3))],
           [(1, "invalid output")] * 3)
-    queue.add(b"misdirected")
-    error = refusal(lambda: worker.ask([done(worker.take()[0], ("missing", b"x"))]))
-    equal((error.reason, "offset 4" in error.message), ("LOG_NOT_FOUND", True))
-    equal([(job.value, job.attempt) for job in queue.worker(port).take()], [(b"misdirected", 1)])
+
+
+@on_both_ports
+def an_output_to_a_missing_log_fails_its_job_and_the_worker_goes_on(cluster, port):
+    queue = Queue(cluster, retry_delay_ms=HOUR_MS)
+    queue.add(b"misdirected", *numbered(5))
+    worker = queue.worker(port)
+    answer = worker.ask([done(worker.take()[0], (queue.out, b"no"), ("missing", b"x"))], max=5, wait_ms=60_000)
+    equal((values(answer.jobs), answer.not_accepted, ["missing" in note for note in answer.notes]), (numbered(5), [], [True]))
+    first, second, third, fourth, fifth = answer.jobs
+    answer = worker.ask([done(first), done(second, ("absent", b"x")), done(third, (queue.out, b"good")), rejected(fourth),
+                         done(fifth, (f"{queue.out}@queue", b"x"))])
+    equal((answer.not_accepted, queue.outputs(), queue.counts()), ([], [b"good"], {"delayed": 3, "dead": 1}))
+    true("the job at offset 4 is dead" in answer.notes, f"the notes are {answer.notes}")
+    for offset, cause in (0, "missing"), (2, "absent"), (5, "not a queue"):
+        job = queue.job(offset=offset)
+        equal((job.attempts, cause in job.error), (1, True), f"the attempts of the job with the error {job.error!r}")
+
+
+@on_both_ports
+def full_queues_whose_workers_feed_each_other_go_on(cluster, port):
+    for size in 2, 3:
+        queues = [Queue(cluster, max_jobs=1) for _ in range(size)]
+        waiting = []
+        for queue, following in zip(queues, queues[1:] + queues[:1], strict=True):
+            queue.add(b"first")
+            worker = queue.worker(port)
+            waiting.append((worker, worker.request([done(worker.take()[0], (following.name, b"second"))], leave=True)))
+
+        def is_stored(worker, request):
+            try:
+                equal(worker.send(request).not_accepted, [])
+            except RefusedError as error:
+                equal((error.reason, error.is_retriable), ("QUEUE_FULL", True))
+                return False
+            return True
+        # Each round lets at least one worker go on.
+        for _ in queues:
+            waiting = [each for each in waiting if not is_stored(*each)]
+        equal(len(waiting), 0, "the number of workers that still wait")
+        equal([(queue.client().read(queue.name), queue.info().failures) for queue in queues], [([b"second"], 0)] * size)
+
+
+@on_both_ports
+def results_without_outputs_do_not_wait_for_a_full_queue(cluster, port):
+    queue, full = Queue(cluster), Queue(cluster, max_jobs=1)
+    queue.add(b"has an output", b"handled", b"rejected")
+    full.add(b"fills")
+    worker = queue.worker(port)
+    first, second, third = worker.take(max=3)
+    request = worker.request([done(first, (full.name, b"output")), done(second), rejected(third)], leave=True)
+    equal(refusal(lambda: worker.send(request)).reason, "QUEUE_FULL")
+    equal((queue.counts(), queue.info().handled), ({"running": 1, "dead": 1}, 1))
+    full.cancel(offset=0)
+    equal((worker.send(request).not_accepted, queue.counts(), full.client().read(full.name)), ([], {"dead": 1}, [b"output"]))
+
+
+@check
+def a_shorter_id_window_applies_at_once_and_a_longer_one_to_later_ends(cluster):
+    month_ms = 30 * 24 * HOUR_MS
+    queue = Queue(cluster, id_window_ms=month_ms)
+    worker = queue.worker()
+
+    def runs(name):
+        queue.add(record(b"job", id=name))
+        if not queue.counts():
+            return False
+        worker.ask([done(worker.take()[0])])
+        return True
+    equal([runs("shortened"), runs("shortened")], [True, False])
+    queue.update(id_window_ms=200)
+    equal(runs("before"), True)
+    testclock.sleep(0.3)
+    equal(runs("shortened"), True, "whether an id is free after the shorter window")
+    queue.update(id_window_ms=month_ms)
+    equal(runs("after"), True)
+    testclock.sleep(0.3)
+    equal([runs("before"), runs("shortened"), runs("after")], [True, True, False], "which ids are free under the longer window")
+    queue.update(id_window_ms=200)
+    testclock.sleep(0.3)
+    queue.add(record(b"accepted", id="after"))
+    equal(queue.counts(), {"ready": 1})
+    queue.update(id_window_ms=month_ms)
+    change_leader(cluster)
+    equal(queue.counts(), {"ready": 1}, "what a new leader makes of a job that the shorter window has let in")
+
+
+@check
+def cancel_frees_the_id_of_a_discarded_job_but_not_of_a_handled_one(cluster):
+    queue = Queue(cluster)
+    queue.add(record(b"dies", id="discarded"), record(b"succeeds", id="handled"))
+    worker = queue.worker()
+    dies, succeeds = worker.take(max=2)
+    worker.ask([rejected(dies), done(succeeds)])
+    queue.redrive(ids=["discarded"], discard=True)
+    queue.add(record(b"before the cancellation", id="discarded"))
+    equal([queue.job(id="discarded").state, queue.cancel(id="discarded").state, queue.cancel(id="handled").state],
+          [pb.JOB_DISCARDED, pb.JOB_CANCELLED, pb.JOB_HANDLED])
+    queue.add(record(b"still blocked", id="handled"), record(b"free", id="discarded"), record(b"repeat", id="discarded"))
+    equal((queue.counts(), queue.info().duplicates), ({"ready": 1}, 3))
+    change_leader(cluster)
+    equal((queue.counts(), queue.info().duplicates, values(worker.take(max=9))), ({"ready": 1}, 3, [b"free"]))
 
 
 @on_both_ports

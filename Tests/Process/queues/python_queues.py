@@ -239,12 +239,14 @@ def only_the_job_at_fault_fails_in_a_batch_and_large_results_are_stored(_: clust
 
 
 @check
-def an_output_to_a_missing_log_ends_the_worker_and_costs_no_attempt(_: clusters.Cluster, client: Client) -> None:
-    client.create_queue("astray")
-    client.produce("", log="astray")
-    worker = client.queue("astray", lease=LEASE)
-    error = raises(DistlogError, lambda: worker.run(lambda job: job.produce("missing", "")), "LOG_NOT_FOUND")
-    equal((error.metadata["record_offset"], state(client, "astray", 0)), ("0", ("ready", 0)))
+def an_output_to_a_missing_log_fails_its_job_and_the_worker_goes_on(_: clusters.Cluster, client: Client) -> None:
+    client.create_queue("astray", retry=HOUR)
+    client.create_log("present")
+    client.produce("missing", *["present"] * 5, log="astray")
+    with working(client.queue("astray", lease=LEASE), lambda job: job.produce(job.value.decode(), str(job.offset))):
+        await_counts(client, "astray", handled=5, failures=1)
+    equal((state(client, "astray", 0), values(client, "present")), (("delayed", 1), list("12345")))
+    true("missing" in client.job("astray", 0).error, "the error does not name the log")
 
 
 @check

@@ -122,6 +122,8 @@ def produce_gives_jobs_ids_and_times_or_writes_nothing(cluster):
     run(cluster, "produce --log timed --frame json --delay 1h",
         text=b'{"value":"","id":"late"}\n{"encoding":"text","value":"","id":"now","delay":0}\n')
     await_counts(cluster, "timed", ready=1, delayed=2, duplicates=1)
+    true("duplicate" in run(cluster, "queue job timed --offset 1"), "the text does not say that the job may be a duplicate")
+    equal(ask(cluster, "queue job timed --offset 1")["state"], "finished")
     job = ask(cluster, "queue job timed one")
     equal((job["offset"], job["state"], job["due"][:19], base64.b64decode(job["record"]["value"])),
           (0, "delayed", "2100-01-01T00:00:00", b"first"))
@@ -176,6 +178,11 @@ def a_command_chooses_among_four_outcomes_and_dead_jobs_are_redriven(cluster):
     equal(ask(cluster, "queue redrive four --all --yes"), {"redriven": 1})
     with worker(cluster, "four --batch 9 --format %o:%v", "cat; echo") as one:
         equal(lines(one, 1), ["1:fails"])
+    true("free the id" in run(cluster, "queue cancel four never --dry-run"), "a dry run does not say that it frees the id")
+    equal(ask(cluster, "queue job four never")["state"], "discarded")
+    equal(ask(cluster, "queue cancel four never --yes")["state"], "cancelled")
+    run(cluster, "produce --log four --id never --delay 1h again")
+    equal([ask(cluster, "queue job four never")[name] for name in ("offset", "state")], [4, "delayed"])
 
 
 @check
@@ -224,7 +231,7 @@ def results_beyond_one_request_come_again_without_an_attempt(cluster):
 
 @check
 def outputs_of_groups_and_queues_are_jobs_only_in_a_queue(cluster):
-    run(cluster, "queue create next")
+    run(cluster, "queue create next --max-attempts 1")
     run(cluster, "log create source")
     run(cluster, "produce --log source start")
     with scripted(cluster, "starter", logs=["source"]) as member, scripted(cluster, "next") as one:
@@ -235,8 +242,13 @@ def outputs_of_groups_and_queues_are_jobs_only_in_a_queue(cluster):
         equal(one.take(), ["plain"])
         equal([ask(cluster, "queue job next run")[name] for name in ("offset", "state")], [2, "delayed"])
         one.answer({"outputs": [{"log": "source", "value": "lost", "delay": 1}]})
-        equal(one.end(), "NOT_A_QUEUE")
-    equal((run(cluster, "cat source"), counts(cluster, "next", "ready", "failures")), ("start\n", [1, 0]))
+        run(cluster, "produce --log next astray last")
+        equal(one.take(), ["astray"])
+        one.answer({"outputs": [{"log": "missing", "value": "lost"}]})
+        equal(one.take(), ["last"])
+    errors = [job["error"] for job in ask(cluster, "queue jobs next")["jobs"]]
+    equal([cause in error for cause, error in zip(["not a queue", "missing"], errors, strict=True)], [True] * 2, f"{errors}")
+    equal(run(cluster, "cat source"), "start\n")
 
 
 @check

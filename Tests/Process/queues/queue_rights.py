@@ -90,16 +90,16 @@ def a_receipt_is_of_no_use_to_another_subject(cluster):
 
 
 @check
-def a_denied_output_ends_the_worker_and_costs_no_attempt(cluster):
-    queue = Queue(cluster)
-    queue.add(b"job")
-    change(cluster, grant=[("work", queue.name)])
+def a_denied_output_fails_its_job_and_the_worker_goes_on(cluster):
     for port in "grpc", "http":
+        queue = Queue(cluster, retry_delay_ms=3_600_000)
+        queue.add(b"denied", b"next")
+        change(cluster, grant=[("work", queue.name)])
         worker = queue.worker(port, "nobody")
-        (job,) = worker.take()
-        error = refusal(lambda worker=worker, job=job: worker.ask([done(job, (queue.out, b"x"))]))
-        equal((job.attempt, error.reason, queue.out in error.message), (1, "ACL_DENIED", True))
-    equal((queue.worker().take()[0].attempt, queue.outputs()), (1, []))
+        answer = worker.ask([done(worker.take()[0], (queue.out, b"x"))], wait_ms=60_000)
+        equal((values(answer.jobs), answer.not_accepted, [queue.out in note for note in answer.notes]), ([b"next"], [], [True]))
+        job = queue.job(offset=0)
+        equal((job.state, job.attempts, queue.out in job.error, queue.outputs()), (pb.JOB_DELAYED, 1, True, []))
 
 
 @check

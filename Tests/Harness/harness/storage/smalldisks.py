@@ -59,12 +59,7 @@ class SmallDisks:
         self.lead(self.nodes[0])
 
     def lead(self, node):
-        def leads():
-            request = log_pb2.TransferLeadershipRequest(to_id=node.id)
-            with contextlib.suppress(grpc.RpcError):
-                log_pb2_grpc.ClusterStub(Client(self.cluster.leader()).channel).TransferLeadership(request, timeout=30)
-            return self.cluster.leader() is node
-        checks.within(LONG, leads, f"{node.id} leads")
+        self.cluster.lead(node)
         self.client = Client(node)
 
     def accepts(self, log, value=b"probe"):
