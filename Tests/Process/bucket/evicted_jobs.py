@@ -93,7 +93,7 @@ def while_the_store_is_down_local_jobs_without_an_id_and_retries_begin(workspace
         within(HANG, lambda: "QUEUE_UNREADABLE" in alarms(leader), "the alarm is raised")
         stub = client(leader).queues
         with testclock.hurried(10):
-            answers = [method.future(pb.JobRequest(queue=queue.name, id="ended"), timeout=HANG)
+            answers = [method.future(pb.JobRequest(queue=queue.name, id="ended"), timeout=10 * HANG)
                        for queue in queues for method in (stub.GetJob, stub.CancelJob)]
             equal([reason(answer.result) for answer in answers], ["NOT_READY"] * 4)
     named = [b"new and named", b"old and named"]

@@ -202,10 +202,10 @@ def an_output_to_a_missing_log_fails_its_job_and_the_worker_goes_on(cluster, por
     equal((values(answer.jobs), answer.not_accepted, ["missing" in note for note in answer.notes]), (numbered(5), [], [True]))
     first, second, third, fourth, fifth = answer.jobs
     answer = worker.ask([done(first), done(second, ("absent", b"x")), done(third, (queue.out, b"good")), rejected(fourth),
-                         done(fifth, (f"{queue.out}@queue", b"x"))])
+                         done(fifth, (queue.out, b"no"), ("gone", b"x"))])
     equal((answer.not_accepted, queue.outputs(), queue.counts()), ([], [b"good"], {"delayed": 3, "dead": 1}))
     true("the job at offset 4 is dead" in answer.notes, f"the notes are {answer.notes}")
-    for offset, cause in (0, "missing"), (2, "absent"), (5, "not a queue"):
+    for offset, cause in (0, "missing"), (2, "absent"), (5, "gone"):
         job = queue.job(offset=offset)
         equal((job.attempts, cause in job.error), (1, True), f"the attempts of the job with the error {job.error!r}")
 
@@ -245,7 +245,8 @@ def results_without_outputs_do_not_wait_for_a_full_queue(cluster, port):
     equal(refusal(lambda: worker.send(request)).reason, "QUEUE_FULL")
     equal((queue.counts(), queue.info().handled), ({"running": 1, "dead": 1}, 1))
     full.cancel(offset=0)
-    equal((worker.send(request).not_accepted, queue.counts(), full.client().read(full.name)), ([], {"dead": 1}, [b"output"]))
+    equal(worker.send(request).not_accepted, [1, 2], "the results that the first request has stored")
+    equal((queue.counts(), full.client().read(full.name)), ({"dead": 1}, [b"output"]))
 
 
 @check

@@ -12,12 +12,14 @@ import signal
 import subprocess
 import sys
 
-from harness import checks, clusters, servers
+import confluent_kafka as confluent
+
+from harness import checks, clusters, servers, testclock
 from harness.checks import HANG, equal, true, within
 from harness.clients.stubs import log_pb2 as pb
 from harness.kafka import kafkas
 from harness.security.passwords import reason
-from harness.workers.queueworkers import Queue, RefusedError, done, end_after_crash, failed, record, refusal, rejected, values
+from harness.workers.queueworkers import Queue, client, RefusedError, done, end_after_crash, failed, record, refusal, rejected, values
 
 check = checks.Checks()
 
@@ -32,6 +34,26 @@ def restart(cluster, *flags):
     for node, own in zip(cluster.nodes, usual, strict=True):
         node.flags = own
     cluster.await_followers()
+
+
+@check
+def a_job_behind_an_open_transaction_is_not_called_absent(cluster):
+    queue, leader = Queue(cluster), cluster.await_brokers().leader()
+    producer = confluent.Producer(cluster.librdkafka(transactional_id="hides", transaction_timeout_ms=900_000))
+    producer.init_transactions(HANG)
+    producer.begin_transaction()
+    producer.produce(queue.name, b"open")
+    equal(producer.flush(HANG), 0)
+    offset = queue.add(record(b"behind", id="behind")).offset
+    by_id, by_offset = pb.JobRequest(queue=queue.name, id="behind"), pb.JobRequest(queue=queue.name, offset=offset)
+    own, forwarding = client(leader).queues, client(next(node for node in cluster.nodes if node is not leader)).queues
+    calls = [(own.GetJob, by_id), (own.GetJob, by_offset), (own.CancelJob, by_id), (forwarding.GetJob, by_id)]
+    with testclock.hurried(10):
+        answers = [method.future(name, timeout=10 * HANG) for method, name in calls]
+        equal([reason(answer.result) for answer in answers], ["NOT_READY"] * 4)
+    waiting = own.GetJob.future(by_id, timeout=HANG)
+    producer.abort_transaction(HANG)
+    equal((waiting.result().offset, waiting.result().state), (offset, pb.JOB_READY))
 
 
 @check

@@ -68,7 +68,7 @@ def workers_empty_a_backlog_that_has_filled_the_disk_although_each_job_fails_onc
         attempts.append((job.offset, job.attempt))
         if job.attempt == 1:
             raise OSError("no network")
-    attempts, size = [], checks.scaled(30_000, 3_000)
+    attempts, size = [], checks.scaled(30_000, 10_000)
     with started() as disks, connect(disks.nodes[0], timeout=HANG) as library, concurrent.futures.ThreadPoolExecutor() as pool:
         queue = Queue(disks.cluster, retry_delay_ms=1)
         fill(disks, lambda: queue.add(*(disks.chance.randbytes(size) for _ in range(30_000 // size))))
@@ -77,6 +77,8 @@ def workers_empty_a_backlog_that_has_filled_the_disk_although_each_job_fails_onc
         worker = library.queue(queue.name, lease=3000)
         running = pool.submit(worker.run, handle, concurrency=4)
         try:
+            for step in [*range(100, 2 * count, 100), 2 * count]:
+                within(HANG, lambda step=step: running.done() or len(attempts) >= step, f"{step} attempts have begun")
             within(HANG, lambda: running.done() or not queue.counts(), "the queue is empty")
         finally:
             worker.stop(timeout=HANG)

@@ -11,7 +11,7 @@ import kafka as kafka_python
 from grpc import StatusCode as Code
 
 import distlog
-from harness import checks, servers, testclock
+from harness import checks, servers
 from harness.checks import HANG, equal, true, within
 from harness.clients import pythonlibrary, web
 from harness.clients.logclient import Client, request
@@ -20,7 +20,6 @@ from harness.kafka import kafkaclients, kafkas
 from harness.kafka.compactedtopics import read
 from harness.kafka.rawkafka import Record, batch, error
 from harness.operations.observations import HEALTH, samples
-from harness.security.passwords import reason
 from harness.storage.packedlogs import FLAGS, MIB, noise, stored_bytes
 from harness.storage.packfiles import await_cleaning
 from harness.workers.deadletters import Taker
@@ -250,25 +249,6 @@ def http_takes_the_times_of_the_flags_and_warns_of_likely_mistakes(cluster):
     results = [{"id": first["records"][0]["id"], "outputs": [{"log": "times", "value": "v", "delay": 1800000000}]}]
     answer = queue.post("queues/times/work", {"worker": "w", "receipt": first["receipt"], "results": results, "leave": True})
     true("looks like a time" in answer.headers["distlog-warning"], "a worker's output gets the warning, too")
-
-
-@check
-def a_job_behind_an_open_transaction_is_not_called_absent(cluster):
-    queue = Queue(cluster, "hidden")
-    producer = confluent.Producer(cluster.librdkafka(transactional_id="hides", transaction_timeout_ms=900_000))
-    producer.init_transactions(HANG)
-    producer.begin_transaction()
-    producer.produce("hidden", b"open")
-    equal(producer.flush(HANG), 0)
-    offset = queue.add(job(b"behind", id="behind")).offset
-    by_id, by_offset = pb.JobRequest(queue="hidden", id="behind"), pb.JobRequest(queue="hidden", offset=offset)
-    calls = [(queue.stub.GetJob, by_id), (queue.stub.GetJob, by_offset), (queue.stub.CancelJob, by_id)]
-    with testclock.hurried(10):
-        answers = [method.future(name, timeout=HANG) for method, name in calls]
-        equal([reason(answer.result) for answer in answers], ["NOT_READY"] * 3)
-    waiting = queue.stub.GetJob.future(by_id, timeout=HANG)
-    producer.abort_transaction(HANG)
-    equal((waiting.result().offset, waiting.result().state), (offset, pb.JOB_READY))
 
 
 @check
