@@ -19,7 +19,8 @@ from harness.checks import HANG, equal, true, within
 from harness.clients.stubs import log_pb2 as pb
 from harness.kafka import kafkas
 from harness.security.passwords import reason
-from harness.workers.queueworkers import Queue, client, RefusedError, done, end_after_crash, failed, record, refusal, rejected, values
+from harness.workers.queueworkers import (
+    Queue, RefusedError, client, done, end_after_crash, failed, record, refusal, rejected, values)
 
 check = checks.Checks()
 

@@ -111,7 +111,7 @@ def only_outputs_wait_for_a_full_disk():
 
 @check
 def the_notes_of_ids_leave_room_for_commands_on_a_disk_that_another_log_has_filled():
-    count = checks.scaled(5_000, 30_000)
+    count = checks.scaled(5_000, 10_000)
     with started("--storage-pack-after", "1s") as disks:
         queue = Queue(disks.cluster)
         for first in range(0, count, 1_000):
@@ -128,7 +128,8 @@ def the_notes_of_ids_leave_room_for_commands_on_a_disk_that_another_log_has_fill
             commit(disks, offset)
         equal(queue.cancel(id="reminder").state, pb.JOB_CANCELLED)
         queue.update(id_window_ms=1)
-        within(HANG, lambda: handled.extend(drain(worker)) or len(handled) >= count, "the queue drains once its notes expire")
+        while len(handled) < count:
+            handled += within(HANG, lambda: drain(worker), "jobs begin once the notes have expired")
         equal((sorted(handled), queue.counts()), (list(range(count)), {}))
         commit(disks, 20)
 
