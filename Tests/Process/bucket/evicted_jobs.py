@@ -4,7 +4,7 @@
 
 import sys
 
-from harness import checks, clusters, servers, testclock
+from harness import checks, clusters, servers
 from harness.bucket import buckets
 from harness.bucket.scenarios import scenario
 from harness.checks import HANG, equal, true, within
@@ -92,10 +92,9 @@ def while_the_store_is_down_local_jobs_without_an_id_and_retries_begin(workspace
             equal(handle(queue.worker(), 1), [(b"fails once", 2)])
         within(HANG, lambda: "QUEUE_UNREADABLE" in alarms(leader), "the alarm is raised")
         stub = client(leader).queues
-        with testclock.hurried(10):
-            answers = [method.future(pb.JobRequest(queue=queue.name, id="ended"), timeout=10 * HANG)
-                       for queue in queues for method in (stub.GetJob, stub.CancelJob)]
-            equal([reason(answer.result) for answer in answers], ["NOT_READY"] * 4)
+        answers = [method.future(pb.JobRequest(queue=queue.name, id="ended"), timeout=HANG)
+                   for queue in queues for method in (stub.GetJob, stub.CancelJob)]
+        equal([reason(answer.result) for answer in answers], ["NOT_READY"] * 4)
     named = [b"new and named", b"old and named"]
     for queue, rest in (emptied, named), (backlog, [b"evicted", b"evicted and delayed", b"evicted and named", *named]):
         equal(handle(queue.worker(), len(rest)), [(value, 1) for value in rest])
@@ -103,6 +102,30 @@ def while_the_store_is_down_local_jobs_without_an_id_and_retries_begin(workspace
         equal(sorted(queue.client().read(f"{queue.name}-ran")),
               sorted([*rest, b"new", b"new and delayed", b"old", b"old and delayed", b"fails once"]))
     within(HANG, lambda: "QUEUE_UNREADABLE" not in alarms(leader), "the alarm ends")
+
+
+@check
+@scenario
+def a_local_job_passes_thousands_of_evicted_ones_that_the_leader_knows(workspace, bucket):
+    flags = ["--storage-segment-bytes", "1MiB", *clusters.CALM, *bucket.flags(interval="300ms", local_bytes="0")]
+    cluster = clusters.Cluster(workspace, 1, 1, flags=flags).start().await_followers()
+    queue, count = Queue(cluster), checks.scaled(5_000, 10_000)
+    for first in range(0, count, 1_000):
+        queue.add(*(record(b"evicted", id=str(number)) for number in range(first, first + 1_000)))
+    equal(queue.counts(), {"ready": count})
+    evict(cluster, queue)
+    worker = queue.worker()
+    with bucket.proxy.down():
+        queue.add(b"local")
+        equal([(job.offset, job.attempt) for job in worker.take()], [(count, 1)])
+        within(HANG, lambda: "QUEUE_UNREADABLE" in alarms(cluster.nodes[0]), "the alarm is raised")
+    taken = []
+    while len(taken) < count:
+        taken += worker.take(list(map(done, worker.jobs)), max=1_000)
+    worker.ask(list(map(done, worker.jobs)))
+    true(sorted((job.offset, job.attempt) for job in taken) == [(offset, 1) for offset in range(count)], "each job has run once")
+    equal((queue.counts(), queue.info().handled), ({}, count + 1))
+    within(HANG, lambda: "QUEUE_UNREADABLE" not in alarms(cluster.nodes[0]), "the alarm ends")
 
 
 if __name__ == "__main__":

@@ -14,7 +14,7 @@ import sys
 
 import confluent_kafka as confluent
 
-from harness import checks, clusters, servers, testclock
+from harness import checks, clusters, servers
 from harness.checks import HANG, equal, true, within
 from harness.clients.stubs import log_pb2 as pb
 from harness.kafka import kafkas
@@ -49,12 +49,11 @@ def a_job_behind_an_open_transaction_is_not_called_absent(cluster):
     by_id, by_offset = pb.JobRequest(queue=queue.name, id="behind"), pb.JobRequest(queue=queue.name, offset=offset)
     own, forwarding = client(leader).queues, client(next(node for node in cluster.nodes if node is not leader)).queues
     calls = [(own.GetJob, by_id), (own.GetJob, by_offset), (own.CancelJob, by_id), (forwarding.GetJob, by_id)]
-    with testclock.hurried(10):
-        answers = [method.future(name, timeout=10 * HANG) for method, name in calls]
-        equal([reason(answer.result) for answer in answers], ["NOT_READY"] * 4)
-    waiting = own.GetJob.future(by_id, timeout=HANG)
+    answers = [method.future(name, timeout=HANG) for method, name in calls]
+    equal([reason(answer.result) for answer in answers], ["NOT_READY"] * 4)
     producer.abort_transaction(HANG)
-    equal((waiting.result().offset, waiting.result().state), (offset, pb.JOB_READY))
+    equal(values(queue.worker().take(max=2)), [b"behind"])
+    equal(queue.job(id="behind").offset, offset)
 
 
 @check

@@ -135,6 +135,28 @@ def the_notes_of_ids_leave_room_for_commands_on_a_disk_that_another_log_has_fill
 
 
 @check
+def dead_jobs_that_pause_a_queue_on_a_full_disk_are_named_and_can_be_discarded():
+    count = 2_000
+    with started() as disks:
+        queue = Queue(disks.cluster)
+        queue.add(*[b"job"] * count)
+        fill_with_log(disks)
+        worker, dead = queue.worker(), []
+
+        def is_paused():
+            dead.extend(job.offset for job in worker.jobs)
+            answer = worker.ask([rejected(job, "é" * 500) for job in worker.jobs], max=100, wait_ms=300)
+            return not answer.jobs and any("dead jobs are discarded" in note for note in answer.notes)
+        within(HANG, is_paused, "the worker is told why it gets no job")
+        equal((queue.counts(), queue.job(offset=dead[0]).error), ({"dead": len(dead), "ready": count - len(dead)}, "é" * 80))
+        disks.cluster.client("queue", "discard", queue.name, "--all", "--yes")
+        handled = []
+        while len(dead) + len(handled) < count:
+            handled += within(HANG, lambda: drain(worker), "jobs begin again")
+        equal((sorted(dead + handled), queue.counts()), (list(range(count)), {}))
+
+
+@check
 def an_empty_queue_pins_no_segment_with_and_without_packing():
     for packs in "off", "on":
         with started("--storage-pack", packs, segments=16) as disks:
