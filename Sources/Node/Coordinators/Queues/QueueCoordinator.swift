@@ -218,7 +218,7 @@ final class QueueCoordinator: Coordinator {
     let clock: JobClock =
       Mutant.jobsDueByLogTime.isOn
       ? JobClock(earliest: logTime, latest: logTime) : write.builder.jobClock
-    if queue.index.isOutdated(by: clock, at: now) {
+    if queue.index.isOutdated(by: write.builder.jobClock, at: now) {
       queue.scanAgain(log, state, limits, last: latest.tail.nextIndex - 1)
     }
     queue.update(settings, noteBytes: notes.bytes, isDiskFull: write.room.isDiskFull)
