@@ -15,12 +15,10 @@ final class QueueCoordinator: Coordinator {
   private static let maxInterval: UInt64 = 1_000_000_000
   /// How long a command waits for scans. Counts are then answered as far as they are known.
   private static let patience: (counts: UInt64, others: UInt64) = (500_000_000, 3_000_000_000)
-  /// Size in bytes at which a write takes no more requests.
-  private static let maxWriteBytes: UInt64 = 16 << 20
 
   /// By the id of the queue's log.
   private var queues: [UInt64: ServedQueue] = [:]
-  private var requests: [(id: UInt64, request: QueueRequest)] = []
+  private var requests = PendingRequests()
   /// Whether `queues` has all queues.
   private var isStarted: Bool = false
   /// No queue is due earlier.
@@ -33,12 +31,7 @@ final class QueueCoordinator: Coordinator {
 
   var hasRequests: Bool { !requests.isEmpty }
   var addsState: Bool { false }
-  var nextBytes: UInt64 {
-    requests.contains(where: \.request.mayPassOutputs) ? 0 : firstOutputBytes
-  }
-  private var firstOutputBytes: UInt64 {
-    requests.lazy.map(\.request.outputBytes).first { $0 > 0 } ?? 0
-  }
+  var nextBytes: UInt64 { requests.nextBytes }
 
   // MARK: Requests
 
@@ -55,12 +48,12 @@ final class QueueCoordinator: Coordinator {
       if let offset = work.unreadableJob { queue.index.probe(offset) }
     }
     try host.requireWritable()
-    requests.append((id, request))
+    requests.add(request, id: id)
   }
 
   /// No entry can be written for now, so the waiting workers ask again, maybe another leader.
   func takeAll() -> [UInt64] {
-    var ids: [UInt64] = exchange(&requests, with: []).map(\.id)
+    var ids: [UInt64] = requests.removeAll()
     for id in queues.keys.sorted() { ids += queues[id]?.takeWaiting() ?? [] }
     return ids
   }
@@ -175,33 +168,13 @@ final class QueueCoordinator: Coordinator {
       active = queues.filter { $0.value.due <= host.now }
       due = queues.values.reduce(.never) { $1.due <= host.now ? $0 : min($0, $1.due) }
     }
-    for (id, request) in takeRequests(on: host) {
+    for (id, request) in requests.take(on: host) {
       active[request.queue] = queues[request.queue]
       if queues[request.queue]?.arrivals.append((id, request.action)) == nil {
         outcomes.append((id, .refused(.queue(.notFound))))
       }
     }
     return active.values.sorted { $0.id < $1.id }
-  }
-
-  /// The requests that fit in this write. Outputs may have to wait for room, and only other outputs wait behind them.
-  private func takeRequests(on host: any CoordinatorHost) -> [(id: UInt64, request: QueueRequest)] {
-    var holdsOutputs: Bool = host.delays(records: firstOutputBytes)
-    var taken: [(id: UInt64, request: QueueRequest)] = []
-    var bytes: UInt64 = 0
-    let limit: UInt64 = min(host.window, Self.maxWriteBytes)
-    for (id, request) in exchange(&requests, with: []) {
-      let size: UInt64 = request.entryBytes
-      let fits: Bool = size == 0 || bytes == 0 || bytes + size <= limit
-      if fits, request.mayPassOutputs || !holdsOutputs {
-        bytes += size
-        taken.append((id, request))
-      } else {
-        holdsOutputs = true
-        requests.append((id, request))
-      }
-    }
-    return taken
   }
 
   private func serve(_ queue: ServedQueue, after latest: ReplicatedState, _ write: inout QueueWrite)
@@ -280,22 +253,5 @@ final class QueueCoordinator: Coordinator {
       queue.waiters.isEmpty && queue.leases.isEmpty && index.ids.endCount == 0
       && index.duplicates.isEmpty
     return isIdle ? next : min(next, now + Self.maxInterval)
-  }
-}
-
-extension QueueRequest {
-  fileprivate var outputBytes: UInt64 {
-    if case .work(let request) = action { request.outputBytes } else { 0 }
-  }
-
-  /// About the size of its outputs and errors.
-  fileprivate var entryBytes: UInt64 {
-    guard case .work(let request) = action else { return 0 }
-    return request.results.reduce(request.outputBytes) { $0 + $1.noteBytes(hasID: false) }
-  }
-
-  /// Whether it may run before earlier requests that wait. The end of a wait must follow its request.
-  fileprivate var mayPassOutputs: Bool {
-    if case .withdraw = action { false } else { outputBytes == 0 }
   }
 }

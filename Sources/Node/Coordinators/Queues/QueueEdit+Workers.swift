@@ -12,12 +12,8 @@ import Replication
 /// - The receipt before that: it is a repeat, and gets the same jobs again.
 /// - Any other: it is a late copy, and changes nothing.
 extension QueueEdit {
-  /// A grant has no further job once it has so many bytes.
-  private static let maxGrantBytes: Int = 2 << 20
-  /// A write ends no further leases once they have had so many jobs.
-  private static let maxExpiredJobs: Int = 10_000
   /// About the size of a worker in an entry.
-  private static let leaseBytes: UInt64 = 128
+  static let leaseBytes: UInt64 = 128
 
   mutating func serveWorkers(
     among arrivals: [(id: UInt64, action: QueueRequest.Action)], _ mark: QueueMark,
@@ -200,103 +196,6 @@ extension QueueEdit {
       if JobHeaders(record.headers).id.map(queue.settings.id) == id { return true }
     }
     return false
-  }
-
-  // MARK: Leases
-
-  mutating func expireLeases(_ write: inout QueueWrite) {
-    if write.totals.workers > write.limits.workers / 2 { queue.leases.makeRoom(at: now) }
-    var jobs: Int = 0
-    for (id, busy) in queue.leases.expired(at: now) {
-      guard jobs < Self.maxExpiredJobs, write.room.admits(0, for: .result) else {
-        return queue.leases.end(id)
-      }
-      guard let worker = worker(id) else { continue }
-      jobs += 1 + worker.jobCount
-      write.take(Self.leaseBytes + UInt64(worker.jobCount) * 2 * QueueRoom.noteBytes)
-      expire(worker, busy: busy, &write)
-      flushIfLarge(to: &write.builder)
-    }
-  }
-
-  private mutating func expire(_ worker: QueueWorker, busy: UInt64, _ write: inout QueueWrite) {
-    let isVoid: Bool = worker.isVoid(in: write.histories.current)
-    let cause: String =
-      busy >= UInt64(queue.settings.processingLimitMs) * 1_000_000
-      ? "took longer than the processing limit of \(queue.settings.processingLimitMs) ms"
-      : "was silent for longer than its lease of \(worker.leaseMs) ms"
-    let error: String = "the worker \"\(worker.name)\" \(cause)"
-    for job in worker.held {
-      if isVoid {
-        returnToFront(job)
-      } else if worker.jobCount == 1 {
-        _ = fail(job, error, hasKilled: true)
-      } else {
-        // Any job of the batch may be the cause.
-        putBack(job, error, runsAlone: true)
-      }
-    }
-    var rest: QueueWorker = worker
-    if isVoid || worker.jobs.isEmpty { rest.receipt = 0 }
-    rest.jobs = []
-    store(rest)
-  }
-
-  /// Gives the due jobs to the workers that wait.
-  /// - Parameter newNoteBytes: as for `QueueRoom.firstAttempts`.
-  mutating func grantJobs(newNoteBytes: UInt64, _ write: inout QueueWrite) {
-    var firstAttempts: Int = .max
-    if write.room.isDiskFull, !Mutant.notesTakeAllRoom.isOn {
-      firstAttempts = write.room.firstAttempts(newNoteBytes: newNoteBytes, running: running)
-    }
-    while !queue.waiters.isEmpty, write.totals.running < write.limits.runningJobs,
-      write.room.admits(0, for: .result), firstDue(onlyRetries: firstAttempts == 0) != nil,
-      let waiter = queue.waiters.removeFirst()
-    {
-      var grant: QueueGrant = waiter.grant
-      (grant.receipt, grant.jobs) = (write.newReceipt, take(waiter.request.maxJobs, &firstAttempts))
-      var new = QueueWorker()
-      (new.id, new.name, new.held) = (waiter.worker, waiter.request.name, grant.jobs)
-      (new.receipt, new.previousReceipt) = (grant.receipt, waiter.request.receipt)
-      let kept: UInt32 = waiter.request.leaseMs ?? worker(waiter.worker)?.leaseMs ?? 0
-      new.leaseMs = kept > 0 ? kept : WorkerRequest.defaultLeaseMs
-      store(new)
-      // The numbers of a lease are varints.
-      write.take(6 * UInt64(new.jobs.count))
-      write.totals.running += grant.jobs.count
-      write.answer(waiter.id, .work(grant))
-      flushIfLarge(to: &write.builder)
-    }
-    lacksRoom = firstAttempts == 0 && firstDue() != nil
-  }
-
-  func firstDue(onlyRetries: Bool = false) -> WaitingJob? {
-    while let job = queue.index.schedule.first(at: clock.earliest, onlyRetries: onlyRetries) {
-      // An unreadable job is set aside in the next write.
-      guard isGone(job.place.offset) else {
-        return job.place.offset < queue.index.scanner.unreadableEnd ? nil : job
-      }
-      queue.index.schedule.removeFirst(job)
-    }
-    return nil
-  }
-
-  /// - Parameter firstAttempts: how many of the jobs may be others than retries.
-  private func take(_ count: Int, _ firstAttempts: inout Int) -> [TakenJob] {
-    let index: QueueIndex = queue.index
-    var (jobs, bytes): ([TakenJob], Int) = ([], 0)
-    while jobs.count < max(1, count), let next = firstDue(onlyRetries: firstAttempts == 0) {
-      let retry: QueueIndex.Retry? = next.kind == .retry ? index.retries[next.place.offset] : nil
-      bytes += Int(next.place.bytes)
-      guard jobs.isEmpty || retry?.runsAlone != true && bytes <= Self.maxGrantBytes else { break }
-      index.schedule.removeFirst(next)
-      jobs.append(retry?.job ?? TakenJob(next.place, id: next.id))
-      if next.kind != .retry { firstAttempts -= 1 }
-      guard let retry else { continue }
-      index.retries[next.place.offset] = nil
-      if retry.runsAlone { break }
-    }
-    return jobs
   }
 }
 
