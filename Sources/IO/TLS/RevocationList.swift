@@ -5,6 +5,9 @@ final class RevocationList {
   /// What a list says about a certificate (RFC 5280 section 5.3.1). Only a delta list names one that is released.
   enum Status { case unlisted, onHold, released, revoked }
 
+  /// By how many seconds `cert revoke` dates its lists back.
+  static let backdating: Int64 = 3600
+
   let pointer: OpaquePointer
 
   init(owning pointer: OpaquePointer) { self.pointer = pointer }
@@ -71,6 +74,10 @@ final class RevocationList {
   func status(of certificate: OpaquePointer) -> Status {
     var entry: OpaquePointer?
     guard X509_CRL_get0_by_cert(pointer, &entry, certificate) != 0 else { return .unlisted }
+    return Self.status(in: entry)
+  }
+
+  private static func status(in entry: OpaquePointer?) -> Status {
     let reason: UnsafeMutablePointer<ASN1_ENUMERATED>? = X509_REVOKED_get_ext_d2i(
       entry, NID_crl_reason, nil, nil)?.assumingMemoryBound(to: ASN1_ENUMERATED.self)
     defer { ASN1_ENUMERATED_free(reason) }
@@ -88,16 +95,32 @@ final class RevocationList {
   }
 
   /// Whether `other`, of the same CA and scope, is no longer needed. Clocks go wrong, and a CA that is restored uses numbers
-  /// again. So a list that drops entries must be later by both. A list without a number precedes all that have one.
+  /// again. So a list that drops entries must be later by both.
   /// - Parameter now: until its own date, a list replaces none whose date has come. `.max` ignores that.
   func replaces(_ other: RevocationList, at now: Int64) -> Bool {
     let (own, theirs): (Int64, Int64) = (validity.start, other.validity.start)
     if theirs <= now, now < own { return false }
-    let isLater: Bool =
-      number.isEmpty && other.number.isEmpty
-      ? own > theirs : other.number.lexicographicallyPrecedes(number)
-    let hasAll: Bool = other.entries.allSatisfy { has(X509_REVOKED_get0_serialNumber($0)) }
-    return hasAll ? isLater || own >= theirs : isLater && own >= theirs
+    let isLater: Bool = follows(other)
+    return other.entries.allSatisfy(covers) ? isLater || own >= theirs : isLater && own >= theirs
+  }
+
+  /// By number; by date if a list has none. The one with a number may have been made later than its date says.
+  private func follows(_ other: RevocationList) -> Bool {
+    switch (number.isEmpty, other.number.isEmpty) {
+    case (false, false): other.number.lexicographicallyPrecedes(number)
+    case (true, true): validity.start > other.validity.start
+    case (true, false): validity.start > other.validity.start + Self.backdating
+    case (false, true): !other.follows(self)
+    }
+  }
+
+  /// Whether this list has an entry of another one, too. A hold can end, so it does not stand for a revocation.
+  private func covers(_ entry: OpaquePointer) -> Bool {
+    var own: OpaquePointer?
+    guard X509_CRL_get0_by_serial(pointer, &own, X509_REVOKED_get0_serialNumber(entry)) != 0 else {
+      return false
+    }
+    return Self.status(in: own) == .revoked || Self.status(in: entry) != .revoked
   }
 
   /// The value of an extension; empty if the list has none.

@@ -77,7 +77,9 @@ package final class Revoker {
     let pointer = list.pointer
     let number: UnsafeMutablePointer<ASN1_INTEGER>? = nextNumber()
     // An hour ago, for readers whose clock is slow. Not before a continued list, which would then seem to be the later one.
-    let start: Int64 = continued.reduce(now - 3600) { max($0, min($1.validity.start, now)) }
+    let start: Int64 = continued.reduce(now - RevocationList.backdating) {
+      max($0, min($1.validity.start, now))
+    }
     var context = X509V3_CTX()
     X509V3_set_ctx(&context, signer.certificate, nil, nil, pointer, 0)
     let keyID = X509V3_EXT_nconf_nid(nil, &context, NID_authority_key_identifier, "keyid,issuer")

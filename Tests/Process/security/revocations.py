@@ -10,18 +10,16 @@ import subprocess
 import sys
 import types
 
-import grpc
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
 
 from harness import checks, clusters, servers, testclock
 from harness.checks import equal, true, within
-from harness.clients import stubs
-from harness.clients.stubs import log_pb2, log_pb2_grpc
 from harness.operations import sites
 from harness.operations.sites import RULES, Site
 from harness.security import authority
 from harness.security.authority import DAY, Authority, replace
+from harness.security.revoking import answer, await_copy, cert, pair, refuses_alice, revoke
 from harness.storage import faults
 
 check = checks.Checks()
@@ -45,15 +43,6 @@ def works(site: Site, name: str) -> bool:
     return "revoked" not in said
 
 
-def cert(workspace: servers.Workspace, *words: object, code: int = 0) -> str:
-    return sites.run("distlog-client", "cert", *words, "--ca", workspace.certificates / "ca.pem", code=code)
-
-
-def revoke(workspace: servers.Workspace, *words: object) -> bytes:
-    cert(workspace, "revoke", *words)
-    return (workspace.certificates / "ca.crl").read_bytes()
-
-
 def keep(workspace: servers.Workspace, name: str, copy: str) -> None:
     for end in ".pem", "-key.pem":
         shutil.copy(workspace.certificates / (name + end), workspace.certificates / (copy + end))
@@ -71,15 +60,12 @@ def create(workspace: servers.Workspace, name: str) -> int:
     return x509.load_pem_x509_certificate((workspace.certificates / f"{name}.pem").read_bytes()).serial_number
 
 
-def await_copy(server: servers.Server, lists: bytes) -> None:
-    copy = server.data / "revocations.pem"
-    within(30, lambda: copy.exists() and lists in copy.read_bytes(), "the data folder has the lists")
-
-
-def signed(ca: Authority, number: int, days_ago: float, *serials: int, hold: bool = False,
+def signed(ca: Authority, number: int | None, days_ago: float, *serials: int, hold: bool = False,
            lasts: datetime.timedelta = 9 * DAY, scope: x509.ExtensionType | None = None) -> bytes:
-    builder = (x509.CertificateRevocationListBuilder().issuer_name(ca.name).add_extension(x509.CRLNumber(number), False)
+    builder = (x509.CertificateRevocationListBuilder().issuer_name(ca.name)
                .last_update(authority.now() - days_ago * DAY).next_update(authority.now() + lasts))
+    if number is not None:
+        builder = builder.add_extension(x509.CRLNumber(number), False)
     if scope:
         builder = builder.add_extension(scope, True)
     reason = x509.CRLReason(x509.ReasonFlags.certificate_hold if hold else x509.ReasonFlags.key_compromise)
@@ -119,84 +105,8 @@ def an_older_list_revives_no_certificate_even_after_a_restart(workspace: servers
     true(works(site.start(), "alice"), "alice is refused without a list")
 
 
-def pair(workspace: servers.Workspace, first: list[object], second: list[object]) -> clusters.Cluster:
-    """A server with the flags `first`, and one that has joined it."""
-    cluster = clusters.Cluster(workspace, count=1, expected=1, seeds=1, flags=[*clusters.CALM, *map(str, first)]).start()
-    added = cluster.another()
-    added.flags = [*clusters.CALM, *map(str, second)]
-    return cluster.start([added])
-
-
 def await_learning(node: clusters.Node) -> None:
     within(30, lambda: LEARNED in node.log(), "it learns the list")
-
-
-def refuses_alice(node: clusters.Node) -> bool:
-    alice = node.workspace.certificate("alice")
-    return "revoked" in sites.run("distlog-client", "--servers", node.address, "--ca", alice.ca, "--cert", alice.certificate,
-                                  "--key", alice.key, "servers", code=None)
-
-
-def answer(node: clusters.Node, name: str, writes: bool = False) -> str:
-    """What one call of a client gets: OK, the reason of a refusal, or gRPC's code."""
-    def call(channel: grpc.Channel) -> object:
-        if writes:
-            request = log_pb2.ProduceRequest(record=log_pb2.Record(value=b"x"))
-            return log_pb2_grpc.LogStub(channel).Produce(request, timeout=checks.HANG)
-        return log_pb2_grpc.AccessStub(channel).WhoAmI(log_pb2.WhoAmIRequest(), timeout=checks.HANG)
-    try:
-        node.call(call, node.workspace.certificate(name))
-    except grpc.RpcError as error:
-        info = stubs.Failure(error).info
-        return info.reason if info else error.code().name
-    return "OK"
-
-
-@check
-def a_server_with_an_empty_disk_admits_no_client_until_it_has_the_lists_of_the_leader(workspace: servers.Workspace) -> None:
-    cert(workspace, "create", "alice", "--client")
-    old, new, old_list = workspace.path / "old.crl", workspace.path / "new.crl", revoke(workspace, "--renew")
-    old.write_bytes(old_list)
-    new.write_bytes(revoke(workspace, "alice"))
-    one_voter = ["--join-voters", "1"]
-    cluster = pair(workspace, ["--tls-crl", new, *one_voter], one_voter).await_followers()
-    first, without_list = cluster.nodes
-    # The seed tells it of the cluster. The only server with the list answers when this check lets it.
-    cluster.seeds = [without_list.address]
-    added = cluster.another()
-    added.flags = [*clusters.CALM, *one_voter, "--tls-crl", str(old), "--tls-reload", "0s"]
-
-    def admits_nobody(when: str) -> None:
-        equal([answer(added, "alice"), answer(added, "root"), answer(added, "root", writes=True)], ["NOT_READY"] * 3, when)
-    first.freeze()
-    cluster.start([added])
-    admits_nobody("before it has joined")
-    replace(old, b"damaged")  # no reload succeeds, so it joins without the list
-    first.signal(signal.SIGCONT)
-    within(60, lambda: "a member of the cluster now" in added.log(), "it joins")
-    admits_nobody("as a member")
-    equal(added.terminate(), 0)
-    sites.run("distlogd", "verify", added.data)
-    replace(old, old_list)
-    first.freeze()
-    cluster.start([added])
-    admits_nobody("after a restart")
-    first.signal(signal.SIGCONT)
-
-    def admits_root() -> bool:
-        true(answer(added, "alice") != "OK", "alice is back")
-        return answer(added, "root") == "OK"
-    within(60, admits_root, "it admits clients")
-    true(refuses_alice(added), "alice is back")
-    cluster.client("produce", "x", servers_at=added.address)
-    with testclock.hurried(20):
-        within(300, lambda: "old.crl is behind" in added.log(), "the alarm names the file")
-    await_copy(added, new.read_bytes())
-    for node in cluster.nodes:
-        node.kill()
-    cluster.start([added])
-    true(refuses_alice(added), "alice is back while no other server runs")
-    equal(answer(added, "root"), "OK", "a restart with data needs no leader")
 
 
 @check
@@ -302,6 +212,23 @@ def cert_revoke_continues_a_list_without_a_number_or_with_a_long_one(workspace: 
     equal(x509.load_pem_x509_crl(continued).extensions.get_extension_for_class(x509.CRLNumber).value.crl_number, longest + 1)
     load(site, continued)
     site.await_alarms()
+
+
+@check
+def a_hold_ends_no_revocation_and_a_list_without_a_number_goes_by_date(workspace: servers.Workspace) -> None:
+    ca, alice = own_ca(workspace), create(workspace, "alice")
+    site = site_with(workspace, signed(ca, 5, 3, alice)).start()
+    for what, lists in [("a hold of a restored CA", signed(ca, 1, 2, alice, hold=True)), ("its end", signed(ca, 2, 1)),
+                        ("an older list without a number", signed(ca, None, 4))]:
+        load(site, lists)
+        true(not works(site, "alice"), f"{what} has revived alice")
+    later = signed(ca, None, 0.5)
+    load(site, later)
+    true(works(site, "alice"), "a later list without a number has no effect")
+    site.await_alarms()
+    await_copy(site, later)
+    site.kill()
+    equal(site.check(), "", "warnings")
 
 
 @check
