@@ -34,7 +34,7 @@ actor Reloader {
   private let logger: Logger
   let revocationCopy: RevocationCopy
   /// Whether this server has joined with an empty disk, and has yet to get the leader's revocation lists.
-  private var awaitsLeader: Bool
+  private var awaitsLeader: Bool { runner.awaitsRevocations.load(ordering: .acquiring) }
   private var certificates: Certificates
   private var files: WatchedFiles
   private var configurationFile: [Int]?
@@ -58,8 +58,9 @@ actor Reloader {
     let folder: String = settings.configuration.dataFolder
     let revocations: Revocations = prepared.certificates.revocations
     let copy: RevocationCopy = .init(in: folder, logger)
-    awaitsLeader =
+    let awaitsLeader: Bool =
       revocations.hasOnlyFile && copy.awaitsLeader(isJoining: ClusterFolder(folder).wantsToJoin)
+    runner.awaitsRevocations.store(awaitsLeader, ordering: .releasing)
     revocationCopy = copy
     // Before the runner answers other servers, which would take no lists for no newer ones.
     runner.revocations.withLock { $0 = SharedRevocations(Array(revocations.text.utf8)) }
@@ -87,11 +88,11 @@ actor Reloader {
     logger.info(
       "admitting no client until this server is a member and has the leader's revocation lists")
     let waiting = Task {
-      var exchange: RevocationExchange = .init(runner) { await self.learn(revocations: $0) }
-      guard await exchange.awaitLeader(), !isStopped else { return }
-      awaitsLeader = false
-      saveRevocations()
+      let exchange: RevocationExchange = .init(runner) { await self.learn(revocations: $0) }
+      guard await exchange.awaitMembers(), !isStopped else { return }
       admitClients()
+      runner.awaitsRevocations.store(false, ordering: .releasing)
+      saveRevocations()
       logger.info("admitting clients: this server has the leader's revocation lists")
     }
     tasks.append(waiting)

@@ -9,8 +9,8 @@ import Synchronization
 struct RevocationExchange {
   private static let interval: Duration = .seconds(10)
   private static let firstInterval: Duration = .milliseconds(20)
-  /// A server that admits no client without the answer gives a slow leader this long.
-  private static let leaderTimeout: Duration = .seconds(10)
+  /// A server that admits no client without the answer gives a slow member this long.
+  private static let memberTimeout: Duration = .seconds(10)
 
   private let runner: ReplicaRunner
   /// Returns false if it has to get the same lists again.
@@ -36,18 +36,23 @@ struct RevocationExchange {
     }
   }
 
-  /// Returns true once this server is a member and has the leader's lists; false if the task is cancelled.
-  mutating func awaitLeader() async -> Bool {
+  /// Returns true once this server is a member, has asked all others, and has put every list that it got in force; false if
+  /// the task is cancelled. A member that is down holds up no new server, unless it leads.
+  func awaitMembers() async -> Bool {
+    var unlearned: Set<[UInt8]> = []
     repeat {
       let status: RaftStatus = runner.status
       guard runner.isMember, let leader = status.leader else { continue }
       let others: [Member] = status.members.filter { $0.id != runner.id }
-      if others.isEmpty { return true }
-      // If this server was elected meanwhile, any other one has to do.
-      for member in others where leader == member.id || leader == runner.id {
-        await ask(member, timeout: Self.leaderTimeout)
-        if seen[member.id] != nil { return true }
+      let reports: [NodeID: ServerReport] = await reports(of: others)
+      unlearned.formUnion(reports.values.map(\.revocations).filter { !$0.isEmpty })
+      for text in unlearned where await learn(text) { unlearned.remove(text) }
+      guard unlearned.isEmpty, leader == runner.id || reports[leader] != nil else { continue }
+      // Servers that wait themselves prove nothing, unless no other is left.
+      let isConfirmed: Bool = reports.values.contains {
+        !Fitness(bits: $0.conditions).has(.catchingUp)
       }
+      if isConfirmed || reports.count == others.count { return true }
     } while (try? await Task.sleep(for: Self.firstInterval * 5)) != nil
     return false
   }
@@ -70,11 +75,23 @@ struct RevocationExchange {
     return request
   }
 
-  private mutating func ask(_ member: Member, timeout: Duration = .seconds(1)) async {
-    let request: ReportRequest = request(seen: seen[member.id])
-    guard let text = await runner.report(of: member, request, timeout: timeout)?.revocations else {
-      return
+  private func reports(of members: [Member]) async -> [NodeID: ServerReport] {
+    let request: ReportRequest = request(seen: nil)
+    return await withTaskGroup(of: (NodeID, ServerReport?).self) { group in
+      for member in members {
+        group.addTask {
+          (member.id, await runner.report(of: member, request, timeout: Self.memberTimeout))
+        }
+      }
+      var reports: [NodeID: ServerReport] = [:]
+      for await (node, report) in group { reports[node] = report }
+      return reports
     }
+  }
+
+  private mutating func ask(_ member: Member) async {
+    let request: ReportRequest = request(seen: seen[member.id])
+    guard let text = await runner.report(of: member, request)?.revocations else { return }
     if text.isEmpty {
       seen[member.id] = request.seenRevocations
     } else if await learn(text) {

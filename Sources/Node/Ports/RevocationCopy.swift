@@ -74,13 +74,14 @@ package final class RevocationCopy: Sendable {
 
   private func write(_ text: String) throws {
     let path: String = Self.path(in: folder)
-    guard FileManager.default.contents(atPath: path) != Data(text.utf8) else { return }
     let disk: LinuxDisk = .init()
-    let file: LinuxFile = try disk.create(path + ".new")
-    try file.write(Array(text.utf8), at: 0)
-    try file.sync()
-    try disk.rename(path + ".new", to: path)
-    try disk.syncFolder(folder)
+    if FileManager.default.contents(atPath: path) != Data(text.utf8) {
+      let file: LinuxFile = try disk.create(path + ".new")
+      try file.write(Array(text.utf8), at: 0)
+      try file.sync()
+      try disk.rename(path + ".new", to: path)
+      try disk.syncFolder(folder)
+    }
     if disk.exists(awaitedMark) { try disk.remove(awaitedMark) }
   }
 }

@@ -63,12 +63,15 @@ extension ReplicaRunner {
     if let answer { return try? ServerReport(serialized: answer) }
     guard asked.duration(to: .now) < .milliseconds(500), let address = PeerAddress(member.address)
     else { return nil }
-    return await report(at: address, request)
+    return await report(at: address, request, timeout: timeout)
   }
 
   /// Asks the server at `address` for its status, on a new connection; nil if it does not respond.
-  package func report(at address: PeerAddress, _ request: ReportRequest) async -> ServerReport? {
-    try? await ServerReport(serialized: questions.ask(.report, request.serialized(), at: address))
+  package func report(
+    at address: PeerAddress, _ request: ReportRequest, timeout: Duration = .seconds(1)
+  ) async -> ServerReport? {
+    try? await ServerReport(
+      serialized: questions.ask(.report, request.serialized(), at: address, timeout: timeout))
   }
 
   /// Each follower's progress; empty if this server does not lead. `silence`: nanoseconds since its last response.

@@ -7,6 +7,7 @@ import CommitLog
 import NIOCore
 import RPC
 import Serving
+import Synchronization
 
 extension ReplicaRunner {
   func carryOut(_ effects: consuming [ReplicaEffect]) {
@@ -29,7 +30,10 @@ extension ReplicaRunner {
 
   private func carryOut(_ effect: consuming ReplicaEffect) {
     switch consume effect {
-    case .send(let packet, let node):
+    case .send(var packet, let node):
+      if case .heartbeatResponse = packet.message, awaitsRevocations.load(ordering: .acquiring) {
+        packet.fitness = packet.fitness.with(.catchingUp)
+      }
       links[node]?.send(packet, traces: writeTracer?.contexts(for: packet.message, to: node) ?? [])
     case .disk(let jobs):
       // An answer needs half of the followers, which have the longer way, and this disk. The others come last.

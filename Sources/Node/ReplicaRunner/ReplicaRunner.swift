@@ -92,6 +92,9 @@ package final class ReplicaRunner: @unchecked Sendable {
   /// Hash of the access rules in force, which should be the same on all servers.
   package let rulesHash = Atomic<UInt64>(0)
   package let revocations: Mutex<SharedRevocations> = .init(SharedRevocations([]))
+  /// Whether this server has joined with an empty disk, and lacks the cluster's revocation lists. It admits no client then,
+  /// so it reports that it catches up: it gets no vote, and is not chosen to lead.
+  package let awaitsRevocations: Atomic<Bool> = .init(false)
 
   /// What `drain` waits for; nil until it is called.
   private var drained: EventLoopPromise<Void>?
@@ -144,7 +147,10 @@ package final class ReplicaRunner: @unchecked Sendable {
   package var isMember: Bool { !published.fitness.has(.notMember) }
 
   /// Any thread.
-  package var fitness: Fitness { published.fitness.with(.stale, if: answered.isStuck) }
+  package var fitness: Fitness {
+    published.fitness.with(.stale, if: answered.isStuck)
+      .with(.catchingUp, if: awaitsRevocations.load(ordering: .acquiring))
+  }
 
   /// Whether this server leads. Any thread.
   package var isLeader: Bool { published.isLeader }
