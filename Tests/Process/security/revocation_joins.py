@@ -106,8 +106,8 @@ def a_server_that_admits_no_client_gets_no_vote(workspace: servers.Workspace) ->
         return sum(server.role == log_pb2.SERVER_ROLE_VOTER for server in clusters.servers_of(first).servers)
     within(60, have_the_log, "they have the whole log, and are unfit")
     testclock.sleep(2)  # longer than join.promoteAfter
-    for command in "promote", "transfer":
-        cluster.client("cluster", command, added[0].id, servers_at=first.address, code=12)
+    cluster.client("cluster", "promote", added[0].id, servers_at=first.address, code=12)
+    cluster.client("cluster", "transfer", added[0].id, servers_at=first.address, code=1, says="is a learner")
     equal([voters(), *(answer(node, "alice") for node in added)], [1, "NOT_READY", "NOT_READY"])
     cluster.client("produce", "x", servers_at=first.address)
     replace(old, old_list)
