@@ -34,9 +34,9 @@ final class StopHold: Sendable {
       progress.noteHeld()
       defer { progress.noteHeld() }
       if required.map({ $0.at.duration(to: .now) > Self.maxLag }) ?? true {
-        required = (await Self.recentIndex(runner), .now)
+        required = await Self.recentIndex(runner).map { ($0, .now) }
       }
-      let index: UInt64 = required?.index ?? 0
+      let index: UInt64? = required?.index
       var obstacle: String? = await Self.obstacle(runner, requiring: index)
       if obstacle == nil {
         // Of two servers that decide at the same time, at least one sees the other's decision in its second look.
@@ -56,16 +56,19 @@ final class StopHold: Sendable {
   }
 
   /// The entry that a voter must have applied to count. It is a new one, because an idle server does not know that its disk hangs.
-  private static func recentIndex(_ runner: ReplicaRunner) async -> UInt64 {
-    guard runner.fitness.allows(.campaign), runner.status.members.count > 1,
-      let index = await runner.testEntry(within: .seconds(1))
-    else { return runner.status.commitIndex }
+  /// Nil if no leader answers; then no voter counts.
+  private static func recentIndex(_ runner: ReplicaRunner) async -> UInt64? {
+    guard runner.fitness.allows(.campaign), runner.status.members.count > 1 else {
+      return runner.status.commitIndex
+    }
+    guard let index = await runner.testEntry(within: .seconds(1)) else { return nil }
+    guard index > 0 else { return runner.status.commitIndex }
     await runner.wait(within: .milliseconds(200)) { $0.appliedIndex >= index }
     return index
   }
 
   /// Why the cluster needs this server; nil if it does not.
-  private static func obstacle(_ runner: ReplicaRunner, requiring index: UInt64) async -> String? {
+  private static func obstacle(_ runner: ReplicaRunner, requiring index: UInt64?) async -> String? {
     let members: [Member] = runner.status.members
     let voters: [Member] = members.filter { !$0.isLearner }
     guard voters.contains(where: { $0.id == runner.id }), runner.fitness.allows(.campaign) else {
@@ -92,11 +95,12 @@ final class StopHold: Sendable {
   }
 
   /// Why a server that is not known to be unfit does not count for a majority; nil if it does.
-  private static func problem(of report: ServerReport?, term: UInt64, requiring index: UInt64)
+  private static func problem(of report: ServerReport?, term: UInt64, requiring index: UInt64?)
     -> String?
   {
     guard let report else { return "does not answer" }
     guard report.state != "learner" else { return "has no vote yet" }
+    guard let index else { return "cannot be tested until a leader answers" }
     let follows: Bool = ["leader", "follower"].contains(report.state) && report.term == term
     return follows && report.appliedIndex >= index ? nil : Fitness.Condition.catchingUp.text
   }

@@ -50,20 +50,21 @@ extension ReplicaRunner {
     return await onLoop(isApproved)
   }
 
-  /// Has the leader append an empty entry, which a server whose disk hangs never applies. Returns its index; nil if no
-  /// write is at stake, or the leader is of an earlier version or does not answer within `limit`.
+  /// Has the leader append an empty entry, which a server whose disk hangs never applies. Returns its index; 0 if no
+  /// write is at stake, or the leader is of an earlier version; nil if no leader answers within `limit`.
   package func testEntry(within limit: Duration) async -> UInt64? {
-    if isLeader { return await beginTestIfStoring()?.index }
+    if isLeader { return await beginTestIfStoring()?.index ?? 0 }
     let call = Task { await askLeader(ForwardedCall(Self.testEntryMethod, [], by: "")) }
     let timer = Task {
       try await Task.sleep(for: limit)
       call.cancel()
     }
     defer { timer.cancel() }
-    guard case .success(let answer)? = await call.value,
-      let index = try? ServerReport(serialized: answer).lastIndex, index > 0
-    else { return nil }
-    return index
+    switch await call.value {
+    case .success(let answer)?: return try? ServerReport(serialized: answer).lastIndex
+    case .failure(let status)?: return status.code == .unimplemented ? 0 : nil
+    case nil: return nil
+    }
   }
 
   func appendTestEntryForOtherServer() async -> Result<ForwardedResponse, Status> {

@@ -10,6 +10,7 @@ Needs a user namespace, to mount a small disk; without, it prints NOT TRIED.
 
 import concurrent.futures
 import contextlib
+import signal
 import sys
 import threading
 
@@ -25,7 +26,8 @@ check = checks.Checks()
 FOR_GOOD = 1 << 60
 MILLISECOND = 1_000_000
 HELD = "this server waits to stop, because the others would have no majority: "
-IN_CI = ["stop_follower_beside_full", "transfer_beside_full", "transfer_to_sick_beside_full", "stop_follower_beside_idle_hang"]
+IN_CI = ["stop_follower_beside_full", "transfer_beside_full", "transfer_to_sick_beside_full", "stop_follower_beside_idle_hang",
+         "a_late_answer_of_the_leader_hides_no_idle_hang"]
 
 
 class Scene:
@@ -193,6 +195,32 @@ for each_fault in full, hang, idle_hang, slow, down:
     for each_change in (transfer, transfer_to_healthy, transfer_to_sick, stop_follower, stop_leader, stop_leader_of_five,
                         remove_follower, remove_leader, remove_sick, add_voter):
         check(cell(each_change, each_fault))
+
+
+@check
+def a_late_answer_of_the_leader_hides_no_idle_hang(workspace):
+    cluster = clusters.Cluster(workspace, flags=["--raft-slow-disk-timeout", "1h"])
+    stopping = cluster.nodes[0]
+    stopping.flags = [*stopping.flags, "--shutdown-hold", "1h"]
+    disks = {node: faults.Faults(workspace, node) for node in cluster.nodes[1:]}
+    leader = cluster.start_without_timeouts().await_followers().leader()
+    sick = next(node for node in disks if node is not leader)
+    cluster.client("produce", "x")
+    cluster.await_same_end()
+    disks[sick]["delay"] = FOR_GOOD
+    leader.freeze()
+    stopping.signal()
+    within(HANG, lambda: HELD in stopping.log(), "it waits for the leader")
+    leader.signal(signal.SIGCONT)
+
+    def waits_for_the_sick_one():
+        true(stopping.process.poll() is None, "it has stopped")
+        status = rpc.ClusterStub(Client(leader).channel).GetStatus(pb.GetStatusRequest(), timeout=HANG)
+        return any(f"{HELD}{sick.id} is catching up" in alarm.message and leader.id not in alarm.message
+                   for alarm in status.alarms)
+    within(HANG, waits_for_the_sick_one, f"it waits for {sick.id}")
+    disks[sick]["delay"] = 0
+    equal(stopping.wait(), 0, "exit code")
 
 
 if __name__ == "__main__":
