@@ -11,11 +11,12 @@ extension Mutant {
   /// For a mutant that few runs detect: a seed whose run of 20 s does. It only saves time, and may become outdated.
   package var likelySeed: UInt64? {
     switch self {
-    case .transactionsJudgedByApplied, .uploadsWithoutReadBack, .newLeaderSkipsJobs,
+    case .transactionsJudgedByApplied, .uploadsWithoutReadBack, .notesTakeAllRoom,
       .lostJobKeepsOutputs, .repeatTakesNewJobs, .historyKeepsLeases, .jobsDueByLogTime,
       .idsWithoutWindow:
       2
-    case .historyKeepsTransactions, .snapshotWithoutLeases: 4
+    case .historyKeepsTransactions, .snapshotWithoutLeases, .newLeaderSkipsJobs: 4
+    case .falseStampsStay: 9
     case .cursorsJudgedByApplied, .removesWhatOtherLogsNeed, .atomicAppendInPieces,
       .fetchedCountsAsCurrent, .snapshotBeforeFetch, .snapshotWithoutUsers, .usersJudgedByApplied:
       12

@@ -34,7 +34,7 @@ extension QueueModel {
         lastNotes[note.offset] = (note, window)
         windows[record.offset] = window
       } else {
-        try follow(note, at: record.offset, stamp: stamp, entry, book)
+        try follow(note, in: record, stamp: stamp, entry, book)
       }
     }
     var outputs: [UInt64] = []
@@ -60,18 +60,18 @@ extension QueueModel {
   // MARK: Attempts
 
   private mutating func follow(
-    _ note: JobNote, at offset: UInt64, stamp: UInt64, _ entry: Entry, _ book: JobBook
+    _ note: JobNote, in record: Record, stamp: UInt64, _ entry: Entry, _ book: JobBook
   ) throws {
     guard var job = jobs[note.offset] else {
       throw Breach("a note for the finished job \(note.offset)")
     }
-    let time: UInt64? = entry.stamp.clusterTime
+    // The note's own times show which outcome it has.
+    let time: UInt64? = book.usesTrueTime ? record.timestamp : entry.stamp.clusterTime
     let possible: [Outcome] = outcomes(of: job, entry, book)
     guard
       let outcome = possible.first(where: {
         $0.attempts == note.attempts && $0.isDead == (note.fate == .dead)
-          && ($0.isDead || $0.pause == 0 || book.usesTrueTime
-            || note.until >= (time ?? 0) + $0.pause)
+          && ($0.isDead || $0.pause == 0 || note.until >= (time ?? 0) + $0.pause)
       })
     else {
       throw Breach(
@@ -85,7 +85,8 @@ extension QueueModel {
     if book.usesTrueTime { job.due = stamp + outcome.pause - book.tolerance.early }
     job.stamp = stamp
     job.isDoubted = false
-    (job.note, job.holder, job.changed, job.runsAlone) = (offset, nil, entry.index, note.runsAlone)
+    job.note = record.offset
+    (job.holder, job.changed, job.runsAlone) = (nil, entry.index, note.runsAlone)
     jobs[note.offset] = job
   }
 
