@@ -4,6 +4,7 @@
 """
 
 import base64
+import concurrent.futures
 import contextlib
 import ipaddress
 import os
@@ -15,6 +16,7 @@ import unittest.mock
 import grpc
 from cryptography import x509
 
+import distlog
 from harness import checks, servers
 from harness.checks import equal, true
 from harness.clients import bothclients
@@ -97,6 +99,44 @@ def the_certificate_must_have_the_host_or_the_server_name(server):
         call(server, f"other.example.test:{server.port}", kind, server_name="127.0.0.1")
         check_unreachable(server, f"other.example.test:{server.port}", kind)
         check_unreachable(server, server.address, kind, server_name="other.example.test")
+
+
+def accepts(workspace, leaf, ca, name, host="127.0.0.1"):
+    """Whether a client that trusts `ca` gets an answer from a server with this certificate."""
+    (workspace.path / "trusted.pem").write_bytes(ca.pem)
+    peer = grpc.server(concurrent.futures.ThreadPoolExecutor(1))
+    port = peer.add_secure_port("127.0.0.1:0", grpc.ssl_server_credentials([(leaf.key_pem, leaf.pem)]))
+    peer.start()
+    try:
+        with distlog.Client(f"{host}:{port}", ca=str(workspace.path / "trusted.pem"), server_name=name, timeout=0.1) as client:
+            def verdict():
+                error = refusal(client.who_am_i)
+                return (error.code == grpc.StatusCode.UNIMPLEMENTED or "the certificate of" in str(error)) and error
+            return checks.within(checks.HANG, verdict, "the handshake ends").code == grpc.StatusCode.UNIMPLEMENTED
+    finally:
+        peer.stop(0).wait()
+
+
+@check
+def names_match_as_they_do_for_grpcio(server):
+    ca = authority.Authority("names")
+    for entry, name, expected in [
+            ("127.0.0.1", "", True), ("*.0.0.1", "", False), ("db.test.", "db.test", True), ("*.DB.test", "node_1.db.test", True),
+            ("*.test", "db.test", True), ("*.db.test", "db.test", False), ("*.db.test", "a.b.db.test", False),
+            ("n*.db.test", "n1.db.test", False), ("*", "db", False), ("db.test", "common.test", False)]:
+        leaf = sites.leaf(ca, "common.test", [x509.DNSName(entry)])
+        equal(accepts(server.workspace, leaf, ca, name), expected, f"whether {entry} is accepted for {name or 'the address'}")
+    leaf = sites.leaf(ca, "localhost")
+    equal(accepts(server.workspace, leaf, ca, "localhost"), True, "a common name beside an address, for `server_name`")
+    equal(accepts(server.workspace, leaf, ca, "", host="localhost"), False, "a common name beside an address, for the host")
+
+
+@check
+def an_intermediate_ca_is_enough_for_its_own_certificates(server):
+    root = authority.Authority("root")
+    issuer = sites.intermediate(root)
+    equal(accepts(server.workspace, issuer.leaf("node"), issuer, "localhost"), True, "a certificate of that CA")
+    equal(accepts(server.workspace, root.leaf("node"), issuer, "localhost"), False, "a certificate of its root")
 
 
 def proxied(server, proxy, host, kind, **variables):

@@ -51,6 +51,7 @@ class Certificates:
     def _context(self, ca: bytes) -> ssl.SSLContext:
         context: ssl.SSLContext = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         context.set_alpn_protocols(["h2"])
+        context.check_hostname = False  # each connection does it, with `names.is_for`
         context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN  # `ca` may have only the issuing CA
         try:
             context.load_verify_locations(cadata=ca.decode("ascii", errors="ignore"))

@@ -14,6 +14,7 @@ from grpc import StatusCode
 
 from .. import forks
 from ..runtime import Poller
+from . import names
 from .http2 import ProtocolError, Session
 from .routes import Address, Route
 from .streams import Status
@@ -25,7 +26,10 @@ _MAX_PENDING_READS: int = 64
 _FRESH: float = 0.001  # seconds after a read in which nothing counts as pending
 # Servers ping a connection that has been silent for 60 s, and close it if nobody is there to answer.
 _MAX_IDLE: float = 45
-_WRONG_NAME: tuple[int, ...] = (62, 64)  # OpenSSL's X509_V_ERR_HOSTNAME_MISMATCH and X509_V_ERR_IP_ADDRESS_MISMATCH
+
+
+class _WrongName(ProtocolError):
+    """The server's certificate is for other names."""
 
 
 class Connection:
@@ -176,6 +180,9 @@ class Connection:
         try:
             if not self._is_secure:
                 self._tls.do_handshake()
+                if not names.is_for(self._tls.getpeercert(), self._route.name, self._route.is_name_given):
+                    raise _WrongName(f'the certificate of {self._route.server} is not for the name "{self._route.name}": '
+                                     "check it, or set `server_name`")
                 self._is_secure = True
                 if self._tls.selected_alpn_protocol() != "h2":
                     raise ProtocolError("it does not speak HTTP/2: is this the port for gRPC?")
@@ -209,11 +216,9 @@ class Connection:
 
     def _explain(self, error: BaseException) -> str:
         server: str = self._route.server
-        if self.session.is_ready:
+        if self.session.is_ready or isinstance(error, _WrongName):
             return str(error)
         if isinstance(error, ssl.SSLCertVerificationError):
-            if error.verify_code in _WRONG_NAME:
-                return f'the certificate of {server} is not for the name "{self._route.name}": check it, or set `server_name`'
             return (f"the certificate of {server} is not from the CA that this client trusts: check `ca` or DISTLOG_CA "
                     f"({error.verify_message})")
         if isinstance(error, ssl.SSLError) and re.search("ALERT.*(CERTIFICATE|UNKNOWN_CA|DECRYPT|ACCESS)", str(error)):

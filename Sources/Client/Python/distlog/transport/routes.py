@@ -28,6 +28,7 @@ class Route:
         # Certificates have neither the final dot of an absolute name, nor the zone of an address.
         name: str = re.sub(r"^\[(.*)\](:\d+)?$|^([^:]*):\d+$", r"\1\3", server_name or self.host)  # without a port
         self.name: str = name.partition("%")[0].rstrip(".")
+        self.is_name_given: bool = bool(server_name) or self.host.endswith(".")
         self.authority: str = server_name or target
         self.tunnel: bytes = b""  # the request to the proxy
         if proxy := _proxy(self.host):
