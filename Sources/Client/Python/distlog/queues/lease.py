@@ -45,15 +45,15 @@ class Lease:
             await self._send(max_jobs, wait=min(self._session.lease_seconds / 3, _MAX_WAIT))
         return self._batches.pop()
 
-    def settle(self, turn: Turn) -> None:
-        """Takes the outcomes of a turn. The jobs of a batch that has failed stay here, and run again in smaller ones."""
-        jobs: list[Job] = [work for work in turn.works if isinstance(work, Job)]
+    def settle(self, batch: Turn) -> None:
+        """Takes the outcomes of a batch. The jobs of a batch that has failed stay here, and run again in smaller ones."""
+        jobs: list[Job] = [work for work in batch.works if isinstance(work, Job)]
         self._ended += (job for job in jobs if job._has_ended)
-        if size := turn.narrowed_to:
+        if size := batch.narrowed_to:
             rest: list[Job] = [job._again() for job in jobs if not job._has_ended]
             self._batches += reversed([rest[start:start + size] for start in range(0, len(rest), size)])
             # Given back, a batch that hangs or ends its worker would do so for ever. After its lease, each job runs alone.
-            self._must_expire = turn.is_abandoned or self._session.has_crashed
+            self._must_expire = batch.is_abandoned or self._session.has_crashed
 
     async def keep(self) -> None:
         """Renews the lease while a handler has its jobs. Runs until it is cancelled."""

@@ -69,9 +69,9 @@ class QueueSession(BaseSession):
             self._renewals[lease] = self.runtime.spawn(lease.keep())
         self._waiting[taker] = lease, self.runtime.spawn(self._serve(taker, lease))
 
-    def finish(self, turn: Turn | None) -> None:
-        if turn and (lease := self._running.pop(turn, None)):
-            lease.settle(turn)
+    def finish(self, batch: Turn | None) -> None:
+        if batch and (lease := self._running.pop(batch, None)):
+            lease.settle(batch)
             self._release(lease)
 
     def dismiss(self, taker: Taker) -> None:
@@ -112,10 +112,10 @@ class QueueSession(BaseSession):
         except Exception as error:
             return self.fail(error)
         del self._waiting[taker]
-        turn = Turn(list(jobs), time.monotonic(), taker)
-        self._running[turn] = lease
-        self.watchdog.watch(turn.began)
-        taker.give(turn)
+        batch = Turn(list(jobs), time.monotonic(), taker)
+        self._running[batch] = lease
+        self.watchdog.watch(batch.began)
+        taker.give(batch)
 
     def _changed(self) -> None:
         for taker in list(self._waiting) if self.is_stopping else ():
@@ -133,8 +133,8 @@ class QueueSession(BaseSession):
     async def _leave(self) -> None:
         self.take_back()
         self.stop()
-        for turn in list(self._running):
-            self.finish(turn)
+        for batch in list(self._running):
+            self.finish(batch)
         if self._settings:
             self._settings.cancel()
         try:
