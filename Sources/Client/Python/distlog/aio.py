@@ -30,7 +30,7 @@ from .groups.session import Session
 from .jobs import Delay
 from .logs import LogCalls
 from .messages import method
-from .producing import Producer as Producer, Writers
+from .producing import Producer as Producer, Writer, Writers
 from .queues import termination
 from .queues.calls import QueueCalls
 from .queues.job import Job
@@ -131,13 +131,13 @@ class Client(LogCalls, GroupCalls, QueueCalls, TransactionCalls, UserCalls, Admi
         In a queue, the records are jobs. They are due after `delay` seconds, or `at` a time. One with an `id` is dropped if
         another with that id is unfinished or has ended lately. For any other log, these arguments fail with NOT_A_QUEUE.
         """
-        log = self._cluster.log(log)
+        cluster: Cluster = self._cluster
+        log = cluster.log(log)
 
         def write() -> Awaitable[Acknowledgement]:
-            messages = [self._message(record) for record in records]
+            messages = list(map(self._message if self._tracing else message_of, records))
             name = jobs.destination(log, partitioner) if jobs.add_headers(messages, id, delay, at) else log
-            to = topics.destination(name, partitioner)
-            return self._own_writers().lend(lambda writer: writer.write(to, messages, expected_offset))
+            return self._own_writers(cluster).lend(Writer.write, topics.destination(name, partitioner), messages, expected_offset)
         if not self._tracing:
             return await write()
         with self._tracing.send_span(log, len(records)):
@@ -152,7 +152,7 @@ class Client(LogCalls, GroupCalls, QueueCalls, TransactionCalls, UserCalls, Admi
         if not appends or not all(isinstance(append, Append) for append in appends):
             raise TypeError("`produce_all` takes one distlog.Append for each log")
         requests = [self._request(append) for append in appends]
-        return await self._own_writers().lend(lambda writer: writer.write_all(requests))
+        return await self._own_writers(self._cluster).lend(Writer.write_all, requests)
 
     def _request(self, append: Append) -> dict[str, Any]:
         log, messages = self._cluster.log(append.log), [self._message(record) for record in append.records]
@@ -160,9 +160,8 @@ class Client(LogCalls, GroupCalls, QueueCalls, TransactionCalls, UserCalls, Admi
             log = jobs.destination(log)
         return {"log": log, "records": messages, "expected_offset": append.expected_offset}
 
-    def _own_writers(self) -> Writers:
+    def _own_writers(self, cluster: Cluster) -> Writers:
         """Those of this process and event loop."""
-        cluster = self._cluster
         poller = cluster.runtime.poller()
         return self._writers.get(poller) or self._writers.setdefault(poller, Writers(cluster))
 

@@ -24,5 +24,5 @@ class Pace:
 
     def took(self, seconds: float) -> None:
         """Notes the duration of an attempt that succeeded."""
-        if 3 * seconds > self.limit:
+        if 3 * seconds > self._least and 3 * seconds > self.limit:
             self._limit, self._until = max(2 * seconds, self._least), time.monotonic() + _MEMORY

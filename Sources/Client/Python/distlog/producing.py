@@ -58,7 +58,8 @@ class Writer:
         return [self.acknowledgement(append["log"], each) for append, each in zip(appends, response.responses, strict=True)]
 
     def acknowledgement(self, log: str, response: Any) -> Acknowledgement:
-        topics.warn_of_plain_name(self._cluster, log, response.partitions)
+        if response.partitions:
+            topics.warn_of_plain_name(self._cluster, log, response.partitions)
         return acknowledgement_of(response)
 
     def request(self, to: dict[str, Any], records: list[Any], after: int) -> Any:
@@ -100,7 +101,9 @@ class Writer:
                 if error.reason != "PRODUCER_UNKNOWN" or error.is_outcome_unknown:
                     raise
                 continue
-            self._identity, self._sequence = identity, self._sequence + sum(len(each.records) for each in appends)
+            for each in appends:
+                self._sequence += len(each.records)
+            self._identity = identity
             return response
 
     async def identify(self, log: str) -> None:
@@ -123,13 +126,18 @@ class Writers:
         self._idle: list[Writer] = []
         self._turns: Semaphore = Semaphore(cluster.runtime, _MAX_PRODUCE_CALLS)
 
-    async def lend(self, write: Callable[[Writer], Awaitable[_Value]]) -> _Value:
-        async with self._turns:
+    async def lend(self, write: Callable[..., Awaitable[_Value]], *arguments: object) -> _Value:
+        """`write` is a method of `Writer`."""
+        if not self._turns.try_acquire():
+            await self._turns.acquire()
+        try:
             writer: Writer = self._idle.pop() if self._idle else Writer(self._cluster)
             try:
-                return await write(writer)
+                return await write(writer, *arguments)
             finally:
                 self._idle.append(writer)
+        finally:
+            self._turns.release()
 
 
 class _Client(Protocol):

@@ -12,7 +12,6 @@ import itertools
 import logging
 import math
 import os
-import select
 import socket
 import sys
 import threading
@@ -24,6 +23,7 @@ from typing import Any, TypeVar, cast
 
 from . import forks
 from .runtime import Poller, Runtime, Timer, has_greenlets
+from .selection import Selection
 
 _Value = TypeVar("_Value")
 _MAX_WAIT: float = 1.0  # seconds; makes up for a wake-up that a signal has interrupted
@@ -52,12 +52,14 @@ class _Agenda:
 
     def call_soon(self, action: Callable[..., object], *arguments: object, context: object = None) -> None:
         self.ready.append((action, arguments))
-        self.wake()
+        if self.alarm:
+            self.wake()
 
     def wake(self) -> None:
-        if self.alarm:
-            with suppress(IndexError, OSError):
-                self.alarm.pop()()
+        try:
+            self.alarm.pop()()
+        except (IndexError, OSError):  # it does not wait, or the client has closed
+            return
 
     def run_due(self) -> None:
         if self.due <= (now := time.monotonic()):
@@ -141,6 +143,7 @@ class Reactor(Runtime, Poller):
         self._polling: tuple[_Agenda, int, float] | None = None  # who polls, in which thread, and since when
         self._sleeping: dict[_Agenda, None] = {}
         self._bell: tuple[socket.socket, ...] = ()  # a pair of sockets that ends a poll
+        self._selection: Selection | None = None  # that of the latest poll
         self._closing: list[socket.socket] = []  # those that a poll still has
 
     @property
@@ -207,12 +210,15 @@ class Reactor(Runtime, Poller):
         return self
 
     def future(self) -> asyncio.Future[Any]:
-        return asyncio.Future(loop=cast("asyncio.AbstractEventLoop", self._current))
+        loop: Any = self._current
+        return asyncio.Future(loop=loop)
 
     def call_later(self, seconds: float, action: Callable[[], object]) -> Timer:
-        timer: _Timer = _Timer(self._current.timers, time.monotonic() + seconds)
-        self._current.timers[timer] = action
-        self._current.due = min(self._current.due, timer.due)
+        agenda: _Agenda = self._current
+        timer: _Timer = _Timer(agenda.timers, time.monotonic() + seconds)
+        agenda.timers[timer] = action
+        if timer.due < agenda.due:
+            agenda.due = timer.due
         return timer
 
     def spawn(self, work: Coroutine[Any, Any, _Value], *, ends_with_call: bool = False) -> asyncio.Future[_Value]:
@@ -282,7 +288,8 @@ class Reactor(Runtime, Poller):
                         raise ValueError("the client is closed")
                     self._turn(agenda)
         except StopIteration as end:
-            return cast("_Value", end.value)
+            result: _Value = end.value
+            return result
         except BaseException:
             if getattr(work, "cr_frame", None):
                 with suppress(asyncio.CancelledError):
@@ -298,14 +305,15 @@ class Reactor(Runtime, Poller):
 
     def _pass_on(self) -> None:
         """Before a thread leaves: another one has to poll."""
-        if self.process == os.getpid():
+        if self._deferred and self.process == os.getpid():
             self._run_deferred()
         if self._sleeping and not self._polling:
             (self._background if self._background in self._sleeping else next(iter(self._sleeping))).wake()
 
     def _turn(self, agenda: _Agenda) -> None:
         """Waits until there is something to do, and does it."""
-        self._run_deferred()
+        if self._deferred:
+            self._run_deferred()
         now: float = time.monotonic()
         timeout: float = min(max(agenda.due - now, 0), _MAX_WAIT)
         if self._polling:  # a signal handler may hold that thread up
@@ -333,35 +341,40 @@ class Reactor(Runtime, Poller):
             self._sleeping.pop(agenda, None)
 
     def _poll(self, agenda: _Agenda, timeout: float, now: float) -> None:
-        if not self._bell:
-            self._bell = tuple(map(forks.own, socket.socketpair()))
-            for sock in self._bell:
-                sock.setblocking(False)
-            self._watched[self._bell[0]] = (self._hear_bell, False)
-        watched: dict[int, tuple[socket.socket, bool]] = {
-            sock.fileno(): (sock, writes) for sock, (_, writes) in self._watched.items()}
+        selection: Selection | None = self._selection
+        if not selection or self._polling or not selection.is_for(self._watched):
+            selection = self._select_anew()
         polling: tuple[_Agenda, int, float] = (agenda, threading.get_ident(), now)
         agenda.alarm.append(self._ring_bell)
         try:
             self._polling = polling
-            numbers: list[int] = self._unlocked(
-                agenda, lambda: _select(watched, 0 if agenda.ready or self._deferred else timeout))
+            events: list[tuple[int, int]] = self._unlocked(
+                agenda, selection.wait, 0 if agenda.ready or self._deferred else math.ceil(timeout * 1000))
         finally:
             agenda.alarm.clear()
             if self._polling is polling:
                 self._polling = None
             while self._closing:
                 self._closing.pop().close()
-        for number in numbers:
-            if entry := self._watched.get(watched[number][0]):
+        for number, _ in events:
+            if entry := self._watched.get(selection.sockets[number]):
                 entry[0]()
 
-    def _unlocked(self, agenda: _Agenda, wait: Callable[[], _Value]) -> _Value:
+    def _select_anew(self) -> Selection:
+        if not self._bell:
+            self._bell = tuple(map(forks.own, socket.socketpair()))
+            for sock in self._bell:
+                sock.setblocking(False)
+            self._watched[self._bell[0]] = (self._hear_bell, False)
+        self._selection = Selection(self._watched.copy())
+        return self._selection
+
+    def _unlocked(self, agenda: _Agenda, wait: Callable[..., _Value], *arguments: object) -> _Value:
         saved: list[object] = []
         try:
             # As in `threading.Condition`, but in one native step: no signal comes between releasing and noting that.
             saved.extend(itertools.starmap(self._lock._release_save, [()]))
-            return wait()
+            return wait(*arguments)
         finally:
             if saved:
                 self._relock(saved[0], agenda)
@@ -385,8 +398,10 @@ class Reactor(Runtime, Poller):
         self._bell[1].send(b"\0")
 
     def _hear_bell(self) -> None:
-        with suppress(BlockingIOError):
+        try:
             self._bell[0].recv(4096)
+        except BlockingIOError:
+            return
 
     def _ensure_thread(self) -> None:
         if self._vacancy and self._claim_vacancy():
@@ -435,14 +450,3 @@ class Reactor(Runtime, Poller):
                         hub.loop.run_callback(hub.handle_system_error, type(error), error)
                     elif self.process == os.getpid():
                         _log.exception("a callback in the client's thread has failed")
-
-
-def _select(watched: dict[int, tuple[socket.socket, bool]], timeout: float) -> list[int]:
-    """The descriptors that are ready. `select.select` takes none above 1023, and `poll` is not on every system."""
-    if not hasattr(select, "poll"):
-        writers: list[int] = [number for number, (_, writes) in watched.items() if writes]
-        return [number for numbers in select.select(list(watched), writers, writers, timeout) for number in numbers]
-    poll: select.poll = select.poll()
-    for number, (_, writes) in watched.items():
-        poll.register(number, select.POLLIN | select.POLLOUT * writes)
-    return [number for number, _ in poll.poll(math.ceil(timeout * 1000))]

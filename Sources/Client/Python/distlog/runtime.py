@@ -141,12 +141,12 @@ class Condition:
     def notify(self) -> None:
         for waiter, holds in list(self._waiters.items()):
             if holds is None or holds():
-                _resolve(waiter)
+                resolve(waiter)
 
     async def wait(self, timeout: float = math.inf, holds: Callable[[], object] | None = None) -> None:
         """Waits for the timeout, or for a `notify` at which `holds` does."""
         waiter: asyncio.Future[None] = self._runtime.future()
-        timer: Timer | None = self._runtime.call_later(timeout, lambda: _resolve(waiter)) if timeout < math.inf else None
+        timer: Timer | None = self._runtime.call_later(timeout, lambda: resolve(waiter)) if timeout < math.inf else None
         self._waiters[waiter] = holds
         try:
             await waiter
@@ -172,27 +172,39 @@ class Semaphore:
         self._free: int = count
         self._waiters: deque[asyncio.Future[None]] = deque()
 
-    async def __aenter__(self) -> None:
-        if self._free:
-            self._free -= 1
+    def try_acquire(self) -> bool:
+        if not self._free:
+            return False
+        self._free -= 1
+        return True
+
+    async def acquire(self) -> None:
+        if self.try_acquire():
             return
         self._waiters.append(waiter := self._runtime.future())
         try:
             await waiter
         except BaseException:
             if waiter.done() and not waiter.cancelled():
-                await self.__aexit__()
+                self.release()
             waiter.cancel()
             raise
 
-    async def __aexit__(self, *_: object) -> None:
+    def release(self) -> None:
         while self._waiters:
-            if _resolve(self._waiters.popleft()):
+            if resolve(self._waiters.popleft()):
                 return
         self._free += 1
 
+    async def __aenter__(self) -> None:
+        await self.acquire()
 
-def _resolve(waiter: asyncio.Future[None]) -> bool:
+    async def __aexit__(self, *_: object) -> None:
+        self.release()
+
+
+def resolve(waiter: asyncio.Future[None]) -> bool:
+    """Ends a wait. Returns whether there still was one."""
     if waiter.done() or waiter.get_loop().is_closed():
         return False
     waiter.set_result(None)

@@ -228,9 +228,11 @@ def acknowledgement_of(response: Any) -> Acknowledgement:
     result.offsets, result.timestamp = range(response.offset, response.last_offset + 1), response.timestamp_unix_nano
     result.term, result.is_duplicate = response.term, response.duplicate
     result.is_quorum_synced = response.durability == _QUORUM_SYNCED
-    result.places = [PartitionOffset(offset) for offset in response.record_offsets]
-    for place, partition in zip(result.places, response.record_partitions, strict=True):
-        place.partition = partition
+    result.places = []
+    if response.record_offsets:
+        result.places += map(PartitionOffset, response.record_offsets)
+        for place, partition in zip(result.places, response.record_partitions, strict=True):
+            place.partition = partition
     if result.places or is_unknown:
         result.offsets = range(0)
     return result
@@ -248,8 +250,10 @@ def record_of(message: Any, log: str = "") -> Record:
 
 def message_of(record: Record | str | bytes) -> Any:
     """A copy of a record, to be sent."""
-    if isinstance(record, (str, bytes)):
-        return _Record(value=bytes_of(record))
+    if isinstance(record, bytes):
+        return _Record(value=record)
+    if isinstance(record, str):
+        return _Record(value=record.encode())
     if not isinstance(record, Record):
         raise TypeError(f"a record is a distlog.Record, str or bytes, not {type(record).__name__}")
     headers = record.headers.items() if isinstance(record.headers, Mapping) else record.headers

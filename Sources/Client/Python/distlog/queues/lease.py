@@ -5,7 +5,8 @@ from __future__ import annotations
 import asyncio
 import logging
 import secrets
-from typing import TYPE_CHECKING, Any
+from collections.abc import Coroutine
+from typing import TYPE_CHECKING, Any, cast
 
 from ..cluster import is_temporary
 from ..groups.ledger import MAX_BYTES, MAX_RECORDS
@@ -47,8 +48,8 @@ class Lease:
 
     def settle(self, batch: Turn) -> None:
         """Takes the outcomes of a batch. The jobs of a batch that has failed stay here, and run again in smaller ones."""
-        jobs: list[Job] = [work for work in batch.works if isinstance(work, Job)]
-        self._ended += (job for job in jobs if job._has_ended)
+        jobs: list[Job] = cast("list[Job]", batch.works)
+        self._ended += [job for job in jobs if job._has_ended]
         if size := batch.narrowed_to:
             rest: list[Job] = [job._again() for job in jobs if not job._has_ended]
             self._batches += reversed([rest[start:start + size] for start in range(0, len(rest), size)])
@@ -102,9 +103,11 @@ class Lease:
                     self._keep_first(len(results) // 2)
                 else:
                     self._ended[0]._failure = {"error": text_of(f"an output was refused: {error}")}
-        self._session.report(response.notes)
-        self._receipt, self._ended, self._is_renewed = response.receipt, [], bool(response.jobs)
-        self._batches = [[self._session.job(each) for each in response.jobs]] if response.jobs else []
+        if response.notes:
+            self._session.report(response.notes)
+        taken: Any = response.jobs
+        self._receipt, self._ended, self._is_renewed = response.receipt, [], bool(taken)
+        self._batches = [list(map(self._session.job, taken))] if taken else []
 
     def _fitting_results(self) -> list[Any]:
         """The first results that fit in one request; at least one."""
@@ -126,7 +129,7 @@ class Lease:
                      self._session.title, count, len(self._ended))
         self._ended, self._max_jobs = self._ended[:count], count
 
-    async def _call(self, wait: float = 0, **fields: Any) -> Any:
+    def _call(self, wait: float = 0, **fields: Any) -> Coroutine[Any, Any, Any]:
         session: QueueSession = self._session
-        return await session.call("WorkQueue", wait=wait, worker=session.worker, instance=self._instance, receipt=self._receipt,
-                                  wait_ms=int(wait * 1000), lease_ms=round(session.lease_seconds * 1000), **fields)
+        return session.call("WorkQueue", wait=wait, worker=session.worker, instance=self._instance, receipt=self._receipt,
+                            wait_ms=int(wait * 1000), lease_ms=round(session.lease_seconds * 1000), **fields)

@@ -2,6 +2,9 @@
 
 from __future__ import annotations
 
+import asyncio
+import functools
+import math
 import time
 from collections.abc import Callable
 from typing import Any
@@ -9,7 +12,7 @@ from typing import Any
 import grpc
 
 from ..messages import DecodeError, method
-from ..runtime import Condition
+from ..runtime import Condition, Timer, resolve
 from ..types import DistlogError, error_of
 from .channels import Channel
 from .connection import Connection
@@ -61,6 +64,9 @@ class Call:
                 message = session.take(self._stream)
             if self._connection.session.has_output:
                 self._connection.flush()
+        return self._parsed(message)
+
+    def _parsed(self, message: bytes) -> Any:
         try:
             return self._parse(message)
         except DecodeError as error:
@@ -68,18 +74,29 @@ class Call:
 
     async def response(self, timeout: float) -> Any:
         """The only response."""
+        stream: Stream = self._stream
         try:
-            if not self._stream.status:
-                await self._changed.wait(timeout, lambda: self._stream.status)
-            if not (self._stream.status or await self._until(lambda: self._stream.status, 0)):
+            if not stream.status:
+                ended: asyncio.Future[None] = self._channel.runtime.future()
+                stream.on_message = None
+                stream.on_end = functools.partial(resolve, ended)
+                timer: Timer | None = self._channel.runtime.call_later(timeout, stream.on_end) if timeout < math.inf else None
+                try:
+                    if not stream.status:  # a signal handler may have used the connection
+                        await ended
+                finally:
+                    if timer:
+                        timer.cancel()
+            if not (stream.status or await self._until(lambda: stream.status, 0)):
                 raise self._error(Status(grpc.StatusCode.DEADLINE_EXCEEDED, "Deadline Exceeded"))
-        finally:
+        except BaseException:
             self.close()
-        if self._stream.status and self._stream.status is not OK:
-            raise self._error(self._stream.status)
-        if len(self._stream.messages) != 1:
-            raise self._error(Status(grpc.StatusCode.INTERNAL, f"the call has {len(self._stream.messages)} responses, not one"))
-        return self.take()
+            raise
+        if stream.status and stream.status is not OK:
+            raise self._error(stream.status)
+        if len(stream.messages) != 1:
+            raise self._error(Status(grpc.StatusCode.INTERNAL, f"the call has {len(stream.messages)} responses, not one"))
+        return self._parsed(stream.messages.pop())
 
     async def read(self, silence: float) -> Any:
         """The next response; None at the end."""

@@ -101,6 +101,8 @@ class Connection:
             self.retire()
         elif now - self.read_at > _FRESH:
             self.poll(_MAX_PENDING_READS)
+        else:
+            return True
         return self.session.has_room
 
     def retire(self) -> None:
@@ -125,7 +127,8 @@ class Connection:
     def flush(self) -> None:
         """Sends the session's output. While other calls are open, it lets them add theirs to the same system call."""
         if len(self.session.streams) <= 1:
-            self._flush_now()
+            with self:
+                self._write()
         else:
             self._poller.defer(self._flush_now)
 
@@ -201,7 +204,7 @@ class Connection:
                 if self._is_secure and self.session.has_output and (data := self.session.output()):
                     self._tls.write(data)
                 elif not self._outgoing.pending:
-                    return self._watch(False)
+                    return self._watch(False) if self._awaits_room else None
                 self._unsent = memoryview(self._outgoing.read())
             try:
                 self._unsent = self._unsent[self._socket.send(self._unsent):]

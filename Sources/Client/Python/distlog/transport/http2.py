@@ -10,7 +10,7 @@ from typing import cast
 
 import hpack
 
-from .streams import CANCEL, PREFIX, REFUSED, WINDOW, Headers, Status, Stream, status_of_reset
+from .streams import CANCEL, MIN_INCREMENT, PREFIX, REFUSED, WINDOW, Headers, Status, Stream, status_of_reset
 
 _DATA, _HEADERS, _PRIORITY, _RST_STREAM, _SETTINGS, _PUSH_PROMISE, _PING, _GOAWAY, _WINDOW_UPDATE, _CONTINUATION = range(10)
 _END_STREAM, _ACK, _END_HEADERS, _PADDED, _HAS_PRIORITY = 0x1, 0x1, 0x4, 0x8, 0x20
@@ -99,9 +99,12 @@ class Session:
         self.streams[stream.id] = stream
         self._next_id += 2
         self.is_retired = self._next_id > _LARGEST
-        for start in range(0, len(block), self._max_frame):
-            end: int = start + self._max_frame
-            self._queue(_CONTINUATION if start else _HEADERS, _END_HEADERS * (end >= len(block)), stream.id, block[start:end])
+        kind: int = _HEADERS
+        while len(block) > self._max_frame:
+            self._queue(kind, 0, stream.id, block[:self._max_frame])
+            block = block[self._max_frame:]
+            kind = _CONTINUATION
+        self._queue(kind, _END_HEADERS, stream.id, block)
         return stream
 
     def send(self, stream: Stream, message: bytes | None, is_last: bool) -> None:
@@ -142,7 +145,7 @@ class Session:
 
     def output(self) -> bytes:
         """The next bytes to send; empty if flow control allows none."""
-        for stream in list(self._sending.values()):
+        for stream in list(self._sending.values()) if self._sending else ():
             self._queue_data(stream)
         data: bytes = b"".join(self._frames)
         self._frames = []
@@ -181,7 +184,14 @@ class Session:
                 raise ProtocolError(f"a frame has {word >> 8} bytes, more than {_MAX_FRAME}", _FRAME_SIZE_ERROR)
             if (end := start + 9 + (word >> 8)) > size:
                 break
-            self._receive_frame(word & 0xFF, flags, stream_id & _LARGEST, data[start + 9:end])
+            kind: int = word & 0xFF
+            stream: Stream | None = self.streams.get(stream_id) if self.is_ready and not self._partial_block else None
+            if stream and kind == _DATA:
+                self._receive_data(stream, flags, data[start + 9:end])
+            elif stream and kind == _HEADERS and flags & ~_END_STREAM == _END_HEADERS:  # whole, without padding or priority
+                self._receive_block(stream, flags, data[start + 9:end].tobytes())
+            else:
+                self._receive_frame(kind, flags, stream_id & _LARGEST, data[start + 9:end])
             start = end
         self._partial_frame = bytes(data[start:]) if start < size else b""
         if len(self._frames) > _MAX_QUEUED:
@@ -205,8 +215,6 @@ class Session:
         stream: Stream | None = self.streams.get(stream_id)
         if kind == _DATA:
             self._receive_data(stream, flags, payload)
-        elif kind == _HEADERS and flags & ~_END_STREAM == _END_HEADERS:  # whole, and without padding or priority
-            self._receive_block(stream, flags, bytes(payload))
         elif kind == _HEADERS:
             fragment: memoryview = _content(payload, flags, 5 if flags & _HAS_PRIORITY else 0)
             self._receive_fragment(stream_id, flags, bytearray(), fragment, flags)
@@ -263,7 +271,8 @@ class Session:
                 raise ProtocolError(f"stream {stream.id} has exceeded its window", _FLOW_CONTROL_ERROR)
             if status := stream.receive_data(content, bool(flags & _END_STREAM)):
                 self.end(stream, status)
-            self._reopen_window(stream)
+            elif stream.received >= MIN_INCREMENT:
+                self._reopen_window(stream)
 
     def _receive_fragment(self, stream_id: int, first_flags: int, block: bytearray, fragment: memoryview, flags: int) -> None:
         block += fragment

@@ -13,7 +13,8 @@ from grpc import StatusCode
 Headers = dict[bytes, bytes]
 CODES: dict[int, StatusCode] = {code.value[0]: code for code in StatusCode}
 CANCEL: int = 8  # an error code of HTTP/2
-WINDOW: int = 4 << 20  # bytes, as are the next two
+WINDOW: int = 4 << 20  # bytes, as are the next three
+MIN_INCREMENT: int = WINDOW // 4
 _MIN_VIEW: int = 4 << 10  # a smaller part is copied, because a view keeps all that was read with it
 _MAX_MESSAGE: int = 16 << 20
 PREFIX: struct.Struct = struct.Struct(">BI")  # whether a message is compressed, and its length
@@ -54,7 +55,8 @@ class Stream:
         self.has_last: bool = False  # nothing follows what is in `unsent`
         self.messages: deque[bytes] = deque()
         self.status: Status | None = None
-        self._on_change: Callable[[], None] = on_change
+        self.on_message: Callable[[], object] | None = on_change
+        self.on_end: Callable[[], object] = on_change
         self._has_headers: bool = False
         self._unread: int = 0  # bytes of `messages`, with their prefixes
         self._parts: list[bytes | memoryview] = []  # of the next prefix or message, which lacks `_missing` bytes
@@ -67,7 +69,7 @@ class Stream:
 
     def window_increment(self) -> int:
         """Only whole messages hold the window back, since one message may be larger than it."""
-        if self.received < WINDOW // 4 or self._unread > WINDOW // 2 or self.status:
+        if self.received < MIN_INCREMENT or self._unread > WINDOW // 2 or self.status:
             return 0
         increment: int = self.received
         self.received = 0
@@ -76,7 +78,7 @@ class Stream:
     def end(self, status: Status) -> None:
         self.status = status
         self.unsent.clear()
-        self._on_change()
+        self.on_end()
 
     def receive_data(self, data: memoryview, is_last: bool) -> Status | None:
         if not self._has_headers:
@@ -129,4 +131,5 @@ class Stream:
     def _add(self, message: bytes) -> None:
         self.messages.append(message)
         self._unread += PREFIX.size + len(message)
-        self._on_change()
+        if self.on_message:
+            self.on_message()
