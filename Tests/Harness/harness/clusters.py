@@ -200,7 +200,12 @@ class Cluster:
         """Waits until all running servers know a confirmed leader, and serve reads. `cluster health` does not: it tolerates
         a few seconds of silence."""
         def agree():
-            names = {servers_of(node).leader_id for node in self.up()}
+            try:
+                names = {servers_of(node).leader_id for node in self.up()}
+            except grpc.RpcError as error:
+                if is_joining(error):
+                    return False
+                raise
             return (len(names) == 1 and any(node.id in names and is_confirmed(node) for node in self.up())
                     and None not in map(end_offset, self.up()))
         checks.within(60, agree, "all servers know the leader")
@@ -313,14 +318,20 @@ def servers_of(node, timeout=LONG):
 
 
 def end_offset(node):
-    """The end of the default log; None while the server knows the leader only from other servers, and so refuses reads."""
+    """The end of the default log; None while the server `is_joining`."""
     try:
         return node.call(lambda channel: log_pb2_grpc.LogsStub(channel).DescribeLog(
             log_pb2.DescribeLogRequest(), timeout=LONG)).end_offset
     except grpc.RpcError as error:
-        if (info := stubs.Failure(error).info) and info.reason == "NOT_MEMBER":
+        if is_joining(error):
             return None
         raise
+
+
+def is_joining(error):
+    """Whether a server refuses a call because it knows the leader only from other servers, or awaits its revocation lists."""
+    failure = stubs.Failure(error)
+    return bool(failure.info) and (failure.info.reason == "NOT_MEMBER" or "yet to join" in failure.message)
 
 
 def is_confirmed(node):
