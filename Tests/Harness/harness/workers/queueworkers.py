@@ -39,8 +39,9 @@ def client(node, who="root"):
     """One connection for each start of a server."""
     key = (node.address, node.pid, who)
     if key not in _clients:
-        _clients[key] = Client(node, who)
-        _clients[key].queues = rpc.QueuesStub(_clients[key].channel)
+        new = Client(node, who)
+        new.queues = rpc.QueuesStub(new.channel)
+        _clients.setdefault(key, new)  # other threads see it only when it is complete
     return _clients[key]
 
 
