@@ -178,7 +178,7 @@ def kafka_clients_wait_for_space_in_a_full_queue(cluster):
     queue.add(job(b"first"))
     with cluster.raw() as raw:
         equal(error(raw.produce("crowded", batch(b"v"))), "KAFKA_STORAGE_ERROR")
-        equal(error(raw.produce("crowded", batch(b"v", b"w"))), "MESSAGE_SIZE_TOO_LARGE", "the answer to a batch that can never fit")
+        equal(error(raw.produce("crowded", batch(b"v", b"w"))), "MESSAGE_SIZE_TOO_LARGE", "a batch that can never fit")
     producer = kafka_python.KafkaProducer(**cluster.python())
     with unittest.TestCase().assertLogs("kafka.producer.sender") as logged:
         waiting = producer.send("crowded", b"second")
