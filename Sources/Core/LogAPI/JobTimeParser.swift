@@ -98,7 +98,7 @@ package struct JobTimeParser: Sendable {
       return text.allSatisfy(\.isNumber) ? tooLate : "it must be a whole number"
     }
     // The same digits in a date that exists.
-    let shape: String = String(TimePoint.asRFC3339(text).map { $0.isNumber ? "1" : $0 })
+    let shape = String(TimePoint.asRFC3339(text).map { $0.isNumber ? "1" : $0 })
     return CalendarTime.nanoseconds(shape) == nil ? nil : "this date or time of day does not exist"
   }
 

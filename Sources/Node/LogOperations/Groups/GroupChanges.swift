@@ -278,7 +278,7 @@ package struct GroupChanges {
   {
     let (group, redrive, rights) = try await authorize(request)
     let outcome: GroupOutcome = try await submit(.redrive(redrive), to: group, by: rights)
-    var response: RedriveGroupResponse = RedriveGroupResponse()
+    var response = RedriveGroupResponse()
     (response.count, response.group) = (outcome.redriven, try await info(outcome))
     return response
   }
