@@ -270,7 +270,7 @@ let tests: [Target] = [
     uses: "Raft", "ClusterProtocol", "CommitLog", "LogState", "Maintenance", "Replication",
     "Bucket", "SimulatedDisk"),
   test("Unit/Core", "DiskPlannerTests", uses: "DiskPlanner"),
-  test("Unit/Core", "JobsTests", uses: "Protobuf", "Jobs"),
+  test("Unit/Core", "JobsTests", uses: "Protobuf", "JSON", "Jobs"),
   test("Unit/Core", "MetricsTests", uses: "Metrics"),
   test(
     "Unit/Node", "LogStateTests",

@@ -58,7 +58,7 @@ package enum CalendarTime {
     }
   }
 
-  private static func daysIn(_ month: Int64, of year: Int64) -> Int64 {
+  package static func daysIn(_ month: Int64, of year: Int64) -> Int64 {
     switch month {
     case 2: year % 4 == 0 && (year % 100 != 0 || year % 400 == 0) ? 29 : 28
     case 4, 6, 9, 11: 30
@@ -66,10 +66,13 @@ package enum CalendarTime {
     }
   }
 
+  /// Sunday is 0.
+  package static func weekday(daysSince1970 days: Int64) -> Int64 { (days % 7 + 11) % 7 }
+
   // The next two functions follow Howard Hinnant, "chrono-Compatible Low-Level Date Algorithms". In them, a year begins
   // in March, so that the leap day is its last day.
 
-  private static func daysSince1970(year: Int64, month: Int64, day: Int64) -> Int64 {
+  package static func daysSince1970(year: Int64, month: Int64, day: Int64) -> Int64 {
     let year = month <= 2 ? year - 1 : year
     let era = year / 400
     let yearOfEra = year - era * 400
@@ -78,7 +81,7 @@ package enum CalendarTime {
     return era * 146_097 + dayOfEra - 719_468
   }
 
-  private static func date(daysSince1970: Int64) -> (year: Int64, month: Int64, day: Int64) {
+  package static func date(daysSince1970: Int64) -> (year: Int64, month: Int64, day: Int64) {
     let days = daysSince1970 + 719_468
     let era = days / 146_097
     let dayOfEra = days - era * 146_097
