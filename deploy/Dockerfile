@@ -1,6 +1,6 @@
 # make dist && docker build --file deploy/Dockerfile --tag distlog dist/image
 #
-# The image has the two programs and their libraries: no shell, no package manager. Mount the configuration, the certificates,
+# The image has the two programs, their libraries and the time zones: no shell, no package manager. Mount the configuration, the certificates,
 # and a data folder that belongs to the user 65532.
 FROM scratch
 COPY . /

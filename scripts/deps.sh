@@ -47,6 +47,7 @@ find_missing() {
   need libre2-dev library re2
   need libcurl4-openssl-dev library 'libcurl >= 7.66'
   need openssl has openssl
+  need tzdata test -e /usr/share/zoneinfo/Europe/Berlin
   if [ "$scope" = dist ] || [ "$scope" = test ]; then
     ! has dpkg-deb >/dev/null || need dpkg-dev has dpkg-shlibdeps
   fi

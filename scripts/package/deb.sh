@@ -31,7 +31,7 @@ Maintainer: ${DEBFULLNAME:-distlog maintainers} <${DEBEMAIL:-root@localhost}>
 Section: database
 Priority: optional
 Installed-Size: $(du -sk --apparent-size "$root" | cut -f1)
-Depends: ${libraries#shlibs:Depends=}, passwd
+Depends: ${libraries#shlibs:Depends=}, passwd, tzdata
 Recommends: ca-certificates
 Description: replicated, durable commit log
  Clients append records over gRPC with mutual TLS, and read them in order.

@@ -18,7 +18,7 @@ mirror=${DISTLOG_DEBIAN_MIRROR:-$(apt_mirror)}
 [ -n "$mirror" ] || { echo "test-dist: set DISTLOG_DEBIAN_MIRROR" >&2; exit 78; }
 
 root=$PWD/dist/root
-libraries=libssl3,libnghttp2-14,zlib1g,libsnappy1v5,liblz4-1,libzstd1,libcurl4
+libraries=libssl3,libnghttp2-14,zlib1g,libsnappy1v5,liblz4-1,libzstd1,libcurl4,tzdata
 if ! grep -qsxF "$libraries" "$root/complete"; then
   rm -rf "$root"
   debootstrap --variant=minbase --include="$libraries" bookworm "$root" "$mirror" >dist/debootstrap.log
