@@ -4,7 +4,7 @@ set -eu
 cd "$(dirname "$0")/.."
 
 # grpcio-tools 1.85.1 takes protobuf 7.
-packages="grpcio==1.85.1 grpcio-tools==1.85.1 grpcio-reflection==1.85.1 protobuf==7.36.2 h2==4.4.1 cryptography==48.0.0 pyjwt==2.15.1 prometheus-client==0.27.0 kubernetes-validate==1.37.0 durable-streams==0.1.0 httpx==0.29.0 playwright==1.66.1 opentelemetry-sdk==1.45.2 opentelemetry-exporter-otlp-proto-common==1.45.2 ruff==0.17.8 mypy==2.5.0 types-grpcio==1.85.0.20261028"
+packages="grpcio==1.85.1 grpcio-tools==1.85.1 grpcio-reflection==1.85.1 protobuf==7.36.2 h2==4.4.1 cryptography==48.0.0 pyjwt==2.15.1 prometheus-client==0.27.0 kubernetes-validate==1.37.0 durable-streams==0.1.0 httpx==0.29.0 playwright==1.66.1 opentelemetry-sdk==1.45.2 opentelemetry-exporter-otlp-proto-common==1.45.2 ruff==0.17.8 mypy==2.5.0 types-grpcio==1.85.0.20261028 django-stubs==6.1.4"
 # Kafka's clients, and their codecs.
 packages="$packages confluent-kafka==2.16.2 kafka-python==3.0.13 aiokafka==0.15.0 cramjam==2.15.1 lz4==4.4.5 python-snappy==0.7.3 zstandard==0.26.0"
 # A client of the Connect protocol, and a tester of OpenAPI descriptions.
