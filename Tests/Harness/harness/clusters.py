@@ -197,18 +197,27 @@ class Cluster:
         return self.await_followers()
 
     def await_followers(self):
-        """Waits until all running servers know a confirmed leader, and serve reads. `cluster health` does not: it tolerates
-        a few seconds of silence."""
+        """Waits until all running servers know a confirmed leader, have applied what was committed before, and serve reads.
+
+        A restarted server learns of the leader before it learns the commit index. In between, its state is that of its last
+        checkpoint, which may lack even the feature level. `cluster health` tolerates that, and a few seconds of silence.
+        """
+        committed = None  # taken once, because writers may keep the followers behind
+
         def agree():
+            nonlocal committed
             try:
                 names = {servers_of(node).leader_id for node in self.up()}
+                leader = next((node for node in self.up() if names == {node.id}), None)
+                if not leader or not is_confirmed(leader):
+                    return False
+                committed = committed or applied_index(leader)
+                return all(applied_index(node) >= committed and end_offset(node) is not None for node in self.up())
             except grpc.RpcError as error:
                 if is_joining(error):
                     return False
                 raise
-            return (len(names) == 1 and any(node.id in names and is_confirmed(node) for node in self.up())
-                    and None not in map(end_offset, self.up()))
-        checks.within(60, agree, "all servers know the leader")
+        checks.within(60, agree, "all servers follow the leader, and have caught up")
         return self
 
     def print_logs(self):
@@ -315,6 +324,11 @@ def check_removed_server_is_harmless(removed, others, go_on):
 def servers_of(node, timeout=LONG):
     return node.call(lambda channel: log_pb2_grpc.LogStub(channel).GetServers(
         log_pb2.GetServersRequest(include_learners=True), timeout=timeout))
+
+
+def applied_index(node):
+    """A server reports only its own; 0 while it is not a member."""
+    return max((server.applied_index for server in servers_of(node).servers), default=0)
 
 
 def end_offset(node):

@@ -33,13 +33,13 @@ class Cluster(clusters.Cluster):
         return node
 
     def await_brokers(self):
-        """Waits until each running server names all the others, and a controller."""
+        """Waits until each running server names all the others and a controller, and has caught up."""
         def knows_all(node):
             with contextlib.suppress(OSError), self.raw(node) as connection:
                 answer = connection.ask("Metadata", 9, topics=[])  # 1.1 knows this version, too
                 return answer.controller_id >= 0 and len(answer.brokers) >= len(self.up())
         checks.within(15, lambda: all(map(knows_all, self.up())), "all servers know all brokers")
-        return self
+        return self.await_followers() if len(self.up()) > 1 else self  # a single server has caught up when it starts
 
     def bootstrap(self):
         return ",".join(f"{node.host}:{node.kafka_port}" for node in self.nodes)
