@@ -4,6 +4,7 @@ import Glibc
 import ReplicaRunner
 import Replication
 import Logging
+import NIOCore
 import Observability
 import Ports
 import Raft
@@ -21,6 +22,7 @@ actor Reloader {
   private static let checkInterval = Duration.seconds(10)
   /// Age at which keys from a URL are fetched again, so that withdrawn ones lose their effect.
   private static let maxKeyAge = Duration.seconds(300)
+  private static let handOverInterval: Duration = .milliseconds(200)
   /// Maximum number of warnings that are logged about one file.
   private static let maxWarnings = 100
 
@@ -88,6 +90,8 @@ actor Reloader {
     logger.info(
       "admitting no client until this server is a member and has the leader's revocation lists")
     let waiting = Task {
+      let handOver = Task { await handOverLeadership() }
+      defer { handOver.cancel() }
       let exchange: RevocationExchange = .init(runner) { await self.learn(revocations: $0) }
       guard await exchange.awaitMembers(), !isStopped else { return }
       admitClients()
@@ -96,6 +100,14 @@ actor Reloader {
       logger.info("admitting clients: this server has the leader's revocation lists")
     }
     tasks.append(waiting)
+  }
+
+  /// A leader that admits no client stops all writes, so it hands over as soon as another voter is fit to lead. It must still
+  /// campaign, because no other server may be able to win. Runs until its task is cancelled.
+  private func handOverLeadership() async {
+    while (try? await Task.sleep(for: Self.handOverInterval)) != nil {
+      if runner.isLeader { await runner.transferLeadership(within: .seconds(2), by: nil) }
+    }
   }
 
   /// Fetches the keys if they are at a URL, and checks the files periodically until `stop` is called.

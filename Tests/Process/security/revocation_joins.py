@@ -138,6 +138,32 @@ def voters_that_both_wait_do_not_release_each_other(workspace: servers.Workspace
 
 
 @check
+def a_leader_that_admits_no_client_hands_over(workspace: servers.Workspace) -> None:
+    old, new = two_lists(workspace)
+    old_list = old.read_bytes()
+    cluster = clusters.Cluster(workspace, flags=[*clusters.CALM, "--tls-crl", str(new)]).start().await_followers()
+    waiting, fit, down = cluster.nodes
+    cluster.lead(waiting)
+    for node in waiting, fit:
+        await_copy(node, new.read_bytes())
+    for node in down, fit:
+        node.kill()
+    equal(waiting.terminate(), 0)  # so its log is the longest
+    # As after a crash before its first copy was stored. Only this server campaigns.
+    (waiting.data / "revocations.pem").unlink()
+    (waiting.data / "awaits-revocations").touch()
+    waiting.flags = [*clusters.CALM, "--tls-crl", str(old), "--tls-reload", "0s"]
+    fit.flags = [*clusters.NO_TIMEOUTS, "--tls-crl", str(new)]
+    cluster.start([waiting])
+    replace(old, b"damaged")
+    cluster.start([fit])
+    equal(cluster.leader(within=60).id, fit.id, "the leader")
+    equal([answer(fit, "root", writes=True), answer(waiting, "alice")], ["OK", "NOT_READY"])
+    replace(old, old_list)
+    await_admission(waiting)
+
+
+@check
 def the_list_of_a_follower_counts_if_the_leader_has_none(workspace: servers.Workspace) -> None:
     old, new = two_lists(workspace)
     old_list = old.read_bytes()
