@@ -9,6 +9,10 @@ import Settings
 /// running. Reads no records: `distlogd verify` does that.
 enum StoredLogCheck {
   static func run(_ configuration: AgentConfiguration) throws {
+    do { try check(configuration) } catch { throw configuration.explained(error) }
+  }
+
+  private static func check(_ configuration: AgentConfiguration) throws {
     try configuration.checkDataFolder()
     let (path, disk) = (configuration.dataFolder, LinuxDisk())
     guard disk.exists(path) else { return try checkCreatable(path) }
@@ -19,11 +23,11 @@ enum StoredLogCheck {
         why: "a repair is not finished; `distlogd verify --repair` finishes it, or says how to")
     }
     _ = try folder.file.read()
-    try checkWritable([path + "/lock"], in: path)
+    try checkWritable([path + "/lock"], configuration)
     guard let identity = try LogIdentity(ofDataFolder: path, disk: disk) else { return }
     let log: String = "\(path)/logs/\(identity.logInstanceID)"
     let stores: [String] = try disk.names(in: log).filter { $0.hasSuffix(".store") }
-    try checkWritable((["", "meta", "hardstate"] + stores).map { "\(log)/\($0)" }, in: path)
+    try checkWritable((["", "meta", "hardstate"] + stores).map { "\(log)/\($0)" }, configuration)
     guard configuration.bucket != nil || !folder.hasEvictedRecords else {
       throw ConfigurationError(
         "bucket.url is not set, but old records of \(path) are only in a bucket: set it")
@@ -40,9 +44,13 @@ enum StoredLogCheck {
     }
   }
 
-  private static func checkWritable(_ files: [String], in folder: String) throws(CommitLogError) {
+  private static func checkWritable(_ files: [String], _ configuration: AgentConfiguration)
+    throws(CommitLogError)
+  {
     for file in files where access(file, R_OK | W_OK) != 0 && errno != ENOENT {
-      throw .notADataFolder(folder: folder, why: "\(file) is not writable for this user")
+      throw .notADataFolder(
+        folder: configuration.dataFolder,
+        why: "\(file) is not writable for this user\(configuration.ownerAdvice(for: file))")
     }
   }
 }

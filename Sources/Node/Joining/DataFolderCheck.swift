@@ -32,11 +32,26 @@ extension AgentConfiguration {
 
   /// The error of a start, or the fault of the data folder if that is why a file could not be written.
   package func explained(_ error: any Error) -> any Error {
-    guard case CommitLogError.io(_, _, let code) = error, code == EROFS || code == EACCES else {
+    guard case CommitLogError.io(let file, _, let code) = error, code == EROFS || code == EACCES
+    else {
       return error
     }
     do { try checkDataFolder() } catch let fault as DataFolderError { return fault } catch {}
-    return error
+    return DataFolderError("\(error)\(ownerAdvice(for: file))")
+  }
+
+  /// The end of a message about a path in the data folder; empty unless another user owns it or, if it cannot be reached, the
+  /// nearest folder above it.
+  package func ownerAdvice(for path: String) -> String {
+    var url: URL = .init(fileURLWithPath: path).standardized
+    var status: stat = .init()
+    while stat(url.path, &status) != 0, url.pathComponents.count > 1 {
+      url.deleteLastPathComponent()
+    }
+    let whole: String = URL(fileURLWithPath: dataFolder).standardized.path
+    guard status.st_uid != geteuid(), (url.path + "/").hasPrefix(whole + "/") else { return "" }
+    return "; user \(status.st_uid) owns it: if `serve` has run as that user, "
+      + "run `chown -R \(geteuid()):\(getegid()) '\(whole)'`"
   }
 
   /// The systemd unit makes all but /var/lib/distlog read-only, and hides the home folders.
@@ -50,7 +65,7 @@ extension AgentConfiguration {
     // `access` reports a lacking right before a read-only mount.
     var mount: statvfs = .init()
     guard statvfs(existing, &mount) == 0, mount.f_flag & UInt(ST_RDONLY) != 0 else {
-      return DataFolderError("node.dataDir: \(dataFolder) \(fault)")
+      return DataFolderError("node.dataDir: \(dataFolder) \(fault)\(ownerAdvice(for: existing))")
     }
     let word: String = whole.contains(" ") ? "\"\(whole)\"" : whole
     return DataFolderError(

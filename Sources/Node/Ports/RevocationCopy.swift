@@ -31,6 +31,7 @@ package final class RevocationCopy: Sendable {
       return .failure(
         ConfigurationError(
           "\(file), this server's copy of its revocation lists, is damaged or cannot be read: "
+            + "if `serve` has run as another user, `chown -R` the data folder. Otherwise "
             + "make sure that tls.crl has the newest lists, and delete the copy"))
     }
     return .success(lists)

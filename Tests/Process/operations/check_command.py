@@ -1,5 +1,6 @@
 """`distlogd check` refuses what `serve` refuses. Usage: check_command.py [check...]"""
 
+import os
 import re
 import subprocess
 import sys
@@ -61,6 +62,20 @@ def a_running_server_passes_and_a_broken_folder_does_not(workspace):
     both_refuse(site, 74, "formation")
     (site.data / "unfinished-repair").touch()
     both_refuse(site, 74, "a repair is not finished")
+
+
+@check
+def files_of_another_user_name_chown(workspace):
+    if os.geteuid() != 0:
+        print("NOT TRIED: files of another user, because only root can make them")
+        return
+    site = Site(workspace).start()
+    equal(site.terminate(), 0)
+    (meta,) = site.data.glob("logs/*/meta")
+    for path in site.data, site.data / "lock", site.data / "identity", meta.parent, meta:
+        os.chown(path, 4711, 4711)
+        both_refuse(site, 74, f"chown -R 0:0 '{site.data}'", ["setpriv", "--bounding-set=-dac_override,-dac_read_search"])
+        os.chown(path, 0, 0)
 
 
 @check
