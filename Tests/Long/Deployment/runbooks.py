@@ -146,7 +146,8 @@ def add_replace_and_remove_a_server(cluster, _):
         third.wipe()
         third.start()
         task.run()
-        task.run("voter")
+        task.run()
+        equal(len(re.findall(rb"(leader|voter) +yes", cluster.client("servers"))), 3, "voters after the wait")
         task.run("2 servers remain")
         task.run("node2")
         cluster.client("cluster", "add", third.id, third.address)
@@ -176,7 +177,8 @@ def a_disk_is_full(cluster, _):
 
 @check
 def certificates(cluster, _):
-    subprocess.run([servers.program("distlogd"), "init"], cwd=cluster.workspace.certificates, check=True, capture_output=True)
+    subprocess.run([servers.program("distlogd"), "init", "prod", "--servers", "10.77.0.1,10.77.0.2,10.77.0.3"],
+                   cwd=cluster.workspace.certificates, check=True, capture_output=True)
     with Task(cluster, "Certificates") as task:
         task.run("good: node1.pem")
         task.run("node2.pem")

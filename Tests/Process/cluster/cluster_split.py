@@ -56,8 +56,11 @@ def three_clusters_fail_health_until_they_are_merged_with_all_records(workspace:
     written = []
     for node in cluster.nodes:
         cluster.client("log", "create", "orders", servers_at=node.address)
+        # As after a restore, all have the same first record.
+        cluster.client("produce", "--log", "orders", "--record-key", "all", "-H", "a=b", "--timestamp", "1700000000", "shared",
+                       servers_at=node.address)
         cluster.client("produce", "--log", "orders", "--record-key", node.id, "-H", "a=b", "tea", servers_at=node.address)
-        written += orders(node)
+        written += orders(node)[0 if node is kept else 1:]
         equal((alarm(node), node.terminate()), ("", 0))
     cluster.start()
     for node in cluster.nodes:
