@@ -105,8 +105,8 @@ let node: [Target] = [
     "CommitLog", "LogState", "Maintenance"),
   layer(
     "Node", "Coordinators",
-    uses: "Protobuf", "Jobs", "KafkaWire", "Mutants", "Raft", "ClusterProtocol", "CommitLog",
-    "LogState", "Maintenance", "Replication"
+    uses: "Protobuf", "JSON", "Jobs", "KafkaWire", "Mutants", "Raft", "ClusterProtocol",
+    "CommitLog", "LogState", "Maintenance", "Replication"
   ),
   layer(
     "Node", "Bucket",

@@ -4,7 +4,7 @@ package enum AlarmKind: CaseIterable, Sendable {
   case slowServer, slowDisk, storageFailed, commitStalled, corruption, incomplete, lossInDoubt
   case stopHeld, newDataFolder, otherCluster, clusterSplit, oldVersion, clock
   case bucketBehind, bucketNotOwned, bucketDamaged, groupBlocked, groupFailing
-  case queueFull, queueUnreadable, idWindowShrunk
+  case queueFull, queueUnreadable, idWindowShrunk, zoneMissing
   case certificateExpires, crlExpires, crlOutdated, rulesDiffer, rulesIneffective
   case retentionDiffers, reloadFailed
 
@@ -120,6 +120,9 @@ package enum AlarmKind: CaseIterable, Sendable {
     case .idWindowShrunk: Row("ID_WINDOW_SHRUNK", .warning,
       "A queue has too many ids, and forgets them before their window ends. A late repeat of a job can run again.",
       "Shorten the id window with `queue set`, or give ids only to jobs that need one.")
+    case .zoneMissing: Row("ZONE_MISSING", .problem,
+      "The leader lacks the named time zone, so the schedules in that zone add no jobs.",
+      "Install or update the package tzdata on all servers. It needs no restart.")
 
     // MARK: Certificates, rules and settings
     case .certificateExpires: Row("CERTIFICATE_EXPIRES", .problem,

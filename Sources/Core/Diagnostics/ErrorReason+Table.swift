@@ -160,6 +160,10 @@ extension ErrorReason {
     case .jobNotDead: Row("JOB_NOT_DEAD", .failedPrecondition, isRefusal: true,
       "Only a dead job can be redriven or discarded.",
       hint: "`distlog-client queue job` shows its state; to remove an unfinished job, use `queue cancel`")
+    case .scheduleNotFound: Row("SCHEDULE_NOT_FOUND", .notFound, isRefusal: true,
+      "The queue has no such schedule.", hint: "`distlog-client queue schedule list QUEUE` shows its schedules")
+    case .tooManySchedules: Row("TOO_MANY_SCHEDULES", .resourceExhausted, isRefusal: true,
+      "The schedules of all queues have reached their limit.", "Delete some, or make their values smaller.")
 
     // MARK: HTTP only
     case .crossSite: Row("CROSS_SITE", .permissionDenied,

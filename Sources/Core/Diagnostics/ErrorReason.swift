@@ -18,7 +18,7 @@ package enum ErrorReason: CaseIterable, Sendable {
   case fenced, groupNotFound, groupExists, groupMismatch, groupNotEmpty, notADeadLetter
   case tooManyDeadLetters, slotMoved, nothingToSkip
 
-  case notAQueue, isAQueue, queueFull, jobNotFound, jobNotDead
+  case notAQueue, isAQueue, queueFull, jobNotFound, jobNotDead, scheduleNotFound, tooManySchedules
 
   case crossSite, methodsOff, noPage, wrongMethod, contentTypeMismatch, logDiffers, outOfOrder
   case duplicate, tooManyRecords, unsupportedEncoding, notImplemented

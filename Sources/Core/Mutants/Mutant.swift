@@ -257,6 +257,20 @@ package enum Mutant: String, CaseIterable, Codable, Sendable {
   case jobEndNeedsSpace
   /// Breaks the queues' invariant 6: on full disks, the notes of jobs may take all room for commands.
   case notesTakeAllRoom
+  /// Breaks the schedules' invariant 1: times are used again after the clock has gone back.
+  case schedulesRepeatTimes
+  /// Breaks the schedules' invariant 1: times are due by the latest clock.
+  case schedulesRunEarly
+  /// Breaks the schedules' invariant 1: a next time from a clock that was ahead is not computed again.
+  case falseScheduleTimesStay
+  /// Breaks the schedules' invariant 2: a job is added although the last one is waiting or running.
+  case scheduledJobsPileUp
+  /// Breaks the schedules' invariant 2: each missed time adds its own job.
+  case schedulesCatchUp
+  /// Breaks the schedules' invariant 3: a dead job counts as waiting.
+  case deadJobEndsSchedule
+  /// Breaks the schedules' invariant 4: a schedule that is set again forgets the time that is due.
+  case setRestartsSchedule
   /// Breaks the bucket's invariant 3: a manifest lists objects that the leader has not read back.
   case uploadsWithoutReadBack
   /// Breaks the bucket's invariant 3: a server evicts packs without reading the tables of their objects itself.

@@ -3,12 +3,14 @@ package import Replication
 extension ReplicaSettings {
   /// Gives the replica all coordinators of this module. In each turn, they write in this order.
   package mutating func useCoordinators(
-    groups: GroupLimits = GroupLimits(), queues: QueueLimits = QueueLimits()
+    groups: GroupLimits = GroupLimits(), queues: QueueLimits = QueueLimits(),
+    zones: @escaping ZoneSource = { _ in nil }
   ) {
     coordinators = { (settings: ReplicaSettings) -> [any Coordinator] in
       [
         GroupCoordinator(groups), KafkaCoordinator(groups, settings),
-        TransactionCoordinator(groups, settings), AccessCoordinator(), QueueCoordinator(queues),
+        TransactionCoordinator(groups, settings), AccessCoordinator(),
+        QueueCoordinator(queues, zones: zones),
       ]
     }
   }

@@ -109,7 +109,7 @@ package struct ReplicaOpener: Sendable {
     settings.maintenance.checkedBytesPerDay = configuration.bucket?.checkedBytesPerDay ?? 0
     settings.maintenance.retainsForCursors = configuration.retainsForCursors
     settings.maintenance.maxBytesForCursors = UInt64(configuration.maxBytesForCursors)
-    settings.useCoordinators(groups: configuration.groupLimits)
+    settings.useCoordinators(groups: configuration.groupLimits, zones: systemZone)
     settings.mayCreate = configuration.createsLogs ? mayCreate : nil
     settings.subjectLimits = configuration.subjectLimits
     settings.promotionDelay = configuration.promotionDelay.nanoseconds

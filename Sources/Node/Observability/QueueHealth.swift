@@ -46,7 +46,19 @@ package enum QueueHealth {
 
   static func alarms(_ summaries: [QueueSummary]) -> [ServerAlarm] {
     let queues: [QueueInfo] = summaries.map(\.info)
-    return [full(queues), unreadable(summaries), shrunkWindow(queues)].compactMap { $0 }
+    return [full(queues), unreadable(summaries), shrunkWindow(queues), missingZone(summaries)]
+      .compactMap { $0 }
+  }
+
+  private static func missingZone(_ queues: [QueueSummary]) -> ServerAlarm? {
+    for queue in queues {
+      guard let zone = queue.missingZone else { continue }
+      return ServerAlarm(
+        .zoneMissing,
+        "a schedule of the queue \"\(queue.info.name)\" adds no jobs, because this server lacks the time zone \(zone): "
+          + "install or update tzdata")
+    }
+    return nil
   }
 
   private static func unreadable(_ queues: [QueueSummary]) -> ServerAlarm? {

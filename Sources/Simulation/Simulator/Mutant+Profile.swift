@@ -93,6 +93,9 @@ extension Mutant {
     case .newLeaderSkipsJobs, .lostJobKeepsOutputs, .repeatTakesNewJobs, .snapshotWithoutLeases,
       .historyKeepsLeases, .jobsDueByLogTime, .idsWithoutWindow:
       .queues
+    case .schedulesRepeatTimes, .schedulesRunEarly, .falseScheduleTimesStay, .scheduledJobsPileUp,
+      .schedulesCatchUp, .deadJobEndsSchedule, .setRestartsSchedule:
+      .queues
     case .jobEndNeedsSpace, .notesTakeAllRoom: .drain
     case .delaysBeginByClusterTime, .falseStampsStay: .skew
     case .onlyOffsetsHold: .topics

@@ -48,11 +48,15 @@ def values(field):
     return [sign * value for value in NUMBERS if value < 1 << bits - 1 for sign in (1, -1)] + [-1 << bits - 1]
 
 
+def is_map(field):
+    return field.message_type is not None and field.message_type.GetOptions().map_entry
+
+
 def set_field(message, path, value):
     """Sets the field at the end of a path. Repeated fields on the path get a new element."""
     for field in path[:-1]:
-        if field.name == "labels":
-            return message.labels.update({value: "v"} if path[-1].name == "key" else {"k": value})
+        if is_map(field):
+            return getattr(message, field.name).update({value: "v"} if path[-1].name == "key" else {"k": value})
         if field.name in ("grant", "revoke"):
             return setattr(getattr(message, field.name).add(subject="user:a", object="a", action="read"), path[-1].name, value)
         if field.name == "progress":  # a second element would name the same slot
@@ -97,6 +101,10 @@ def valid_request(path, end, member):
             found.state = log_pb2.JOB_RUNNING
         elif method in ("RedriveJobs", "PreviewRedriveJobs"):
             found.all = next(NUMBER) % 2 == 0
+        elif method == "SetSchedule":
+            found.schedule.name, found.schedule.cron = "a", "@yearly"
+        elif method in ("DeleteSchedule", "RunSchedule"):
+            found.name = "a"
     elif method == "ConsumeStream":
         found.start, found.stop = log_pb2.START_TAIL, log_pb2.STOP_END
     elif method == "Consume":
@@ -142,8 +150,8 @@ def requests(path, end, member, rng):
                 for field in repeated[:-1]:
                     holder = getattr(holder, field.name).add() if field.is_repeated else getattr(holder, field.name)
                 for number in range(count):
-                    if repeated[-1].name == "labels":
-                        holder.labels[f"l{number}"] = "v"
+                    if is_map(repeated[-1]):
+                        getattr(holder, repeated[-1].name)[f"l{number}"] = "v"
                     elif repeated[-1].message_type:
                         element = getattr(holder, repeated[-1].name).add()
                         if repeated[-1].name == "headers":
@@ -246,6 +254,9 @@ def no_field_at_its_limits_crashes_a_server(cluster):
                     producer = rawtransactions.Producer(connection, "a")
                     equal([producer.init(), producer.add_group()], [None, None], "errors of opening a transaction")
             member = join(leader) if "Group" in path else take_job(leader) if "Queues/" in path else None
+            if path.endswith(("/DeleteSchedule", "/RunSchedule")):
+                request = valid_request("/log.v1.Queues/SetSchedule", 0, member)
+                leader.call(lambda channel: log_pb2_grpc.QueuesStub(channel).SetSchedule(request, timeout=clusters.LONG))
             cases = list(requests(path, end_of(leader), member, rng))
             try:
                 statuses, found = call_all(cluster, node, path, cases)

@@ -22,6 +22,8 @@ package struct JobNote: ProtobufMessage, Equatable {
   package var logEnd: UInt64 = 0
   /// Of a finished job: whether later jobs may use its id within the window.
   package var freesID: Bool = false
+  /// Whether its process has died while it ran.
+  package var isSuspect: Bool = false
 
   package init() {}
 
@@ -50,6 +52,7 @@ package struct JobNote: ProtobufMessage, Equatable {
     FieldDescription(9, "runs_alone", .bool),
     FieldDescription(10, "log_end", .uint64),
     FieldDescription(11, "frees_id", .bool),
+    FieldDescription(12, "is_suspect", .bool),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -66,6 +69,7 @@ package struct JobNote: ProtobufMessage, Equatable {
       case .varint(9): runsAlone = try reader.bool()
       case .varint(10): logEnd = try reader.varint()
       case .varint(11): freesID = try reader.bool()
+      case .varint(12): isSuspect = try reader.bool()
       default: try reader.skip(tag)
       }
     }
@@ -83,5 +87,6 @@ package struct JobNote: ProtobufMessage, Equatable {
     writer.bool(9, runsAlone)
     writer.varint(10, logEnd)
     writer.bool(11, freesID)
+    writer.bool(12, isSuspect)
   }
 }

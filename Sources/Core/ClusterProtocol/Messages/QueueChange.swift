@@ -14,6 +14,7 @@ package struct QueueChange: ProtobufMessage, Equatable {
   package var handled: UInt64 = 0
   package var failures: UInt64 = 0
   package var duplicates: UInt64 = 0
+  package var schedules: [QueueSchedule] = []
 
   package init() {}
 
@@ -27,6 +28,7 @@ package struct QueueChange: ProtobufMessage, Equatable {
     FieldDescription(6, "handled", .uint64),
     FieldDescription(7, "failures", .uint64),
     FieldDescription(8, "duplicates", .uint64),
+    FieldDescription(9, "schedules", .message, of: "raft.v1.QueueSchedule", repeated: true),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -40,6 +42,7 @@ package struct QueueChange: ProtobufMessage, Equatable {
       case .varint(6): handled = try reader.varint()
       case .varint(7): failures = try reader.varint()
       case .varint(8): duplicates = try reader.varint()
+      case .length(9): try reader.message(appendingTo: &schedules)
       default: try reader.skip(tag)
       }
     }
@@ -54,6 +57,7 @@ package struct QueueChange: ProtobufMessage, Equatable {
     writer.varint(6, handled)
     writer.varint(7, failures)
     writer.varint(8, duplicates)
+    writer.messages(9, schedules)
   }
 }
 
@@ -69,6 +73,8 @@ package struct QueueWorker: ProtobufMessage, Equatable {
   package var name: String = ""
   /// Seven numbers for each job; Protos/raft.proto defines them.
   package var jobs: [UInt64] = []
+  /// Whether its one job has a note with `isSuspect`.
+  package var holdsSuspect: Bool = false
 
   package init() {}
 
@@ -80,6 +86,7 @@ package struct QueueWorker: ProtobufMessage, Equatable {
     FieldDescription(4, "lease_ms", .uint32),
     FieldDescription(5, "name", .string),
     FieldDescription(6, "jobs", .uint64, repeated: true),
+    FieldDescription(7, "holds_suspect", .bool),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -91,6 +98,7 @@ package struct QueueWorker: ProtobufMessage, Equatable {
       case .varint(4): leaseMs = try reader.uint32()
       case .length(5): name = try reader.string(field: 5)
       case .varint(6), .length(6): try reader.varints(tag, appendingTo: &jobs)
+      case .varint(7): holdsSuspect = try reader.bool()
       default: try reader.skip(tag)
       }
     }
@@ -103,5 +111,6 @@ package struct QueueWorker: ProtobufMessage, Equatable {
     writer.varint(4, leaseMs)
     writer.string(5, name)
     writer.packed(6, jobs) { $0.rawVarint($1) }
+    writer.bool(7, holdsSuspect)
   }
 }

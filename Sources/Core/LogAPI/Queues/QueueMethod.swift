@@ -10,15 +10,23 @@ package enum QueueMethod: String, CaseIterable, Sendable {
   case cancel = "/log.v1.Queues/CancelJob"
   case redrive = "/log.v1.Queues/RedriveJobs"
   case previewRedrive = "/log.v1.Queues/PreviewRedriveJobs"
+  case setSchedule = "/log.v1.Queues/SetSchedule"
+  case deleteSchedule = "/log.v1.Queues/DeleteSchedule"
+  case runSchedule = "/log.v1.Queues/RunSchedule"
+  case listSchedules = "/log.v1.Queues/ListSchedules"
 
   package var path: String { rawValue }
+  package var isAboutSchedules: Bool {
+    [.setSchedule, .deleteSchedule, .runSchedule, .listSchedules].contains(self)
+  }
 
   /// The access rules must allow one of these on the queue. A redrive needs the first, and a discard the second.
   package var actions: [String] {
     switch self {
     case .create: ["create"]
-    case .update: ["configure"]
-    case .describe, .list: ["describe"]
+    case .update, .setSchedule, .deleteSchedule: ["configure"]
+    case .runSchedule: ["produce"]
+    case .describe, .list, .listSchedules: ["describe"]
     case .work: ["work"]
     case .getJob, .listJobs: ["consume", "work"]
     case .cancel: ["truncate"]

@@ -36,6 +36,7 @@ package struct JobResult: APIMessage {
   package var error: String = ""
   package var retryAfterMs: UInt32 = 0
   package var neverRetry: Bool = false
+  package var crashed: Bool = false
 
   package init() {}
 
@@ -45,6 +46,7 @@ package struct JobResult: APIMessage {
     .string(3, "error", \.error),
     .uint32(4, "retry_after_ms", \.retryAfterMs),
     .bool(5, "never_retry", \.neverRetry),
+    .bool(6, "crashed", \.crashed),
   ]
 }
 

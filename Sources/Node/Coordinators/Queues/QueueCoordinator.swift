@@ -22,13 +22,21 @@ final class QueueCoordinator: Coordinator {
   /// Whether `queues` has all queues.
   private var isStarted: Bool = false
   /// No queue is due earlier.
-  private(set) var due: Instant = .never
+  private var queuesDue: Instant = .never
+  /// Of all timetables, and when to compare it with the clock again.
+  private var timer: ScheduleTimer = .init()
+  private var timerDue: Instant = .never
   /// The sum of `JobIDs.endCount`.
   private var endedIDs: Int = 0
   private let limits: QueueLimits
+  private let zones: ZoneCache
 
-  init(_ limits: QueueLimits) { self.limits = limits }
+  init(_ limits: QueueLimits, zones: @escaping ZoneSource) {
+    self.limits = limits
+    self.zones = ZoneCache(zones)
+  }
 
+  var due: Instant { min(queuesDue, timerDue) }
   var hasRequests: Bool { !requests.isEmpty }
   var addsState: Bool { false }
   var nextBytes: UInt64 { requests.nextBytes }
@@ -60,7 +68,9 @@ final class QueueCoordinator: Coordinator {
 
   func stop(on host: any CoordinatorHost) {
     for id in takeAll() { host.emit(.resolved(id: id, .refused(.raft(.notLeader(nil))))) }
-    (queues, isStarted, due, endedIDs) = ([:], false, .never, 0)
+    (queues, isStarted, queuesDue, endedIDs) = ([:], false, .never, 0)
+    timer = ScheduleTimer()
+    timerDue = .never
   }
 
   /// Nil if the queue does not exist.
@@ -68,8 +78,8 @@ final class QueueCoordinator: Coordinator {
     if let queue = queues[id] { return queue }
     guard let state = host.latest.queues[id], let log = host.latest.logs[id: id] else { return nil }
     queues[id] = ServedQueue(
-      log, state, limits, history: host.latest.histories.current, at: host.now)
-    due = min(due, host.now)
+      log, state, limits, history: host.latest.histories.current, zones: zones, at: host.now)
+    queuesDue = min(queuesDue, host.now)
     return queues[id]
   }
 
@@ -129,7 +139,23 @@ final class QueueCoordinator: Coordinator {
   }
 
   private func wake(_ queue: ServedQueue, on host: any CoordinatorHost) {
-    (queue.due, due) = (min(queue.due, host.now), min(due, host.now))
+    (queue.due, queuesDue) = (min(queue.due, host.now), min(queuesDue, host.now))
+  }
+
+  /// Wakes the queues whose schedules need a write. The others cost nothing while none is due.
+  private func wakeTimetables(on host: any CoordinatorHost) {
+    let clock: JobClock = host.jobClock
+    timerDue = .never
+    guard timer.isDue(by: clock) else { return }
+    timer = ScheduleTimer()
+    for queue in queues.values {
+      if queue.timetable.timer.isDue(by: clock) {
+        queue.timetable.isAwake = true
+        wake(queue, on: host)
+      } else {
+        timer.add(queue.timetable.timer)
+      }
+    }
   }
 
   // MARK: Writing
@@ -137,6 +163,7 @@ final class QueueCoordinator: Coordinator {
   func write(on host: any CoordinatorHost) {
     let now: Instant = host.now
     var outcomes: [(id: UInt64, outcome: CommandOutcome)] = []
+    if timerDue <= now { wakeTimetables(on: host) }
     let active: [ServedQueue] = activeQueues(on: host, &outcomes)
     let arrived: [UInt64] = active.flatMap { $0.arrivals.map(\.id) }
     host.proposeEntries { (builder: EntryBuilder) -> [PendingEntry] in
@@ -155,7 +182,11 @@ final class QueueCoordinator: Coordinator {
       if queue.indexedEntry >= host.applied.tail.nextIndex {
         queue.due = min(queue.due, now + Self.maxInterval / 10)
       }
-      due = min(due, queue.due)
+      queuesDue = min(queuesDue, queue.due)
+      timer.add(queue.timetable.timer)
+    }
+    if let wait = timer.wait(by: host.jobClock, atMost: Self.maxInterval) {
+      timerDue = min(timerDue, now + wait)
     }
   }
 
@@ -164,9 +195,9 @@ final class QueueCoordinator: Coordinator {
     on host: any CoordinatorHost, _ outcomes: inout [(id: UInt64, outcome: CommandOutcome)]
   ) -> [ServedQueue] {
     var active: [UInt64: ServedQueue] = [:]
-    if due <= host.now {
+    if queuesDue <= host.now {
       active = queues.filter { $0.value.due <= host.now }
-      due = queues.values.reduce(.never) { $1.due <= host.now ? $0 : min($0, $1.due) }
+      queuesDue = queues.values.reduce(.never) { $1.due <= host.now ? $0 : min($0, $1.due) }
     }
     for (id, request) in requests.take(on: host) {
       active[request.queue] = queues[request.queue]
@@ -202,6 +233,7 @@ final class QueueCoordinator: Coordinator {
     let arrivals: [(id: UInt64, action: QueueRequest.Action)] = exchange(&queue.arrivals, with: [])
     addCommands(among: arrivals, to: queue, mark, jobsEnd: log.offsets.upperBound, at: now)
     edit.runCommands(&write)
+    edit.serveSchedules(among: arrivals, mark, &write)
     edit.serveWorkers(among: arrivals, mark, &write)
     var hasMore: Bool = queue.index.sortJobs(at: clock.earliest, step: limits.scanRecords / 4)
     if write.takesCommands {
@@ -220,6 +252,7 @@ final class QueueCoordinator: Coordinator {
       write.answer(waiter.id, .work(grant))
     }
     endedIDs += queue.index.ids.endCount - ends
+    if queue.timetable.isAwake { hasMore = true }
     queue.due = hasMore ? now : nextWrite(of: queue, at: clock.earliest, now, storesResults)
   }
 
@@ -230,7 +263,7 @@ final class QueueCoordinator: Coordinator {
     for (id, action) in arrivals {
       var patience: UInt64 = Self.patience.others
       switch action {
-      case .work, .withdraw: continue
+      case .work, .withdraw, .schedule: continue
       case .count: patience = Self.patience.counts
       case .find, .list, .cancel, .freeID, .redrive: break
       }

@@ -34,7 +34,7 @@ extension QueueEdit {
     throws(CommandRefusal) -> QueueOutcome?
   {
     switch command.action {
-    case .work, .withdraw: preconditionFailure("\(command.action) is no command of an operator")
+    case .work, .withdraw, .schedule: preconditionFailure("\(command.action) waits for no scan")
     case .count:
       return queue.index.hasScanned(command.mark) ? .counts(counts(isCounting: false)) : nil
     case .find(let names):
@@ -79,6 +79,7 @@ extension QueueEdit {
     counts.hasShrunkWindow =
       present < min(queue.shrunk.until, queue.shrunk.from + queue.settings.idWindow)
     counts.readFailure = index.scanner.failure.map { "\($0)" }
+    counts.missingZone = queue.timetable.missingZone
     return counts
   }
 

@@ -146,6 +146,11 @@ struct QueueEdit {
     bytes += owner.batch.maxEntryBytes
   }
 
+  mutating func store(_ schedule: QueueSchedule) {
+    change.schedules.append(schedule)
+    bytes += 64 + schedule.name.utf8.count + schedule.bytes
+  }
+
   /// - Parameter pause: unless it is 0, it replaces the note's due time.
   private mutating func replaceNote(of job: TakenJob, with note: JobNote, pause: UInt64 = 0) {
     if let old = job.note { removed.notes.append(old) }
@@ -165,8 +170,13 @@ struct QueueEdit {
 
   // MARK: The entry
 
+  var isLarge: Bool { bytes > Self.maxBytes }
+
+  /// Counts records that are added later.
+  mutating func count(bytes more: Int) { bytes += more }
+
   mutating func flushIfLarge(to builder: inout EntryBuilder) {
-    if bytes > Self.maxBytes { flush(to: &builder) }
+    if isLarge { flush(to: &builder) }
   }
 
   /// Appends the entry, unless nothing has changed.

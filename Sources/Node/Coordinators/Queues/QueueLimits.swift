@@ -8,5 +8,8 @@ package struct QueueLimits: Sendable {
   /// One step of a scan reads so many records; large ones count several times. At least 4.
   package var scanRecords: Int = 16_384
 
+  package var schedules: Int = 10_000
+  package var scheduleBytes: Int = 16 << 20
+
   package init() {}
 }

@@ -23,6 +23,8 @@ package struct QueueRequest: Sendable {
     case freeID(JobID, note: UInt64, job: UInt64)
     /// Takes those of at most `maxChosen` jobs that are dead. The outcome is `changed`.
     case redrive([UInt64], discards: Bool)
+    /// The outcome is `schedules`.
+    case schedule(ScheduleCommand)
   }
 
   package static let maxChosen: Int = 10_000
@@ -100,6 +102,7 @@ package enum QueueOutcome: Equatable, Sendable {
   case counts(QueueCounts)
   case found([FoundJob])
   case changed(jobs: Int)
+  case schedules([ScheduleStatus])
 }
 
 /// The answer to a `WorkerRequest`. All that it rests on is committed.
@@ -138,6 +141,8 @@ package struct QueueCounts: Equatable, Sendable {
   package var hasShrunkWindow: Bool = false
   /// Why some jobs cannot be read; nil if all can.
   package var readFailure: String?
+  /// The zone of a schedule, if the leader lacks it.
+  package var missingZone: String?
 }
 
 /// Where to read what became of a job. Its record or note may be removed before they are read: then ask again.
@@ -181,6 +186,7 @@ package enum JobRefusal: Error, Equatable, Sendable {
   case outputs([RefusedOutputs])
   /// The leader has not read the queue yet, or cannot read it.
   case notReady
+  case schedule(ScheduleRefusal)
 }
 
 extension QueueSettings {

@@ -14,10 +14,11 @@ struct QueueWrite {
   /// All queues of this leader, by their ids.
   let queues: [UInt64: ServedQueue]
   let limits: QueueLimits
-  /// The sums over all queues.
-  var totals: (workers: Int, running: Int)
+  var totals: QueueTable.Totals
   /// The bytes of outputs so far.
   private var recordBytes: UInt64 = 0
+  /// By how much schedules have grown so far.
+  private var stateBytes: UInt64 = 0
 
   init(
     _ builder: EntryBuilder, after state: ReplicatedState, on host: any CoordinatorHost,
@@ -38,6 +39,13 @@ struct QueueWrite {
   mutating func admit(records bytes: UInt64) -> Bool {
     guard host.admits(records: recordBytes + bytes) else { return false }
     recordBytes += bytes
+    return true
+  }
+
+  /// Takes room for more replicated state, if the disks have it.
+  mutating func admit(state bytes: UInt64) -> Bool {
+    guard bytes == 0 || host.admit(state: stateBytes + bytes, expires: false) else { return false }
+    stateBytes += bytes
     return true
   }
 

@@ -24,6 +24,7 @@ final class ServedQueue {
   var leases = LeaseTimers()
   var waiters = WaitingWorkers()
   var commands: [Command] = []
+  var timetable: Timetable
   /// The requests of the current write.
   var arrivals: [(id: UInt64, action: QueueRequest.Action)] = []
   /// When it needs a write even without requests.
@@ -39,8 +40,10 @@ final class ServedQueue {
   /// Takes the state at the log's end.
   /// - Parameter history: leases from earlier ones end at once.
   init(
-    _ log: NamedLog, _ state: QueueState, _ limits: QueueLimits, history: UInt64, at now: Instant
+    _ log: NamedLog, _ state: QueueState, _ limits: QueueLimits, history: UInt64,
+    zones: ZoneCache, at now: Instant
   ) {
+    timetable = Timetable(state.schedules, zones: zones)
     (id, due) = (log.id, now)
     settings = (log.settings.queue ?? QueueSettings()).effective
     index = QueueIndex(log, state, scanRecords: limits.scanRecords)
@@ -62,6 +65,7 @@ final class ServedQueue {
   func scanAgain(_ log: NamedLog, _ state: QueueState, _ limits: QueueLimits, last: UInt64) {
     index = QueueIndex(log, state, scanRecords: limits.scanRecords)
     indexedEntry = last
+    timetable.inheritedNotes = nil
   }
 
   /// Removes all requests that wait, and returns their ids.

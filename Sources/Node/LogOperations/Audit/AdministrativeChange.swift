@@ -75,13 +75,22 @@ extension GroupCommand {
 extension QueueMethod {
   package var isAdministrative: Bool {
     switch self {
-    case .create, .update, .cancel, .redrive: true
-    case .describe, .list, .work, .getJob, .listJobs, .previewRedrive: false
+    case .create, .update, .cancel, .redrive, .setSchedule, .deleteSchedule, .runSchedule: true
+    case .describe, .list, .work, .getJob, .listJobs, .previewRedrive, .listSchedules: false
     }
   }
 
   func changes(of queue: String, by request: [UInt8]) -> [AdministrativeChange] {
-    isAdministrative ? [AdministrativeChange(path, of: queue, .request(request, path: path))] : []
+    guard isAdministrative else { return [] }
+    var shown: [UInt8] = request
+    if self == .setSchedule, var set = try? SetScheduleRequest(serialized: request) {
+      guard !set.dryRun else { return [] }
+      // Those are records.
+      set.schedule?.value = []
+      set.schedule?.headers = StringMap()
+      shown = set.serialized()
+    }
+    return [AdministrativeChange(path, of: queue, .request(shown, path: path))]
   }
 }
 

@@ -21,6 +21,10 @@ struct QueueCommands {
     JobCommands(queue: try queue(name), caller: caller)
   }
 
+  func schedules(of name: String) throws(OperationError) -> ScheduleCommands {
+    ScheduleCommands(queue: try queue(name), caller: caller)
+  }
+
   func create(_ request: CreateQueueRequest) async throws(OperationError) -> QueueInfo {
     guard !LogName.isReserved(request.queue), !LogName.isPermanent(request.queue) else {
       throw .invalid("queue", "the name \"\(request.queue)\" is reserved")

@@ -10,6 +10,8 @@ package struct QueueSummary: Sendable {
   package let info: QueueInfo
   /// Why some jobs cannot be read; nil if all can.
   package let readFailure: String?
+  /// The zone of a schedule, if the leader lacks it.
+  package let missingZone: String?
 }
 
 /// One queue on the leader, as one caller uses it: submits requests to its coordinator.
@@ -55,7 +57,8 @@ struct QueueHandle: Sendable {
     (info.duplicates, info.bytes) = (counts.duplicates, log.bytes)
     (info.counting, info.idWindowShrunk) = (counts.isCounting, counts.hasShrunkWindow)
     info.createdUnixNano = log.created
-    return QueueSummary(info: info, readFailure: counts.readFailure)
+    return QueueSummary(
+      info: info, readFailure: counts.readFailure, missingZone: counts.missingZone)
   }
 
   /// By name, and without those that were deleted meanwhile. Several share each wait for a write.
@@ -112,9 +115,14 @@ struct QueueHandle: Sendable {
         "the leader has not read all of the queue \"\(name)\" yet: it is new in its role, evicted jobs are out "
           + "of reach, or a transaction is open",
         metadata: [(ErrorReport.unreadQueueKey, name)], retryAfter: .milliseconds(200))
+    case .schedule(let refusal)?: throw OperationError(refusal, of: name)
     case nil:
-      // A repeated redrive would fail, or take jobs that have died again.
-      let mayBeRepeated: Bool = if case .redrive = action { false } else { true }
+      // A repeat would fail, take jobs that have died again, or add another job.
+      let mayBeRepeated: Bool =
+        switch action {
+        case .redrive, .schedule(.delete), .schedule(.run): false
+        default: true
+        }
       throw OperationError(
         core.runner.failure(of: outcome) ?? .noLeader, isIdempotent: mayBeRepeated)
     }

@@ -25,6 +25,9 @@ package struct QueueOperations: Sendable {
       let decoded: Request = try core.commands.decode(request)
       let name: String? = queue.map { decoded[keyPath: $0] }
       let rights: CallRights = try await admit(caller, to: actions(decoded) ?? method.actions, name)
+      if method.isAboutSchedules {
+        try await core.groups.requireLevel(FeatureLevel.schedules, for: "schedules")
+      }
       if method == .list, await hasNoQueues() { return ListQueuesResponse().serialized() }
       return try await core.commands.anywhere(
         method.path, request, making: method.changes(of: name ?? "", by: request), by: caller,
@@ -80,6 +83,22 @@ package struct QueueOperations: Sendable {
         [$0.discard ? "truncate" : "work"]
       } _: { on, request throws(Failure) in
         try await on.jobs(of: request.queue).preview(request)
+      }
+    case .setSchedule:
+      return try await run(of: \SetScheduleRequest.queue) { on, request throws(Failure) in
+        try await on.schedules(of: request.queue).set(request)
+      }
+    case .deleteSchedule:
+      return try await run(of: \ScheduleRequest.queue) { on, request throws(Failure) in
+        try await on.schedules(of: request.queue).delete(request)
+      }
+    case .runSchedule:
+      return try await run(of: \ScheduleRequest.queue) { on, request throws(Failure) in
+        try await on.schedules(of: request.queue).run(request)
+      }
+    case .listSchedules:
+      return try await run(of: \ListSchedulesRequest.queue) { on, request throws(Failure) in
+        try await on.schedules(of: request.queue).list(request)
       }
     }
   }

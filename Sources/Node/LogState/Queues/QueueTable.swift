@@ -1,7 +1,7 @@
 package import ClusterProtocol
 package import Jobs
 
-/// What is replicated of a queue besides its two logs: its workers with their leases, and its counts.
+/// What is replicated of a queue besides its two logs: its workers with their leases, its schedules, and its counts.
 package struct QueueState: Keyed, Equatable {
   /// The id of the queue's log.
   package let id: UInt64
@@ -12,6 +12,9 @@ package struct QueueState: Keyed, Equatable {
   package private(set) var duplicates: UInt64 = 0
   /// Number of jobs that the workers hold.
   package private(set) var running: Int = 0
+  /// By name. Each has its definition.
+  package private(set) var schedules: SortedMap<String, QueueSchedule> = .init()
+  fileprivate var scheduleBytes: Int = 0
   private var byID = SortedTree<QueueWorker>()
 
   package init(id: UInt64) { self.id = id }
@@ -28,6 +31,7 @@ package struct QueueState: Keyed, Equatable {
     var change = QueueChange()
     (change.queue, change.plainFrom, change.workers) = (id, plainFrom, workers)
     (change.handled, change.failures, change.duplicates) = (handled, failures, duplicates)
+    change.schedules = schedules.values
     return change
   }
 
@@ -42,14 +46,27 @@ package struct QueueState: Keyed, Equatable {
       running += worker.jobCount - (old ?? 0)
       if worker.receipt == 0 { byID.remove(worker.id) } else if old == nil { byID.insert(worker) }
     }
+    for var schedule in change.schedules {
+      let old: QueueSchedule? = schedules[schedule.name]
+      schedule.definition = schedule.deletes ? nil : schedule.definition ?? old?.definition
+      scheduleBytes += schedule.bytes - (old?.bytes ?? 0)
+      schedules[schedule.name] = schedule.definition == nil ? nil : schedule
+    }
   }
 }
 
 /// The state of all queues, by the ids of their logs. Part of the replicated state. Copies are cheap, also when one of them changes.
 package struct QueueTable: Sendable, Equatable {
-  private var queues = SortedTree<QueueState>()
   /// The sums over all queues.
-  package private(set) var totals: (workers: Int, running: Int) = (0, 0)
+  package struct Totals: Sendable {
+    package var workers: Int = 0
+    package var running: Int = 0
+    package var schedules: Int = 0
+    package var scheduleBytes: Int = 0
+  }
+
+  private var queues = SortedTree<QueueState>()
+  package private(set) var totals: Totals = .init()
 
   package init() {}
 
@@ -88,9 +105,14 @@ package struct QueueTable: Sendable, Equatable {
   }
 
   private mutating func addToTotals(_ id: UInt64, times: Int) {
-    guard let (workers, running) = queues.find(id, { ($0.pointee.workerCount, $0.pointee.running) })
-    else { return }
-    totals = (totals.workers + times * workers, totals.running + times * running)
+    var sums: Totals = totals
+    _ = queues.find(id) { (queue: UnsafePointer<QueueState>) -> Void in
+      sums.workers += times * queue.pointee.workerCount
+      sums.running += times * queue.pointee.running
+      sums.schedules += times * queue.pointee.schedules.count
+      sums.scheduleBytes += times * queue.pointee.scheduleBytes
+    }
+    totals = sums
   }
 }
 

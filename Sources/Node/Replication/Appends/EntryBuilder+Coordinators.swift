@@ -28,6 +28,13 @@ extension EntryBuilder {
     return isFlawed || limit(reachedBy: 1, in: target) != nil
   }
 
+  /// Why a queue refuses so many more jobs; nil if it takes them.
+  package mutating func refusal(ofJobs count: UInt64, in name: String) -> LogFailure? {
+    let target: Target = target(name, for: "")
+    return (target.refusal ?? limit(reachedBy: count, in: target).map { .queue(name, $0) })
+      .map(LogFailure.log)
+  }
+
   package func refusalOfNewLog(by subject: String) -> LogRefusal? {
     limits.refusal(ofLogs: 1, in: logs, by: subject)
   }

@@ -32,6 +32,7 @@ struct ReplayedQueues {
   func matches(_ table: QueueTable) -> Bool {
     let workers: [QueueWorker] = states.values.flatMap(\.workers)
     return table.saved == states.values.sorted { $0.queue < $1.queue }
-      && table.totals == (workers.count, workers.reduce(0) { $0 + $1.jobCount })
+      && table.totals.workers == workers.count
+      && table.totals.running == workers.reduce(0) { $0 + $1.jobCount }
   }
 }

@@ -20,6 +20,8 @@ METHODS = {
     "Queues/ListQueues": ["describe"], "Queues/GetJob": ["consume", "work"], "Queues/ListJobs": ["consume", "work"],
     "Queues/CancelJob": ["truncate"], "Queues/RedriveJobs": ["work", "truncate"],  # the second one discards
     "Queues/PreviewRedriveJobs": ["work", "truncate"],
+    "Queues/SetSchedule": ["configure"], "Queues/DeleteSchedule": ["configure"],  # both also need produce
+    "Queues/RunSchedule": ["produce"], "Queues/ListSchedules": ["describe"],
 }
 # For the other methods of these services.
 SERVICES = {"Groups": ["group"], "Transactions": ["transaction"], "Users": ["access"], "Queues": ["work"]}

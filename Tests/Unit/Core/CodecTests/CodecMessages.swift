@@ -68,6 +68,9 @@ let codecMessages: [any ProtobufMessage.Type] = [
   JobResult.self, JobOutput.self, WorkQueueResponse.self, Job.self, JobRequest.self, JobInfo.self,
   ListJobsRequest.self, ListJobsResponse.self, RedriveJobsRequest.self, RedriveJobsResponse.self,
   QueueSettings.self, QueueChange.self, QueueWorker.self, JobNote.self,
+  Schedule.self, ScheduleInfo.self, SetScheduleRequest.self, ScheduleRequest.self,
+  ListSchedulesRequest.self, ListSchedulesResponse.self, QueueSchedule.self,
+  ScheduleDefinition.self,
   Kinds.self,
 ]
 

@@ -1,0 +1,239 @@
+import ClusterProtocol
+import CommitLog
+import JSON
+import Jobs
+import LogState
+import Mutants
+import Protobuf
+import Raft
+import Replication
+
+/// The requests about schedules, and the jobs that schedules add. One entry has a job and its schedule's next time.
+extension QueueEdit {
+  private enum LastJob {
+    /// It has ended or is dead, or there is none.
+    case inactive
+    /// It waits for a worker or a retry, or it runs.
+    case active(offset: UInt64)
+    /// Its note is not scanned yet.
+    case unknown
+  }
+
+  private static let second: UInt64 = 1_000_000_000
+  /// About the size of a schedule in an entry, without its definition.
+  private static let scheduleBytes: UInt64 = 192
+
+  /// Must come before the workers' requests: the offsets of the jobs are known only in an entry without their outputs.
+  mutating func serveSchedules(
+    among arrivals: [(id: UInt64, action: QueueRequest.Action)], _ mark: QueueMark,
+    _ write: inout QueueWrite
+  ) {
+    if queue.timetable.inheritedNotes == nil { queue.timetable.inheritedNotes = mark.notes }
+    for case (let id, .schedule(let command)) in arrivals {
+      do throws(CommandRefusal) { write.answer(id, .schedules(try run(command, &write))) } catch {
+        write.refuse(id, error)
+      }
+      flushIfLarge(to: &write.builder)
+    }
+    if queue.timetable.isAwake { useDueTimes(&write) }
+  }
+
+  // MARK: Requests
+
+  private mutating func run(_ command: ScheduleCommand, _ write: inout QueueWrite)
+    throws(CommandRefusal) -> [ScheduleStatus]
+  {
+    switch command {
+    case .list(let name, let limit):
+      return queue.timetable.schedules.values(from: name, limit: limit).map { status(of: $0) }
+    case .preview(let name, let definition, let times, let after):
+      var new: QueueSchedule = try replacement(of: name, by: definition, write)
+      let differs: Bool = new != queue.timetable.schedules[name]
+      if let after {
+        new.since = after
+        new.used = []
+      }
+      return [status(of: new, times: times, hasChanged: differs)]
+    case .set(let name, let definition, let times):
+      let old: QueueSchedule? = queue.timetable.schedules[name]
+      let new: QueueSchedule = try replacement(of: name, by: definition, write)
+      if new != old { try replace(old, with: new, &write) }
+      return [status(of: new, times: times, hasChanged: new != old)]
+    case .delete(let name):
+      let old: QueueSchedule = try schedule(named: name)
+      var deletion: QueueSchedule = .init()
+      deletion.name = name
+      deletion.deletes = true
+      try replace(old, with: deletion, &write)
+      if queue.timetable.missingZone != nil { queue.timetable.isAwake = true }
+      return [status(of: old, times: 0, hasChanged: true)]
+    case .run(let name):
+      var schedule: QueueSchedule = try schedule(named: name)
+      var jobs: [Record] = []
+      switch lastJob(of: schedule) {
+      case .unknown: throw .queue(.notReady)
+      case .active: break
+      case .inactive:
+        try addJob(of: &schedule, at: time / Self.second, to: &jobs, &write)
+        storeProgress(of: schedule)
+      }
+      append(jobs, &write)
+      return [status(of: schedule, hasChanged: !jobs.isEmpty)]
+    }
+  }
+
+  private func schedule(named name: String) throws(CommandRefusal) -> QueueSchedule {
+    guard let schedule = queue.timetable.schedules[name] else { throw .schedule(.notFound(name)) }
+    return schedule
+  }
+
+  /// What `set` stores. With the same times as before, a time that is due stays due.
+  private func replacement(of name: String, by definition: ScheduleDefinition, _ write: QueueWrite)
+    throws(CommandRefusal) -> QueueSchedule
+  {
+    let old: QueueSchedule? = queue.timetable.schedules[name]
+    var new: QueueSchedule = old ?? QueueSchedule()
+    let hasSameTimes: Bool =
+      new.definition?.cron == definition.cron && new.definition?.zone == definition.zone
+      && new.definition?.everySeconds == definition.everySeconds
+    if !hasSameTimes || Mutant.setRestartsSchedule.isOn { new.since = clock.latest / Self.second }
+    new.name = name
+    new.definition = definition
+    guard new != old else { return new }
+    do throws(ScheduleRefusal) {
+      guard try !queue.timetable.times(of: new, count: 1, at: now).isEmpty else {
+        throw .invalid(field: "cron", "\(definition.cron.debugDescription) matches no date")
+      }
+      let (limits, totals): (QueueLimits, QueueTable.Totals) = (write.limits, write.totals)
+      guard old != nil || totals.schedules < limits.schedules,
+        totals.scheduleBytes + new.bytes - (old?.bytes ?? 0) <= limits.scheduleBytes
+      else { throw .tooMany(limit: limits.schedules, bytes: limits.scheduleBytes) }
+    } catch {
+      throw .schedule(error)
+    }
+    return new
+  }
+
+  private mutating func replace(
+    _ old: QueueSchedule?, with new: QueueSchedule, _ write: inout QueueWrite
+  ) throws(CommandRefusal) {
+    let growth: Int = new.bytes - (old?.bytes ?? 0)
+    guard write.admit(state: UInt64(max(0, growth)) + (old == nil ? Self.scheduleBytes : 0)),
+      write.admit(Self.scheduleBytes + UInt64(new.bytes), for: .command)
+    else { throw .diskFull }
+    write.totals.scheduleBytes += growth
+    write.totals.schedules += old == nil ? 1 : new.deletes ? -1 : 0
+    queue.timetable.store(new, at: now)
+    store(new)
+  }
+
+  private func status(
+    of schedule: QueueSchedule, times: Int = ScheduleCommand.defaultTimes, hasChanged: Bool = false
+  ) -> ScheduleStatus {
+    var shown: QueueSchedule = schedule
+    // While the clocks set no bound, the present is the best guess.
+    if shown.since == JobClock.unbounded / Self.second { shown.since = time / Self.second }
+    let isActive: Bool = if case .inactive = lastJob(of: schedule) { false } else { true }
+    return ScheduleStatus(
+      schedule: schedule,
+      next: (try? queue.timetable.times(of: shown, count: times, at: now)) ?? [],
+      isActive: isActive, hasChanged: hasChanged)
+  }
+
+  // MARK: Times
+
+  /// A time that finds no room stays due, and so stands for all that pass meanwhile.
+  private mutating func useDueTimes(_ write: inout QueueWrite) {
+    var jobs: [Record] = []
+    for (schedule, next) in queue.timetable.takeDue(by: clock, at: now) {
+      if isLarge { queue.timetable.isAwake = true }
+      if isLarge || !use(next, of: schedule, addingTo: &jobs, &write) {
+        queue.timetable.postpone(schedule, at: now)
+      }
+    }
+    append(jobs, &write)
+  }
+
+  /// Returns false if the time must wait.
+  private mutating func use(
+    _ next: UInt64, of old: QueueSchedule, addingTo jobs: inout [Record], _ write: inout QueueWrite
+  ) -> Bool {
+    guard write.admit(Self.scheduleBytes, for: .firstAttempt) else { return false }
+    var schedule: QueueSchedule = old
+    if ScheduleTimer(next: next, since: old.since).isFalse(by: clock) {
+      schedule.since = clock.latest / Self.second
+    } else {
+      switch lastJob(of: old) {
+      case .unknown: return false
+      case .active: schedule.skipped += 1
+      case .inactive:
+        guard (try? addJob(of: &schedule, at: next, to: &jobs, &write)) != nil else { return false }
+      }
+      schedule.used = Timetable.adding(next, toUsedOf: old)
+      schedule.since = Mutant.schedulesCatchUp.isOn ? next : max(next, clock.earliest / Self.second)
+    }
+    storeProgress(of: schedule)
+    return true
+  }
+
+  private func lastJob(of schedule: QueueSchedule) -> LastJob {
+    guard schedule.lastJob > 0, case let offset = schedule.lastJob - 1, !isGone(offset),
+      !Mutant.scheduledJobsPileUp.isOn
+    else { return .inactive }
+    let inherited: QueueMark = .init(jobs: 0, notes: queue.timetable.inheritedNotes ?? .max)
+    guard queue.index.hasJudged(inherited), !queue.index.awaitingNotes.contains(offset) else {
+      return .unknown
+    }
+    return queue.index.dead[offset] == nil || Mutant.deadJobEndsSchedule.isOn
+      ? .active(offset: offset) : .inactive
+  }
+
+  /// - Parameter jobs: those of this entry so far.
+  private mutating func addJob(
+    of schedule: inout QueueSchedule, at due: UInt64, to jobs: inout [Record],
+    _ write: inout QueueWrite
+  ) throws(CommandRefusal) {
+    if let failure = write.builder.refusal(ofJobs: UInt64(jobs.count) + 1, in: log.name) {
+      throw .schedule(.job(failure))
+    }
+    let size: UInt64 = Self.scheduleBytes + UInt64(schedule.bytes)
+    guard write.takesCommands, write.admit(records: size),
+      let end = write.builder.find(log.name)?.end
+    else { throw .diskFull }
+    let definition: ScheduleDefinition = schedule.definition ?? .init()
+    let headers: [(String, String)] =
+      definition.headers.pairs.map { ($0.key, $0.value) } + [
+        (ScheduleCommand.nameHeader, schedule.name),
+        (ScheduleCommand.timeHeader, CalendarTime.format(due * Self.second)),
+      ]
+    jobs.append(
+      Record(
+        value: definition.value, headers: headers.map { .init(name: $0, value: Array($1.utf8)) },
+        timestamp: time))
+    count(bytes: Int(size))
+    schedule.lastJob = end + UInt64(jobs.count)
+    schedule.added += 1
+  }
+
+  private mutating func storeProgress(of schedule: QueueSchedule) {
+    queue.timetable.store(schedule, at: now)
+    var progress: QueueSchedule = schedule
+    progress.definition = nil
+    store(progress)
+  }
+
+  /// Ends the entry, so that the builder knows the jobs' offsets.
+  private mutating func append(_ jobs: [Record], _ write: inout QueueWrite) {
+    guard !jobs.isEmpty else { return }
+    let outputs: GroupOutputs = .init()
+    outputs.add(jobs, log: log.name)
+    add(outputs.requests, from: outputs)
+    flush(to: &write.builder)
+  }
+}
+
+extension CommandRefusal {
+  fileprivate static func schedule(_ refusal: ScheduleRefusal) -> Self {
+    .queue(.schedule(refusal))
+  }
+}
