@@ -60,8 +60,8 @@ class Channel(virtual.Channel):
             raise NotImplementedError(_NO_BROADCASTS)
         return arguments
 
-    def queue_declare(self, queue: str = "", passive: bool = False, exclusive: bool = False, **_: object) -> Any:
-        if exclusive or not queue:
+    def queue_declare(self, queue: str = "", passive: bool = False, **_: object) -> Any:
+        if not queue:
             raise NotImplementedError(_NO_BROADCASTS)
         self._broker.queue(queue)  # validates the name
         return queue_declare_ok_t(queue, self._size(queue) if passive else 0, 0)
