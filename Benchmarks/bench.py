@@ -41,6 +41,7 @@ BENCHMARKS: dict[str, Benchmark] = {
     "queues": Benchmark("queues beside JetStream and RabbitMQ, which needs micromamba, mamba or conda", "loads/queue_rows.py"),
     "python": Benchmark("CPU of the Python library beside Dramatiq and Celery; needs micromamba, mamba or conda",
                         "loads/python_rows.py"),
+    "celery": Benchmark("a Celery worker's CPU on queues and on Valkey; needs micromamba, mamba or conda", "loads/celery_rows.py"),
     "logs": Benchmark("100,000 named logs", "drivers/logs.sh"),
     "bursts": Benchmark("bursts of writes to 90,000 logs", "loads/measure_bursts.py"),
     "streams": Benchmark("the HTTP port", "loads/measure_streams.py"),

@@ -1,4 +1,4 @@
-"""One load of python_rows.py, in a process of its own:
+"""One load of python_rows.py or celery_rows.py, in a process of its own:
 
     python_loads.py LOAD COUNT BYTES
 
@@ -94,11 +94,14 @@ def dramatiq_load(step: str) -> None:
 def celery_load(step: str) -> None:
     import celery
 
-    application: Any = celery.Celery(broker=os.environ["VALKEY"])
+    valkey: str | None = os.environ.get("VALKEY")
+    application: Any = celery.Celery(broker=valkey or f"distlog://?prefix={os.environ['DISTLOG_LOG']}-",
+                                     broker_transport=None if valkey else "distlog.celery:Transport")
     task: Any = application.task(reached, name="reached", acks_late=True)
     if step == "add":
-        with application.connection() as connection:
-            connection.default_channel.client.flushall()
+        if valkey:
+            with application.connection() as connection:
+                connection.default_channel.client.flushall()
         repeat(task.delay)
     else:
         application.worker_main(["--quiet", "worker", f"--concurrency={CONCURRENCY}", "--without-mingle", "--without-gossip"])
