@@ -30,7 +30,7 @@ check = checks.Checks()
 INTERRUPTIBLE = "import signal; signal.signal(signal.SIGINT, signal.default_int_handler)"
 BLOCKING = """
 import distlog, time
-with distlog.Client() as client, client.queue("signals", lease=3000) as worker:
+with distlog.Client() as client, client.queue("signals", lease=3000, stop_timeout=0) as worker:
     for job in worker:
         job.produce("never", "unfinished")
         print(flush=True)
@@ -45,7 +45,7 @@ async def handle(job):
     await asyncio.sleep(3600)
 async def main():
     async with distlog.aio.Client() as client:
-        await client.queue("signals", lease=3000).run(handle, concurrency=2)
+        await client.queue("signals", lease=3000, stop_timeout=0).run(handle, concurrency=2)
 asyncio.run(main())
 """
 
@@ -202,7 +202,7 @@ def jobs_have_four_outcomes_and_only_handled_ones_have_outputs(_: clusters.Clust
         await_counts(client, "outcomes", handled=2, dead=3, delayed=1)
     equal(sorted(values(client, "done")), ["flaky 2", "good 1"])
     bad, rejected, invalid = client.jobs("outcomes")
-    equal([(job.id, job.attempts, job.error) for job in (bad, rejected)],
+    equal([(job.id, job.attempts, job.error.partition("\n")[0]) for job in (bad, rejected)],
           [("bad", 2, "OSError: no network"), ("rejected", 1, "no address")])
     true("distlog-delay" in invalid.error, f"the error is {invalid.error!r}")
     equal((state(client, "outcomes", "put-off"), client.job("outcomes", "unknown")), (("delayed", 0), None))

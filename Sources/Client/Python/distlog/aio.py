@@ -246,15 +246,15 @@ class Client(LogCalls, GroupCalls, QueueCalls, TransactionCalls, UserCalls, Admi
         join = {"config": config_of(logs, options), "start": start_of(start)}
         return Member(Session(self._cluster, self._message, name, join, stop == "end", on_gap))
 
-    def queue(self, name: str, *, lease: Seconds = 30, worker: str = "") -> Member[Job]:
+    def queue(self, name: str, *, lease: Seconds = 30, worker: str = "", stop_timeout: Seconds = 25) -> Member[Job]:
         """A worker of a queue, with the loop, handlers, outputs and outcomes of a group's member. It does not create the queue.
 
         `lease`: its jobs have failed when it has been silent for so many seconds. It renews the lease while a handler runs.
         `worker`: its name for operators; by default host and process.
-        Unless the application handles SIGTERM, that signal gives the running jobs back before it ends the process.
+        `stop_timeout`: how long SIGTERM, and Ctrl-C during `run`, wait for running jobs, unless the application handles them.
         """
         termination.prepare()
-        return Member(QueueSession(self._cluster, self._message, name, seconds_of(lease), worker))
+        return Member(QueueSession(self._cluster, self._message, name, seconds_of(lease), worker, seconds_of(stop_timeout)))
 
     # Cursors
 

@@ -145,9 +145,9 @@ class Client:
         """A worker that shares `logs` with the other members of a group; see `aio.Client.group`."""
         return Member(self, self._client.group(name, logs, start=start, stop=stop, on_gap=on_gap, **options)._session)
 
-    def queue(self, name: str, *, lease: Seconds = 30, worker: str = "") -> Member[Job]:
+    def queue(self, name: str, *, lease: Seconds = 30, worker: str = "", stop_timeout: Seconds = 25) -> Member[Job]:
         """A worker of a queue; see `aio.Client.queue`."""
-        return Member(self, self._client.queue(name, lease=lease, worker=worker)._session)
+        return Member(self, self._client.queue(name, lease=lease, worker=worker, stop_timeout=stop_timeout)._session)
 
     def commit(self, name: str, next_offset: int, **options: Unpack[blocking.CommitOptions]) -> Cursor:
         """Moves a cursor, or creates it; see `aio.Client.commit`."""

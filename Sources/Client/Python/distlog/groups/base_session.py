@@ -10,9 +10,11 @@ import re
 import socket
 import time
 from collections.abc import Collection
+from contextlib import AbstractContextManager, nullcontext
 
 from ..cluster import Cluster
 from ..runtime import Runtime
+from .interrupts import HandlerTimeout
 from .tracebacks import Tracebacks
 from .turn import Taker, Turn, is_interruption
 from .watchdog import Watchdog
@@ -90,14 +92,26 @@ class BaseSession(abc.ABC):
 
     # For the threads of handlers, too
 
+    def running(self) -> AbstractContextManager[None]:
+        """Encloses a call of `run`."""
+        return nullcontext()
+
+    def is_interruption(self, error: BaseException) -> bool:
+        return is_interruption(error)
+
+    def is_fatal(self, error: BaseException) -> bool:
+        return not isinstance(error, (Exception, HandlerTimeout))
+
     def hang_text(self, turn: Turn) -> str:
         return f"{self.title}: the handler has taken too long at {turn}"
 
     def raised(self, turn: Turn, error: BaseException) -> bool:
         """Takes what a handler has raised. Returns whether that ends the worker."""
-        is_fatal = turn.raised(error, self.title, self._tracebacks)
-        if is_fatal and not is_interruption(error):
-            self.has_crashed = True
+        is_fatal: bool = self.is_fatal(error) and (not turn.is_abandoned or isinstance(error, (KeyboardInterrupt, SystemExit)))
+        if not self.is_interruption(error):
+            turn.raised(error, self.title, self._tracebacks, is_fatal=is_fatal)
+            self.has_crashed |= is_fatal
+        turn.has_returned = True
         return is_fatal
 
     def settle_loop(self, error: BaseException | None) -> None:
@@ -105,8 +119,8 @@ class BaseSession(abc.ABC):
         turn, self.lent = self.lent, None
         if turn and self.process == os.getpid():
             turn.has_returned = True
-            if error is not None:
-                turn.raised(error, self.title, self._tracebacks, is_loop=True)
+            if not (error is None or isinstance(error, GeneratorExit) or self.is_interruption(error)):
+                turn.raised(error, self.title, self._tracebacks, is_fatal=True)
 
     def take_back(self) -> Turn | None:
         """Ends the turn of a loop that was left. An iterator cannot tell `break` from an exception, which has to count."""

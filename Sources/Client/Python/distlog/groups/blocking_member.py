@@ -73,17 +73,18 @@ class Member(Generic[AnyWork]):
         self._reactor.run_in_background(self._session.open())
         self._reactor.post(self._session.finish, self._session.take_back())
         pool = ThreadPool(self._reactor, self._session, handler, max_records)
-        try:
-            if concurrency == 1 and max_abandoned is None:
-                pool.serve_here()
-            else:
-                for _ in range(concurrency):
-                    pool.add()
+        with self._session.running():
+            try:
+                if concurrency == 1 and max_abandoned is None:
+                    pool.serve_here()
+                else:
+                    for _ in range(concurrency):
+                        pool.add()
+                    pool.wait()
+            finally:
+                self._reactor.post(self._session.stop)
                 pool.wait()
-        finally:
-            self._reactor.post(self._session.stop)
-            pool.wait()
-            self.close()
+                self.close()
         if pool.errors:
             raise pool.errors[0]
 

@@ -73,10 +73,11 @@ class Member(Generic[AnyWork]):
         prepare_run(self._session, handler, max_records, concurrency, max_abandoned)
         await self._open()
         self._session.finish(self._session.take_back())
-        try:
-            await TaskPool(self._session, handler, max_records).run(concurrency)
-        finally:
-            await self.close()
+        with self._session.running():
+            try:
+                await TaskPool(self._session, handler, max_records).run(concurrency)
+            finally:
+                await self.close()
 
     async def _open(self) -> None:
         await self._session.open()
@@ -101,10 +102,14 @@ class Member(Generic[AnyWork]):
         await self._session.close()
 
 
-def prepare_run(session: BaseSession, handler: object, max_records: int | None, concurrency: int,
-                max_abandoned: int | None) -> None:
+def check_handler(handler: object) -> None:
     if not callable(handler) or inspect.isgeneratorfunction(handler) or inspect.isasyncgenfunction(handler):
         raise TypeError("the handler must be a function that takes a distlog.Work, and does not yield")
+
+
+def prepare_run(session: BaseSession, handler: object, max_records: int | None, concurrency: int,
+                max_abandoned: int | None) -> None:
+    check_handler(handler)
     if not 1 <= concurrency <= 1024:
         raise ValueError(f"`concurrency` is {concurrency}, not 1 to 1024")
     if max_records is not None and not (isinstance(max_records, int) and 1 <= max_records <= MAX_BATCH):

@@ -45,6 +45,9 @@ class TaskTaker:
     def abandon(self, turn: Turn) -> None:
         pass
 
+    def lose(self, turn: Turn) -> None:
+        pass
+
     def evict(self, turn: Turn) -> None:
         if self.task and not turn.has_returned:
             self.task.cancel(self._session.hang_text(turn))
@@ -83,6 +86,9 @@ class _HandlerTask(TaskTaker):
         if self.task:
             self.task.cancel(self._session.hang_text(turn))
             self._pool.replace(self.task, turn)
+
+    def lose(self, turn: Turn) -> None:
+        self._session.watchdog.abandon(turn)
 
 
 class TaskPool:
@@ -161,7 +167,7 @@ def guard_event_loop(session: BaseSession) -> None:
             time.sleep(_GUARD_POLL)
             turn: Turn | None = blocker()
             blocked = blocked + _GUARD_POLL if turn and before == (session.watchdog.ticked, turn) else 0
-            if turn and blocked > session.watchdog.limit:
+            if turn and blocked > session.watchdog.limit_of(turn.works[0].log):
                 interrupt(turn)
                 blocked = 0
 

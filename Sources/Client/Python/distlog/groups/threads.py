@@ -51,6 +51,9 @@ class ThreadTaker:
     def abandon(self, turn: Turn) -> None:
         pass
 
+    def lose(self, turn: Turn) -> None:
+        pass
+
     def evict(self, turn: Turn) -> None:
         if self._is_main:
             self._interruption(turn).start(_LAST_CHANCE, exits=True)

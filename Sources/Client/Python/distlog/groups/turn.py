@@ -28,6 +28,9 @@ class Taker(Protocol):
     def abandon(self, turn: Turn) -> None:
         """The member no longer waits for this turn."""
 
+    def lose(self, turn: Turn) -> None:
+        """The servers have taken the jobs of this turn away."""
+
     def evict(self, turn: Turn) -> None:
         """The member has left its group, because this abandoned turn has not ended."""
 
@@ -61,13 +64,9 @@ class Turn:
             # Halving would wait for the processing limit again at each step.
             self.narrowed_to = 1 if isinstance(error, HandlerTimeout) else (len(self.works) + 1) // 2
 
-    def raised(self, error: BaseException, title: str, tracebacks: Tracebacks, *, is_loop: bool = False) -> bool:
-        """Takes what the handler has raised. Returns whether that ends the worker."""
-        if self.is_abandoned:
-            self.has_returned = True
-            return isinstance(error, (KeyboardInterrupt, SystemExit))
-        is_fatal: bool = is_loop or not isinstance(error, (Exception, HandlerTimeout))
-        if not is_interruption(error):
+    def raised(self, error: BaseException, title: str, tracebacks: Tracebacks, *, is_fatal: bool) -> None:
+        """Takes what the handler has raised as its failure. `is_fatal`: it ends the worker."""
+        if not self.is_abandoned:
             self.fail(error)
             if is_fatal and sys.version_info >= (3, 11):
                 error.add_note(f"{title} was handling {self}")
@@ -80,8 +79,6 @@ class Turn:
             elif not isinstance(error, RetryAfter):
                 _log.warning("%s: attempt %d at %s has failed: %r", title, self.works[0].attempt, self, error,
                              exc_info=error if tracebacks.is_new(error) else None)
-        self.has_returned = True
-        return is_fatal
 
 
 def is_interruption(error: BaseException) -> bool:

@@ -30,6 +30,7 @@ class Watchdog:
     def __init__(self, session: BaseSession) -> None:
         self._session: BaseSession = session
         self.limit: float = math.inf
+        self.limits: dict[str, float] = {}  # of the queues that have their own
         self.max_abandoned: int = MAX_ABANDONED
         self.stop_deadline: float = math.inf
         self.ticked: float = math.inf  # when the timer was set; infinite without one
@@ -39,6 +40,21 @@ class Watchdog:
         if self.ticked == math.inf:
             self.ticked = now
             self._session.runtime.call_later(_TICK, self._tick)
+
+    def limit_of(self, log: str) -> float:
+        return self.limits.get(log, self.limit)
+
+    def abandon(self, turn: Turn, failure: BaseException | None = None) -> None:
+        """Ends a turn without waiting for its handler."""
+        turn.is_abandoned = True
+        self._abandoned[turn] = time.monotonic()
+        for work in turn.works:
+            work._is_abandoned = True
+        if failure:
+            turn.fail(failure)
+        self._session.finish(turn)
+        if turn.taker:
+            turn.taker.abandon(turn)
 
     def _tick(self) -> None:
         now: float = time.monotonic()
@@ -51,24 +67,16 @@ class Watchdog:
             self.watch(now)
         for turn in turns:
             turn.began = min(turn.began + stall, now)
-            if now - turn.began > self.limit or now > self.stop_deadline:
-                self._abandon(turn, now)
+            if now - turn.began > (limit := self.limit_of(turn.works[0].log)):
+                text: str = f"the handler has exceeded the processing limit of {limit:g} s"
+                _log.warning("%s: %s at %s", self._session.title, text, turn)
+                self.abandon(turn, interrupts.HandlerTimeout(text))
+            elif now > self.stop_deadline:
+                _log.warning("%s: the member has stopped before its handler at %s", self._session.title, turn)
+                self.abandon(turn)
         self._check_bound(now)
         if self._abandoned and self._session.is_stopping and not self._session.turns:
             self._session.begin_close()  # the thread that would close may be the one that hangs
-
-    def _abandon(self, turn: Turn, now: float) -> None:
-        turn.is_abandoned, self._abandoned[turn] = True, now
-        for work in turn.works:
-            work._is_abandoned = True
-        text: str = "the member has stopped before its handler"
-        if now - turn.began > self.limit:
-            text = f"the handler has exceeded the processing limit of {self.limit:g} s"
-            turn.fail(interrupts.HandlerTimeout(text))
-        self._session.finish(turn)
-        _log.warning("%s: %s at %s", self._session.title, text, turn)
-        if turn.taker:
-            turn.taker.abandon(turn)
 
     def _check_bound(self, now: float) -> None:
         stuck: list[Turn] = [turn for turn, since in self._abandoned.items() if now - since > _TIME_TO_END]

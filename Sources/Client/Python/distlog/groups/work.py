@@ -128,7 +128,8 @@ def output_destination(log: str, partitioner: Partitioner | None, queues: Collec
 
 
 def name_of(record: Record) -> str:
-    return f'offset {record.offset} of "{record.log}"'
+    place: str = f'offset {record.offset} of "{record.log}"'
+    return f'job "{id}" at {place}' if (id := getattr(record, "id", "")) else place
 
 
 def naming(error: DistlogError, title: str, record: Record) -> DistlogError:
@@ -138,6 +139,10 @@ def naming(error: DistlogError, title: str, record: Record) -> DistlogError:
     return error
 
 
-def text_of(error: BaseException | str) -> str:
-    text = error if isinstance(error, str) else f"{type(error).__name__}: {error}".removesuffix(": ")
-    return text.encode(errors="backslashreplace")[:_MAX_ERROR_BYTES].decode(errors="ignore") or "failed"
+def text_of(error: BaseException | str, spare: int = 0) -> str:
+    """Fits in the error of a result, with `spare` bytes left."""
+    try:
+        text = error if isinstance(error, str) else f"{type(error).__name__}: {error}".removesuffix(": ")
+    except Exception:  # of its `__str__`
+        text = type(error).__name__
+    return text.encode(errors="backslashreplace")[:_MAX_ERROR_BYTES - spare].decode(errors="ignore") or "failed"

@@ -2,15 +2,21 @@
 
 from __future__ import annotations
 
+import os
+import traceback
 from collections.abc import Callable
 from typing import Any
 
-from ..groups.work import Work, output_destination
-from ..jobs import ID_HEADER
+from ..groups.work import NeverRetry, RetryAfter, Work, output_destination, text_of
+from ..jobs import ID_HEADER, add_headers
 from ..messages import message
-from ..types import Record
+from ..types import Record, message_of, record_of
 
-_JobResult: Any = message("log.v1.JobResult")
+Taken: Any = message("log.v1.Job")
+JobResult: Any = message("log.v1.JobResult")
+_MAX_FRAMES: int = 5
+_MAX_FRAME_BYTES: int = 600  # of the 1,024 of an error
+_LIBRARY: str = os.path.dirname(os.path.dirname(__file__)) + os.sep
 
 
 class Job(Work):
@@ -22,20 +28,60 @@ class Job(Work):
     def __init__(self, taken: Any, queue: str, encode: Callable[[Record | str | bytes], Any]) -> None:
         super().__init__(taken.record, queue, 0, 0, taken.attempt, encode)
         self._taken: Any = taken
+        self._is_lost: bool = False
+        self._child_result: Any = None  # the JobResult of a handler in another process
+
+    @staticmethod
+    def for_test(record: Record | str | bytes = b"", *, id: str = "", attempt: int = 1, queue: str = "test") -> Job:
+        """A job for the test of a handler, without a server. See `outputs` and `error` afterwards."""
+        taken: Any = Taken(record=message_of(record), attempt=attempt)
+        add_headers([taken.record], id or None, None, None)
+        return Job(taken, queue, message_of)
+
+    @property
+    def outputs(self) -> list[Record]:
+        """The records of `produce` that the job's end would store, log by log. Each has its `log`."""
+        return [record_of(each, log) for (log, _), records in self._outputs.items() for each in records if not self._failure]
+
+    @property
+    def error(self) -> str:
+        """The text of `fail`, `retry_after` or `reject`; empty without such a call."""
+        return str(self._failure.get("error", ""))
+
+    @property
+    def is_cancelled(self) -> bool:
+        """Whether the handler may as well return: the job is cancelled, or its lease, processing limit or worker has ended."""
+        return self._is_lost or self._is_abandoned
 
     @property
     def id(self) -> str:
         """The id with which the job was added; empty without one."""
-        return next((value.decode() for name, value in self.headers if name.lower() == ID_HEADER), "")
+        return next((value.decode(errors="backslashreplace") for name, value in self.headers if name.lower() == ID_HEADER), "")
 
     def _again(self) -> Job:
         """The same attempt, without outputs."""
         return Job(self._taken, self.log, self._encode)
 
+    def _fail(self, error: BaseException | str) -> None:
+        super()._fail(error if isinstance(error, (str, RetryAfter, NeverRetry)) else _with_frames(error))
+
     def _result(self) -> Any:
-        result: Any = _JobResult(offset=self.offset, **self._failure)
+        if self._child_result and not self._failure:
+            return self._child_result
+        result: Any = JobResult(offset=self.offset, **self._failure)
         for (log, partitioner), records in () if self._failure else self._outputs.items():
             to: dict[str, Any] = output_destination(log, partitioner, self._queues)
             for record in records:
                 result.outputs.add(**to, record=record)
         return result
+
+
+def _with_frames(error: BaseException) -> str:
+    """The exception, and the application's last frames."""
+    lines: list[bytes] = [
+        f'\n  File "{frame.f_code.co_filename}", line {line}, in {frame.f_code.co_name}'.encode(errors="backslashreplace")
+        for frame, line in traceback.walk_tb(error.__traceback__) if not frame.f_code.co_filename.startswith(_LIBRARY)]
+    while len(lines) > _MAX_FRAMES or sum(map(len, lines)) > _MAX_FRAME_BYTES:
+        del lines[0]
+    frames: bytes = b"".join(lines)
+    return text_of(error, spare=len(frames)) + frames.decode()

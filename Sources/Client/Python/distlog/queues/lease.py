@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import logging
 import secrets
+import time
 from collections.abc import Coroutine
 from typing import TYPE_CHECKING, Any, cast
 
@@ -12,7 +13,7 @@ from ..cluster import is_temporary
 from ..groups.ledger import MAX_BYTES, MAX_RECORDS
 from ..groups.member import MAX_BATCH
 from ..groups.turn import Turn
-from ..groups.work import text_of
+from ..groups.work import name_of, text_of
 from ..types import DistlogError
 from .job import Job
 
@@ -29,8 +30,14 @@ class Lease:
     Invariant: the receipt and the results change only with a response, so a request can be cancelled and repeated at any time.
     """
 
-    def __init__(self, session: QueueSession) -> None:
+    def __init__(self, session: QueueSession, queue: str) -> None:
         self._session: QueueSession = session
+        self.queue: str = queue
+        self.opened: float = time.monotonic()
+        self._taken_at: float = self.opened
+        self._renewed_at: float = self.opened
+        self._jobs: list[Job] = []  # those of the handler
+        self._sends: int = 0  # of the results; after the first, the servers may have stored them
         self._instance: bytes = secrets.token_bytes(8)
         self._receipt: bytes = b""
         self._batches: list[list[Job]] = []  # that have not begun, the next one last
@@ -39,12 +46,16 @@ class Lease:
         self._max_jobs: int = MAX_BATCH  # lower after the results of a batch have not fitted in a request
         self._must_expire: bool = False
 
-    async def take(self, max_jobs: int) -> list[Job]:
-        """Stores the results, and waits for the next jobs."""
+    async def take(self, max_jobs: int, *, waits: bool = True) -> list[Job]:
+        """Stores the results, and returns the next jobs."""
         while not self._batches:
             self._is_renewed = False
-            await self._send(max_jobs, wait=min(self._session.lease_seconds / 3, _MAX_WAIT))
-        return self._batches.pop()
+            is_brief: bool = not waits or bool(self._ended) and self._is_overdue  # a loss is reported at once
+            await self._send(max_jobs, wait=0 if is_brief else min(self._session.lease_seconds / 3, _MAX_WAIT))
+            if not (waits or self._batches):
+                return []
+        self._jobs = self._batches.pop()
+        return self._jobs
 
     def settle(self, batch: Turn) -> None:
         """Takes the outcomes of a batch. The jobs of a batch that has failed stay here, and run again in smaller ones."""
@@ -62,14 +73,18 @@ class Lease:
             await self._session.runtime.sleep(self._session.lease_seconds / 3)
             if self._is_renewed:
                 receipt: bytes = self._receipt
+                sent: float = time.monotonic()
                 try:
                     has_ended: bool = (await self._call(extend=True)).lease_ended
                 except DistlogError as error:  # the next request reports it, if it lasts
                     _log.warning("%s: a lease could not be renewed: %s", self._session.title, error)
                     continue
-                if has_ended and self._is_renewed and receipt == self._receipt:
+                if not has_ended:
+                    self._renewed_at = max(self._renewed_at, sent)
+                elif self._is_renewed and receipt == self._receipt:
                     self._is_renewed, self._batches = False, []
-                    _log.warning("%s: a handler has lost its jobs, so their results will be dropped", self._session.title)
+                    self._report_loss(self._jobs, self._is_overdue)
+                    self._session.lose(self)
 
     async def leave(self) -> None:
         """Stores the results, and gives back all other jobs, also those of a response that has not arrived."""
@@ -90,11 +105,34 @@ class Lease:
                 _log.warning("%s: jobs could not be given back, and wait for the end of their lease: %r",
                              self._session.title, error)
 
+    @property
+    def _is_overdue(self) -> bool:
+        return time.monotonic() - self._renewed_at > self._session.lease_seconds
+
+    def _report_loss(self, jobs: list[Job], was_overdue: bool) -> None:
+        cause: str = "it was cancelled"
+        if was_overdue:
+            cause = (f"its lease of {self._session.lease_seconds:g} s has ended without a renewal. Unless the servers were out "
+                     "of reach, a handler has held the GIL or blocked the event loop: use `python -m distlog work --processes`")
+        elif self._renewed_at + self._session.lease_seconds / 3 - self._taken_at > self._session.watchdog.limit_of(self.queue):
+            cause += ", or has exceeded the processing limit"
+        for job in jobs:
+            if not job.is_cancelled:
+                job._is_lost = True
+                _log.warning("%s: the worker has lost %s: %s", self._session.title, name_of(job), cause)
+
+    async def _count_send(self) -> bool:
+        self._sends += 1
+        return True
+
     async def _send(self, max_jobs: int, **fields: Any) -> None:
+        was_overdue: bool = self._is_overdue
         while True:
             results: list[Any] = self._fitting_results()
+            self._sends += 1
             try:
-                response: Any = await self._call(results=results, max=min(max_jobs, self._max_jobs), **fields)
+                response: Any = await self._call(results=results, max=min(max_jobs, self._max_jobs),
+                                                 may_repeat=self._count_send, **fields)
                 break
             except DistlogError as error:  # servers can have a lower limit than the default
                 if error.reason != "MESSAGE_TOO_LARGE" or not (len(results) > 1 or results and results[0].outputs):
@@ -104,10 +142,14 @@ class Lease:
                 else:
                     self._ended[0]._failure = {"error": text_of(f"an output was refused: {error}")}
         if response.notes:
-            self._session.report(response.notes)
+            self._session.report(self.queue, response.notes, self._ended)
+        if response.not_accepted and self._sends == 1:
+            self._report_loss([job for job in self._ended if job.offset in response.not_accepted], was_overdue)
+        self._sends = 0
+        self._taken_at = self._renewed_at = time.monotonic()
         taken: Any = response.jobs
         self._receipt, self._ended, self._is_renewed = response.receipt, [], bool(taken)
-        self._batches = [list(map(self._session.job, taken))] if taken else []
+        self._batches = [[Job(each, self.queue, self._session.encode) for each in taken]] if taken else []
 
     def _fitting_results(self) -> list[Any]:
         """The first results that fit in one request; at least one."""
@@ -131,5 +173,6 @@ class Lease:
 
     def _call(self, wait: float = 0, **fields: Any) -> Coroutine[Any, Any, Any]:
         session: QueueSession = self._session
-        return session.call("WorkQueue", wait=wait, worker=session.worker, instance=self._instance, receipt=self._receipt,
-                            wait_ms=int(wait * 1000), lease_ms=round(session.lease_seconds * 1000), **fields)
+        return session.call("WorkQueue", queue=self.queue, wait=wait, worker=session.worker, instance=self._instance,
+                            receipt=self._receipt, wait_ms=int(wait * 1000), lease_ms=round(session.lease_seconds * 1000),
+                            **fields)

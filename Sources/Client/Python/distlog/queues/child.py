@@ -1,0 +1,98 @@
+"""The life of a process that runs one job at a time for its parent."""
+
+from __future__ import annotations
+
+import asyncio
+import ctypes
+import inspect
+import os
+import signal
+import socket
+import struct
+import sys
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass
+from typing import Any
+
+from .. import forks
+from ..groups.tracebacks import Tracebacks
+from ..groups.turn import Turn
+from ..losses import check_has_run
+from ..types import Record
+from . import termination
+from .job import Job, Taken
+
+Handler = Callable[[Job], object]
+
+HEADER: struct.Struct = struct.Struct("II")
+"""The size of a message. Before a job, the number of its queue follows; before a result, whether the child ends."""
+
+_PR_SET_PDEATHSIG: int = 1
+
+
+@dataclass(frozen=True)
+class Child:
+    """What each child of a worker does."""
+
+    handlers: Mapping[str, Handler]
+    encode: Callable[[Record | str | bytes], Any]
+    max_jobs: float
+    max_memory: float  # bytes
+    after_fork: Callable[[], object] | None
+
+    def serve(self, parent: int, sock: socket.socket) -> None:
+        _detach(parent)
+        forks.own(sock)  # the parent would not notice a crash while a grandchild has it
+        loop: asyncio.AbstractEventLoop = asyncio.new_event_loop()
+        asyncio.set_event_loop(loop)
+        if self.after_fork:
+            self.after_fork()
+        queues: list[str] = list(self.handlers)
+        tracebacks = Tracebacks()
+        count: int = 0
+        is_last: bool = False
+        while not is_last and (header := _receive(sock, HEADER.size)):
+            size, number = HEADER.unpack(header)
+            job = Job(Taken.FromString(_receive(sock, size)), queues[number], self.encode)
+            try:
+                outcome: object = self.handlers[job.log](job)
+                if inspect.isawaitable(outcome):
+                    outcome = loop.run_until_complete(outcome)
+                check_has_run(outcome, "a handler must await what it calls, and must not yield")
+            except BaseException as error:
+                Turn([job], 0).raised(error, f'queue "{job.log}"', tracebacks, is_fatal=False)
+            count += 1
+            is_last = count >= self.max_jobs or _peak_memory() > self.max_memory
+            result: bytes = job._result().SerializeToString()
+            sock.sendall(HEADER.pack(len(result), is_last) + result)
+
+
+def _detach(parent: int) -> None:
+    """Drops the parent's signals and event loop, and dies with the parent."""
+    if sys.platform == "linux":  # the signal comes when the forking thread ends, which is the parent's main thread
+        ctypes.CDLL(None).prctl(_PR_SET_PDEATHSIG, ctypes.c_ulong(signal.SIGKILL))
+    if os.getppid() != parent:
+        os._exit(1)
+    os.setpgid(0, 0)  # Ctrl-C spares the programs that a handler starts, and a kill reaches them
+    signal.set_wakeup_fd(-1)
+    for number in termination.SIGNALS:
+        signal.signal(number, termination.ignore)
+        signal.siginterrupt(number, False)
+    signal.pthread_sigmask(signal.SIG_UNBLOCK, termination.SIGNALS)
+    asyncio._set_running_loop(None)
+    sys.set_asyncgen_hooks(None, None)
+
+
+def _receive(sock: socket.socket, size: int) -> bytes:
+    """Empty when the parent has closed the socket."""
+    received: bytes = b""
+    while len(received) < size:
+        if not (part := sock.recv(size - len(received), socket.MSG_WAITALL)):
+            return b""
+        received += part
+    return received
+
+
+def _peak_memory() -> int:
+    import resource  # Windows lacks it
+    return resource.getrusage(resource.RUSAGE_SELF).ru_maxrss * (1 if sys.platform == "darwin" else 1024)

@@ -1,0 +1,125 @@
+"""A whole worker of several queues: with threads, tasks or processes."""
+
+from __future__ import annotations
+
+import asyncio
+import concurrent.futures
+import inspect
+import math
+import os
+import threading
+from collections.abc import Awaitable, Callable, Mapping
+from typing import Any, cast
+
+from .. import aio
+from ..blocking import ClientOptions
+from ..client import Client
+from ..groups.blocking_member import Member
+from ..groups.member import check_handler
+from ..groups.watchdog import MAX_ABANDONED
+from ..times import Seconds, seconds_of
+from . import termination
+from .child import Child, Handler
+from .children import Children
+from .job import Job
+from .shared_session import SharedSession
+
+_CANCEL_POLL: float = 0.1  # seconds
+
+
+def work(handlers: Mapping[str, Handler], *, concurrency: int = 1, processes: int = 0, until_empty: bool = False,
+         stop_timeout: Seconds = 25, lease: Seconds = 30, worker: str = "", max_jobs_per_child: int | None = None,
+         max_memory_per_child: int | None = None, before_fork: Callable[[], object] | None = None,
+         after_fork: Callable[[], object] | None = None, client: ClientOptions | None = None) -> None:
+    """Runs the jobs of each queue in its handler, until SIGTERM or Ctrl-C. This is `python -m distlog work`.
+
+    All queues share `concurrency` threads, or tasks for `async` handlers, or else so many forked `processes`. A child is
+    replaced after `max_jobs_per_child` jobs, or when it has used more than `max_memory_per_child` bytes. `before_fork` is
+    called before the first fork, and `after_fork` in each child. `until_empty`: it returns when no job is due or running.
+    `client` has the arguments of `Client`; see `Client.queue` for the others.
+    """
+    if not handlers:
+        raise ValueError("a worker needs at least one queue")
+    for handler in handlers.values():
+        check_handler(handler)
+    _check_processes(processes, concurrency, max_jobs_per_child, max_memory_per_child)
+
+    def session_of(own: aio.Client) -> SharedSession:
+        return SharedSession(own._cluster, own._message, list(handlers), seconds_of(lease), worker, seconds_of(stop_timeout),
+                             until_empty)
+
+    async def run_tasks() -> None:
+        async with aio.Client(**client or {}) as own:
+            member: aio.Member[Job] = aio.Member(session_of(own))
+            if not processes:
+                return await member.run(lambda job: cast("Awaitable[object]", handlers[job.log](job)), concurrency=concurrency)
+            children = Children(Child(handlers, own._message, max_jobs_per_child or math.inf, max_memory_per_child or math.inf,
+                                      after_fork))
+            try:
+                await member.run(children.handle, concurrency=processes)
+            finally:
+                await children.close()
+
+    termination.prepare()
+    if processes and before_fork:
+        before_fork()
+    if processes or all(map(inspect.iscoroutinefunction, handlers.values())):
+        loop: asyncio.AbstractEventLoop = asyncio.new_event_loop()
+        return _complete(loop, loop.create_task(run_tasks()))
+    with Client(**client or {}) as blocking, _Bridge(handlers) as bridge:
+        Member[Job](blocking, session_of(blocking._client)).run(bridge, concurrency=concurrency, max_abandoned=MAX_ABANDONED)
+
+
+def _check_processes(processes: int, concurrency: int, *limits: int | None) -> None:
+    if not 0 <= processes <= 1024:
+        raise ValueError(f"`processes` is {processes}, not 1 to 1024")
+    if processes and concurrency != 1:
+        raise ValueError("give either `concurrency` or `processes`: each process runs one job at a time")
+    if processes and not hasattr(os, "fork"):
+        raise ValueError("`processes` needs a system with fork")
+    if any(limit is not None and not (processes and limit > 0) for limit in limits):
+        raise ValueError("the limits of a child must be more than 0, and need `processes`")
+
+
+def _complete(loop: asyncio.AbstractEventLoop, main: asyncio.Future[Any]) -> None:
+    """Runs and closes an event loop. asyncio would end it at the SystemExit of any task that a handler has started."""
+    try:
+        while not main.done():
+            try:
+                loop.run_until_complete(main)
+            except (SystemExit, KeyboardInterrupt):
+                if termination.may_raise_here():
+                    main.cancel()
+                    loop.run_until_complete(asyncio.wait([main]))
+                    raise
+        main.result()
+    finally:
+        loop.close()
+
+
+class _Bridge:
+    """The handler of threads. It runs what a queue's handler returns to be awaited in one event loop for all."""
+
+    def __init__(self, handlers: Mapping[str, Handler]) -> None:
+        self._handlers: Mapping[str, Handler] = handlers
+        self._loop: asyncio.AbstractEventLoop = asyncio.new_event_loop()
+        self._ended: asyncio.Future[None] = self._loop.create_future()
+
+    def __enter__(self) -> _Bridge:
+        threading.Thread(target=_complete, args=(self._loop, self._ended), name="distlog tasks", daemon=True).start()
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self._loop.call_soon_threadsafe(self._ended.set_result, None)
+
+    def __call__(self, job: Job) -> object:
+        outcome: Any = self._handlers[job.log](job)
+        if not inspect.iscoroutine(outcome):
+            return outcome
+        task: concurrent.futures.Future[object] = asyncio.run_coroutine_threadsafe(outcome, self._loop)
+        while not task.done():
+            if job.is_cancelled:
+                task.cancel()
+                return None
+            concurrent.futures.wait([task], _CANCEL_POLL)
+        return task.result()
