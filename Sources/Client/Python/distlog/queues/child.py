@@ -6,6 +6,7 @@ import asyncio
 import ctypes
 import inspect
 import os
+import resource
 import signal
 import socket
 import struct
@@ -20,9 +21,7 @@ from ..groups.turn import Turn
 from ..losses import check_has_run
 from ..types import Record
 from . import termination
-from .job import Job, Taken
-
-Handler = Callable[[Job], object]
+from .job import Handler, Job, Taken
 
 HEADER: struct.Struct = struct.Struct("II")
 """The size of a message. Before a job, the number of its queue follows; before a result, whether the child ends."""
@@ -36,8 +35,8 @@ class Child:
 
     handlers: Mapping[str, Handler]
     encode: Callable[[Record | str | bytes], Any]
-    max_jobs: float
-    max_memory: float  # bytes
+    max_jobs: int | None
+    max_memory: int | None  # bytes
     after_fork: Callable[[], object] | None
 
     def serve(self, parent: int, sock: socket.socket) -> None:
@@ -62,7 +61,7 @@ class Child:
             except BaseException as error:
                 Turn([job], 0).raised(error, f'queue "{job.log}"', tracebacks, is_fatal=False)
             count += 1
-            is_last = count >= self.max_jobs or _peak_memory() > self.max_memory
+            is_last = count == self.max_jobs or self.max_memory is not None and _peak_memory() > self.max_memory
             result: bytes = job._result().SerializeToString()
             sock.sendall(HEADER.pack(len(result), is_last) + result)
 
@@ -94,5 +93,4 @@ def _receive(sock: socket.socket, size: int) -> bytes:
 
 
 def _peak_memory() -> int:
-    import resource  # Windows lacks it
     return resource.getrusage(resource.RUSAGE_SELF).ru_maxrss * (1 if sys.platform == "darwin" else 1024)

@@ -13,7 +13,7 @@ from typing import Any
 
 from .. import typed_text
 from ..types import DistlogError
-from .child import Handler
+from .job import Handler
 from .worker import work
 
 

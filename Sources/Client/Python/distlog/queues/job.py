@@ -76,6 +76,9 @@ class Job(Work):
         return result
 
 
+Handler = Callable[[Job], object]
+
+
 def _with_frames(error: BaseException) -> str:
     """The exception, and the application's last frames."""
     lines: list[bytes] = [

@@ -5,7 +5,6 @@ from __future__ import annotations
 import asyncio
 import concurrent.futures
 import inspect
-import math
 import os
 import threading
 from collections.abc import Awaitable, Callable, Mapping
@@ -19,9 +18,7 @@ from ..groups.member import check_handler
 from ..groups.watchdog import MAX_ABANDONED
 from ..times import Seconds, seconds_of
 from . import termination
-from .child import Child, Handler
-from .children import Children
-from .job import Job
+from .job import Handler, Job
 from .shared_session import SharedSession
 
 _CANCEL_POLL: float = 0.1  # seconds
@@ -53,8 +50,9 @@ def work(handlers: Mapping[str, Handler], *, concurrency: int = 1, processes: in
             member: aio.Member[Job] = aio.Member(session_of(own))
             if not processes:
                 return await member.run(lambda job: cast("Awaitable[object]", handlers[job.log](job)), concurrency=concurrency)
-            children = Children(Child(handlers, own._message, max_jobs_per_child or math.inf, max_memory_per_child or math.inf,
-                                      after_fork))
+            from .child import Child  # only now: some systems lack its modules
+            from .children import Children
+            children = Children(Child(handlers, own._message, max_jobs_per_child, max_memory_per_child, after_fork))
             try:
                 await member.run(children.handle, concurrency=processes)
             finally:
