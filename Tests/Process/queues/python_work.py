@@ -13,8 +13,7 @@ import threading
 import unittest.mock
 
 import distlog
-from distlog import Job, Record
-from distlog.queues import command
+from distlog import Job, Record, command
 from harness import checks, servers, testclock
 from harness.checks import HANG, equal, true, within
 from harness.clients.pythonlibrary import connect, raises, values
@@ -69,8 +68,8 @@ def python(server, *words):
     return running(server, *words, PYTHONPATH=f"{servers.REPOSITORY / 'Sources/Client/Python'}:{server.workspace.path}")
 
 
-def script(server, text):
-    return python(server, "-c", f"from app import *\n{text}")
+def script(server, text, first=""):
+    return python(server, "-c", f"{first}\nfrom app import *\n{text}")
 
 
 def work(server, *words):
@@ -102,10 +101,11 @@ def is_gone(pid):
 @check
 def a_signal_takes_effect_after_the_running_job(server, client):
     for name, program, number in (("term", THREADS, signal.SIGTERM), ("term-tasks", TASKS, signal.SIGTERM),
-                                  ("int", THREADS, signal.SIGINT)):
+                                  ("int", THREADS, signal.SIGINT), ("term-gevent", THREADS, signal.SIGTERM)):
         wait = f"asyncio.to_thread(until, {name!r})" if program is TASKS else f"until({name!r})"
         queue(client, name, wait, "None")
-        with script(server, f"try:\n {program.format(name)}\n say('goes on')\nfinally:\n print('finally')") as worker:
+        first = "from gevent import monkey; monkey.patch_all()" if name.endswith("gevent") else ""
+        with script(server, f"try:\n {program.format(name)}\n say('goes on')\nfinally:\n print('finally')", first) as worker:
             await_line(worker, "begun")
             worker.send_signal(number)
             await_line(worker, "takes no more jobs")
@@ -200,7 +200,7 @@ def a_child_that_crashes_or_hangs_costs_only_its_job(server, client):
         client.produce(hangs, log="crashes", id="hangs")
         grandchild = int(await_line(worker, "begun").split()[1])
         client.cancel_job("crashes", "hangs")
-        await_line(worker, 'lost job "hangs" at offset 4 of "crashes"')
+        await_line(worker, 'lost job "hangs" (offset 4 of "crashes")')
         within(20, lambda: is_gone(grandchild), "the handler's program is killed")
         worker.terminate()
         equal(end(worker)[0], 0)

@@ -9,12 +9,12 @@ from .groups.work import NeverRetry, RetryAfter, Work
 from .logs import LogInfo
 from .queues.calls import JobInfo, QueueInfo
 from .queues.job import Job
-from .queues.worker import work
 from .reading import Batch
 from .status import AccessDecision, BucketStatus, BucketVerification, Checksum, ClusterStatus, Identity
 from .transactions import OpenTransaction
 from .types import NULL, Acknowledgement, Append, Cursor, DistlogError, Gap, PartitionOffset, QueueFull, Record, Server, Tail
 from .users import AccessUpdate, Rule, UserInfo, random_password
+from .worker import work
 
 __all__ = ["NULL", "AccessDecision", "AccessUpdate", "Acknowledgement", "Append", "Batch", "BucketStatus", "BucketVerification",
            "Checksum", "Client", "ClusterStatus", "Cursor", "DistlogError", "Gap", "GroupInfo", "HandlerTimeout", "Identity",

@@ -129,7 +129,7 @@ def output_destination(log: str, partitioner: Partitioner | None, queues: Collec
 
 def name_of(record: Record) -> str:
     place: str = f'offset {record.offset} of "{record.log}"'
-    return f'job "{id}" at {place}' if (id := getattr(record, "id", "")) else place
+    return f'job "{id}" ({place})' if (id := getattr(record, "id", "")) else place
 
 
 def naming(error: DistlogError, title: str, record: Record) -> DistlogError:

@@ -19,7 +19,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from typing import TYPE_CHECKING, Any
 
-from ..runtime import AsyncioRuntime, Poller
+from ..runtime import AsyncioRuntime, Poller, has_greenlets
 
 if TYPE_CHECKING:
     from .session import QueueSession
@@ -73,7 +73,10 @@ class _Listener:
                 if self.is_deferring:
                     number = self._end_workers(number)
                     self.is_due = True
-                    os.kill(self.process, number)
+                    if has_greenlets():  # the hub passes the handler's exception on to the main greenlet
+                        sys.modules["gevent"].get_hub().loop.run_callback(os.kill, self.process, number)
+                    else:
+                        os.kill(self.process, number)
                 if number == signal.SIGTERM or self.is_due or runs & set(self.runs):
                     self._await_end(number, runs)
 

@@ -10,16 +10,16 @@ import threading
 from collections.abc import Awaitable, Callable, Mapping
 from typing import Any, cast
 
-from .. import aio
-from ..blocking import ClientOptions
-from ..client import Client
-from ..groups.blocking_member import Member
-from ..groups.member import check_handler
-from ..groups.watchdog import MAX_ABANDONED
-from ..times import Seconds, seconds_of
-from . import termination
-from .job import Handler, Job
-from .shared_session import SharedSession
+from . import aio
+from .blocking import ClientOptions
+from .client import Client
+from .groups.blocking_member import Member
+from .groups.member import check_handler
+from .groups.watchdog import MAX_ABANDONED
+from .queues import termination
+from .queues.job import Handler, Job
+from .queues.shared_session import SharedSession
+from .times import Seconds, seconds_of
 
 _CANCEL_POLL: float = 0.1  # seconds
 
@@ -50,8 +50,8 @@ def work(handlers: Mapping[str, Handler], *, concurrency: int = 1, processes: in
             member: aio.Member[Job] = aio.Member(session_of(own))
             if not processes:
                 return await member.run(lambda job: cast("Awaitable[object]", handlers[job.log](job)), concurrency=concurrency)
-            from .child import Child  # only now: some systems lack its modules
-            from .children import Children
+            from .queues.child import Child  # only now: some systems lack its modules
+            from .queues.children import Children
             children = Children(Child(handlers, own._message, max_jobs_per_child, max_memory_per_child, after_fork))
             try:
                 await member.run(children.handle, concurrency=processes)

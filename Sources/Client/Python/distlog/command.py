@@ -11,9 +11,9 @@ import traceback
 from collections.abc import Mapping
 from typing import Any
 
-from .. import typed_text
-from ..types import DistlogError
-from .job import Handler
+from . import typed_text
+from .queues.job import Handler
+from .types import DistlogError
 from .worker import work
 
 
