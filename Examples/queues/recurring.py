@@ -1,21 +1,21 @@
-"""A job that schedules its next run: recurring.py SECONDS. Start any number of these: there is always one such job."""
+"""A job at recurring times: recurring.py SECONDS. Start any number of these: each time adds one job."""
 
 import sys
 
 import distlog
 
-INTERVAL: float = float(sys.argv[1])
+INTERVAL: int = int(sys.argv[1])
 
 
 def report(job: distlog.Job) -> None:
-    run = int(job.value)
-    # Both outputs are stored together with this job's end, so no crash can skip a run or double it.
-    job.produce("reports", f"report {run}")
-    job.produce("schedule", str(run + 1), id=job.id, delay=INTERVAL)
+    time = dict(job.headers)["distlog-schedule-time"].decode()
+    # The output is stored together with the job's end, so no crash can double it.
+    job.produce("reports", f"report for {time}")
 
 
 with distlog.Client() as client:
     client.create_log("reports", if_not_exists=True)
-    client.create_queue("schedule", if_not_exists=True)
-    client.produce("1", log="schedule", id="report")  # dropped if the queue has a job with this id
-    client.queue("schedule").run(report)
+    client.create_queue("reporting", if_not_exists=True)
+    # For a time of day, pass cron="0 3 * * *" and zone="Europe/Berlin" instead of `every`.
+    client.set_schedule("reporting", "sales", every=INTERVAL)
+    client.queue("reporting").run(report)

@@ -20,7 +20,7 @@ struct QueueCommand: ParsableCommand {
       QueueCreateCommand.self, QueueListCommand.self, QueueShowCommand.self, QueueSetCommand.self,
       QueueWorkCommand.self, QueuePauseCommand.self, QueueResumeCommand.self, QueueJobCommand.self,
       QueueJobsCommand.self, QueueCancelCommand.self, QueueRedriveCommand.self,
-      QueueDiscardCommand.self, QueueDeleteCommand.self,
+      QueueDiscardCommand.self, QueueDeleteCommand.self, QueueScheduleCommand.self,
     ])
 }
 

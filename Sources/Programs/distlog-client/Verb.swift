@@ -90,7 +90,9 @@ final class VerbContext {
       error.metadata["object"] = namedLog ?? "default"
       throw error
     } catch let error as DistlogError
-      where QueueCommand.configuration.subcommands.contains(where: { $0 == type(of: verb) })
+      where
+      (QueueCommand.configuration.subcommands + QueueScheduleCommand.configuration.subcommands)
+      .contains(where: { $0 == type(of: verb) })
     {
       throw ProgramFailure(error, onQueue: true)
     } catch let error as DistlogError {

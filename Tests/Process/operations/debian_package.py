@@ -32,7 +32,8 @@ def the_package_depends_on_what_its_programs_load(workspace):
     equal(done.returncode, 0, f"the exit code ({done.stderr})")
     field = subprocess.check_output(["dpkg-deb", "--field", workspace.path / "distlog.deb", "Depends"], text=True)
     names = [each.split()[0] for each in field.split(",")]
-    equal(sorted("libre2" if name.startswith("libre2-") else name for name in names), ["libc6", "libre2", "passwd", "tzdata", "zlib1g"])
+    equal(sorted("libre2" if name.startswith("libre2-") else name for name in names),
+          ["libc6", "libre2", "passwd", "tzdata", "zlib1g"])
 
 
 @check

@@ -21,18 +21,19 @@ check = checks.Checks()
 
 
 @check
-def a_job_schedules_its_next_run_once_whoever_starts_and_stops(cluster: kafkas.Cluster, client: distlog.Client) -> None:
+def a_schedule_reports_each_time_once_whoever_starts_and_stops(cluster: kafkas.Cluster, client: distlog.Client) -> None:
     client.create_log("reports")
     for _ in range(2):
         before = len(values(client, "reports"))
-        with running(cluster.nodes[0], EXAMPLES / "recurring.py", 0.05) as worker:
-            within(20, lambda goal=before + 3: len(values(client, "reports")) >= goal, "three more runs")
+        with running(cluster.nodes[0], EXAMPLES / "recurring.py", 1) as worker:
+            within(20, lambda goal=before + 2: len(values(client, "reports")) >= goal, "two more runs")
             worker.terminate()
             equal(worker.wait(checks.HANG), -signal.SIGTERM, "the exit code")
     reports = values(client, "reports")
-    equal(reports, [f"report {run + 1}" for run in range(len(reports))])
-    within(5, lambda: values(client, "schedule") == [str(len(reports) + 1)], "only the next run is left")
-    equal(client.describe_queue("schedule").duplicates, 1, "the number of dropped jobs")
+    equal(reports, sorted(set(reports)), "the reports, by their times")
+    true(all(re.fullmatch(r"report for \S+Z", report) for report in reports), f"the reports are {reports}")
+    equal([(each.name, each.every) for each in client.schedules("reporting")], [("sales", 1)])
+    client.delete_schedule("reporting", "sales")
 
 
 @check

@@ -10,12 +10,13 @@ import runpy
 from _pages import ROOT, grpc_methods, read, require_same, table
 
 ALLOWS: dict[str, str] = {
-    "produce": "`produce`; over HTTP, appending",
+    "produce": "`produce`, `queue schedule run`; over HTTP, appending",
     "consume": "`consume`, `get`, `queue job`, `queue jobs`, `cluster verify`; over HTTP, reading streams and keys, and `HEAD`",
-    "describe": "`log show`, `log list`, `queue show`, `queue list`, showing cursors; over HTTP also `HEAD`",
+    "describe": "`log show`, `log list`, `queue show`, `queue list`, `queue schedule list`, showing cursors; "
+                "over HTTP also `HEAD`",
     "create": "`log create`, `queue create`; over HTTP, `PUT` of a stream",
     "configure": "`log set`, which can delete records by retention or [compaction](../compaction.md); closing a log; "
-                 "`queue set`, `queue pause`, `queue resume`",
+                 "`queue set`, `queue pause`, `queue resume`, `queue schedule set`, `queue schedule delete`",
     "truncate": "`log truncate`, `queue cancel`, `queue discard`",
     "delete": "`log delete`, `queue delete`; over HTTP, `DELETE` of a stream",
     "cursor": "`consume --cursor`, `cursor`, `/v1/cursors`",
@@ -42,6 +43,7 @@ Some requests need more than one action:
 |---|---|
 | `log set --partitions` | `create` |
 | `log set --expires-in` | `delete` |
+| setting or deleting a schedule | `produce` |
 | creating a stream over HTTP with a body; closing one with a body or a producer | `produce` |
 | changing a group | `consume` and `cursor` on its source; to delete it, only `cursor` |
 | a group's outputs and dead letters | `produce`. Naming a dead-letter log and redriving need [more](../groups.md#rights) |

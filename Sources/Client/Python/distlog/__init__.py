@@ -9,6 +9,7 @@ from .groups.work import NeverRetry, RetryAfter, Work
 from .logs import LogInfo
 from .queues.calls import JobInfo, QueueInfo
 from .queues.job import Job
+from .queues.schedules import ScheduleInfo
 from .reading import Batch
 from .status import AccessDecision, BucketStatus, BucketVerification, Checksum, ClusterStatus, Identity
 from .transactions import OpenTransaction
@@ -19,5 +20,5 @@ from .worker import work
 __all__ = ["NULL", "AccessDecision", "AccessUpdate", "Acknowledgement", "Append", "Batch", "BucketStatus", "BucketVerification",
            "Checksum", "Client", "ClusterStatus", "Cursor", "DistlogError", "Gap", "GroupInfo", "HandlerTimeout", "Identity",
            "Job", "JobInfo", "LogInfo", "Member", "NeverRetry", "OpenTransaction", "PartitionOffset", "Producer", "QueueFull",
-           "QueueInfo", "Record", "RetryAfter", "Rule", "Server", "Tail", "UserInfo", "Work", "aio", "random_password",
-           "work"]
+           "QueueInfo", "Record", "RetryAfter", "Rule", "ScheduleInfo", "Server", "Tail", "UserInfo", "Work", "aio",
+           "random_password", "work"]

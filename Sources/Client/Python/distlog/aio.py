@@ -34,6 +34,7 @@ from .producing import Producer as Producer, Writer, Writers
 from .queues import termination
 from .queues.calls import QueueCalls
 from .queues.job import Job
+from .queues.schedules import ScheduleCalls
 from .queues.session import QueueSession
 from .reading import Batch, Read, ReadOptions, follow, locate, locate_in_topic
 from .runtime import AsyncioRuntime, Poller, Runtime, Semaphore
@@ -49,7 +50,7 @@ if TYPE_CHECKING:
 _log = logging.getLogger("distlog")
 
 
-class Client(LogCalls, GroupCalls, QueueCalls, TransactionCalls, UserCalls, AdministrationCalls):
+class Client(LogCalls, GroupCalls, QueueCalls, ScheduleCalls, TransactionCalls, UserCalls, AdministrationCalls):
     """A client of one cluster. Goes on at another server when one fails. Can be shared by any number of tasks,
     by event loops, and with forked children.
 

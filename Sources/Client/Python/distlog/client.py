@@ -203,6 +203,11 @@ class Client:
     redrive_jobs = blocking.call(aio.Client.redrive_jobs)
     discard_jobs = blocking.call(aio.Client.discard_jobs)
 
+    set_schedule = blocking.call(aio.Client.set_schedule)
+    schedules = blocking.call(aio.Client.schedules)
+    run_schedule = blocking.call(aio.Client.run_schedule)
+    delete_schedule = blocking.call(aio.Client.delete_schedule)
+
     servers = blocking.call(aio.Client.servers)
     watch_servers = blocking.stream(aio.Client.watch_servers)
     cluster_status = blocking.call(aio.Client.cluster_status)

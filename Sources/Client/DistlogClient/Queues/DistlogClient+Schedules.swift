@@ -1,0 +1,91 @@
+internal import LogAPI
+internal import Protobuf
+
+extension DistlogClient {
+  /// Creates or replaces a schedule. With the same arguments it changes nothing, so every process may call it at every start.
+  ///
+  /// - Parameters:
+  ///   - name: the schedule's name within the queue.
+  ///   - queue: must exist.
+  ///   - timing: when to add a job. A time is skipped while the last job is waiting or running.
+  ///   - value: of each job.
+  ///   - headers: of each job, but none for an id or a delay.
+  ///   - dryRun: only checks the schedule, and computes its next times.
+  @discardableResult
+  public func setSchedule(
+    _ name: String, in queue: String, _ timing: ScheduleTiming, value: [UInt8] = [],
+    headers: [String: String] = [:], dryRun: Bool = false
+  ) async throws(DistlogError) -> ScheduleDescription {
+    var schedule = Schedule()
+    schedule.name = name
+    schedule.value = value
+    schedule.headers = StringMap(headers.map { ($0.key, $0.value) })
+    switch timing {
+    case .cron(let expression, let zone):
+      schedule.cron = expression
+      schedule.zone = zone
+    case .every(let interval):
+      guard interval.components.attoseconds == 0 else {
+        throw .invalidArgument("a schedule's interval has whole seconds, not \(interval)")
+      }
+      schedule.everySeconds = try .setting(
+        Int(interval.components.seconds), "the interval in seconds")
+    }
+    var request = SetScheduleRequest()
+    request.queue = queue
+    request.schedule = schedule
+    request.dryRun = dryRun
+    return ScheduleDescription(try await callSchedules(.setSchedule, request, isRepeatable: true))
+  }
+
+  /// Returns the schedules of a queue, by name.
+  public func schedules(in queue: String) async throws(DistlogError) -> [ScheduleDescription] {
+    var request = ListSchedulesRequest()
+    request.queue = queue
+    var schedules: [ScheduleDescription] = []
+    while true {
+      let page: ListSchedulesResponse = try await callSchedules(
+        .listSchedules, request, isRepeatable: true)
+      schedules += page.schedules.map { ScheduleDescription($0) }
+      guard page.more, let last = schedules.last?.name, last > request.after else {
+        return schedules
+      }
+      request.after = last
+    }
+  }
+
+  /// Deletes a schedule. The jobs that it has added stay. Throws an error with the reason SCHEDULE_NOT_FOUND if there is none.
+  public func deleteSchedule(_ name: String, in queue: String) async throws(DistlogError) {
+    _ = try await callSchedule(.deleteSchedule, name, in: queue)
+  }
+
+  /// Adds a schedule's job now, unless its last job is waiting or running. `hasChanged` says which.
+  @discardableResult
+  public func runSchedule(
+    _ name: String, in queue: String
+  ) async throws(DistlogError) -> ScheduleDescription {
+    ScheduleDescription(try await callSchedule(.runSchedule, name, in: queue))
+  }
+
+  private func callSchedule(
+    _ method: QueueMethod, _ name: String, in queue: String
+  ) async throws(DistlogError) -> ScheduleInfo {
+    var request = ScheduleRequest()
+    request.queue = queue
+    request.name = name
+    return try await callSchedules(method, request, isRepeatable: false)
+  }
+
+  private func callSchedules<Response: ProtobufMessage>(
+    _ method: QueueMethod, _ request: some ProtobufMessage, isRepeatable: Bool
+  ) async throws(DistlogError) -> Response {
+    do {
+      return try await callQueues(method, request, isRepeatable: isRepeatable)
+    } catch {
+      guard error.reason == .unimplemented else { throw error }
+      throw DistlogError(
+        .server, reason: .unimplemented, "schedules need servers of version 1.5",
+        hint: "upgrade the servers")
+    }
+  }
+}

@@ -1,0 +1,160 @@
+"""Schedules in `distlog-client`, and so in the Swift library, and in both clients of the Python library.
+
+    schedule_clients.py [CHECK ...]
+"""
+
+import asyncio
+import base64
+import concurrent.futures
+import datetime
+import json
+import pathlib
+import shlex
+import sys
+import zoneinfo
+
+import distlog
+import grpc
+from distlog import DistlogError
+from harness import checks, clusters, servers
+from harness.checks import HANG, equal, true
+from harness.clients.pythonlibrary import connect, raises, values
+from harness.clients.stubs import log_pb2 as pb, log_pb2_grpc as rpc
+
+check = checks.Checks()
+
+# Half a year away, so that no time comes during the test.
+MONTH = (datetime.date.today().month + 5) % 12 + 1
+CRON = f"0 3 1 {MONTH} *"
+
+
+def run(cluster, line, **options):
+    return cluster.client("queue", "schedule", *shlex.split(line), **options).decode()
+
+
+def ask(cluster, line, **options):
+    return json.loads(run(cluster, f"{line} -o json", **options))
+
+
+def check_next_times(times):
+    in_berlin = [time.astimezone(zoneinfo.ZoneInfo("Europe/Berlin")) for time in times]
+    equal([(time.year - in_berlin[0].year, time.month, time.day, time.hour) for time in in_berlin],
+          [(years, MONTH, 1, 3) for years in range(3)], "the next times")
+
+
+@check
+def the_command_line_sets_lists_runs_and_deletes(cluster, client):
+    client.create_queue("shell")
+    line = f"set shell nightly --cron '{CRON}' --zone Europe/Berlin -H team=café sales"
+    true("would be set" in run(cluster, f"{line} --dry-run"), "a dry run says so")
+    equal(client.schedules("shell"), [])
+    found = ask(cluster, line)
+    times = [text[:19] for text in found.pop("next")]
+    check_next_times([datetime.datetime.fromisoformat(text + "+00:00") for text in times])
+    equal(found, {"name": "nightly", "cron": CRON, "zone": "Europe/Berlin", "value": base64.b64encode(b"sales").decode(),
+                  "headers": {"team": "café"}, "added": 0, "skipped": 0, "lastIsActive": False, "changed": True})
+    equal(run(cluster, line).splitlines(),
+          ["the schedule nightly is unchanged; its next times are", *(f"  {text}Z" for text in times)])
+    equal(run(cluster, "run shell nightly"), "added the job at offset 0\n")
+    true("offset 0 is still waiting" in run(cluster, "run shell nightly", code=12), "the second run names the job")
+    equal(values(client, "shell"), ["sales"])
+    equal(ask(cluster, "set shell rare --every 36500d")["everySeconds"], 36_500 * 86_400)
+    _, nightly, rare = run(cluster, "list shell").splitlines()
+    true(all(text in nightly for text in (CRON, "Europe/Berlin", times[0], "offset 0, waiting or running")), nightly)
+    true("every 36500 d" in rare, rare)
+    run(cluster, "delete shell nightly", text=b"", code=64, says="delete the schedule nightly")
+    run(cluster, "delete shell nightly --yes")
+    for flag in "--yes", "--dry-run":
+        run(cluster, f"delete shell nightly {flag}", code=1, says='no schedule "nightly"')
+    equal([each["name"] for each in ask(cluster, "list shell")["schedules"]], ["rare"])
+
+
+@check
+def the_command_line_names_the_cause_of_a_refusal(cluster, client):
+    client.create_queue("wrong")
+    for flags, code, cause in (
+            ("", 64, "either --cron"), ("--cron @daily --every 1h", 64, "either --cron"),
+            ("--every 1h --zone UTC", 64, "either --cron"), ("--every 1h -H a=1 -H a=2", 64, "different names"),
+            ("--every 1500ms", 1, "whole seconds"), ("--every 0", 1, "too small"),
+            ("--cron '0 24 * * *'", 1, "from 0 to 23"), ("--cron '0 0 30 2 *'", 1, "matches no date"),
+            ("--cron @daily --zone Europe/Bonn", 1, "Europe/Bonn"), ("--every 1h -H distlog-id=1", 1, "distlog-id")):
+        run(cluster, f"set wrong one {flags}", code=code, says=cause)
+    equal(client.schedules("wrong"), [])
+
+
+@check
+def python_sets_lists_runs_and_deletes(_, client):
+    client.create_queue("python")
+    given = {"cron": CRON, "zone": "Europe/Berlin", "headers": {"team": "café"}}
+    client.set_schedule("python", "nightly", b"\xff", dry_run=True, **given)
+    equal(client.schedules("python"), [])
+    first, second = (client.set_schedule("python", "nightly", b"\xff", **given) for _ in range(2))
+    check_next_times(first.next_times)
+    equal(second, distlog.ScheduleInfo("nightly", every=None, value=b"\xff", next_times=first.next_times, added=0, skipped=0,
+                                       last_offset=None, last_is_active=False, changed=False, **given))
+    equal((first.changed, client.schedules("python")), (True, [second]))
+    runs = [client.run_schedule("python", "nightly") for _ in range(2)]
+    equal([(each.changed, each.last_offset, each.last_is_active) for each in runs], [(True, 0, True), (False, 0, True)])
+    record = client.job("python", 0).record
+    equal((record.value, dict(record.headers)["team"].decode()), (b"\xff", "café"))
+    client.delete_schedule("python", "nightly")
+    raises(DistlogError, lambda: client.run_schedule("python", "nightly"), "SCHEDULE_NOT_FOUND")
+    for kind, arguments, cause in (
+            (TypeError, {}, "either `cron`"), (TypeError, {"every": 60, "zone": "UTC"}, "either `cron`"),
+            (TypeError, {"every": "10m"}, "timedelta"), (TypeError, {"every": 60, "value": {}}, "str or bytes"),
+            (TypeError, {"cron": CRON, "zone": datetime.timezone.utc}, "a name"), (ValueError, {"every": 1.5}, "whole number"),
+            (ValueError, {"every": 0}, "whole number"), (DistlogError, {"cron": "daily"}, "five fields")):
+        raises(kind, lambda arguments=arguments: client.set_schedule("python", "wrong", **arguments), cause)
+
+
+@check
+def a_list_has_all_pages(cluster, client):
+    names = [f"tenant-{number:03}" for number in range(101)]
+
+    async def fill():
+        async with connect(cluster.leader(), kind=distlog.aio.Client, timeout=HANG) as other:
+            await asyncio.gather(*(other.set_schedule("many", name, every=datetime.timedelta(days=36_500)) for name in names))
+            return await other.schedules("many")
+
+    client.create_queue("many")
+    equal([(each.name, each.every, each.zone) for each in asyncio.run(fill())], [(name, 36_500 * 86_400, None) for name in names])
+    equal([each["name"] for each in ask(cluster, "list many")["schedules"]], names)
+
+
+class WithoutSchedules(rpc.LogServicer):
+    """A leader that lacks the methods, as one of version 1.4 does."""
+
+    address = ""
+
+    def GetServers(self, request, context):  # noqa: N802
+        return pb.GetServersResponse(servers=[{"id": "node1", "rpc_addr": self.address, "is_leader": True}])
+
+
+@check
+def older_servers_are_named_as_the_cause(cluster, _):
+    node = cluster.workspace.certificate("node1")
+    key, certificate, ca = (pathlib.Path(name).read_bytes() for name in (node.key, node.certificate, node.ca))
+    server = grpc.server(concurrent.futures.ThreadPoolExecutor(2))
+    older = WithoutSchedules()
+    rpc.add_LogServicer_to_server(older, server)
+    port = server.add_secure_port("127.0.0.1:0", grpc.ssl_server_credentials([(key, certificate)], ca, True))
+    older.address = f"127.0.0.1:{port}"
+    server.start()
+    try:
+        run(cluster, "set any one --every 1h", servers_at=older.address, code=76, says="schedules need servers of version 1.5")
+        with connect(cluster.leader(), at=older, timeout=HANG) as client:
+            raises(DistlogError, lambda: client.schedules("any"), "schedules need servers of version 1.5")
+    finally:
+        server.stop(0).wait()
+
+
+def main():
+    checks.give_up_after(300)
+    with servers.Workspace() as workspace:
+        cluster = clusters.Cluster(workspace, count=1, expected=1, seeds=1).start()
+        with connect(cluster.leader(), timeout=HANG) as client:
+            return check.run(cluster, client, only=sys.argv[1:])
+
+
+if __name__ == "__main__":
+    sys.exit(main())
