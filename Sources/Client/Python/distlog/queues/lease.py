@@ -118,8 +118,8 @@ class Lease:
             cause += ", or has exceeded the processing limit"
         for job in jobs:
             if not job.is_cancelled:
-                job._is_lost = True
                 _log.warning("%s: the worker has lost %s: %s", self._session.title, name_of(job), cause)
+                job._is_lost = True
 
     async def _count_send(self) -> bool:
         self._sends += 1
