@@ -6,48 +6,18 @@ queue_clocks.py [CHECK ...]
 # ci:
 # long:
 
-import datetime
-import os
-import struct
 import sys
 import time
 
-from cryptography import x509
-from cryptography.hazmat.primitives import hashes, serialization
-
-from harness import SUPPORT, checks, clusters, servers
+from harness import checks, clusters, servers
 from harness.checks import HANG, equal, true, within
 from harness.clients.stubs import log_pb2 as pb
-from harness.security import authority
-from harness.storage import faults
+from harness.operations.wallclocks import TEN_YEARS, prolong_certificates, set_clock_error
 from harness.workers.queueworkers import Queue, done, failed, put_off, record, values
 
 check = checks.Checks()
 SECOND_NS = 10**9
 HOUR = 3600
-TEN_YEARS = 3650 * 24 * HOUR
-
-
-def prolong_certificates(workspace, names):
-    """A server judges certificates by its own clock."""
-    ca_key = serialization.load_pem_private_key((workspace.certificates / "ca-key.pem").read_bytes(), None)
-    margin = datetime.timedelta(seconds=2 * TEN_YEARS)
-    for name in names:
-        path = workspace.certificates / f"{name}.pem"
-        old = x509.load_pem_x509_certificate(path.read_bytes())
-        new = x509.CertificateBuilder(old.issuer, old.subject, old.public_key(), old.serial_number,
-                                      extensions=list(old.extensions))
-        new = new.not_valid_before(authority.now() - margin).not_valid_after(authority.now() + margin)
-        path.write_bytes(authority.pem(new.sign(ca_key, hashes.SHA256())))
-
-
-def set_clock_error(node, seconds):
-    """From its next start on. The test clock reads this one, so it is loaded first."""
-    path = node.workspace.path / f"{node.id}.clock"
-    path.write_bytes(struct.pack("q", seconds))
-    library = faults.compile_library(node.workspace.path, SUPPORT / "Probes/clock.c")
-    preloaded = ":".join(filter(None, [os.environ.get("LD_PRELOAD"), str(library)]))
-    node.wrapper = ["env", f"DISTLOG_CLOCK_FILE={path}", f"LD_PRELOAD={preloaded}"]
 
 
 def begin_waits(cluster, seconds):

@@ -55,7 +55,7 @@ def each_method_needs_its_action_on_its_queue(cluster):
                 if reason(call) != "ACL_DENIED":
                     found.add(f"{method.name} that discards" if discards else method.name)
         return found
-    implied = {"work": {"describe"}, "read": {"consume", "describe"}, "write": {"describe", "create"}}
+    implied = {"work": {"describe"}, "read": {"consume", "describe"}, "write": {"produce", "describe", "create"}}
     needs = {method.name: METHODS.get(f"Queues/{method.name}", SERVICES["Queues"]) for method in methods}
     for name in "RedriveJobs", "PreviewRedriveJobs":
         needs[name], needs[f"{name} that discards"] = ([action] for action in needs[name])
@@ -77,6 +77,30 @@ def who_may_only_cancel_sees_nothing_of_a_job(cluster):
     change(cluster, grant=[("truncate", queue.name)])
     info = client(queue.node(), "nobody").queues.CancelJob(pb.JobRequest(queue=queue.name), timeout=HANG)
     equal((info.state, b"secret" in info.SerializeToString()), (pb.JOB_CANCELLED, False))
+
+
+@check
+def changing_a_schedule_needs_produce_and_configure_and_its_job_needs_a_right_to_read(cluster):
+    queue = Queue(cluster)
+    queue.set_schedule(every_seconds=4_000_000_000, value=b"secret", headers={"secret": "secret"})
+    stub = client(queue.node(), "nobody").queues
+    request = pb.SetScheduleRequest(queue=queue.name, schedule={"name": "own", "every_seconds": 4_000_000_000})
+
+    def refusals():
+        return [reason(lambda: stub.SetSchedule(request, timeout=HANG)),
+                reason(lambda: stub.DeleteSchedule(pb.ScheduleRequest(queue=queue.name, name="own"), timeout=HANG))]
+
+    def listed():
+        return stub.ListSchedules(pb.ListSchedulesRequest(queue=queue.name), timeout=HANG).SerializeToString()
+    change(cluster, grant=[("configure", queue.name)])
+    equal(refusals(), ["ACL_DENIED"] * 2)
+    change(cluster, grant=[("write", queue.name)], revoke=[("configure", queue.name)])
+    equal(refusals(), ["ACL_DENIED"] * 2)
+    run = stub.RunSchedule(pb.ScheduleRequest(queue=queue.name, name="s"), timeout=HANG)
+    equal((run.added, b"secret" in run.SerializeToString() + listed()), (1, False))
+    change(cluster, grant=[("configure", queue.name), ("work", queue.name)])
+    equal((refusals(), listed().count(b"secret")), ([None, None], 3))
+    change(cluster, revoke=[(action, queue.name) for action in ("write", "configure", "work")])
 
 
 @check

@@ -12,6 +12,7 @@ import concurrent.futures
 import contextlib
 import logging
 import sys
+import time
 
 from harness import checks
 from harness.checks import HANG, equal, true, within
@@ -60,6 +61,24 @@ def drain(worker):
     while worker.ask(list(map(done, worker.jobs)), max=1_000, wait_ms=300).jobs:
         offsets += [job.offset for job in worker.jobs]
     return offsets
+
+
+@check
+def on_a_full_disk_a_schedule_waits_and_can_be_set_again_or_deleted():
+    with started() as disks:
+        queue = Queue(disks.cluster)
+        for name in "kept", "deleted":
+            queue.set_schedule(name, every_seconds=4_000_000_000, value=bytes(30_000))
+        fill_with_log(disks)
+        equal(queue.set_schedule("kept", every_seconds=4_000_000_000, value=bytes(30_000)).changed, False)
+        equal(reason(lambda: queue.run_schedule("kept")), "DISK_FULL")
+        queue.delete_schedule("deleted")
+        queue.set_schedule("kept", every_seconds=1, value=bytes(30_000))
+        first = queue.schedules()["kept"].next_unix_seconds[0]
+        within(HANG, lambda: time.time() > first + 2, "some times have passed")
+        equal([(info.added, info.next_unix_seconds[0]) for info in queue.schedules().values()], [(0, first)])
+        disks.client.logs.DeleteLog(pb.DeleteLogRequest(name="large"), timeout=HANG)
+        within(HANG, lambda: queue.schedules()["kept"].added == 1, "the time adds its job")
 
 
 @check

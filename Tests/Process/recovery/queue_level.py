@@ -1,4 +1,4 @@
-"""A cluster at feature level 8 stores no queue, which version 1.3 would not understand."""
+"""A cluster stores no queue at feature level 8, and no schedule at level 9: the earlier versions would not understand them."""
 
 import sys
 
@@ -24,6 +24,21 @@ def queues_are_created_once_the_upgrade_is_finished(workspace: servers.Workspace
     server, client = releasedfolders.start(workspace, "data", 9)
     equal(level_9.content(server, client), before, "the queue after a restart")
     level_9.clients_go_on(server, client, "new", held, is_restored=False)
+
+
+@check
+def schedules_are_set_once_the_upgrade_is_finished(workspace: servers.Workspace) -> None:
+    releasedfolders.unpack("level-9", workspace.path / "9")
+    server, client = releasedfolders.start_at_level(workspace, "9/data", 9)
+    queues = rpc.QueuesStub(client.channel)
+    queues.CreateQueue(pb.CreateQueueRequest(queue="reports"), timeout=HANG)
+    request = pb.SetScheduleRequest(queue="reports", schedule={"name": "rare", "every_seconds": 4_000_000_000, "value": b"v"})
+    equal(reason(lambda: queues.SetSchedule(request, timeout=HANG)), "FEATURE_LEVEL")
+    rpc.ClusterStub(client.channel).FinishUpgrade(pb.FinishUpgradeRequest(), timeout=HANG)
+    equal(queues.SetSchedule(request, timeout=HANG).changed, True)
+    server.kill()
+    server, client = releasedfolders.start(workspace, "9/data", 10)
+    equal(rpc.QueuesStub(client.channel).SetSchedule(request, timeout=HANG).changed, False)
 
 
 if __name__ == "__main__":

@@ -204,7 +204,7 @@ extension QueueEdit {
     let headers: [(String, String)] =
       definition.headers.pairs.map { ($0.key, $0.value) } + [
         (ScheduleCommand.nameHeader, schedule.name),
-        (ScheduleCommand.timeHeader, CalendarTime.format(due * Self.second)),
+        (ScheduleCommand.timeHeader, CalendarTime.format(due * Self.second).prefix(19) + "Z"),
       ]
     jobs.append(
       Record(

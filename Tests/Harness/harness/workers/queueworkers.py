@@ -125,6 +125,19 @@ class Queue:
     def redrive(self, **fields):
         return self.call("RedriveJobs", pb.RedriveJobsRequest, **fields)
 
+    def set_schedule(self, name="s", dry_run=False, **schedule):
+        return self.call("SetSchedule", pb.SetScheduleRequest, schedule={"name": name, **schedule}, dry_run=dry_run)
+
+    def schedules(self):
+        """The first page, by name."""
+        return {info.schedule.name: info for info in self.call("ListSchedules", pb.ListSchedulesRequest).schedules}
+
+    def run_schedule(self, name="s"):
+        return self.call("RunSchedule", pb.ScheduleRequest, name=name)
+
+    def delete_schedule(self, name="s"):
+        return self.call("DeleteSchedule", pb.ScheduleRequest, name=name)
+
     def outputs(self):
         return self.client().read(self.out)
 
