@@ -2,7 +2,7 @@ import JSON
 
 /// The times that five cron fields describe, with the meaning that they have in Debian's cron.
 package struct CronExpression: Sendable, Hashable {
-  private static let maxBytes: Int = 1000
+  private static let maxBytes: Int = 400
   /// February 29 can take 40 years to fall on a weekday again. No other match takes longer.
   private static let horizon: Int64 = 41 * 366 * 86_400
   /// Clocks are never set back by more than this.

@@ -76,10 +76,8 @@ struct ScheduleCommands {
     guard schedule.zone.isEmpty || !schedule.cron.isEmpty else {
       throw .invalid("schedule.zone", "only `cron` has a zone; an interval counts from 1970")
     }
-    // Errors quote both, and must fit in a header.
-    for (field, text, most) in [("cron", schedule.cron, 400), ("zone", schedule.zone, 64)]
-    where text.utf8.count > most {
-      throw .invalid("schedule.\(field)", "has at most \(most) bytes")
+    guard schedule.zone.utf8.count <= 64 else {
+      throw .invalid("schedule.zone", "has at most 64 bytes")
     }
     var definition: ScheduleDefinition = .init()
     definition.cron = schedule.cron
