@@ -74,7 +74,7 @@ import Testing
     ("*/ * * * *", "a step"), ("* 22-2 * * *", "ends before it starts"),
     ("-1 * * * *", "needs a number"), ("*-5 * * * *", "needs a number"),
     ("99999999999999999999 * * * *", "needs a number"),
-    (String(repeating: "1,", count: 500) + "1 * * * *", "longer than 1000 bytes"),
+    (String(repeating: "1,", count: 500) + "1 * * * *", "longer than 400 bytes"),
   ])
   func `a wrong expression is refused with the cause`(_ cron: String, _ cause: String) {
     let error = #expect(throws: CronError.self) { try CronExpression(cron) }
