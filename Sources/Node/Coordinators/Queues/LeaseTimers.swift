@@ -19,6 +19,8 @@ struct LeaseTimers {
 
   /// By the id of the worker.
   private var timers: [UInt64: Timer] = [:]
+  /// The workers that run a suspect, by their ids.
+  private(set) var withSuspects: [UInt64: QueueWorker] = [:]
   /// No timer ends earlier. A renewal does not move this.
   private(set) var due: Instant = .never
   private var nextSweep: Instant = .zero
@@ -29,6 +31,7 @@ struct LeaseTimers {
   mutating func follow(
     _ worker: QueueWorker, at now: Instant, limitMs: UInt32, continues: Bool = false
   ) {
+    withSuspects[worker.id] = worker.holdsSuspect && !worker.jobs.isEmpty ? worker : nil
     guard worker.receipt != 0 else { return timers[worker.id] = nil }
     let lease: UInt64? = worker.jobs.isEmpty ? nil : UInt64(worker.leaseMs) * 1_000_000
     let began: Instant = continues ? timers[worker.id]?.began ?? now : now

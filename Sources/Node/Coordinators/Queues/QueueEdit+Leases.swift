@@ -28,19 +28,17 @@ extension QueueEdit {
 
   mutating func expire(_ worker: QueueWorker, busy: UInt64, _ write: inout QueueWrite) {
     let isVoid: Bool = worker.isVoid(in: write.histories.current)
+    let isOverdue: Bool = busy >= UInt64(queue.settings.processingLimitMs) * 1_000_000
     let cause: String =
-      busy >= UInt64(queue.settings.processingLimitMs) * 1_000_000
+      isOverdue
       ? "took longer than the processing limit of \(queue.settings.processingLimitMs) ms"
       : "was silent for longer than its lease of \(worker.leaseMs) ms"
     let error: String = "the worker \"\(worker.name)\" \(cause)"
     for job in worker.held {
       if isVoid {
         returnToFront(job)
-      } else if worker.jobCount == 1 {
-        _ = fail(job, error, hasKilled: true)
       } else {
-        // Any job of the batch may be the cause.
-        putBack(job, error, runsAlone: true)
+        _ = blame(job, of: worker, error, hasDied: !isOverdue, &write)
       }
     }
     var rest: QueueWorker = worker
@@ -56,13 +54,21 @@ extension QueueEdit {
     if write.room.isDiskFull, !Mutant.notesTakeAllRoom.isOn {
       firstAttempts = write.room.firstAttempts(newNoteBytes: newNoteBytes, running: running)
     }
+    var mustSuspectsWait: Bool = false
     while !queue.waiters.isEmpty, write.totals.running < write.limits.runningJobs,
-      write.room.admits(0, for: .result), firstDue(onlyRetries: firstAttempts == 0) != nil,
-      let waiter = queue.waiters.removeFirst()
+      write.room.admits(0, for: .result)
     {
+      let hasOthers: Bool = firstDue(onlyRetries: firstAttempts == 0) != nil
+      let suspect = mustSuspectsWait || queue.index.suspects.isEmpty ? nil : takeSuspect(write)
+      mustSuspectsWait = suspect == nil && !queue.index.suspects.isEmpty
+      guard let waiter = suspect?.waiter ?? (hasOthers ? queue.waiters.removeFirst() : nil) else {
+        break
+      }
       var grant: QueueGrant = waiter.grant
-      (grant.receipt, grant.jobs) = (write.newReceipt, take(waiter.request.maxJobs, &firstAttempts))
+      grant.receipt = write.newReceipt
+      grant.jobs = suspect.map { [$0.job] } ?? take(waiter.request.maxJobs, &firstAttempts)
       var new = QueueWorker()
+      new.holdsSuspect = suspect != nil
       (new.id, new.name, new.held) = (waiter.worker, waiter.request.name, grant.jobs)
       (new.receipt, new.previousReceipt) = (grant.receipt, waiter.request.receipt)
       let kept: UInt32 = waiter.request.leaseMs ?? worker(waiter.worker)?.leaseMs ?? 0
@@ -77,11 +83,15 @@ extension QueueEdit {
     lacksRoom = firstAttempts == 0 && firstDue() != nil
   }
 
+  /// Moves the suspects before that job to their own line.
   func firstDue(onlyRetries: Bool = false) -> WaitingJob? {
     while let job = queue.index.schedule.first(at: clock.earliest, onlyRetries: onlyRetries) {
-      // An unreadable job is set aside in the next write.
-      guard isGone(job.place.offset) else {
-        return job.place.offset < queue.index.scanner.unreadableEnd ? nil : job
+      let offset: UInt64 = job.place.offset
+      if !isGone(offset) {
+        // An unreadable job is set aside in the next write.
+        guard offset >= queue.index.scanner.unreadableEnd else { return nil }
+        guard job.kind == .retry, queue.index.retries[offset]?.isSuspect == true else { return job }
+        queue.index.suspects.append(offset)
       }
       queue.index.schedule.removeFirst(job)
     }

@@ -52,7 +52,7 @@ extension QueueEdit {
         try settle(known, request, &grant, &write)
       } else if isRepeat, request.purpose == .leave {
         // The worker has not seen these jobs.
-        for job in known.held { returnToFront(job) }
+        for job in known.held { returnToFront(job, mark: known.keptMark) }
       } else {
         // If a late copy has taken the worker's place, the receipt leads the worker to the jobs of that copy.
         grant.receipt = isRepeat || known.jobs.isEmpty ? known.receipt : known.previousReceipt
@@ -124,7 +124,7 @@ extension QueueEdit {
       }
       held[result.offset] = nil
       stored += appends[result.outputs]
-      if store(result.kind, of: job, outputs: appends[result.outputs], write.builder) {
+      if store(result.kind, of: job, by: worker, outputs: appends[result.outputs], &write) {
         grant.died.append(result.offset)
       }
     }
@@ -138,7 +138,12 @@ extension QueueEdit {
     write.take(UInt64(rest.jobCount) * QueueRoom.noteBytes)
     // A worker that never answers a job must not get it again and again, before all others.
     for job in rest.held {
-      if request.purpose == .leave { returnToFront(job) } else { putBack(job) }
+      let mark: Mark = worker.keptMark
+      if request.purpose == .leave {
+        returnToFront(job, mark: mark)
+      } else {
+        putBack(job, mark: mark)
+      }
     }
     (grant.unanswered, rest.jobs) = (rest.jobCount, [])
     store(rest)
@@ -173,16 +178,17 @@ extension QueueEdit {
 
   /// Returns whether the job is dead.
   private mutating func store(
-    _ kind: JobVerdict.Kind, of job: TakenJob, outputs: ArraySlice<AppendBatch.AtomicRequest>,
-    _ builder: borrowing EntryBuilder
+    _ kind: JobVerdict.Kind, of job: TakenJob, by worker: QueueWorker,
+    outputs: ArraySlice<AppendBatch.AtomicRequest>, _ write: inout QueueWrite
   ) -> Bool {
     switch kind {
     case .handled:
       let reuses: Bool = job.id != .missing && outputs.contains { has(job.id, $0) }
-      end(job, as: .handled, freesID: reuses, builder)
+      end(job, as: .handled, freesID: reuses, write.builder)
     case .retryAfter(let milliseconds, let reason):
       putBack(job, after: UInt64(milliseconds) * 1_000_000, reason)
     case .failed(let error): return fail(job, error)
+    case .crashed(let error): return blame(job, of: worker, error, hasDied: true, &write)
     case .rejected(let error): return fail(job, error, isFinal: true)
     }
     return false
@@ -210,6 +216,7 @@ extension JobVerdict {
     switch kind {
     case .handled: self
     case .failed(let text): JobVerdict(offset, .failed(QueueRoom.shortened(text)))
+    case .crashed(let text): JobVerdict(offset, .crashed(QueueRoom.shortened(text)))
     case .rejected(let text): JobVerdict(offset, .rejected(QueueRoom.shortened(text)))
     case .retryAfter(let pause, let text):
       JobVerdict(offset, .retryAfter(milliseconds: pause, QueueRoom.shortened(text)))
@@ -220,7 +227,7 @@ extension JobVerdict {
   func noteBytes(hasID: Bool) -> UInt64 {
     switch kind {
     case .handled: hasID ? QueueRoom.noteBytes : 0
-    case .failed(let text), .rejected(let text), .retryAfter(_, let text):
+    case .failed(let text), .crashed(let text), .rejected(let text), .retryAfter(_, let text):
       QueueRoom.noteBytes + UInt64(text.utf8.count)
     }
   }

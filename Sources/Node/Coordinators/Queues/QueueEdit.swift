@@ -102,9 +102,8 @@ struct QueueEdit {
   }
 
   /// Counts an attempt. Returns whether the job is dead.
-  /// - Parameter hasKilled: whether the job's worker has gone silent.
   mutating func fail(
-    _ job: TakenJob, _ error: String, isFinal: Bool = false, hasKilled: Bool = false
+    _ job: TakenJob, _ error: String, isFinal: Bool = false, mark: Mark = .none
   ) -> Bool {
     var job: TakenJob = job
     job.attempts = min(job.attempts, .max - 2) + 1
@@ -112,25 +111,25 @@ struct QueueEdit {
     let isDead: Bool = isFinal || job.attempts >= queue.settings.maxAttempts
     let pause: UInt64 = Backoff.pause(
       after: job.attempts, of: job.place.offset, firstMs: queue.settings.retryDelayMs)
-    var note = JobNote(of: job, isDead ? .dead : .waiting, until: time)
-    (note.error, note.runsAlone) = (error, hasKilled)
+    var note = JobNote(of: job, isDead ? .dead : .waiting, until: time, mark: mark)
+    note.error = error
     replaceNote(of: job, with: note, pause: isDead ? 0 : pause)
     return isDead
   }
 
   /// Has a job come again, without an attempt.
   mutating func putBack(
-    _ job: TakenJob, after pause: UInt64 = 0, _ reason: String = "", runsAlone: Bool = false
+    _ job: TakenJob, after pause: UInt64 = 0, _ reason: String = "", mark: Mark = .none
   ) {
-    var note = JobNote(of: job, .waiting, until: time)
-    (note.error, note.runsAlone) = (reason, runsAlone)
+    var note = JobNote(of: job, .waiting, until: time, mark: mark)
+    note.error = reason
     replaceNote(of: job, with: note, pause: pause)
   }
 
   /// Like `putBack`, for a job that was interrupted. It does not wait behind the backlog again.
-  mutating func returnToFront(_ job: TakenJob) {
+  mutating func returnToFront(_ job: TakenJob, mark: Mark = .none) {
     let due: UInt64 = min(time, queue.index.schedule.first(at: time)?.due ?? time)
-    replaceNote(of: job, with: JobNote(of: job, .waiting, until: due))
+    replaceNote(of: job, with: JobNote(of: job, .waiting, until: due, mark: mark))
   }
 
   mutating func drop(_ duplicates: ArraySlice<RecordPlace>) {
@@ -210,8 +209,10 @@ struct QueueEdit {
 }
 
 extension JobNote {
-  fileprivate init(of job: TakenJob, _ fate: Fate, until: UInt64) {
+  fileprivate init(of job: TakenJob, _ fate: Fate, until: UInt64, mark: QueueEdit.Mark = .none) {
     self.init()
+    runsAlone = mark != .none
+    isSuspect = mark == .suspect
     (offset, bytes, attempts) = (job.place.offset, job.place.bytes, job.attempts)
     (idLow, idHigh, self.fate, self.until) = (job.id.low, job.id.high, fate, until)
   }

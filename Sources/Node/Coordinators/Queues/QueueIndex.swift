@@ -7,19 +7,22 @@ import Raft
 
 /// What the leader derives from scans of a queue's two logs. A new leader scans again.
 ///
-/// Invariant: an unfinished job that has been scanned is in exactly one place: in a lease, in `schedule`, in `dead`, in
-/// `awaitingNotes`, or in `duplicates`. A job leaves a lease only by its end or with a new note, and the scan of that note
-/// brings it back here.
+/// Invariant: an unfinished job that has been scanned is in exactly one place: in a lease, in `schedule`, in `suspects`, in
+/// `dead`, in `awaitingNotes`, or in `duplicates`. A job leaves a lease only by its end or with a new note, and the scan of that
+/// note brings it back here.
 final class QueueIndex {
   struct Retry {
     let job: TakenJob
     let due: UInt64
     let runsAlone: Bool
+    let isSuspect: Bool
   }
 
   var schedule = JobSchedule()
   var ids = JobIDs()
-  /// The jobs in `schedule` that have a note.
+  /// The offsets of the suspects whose turn has come, in that order. Some may be gone.
+  var suspects: ArraySlice<UInt64> = []
+  /// The jobs in `schedule` and `suspects` that have a note.
   var retries = SortedMap<UInt64, Retry>()
   var dead = SortedMap<UInt64, TakenJob>()
   /// The jobs whose newest note is not scanned yet.
@@ -165,7 +168,8 @@ final class QueueIndex {
       RecordPlace(offset: note.offset, bytes: note.bytes), id: id, attempts: note.attempts,
       note: place)
     guard note.fate == .waiting else { return dead[note.offset] = job }
-    retries[note.offset] = Retry(job: job, due: note.until, runsAlone: note.runsAlone)
+    retries[note.offset] = Retry(
+      job: job, due: note.until, runsAlone: note.runsAlone, isSuspect: note.isSuspect)
     schedule.add(WaitingJob(job.place, id: id, due: note.until, kind: .retry))
   }
 

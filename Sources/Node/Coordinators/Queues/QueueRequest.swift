@@ -75,6 +75,8 @@ package struct JobVerdict: Sendable {
     /// With the places of its outputs among the appends of `WorkerRequest.outputs`.
     case handled(outputs: Range<Int>)
     case failed(String)
+    /// The process that ran the job has died, and the worker has not.
+    case crashed(String)
     case retryAfter(milliseconds: UInt32, String)
     case rejected(String)
   }

@@ -1,3 +1,5 @@
+import ClusterProtocol
+import CommitLog
 import LogState
 import Raft
 import Replication
@@ -15,6 +17,13 @@ struct QueueWrite {
   let queues: [UInt64: ServedQueue]
   let limits: QueueLimits
   var totals: QueueTable.Totals
+  /// The names that several workers have, in any queues.
+  private(set) lazy var sharedNames: Set<String> = {
+    let states: QueueTable = host.latest.queues
+    let names: [String] = states.ids.flatMap { states[$0]?.workers.map(\.name) ?? [] }
+    var seen: Set<String> = []
+    return Set(names.filter { !seen.insert($0).inserted })
+  }()
   /// The bytes of outputs so far.
   private var recordBytes: UInt64 = 0
   /// By how much schedules have grown so far.
@@ -31,6 +40,9 @@ struct QueueWrite {
       takesCommands ? host.commandRoom : 0, allowance: host.commandAllowance,
       isDiskFull: !host.admits(records: 0))
   }
+
+  /// Suspects came with the same level as schedules.
+  var marksSuspects: Bool { host.latest.featureLevel >= FeatureLevel.schedules }
 
   /// A number that no receipt of an earlier write has, in any history.
   var newReceipt: UInt64 { histories.number(of: builder.nextIndex) }

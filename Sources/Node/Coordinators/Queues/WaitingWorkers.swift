@@ -52,9 +52,12 @@ struct WaitingWorkers {
 
   mutating func remove(call: UInt64) -> Waiter? { byCall[call].flatMap { remove($0) } }
 
-  mutating func removeFirst() -> Waiter? {
-    while let next = order.popFirst() {
-      if byWorker[next.worker]?.id == next.id { return remove(next.worker) }
+  mutating func removeFirst(except names: Set<String> = []) -> Waiter? {
+    while let next = order.first, byWorker[next.worker]?.id != next.id { order.removeFirst() }
+    for next in order where byWorker[next.worker]?.id == next.id {
+      if names.isEmpty || !names.contains(byWorker[next.worker]?.request.name ?? "") {
+        return remove(next.worker)
+      }
     }
     return nil
   }

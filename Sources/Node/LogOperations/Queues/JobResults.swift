@@ -57,7 +57,8 @@ struct JobResults {
     guard result.outputs.isEmpty else { throw .invalid(field, "a failure can have no outputs") }
     guard result.retryAfterMs > 0 else {
       let error: String = WorkResult.Failure.error(result.error).text
-      return result.neverRetry ? .rejected(error) : .failed(error)
+      return result.neverRetry
+        ? .rejected(error) : result.crashed ? .crashed(error) : .failed(error)
     }
     guard !result.neverRetry, result.retryAfterMs <= GroupSlotState.maxRetryAfterMs else {
       throw .invalid("\(field).retry_after_ms", "must be at most 7 days, without `never_retry`")
@@ -105,6 +106,7 @@ struct JobResults {
         case .length(3): result.error = try reader.string(field: 3)
         case .varint(4): result.retryAfterMs = try reader.uint32()
         case .varint(5): result.neverRetry = try reader.bool()
+        case .varint(6): result.crashed = try reader.bool()
         default: try reader.skip(tag)
         }
       }

@@ -101,7 +101,7 @@ extension QueueModel {
       var outcome: Outcome = failure
       switch result.kind {
       case .handled: return nil
-      case .failed: outcome.pause = UInt64(limits.retryDelayMs) * 750_000 << job.attempts
+      case .failed, .crashed: outcome.pause = UInt64(limits.retryDelayMs) * 750_000 << job.attempts
       case .rejected: outcome.isDead = true
       case .retryAfter(let milliseconds, _):
         outcome = Outcome(attempts: job.attempts, pause: UInt64(milliseconds) * 1_000_000)

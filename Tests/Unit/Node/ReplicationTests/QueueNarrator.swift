@@ -50,6 +50,7 @@ final class QueueNarrator {
     case .found(let jobs)?:
       return jobs.first.map { "\($0.state)".prefix { $0 != "(" }.description } ?? "unknown"
     case .changed(let count)?: return "changed \(count)"
+    case .schedules(let all)?: return "\(all.count) schedules"
     case nil:
       if let refusal = outcome.answer(as: JobRefusal.self) { return "\(refusal)" }
       return outcome == .refused(.diskFull) ? "disk full" : "ask the next leader"
@@ -96,7 +97,7 @@ final class QueueNarrator {
       ? note.freesID ? "id is free" : "id is blocked for \(seconds)s"
       : "\(note.attempts) failed" + (note.fate == .dead ? "" : ", due in \(seconds)s")
     return "note \(record.offset): job \(note.offset) \(note.fate), \(detail)"
-      + (note.runsAlone ? ", alone" : "")
+      + (note.isSuspect ? ", suspect" : note.runsAlone ? ", alone" : "")
   }
 
   private func summary(_ items: [String]) -> [String] {

@@ -16,7 +16,8 @@ import TestSupport
 ///     count QUEUE      find QUEUE ID|OFFSET      cancel|discard|redrive QUEUE OFFSET      free QUEUE ID
 ///     pass 1s          scans hold|go      disks full|free      clock n1 -7200s      stop|start n1...      elect
 ///
-/// Settings are attempts, retry, window and jobs. Results are done=0, done=0>LOG>LOG, fail=0 and reject=0.
+/// Settings are attempts, retry, limit, window and jobs. Results are done=0, done=0>LOG>LOG, fail=0, crash=0 and reject=0.
+/// The workers a1 and a2 are loops of one process, with the name a.
 final class QueueTranscript {
   struct Fault: Error {
     let word: String
@@ -124,7 +125,8 @@ final class QueueTranscript {
   }
 
   private func work(_ words: [String]) throws {
-    var request = WorkerRequest(subject: "", name: words[1], instance: 1)
+    var request = WorkerRequest(
+      subject: "", name: String(words[1].prefix(1)), instance: UInt64(words[1].dropFirst()) ?? 0)
     request.receipt = workers[words[1]]?.receipt ?? 0
     request.call = lastNumber
     request.purpose = words.contains("leave") ? .leave : words.contains("extend") ? .extend : .next
@@ -136,6 +138,7 @@ final class QueueTranscript {
       case "fail":
         let longestError = String(repeating: "e", count: 1_024)
         request.results.append(JobVerdict(try number(value), .failed(longestError)))
+      case "crash": request.results.append(JobVerdict(try number(value), .crashed("gone")))
       case "reject": request.results.append(JobVerdict(try number(value), .rejected("never")))
       case "done": try addHandled(value.split(separator: ">").map(String.init), to: &request)
       default: throw Fault(word: name)
@@ -175,6 +178,7 @@ final class QueueTranscript {
       switch name {
       case "attempts": queue.maxAttempts = UInt32(try number(value))
       case "retry": queue.retryDelayMs = UInt32(try milliseconds(value))
+      case "limit": queue.processingLimitMs = UInt32(try milliseconds(value))
       case "window": queue.idWindowMs = try milliseconds(value)
       case "jobs": queue.maxJobs = try number(value)
       default: throw Fault(word: name)
