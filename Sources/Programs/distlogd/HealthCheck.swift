@@ -4,8 +4,6 @@ import Foundation
 import ReplicaRunner
 import HTTP1
 import LogAPI
-import NIOCore
-import NIOPosix
 
 /// Asks a server whether it is ready, for probes that run a command.
 struct HealthCheck: AsyncParsableCommand {
@@ -54,35 +52,29 @@ struct HealthCheck: AsyncParsableCommand {
     // A server that listens on all addresses can be reached at loopback.
     // "::" includes IPv4, and many containers have no ::1.
     if target.host == "0.0.0.0" || target.host == "::" { target.host = "127.0.0.1" }
-    let answer: (status: Int, body: String)
+    let answer: HTTPClientConnection.Response
     do {
-      answer = try await HTTPProbe.get(
-        live ? "/livez" : "/readyz?verbose", host: target.host, port: target.port,
-        timeout: .nanoseconds(timeout.inNanoseconds))
+      let page: String = live ? "/livez" : "/readyz?verbose"
+      answer = try await HTTPClientConnection.get(
+        HTTPAddress(host: target.host, port: target.port, target: page), maxBytes: 64 << 10,
+        timeout: timeout)
     } catch {
       Exit.leave(
         HealthPortError(
-          description: "\(target): \(Self.cause(of: error)): is the server running, and is this its"
+          description: "\(target): \(error): is the server running, and is this its"
             + " listen.health?"))
     }
     let isReady = answer.status == 200
+    let body = String(decoding: answer.body, as: UTF8.self)
     // Other ports respond, too: listen.rpc, for example, with status 400 and a text about TLS.
-    guard answer.body.hasSuffix(isReady ? "ok\n" : "not ready\n") else {
+    guard body.hasSuffix(isReady ? "ok\n" : "not ready\n") else {
       Exit.leave(
         HealthPortError(
           description: "\(target) is not a health port: it answers with HTTP status"
             + " \(answer.status). Give the address in the server's listen.health"))
     }
-    Exit.write(answer.body)
+    Exit.write(body)
     guard isReady else { throw ArgumentParser.ExitCode(10) }
-  }
-
-  /// The cause in plain words, such as "connection refused".
-  private static func cause(of error: any Error) -> String {
-    guard let attempts = (error as? NIOConnectionError)?.connectionErrors else { return "\(error)" }
-    guard let failure = attempts.last?.error else { return "unknown host" }
-    return (failure as? IOError).map { String(cString: strerror($0.errnoCode)).lowercased() }
-      ?? "\(failure)"
   }
 }
 
