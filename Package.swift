@@ -88,8 +88,8 @@ let client: [Target] = [
     products: nio + [tracing]),
   layer(
     "Client", "ClientProgram",
-    uses: "Diagnostics", "GRPCWire", "SavedText", "AccessControl", "Metrics", "JSON", "LogAPI",
-    "DistlogClient"),
+    uses: "TextFormats", "Diagnostics", "GRPCWire", "SavedText", "AccessControl", "Metrics", "JSON",
+    "LogAPI", "TLS", "HTTP1", "DistlogClient"),
 ]
 
 let node: [Target] = [
@@ -225,7 +225,7 @@ let programs: [Target] = [
   program(
     "distlog-client",
     uses: "AccessControl", "Metrics", "JSON", "LogAPI", "CommitLog", "TLS", "AccessTokens",
-    "DistlogClient", "ClientProgram",
+    "HTTP1", "DistlogClient", "ClientProgram",
     products: arguments),
   program(
     "distlog-sim",
@@ -300,8 +300,8 @@ let tests: [Target] = [
       tracing, .product(name: "InMemoryTracing", package: "swift-distributed-tracing"),
     ]),
   test(
-    "Unit/Client", "ClientProgramTests", uses: "JSON", "Metrics", "LogAPI", "DistlogClient",
-    "ClientProgram"),
+    "Unit/Client", "ClientProgramTests", uses: "JSON", "Metrics", "LogAPI", "HTTP1",
+    "DistlogClient", "ClientProgram"),
   test("Unit/IO", "TLSTests", uses: "COpenSSL", "TLS", "TestSupport"),
   test("Unit/IO", "S3Tests", uses: "CommitLog", "S3"),
   test("Unit/IO", "AccessTokensTests", uses: "COpenSSL", "AccessTokens", "TestSupport"),

@@ -26,7 +26,7 @@ package enum ArgumentRewriting {
   ]
   private static let paths: Set = [
     "--ca", "--tls-ca", "--cert", "--tls-cert", "--tls-key", "--token-file", "--file",
-    "--signing-key", "--password-file", "--new-password-file",
+    "--signing-key", "--password-file", "--new-password-file", "--post-token-file", "--post-ca",
   ]
 
   /// Separates values from short options (`-n1`, `-ojson`), and gives values their plain spelling.

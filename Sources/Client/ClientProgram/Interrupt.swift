@@ -10,6 +10,9 @@ package final class Interrupt: Sendable {
     var isRaised = false
     /// Called at the first signal, to end the program cleanly. If nil, the first signal ends the program immediately.
     var handler: (@Sendable () -> Void)?
+    var secondHandler: (@Sendable () -> Void)?
+    /// When the program ends, if `secondHandler` has not ended it.
+    var deadline: ContinuousClock.Instant?
     var cleanup: (@Sendable () -> Void)?
     /// By thread: warnings are written beside the output.
     var writes: [pthread_t: Write] = [:]
@@ -23,6 +26,7 @@ package final class Interrupt: Sendable {
 
   /// After Ctrl-C, a write that makes no progress for this long is aborted.
   private static let stallTimeout: Duration = .seconds(1)
+  private static let secondHandlerTimeout: Duration = .seconds(3)
   private static let checkMilliseconds: Int32 = 100
   /// The signal that interrupts the blocked system call of an aborted write. Programs ignore SIGURG by default.
   private static let wakeUp = SIGURG
@@ -67,6 +71,7 @@ package final class Interrupt: Sendable {
         repeatsEnd = .now + .seconds(2)
       }
       abortStalledWrite()
+      if let deadline = state.withLock({ $0.deadline }), .now >= deadline { exit() }
     }
   }
 
@@ -78,6 +83,11 @@ package final class Interrupt: Sendable {
       return state.isRaised
     }
     if isRaised { body() }
+  }
+
+  /// Sets a function that the second signal calls. The program then has three seconds to end.
+  func handleSecond(_ body: @escaping @Sendable () -> Void) {
+    state.withLock { $0.secondHandler = body }
   }
 
   /// Sets the function that runs before a signal ends the program at once.
@@ -114,16 +124,19 @@ package final class Interrupt: Sendable {
   }
 
   private func raise() {
-    let (isFirst, handler) = state.withLock { state in
-      defer { state.isRaised = true }
+    let handler: (@Sendable () -> Void)? = state.withLock { state in
       // The stall timeout starts at the interrupt.
       for thread in state.writes.keys { state.writes[thread]?.lastProgress = .now }
-      return (!state.isRaised, state.handler)
+      guard exchange(&state.isRaised, with: true) else { return state.handler }
+      state.deadline = .now + Self.secondHandlerTimeout
+      return state.secondHandler.take()
     }
-    guard isFirst, let handler else {
-      state.withLock { $0.cleanup }?()
-      _exit(ExitCode.interrupted.rawValue)
-    }
+    guard let handler else { exit() }
     handler()
+  }
+
+  private func exit() -> Never {
+    state.withLock { $0.cleanup }?()
+    _exit(ExitCode.interrupted.rawValue)
   }
 }

@@ -10,7 +10,8 @@ struct ProcessTree {
 
   let root: pid_t
   let descriptor: Int32
-  let pipe: ino_t
+  /// The pipe, as the links in /proc name it.
+  let pipe: String
 
   /// Stops the processes first, so that none starts another unseen.
   func kill() {
@@ -32,7 +33,7 @@ struct ProcessTree {
     let path: String = "/proc/\(process)/fd/\(descriptor)"
     var link: stat = stat()
     return lstat(path, &link) == 0 && link.st_mode & S_IWUSR != 0
-      && (try? FileManager.default.destinationOfSymbolicLink(atPath: path)) == "pipe:[\(pipe)]"
+      && (try? FileManager.default.destinationOfSymbolicLink(atPath: path)) == pipe
   }
 
   /// proc_pid_stat(5): the file begins with "pid (name) state parent", and the name may have any characters.

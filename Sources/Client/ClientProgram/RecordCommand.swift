@@ -1,7 +1,6 @@
 internal import DistlogClient
 internal import Glibc
 internal import Foundation
-internal import LogAPI
 
 /// The shell command of `--exec`. A record reaches it only as standard input and environment, never as shell text.
 struct RecordCommand: Sendable {
@@ -18,6 +17,7 @@ struct RecordCommand: Sendable {
   private let notes: Notes
   /// Stops the worker after a failure that is not the record's fault.
   private let stop: @MainActor (ProgramFailure) -> Void
+  private let hasSucceeded: Monitor<Bool> = Monitor(false)
   /// Inherited headers would look like the record's own.
   private let environment: [String: String] = ProcessInfo.processInfo.environment.filter {
     !$0.key.hasPrefix("RECORD_HEADER")
@@ -53,6 +53,13 @@ struct RecordCommand: Sendable {
   {
     do {
       try await execute(for: work, input: input, variables: variables)
+      hasSucceeded.read { $0 = true }
+    } catch let fault as ProgramFailure where work is QueueWork && fault.code == .execFailed {
+      // One job can cause this, and must not end every worker that takes it.
+      if !hasSucceeded.read({ $0 }) {
+        await stop(fault.naming(offset: "\(work.record.offset)", of: work.log))
+      }
+      throw Failure(description: fault.message)
     } catch {
       // After `--exec cat | head`, every command would fail.
       let fault: ProgramFailure? =
@@ -72,9 +79,8 @@ struct RecordCommand: Sendable {
   private func execute(for work: some CommandWork, input: [UInt8], variables: [String: String])
     async throws
   {
-    var variables: [String: String] = environment.merging(variables) { $1 }
-    variables["RECORD_OUTCOME"] = "/dev/fd/\(ShellProcess.outcomeDescriptor)"
-    let process: ShellProcess = try await ShellProcess(text, environment: variables)
+    let process: ShellProcess = try await ShellProcess(
+      text, environment: environment.merging(variables) { $1 })
     work.whenOverdue {
       process.kill()
       return Self.errors(of: process)
@@ -93,7 +99,8 @@ struct RecordCommand: Sendable {
     case (0, 126), (0, 127):
       throw ProgramFailure(
         .configuration, code: .execFailed,
-        "the command of --exec was not found or is not executable (exit code \(code))")
+        "the command of --exec was not found or is not executable (exit code \(code))"
+          + (work is QueueWork ? errors : ""))
     case (0, _): throw Failure(description: "the command exited with code \(code)\(errors)")
     default: throw Failure(description: "the command was ended by signal \(signal)\(errors)")
     }
@@ -102,19 +109,15 @@ struct RecordCommand: Sendable {
   /// Exit codes cannot say these: each means a failed attempt. Nor can standard error, which may quote the record.
   private static func checkOutcome(of process: ShellProcess) throws {
     guard let line = process.outcome.split(whereSeparator: \.isNewline).first else { return }
-    let words: [Substring] = line.split(maxSplits: 1, whereSeparator: \.isWhitespace)
-    if words == ["never-retry"] {
-      throw NeverRetry(
-        Failure(description: "the command has rejected the record" + errors(of: process)))
-    }
-    if words.count == 2, words[0] == "retry-after", let delay = DurationText.parse(String(words[1]))
+    if let outcome = OutcomeWords.error(
+      line, rejection: "the command has rejected the record" + errors(of: process))
     {
-      throw RetryAfter(delay)
+      throw outcome
     }
     throw ProgramFailure(
       .configuration, code: .execFailed,
       "the command of --exec has written \(line.debugDescription) to $RECORD_OUTCOME",
-      hint: "write `never-retry`, or `retry-after` and a duration such as 30s")
+      hint: OutcomeWords.hint)
   }
 
   private static func errors(of process: ShellProcess) -> String {

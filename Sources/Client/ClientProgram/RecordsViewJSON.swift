@@ -11,41 +11,66 @@ struct RecordsViewJSON {
   /// The values as they are written: the encoding `json` stores exactly these bytes.
   private var members: [(name: String, text: UnsafeRawBufferPointer)] = []
 
-  /// Nil unless the text is an object with the member "encoding".
-  init?(_ text: UnsafeRawBufferPointer) {
+  /// Whether a value without an encoding is text if it is a string, and otherwise JSON, as in a request to the HTTP port.
+  private let impliesEncoding: Bool
+
+  /// Nil unless the text is an object, with the member "encoding" unless that is implied.
+  init?(_ text: UnsafeRawBufferPointer, impliesEncoding: Bool = false) {
+    self.impliesEncoding = impliesEncoding
     guard let found = try? JSONSyntax.members(of: text, limit: Self.maxParts) else { return nil }
     for member in found {
       guard case .string(let name)? = try? JSONValue(parsing: .init(rebasing: text[member.name]))
       else { return nil }
       members.append((name, UnsafeRawBufferPointer(rebasing: text[member.value])))
     }
-    guard self.text("encoding") != nil else { return nil }
+    guard impliesEncoding || self.text("encoding") != nil else { return nil }
   }
 
-  func record() throws(RecordJSON.Unreadable) -> Record {
+  private init(value: UnsafeRawBufferPointer) {
+    members = [("value", value)]
+    impliesEncoding = true
+  }
+
+  var names: [String] { members.map(\.name) }
+
+  func record(allowing others: [String] = []) throws(RecordJSON.Unreadable) -> Record {
     try check(
       [
         "key", "headers", "time", "offset", "log", "partition", "position", "hasEmptyKey",
         "hasNullValue",
-      ] + JobJSON.names,
-      in: "a record with \"encoding\"")
+      ] + JobJSON.names + others,
+      in: impliesEncoding ? "a record" : "a record with \"encoding\"")
     var record: Record = Record(value: try content())
     record.timestamp = try RecordJSON.time(value("time"))
     record.hasEmptyKey = try RecordJSON.flag(value("hasEmptyKey"), "hasEmptyKey")
     record.hasNullValue = try RecordJSON.flag(value("hasNullValue"), "hasNullValue")
-    if let key = text("key") { record.key = try Self.part(key, "the key", with: []).content() }
-    if let list = text("headers") { record.headers = try Self.headers(list) }
+    if let key = text("key") { record.key = try part(key, "the key", with: []).content() }
+    record.headers = try headers()
     return record
   }
 
-  private static func headers(_ list: UnsafeRawBufferPointer) throws(Unreadable) -> [Record.Header]
-  {
+  /// Those of an array; none if the member is missing.
+  func elements(of name: String) throws(RecordJSON.Unreadable) -> [UnsafeRawBufferPointer] {
+    guard let list = text(name) else { return [] }
     guard list.first == UInt8(ascii: "["),
-      let elements = try? JSONSyntax.elements(of: list, limit: maxParts), elements.count <= maxParts
-    else { throw Unreadable(reason: "\"headers\" is not an array of at most \(maxParts) headers") }
-    return try elements.map { range throws(Unreadable) in
-      let object: Self = try part(
-        .init(rebasing: list[range]), "a header", with: ["name", "hasNullValue"])
+      let elements = try? JSONSyntax.elements(of: list, limit: Self.maxParts),
+      elements.count <= Self.maxParts
+    else {
+      throw Unreadable(reason: "\"\(name)\" is not an array of at most \(Self.maxParts) \(name)")
+    }
+    return elements.map { .init(rebasing: list[$0]) }
+  }
+
+  private func headers() throws(Unreadable) -> [Record.Header] {
+    if impliesEncoding, let object = text("headers").flatMap({ Self($0, impliesEncoding: true) }) {
+      return try object.members.map { name, text throws(Unreadable) in
+        let isNull: Bool = text.elementsEqual("null".utf8)
+        return .init(
+          name: name, value: isNull ? [] : try part(text, "a header", with: []).content())
+      }
+    }
+    return try elements(of: "headers").map { text throws(Unreadable) in
+      let object: Self = try part(text, "a header", with: ["name", "hasNullValue"])
       guard case .string(let name)? = try object.value("name") else {
         throw Unreadable(reason: "a header has no \"name\"")
       }
@@ -55,10 +80,11 @@ struct RecordsViewJSON {
     }
   }
 
-  private static func part(_ text: UnsafeRawBufferPointer, _ what: String, with names: [String])
+  private func part(_ text: UnsafeRawBufferPointer, _ what: String, with names: [String])
     throws(Unreadable) -> Self
   {
-    guard let object = Self(text) else {
+    guard let object = Self(text, impliesEncoding: impliesEncoding) else {
+      if impliesEncoding { return Self(value: text) }
       throw Unreadable(
         reason: "\(what) has no \"encoding\", although its record has one",
         hint: "write it as in {\"encoding\":\"text\",\"value\":\"a\"}")
@@ -68,7 +94,7 @@ struct RecordsViewJSON {
   }
 
   private func check(_ names: [String], in what: String) throws(Unreadable) {
-    try RecordJSON.check(members.map(\.name), ["value", "encoding"] + names, in: what)
+    try RecordJSON.check(self.names, ["value", "encoding"] + names, in: what)
   }
 
   func text(_ name: String) -> UnsafeRawBufferPointer? {
@@ -84,8 +110,10 @@ struct RecordsViewJSON {
   }
 
   private func content() throws(Unreadable) -> [UInt8] {
+    let isNull: Bool = text("value")?.elementsEqual("null".utf8) ?? true
+    if impliesEncoding, isNull, try value("hasNullValue") == .bool(true) { return [] }
     guard let written = text("value") else { throw Unreadable(reason: "\"value\" is missing") }
-    switch try value("encoding") {
+    switch try value("encoding") ?? .string(written.first == UInt8(ascii: "\"") ? "text" : "json") {
     case .string("json"): return Array(written)
     case .string("base64"): return try RecordJSON.base64(value("value"), "value")
     case .string("text"):

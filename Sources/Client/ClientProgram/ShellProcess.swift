@@ -22,6 +22,7 @@ final class ShellProcess: Sendable {
 
   private let tree: ProcessTree
   private let pipes: (input: Int32, errors: Int32, outcome: Int32)
+  private let outcomeFile: OutcomeFile?
   private let state: Mutex<State> = Mutex(State())
 
   /// On one actor, so that no other command inherits the pipes before they are marked as closed on exec.
@@ -29,19 +30,25 @@ final class ShellProcess: Sendable {
   init(_ command: String, environment: [String: String]) throws(ProgramFailure) {
     var (own, given): ([Int32], [(end: Int32, target: Int32)]) = ([], [])
     defer { for end in own + given.map(\.end) { close(end) } }
+    var file: OutcomeFile?
+    defer { if !own.isEmpty { file?.remove() } }
     for target in [STDIN_FILENO, STDERR_FILENO, Self.outcomeDescriptor] {
       var ends: [Int32] = [0, 0]
-      guard pipe(&ends) == 0 else { throw .io("cannot create a pipe", errno: errno) }
+      if target == Self.outcomeDescriptor { file = OutcomeFile(ends: &ends) }
+      guard file != nil || pipe(&ends) == 0 else { throw .io("cannot create a pipe", errno: errno) }
       for end in ends { _ = fcntl(end, F_SETFD, FD_CLOEXEC) }
       if target == STDIN_FILENO { ends.reverse() }
       _ = fcntl(ends[0], F_SETFL, O_NONBLOCK)
       own.append(ends[0])
       given.append((ends[1], target))
     }
-    var outcome: stat = stat()
-    guard fstat(own[2], &outcome) == 0 else { throw .io("cannot create a pipe", errno: errno) }
+    var environment: [String: String] = environment
+    environment["RECORD_OUTCOME"] = file?.path ?? "/dev/fd/\(Self.outcomeDescriptor)"
+    let link: String? = try? FileManager.default.destinationOfSymbolicLink(
+      atPath: "/proc/self/fd/\(own[2])")
     let process: pid_t = try Self.spawn(command, environment, given)
-    tree = ProcessTree(root: process, descriptor: Self.outcomeDescriptor, pipe: outcome.st_ino)
+    tree = ProcessTree(root: process, descriptor: Self.outcomeDescriptor, pipe: link ?? "")
+    outcomeFile = file
     pipes = (own[0], own[1], own[2])
     own = []
     Self.running.withLock { $0[ObjectIdentifier(self)] = self }
@@ -58,11 +65,14 @@ final class ShellProcess: Sendable {
 
   static func killAll() { for process in running.withLock({ Array($0.values) }) { process.kill() } }
 
-  func kill() { state.withLock { if !$0.isReaped { tree.kill() } } }
+  func kill() {
+    state.withLock { if !$0.isReaped { tree.kill() } }
+    outcomeFile?.remove()
+  }
 
   /// The end of its standard error so far.
   var errors: String { Self.text(state.withLock { $0.errors }) }
-  /// What it has written to `outcomeDescriptor`.
+  /// What it has written to `$RECORD_OUTCOME`.
   var outcome: String { Self.text(state.withLock { $0.outcome }) }
 
   /// Returns the status as from `waitpid`, or nil if that has failed. Must be called once.
@@ -91,10 +101,13 @@ final class ShellProcess: Sendable {
         if input.isEmpty || isRefused || hasExited { close(exchange(&ends[0].fd, with: -1)) }
       }
       forwardErrors(&ends[1])
-      let bytes: [UInt8] = Self.receive(&ends[2])
+      // This end stays open: a command that has closed its descriptor can still write to the file.
+      let (bytes, isAtEnd) = Self.receive(pipes.outcome)
+      if isAtEnd { ends[2].fd = -1 }
       state.withLock { $0.outcome += bytes.prefix(Self.maxKeptBytes - $0.outcome.count) }
     }
-    if ends[2].fd >= 0 { close(ends[2].fd) }
+    outcomeFile?.remove()
+    close(pipes.outcome)
     onExit(reap())
     // A background process would die of SIGPIPE if the pipe were closed.
     while ends[1].fd >= 0 {
@@ -117,22 +130,23 @@ final class ShellProcess: Sendable {
   }
 
   private func forwardErrors(_ end: inout pollfd) {
-    let bytes: [UInt8] = Self.receive(&end)
+    guard end.fd >= 0 else { return }
+    let (bytes, isAtEnd) = Self.receive(end.fd)
+    if isAtEnd { close(exchange(&end.fd, with: -1)) }
     guard !bytes.isEmpty else { return }
     state.withLock { $0.errors = Array(($0.errors + bytes).suffix(Self.maxKeptBytes)) }
     try? bytes.withUnsafeBytes { try OutputSink.standardError.write($0) }
   }
 
-  /// Returns what a pipe has now, and closes it at its end.
-  private static func receive(_ end: inout pollfd) -> [UInt8] {
-    guard end.fd >= 0 else { return [] }
-    return [UInt8](unsafeUninitializedCapacity: pipeBytes) { buffer, size in
-      let count: Int = read(end.fd, buffer.baseAddress, pipeBytes)
-      if count == 0 || (count < 0 && errno != EAGAIN && errno != EINTR) {
-        close(exchange(&end.fd, with: -1))
-      }
+  /// Returns what a pipe has now.
+  private static func receive(_ end: Int32) -> (bytes: [UInt8], isAtEnd: Bool) {
+    var isAtEnd: Bool = false
+    let bytes = [UInt8](unsafeUninitializedCapacity: pipeBytes) { buffer, size in
+      let count: Int = read(end, buffer.baseAddress, pipeBytes)
+      isAtEnd = count == 0 || (count < 0 && errno != EAGAIN && errno != EINTR)
       size = max(0, count)
     }
+    return (bytes, isAtEnd)
   }
 
   private static func text(_ bytes: [UInt8]) -> String {

@@ -1,17 +1,17 @@
 internal import RPC
 
 /// The access token or password that a client sends with its calls. `renew` reads it again from its source, such as a file.
-struct CurrentToken {
+package struct CurrentToken {
   /// How long a token is used before its source is read again.
   static let maxAge = Duration.seconds(1)
 
   private let source: @Sendable () throws(DistlogError) -> String
-  private(set) var text: String
+  package private(set) var text: String
   private var lastRead: ContinuousClock.Instant
   /// The token in `text`, in the form that the channels to all servers share.
   let shared: BearerToken
 
-  init(_ source: AccessToken, at now: ContinuousClock.Instant = .now) throws(DistlogError) {
+  package init(_ source: AccessToken, at now: ContinuousClock.Instant = .now) throws(DistlogError) {
     try self.init("Bearer", source.current, at: now)
   }
 
@@ -33,7 +33,7 @@ struct CurrentToken {
   mutating func expire() { lastRead -= Self.maxAge }
 
   /// Reads the source again, unless that was done less than a second ago. If it has no valid token, the old one stays.
-  mutating func renew(at now: ContinuousClock.Instant = .now) {
+  package mutating func renew(at now: ContinuousClock.Instant = .now) {
     guard now - lastRead >= Self.maxAge else { return }
     lastRead = now
     guard let newest = try? source(), newest != text else { return }

@@ -1,7 +1,7 @@
 internal import Synchronization
 
 /// A lock-protected value that tasks can wait on, like a condition variable. Cancelling a task ends its wait.
-final class Monitor<Value: Sendable>: Sendable {
+package final class Monitor<Value: Sendable>: Sendable {
   private typealias Waiter = CheckedContinuation<Void, Never>
 
   private struct State {
@@ -14,16 +14,16 @@ final class Monitor<Value: Sendable>: Sendable {
 
   private let state: Mutex<State>
 
-  init(_ value: Value) { state = Mutex(State(value: value)) }
+  package init(_ value: Value) { state = Mutex(State(value: value)) }
 
   /// Gives `body` access to the value, but wakes no waiting task.
-  func read<Result: Sendable>(_ body: (inout Value) -> Result) -> Result {
+  package func read<Result: Sendable>(_ body: (inout Value) -> Result) -> Result {
     state.withLock { body(&$0.value) }
   }
 
   /// Changes the value and wakes all waiting tasks.
   @discardableResult
-  func change<Result: Sendable>(_ body: (inout Value) -> Result) -> Result {
+  package func change<Result: Sendable>(_ body: (inout Value) -> Result) -> Result {
     let (result, waiters) = state.withLock { state in
       state.changes += 1
       let waiters = state.waiters
@@ -35,7 +35,8 @@ final class Monitor<Value: Sendable>: Sendable {
   }
 
   /// Waits until `condition` returns a value, and returns that value; nil if the task is cancelled first.
-  func wait<Result: Sendable>(for condition: @Sendable (Value) -> Result?) async -> Result? {
+  package func wait<Result: Sendable>(for condition: @Sendable (Value) -> Result?) async -> Result?
+  {
     while true {
       let (result, changes) = state.withLock { (condition($0.value), $0.changes) }
       if let result { return result }

@@ -28,13 +28,7 @@ struct ExecOptions: ParsableArguments {
   var stopTimeout: DurationValue?
 
   func validate() throws {
-    guard exec != nil || concurrency == nil else {
-      throw ValidationError("--concurrency needs --exec.")
-    }
     try validateCount(concurrency, of: "--concurrency", upTo: 1024)
-    guard exec != nil || (batch == nil && stopTimeout == nil) else {
-      throw ValidationError("--batch and --stop-timeout need --exec.")
-    }
     try validateCount(batch, of: "--batch", upTo: 1000)
     // An empty command succeeds, and so would pass all records.
     if let exec, exec.allSatisfy(\.isWhitespace) {
@@ -51,21 +45,26 @@ struct ExecOptions: ParsableArguments {
 
   /// Waits for a worker. A signal cancels it, and the end of the output's reader stops it.
   ///
-  /// - Parameter stop: stops it, with a timeout for its commands or without.
+  /// - Parameters:
+  ///   - posts: whether it runs requests in place of commands, and so prints nothing.
+  ///   - stop: stops it, with a timeout for its commands or without.
   @MainActor
   func supervise(
-    _ work: Task<Void, any Error>, _ context: VerbContext,
+    _ work: Task<Void, any Error>, _ context: VerbContext, posts: Bool = false,
     stop: @escaping @Sendable (Duration?) -> Void
   ) async throws {
     Interrupt.shared.handle { [notes = context.notes, timeout = stopTimeout?.duration, exec] in
       work.cancel()
       if let timeout { stop(timeout) }
-      guard exec != nil else { return }
+      guard exec != nil || posts else { return }
       Task {
         try await Task.sleep(for: .seconds(2))
-        notes.warnNow("waiting for running commands and the last commit; another signal kills them")
+        notes.warnNow(
+          "waiting for running \(posts ? "requests" : "commands") and the last commit; another signal kills them"
+        )
       }
     }
+    guard !posts else { return try await work.value }
     Thread.detachNewThread { [output = context.output] in
       output.waitUntilReaderIsGone()
       stop(nil)

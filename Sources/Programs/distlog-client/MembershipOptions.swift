@@ -16,6 +16,12 @@ struct MembershipOptions: ParsableArguments {
   @OptionGroup var settings: GroupSettings
 
   func validate() throws {
+    guard command.exec != nil || command.concurrency == nil else {
+      throw ValidationError("--concurrency needs --exec.")
+    }
+    guard command.exec != nil || (command.batch == nil && command.stopTimeout == nil) else {
+      throw ValidationError("--batch and --stop-timeout need --exec.")
+    }
     guard group != nil || (command.exec == nil && settings.isEmpty) else {
       throw ValidationError("--exec and the settings of a group need --group.")
     }

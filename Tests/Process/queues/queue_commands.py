@@ -8,9 +8,11 @@ import contextlib
 import itertools
 import json
 import os
+import shlex
 import signal
 import subprocess
 import sys
+import tempfile
 
 from harness import checks, clusters, servers
 from harness.checks import equal, next_line, true, within
@@ -45,11 +47,11 @@ def started(*command, **options):
                 os.killpg(process.pid, signal.SIGKILL)
 
 
-def worker(cluster, line, command):
+def worker(cluster, line, command, **options):
     root = cluster.root
     return started(servers.program("distlog-client"), "--servers", cluster.addresses(), "--ca", root.ca,
                    "--cert", root.certificate, "--key", root.key, "--timeout", servers.CLIENT_TIMEOUT,
-                   "queue", "work", *line.split(), "--exec", command)
+                   "queue", "work", *line.split(), "--exec", command, **options)
 
 
 def lines(process, count):
@@ -154,7 +156,6 @@ def a_command_chooses_among_four_outcomes_and_dead_jobs_are_redriven(cluster):
     names = ["$(echo run)", "fails", "later", "never"]
     run(cluster, "produce --log four --frame json",
         text="".join(json.dumps({"encoding": "text", "value": name, "id": name}) + "\n" for name in names).encode())
-    run(cluster, "queue work four --exec ./no-such-command", code=78, says="not found")
     command = """v=$(cat); echo "$v|$RECORD_JOB_ID|$RECORD_ATTEMPT"; case $v in fails) echo boom >&2; exit 3;;
         later) echo retry-after 1h > "$RECORD_OUTCOME";; never) echo never-retry > "$RECORD_OUTCOME";; esac"""
     with worker(cluster, "four", command) as one:
@@ -183,6 +184,40 @@ def a_command_chooses_among_four_outcomes_and_dead_jobs_are_redriven(cluster):
     equal(ask(cluster, "queue cancel four never --yes")["state"], "cancelled")
     run(cluster, "produce --log four --id never --delay 1h again")
     equal([ask(cluster, "queue job four never")[name] for name in ("offset", "state")], [4, "delayed"])
+
+
+@check
+def a_missing_tool_fails_its_job_and_ends_only_a_worker_that_has_never_succeeded(cluster):
+    run(cluster, "queue create tools --max-attempts 1")
+    for job in "./no-such-tool", "true", "exit 126", 'echo later > "$RECORD_OUTCOME"', "echo last":
+        run(cluster, "produce --log tools", job)
+    run(cluster, "queue work tools --exec sh", code=78, says="not found")
+    with worker(cluster, "tools", "sh") as one:
+        equal(lines(one, 1), ["last"])
+        await_counts(cluster, "tools", handled=2, dead=3)
+    errors = [job["error"] for job in ask(cluster, "queue jobs tools")["jobs"]]
+    true(all(cause in error for cause, error in zip(["no-such-tool", "126", '"later"'], errors, strict=True)), f"{errors}")
+
+
+@check
+def the_outcome_file_works_without_inherited_descriptors(cluster):
+    reject = 'echo never-retry > "$RECORD_OUTCOME"'
+    jobs = [f"import os, subprocess; os.closerange(3, 99); subprocess.run({reject!r}, shell=True, cwd='/', user={user})"
+            for user in [None] + [65534] * (os.getuid() == 0)]
+    jobs = [f"exec {sys.executable} -c {shlex.quote(job)}" for job in jobs]
+    jobs += [f'set -C; {reject}; echo retry-after 1h > "$RECORD_OUTCOME"', "echo never-retry > /dev/fd/19"]
+    run(cluster, "queue create files")
+    with tempfile.TemporaryDirectory() as folder:
+        os.chmod(folder, 0o755)
+        run(cluster, "produce --log files", *jobs)
+        with worker(cluster, "files", "sh", env=os.environ | {"TMPDIR": folder}) as one:
+            await_counts(cluster, "files", dead=len(jobs))
+            one.terminate()
+            one.wait(checks.HANG)
+        equal(os.listdir(folder), [], "what is left in TMPDIR")
+    run(cluster, "produce --log files", reject)
+    with worker(cluster, "files", "sh", env=os.environ | {"TMPDIR": folder}):  # which is gone, as in a read-only container
+        await_counts(cluster, "files", dead=len(jobs) + 1)
 
 
 @check

@@ -22,6 +22,13 @@ public struct NeverRetry: Error, CustomStringConvertible {
   public var description: String { "\(cause)" }
 }
 
+/// The process that ran a job for the worker has died, so another job of that process may be the cause.
+package struct ProcessCrash: Error, CustomStringConvertible {
+  package let description: String
+
+  package init(description: String) { self.description = description }
+}
+
 /// Why a record was not handled, and when it is tried again.
 struct RecordFailure: Sendable {
   enum Retry: Equatable {
@@ -35,6 +42,7 @@ struct RecordFailure: Sendable {
 
   let text: String
   private(set) var retry: Retry = .afterBackOff
+  private var isCrash: Bool = false
 
   init(_ cause: String) {
     var end: String.Index = cause.utf8.prefix(Self.maxBytes).endIndex
@@ -47,6 +55,7 @@ struct RecordFailure: Sendable {
 
   init(_ error: any Error) {
     self.init("\(error)")
+    isCrash = error is ProcessCrash
     if error is NeverRetry { retry = .never }
     if let request = error as? RetryAfter {
       let delay: Duration = min(max(request.delay, .milliseconds(1)), Self.maxDelay)
@@ -64,6 +73,7 @@ struct RecordFailure: Sendable {
 
   func write(to result: inout JobResult) {
     (result.outputs, result.error, result.neverRetry) = ([], text, retry == .never)
+    result.crashed = isCrash
     if case .after(let milliseconds) = retry { result.retryAfterMs = milliseconds }
   }
 }

@@ -17,20 +17,26 @@ final class JobLease: Sendable {
     var settled: [(offset: UInt64, outcome: JobOutcome)] = []
   }
 
-  private let pool: QueuePool
+  private let queue: String
+  private let addsTraceHeaders: Bool
+  private let report: @Sendable (QueueWorker.Event, _ jobID: String?) -> Void
   private let jobs: [(record: Record, attempt: Int)]
   private let state: Monitor<State>
 
-  init(_ jobs: [Job], in pool: QueuePool) throws(DistlogError) {
-    self.pool = pool
-    self.jobs = try jobs.map { job throws(DistlogError) in
-      guard let record = job.record else { throw .unexpectedResponse("a job without a record") }
-      return (Record(record), Int(job.attempt))
-    }
+  init(
+    _ jobs: [(record: Record, attempt: Int)], of queue: String, addsTraceHeaders: Bool,
+    report: @escaping @Sendable (QueueWorker.Event, _ jobID: String?) -> Void
+  ) {
+    self.jobs = jobs
+    self.queue = queue
+    self.addsTraceHeaders = addsTraceHeaders
+    self.report = report
     state = Monitor(State(outcomes: Array(repeating: JobOutcome(), count: jobs.count)))
   }
 
   var offsets: [UInt64] { jobs.map(\.record.offset) }
+  /// Nil for a batch of several jobs.
+  var jobID: String? { jobs.count == 1 ? jobs[0].record.jobID : nil }
 
   /// Calls the handler with all jobs, and with halves of those for which it throws: only a job that was alone can be blamed.
   func run(_ handler: Handler) async {
@@ -46,7 +52,7 @@ final class JobLease: Sendable {
       let isInterrupted: Bool = Task.isCancelled && failure?.retry == .afterBackOff
       let rest: [Int] = settle(part, failure, isInterrupted: isInterrupted)
       guard let failure, !rest.isEmpty, !isInterrupted else { continue }
-      pool.report(.batchFailed(count: part.count, error: failure.text))
+      report(.batchFailed(count: part.count, error: failure.text), nil)
       let half: Int = (rest.count + 1) / 2
       parts += [Array(rest[half...]), Array(rest[..<half])].filter { !$0.isEmpty }
     }
@@ -76,13 +82,13 @@ final class JobLease: Sendable {
 
   private func work(_ number: Int, serial: Int) -> QueueWork {
     QueueWork(
-      record: jobs[number].record, log: pool.queue, attempt: jobs[number].attempt, lease: self,
+      record: jobs[number].record, log: queue, attempt: jobs[number].attempt, lease: self,
       number: number, serial: serial)
   }
 
   /// Ends a call of the handler, and returns the jobs that it has left without an outcome.
   private func settle(_ part: [Int], _ thrown: RecordFailure?, isInterrupted: Bool) -> [Int] {
-    var events: [QueueWorker.Event] = []
+    var events: [(event: QueueWorker.Event, jobID: String?)] = []
     let rest: [Int] = state.read { state in
       guard !state.isGivenUp else { return [] }
       state.serial += 1
@@ -96,12 +102,16 @@ final class JobLease: Sendable {
         let (offset, attempt): (UInt64, Int) = (jobs[number].record.offset, jobs[number].attempt)
         state.settled.append((offset, outcome))
         if let failure = outcome.failure, failure.countsAttempt {
-          events.append(.jobFailed(offset: offset, attempt: attempt, error: failure.text))
+          events.append(
+            (
+              .jobFailed(offset: offset, attempt: attempt, error: failure.text),
+              jobs[number].record.jobID
+            ))
         }
         return false
       }
     }
-    events.forEach(pool.report)
+    for (event, jobID) in events { report(event, jobID) }
     return rest
   }
 
@@ -109,7 +119,7 @@ final class JobLease: Sendable {
 
   func produce(_ record: Record, to log: String, partitioner: Partitioner?, for work: QueueWork) {
     let output: Record =
-      pool.client.configuration.addsTraceHeaders ? record.withTraceContext() : record
+      addsTraceHeaders ? record.withTraceContext() : record
     change(work) { $0.outcomes[work.number].produce(output, to: log, partitioner: partitioner) }
   }
 

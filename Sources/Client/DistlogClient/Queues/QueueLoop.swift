@@ -17,13 +17,13 @@ struct QueueLoop {
     _ handler: @escaping JobLease.Handler
   ) {
     (self.pool, self.request, self.maxJobs, self.handler) = (pool, request, maxJobs, handler)
-    self.request.instance = (0..<16).map { _ in .random(in: 0 ... .max) }
+    self.request.instance = Self.newInstance()
     self.request.max = UInt32(maxJobs)
   }
 
   mutating func run() async {
     do {
-      while !Task.isCancelled { try await handle(next()) }
+      while !Task.isCancelled { try await step() }
     } catch {
       if !Task.isCancelled {
         pool.stop(because: error)
@@ -36,6 +36,31 @@ struct QueueLoop {
       var loop: QueueLoop = self
       await loop.leave()
     }.value
+  }
+
+  private static func newInstance() -> [UInt8] { (0..<16).map { _ in .random(in: 0 ... .max) } }
+
+  private mutating func step() async throws(DistlogError) {
+    guard let gate = pool.gate, !gate.isOpen else {
+      let jobs: [Job] = try await next()
+      if pool.gate?.isOpen != false { try await handle(jobs) }
+      return
+    }
+    try await giveBack()
+    guard await gate.beginTrial() else { return }
+    defer { gate.endTrial() }
+    try await handle(next())
+  }
+
+  /// Stores the results, gives back the other jobs, and goes on as a new instance.
+  private mutating func giveBack() async throws(DistlogError) {
+    guard !request.receipt.isEmpty else { return }
+    request.leave = true
+    request.waitMs = 0
+    _ = try await next()
+    request.leave = false
+    request.receipt = []
+    request.instance = Self.newInstance()
   }
 
   private var renewal: WorkQueueRequest {
@@ -66,7 +91,13 @@ struct QueueLoop {
 
   private mutating func handle(_ jobs: [Job]) async throws(DistlogError) {
     guard !jobs.isEmpty else { return }
-    let lease: JobLease = try JobLease(jobs, in: pool)
+    let taken: [(record: Record, attempt: Int)] = try jobs.map { job throws(DistlogError) in
+      guard let record = job.record else { throw .unexpectedResponse("a job without a record") }
+      return (Record(record), Int(job.attempt))
+    }
+    let lease = JobLease(
+      taken, of: pool.queue, addsTraceHeaders: pool.client.configuration.addsTraceHeaders,
+      report: pool.report)
     guard pool.start(lease, handler, renewal: renewal) else { return }
     let (results, nextCount) = JobOutcome.results(of: await lease.outcomes())
     (request.results, request.max) = (results, UInt32(min(nextCount, maxJobs)))

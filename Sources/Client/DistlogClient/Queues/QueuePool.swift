@@ -1,3 +1,4 @@
+internal import JSON
 internal import LogAPI
 
 /// The tasks of a queue's worker: a loop for each job at a time, their handlers, and a watchdog that renews the leases.
@@ -29,6 +30,8 @@ final class QueuePool: Sendable {
   }
 
   static let maxJobs: Int = 1_000
+  /// One for all workers of the process: servers know by the name which jobs a crash has hit together.
+  private static let defaultName: String = MemberDriver.newName()
   private static let maxConcurrency: Int = 1_024
   /// A renewal also finds out that a job was cancelled, or has exceeded the processing limit.
   private static let maxRenewalInterval: Duration = .seconds(2)
@@ -44,12 +47,13 @@ final class QueuePool: Sendable {
   init(_ client: DistlogClient, queue: String, _ options: QueueWorker.Options) throws(DistlogError)
   {
     var request = WorkQueueRequest()
-    (request.queue, request.worker) = (queue, options.name ?? MemberDriver.newName())
+    (request.queue, request.worker) = (queue, options.name ?? Self.defaultName)
     request.leaseMs = try .setting(options.lease, "the lease")
     (self.client, self.queue, self.options, self.request) = (client, queue, options, request)
     renewalInterval = min(options.lease / 4, Self.maxRenewalInterval)
   }
 
+  var gate: (any JobGate)? { options.gate }
   var isEstablished: Bool { state.read { $0.isEstablished } }
 
   func run(
@@ -125,11 +129,26 @@ final class QueuePool: Sendable {
     for note in response.notes where !known.contains(note) { report(.note(note)) }
   }
 
-  func report(_ event: QueueWorker.Event) {
+  func report(_ event: QueueWorker.Event, jobID: String? = nil) {
     if let onEvent = options.onEvent { return onEvent(event) }
-    switch event {
-    case .jobFailed, .batchFailed: break
-    default: client.warnings.say("queue \(queue): \(event)")
+    let prefix: String = "queue \(queue): " + (jobID.map { "job \(JSONText.quoted($0)), " } ?? "")
+    guard case .leaseEnded(let offsets) = event, offsets.count == 1 else {
+      return client.warnings.say(prefix + event.description)
+    }
+    Task { [self] in
+      let text: String? = await causeOfLoss(of: offsets[0]).map {
+        "offset \(offsets[0]): the lease has ended: \($0)"
+      }
+      client.warnings.say(prefix + (text ?? event.description))
+    }
+  }
+
+  private func causeOfLoss(of offset: UInt64) async -> String? {
+    guard let job = try? await client.describeJob(.offset(offset), in: queue) else { return nil }
+    switch job.state {
+    case .cancelled: return "the job was cancelled"
+    case .finished: return "the job was cancelled, or another worker has finished it"
+    default: return job.error.isEmpty ? nil : job.error
     }
   }
 
@@ -184,7 +203,7 @@ final class QueuePool: Sendable {
         state.running[ObjectIdentifier(running.lease)]?.givenUpAt = .now
         state.hasAbandoned = true
       }
-      report(event)
+      report(event, jobID: running.lease.jobID)
     }
   }
 }

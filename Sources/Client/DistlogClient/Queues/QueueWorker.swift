@@ -18,8 +18,9 @@ public struct QueueWorker: Sendable {
     /// How long the worker may be silent before its jobs have failed, and run elsewhere: 100 ms to 50 minutes.
     public var lease: Duration = .seconds(30)
     /// Called, in any task, with what is worth a line in the application's log. The worker goes on.
-    /// If it is nil, all but failed jobs and batches go to `ClientConfiguration.onWarning`.
+    /// If it is nil, the events go to `ClientConfiguration.onWarning`, with the ids of their jobs.
     public var onEvent: (@Sendable (Event) -> Void)?
+    package var gate: (any JobGate)?
 
     /// Creates the default options.
     public init() {}

@@ -1,0 +1,101 @@
+internal import DistlogClient
+internal import Glibc
+internal import HTTP1
+internal import JSON
+internal import Synchronization
+internal import TextFormats
+
+/// Turns the responses of the route of `--post` into the outcomes and outputs of jobs.
+final class RouteAnswers: Sendable {
+  private typealias Failure = RecordCommand.Failure
+
+  /// As for the request of an HTTP worker.
+  static let maxBytes: Int = 4 << 20
+  private static let resultType: String = "application/vnd.distlog.result+json"
+  private static let maxQuotedBytes: Int = 500
+  private static let maxKnownLogs: Int = 1_000
+
+  private let client: DistlogClient
+  /// Whether a log's values are JSON, by its name.
+  private let holdsJSON: Mutex<[String: Bool]> = Mutex([:])
+
+  init(_ client: DistlogClient) { self.client = client }
+
+  /// Whether it is what proxies answer while their application is down.
+  static func isFromProxy(_ response: HTTPClientConnection.Response) -> Bool {
+    (502...504).contains(response.status) && response["Distlog-Outcome"] == nil
+      && delay(of: response) == nil
+  }
+
+  /// Produces the outputs of a handled job, and throws for any other outcome.
+  func apply(_ response: HTTPClientConnection.Response, to job: QueueWork) async throws {
+    if let words = response["Distlog-Outcome"] {
+      throw OutcomeWords.error(words[...], rejection: Self.summary(of: response))
+        ?? Failure(
+          description: "the route has sent Distlog-Outcome: \(words); \(OutcomeWords.hint)")
+    }
+    if let delay = Self.delay(of: response) { throw RetryAfter(delay) }
+    if response.status == 502 { throw ProcessCrash(description: Self.summary(of: response)) }
+    guard (200..<300).contains(response.status) else {
+      throw Failure(description: Self.summary(of: response))
+    }
+    guard let type = response["Content-Type"], MediaType.essence(of: type) == Self.resultType,
+      !response.body.isEmpty
+    else { return }
+    guard !response.isCut else { throw Failure(description: "the route's result exceeds 4 MiB") }
+    for output in try RouteOutput.all(in: response.body) {
+      var record: Record = output.record
+      if let quoted = output.quotedValue, try await isJSON(output.log) { record.value = quoted }
+      if let partitioner = output.partitioner {
+        job.produce(record, to: output.log, partitioner: partitioner)
+      } else {
+        job.produce(record, to: output.log)
+      }
+    }
+  }
+
+  private func isJSON(_ log: String) async throws -> Bool {
+    if let known = holdsJSON.withLock({ $0[log] }) { return known }
+    let type: String
+    do { type = MediaType.essence(of: try await client.describeLog(log).contentType) } catch {
+      guard error.code != "NOT_FOUND" else { return false }
+      throw Failure(
+        description:
+          "an output needs \"encoding\", because the type of \"\(log)\" is unknown: \(error.message)"
+      )
+    }
+    let isJSON: Bool = type == "application/json" || type.hasSuffix("+json")
+    holdsJSON.withLock { if $0.count < Self.maxKnownLogs { $0[log] = isJSON } }
+    return isJSON
+  }
+
+  /// The status and the start of the body, in one line.
+  private static func summary(of response: HTTPClientConnection.Response) -> String {
+    let words: [String] = response.body.prefix(maxQuotedBytes).split { $0 <= 0x20 }
+      .map { String(decoding: $0, as: UTF8.self) }
+    let place: String = response["Location"].map { ", with the location \($0)" } ?? ""
+    return "the route has answered \(response.status)\(place)"
+      + (words.isEmpty ? "" : ": " + words.joined(separator: " "))
+  }
+
+  /// RFC 9110 section 10.2.3. At least a second, or a route that says 0 would get the job in a tight loop.
+  private static func delay(of response: HTTPClientConnection.Response) -> Duration? {
+    guard response.status == 429 || response.status == 503, let text = response["Retry-After"]
+    else { return nil }
+    guard let seconds = Double(text) ?? seconds(until: text), !seconds.isNaN else { return nil }
+    return .seconds(min(max(1, seconds), Double(Int32.max)))
+  }
+
+  /// Reads a date such as "Sun, 06 Nov 1994 08:49:37 GMT".
+  private static func seconds(until date: String) -> Double? {
+    let months: [Substring] = "Jan Feb Mar Apr May Jun Jul Aug Sep Oct Nov Dec".split(
+      separator: " ")
+    let words: [Substring] = date.split(separator: " ")
+    guard words.count == 6, words[5] == "GMT", let place = months.firstIndex(of: words[2]) else {
+      return nil
+    }
+    let month: Substring = "0\(place + 1)".suffix(2)
+    return CalendarTime.parse("\(words[3])-\(month)-\(words[1])T\(words[4])Z")
+      .map { Double($0) / 1e9 - Double(time(nil)) }
+  }
+}
