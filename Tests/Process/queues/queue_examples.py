@@ -1,17 +1,19 @@
-"""Runs Examples/queues, and a worker of Examples/http-workers on a queue. outbox_example.py has the outbox.
+"""Runs Examples/queues. outbox_example.py has the outbox.
 
     queue_examples.py [CHECK ...]
 """
 
+import contextlib
 import json
-import re
 import signal
 import subprocess
 import sys
+import urllib.error
+import urllib.request
 
 import distlog
-from harness import checks, servers
-from harness.checks import equal, true, within
+from harness import checks, clusters, servers
+from harness.checks import equal, next_line, within
 from harness.clients.pythonlibrary import connect, values
 from harness.kafka import kafkas
 from harness.workers import exampleworkers
@@ -50,24 +52,58 @@ def a_kafka_producer_adds_a_delayed_job(cluster: kafkas.Cluster, client: distlog
 
 
 @check
-def a_worker_over_http_serves_a_queue_after_the_readmes_changes(cluster: kafkas.Cluster, client: distlog.Client) -> None:
-    (command,) = re.findall(r"^(sed .*) > worker.mjs$", (EXAMPLES / "README.md").read_text(), re.M)
-    program = cluster.workspace.path / "worker.mjs"
-    program.write_bytes(subprocess.run(command, shell=True, cwd=EXAMPLES, check=True, stdout=subprocess.PIPE).stdout)
-    client.create_queue("orders")
-    client.create_log("invoices")
-    client.create_user(exampleworkers.USER, exampleworkers.PASSWORD, distlog.Rule("user:billing", "work", "orders"),
-                       distlog.Rule("user:billing", "produce", "invoices"))
-    client.produce('{"id": 1, "quantity": 2}', "no order", '{"id": 3, "quantity": 1}', log="orders")
-    node = cluster.nodes[0]
-    worker = exampleworkers.Worker(cluster.workspace, ["node", program, "billing-1", f"https://{node.host}:{node.http_port}"])
-    try:
-        within(20, lambda: worker.supervise() or client.describe_queue("orders").handled == 2, "two orders are handled")
-    finally:
-        worker.kill()
-    equal(list(map(json.loads, values(client, "invoices"))), [{"order": 1, "cents": 500}, {"order": 3, "cents": 250}])
-    (dead,) = client.jobs("orders")
-    true("not JSON" in dead.error, f"the error is {dead.error!r}")
+def an_application_in_node_does_its_jobs_through_restarts(cluster: kafkas.Cluster, client: distlog.Client) -> None:
+    client.create_queue("emails", retry=0.001)
+    client.create_log("audit")
+    client.create_user(exampleworkers.USER, exampleworkers.PASSWORD, distlog.Rule("user:billing", "produce", "emails"))
+    token = cluster.workspace.path / "job-token"
+    token.write_text("5ecret\n")
+    node, root = cluster.nodes[0], cluster.root
+    port, unused = clusters.free_ports(2)
+    url = f"http://127.0.0.1:{port}"
+    ports = [f"https://127.0.0.1:{unused}", f"https://{node.host}:{node.http_port}"]  # the first server is down
+
+    @contextlib.contextmanager
+    def started(*words: object, **options):
+        with subprocess.Popen(list(map(str, words)), stdout=subprocess.PIPE, **options) as process:
+            try:
+                yield process
+            finally:
+                process.kill()
+
+    def post(path: str, body: dict) -> int:
+        try:
+            return urllib.request.build_opener(urllib.request.ProxyHandler({})).open(url + path, json.dumps(body).encode()).status
+        except urllib.error.HTTPError as refusal:
+            return refusal.status
+
+    def all_have_ended() -> bool:
+        found = client.describe_queue("emails")
+        return (found.handled, found.dead) == (len(addresses), 1)
+
+    addresses: list[str] = []
+    with started(servers.program("distlog-client"), "--servers", node.address, "--ca", root.ca, "--cert", root.certificate,
+                 "--key", root.key, "--timeout", servers.CLIENT_TIMEOUT, "queue", "work", "emails", "--post", f"{url}/jobs/email",
+                 "--post-token-file", token, "--concurrency", 4):
+        for ending, code in (signal.SIGTERM, 0), (signal.SIGKILL, -signal.SIGKILL), (None, None):
+            with started("node", EXAMPLES / "app.mjs", port, *ports,
+                         env=exampleworkers.environment(cluster.workspace) | {"JOB_TOKEN_FILE": str(token)}) as application:
+                equal(next_line(application.stdout, "the application's start"), "listening\n")
+                addresses.append(f"zoë{len(addresses)}@example.com")
+                equal([post("/signup", {"email": email}) for email in (addresses[-1], addresses[-1], "nobody")], [202] * 3)
+                equal(post("/jobs/email", {"to": "a@example.com"}), 401, "the status without the token")
+                if ending:
+                    many = [f"user{len(addresses) + number}@example.com" for number in range(50)]
+                    addresses.extend(many)
+                    client.produce(*(json.dumps({"to": email}) for email in many), log="emails")
+                    next_line(application.stdout, "a job has begun")
+                    application.send_signal(ending)
+                    equal(application.wait(checks.HANG), code, "the application's exit code")
+                else:
+                    within(20, all_have_ended, "all jobs have ended")
+    equal(sorted(json.loads(value)["welcomed"] for value in values(client, "audit")), sorted(addresses))
+    (dead,) = client.jobs("emails")
+    equal((dead.id, dead.error), ("welcome-nobody", "the route has answered 422: this is no address"))
 
 
 def main() -> int:
