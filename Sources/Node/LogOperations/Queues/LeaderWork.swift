@@ -66,6 +66,8 @@ struct LeaderWork {
     (next.outputs, next.call) = (results.outputs, call)
     while true {
       next.results = results.verdicts
+      // The worker is to log the refusal of an output at once.
+      if !results.remarks.isEmpty { next.waitMs = 0 }
       let outcome: CommandOutcome = await withTaskCancellationHandler {
         await queue.request(.work(next))
       } onCancel: { [runner = queue.core.runner, id = queue.id] in
