@@ -1,4 +1,4 @@
-"""One load of python_rows.py or celery_rows.py, in a process of its own:
+"""One load of python_rows.py, celery_rows.py or queue_rows.py, in a process of its own:
 
     python_loads.py LOAD COUNT BYTES
 
@@ -27,7 +27,8 @@ PROCESS: int = os.getpid()
 def reached(number: int) -> None:
     """All that a job does."""
     if number in MARKS:
-        children: list[str] = pathlib.Path(f"/proc/{PROCESS}/task/{PROCESS}/children").read_text().split()
+        children: list[str] = [child for path in pathlib.Path(f"/proc/{PROCESS}/task").glob("*/children")
+                               for child in path.read_text().split()]
         # What clock_getcpuclockid(3) gives for a process.
         seconds: float = sum(time.clock_gettime((~int(each) << 3) | 2) for each in (PROCESS, *children))
         os.write(1, f"mark {number} {seconds}\n".encode())
@@ -77,6 +78,15 @@ async def asyncio_load(step: str) -> None:
             await client.queue(log).run(handle, concurrency=CONCURRENCY)
 
 
+def processes_load(step: str) -> None:
+    import distlog
+
+    if step == "add":
+        distlog_load(step)
+    else:
+        distlog.work({os.environ["DISTLOG_LOG"]: lambda job: reached(job.offset)}, processes=CONCURRENCY)
+
+
 def dramatiq_load(step: str) -> None:
     import dramatiq
     from dramatiq.brokers.redis import RedisBroker
@@ -112,4 +122,4 @@ if __name__ == "__main__":
     if library == "asyncio":
         asyncio.run(asyncio_load(step))
     else:
-        {"distlog": distlog_load, "dramatiq": dramatiq_load, "celery": celery_load}[library](step)
+        {"distlog": distlog_load, "processes": processes_load, "dramatiq": dramatiq_load, "celery": celery_load}[library](step)

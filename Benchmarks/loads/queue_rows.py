@@ -21,9 +21,10 @@ from typing import TypeVar
 import grpc
 
 from harness import checks, clusters, servers
-from harness.clients import web
+from harness.clients import pythonprograms, web
 from harness.clients.logclient import Client
 from harness.clients.stubs import log_pb2 as pb, log_pb2_grpc as rpc
+from harness.measuring import pythonloads
 from harness.measuring.folderloads import MIB, PACK_SOON, await_rest, cpu_seconds, file_bytes, restart, stored_bytes
 from harness.measuring.kafkaloads import note, rounded
 
@@ -83,11 +84,15 @@ class Site:
     def run(self, verb: str, jobs: int, queue: str = QUEUE, **named: object) -> dict[str, float]:
         return json.loads(subprocess.check_output(self.command(verb, jobs, queue, **named), timeout=900))
 
-    def work_over_http(self, queue: str, *words: object) -> list[float]:
-        program: pathlib.Path = self.cluster.workspace.path / "http_workers"
+    def compiled(self, name: str) -> pathlib.Path:
+        program: pathlib.Path = self.cluster.workspace.path / name
         if not program.exists():
-            source: pathlib.Path = servers.REPOSITORY / "Benchmarks/native/http_workers.c"
+            source: pathlib.Path = servers.REPOSITORY / f"Benchmarks/native/{name}.c"
             subprocess.run(["cc", "-O2", "-Wall", "-pthread", "-o", program, source, "-lssl"], check=True)
+        return program
+
+    def work_over_http(self, queue: str, *words: object) -> list[float]:
+        program: pathlib.Path = self.compiled("http_workers")
         root: servers.Credentials = self.cluster.root
         arguments: list[object] = [program, root.ca, root.certificate, root.key, web.port(self.leader), "-", queue, *words]
         return list(map(float, subprocess.check_output(list(map(str, arguments)), timeout=900).split()))
@@ -276,6 +281,52 @@ def running(command: list[str]) -> Iterator[subprocess.Popen]:
             process.kill()
 
 
+def rate_of(site: Site, command: list[str]) -> float:
+    """Adds a backlog, and times a worker that runs until it is killed. Its start does not count."""
+    def await_handled(count: int) -> tuple[int, float]:
+        while (handled := site.counts().handled) < count:
+            checks.true(worker.poll() is None and time.monotonic() < deadline, "the worker has ended, or hangs")
+            time.sleep(0.02)
+        return handled, time.monotonic()
+    jobs, before = scaled(SINGLE.jobs, 2000), site.counts().handled
+    site.run("add", jobs)
+    deadline: float = time.monotonic() + 900
+    with running(command) as worker:
+        first, began = await_handled(before + jobs // 20)
+        last, ended = await_handled(before + jobs)
+    checks.equal(site.counts().failures, 0, "failed attempts")
+    return (last - first) / (ended - began)
+
+
+def post() -> None:
+    with started([]) as site, running([str(site.compiled("route"))]) as route:
+        root: servers.Credentials = site.cluster.root
+        commands: list[list[str]] = [
+            site.command("library", 1, workers=SINGLE.workers),
+            [servers.program("distlog-client"), "--servers", site.leader.address, "--ca", root.ca, "--cert", root.certificate,
+             "--key", root.key, "queue", "work", QUEUE, "--concurrency", str(SINGLE.workers),
+             "--post", f"http://127.0.0.1:{int(route.stdout.readline())}/"]]
+        library, posted = medians(lambda _: tuple(rate_of(site, command) for command in commands))
+    show("`--post` at concurrency 64, to the Swift library's worker",
+         f"{posted:,.0f} and {library:,.0f} a second, {posted / library:.2f} x", posted / library, least=0.5)
+
+
+def processes() -> None:
+    """The CPU time is that of the worker's parent and children. Celery has a Valkey that syncs each write."""
+    def cost(python: str, library: str, variables: dict[str, str]) -> float:
+        return [pythonloads.measure(python, f"{library}.{step}", scaled(3000, 200), 0, variables) for step in ("add", "work")][1]
+
+    def both(number: int) -> tuple[float, float]:
+        variables: dict[str, str] = pythonprograms.environment(site.leader, f"python-{number}")
+        return (cost(sys.executable, "processes", variables),
+                cost(peers, "celery", variables | {"VALKEY": url, "C_FORCE_ROOT": "1", "PYTHONWARNINGS": "ignore"}))
+    peers: str = pythonloads.peers_python()
+    with started([]) as site, pythonloads.valkey(site.cluster.workspace.path) as url:
+        own, celery = medians(both)
+    show("CPU of an empty Python job with 8 processes, to Celery's",
+         f"{rounded(own)} and {rounded(celery)} µs, {own / celery:.2f} x", own / celery, most=0.5)
+
+
 def burst() -> None:
     """The writers have 64 single records in flight, to another log."""
     def written_while(wait: Callable[[], object]) -> float:
@@ -322,7 +373,8 @@ def disk() -> None:
 
 ROWS: dict[str, Callable[[], None]] = {
     "single": functools.partial(rates, SINGLE), "batches": functools.partial(rates, BATCHES), "delivery": delivery, "http": http,
-    "lateness": lateness, "beside": beside_delayed, "failover": failover, "burst": burst, "disk": disk}
+    "post": post, "processes": processes, "lateness": lateness, "beside": beside_delayed, "failover": failover,
+    "burst": burst, "disk": disk}
 
 
 def main() -> int:

@@ -9,7 +9,7 @@ internal import TLS
 struct QueueBench: AsyncParsableCommand {
   static let configuration = CommandConfiguration(
     commandName: "queue", abstract: "Add jobs to a queue, handle them, or time their delivery.",
-    subcommands: [AddJobs.self, HandleJobs.self, TimeDelivery.self])
+    subcommands: [AddJobs.self, HandleJobs.self, LibraryWorker.self, TimeDelivery.self])
 }
 
 /// Options for the queue to measure, and its server.
