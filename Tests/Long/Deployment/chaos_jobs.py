@@ -5,6 +5,7 @@ import concurrent.futures
 import contextlib
 import datetime
 import json
+import pathlib
 import random
 import signal
 import sys
@@ -23,6 +24,7 @@ from harness.workers import exampleworkers
 
 # The cluster's time can be behind when a job ends. Its id must outlast the correction.
 ID_WINDOW_MS: int = 365 * 86_400_000
+HANDLER: pathlib.Path = pathlib.Path(__file__).with_name("chaos_worker.py")
 
 
 class RepeatingProducer(clusters.Producer):
@@ -34,7 +36,10 @@ class RepeatingProducer(clusters.Producer):
 
 
 class Jobs:
-    """Two producers add jobs with ids and delays. Workers, which are killed and frozen, write their names to "results"."""
+    """Two producers add jobs with ids and delays. Workers, which are killed and frozen, write their names to "results".
+
+    The workers are the Python library's, `python -m distlog work --processes`, and `queue work --post` with its application.
+    """
 
     def __init__(self, cluster: kafkas.Cluster, stack: contextlib.ExitStack) -> None:
         self.cluster: kafkas.Cluster = cluster
@@ -55,13 +60,23 @@ class Jobs:
         self._grpc.also_retried |= {"DISK_FULL", "NOT_MEMBER"}
         self._kafka: confluent.Producer = confluent.Producer(settings(cluster, enable_idempotence=True, message_timeout_ms=0))
         self._thread = stack.enter_context(concurrent.futures.ThreadPoolExecutor(1))  # outlives the workers
-        self._workers: list[exampleworkers.Worker] = list(self._thread.map(self._start, range(3)))
+        self._workers: list[exampleworkers.Worker] = list(self._thread.map(self._start, self._commands()))
 
-    def _start(self, _: int) -> exampleworkers.Worker:
+    @staticmethod
+    def _commands() -> list[list[str | pathlib.Path]]:
+        port: str = str(clusters.free_ports(1)[0])
+        python: list[str] = [sys.executable, "-B"]
+        return [[*python, HANDLER], [*python, HANDLER, port],
+                [*python, "-m", "distlog", "work", "jobs=chaos_worker:handle_or_crash", "--processes", "3", "--lease", "3s",
+                 "--max-jobs-per-child", "20"],
+                [servers.program("distlog-client"), "queue", "work", "jobs", "--post", f"http://127.0.0.1:{port}/",
+                 "--concurrency", "3", "--lease", "3s"]]
+
+    def _start(self, command: list[str | pathlib.Path]) -> exampleworkers.Worker:
         root: servers.Credentials = self.cluster.root
         return exampleworkers.Worker(
-            self.cluster.workspace, [sys.executable, "-B", servers.REPOSITORY / "Tests/Long/Deployment/chaos_worker.py"],
-            PYTHONPATH=str(servers.REPOSITORY / "Sources/Client/Python"), DISTLOG_SERVERS=self.cluster.addresses(),
+            self.cluster.workspace, command, PYTHONPATH=f"{servers.REPOSITORY / 'Sources/Client/Python'}:{HANDLER.parent}",
+            DISTLOG_SERVERS=self.cluster.addresses(), DISTLOG_TIMEOUT="240s",
             DISTLOG_CERT=root.certificate, DISTLOG_KEY=root.key, DISTLOG_USER="", DISTLOG_PASSWORD="")
 
     def _job(self, has_id: bool) -> tuple[pb.Record, list[bytes]]:
@@ -110,6 +125,8 @@ class Jobs:
 
     def _supervise(self) -> None:
         list(self._thread.map(exampleworkers.Worker.supervise, self._workers))
+        with (self.cluster.workspace.path / "workers.log").open("rb") as log:
+            equal([line for line in log if b"too early: " in line], [], "attempts that began early")
 
     @staticmethod
     def _results(node: clusters.Node) -> set[bytes]:

@@ -1,5 +1,12 @@
-"""A queue's worker for chaos_jobs.py, on the Python library. It ends with an error if any attempt begins early."""
+"""The handler of chaos_jobs.py. It reports each attempt that begins early on its standard error.
 
+    chaos_worker.py          a worker on the Python library
+    chaos_worker.py PORT     a web application for `queue work --post`
+
+`python -m distlog work` runs `handle_or_crash`.
+"""
+
+import http.server
 import json
 import os
 import random
@@ -11,25 +18,65 @@ import distlog
 FOLLOW_UP_DELAY_MS: int = 1500
 
 
-def handle(job: distlog.Job) -> None:
+def outputs_of(value: bytes, written: float = 0) -> list[dict]:
+    """`written` is the job's timestamp in seconds, if the worker passes it on."""
     began: float = time.time()
-    task: dict = json.loads(job.value)
+    task: dict = json.loads(value)
     # A delay counts from the cluster's time, which can be behind while one clock is wrong and another is missing.
-    due: float = task["at_ms"] / 1000 if "at_ms" in task else job.timestamp / 1e9 + task.get("delay_ms", 0) / 1000
+    due: float = task["at_ms"] / 1000 if "at_ms" in task else written + task.get("delay_ms", 0) / 1000
     if began < due:
-        print(f"{task} at offset {job.offset} began {due - began:.3f} s early", file=sys.stderr, flush=True)
-        os._exit(1)
-    job.produce("results", task["name"])
+        print(f"too early: {task} began {due - began:.3f} s before its time", file=sys.stderr, flush=True)
+    outputs: list[dict] = [{"log": "results", "value": task["name"]}]
     if task.get("has_follow_up"):
         follow_up: str = json.dumps({"name": task["name"] + "+", "delay_ms": FOLLOW_UP_DELAY_MS})
-        job.produce("jobs", follow_up, delay=FOLLOW_UP_DELAY_MS / 1000)
+        outputs.append({"log": "jobs", "value": follow_up, "delay": FOLLOW_UP_DELAY_MS / 1000})
+    return outputs
+
+
+def work(attempt: int) -> None:
     time.sleep(random.uniform(0, 0.5))  # so that faults hit running jobs
-    if (luck := random.random()) < 0.1 and job.attempt < 3:
-        job.fail("bad luck")
-    elif luck > 0.95:
-        job.retry_after(1)
+    if (luck := random.random()) < 0.1 and attempt < 3:
+        raise OSError("bad luck")
+    if luck > 0.95:
+        raise distlog.RetryAfter(1)
+
+
+def handle(job: distlog.Job) -> None:
+    for output in outputs_of(job.value, job.timestamp / 1e9):
+        job.produce(output["log"], output["value"], delay=output.get("delay"))
+    work(job.attempt)
+
+
+def handle_or_crash(job: distlog.Job) -> None:
+    handle(job)
+    if random.random() < 0.05 and job.attempt < 3:
+        os._exit(1)
+
+
+class Route(http.server.BaseHTTPRequestHandler):
+    protocol_version = "HTTP/1.1"
+
+    def do_POST(self) -> None:
+        outputs: list[dict] = outputs_of(self.rfile.read(int(self.headers["Content-Length"])))
+        try:
+            work(int(self.headers["Distlog-Attempt"]))
+        except distlog.RetryAfter:
+            self._answer(429, "", {"Retry-After": "1"})
+        except OSError as error:
+            self._answer(500, str(error), {})
+        else:
+            self._answer(200, json.dumps({"outputs": outputs}), {"Content-Type": "application/vnd.distlog.result+json"})
+
+    def _answer(self, status: int, body: str, headers: dict[str, str]) -> None:
+        self.send_response_only(status)
+        for name, value in (headers | {"Content-Length": str(len(body))}).items():
+            self.send_header(name, value)
+        self.end_headers()
+        self.wfile.write(body.encode())
 
 
 if __name__ == "__main__":
-    with distlog.Client(timeout=240) as client:
+    if sys.argv[1:]:
+        http.server.ThreadingHTTPServer(("127.0.0.1", int(sys.argv[1])), Route).serve_forever()
+    with distlog.Client() as client:
         client.queue("jobs", lease=3).run(handle, concurrency=3)
