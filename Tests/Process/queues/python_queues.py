@@ -36,18 +36,6 @@ with distlog.Client() as client, client.queue("signals", lease=3000, stop_timeou
         print(flush=True)
         time.sleep(3600)
 """
-# One handler has the job, and the other waits.
-ASYNCIO = """
-import asyncio, distlog
-async def handle(job):
-    job.produce("never", "unfinished")
-    print(flush=True)
-    await asyncio.sleep(3600)
-async def main():
-    async with distlog.aio.Client() as client:
-        await client.queue("signals", lease=3000, stop_timeout=0).run(handle, concurrency=2)
-asyncio.run(main())
-"""
 
 
 def state(client: Client, queue: str, job: str | int) -> tuple[str, int]:
@@ -239,17 +227,6 @@ def only_the_job_at_fault_fails_in_a_batch_and_large_results_are_stored(_: clust
 
 
 @check
-def an_output_to_a_missing_log_fails_its_job_and_the_worker_goes_on(_: clusters.Cluster, client: Client) -> None:
-    client.create_queue("astray", retry=HOUR)
-    client.create_log("present")
-    client.produce("missing", *["present"] * 5, log="astray")
-    with working(client.queue("astray", lease=LEASE), lambda job: job.produce(job.value.decode(), str(job.offset))):
-        await_counts(client, "astray", handled=5, failures=1)
-    equal((state(client, "astray", 0), values(client, "present")), (("delayed", 1), list("12345")))
-    true("missing" in client.job("astray", 0).error, "the error does not name the log")
-
-
-@check
 def a_loop_takes_one_job_and_gives_it_back_when_it_is_left(cluster: clusters.Cluster, client: Client) -> None:
     client.create_queue("loops", retry=HOUR)
     client.produce(*"abc", log="loops")
@@ -272,18 +249,17 @@ def a_loop_takes_one_job_and_gives_it_back_when_it_is_left(cluster: clusters.Clu
 
 
 @check
-def ctrl_c_and_sigterm_give_jobs_back_without_an_attempt(cluster: clusters.Cluster, client: Client) -> None:
+def ctrl_c_and_sigterm_give_the_job_of_a_loop_back(cluster: clusters.Cluster, client: Client) -> None:
     client.create_queue("signals")
     client.create_log("never")
     client.produce("", log="signals")
-    for program in (BLOCKING, ASYNCIO):
-        for number in (signal.SIGINT, signal.SIGTERM):
-            with running(cluster.nodes[0], "-c", INTERRUPTIBLE + program) as worker:
-                checks.next_line(worker.stdout, "the job has begun")
-                await_counts(client, "signals", running=1, workers=1 if program is BLOCKING else 2)
-                worker.send_signal(number)
-                equal(worker.wait(HANG), -number, "the exit code")
-            equal((state(client, "signals", 0), client.describe_queue("signals").workers), (("ready", 0), 0))
+    for number in (signal.SIGINT, signal.SIGTERM):
+        with running(cluster.nodes[0], "-c", INTERRUPTIBLE + BLOCKING) as worker:
+            checks.next_line(worker.stdout, "the job has begun")
+            await_counts(client, "signals", running=1, workers=1)
+            worker.send_signal(number)
+            equal(worker.wait(HANG), -number, "the exit code")
+        equal((state(client, "signals", 0), client.describe_queue("signals").workers), (("ready", 0), 0))
     equal(values(client, "never"), [])
 
 

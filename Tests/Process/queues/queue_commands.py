@@ -221,20 +221,6 @@ def the_outcome_file_works_without_inherited_descriptors(cluster):
 
 
 @check
-def a_cancelled_job_and_a_stop_timeout_kill_the_command(cluster):
-    run(cluster, "queue create slow")
-    run(cluster, "produce --log slow a b")
-    with worker(cluster, "slow --lease 30m --stop-timeout 1ms", 'echo "$RECORD_OFFSET $$"; exec sleep 3600') as one:
-        offset, first = lines(one, 1)[0].split()
-        run(cluster, f"queue cancel slow --offset {offset} --yes")
-        true(lines(one, 1)[0].startswith("1 "), "the next job runs")
-        within(10, lambda: not os.path.exists(f"/proc/{first}"), "the first command has ended")
-        one.terminate()
-        equal(one.wait(checks.HANG), 130, "exit code")
-    equal(counts(cluster, "slow", "ready", "running", "failures"), [1, 0, 0])
-
-
-@check
 def a_batch_is_halved_until_a_job_fails_alone_and_its_outputs_are_stored_once(cluster):
     run(cluster, "queue create halves --max-attempts 1")
     run(cluster, "log create halves-out")

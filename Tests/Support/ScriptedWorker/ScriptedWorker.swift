@@ -9,6 +9,7 @@ final class ScriptedWorker: Sendable {
     let server: String, ca: String, cert: String, key: String
     /// Without `logs`, `group` names a queue.
     let group: String, logs: [String]?, batch: Int?
+    let directed: DirectedWorker?
   }
 
   private struct Output: Decodable {
@@ -40,7 +41,9 @@ final class ScriptedWorker: Sendable {
     configuration.onWarning = { say(["note": $0]) }
     let client: DistlogClient = try .init(configuration)
     do {
-      if let logs = setup.logs {
+      if let directed = setup.directed {
+        try await directed.run(client, queue: setup.group)
+      } else if let logs = setup.logs {
         var options: GroupMember.Options = .init()
         options.onEvent = { say(["note": $0.warning]) }
         try await ScriptedWorker().run(client.group(setup.group, logs: logs, options), setup)
