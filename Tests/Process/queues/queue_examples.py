@@ -5,6 +5,7 @@
 
 import contextlib
 import json
+import re
 import signal
 import subprocess
 import sys
@@ -13,7 +14,7 @@ import urllib.request
 
 import distlog
 from harness import checks, clusters, servers
-from harness.checks import equal, next_line, within
+from harness.checks import equal, next_line, true, within
 from harness.clients.pythonlibrary import connect, values
 from harness.kafka import kafkas
 from harness.workers import exampleworkers
