@@ -19,15 +19,6 @@ struct JobBacklog: Sendable {
     insert(runs.removeLast().dropFirst())
   }
 
-  mutating func removeAll(where isGone: (WaitingJob) -> Bool) {
-    count = 0
-    for var run in exchange(&runs, with: []).reversed() {
-      run.removeAll(where: isGone)
-      count += run.count
-      insert(run)
-    }
-  }
-
   /// How many jobs are not due any more, because the clock has gone back.
   func delayedCount(at time: UInt64) -> Int {
     time >= latest ? 0 : runs.reduce(0) { $0 + $1.count { $0.due > time } }

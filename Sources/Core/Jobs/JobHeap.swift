@@ -30,17 +30,19 @@ struct JobHeap: Sendable {
     return first
   }
 
-  mutating func removeAll(where isGone: (WaitingJob) -> Bool) {
-    var place: Int = 0
-    while place < count {
-      if isGone(jobs[place]) {
-        let last: WaitingJob = jobs.removeLast()
-        if place < count { jobs[place] = last }
-      } else {
-        place += 1
-      }
-    }
-    for place in (0..<count).reversed() { sink(jobs[place], from: place) }
+  mutating func removeLast() -> WaitingJob { jobs.removeLast() }
+
+  /// Keeps the first `limit` jobs that are wanted in `found`, which is sorted.
+  func collect(
+    _ limit: Int, in found: inout [WaitingJob], below place: Int = 0,
+    where isWanted: (WaitingJob) -> Bool
+  ) {
+    guard place < count, case let job = jobs[place],
+      found.count < limit || found.last.map(job.precedes) == true
+    else { return }
+    if isWanted(job) { found.insert(job, at: found.firstIndex(where: job.precedes) ?? found.count) }
+    if found.count > limit { found.removeLast() }
+    for child in children(of: place) { collect(limit, in: &found, below: child, where: isWanted) }
   }
 
   /// Takes time for each job that it counts.

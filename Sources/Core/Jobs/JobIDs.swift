@@ -85,6 +85,11 @@ package struct JobIDs: Sendable {
     set(end.id, ~(ends.numbers.upperBound - 1))
   }
 
+  /// Frees the id of an unfinished job that leaves no last note.
+  package mutating func remove(_ id: JobID, of offset: UInt64) {
+    if self[id] == .unfinished(offset: offset) { tables[Self.table(of: id)].remove(id) }
+  }
+
   /// Applies a window to the ends that have a longer one.
   package mutating func shortenWindows(to length: UInt64) {
     for place in windows.indices where windows[place].length > length {

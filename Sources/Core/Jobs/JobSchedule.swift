@@ -1,6 +1,6 @@
 /// Which job of a queue comes next: the one that has been due for the longest time, apart from the order of `JobBacklog`.
 ///
-/// It may have jobs that are gone, and the caller skips them. Of the plain jobs, those without an id or a delay, it has only the next few.
+/// It may have jobs that are gone or withdrawn, and the caller skips them. Of the plain jobs, those without an id or a delay, it has only the next few.
 package struct JobSchedule: Sendable {
   /// By offset.
   private var plain: ArraySlice<WaitingJob> = []
@@ -11,8 +11,6 @@ package struct JobSchedule: Sendable {
   private var retries = TimedJobs()
   /// Due jobs whose records cannot be read at present.
   private var aside = ChunkedList<WaitingJob>()
-  /// The due times of the timed jobs that are gone, by offset.
-  private var withdrawn: [UInt64: UInt64] = [:]
 
   package init() {}
 
@@ -40,6 +38,11 @@ package struct JobSchedule: Sendable {
     delayed.sortBacklog(at: time, step: step) || retries.sortBacklog(at: time, step: step)
   }
 
+  /// Takes a step to free the memory of withdrawn jobs. Returns whether there may be more.
+  package mutating func sweep(step: Int) -> Bool {
+    delayed.sweep(step: step) || retries.sweep(step: step)
+  }
+
   /// Sets the next jobs aside while their offsets are before `end`, or with 0, brings them back. Returns whether it has moved `step` jobs.
   package mutating func setAside(before end: UInt64, at time: UInt64, step: Int) -> Bool {
     for _ in 0..<step {
@@ -51,8 +54,7 @@ package struct JobSchedule: Sendable {
         add(job)
       } else {
         guard let job = first(at: time, before: end) else { return false }
-        removeFirst(job)
-        aside.append(job)
+        if removeFirst(job) { aside.append(job) }
       }
     }
     return true
@@ -73,29 +75,38 @@ package struct JobSchedule: Sendable {
     return retries.first(at: time, or: delayed.first(at: time, or: first))
   }
 
+  /// Returns false if the job was withdrawn.
   /// - Parameter job: from `first`.
-  package mutating func removeFirst(_ job: WaitingJob) {
+  @discardableResult package mutating func removeFirst(_ job: WaitingJob) -> Bool {
     switch job.kind {
-    case .immediate: return job.id == .missing ? plain.removeFirst(1) : identified.removeFirst()
-    case .delayed: delayed.removeFirst(job)
-    case .retry: retries.removeFirst(job)
+    case .immediate:
+      if job.id == .missing { plain.removeFirst(1) } else { identified.removeFirst() }
+    case .delayed: return delayed.removeFirst(job)
+    case .retry: return retries.removeFirst(job)
     }
-    if !withdrawn.isEmpty { withdrawn[job.place.offset] = nil }
+    return true
   }
 
-  /// Notes that a timed job is gone. So a cancelled job that was due in a year is not counted, and keeps no memory.
-  package mutating func withdraw(_ offset: UInt64, due: UInt64) {
-    withdrawn[offset] = due
-    guard withdrawn.count > (delayed.count + retries.count) / 4 else { return }
-    let gone: [UInt64: UInt64] = exchange(&withdrawn, with: [:])
-    delayed.removeAll { gone[$0.place.offset] != nil }
-    retries.removeAll { gone[$0.place.offset] != nil }
+  /// Notes that a timed job is gone, or has a new time. So one that was due in a year is not counted, and keeps no memory.
+  package mutating func withdraw(_ job: WaitingJob) {
+    if job.kind == .retry { retries.withdraw(job) }
+    if job.kind == .delayed { delayed.withdraw(job) }
+  }
+
+  package func isWithdrawn(_ job: WaitingJob) -> Bool {
+    job.kind == .retry ? retries.isWithdrawn(job) : delayed.isWithdrawn(job)
   }
 
   /// How many jobs are not due yet.
   package func delayedCount(at time: UInt64) -> Int {
-    let waiting: Int = delayed.delayedCount(at: time) + retries.delayedCount(at: time)
-    return max(0, waiting - withdrawn.values.count { $0 > time })
+    delayed.delayedCount(at: time) + retries.delayedCount(at: time)
+  }
+
+  /// The first jobs that are not due yet, by due time.
+  package func upcoming(at time: UInt64, limit: Int) -> [WaitingJob] {
+    var found: [WaitingJob] = []
+    for jobs in [delayed, retries] { jobs.collect(limit, after: time, in: &found) }
+    return found
   }
 }
 

@@ -1,18 +1,51 @@
 /// Jobs with a due time. The one that has been due longest comes next, apart from the order of `JobBacklog`.
 struct TimedJobs: Sendable {
-  private var heap = JobHeap()
-  private var backlog = JobBacklog()
+  /// A job may have had several retries, but only one delay. That is not known exactly if its stamp was false.
+  private struct Key: Hashable {
+    let offset: UInt64
+    let due: UInt64
 
-  var count: Int { heap.count + backlog.count }
+    init(_ job: WaitingJob) {
+      offset = job.place.offset
+      due = job.kind == .retry ? job.due : 0
+    }
+  }
+
+  private var heap = JobHeap()
+  /// An earlier `heap`, which `sweep` empties.
+  private var old = JobHeap()
+  private var backlog = JobBacklog()
+  /// The due times of the jobs that are still here, but no longer count.
+  private var withdrawn: [Key: UInt64] = [:]
+  private var withdrawnSinceSweep: Int = 0
 
   /// When `first` or `sortBacklog` must be called again; `.max` if not after `time`.
   func nextDue(after time: UInt64) -> UInt64 {
     if let job = backlog.first, job.due > time { return time + 1 }
-    guard let job = heap.first, job.due > time else { return .max }
-    return job.due
+    let next: UInt64 = min(heap.first?.due ?? .max, old.first?.due ?? .max)
+    return next > time ? next : .max
   }
 
-  mutating func add(_ job: WaitingJob) { heap.add(job) }
+  /// An equal job that was withdrawn counts again in its place.
+  mutating func add(_ job: WaitingJob) { if !forget(job) { heap.add(job) } }
+
+  mutating func withdraw(_ job: WaitingJob) {
+    withdrawn[Key(job)] = job.due
+    withdrawnSinceSweep += 1
+  }
+
+  func isWithdrawn(_ job: WaitingJob) -> Bool { !withdrawn.isEmpty && withdrawn[Key(job)] != nil }
+
+  /// Frees the memory of withdrawn jobs, by moving up to `step` jobs to a new heap. Returns whether there may be more.
+  mutating func sweep(step: Int) -> Bool {
+    if old.count == 0 {
+      guard withdrawnSinceSweep > heap.count / 4 else { return false }
+      old = exchange(&heap, with: JobHeap())
+      withdrawnSinceSweep = 0
+    }
+    for _ in 0..<min(step, old.count) { add(old.removeLast()) }
+    return true
+  }
 
   /// Moves `step` jobs to the backlog, if so many are due. Returns whether it has.
   mutating func sortBacklog(at time: UInt64, step: Int) -> Bool {
@@ -32,21 +65,38 @@ struct TimedJobs: Sendable {
     var first: WaitingJob? = other
     if let job = backlog.first, job.due <= time, first.map(job.precedes) != false { first = job }
     if let job = heap.first, job.due <= time, first.map(job.precedes) != false { first = job }
+    if let job = old.first, job.due <= time, first.map(job.precedes) != false { first = job }
     return first
   }
 
+  /// Returns false if the job was withdrawn.
   /// - Parameter job: from `first`.
-  mutating func removeFirst(_ job: WaitingJob) {
-    if backlog.first == job { backlog.removeFirst() } else { heap.removeFirst() }
-  }
-
-  mutating func removeAll(where isGone: (WaitingJob) -> Bool) {
-    heap.removeAll(where: isGone)
-    backlog.removeAll(where: isGone)
+  mutating func removeFirst(_ job: WaitingJob) -> Bool {
+    switch job {
+    case backlog.first: backlog.removeFirst()
+    case heap.first: heap.removeFirst()
+    default: old.removeFirst()
+    }
+    return !forget(job)
   }
 
   /// How many jobs are not due yet.
   func delayedCount(at time: UInt64) -> Int {
-    heap.count - heap.dueCount(at: time) + backlog.delayedCount(at: time)
+    let inHeaps: Int = heap.count + old.count - heap.dueCount(at: time) - old.dueCount(at: time)
+    return max(0, inHeaps + backlog.delayedCount(at: time) - withdrawn.values.count { $0 > time })
+  }
+
+  /// Keeps the first `limit` jobs that are not due yet in `found`, which is sorted.
+  func collect(_ limit: Int, after time: UInt64, in found: inout [WaitingJob]) {
+    for jobs in [heap, old] {
+      jobs.collect(limit, in: &found) { $0.due > time && !isWithdrawn($0) }
+    }
+  }
+
+  /// Returns whether the job was withdrawn.
+  private mutating func forget(_ job: WaitingJob) -> Bool {
+    guard !withdrawn.isEmpty, withdrawn.removeValue(forKey: Key(job)) != nil else { return false }
+    if withdrawn.isEmpty { withdrawn = [:] }
+    return true
   }
 }

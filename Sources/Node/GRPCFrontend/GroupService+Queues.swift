@@ -32,7 +32,7 @@ extension QueueMethod {
     switch self {
     case .work: nil
     // The longest ids of 10,000 jobs.
-    case .redrive, .previewRedrive: 3 << 20
+    case .redrive, .change: 3 << 20
     default: 64 << 10
     }
   }

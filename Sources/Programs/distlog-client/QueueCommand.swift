@@ -19,8 +19,9 @@ struct QueueCommand: ParsableCommand {
     subcommands: [
       QueueCreateCommand.self, QueueListCommand.self, QueueShowCommand.self, QueueSetCommand.self,
       QueueWorkCommand.self, QueuePauseCommand.self, QueueResumeCommand.self, QueueJobCommand.self,
-      QueueJobsCommand.self, QueueCancelCommand.self, QueueRedriveCommand.self,
-      QueueDiscardCommand.self, QueueDeleteCommand.self, QueueScheduleCommand.self,
+      QueueJobsCommand.self, QueueErrorsCommand.self, QueueRetryCommand.self,
+      QueueCancelCommand.self, QueueRedriveCommand.self, QueueDiscardCommand.self,
+      QueuePurgeCommand.self, QueueDeleteCommand.self, QueueScheduleCommand.self,
     ])
 }
 

@@ -2,6 +2,7 @@ import ArgumentParser
 import ClientProgram
 import DistlogClient
 import JSON
+import LogAPI
 
 extension JobDescription.List: ArgumentValue {
   static let forms: String = "dead, running or retrying"
@@ -55,10 +56,11 @@ struct QueueJobCommand: Verb {
 
 struct QueueJobsCommand: Verb {
   static let configuration: CommandConfiguration = .init(
-    commandName: "jobs", abstract: "List the dead, running or retrying jobs of a queue.",
+    commandName: "jobs", abstract: "List the dead, running, retrying or upcoming jobs of a queue.",
     discussion: """
         distlog-client queue jobs emails
         distlog-client queue jobs emails --state retrying -n 1000
+        distlog-client queue jobs emails --error 'user # not found'
 
       `distlog-client cat emails` prints all unfinished jobs, and takes none.
       """)
@@ -72,7 +74,15 @@ struct QueueJobsCommand: Verb {
     help: "Which jobs to list: \(JobDescription.List.forms). (default: dead)",
     completion: .list(JobDescription.List.allCases.map(\.rawValue)),
     transform: JobDescription.List.read)
-  var state: JobDescription.List = .dead
+  var state: JobDescription.List?
+
+  @Option(
+    help: ArgumentHelp(
+      "Only those whose error, or its line in `queue errors`, has this text.", valueName: "text"))
+  var error: String?
+
+  @Flag(help: "List the next delayed and retrying jobs by due time, at most 100.")
+  var upcoming: Bool = false
 
   @Option(help: ArgumentHelp("Begin at this offset.", valueName: "offset"))
   var from: UInt64 = 0
@@ -83,13 +93,55 @@ struct QueueJobsCommand: Verb {
   func validate() throws { try validateCount(number, of: "-n", upTo: 100_000) }
 
   func run(_ context: VerbContext) async throws {
-    let found: [JobDescription] = try await context.client().jobs(
-      state, in: name, from: from, limit: number + 1)
+    guard !upcoming || state == nil && error == nil && from == 0 else {
+      throw ProgramFailure.usage("--upcoming cannot be combined with --state, --error or --from.")
+    }
+    let client: DistlogClient = try context.client()
+    let state: JobDescription.List = upcoming ? .retrying : state ?? .dead
+    let found: [JobDescription] =
+      try await upcoming
+      ? client.upcomingJobs(in: name, limit: number)
+      : client.jobs(state, in: name, withError: error, from: from, limit: number + 1)
     let jobs: [JobDescription] = Array(found.prefix(number))
     let next: UInt64? = found.dropFirst(number).first?.offset
     let json: JSONObject = ["jobs": try jobs.map { try $0.json() }, "nextOffset": next]
     try context.show(json: json, table: JobDescription.table(of: jobs, in: state))
     if let next { context.notes.prompt("There are more: use --from \(next).") }
+  }
+}
+
+struct QueueErrorsCommand: Verb {
+  static let configuration: CommandConfiguration = .init(
+    commandName: "errors", abstract: "Count the dead and retrying jobs of a queue by their errors.",
+    discussion: """
+        distlog-client queue errors emails
+
+      It shows each error's first line, with # for numbers. `queue jobs`, `retry`, `redrive` and `discard` take a line as --error.
+      """)
+
+  @OptionGroup(visibility: ConnectionOptions.visibility) var connection: ConnectionOptions
+
+  @Argument(help: "The queue's name.", completion: Completion.queues)
+  var name: String
+
+  @Option(name: .short, help: ArgumentHelp("List at most this many errors.", valueName: "n"))
+  var number: Int = 20
+
+  func validate() throws { try validateCount(number, of: "-n", upTo: 100_000) }
+
+  func run(_ context: VerbContext) async throws {
+    let all: [JobErrorSummary] = try await context.client().jobErrors(in: name)
+    var table = Table([("DEAD", .right), ("RETRYING", .right), ("ERROR", .left)])
+    var rows: [JSONObject] = []
+    for each in all.prefix(number) {
+      table.add([DecimalText.grouped(each.dead), DecimalText.grouped(each.retrying), each.line])
+      rows.append([
+        "line": each.line, "dead": each.dead, "retrying": each.retrying,
+        "exampleOffset": each.exampleOffset,
+      ])
+    }
+    try context.show(json: ["errors": rows, "more": all.count > number], table: table.text)
+    if all.count > number { context.notes.prompt("There are more: use -n \(all.count).") }
   }
 }
 

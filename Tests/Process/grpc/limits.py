@@ -99,7 +99,9 @@ def valid_request(path, end, member):
             found.worker, found.receipt = "w", receipt
         elif method == "ListJobs":
             found.state = log_pb2.JOB_RUNNING
-        elif method in ("RedriveJobs", "PreviewRedriveJobs"):
+        elif method == "ChangeJobs":
+            found.all, found.action = True, log_pb2.JOB_RETRY
+        elif method == "RedriveJobs":
             found.all = next(NUMBER) % 2 == 0
         elif method == "SetSchedule":
             found.schedule.name, found.schedule.cron = "a", "@yearly"

@@ -17,6 +17,8 @@ from harness.security.method_actions import METHODS, SERVICES
 from harness.workers.queueworkers import Queue, client, done, end_after_crash, record, refusal, rejected, values
 
 check = checks.Checks()
+VARIANTS = {"RedriveJobs": {"redrive": {}, "discard": {"discard": True}},
+            "ChangeJobs": {name: {"action": f"JOB_{name.upper()}"} for name in ("retry", "redrive", "discard", "purge")}}
 
 
 def change(cluster, grant=(), revoke=()):
@@ -49,16 +51,16 @@ def each_method_needs_its_action_on_its_queue(cluster):
             request.queue = name
             if method.name == "WorkQueue":
                 request.worker = "w"
-            for discards in (False, True) if method.name.endswith("RedriveJobs") else (False,):
-                if discards:
-                    request.discard = True
+            for variant, fields in VARIANTS.get(method.name, {"": {}}).items():
+                request.MergeFrom(type(request)(**fields))
                 if reason(call) != "ACL_DENIED":
-                    found.add(f"{method.name} that discards" if discards else method.name)
+                    found.add(f"{method.name} {variant}".strip())
         return found
     implied = {"work": {"describe"}, "read": {"consume", "describe"}, "write": {"produce", "describe", "create"}}
     needs = {method.name: METHODS.get(f"Queues/{method.name}", SERVICES["Queues"]) for method in methods}
-    for name in "RedriveJobs", "PreviewRedriveJobs":
-        needs[name], needs[f"{name} that discards"] = ([action] for action in needs[name])
+    for name, variants in VARIANTS.items():
+        del needs[name]
+        needs |= {f"{name} {variant}": ["truncate" if variant in ("discard", "purge") else "work"] for variant in variants}
     for action in "read", "write", "consume", "describe", "create", "configure", "truncate", "delete", "work":
         change(cluster, grant=[(action, queue.name)])
         expected = {name for name, any_of in needs.items() if {action, *implied.get(action, ())} & set(any_of)}
@@ -75,6 +77,8 @@ def who_may_only_cancel_sees_nothing_of_a_job(cluster):
     worker = queue.worker()
     worker.ask([rejected(worker.take()[0], "secret")])
     change(cluster, grant=[("truncate", queue.name)])
+    guess = pb.ChangeJobsRequest(queue=queue.name, all=True, action=pb.JOB_DISCARD, error="secret", dry_run=True)
+    equal(reason(lambda: client(queue.node(), "nobody").queues.ChangeJobs(guess, timeout=HANG)), "ACL_DENIED")
     info = client(queue.node(), "nobody").queues.CancelJob(pb.JobRequest(queue=queue.name), timeout=HANG)
     equal((info.state, b"secret" in info.SerializeToString()), (pb.JOB_CANCELLED, False))
 

@@ -108,6 +108,16 @@ def workers_empty_a_backlog_that_has_filled_the_disk_although_each_job_fails_onc
 
 
 @check
+def a_purge_frees_a_disk_that_its_queue_has_filled():
+    with started() as disks:
+        queue = Queue(disks.cluster)
+        fill(disks, lambda: queue.add(record(disks.chance.randbytes(30_000), id=disks.chance.randbytes(8).hex())))
+        count = queue.info().ready
+        equal((queue.change(pb.JOB_PURGE, dry_run=True), queue.change(pb.JOB_PURGE), queue.counts()), (count, count, {}))
+        within(HANG, lambda: disks.accepts(queue.out), "writes resume")
+
+
+@check
 def only_outputs_wait_for_a_full_disk():
     with started() as disks:
         queue = Queue(disks.cluster, retry_delay_ms=HOUR_MS)
@@ -122,10 +132,10 @@ def only_outputs_wait_for_a_full_disk():
             equal(other.ask([result(other.take()[0])], leave=True).not_accepted, [])
             other = queue.worker()
         equal((queue.counts(), queue.info().handled), ({"running": 1, "delayed": 1, "dead": 1}, 1))
-        equal(queue.redrive(all=True, discard=True).count, 1)
+        equal((queue.redrive(all=True, discard=True).count, queue.change(pb.JOB_RETRY)), (1, 1))
         disks.client.delete("large")
         within(HANG, lambda: disks.accepts(""), "writes resume")
-        equal((waiting.send(request).not_accepted, queue.outputs(), queue.counts()), ([], [b"output"], {"delayed": 1}))
+        equal((waiting.send(request).not_accepted, queue.outputs(), queue.counts()), ([], [b"output"], {"running": 1}))
 
 
 @check

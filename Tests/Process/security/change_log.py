@@ -28,7 +28,7 @@ METHODS = {method.name: method for service in pb.DESCRIPTOR.services_by_name.val
 CHANGE_NOTHING = """Produce ProduceStream ProduceAll InitProducer Consume ConsumeStream GetLatest GetServers WatchServers
     DescribeLog ListLogs FindOffset GetCursor ListCursors GetStatus Checksum Backup VerifyBucket ListTransactions WhoAmI
     CheckAccess ListUsers ListRules JoinGroup HeartbeatGroup ReadGroup CommitGroup LeaveGroup DescribeGroup ListGroups
-    ReadRedriven DescribeQueue ListQueues WorkQueue GetJob ListJobs PreviewRedriveJobs ListSchedules""".split()
+    ReadRedriven DescribeQueue ListQueues WorkQueue GetJob ListJobs ListJobErrors ListSchedules""".split()
 TESTED_WITH_A_BUCKET = ["SaveBucket", "TakeOverBucket", "DiscardRestorePoint"]
 KAFKA_CHANGES_NOTHING = """ApiVersions Fetch FindCoordinator Heartbeat InitProducerId JoinGroup LeaveGroup OffsetCommit
     OffsetFetch OffsetForLeaderEpoch Produce SaslAuthenticate SaslHandshake SyncGroup AddOffsetsToTxn AddPartitionsToTxn EndTxn
@@ -108,6 +108,9 @@ def change_everything(cluster, lines, node, name):
     call("WorkQueue", queue=name, worker="w")
     call("CancelJob", name, queue=name, offset=0)
     call("RedriveJobs", name, queue=name, all=True)
+    call("ChangeJobs", queue=name, all=True, action=pb.JOB_PURGE, dry_run=True)
+    call("ChangeJobs", name, queue=name, all=True, action=pb.JOB_PURGE)
+    equal(json_format.Parse(lines.details, pb.ChangeJobsRequest()).action, pb.JOB_PURGE)
     schedule = {"name": "yearly", "cron": "@yearly", "value": b"s3cret", "headers": {"token": "s3cret"}}
     call("SetSchedule", queue=name, schedule=schedule, dry_run=True)
     call("SetSchedule", name, queue=name, schedule=schedule)

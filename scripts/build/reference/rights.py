@@ -17,7 +17,7 @@ ALLOWS: dict[str, str] = {
     "create": "`log create`, `queue create`; over HTTP, `PUT` of a stream",
     "configure": "`log set`, which can delete records by retention or [compaction](../compaction.md); closing a log; "
                  "`queue set`, `queue pause`, `queue resume`, `queue schedule set`, `queue schedule delete`",
-    "truncate": "`log truncate`, `queue cancel`, `queue discard`",
+    "truncate": "`log truncate`, `queue cancel`, `queue discard`, `queue purge`",
     "delete": "`log delete`, `queue delete`; over HTTP, `DELETE` of a stream",
     "cursor": "`consume --cursor`, `cursor`, `/v1/cursors`",
     "cluster.read": "`cluster status`, `cluster health`, `bucket status`, `user list`, `acl list`, "
@@ -28,7 +28,8 @@ ALLOWS: dict[str, str] = {
     "group": "`consume --group`, `group`. The object is the group's name",
     "transaction": "Kafka's transactions, `transaction list`, `transaction abort`. The object is the transactional id",
     "access": "`user`, `acl grant`, `acl revoke`, `acl list`",
-    "work": "`queue work`, `queue redrive`, `queue job`, `queue jobs`; over HTTP, `/v1/queues/<name>/work`",
+    "work": "`queue work`, `queue retry`, `queue redrive`, `queue job`, `queue jobs`, `queue errors`; "
+            "over HTTP, `/v1/queues/<name>/work`",
 }
 PAGE: str = """# Rights
 
@@ -36,7 +37,7 @@ The action that each command and gRPC method needs. [Access](../access.md#access
 
 {actions}
 
-For a method in two rows, either action is enough, but RedriveJobs and its preview need `truncate` to discard, else `work`.
+For a method in two rows, either action is enough, but RedriveJobs and ChangeJobs need `truncate` to remove jobs, else `work`.
 Some requests need more than one action:
 
 | Request | Also needs |

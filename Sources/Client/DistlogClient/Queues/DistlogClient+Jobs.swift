@@ -12,7 +12,16 @@ extension DistlogClient {
   public func jobs(
     _ list: JobDescription.List, in queue: String, from offset: UInt64 = 0, limit: Int = 100
   ) async throws(DistlogError) -> [JobDescription] {
+    try await jobs(list, in: queue, withError: nil, from: offset, limit: limit)
+  }
+
+  /// Like `jobs(_:in:from:limit:)`, for the jobs whose last error, or its line in `jobErrors(in:)`, has a text.
+  public func jobs(
+    _ list: JobDescription.List, in queue: String, withError text: String?, from offset: UInt64 = 0,
+    limit: Int = 100
+  ) async throws(DistlogError) -> [JobDescription] {
     var request = ListJobsRequest()
+    if let text { request.error = try JobRequest.checked(text, as: "the error's text") }
     (request.queue, request.fromOffset) = (queue, offset)
     request.state =
       switch list {
@@ -23,14 +32,25 @@ extension DistlogClient {
     var jobs: [JobDescription] = []
     while jobs.count < limit {
       request.limit = UInt32(min(limit - jobs.count, 100))
-      let page: ListJobsResponse = try await callQueues(.listJobs, request, isRepeatable: true)
+      let page: ListJobsResponse = try await listJobs(request)
       jobs += page.jobs.map { JobDescription($0) }
-      guard page.more, let last = page.jobs.last?.offset,
-        (request.fromOffset ..< .max).contains(last)
-      else { break }
-      request.fromOffset = last + 1
+      let next: UInt64 = page.filtered ? page.nextOffset : (page.jobs.last?.offset ?? 0) &+ 1
+      guard page.more, next > request.fromOffset else { break }
+      request.fromOffset = next
     }
     return jobs
+  }
+
+  /// Returns the next delayed and retrying jobs by due time, at most 100.
+  public func upcomingJobs(in queue: String, limit: Int = 100) async throws(DistlogError)
+    -> [JobDescription]
+  {
+    var request = ListJobsRequest()
+    request.queue = queue
+    request.state = .delayed
+    request.upcoming = true
+    request.limit = UInt32(clamping: limit)
+    return limit > 0 ? try await listJobs(request).jobs.map { JobDescription($0) } : []
   }
 
   /// Removes an unfinished job, and frees its id. If it is running, its outputs are not stored.
@@ -64,44 +84,23 @@ extension DistlogClient {
     try await redrive(names, in: queue, discards: true)
   }
 
-  /// Counts the jobs that a redrive or a discard would take, and throws where it would. Servers before 1.5 check nothing.
-  package func previewRedrive(_ names: [JobDescription.Name]?, in queue: String, discards: Bool)
-    async throws(DistlogError) -> UInt64
-  {
-    let request: RedriveJobsRequest = try redriveRequest(names, in: queue, discards: discards)
-    do {
-      let preview: RedrivePreview = try await callQueues(
-        .previewRedrive, request, isRepeatable: true)
-      return preview.count
-    } catch {
-      guard error.reason == .unimplemented else { throw error }
-      guard let names else { return try await describeQueue(queue).dead }
-      warnings.say("the servers are older than 1.5, so the named jobs were not checked")
-      return UInt64(Set(names).count)
-    }
+  private func listJobs(_ request: ListJobsRequest) async throws(DistlogError) -> ListJobsResponse {
+    let page: ListJobsResponse = try await callQueues(.listJobs, request, isRepeatable: true)
+    guard page.filtered || request.error.isEmpty && !request.upcoming else { throw .withoutOnCall }
+    return page
   }
 
   private func redrive(
     _ names: [JobDescription.Name]?, in queue: String, discards: Bool
   ) async throws(DistlogError) -> UInt64 {
     guard names != [] else { return 0 }
-    let request: RedriveJobsRequest = try redriveRequest(names, in: queue, discards: discards)
-    let response: RedriveJobsResponse = try await callQueues(.redrive, request, isRepeatable: false)
-    return response.count
-  }
-
-  private func redriveRequest(
-    _ names: [JobDescription.Name]?, in queue: String, discards: Bool
-  ) throws(DistlogError) -> RedriveJobsRequest {
+    let chosen = try ChangeJobsRequest(.redrive(names.map { .named($0) } ?? .all))
     var request = RedriveJobsRequest()
     (request.queue, request.all, request.discard) = (queue, names == nil, discards)
-    for name in names ?? [] {
-      switch name {
-      case .id(let id): request.ids.append(try JobRequest.checked(id))
-      case .offset(let offset): request.offsets.append(offset)
-      }
-    }
-    return request
+    request.ids = chosen.ids
+    request.offsets = chosen.offsets
+    let response: RedriveJobsResponse = try await callQueues(.redrive, request, isRepeatable: false)
+    return response.count
   }
 }
 
@@ -115,9 +114,11 @@ extension JobRequest {
     }
   }
 
-  /// A server takes an empty id for the job at offset 0.
-  fileprivate static func checked(_ id: String) throws(DistlogError) -> String {
-    guard !id.isEmpty else { throw .invalidArgument("the job's id is empty; nothing was done") }
-    return id
+  /// A server takes an empty id for the job at offset 0, and an empty error for any.
+  static func checked(_ text: String, as what: String = "the job's id") throws(DistlogError)
+    -> String
+  {
+    guard !text.isEmpty else { throw .invalidArgument("\(what) is empty; nothing was done") }
+    return text
   }
 }

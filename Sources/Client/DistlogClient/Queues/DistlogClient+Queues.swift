@@ -105,12 +105,19 @@ extension DistlogClient {
       return try await callLeader(
         path: method.path, request.serialized(), isRepeatable: isRepeatable, longPoll: longPoll)
     } catch {
-      throw error.reason == .unimplemented ? .withoutQueues : error
+      guard error.reason == .unimplemented else { throw error }
+      throw method == .change || method == .listErrors ? .withoutOnCall : .withoutQueues
     }
   }
 }
 
 extension DistlogError {
+  static var withoutOnCall: DistlogError {
+    DistlogError(
+      .server, reason: .unimplemented, "this needs servers of version 1.5",
+      hint: "upgrade the servers")
+  }
+
   static var withoutQueues: DistlogError {
     DistlogError(
       .server, reason: .unimplemented, "queues need servers of version 1.4",

@@ -7,7 +7,7 @@ from .groups.calls import GroupInfo
 from .groups.interrupts import HandlerTimeout
 from .groups.work import NeverRetry, RetryAfter, Work
 from .logs import LogInfo
-from .queues.calls import JobInfo, QueueInfo
+from .queues.calls import JobErrorSummary, JobInfo, QueueInfo
 from .queues.job import Job
 from .queues.schedules import ScheduleInfo
 from .reading import Batch
@@ -19,6 +19,6 @@ from .worker import work
 
 __all__ = ["NULL", "AccessDecision", "AccessUpdate", "Acknowledgement", "Append", "Batch", "BucketStatus", "BucketVerification",
            "Checksum", "Client", "ClusterStatus", "Cursor", "DistlogError", "Gap", "GroupInfo", "HandlerTimeout", "Identity",
-           "Job", "JobInfo", "LogInfo", "Member", "NeverRetry", "OpenTransaction", "PartitionOffset", "Producer", "QueueFull",
-           "QueueInfo", "Record", "RetryAfter", "Rule", "ScheduleInfo", "Server", "Tail", "UserInfo", "Work", "aio",
-           "random_password", "work"]
+           "Job", "JobErrorSummary", "JobInfo", "LogInfo", "Member", "NeverRetry", "OpenTransaction", "PartitionOffset",
+           "Producer", "QueueFull", "QueueInfo", "Record", "RetryAfter", "Rule", "ScheduleInfo", "Server", "Tail", "UserInfo",
+           "Work", "aio", "random_password", "work"]

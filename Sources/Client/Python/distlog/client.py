@@ -202,6 +202,10 @@ class Client:
     cancel_job = blocking.call(aio.Client.cancel_job)
     redrive_jobs = blocking.call(aio.Client.redrive_jobs)
     discard_jobs = blocking.call(aio.Client.discard_jobs)
+    retry_jobs = blocking.call(aio.Client.retry_jobs)
+    purge_queue = blocking.call(aio.Client.purge_queue)
+    job_errors = blocking.call(aio.Client.job_errors)
+    upcoming_jobs = blocking.call(aio.Client.upcoming_jobs)
 
     set_schedule = blocking.call(aio.Client.set_schedule)
     schedules = blocking.call(aio.Client.schedules)

@@ -15,6 +15,7 @@ package struct JobState: RawRepresentable, Hashable, Sendable {
   package static let cancelled = Self(rawValue: 6)
   package static let discarded = Self(rawValue: 7)
   package static let finished = Self(rawValue: 8)
+  package static let retrying = Self(rawValue: 9)
 }
 
 package struct JobRequest: APIMessage {
@@ -63,6 +64,8 @@ package struct ListJobsRequest: APIMessage {
   package var state: JobState = .unspecified
   package var fromOffset: UInt64 = 0
   package var limit: UInt32 = 0
+  package var error: String = ""
+  package var upcoming: Bool = false
 
   package init() {}
 
@@ -71,18 +74,24 @@ package struct ListJobsRequest: APIMessage {
     .enumeration(2, "state", of: "log.v1.JobState", \.state.rawValue),
     .uint64(3, "from_offset", \.fromOffset),
     .uint32(4, "limit", \.limit),
+    .string(5, "error", \.error),
+    .bool(6, "upcoming", \.upcoming),
   ]
 }
 
 package struct ListJobsResponse: APIMessage {
   package var jobs: [JobInfo] = []
   package var more: Bool = false
+  package var nextOffset: UInt64 = 0
+  package var filtered: Bool = false
 
   package init() {}
 
   package static let table: [TableField<Self>] = [
     .messages(1, "jobs", \.jobs),
     .bool(2, "more", \.more),
+    .uint64(3, "next_offset", \.nextOffset),
+    .bool(4, "filtered", \.filtered),
   ]
 }
 

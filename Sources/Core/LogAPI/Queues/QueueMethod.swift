@@ -9,7 +9,8 @@ package enum QueueMethod: String, CaseIterable, Sendable {
   case listJobs = "/log.v1.Queues/ListJobs"
   case cancel = "/log.v1.Queues/CancelJob"
   case redrive = "/log.v1.Queues/RedriveJobs"
-  case previewRedrive = "/log.v1.Queues/PreviewRedriveJobs"
+  case change = "/log.v1.Queues/ChangeJobs"
+  case listErrors = "/log.v1.Queues/ListJobErrors"
   case setSchedule = "/log.v1.Queues/SetSchedule"
   case deleteSchedule = "/log.v1.Queues/DeleteSchedule"
   case runSchedule = "/log.v1.Queues/RunSchedule"
@@ -20,7 +21,7 @@ package enum QueueMethod: String, CaseIterable, Sendable {
     [.setSchedule, .deleteSchedule, .runSchedule, .listSchedules].contains(self)
   }
 
-  /// The access rules must allow one of these on the queue. A redrive needs the first, and a discard the second.
+  /// The access rules must allow one of these on the queue. For a change of jobs, `JobAction` says which.
   package var actions: [String] {
     switch self {
     case .create: ["create"]
@@ -28,9 +29,9 @@ package enum QueueMethod: String, CaseIterable, Sendable {
     case .runSchedule: ["produce"]
     case .describe, .list, .listSchedules: ["describe"]
     case .work: ["work"]
-    case .getJob, .listJobs: ["consume", "work"]
+    case .getJob, .listJobs, .listErrors: ["consume", "work"]
     case .cancel: ["truncate"]
-    case .redrive, .previewRedrive: ["work", "truncate"]
+    case .redrive, .change: ["work", "truncate"]
     }
   }
 }

@@ -132,7 +132,8 @@ final class QueueCoordinator: Coordinator {
     else { return false }
     let source = QueueScan.Source(
       jobs: jobs, notes: notes, settings: (jobs.settings.queue ?? QueueSettings()).effective,
-      clock: host.jobClock, began: host.now)
+      schedules: host.applied.queues[queue.id]?.schedules ?? .init(), clock: host.jobClock,
+      began: host.now)
     let scans: [QueueScan] = queue.index.beginScans(source, at: host.now)
     for scan in scans { host.emit(.readForCoordinator(scan)) }
     return !scans.isEmpty
@@ -243,7 +244,9 @@ final class QueueCoordinator: Coordinator {
       if !settings.isPaused {
         edit.grantJobs(newNoteBytes: notes.bytes - queue.noteBytesBeforeFull, &write)
       }
-      if queue.index.hasUnreadableFirst(at: clock.earliest) { hasMore = true }
+      if edit.skipEndedJobs() || queue.index.hasUnreadableFirst(at: clock.earliest) {
+        hasMore = true
+      }
       edit.flush(to: &write.builder)
     }
     for waiter in queue.waiters.removeExpired(at: now, queue.index) {
@@ -265,7 +268,7 @@ final class QueueCoordinator: Coordinator {
       switch action {
       case .work, .withdraw, .schedule: continue
       case .count: patience = Self.patience.counts
-      case .find, .list, .cancel, .freeID, .redrive: break
+      case .find, .list, .cancel, .freeID, .change, .upcoming: break
       }
       queue.commands.append(
         .init(id: id, action: action, mark: mark, jobsEnd: jobsEnd, deadline: now + patience))

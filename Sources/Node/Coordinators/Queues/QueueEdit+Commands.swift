@@ -7,14 +7,14 @@ import Replication
 
 /// The requests of operators, and the end of the ids' windows. Commands wait until the index has what was written before them.
 extension QueueEdit {
-  /// An entry removes at most so many duplicates, and so many notes of ids.
+  /// An entry removes at most so many duplicates, and so many notes of ids. A search skips so many jobs.
   private static let maxRemovals: Int = 16_384
 
   /// Must come before the workers' requests, while the leases are those of `state`.
   mutating func runCommands(_ write: inout QueueWrite) {
-    for command in exchange(&queue.commands, with: []) {
+    for var command in exchange(&queue.commands, with: []) {
       do throws(CommandRefusal) {
-        if queue.index.hasJudged(command.mark), let outcome = try run(command, &write) {
+        if queue.index.hasJudged(command.mark), let outcome = try run(&command, &write) {
           write.answer(command.id, outcome)
         } else if command.deadline > now {
           queue.commands.append(command)
@@ -30,7 +30,7 @@ extension QueueEdit {
   }
 
   /// Returns nil if a record that it needs is not scanned yet.
-  private mutating func run(_ command: ServedQueue.Command, _ write: inout QueueWrite)
+  private mutating func run(_ command: inout ServedQueue.Command, _ write: inout QueueWrite)
     throws(CommandRefusal) -> QueueOutcome?
   {
     switch command.action {
@@ -48,11 +48,13 @@ extension QueueEdit {
     case .freeID(let id, let note, let offset):
       guard write.admit(QueueRoom.noteBytes, for: .command) else { throw .diskFull }
       return .changed(jobs: free(id, blockedBy: note, of: offset, write.builder) ? 1 : 0)
-    case .redrive(let offsets, let discards):
-      guard write.admit(QueueRoom.noteBytes * UInt64(offsets.count), for: .command) else {
-        throw .diskFull
-      }
-      return .changed(jobs: offsets.count { redrive($0, discards: discards, write.builder) })
+    case .change(var step):
+      if try apply(&step, &write) { return .changed(jobs: step.count) }
+      command.action = .change(step)
+      return nil
+    case .upcoming(let limit):
+      let jobs: [WaitingJob] = queue.index.schedule.upcoming(at: clock.earliest, limit: limit)
+      return find(jobs.map { .offset($0.place.offset) }, isHeldBack: false).map(QueueOutcome.found)
     }
   }
 
@@ -69,7 +71,7 @@ extension QueueEdit {
     let known: UInt64 = log.removed.keptCount(in: 0..<end)
     let others: UInt64 =
       counts.delayed + counts.running + counts.dead
-      + UInt64(index.awaitingNotes.count + index.duplicates.count)
+      + UInt64(index.awaitingNotes.count + index.duplicates.count + removedByCommands.count)
     counts.ready = known - min(known, others)
     counts.oldestWait = firstDue().map { present - min(present, $0.due) } ?? 0
     counts.workers = queue.waiters.count + state.workers.count { !$0.jobs.isEmpty }
@@ -122,8 +124,7 @@ extension QueueEdit {
         found.append(FoundJob(offset: offset, state: .waiting(at: clock), note: note))
       }
     }
-    guard let first = unsure.keys.min(), let last = unsure.keys.max() else { return found }
-    for job in runningJobs(in: first..<last + 1) {
+    for job in runningJobs(among: Array(unsure.keys)) {
       for place in job.offset.flatMap({ unsure[$0] }) ?? [] { found[place] = job }
     }
     return found
@@ -143,6 +144,12 @@ extension QueueEdit {
     }
   }
 
+  /// May have others between these offsets, too.
+  func runningJobs(among offsets: [UInt64]) -> [FoundJob] {
+    guard let first = offsets.min(), let last = offsets.max() else { return [] }
+    return runningJobs(in: first..<max(last, last &+ 1))
+  }
+
   private func runningJobs(in offsets: Range<UInt64>) -> [FoundJob] {
     state.workers.flatMap { worker in
       worker.held(in: offsets).map { FoundJob($0, .running(worker: worker.name)) }
@@ -156,21 +163,31 @@ extension QueueEdit {
   // MARK: Changing
 
   private mutating func cancel(_ waiting: WaitingJob, _ builder: borrowing EntryBuilder) -> Bool {
-    let (index, offset): (QueueIndex, UInt64) = (queue.index, waiting.place.offset)
-    guard offset < index.judgedEnd, !hasEnded(offset) else { return false }
-    var job = TakenJob(waiting.place, id: waiting.id)
-    if let dead = index.dead[offset] {
-      (job, index.dead[offset]) = (dead, nil)
-    } else if let retry = index.retries[offset] {
-      (job, index.retries[offset]) = (retry.job, nil)
-      index.schedule.withdraw(offset, due: retry.due)
-    } else if let leased = takeFromWorker(offset) {
-      job = leased
-    } else if waiting.kind != .immediate {
-      index.schedule.withdraw(offset, due: waiting.due)
+    guard waiting.place.offset < queue.index.judgedEnd, !hasEnded(waiting.place.offset) else {
+      return false
     }
-    end(job, as: .cancelled, freesID: true, builder)
+    for job in takeOut([waiting]) { end(job, as: .cancelled, freesID: true, builder) }
     return true
+  }
+
+  /// Takes unfinished jobs from the index, or from their workers.
+  mutating func takeOut(_ jobs: [WaitingJob]) -> [TakenJob] {
+    let index: QueueIndex = queue.index
+    let leased: [UInt64: TakenJob] = takeFromWorkers(Set(jobs.map(\.place.offset)))
+    return jobs.map { waiting in
+      let offset: UInt64 = waiting.place.offset
+      if let job = leased[offset] { return job }
+      if let job = index.dead[offset] {
+        index.dead[offset] = nil
+        return job
+      }
+      if let retry = index.retries[offset] {
+        index.remove(retry)
+        return retry.job
+      }
+      index.schedule.withdraw(waiting)
+      return TakenJob(waiting.place, id: waiting.id)
+    }
   }
 
   /// Within the window, all jobs so far have been duplicates, so the new note changes no judgement.
@@ -185,37 +202,41 @@ extension QueueEdit {
     return true
   }
 
-  private mutating func takeFromWorker(_ offset: UInt64) -> TakenJob? {
+  private mutating func takeFromWorkers(_ offsets: Set<UInt64>) -> [UInt64: TakenJob] {
+    guard let first = offsets.min(), let last = offsets.max() else { return [:] }
+    var taken: [UInt64: TakenJob] = [:]
     for before in state.workers {
-      guard let job = before.held(in: offset..<offset + 1).first, var holder = worker(before.id)
-      else { continue }
-      holder.held.removeAll { $0 == job }
+      let jobs: [TakenJob] = before.held(in: first..<last + 1).filter {
+        offsets.contains($0.place.offset)
+      }
+      guard !jobs.isEmpty, var holder = worker(before.id) else { continue }
+      holder.held.removeAll { offsets.contains($0.place.offset) }
       store(holder, continues: true)
-      return job
+      for job in jobs { taken[job.place.offset] = job }
+    }
+    return taken
+  }
+
+  /// The next due job that still waits. Nil also if too many others come first.
+  func firstWaiting(onlyRetries: Bool = false) -> WaitingJob? {
+    for _ in 0..<Self.maxRemovals {
+      guard let job = queue.index.schedule.first(at: clock.earliest, onlyRetries: onlyRetries)
+      else { return nil }
+      guard isGone(job.place.offset) || queue.index.schedule.isWithdrawn(job) else { return job }
+      queue.index.schedule.removeFirst(job)
     }
     return nil
   }
 
-  private mutating func redrive(_ offset: UInt64, discards: Bool, _ builder: borrowing EntryBuilder)
-    -> Bool
-  {
-    guard var job = queue.index.dead[offset] else { return false }
-    queue.index.dead[offset] = nil
-    if discards {
-      end(job, as: .discarded, freesID: false, builder)
-    } else {
-      job.attempts = 0
-      putBack(job)
-    }
-    return true
+  /// Drops the next jobs from the schedule that no longer wait. Returns whether more such jobs follow.
+  func skipEndedJobs() -> Bool {
+    firstWaiting() == nil && queue.index.schedule.first(at: clock.earliest) != nil
   }
 
   // MARK: Ids
 
-  /// Removes the duplicates, and then the last notes that no longer block their ids. So a new leader judges each job the same way.
-  /// - Parameter maxIDs: the window shrinks to so many ids.
-  /// - Returns: whether there is more to remove.
-  mutating func cleanIDs(maxIDs: Int) -> Bool {
+  /// Also removes the last notes whose ids later jobs have taken. Returns whether no duplicate is left.
+  mutating func removeDuplicates() -> Bool {
     let index: QueueIndex = queue.index
     drop(index.duplicates.prefix(Self.maxRemovals))
     index.duplicates =
@@ -226,7 +247,15 @@ extension QueueEdit {
       remove(note: note)
       index.superseded = index.superseded.count > 1 ? index.superseded.dropFirst() : []
     }
-    guard index.duplicates.isEmpty else { return true }
+    return index.duplicates.isEmpty
+  }
+
+  /// Removes the duplicates, and then the last notes that no longer block their ids. So a new leader judges each job the same way.
+  /// - Parameter maxIDs: the window shrinks to so many ids.
+  /// - Returns: whether there is more to remove.
+  mutating func cleanIDs(maxIDs: Int) -> Bool {
+    let index: QueueIndex = queue.index
+    guard removeDuplicates() else { return true }
     if index.judgedEnd >= index.nextJudged.end {
       index.judgedTime = index.nextJudged.time
       index.nextJudged = (log.offsets.upperBound, clock.earliest)

@@ -85,14 +85,12 @@ extension QueueEdit {
 
   /// Moves the suspects before that job to their own line.
   func firstDue(onlyRetries: Bool = false) -> WaitingJob? {
-    while let job = queue.index.schedule.first(at: clock.earliest, onlyRetries: onlyRetries) {
+    while let job = firstWaiting(onlyRetries: onlyRetries) {
       let offset: UInt64 = job.place.offset
-      if !isGone(offset) {
-        // An unreadable job is set aside in the next write.
-        guard offset >= queue.index.scanner.unreadableEnd else { return nil }
-        guard job.kind == .retry, queue.index.retries[offset]?.isSuspect == true else { return job }
-        queue.index.suspects.append(offset)
-      }
+      // An unreadable job is set aside in the next write.
+      guard offset >= queue.index.scanner.unreadableEnd else { return nil }
+      guard job.kind == .retry, queue.index.retries[offset]?.isSuspect == true else { return job }
+      queue.index.suspects.append(offset)
       queue.index.schedule.removeFirst(job)
     }
     return nil

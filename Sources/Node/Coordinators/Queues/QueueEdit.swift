@@ -32,8 +32,8 @@ struct QueueEdit {
   private var workers: [UInt64: QueueWorker] = [:]
   /// Those among them that are in no entry yet. An id may repeat.
   private var changedWorkers: [UInt64] = []
-  /// The jobs that commands of this write have removed. They run before the workers' requests.
-  private var removedByCommands: Set<UInt64> = []
+  /// The jobs that this write has removed, unless a worker has handled them.
+  private(set) var removedByCommands: Set<UInt64> = []
   private var removed: (jobs: [RecordPlace], notes: [RecordPlace]) = ([], [])
   private var notes: [Record] = []
   private var outputs: [AppendBatch.AtomicRequest] = []
@@ -91,6 +91,13 @@ struct QueueEdit {
     if job.id != .missing { addLastNote(of: job, fate, freesID: freesID, builder) }
   }
 
+  /// Removes a job, and leaves no note.
+  mutating func remove(_ job: TakenJob) {
+    removed.jobs.append(job.place)
+    removedByCommands.insert(job.place.offset)
+    if let note = job.note { removed.notes.append(note) }
+  }
+
   mutating func addLastNote(
     of job: TakenJob, _ fate: JobNote.Fate, freesID: Bool, _ builder: borrowing EntryBuilder
   ) {
@@ -133,7 +140,7 @@ struct QueueEdit {
   }
 
   mutating func drop(_ duplicates: ArraySlice<RecordPlace>) {
-    removed.jobs += duplicates
+    for place in duplicates { remove(TakenJob(place, id: .missing)) }
     change.duplicates += UInt64(duplicates.count)
   }
 

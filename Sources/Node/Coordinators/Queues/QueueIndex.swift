@@ -16,6 +16,8 @@ final class QueueIndex {
     let due: UInt64
     let runsAlone: Bool
     let isSuspect: Bool
+    /// Empty unless it is the last job of a schedule.
+    let error: String
   }
 
   var schedule = JobSchedule()
@@ -86,6 +88,12 @@ final class QueueIndex {
   func sortJobs(at time: UInt64, step: Int) -> Bool {
     schedule.sortBacklog(at: time, step: step)
       || schedule.setAside(before: scanner.unreadableEnd, at: time, step: step)
+      || schedule.sweep(step: step)
+  }
+
+  func remove(_ retry: Retry) {
+    retries[retry.job.place.offset] = nil
+    schedule.withdraw(WaitingJob(retry.job.place, id: retry.job.id, due: retry.due, kind: .retry))
   }
 
   /// Whether `sortJobs` must set the next job aside.
@@ -169,7 +177,8 @@ final class QueueIndex {
       note: place)
     guard note.fate == .waiting else { return dead[note.offset] = job }
     retries[note.offset] = Retry(
-      job: job, due: note.until, runsAlone: note.runsAlone, isSuspect: note.isSuspect)
+      job: job, due: note.until, runsAlone: note.runsAlone, isSuspect: note.isSuspect,
+      error: note.error)
     schedule.add(WaitingJob(job.place, id: id, due: note.until, kind: .retry))
   }
 

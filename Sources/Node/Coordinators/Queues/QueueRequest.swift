@@ -21,8 +21,10 @@ package struct QueueRequest: Sendable {
     /// Frees the id of the discarded job whose last note is at this offset. The outcome is `changed`, with 0 if that note no
     /// longer blocks the id.
     case freeID(JobID, note: UInt64, job: UInt64)
-    /// Takes those of at most `maxChosen` jobs that are dead. The outcome is `changed`.
-    case redrive([UInt64], discards: Bool)
+    /// The outcome is `changed`.
+    case change(JobChangeStep)
+    /// The outcome is `found`: the first jobs that are not due yet, by due time.
+    case upcoming(limit: Int)
     /// The outcome is `schedules`.
     case schedule(ScheduleCommand)
   }

@@ -15,6 +15,7 @@ package final class QueueScan: CoordinatorRead, @unchecked Sendable {
     let notes: NamedLog
     /// With the defaults.
     let settings: QueueSettings
+    let schedules: SortedMap<String, QueueSchedule>
     let clock: JobClock
     let began: Instant
 
@@ -22,7 +23,7 @@ package final class QueueScan: CoordinatorRead, @unchecked Sendable {
   }
 
   struct FoundNote {
-    /// Without its error. Its `until` counts from `start`.
+    /// Without its error, unless a schedule may have to write it again. Its `until` counts from `start`.
     let note: JobNote
     let place: RecordPlace
     let start: UInt64
@@ -69,6 +70,7 @@ package final class QueueScan: CoordinatorRead, @unchecked Sendable {
   /// Large ones count several times.
   private let maxRecords: Int
   private let stopsAtBucket: Bool
+  private lazy var scheduledJobs: Set<UInt64> = Set(source.schedules.values.map(\.lastJob))
 
   init(
     _ source: Source, jobs: LogCursor, upTo limit: UInt64, notes: LogCursor?, takesPlain: Bool,
@@ -160,7 +162,7 @@ package final class QueueScan: CoordinatorRead, @unchecked Sendable {
         what: "the note cannot be decoded")
     }
     let start: UInt64 = start(stamp: stamp, logTime: logTime)
-    note.error = ""
+    if note.fate != .waiting || !scheduledJobs.contains(note.offset &+ 1) { note.error = "" }
     note.move(from: stamp, to: start)
     notes.append(FoundNote(note: note, place: place, start: start))
   }
@@ -191,7 +193,7 @@ extension JobNote {
   }
 
   /// - Parameter record: an encoded log.v1.Record, which begins with its value unless that is empty.
-  fileprivate static func decode(stored record: UnsafeRawBufferPointer) -> (Self, stamp: UInt64)? {
+  package static func decode(stored record: UnsafeRawBufferPointer) -> (Self, stamp: UInt64)? {
     var reader = WireReader(record)
     do throws(ProtobufError) {
       guard case .length(1)? = try reader.next() else { return nil }

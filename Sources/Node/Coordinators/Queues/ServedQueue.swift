@@ -8,7 +8,7 @@ final class ServedQueue {
   /// A request of an operator that waits for a scan.
   struct Command {
     let id: UInt64
-    let action: QueueRequest.Action
+    var action: QueueRequest.Action
     let mark: QueueMark
     /// The end of the jobs at that time, with those that an open transaction holds back.
     let jobsEnd: UInt64

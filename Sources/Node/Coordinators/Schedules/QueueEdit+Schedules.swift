@@ -165,7 +165,9 @@ extension QueueEdit {
     } else {
       switch lastJob(of: old) {
       case .unknown: return false
-      case .active: schedule.skipped += 1
+      case .active(let offset):
+        if makeDue(offset) { write.take(QueueRoom.noteBytes) }
+        schedule.skipped += 1
       case .inactive:
         guard (try? addJob(of: &schedule, at: next, to: &jobs, &write)) != nil else { return false }
       }

@@ -75,13 +75,15 @@ extension GroupCommand {
 extension QueueMethod {
   package var isAdministrative: Bool {
     switch self {
-    case .create, .update, .cancel, .redrive, .setSchedule, .deleteSchedule, .runSchedule: true
-    case .describe, .list, .work, .getJob, .listJobs, .previewRedrive, .listSchedules: false
+    case .create, .update, .cancel, .redrive, .change, .setSchedule, .deleteSchedule, .runSchedule:
+      true
+    case .describe, .list, .work, .getJob, .listJobs, .listErrors, .listSchedules: false
     }
   }
 
   func changes(of queue: String, by request: [UInt8]) -> [AdministrativeChange] {
     guard isAdministrative else { return [] }
+    if self == .change, (try? ChangeJobsRequest(serialized: request))?.dryRun == true { return [] }
     var shown: [UInt8] = request
     if self == .setSchedule, var set = try? SetScheduleRequest(serialized: request) {
       guard !set.dryRun else { return [] }

@@ -9,13 +9,15 @@ import Protobuf
 
 /// One request about the jobs of a queue, on the leader, which has applied all acknowledged changes.
 struct JobCommands {
-  private typealias Described = (info: JobInfo, job: WaitingJob?, note: UInt64?)
+  typealias Described = (info: JobInfo, job: WaitingJob?, note: UInt64?)
   private typealias Stored = (
     record: LogAPI.Record, content: [UInt8], bytes: UInt32, logTime: UInt64
   )
 
   /// Default and maximum number of jobs in a response, which takes no further ones after so many bytes.
   private static let page: (jobs: Int, bytes: Int) = (100, 2 << 20)
+  /// A request looks for an error among so many jobs.
+  private static let maxSearched: Int = 2_000
   /// How often a job is looked up that keeps changing before it is read.
   private static let maxLookups: Int = 8
   private static let lists: [JobState: JobList] = [
@@ -34,23 +36,37 @@ struct JobCommands {
       throw .invalid(
         "state", "must be JOB_DEAD, JOB_RUNNING or JOB_DELAYED; to see all jobs, read the queue")
     }
+    guard !request.upcoming || list == .retrying && request.error.isEmpty && request.fromOffset == 0
+    else {
+      throw .invalid(
+        "upcoming", "needs the state JOB_DELAYED, and neither `error` nor `from_offset`")
+    }
     let limit: Int = min(Self.page.jobs, request.limit == 0 ? .max : Int(request.limit))
-    var (response, bytes, next) = (ListJobsResponse(), 0, request.fromOffset)
-    // Jobs can change before they are read, and a page with `more` needs a last one to go on from.
+    let searched: Int = request.error.isEmpty ? limit : Self.maxSearched
+    var response = ListJobsResponse()
+    response.nextOffset = request.fromOffset
+    response.filtered = request.upcoming || !request.error.isEmpty
+    var bytes: Int = 0
+    // Jobs can change before they are read, and clients of 1.4 need a last one to go on from.
     repeat {
-      let found: [FoundJob] = try await find(.list(list, from: next, limit: limit + 1))
-      response.more = found.count > limit
-      for job in found.prefix(limit) {
-        next = job.offset.map { $0 + 1 } ?? next
-        guard let info = try await describe(job)?.info else { continue }
-        bytes += info.serialized().count
-        guard bytes <= Self.page.bytes || response.jobs.isEmpty else {
-          response.more = true
-          break
+      let found: [FoundJob] = try await find(
+        request.upcoming
+          ? .upcoming(limit: limit + 1)
+          : .list(list, from: response.nextOffset, limit: searched + 1))
+      response.more = found.count > searched
+      for job in found.prefix(searched) {
+        if let info = try await describe(job, withError: request.error)?.info {
+          bytes += info.serialized().count
+          guard response.jobs.isEmpty || bytes <= Self.page.bytes && response.jobs.count < limit
+          else {
+            response.more = true
+            break
+          }
+          response.jobs.append(info)
         }
-        response.jobs.append(info)
+        response.nextOffset = job.offset.map { $0 + 1 } ?? response.nextOffset
       }
-    } while response.more && response.jobs.isEmpty
+    } while response.more && response.jobs.isEmpty && !response.filtered
     return response
   }
 
@@ -72,63 +88,9 @@ struct JobCommands {
     return info
   }
 
-  func redrive(_ request: RedriveJobsRequest) async throws(OperationError) -> RedriveJobsResponse {
-    let named: [FoundJob] = try await namedJobs(of: request)
-    let most: Int = QueueRequest.maxChosen
-    var response = RedriveJobsResponse()
-    func change(_ jobs: [FoundJob]) async throws(OperationError) {
-      let offsets: [UInt64] = Set(jobs.compactMap(\.offset)).sorted()
-      guard !offsets.isEmpty,
-        case .changed(let jobs) = try await queue.submit(
-          .redrive(offsets, discards: request.discard))
-      else { return }
-      response.count += UInt64(jobs)
-    }
-    if request.all {
-      var rest: Range<UInt64> = try queue.log().offsets
-      var step: Int = most
-      do throws(OperationError) {
-        while !rest.isEmpty {
-          let dead: [FoundJob] = try await find(.list(.dead, from: rest.lowerBound, limit: step))
-          do throws(OperationError) { try await change(dead) } catch {
-            // A full disk may have room for fewer notes.
-            guard error.reason == .diskFull, step > 1 else { throw error }
-            step /= 10
-            continue
-          }
-          rest = min(dead.last?.offset.map { $0 + 1 } ?? .max, rest.upperBound)..<rest.upperBound
-        }
-      } catch {
-        guard response.count > 0 else { throw error }
-        throw OperationError(
-          reason: .outcomeUnknown, "stopped after \(response.count) jobs: \(error.message)")
-      }
-    } else {
-      try await change(named)
-    }
-    response.queue = try await queue.infoAfterChange()
-    return response
-  }
-
-  func preview(_ request: RedriveJobsRequest) async throws(OperationError) -> RedrivePreview {
-    let named: Set<UInt64> = Set(try await namedJobs(of: request).compactMap(\.offset))
-    return RedrivePreview(count: request.all ? try await queue.info().dead : UInt64(named.count))
-  }
-
   // MARK: Finding jobs
 
-  /// Empty for `all`.
-  private func namedJobs(of request: RedriveJobsRequest) async throws(OperationError) -> [FoundJob]
-  {
-    let (count, most) = (request.offsets.count + request.ids.count, QueueRequest.maxChosen)
-    guard request.all == (count == 0), count <= most else {
-      throw .invalid("offsets", "give either `all`, or 1 to \(most) offsets and ids")
-    }
-    guard !request.all else { return [] }
-    return try await deadJobs(request.offsets.map { ("", $0) } + request.ids.map { ($0, 0) })
-  }
-
-  private func deadJobs(_ chosen: [(id: String, offset: UInt64)]) async throws(OperationError)
+  func jobs(_ chosen: [(id: String, offset: UInt64)], mustBeDead: Bool) async throws(OperationError)
     -> [FoundJob]
   {
     var names: [JobName] = []
@@ -138,7 +100,9 @@ struct JobCommands {
       let (id, offset): (String, UInt64) = chosen[try await firstMissing(of: names)]
       throw missing(id, offset)
     }
-    guard let place = found.firstIndex(where: { $0.state != .dead }) else { return found }
+    guard mustBeDead, let place = found.firstIndex(where: { $0.state != .dead }) else {
+      return found
+    }
     throw OperationError(
       reason: .jobNotDead,
       "the job \(Self.text(chosen[place].id, chosen[place].offset)) is not dead: nothing was changed",
@@ -183,7 +147,7 @@ struct JobCommands {
     return .id(Array(id.utf8).withUnsafeBytes(settings.id))
   }
 
-  private func find(_ action: QueueRequest.Action) async throws(OperationError) -> [FoundJob] {
+  func find(_ action: QueueRequest.Action) async throws(OperationError) -> [FoundJob] {
     guard case .found(let jobs) = try await queue.submit(action) else { throw .notReady }
     return jobs
   }
@@ -201,8 +165,10 @@ struct JobCommands {
 
   // MARK: Reading them
 
-  /// Nil if the job's record or note has been removed since it was found.
-  private func describe(_ found: FoundJob) async throws(OperationError) -> Described? {
+  /// Nil if the job's record or note has been removed since it was found, or if its error lacks the text.
+  func describe(_ found: FoundJob, withError text: String = "") async throws(OperationError)
+    -> Described?
+  {
     var (info, note): (JobInfo, JobNote) = (JobInfo(), JobNote())
     func start(of stored: Stored) -> UInt64 {
       let stamp: UInt64 = stored.record.timestampUnixNano
@@ -218,6 +184,7 @@ struct JobCommands {
       note.move(from: stored.record.timestampUnixNano, to: info.changedUnixNano)
     }
     (info.offset, info.attempts) = (found.offset ?? note.offset, note.attempts)
+    guard text.isEmpty || JobError(note.error).has(Array(text.utf8)) else { return nil }
     // Errors often quote their job.
     let mayRead: Bool = QueueMethod.getJob.actions.contains { caller.permits($0, queue.name) }
     if mayRead { info.error = note.error }

@@ -15,6 +15,9 @@ final class JobReader: @unchecked Sendable {
     var needsBucket: Bool { cause == .needsStore }
   }
 
+  /// A record counts once more for so many bytes.
+  private static let recordBytes: Int = 200
+
   private let reader: LogReader<LinuxDisk>
   private let reach: Reach?
   /// Jobs mostly follow each other, so the next read goes on from here.
@@ -30,22 +33,33 @@ final class JobReader: @unchecked Sendable {
   var lastLogTime: UInt64 { reader.lastPart.logTime }
 
   /// Passes the records that are not removed to `body`, each with its share of the log's bytes.
-  func read(
-    _ offsets: Range<UInt64>, of log: NamedLog, _ body: (StoredRecords.Element, UInt64) -> Void
-  ) throws(Failure) {
+  /// Returns the offset at which it has stopped.
+  /// - Parameter maxRecords: large ones count several times.
+  @discardableResult func read(
+    _ offsets: Range<UInt64>, of log: NamedLog, maxRecords: Int = .max,
+    _ body: (StoredRecords.Element, UInt64) -> Void
+  ) throws(Failure) -> UInt64 {
+    var left: Int = maxRecords
     if exchange(&cursorLog, with: log.id) != log.id { cursor = LogCursor(nextOffset: 0) }
     cursor.seek(to: offsets.lowerBound)
     while cursor.nextOffset < offsets.upperBound {
+      guard left > 0 else { return cursor.nextOffset }
       let outcome: ReadOutcome
       do {
         outcome = try reader.readSized(
-          &cursor, of: log.parts, limit: offsets.upperBound, maxBytes: 1 << 20, reach: reach, body)
+          &cursor, of: log.parts, limit: offsets.upperBound, maxRecords: left, maxBytes: 1 << 20,
+          reach: reach
+        ) { record, bytes in
+          left -= 1 + record.content.count / Self.recordBytes
+          body(record, bytes)
+        }
       } catch {
         throw Failure(offset: cursor.nextOffset, cause: error)
       }
-      if outcome == .atEnd { return }
+      if outcome == .atEnd { break }
       if outcome == .wouldBlock { throw Failure(offset: cursor.nextOffset, cause: nil) }
     }
+    return offsets.upperBound
   }
 }
 

@@ -120,7 +120,8 @@ struct QueueHandle: Sendable {
       // A repeat would fail, take jobs that have died again, or add another job.
       let mayBeRepeated: Bool =
         switch action {
-        case .redrive, .schedule(.delete), .schedule(.run): false
+        case .change(let step): step.isDryRun
+        case .schedule(.delete), .schedule(.run): false
         default: true
         }
       throw OperationError(

@@ -78,11 +78,19 @@ package struct QueueOperations: Sendable {
       } _: { on, request throws(Failure) in
         try await on.jobs(of: request.queue).redrive(request)
       }
-    case .previewRedrive:
-      return try await run(of: \RedriveJobsRequest.queue) {
-        [$0.discard ? "truncate" : "work"]
+    case .change:
+      return try await run(of: \ChangeJobsRequest.queue) {
+        JobAction(rawValue: $0.action).map { [$0.right] }
       } _: { on, request throws(Failure) in
-        try await on.jobs(of: request.queue).preview(request)
+        // A count would tell what the errors say.
+        if !request.error.isEmpty {
+          _ = try await admit(on.caller, to: QueueMethod.listErrors.actions, request.queue)
+        }
+        return try await on.jobs(of: request.queue).change(request)
+      }
+    case .listErrors:
+      return try await run(of: \ListJobErrorsRequest.queue) { on, request throws(Failure) in
+        try await on.jobs(of: request.queue).errors(request)
       }
     case .setSchedule:
       return try await run(of: \SetScheduleRequest.queue) { on, request throws(Failure) in

@@ -40,6 +40,11 @@ struct AnswerChecker {
       }
     case (.cancel(let job), .changed?) where queue.jobs[job.place.offset] != nil:
       throw Breach("job \(job.place.offset) of \(queue.name) is cancelled, and stays")
+    case (.change(let step), .changed?) where !step.isDryRun:
+      guard case .purge(.all, _) = step.kind,
+        let job = step.candidates.first(where: { queue.jobs[$0.offset] != nil })
+      else { break }
+      throw Breach("job \(job.offset) of \(queue.name) is purged, and stays")
     default: break
     }
   }

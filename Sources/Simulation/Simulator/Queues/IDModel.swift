@@ -86,6 +86,20 @@ struct IDModel {
     if verdict == .kept { uses[id]?.removeAll { $0.offset < offset && $0.end != nil } }
   }
 
+  /// The id is free at once. Later jobs with it that the leader has not judged yet may stay.
+  mutating func purge(_ offset: UInt64, _ id: String?) {
+    guard let id else { return }
+    let wasDuplicate: Bool = verdict(offset, id) == .dropped
+    decide(offset, id, .dropped)
+    guard !wasDuplicate else { return }
+    // It may have ended the windows of earlier jobs.
+    for place in (uses[id] ?? []).indices { uses[id]?[place].end?.isOver = true }
+    for (place, use) in (uses[id] ?? []).enumerated()
+    where use.offset > offset && use.verdict == .dropped {
+      uses[id]?[place].verdict = .either
+    }
+  }
+
   /// Nil if both are right.
   private static func drops(
     _ end: End, _ job: JobBook.Sent, in index: UInt64, written: ClosedRange<UInt64>

@@ -77,6 +77,9 @@ final class JobBook {
   var redriven: Set<UInt64> = []
   var discarded: Set<UInt64> = []
   var freed: Set<UInt64> = []
+  var retried: Set<UInt64> = []
+  /// With the states that the purges were for.
+  var purged: [UInt64: Set<JobChangeStep.Selection>] = [:]
   /// How many answers to the operator were compared with the model.
   var comparisons: Int = 0
 

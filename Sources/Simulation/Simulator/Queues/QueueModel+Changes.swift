@@ -92,7 +92,8 @@ extension QueueModel {
 
   private func outcomes(of job: Job, _ entry: Entry, _ book: JobBook) -> [Outcome] {
     guard let lease = job.holder.flatMap({ leases[$0] }) else {
-      return job.isDead && book.redriven.contains(job.sent.label) ? [Outcome(attempts: 0)] : []
+      let isNamed: Bool = (job.isDead ? book.redriven : book.retried).contains(job.sent.label)
+      return isNamed ? [Outcome(attempts: job.isDead ? 0 : job.attempts)] : []
     }
     let limits: QueueSettings = settings.effective
     let failure = Outcome(
@@ -170,7 +171,15 @@ extension QueueModel {
     if outputs.isEmpty, book.cancelled.contains(label) { fates.append(.cancelled) }
     if job.isDead, book.discarded.contains(label) { fates.append(.discarded) }
     if let note { fates.removeAll { $0 != note.fate } }
-    guard !fates.isEmpty || note == nil && verdict != .kept else {
+    let states: Set<JobChangeStep.Selection> =
+      job.isDead
+      ? [.all, .dead]
+      : job.holder != nil
+        ? [.all, .running]
+        : job.note != nil ? [.all, .ready, .delayed, .retrying] : [.all, .ready, .delayed]
+    let isPurged: Bool =
+      note == nil && outputs.isEmpty && book.purged[label]?.isDisjoint(with: states) == false
+    guard !fates.isEmpty || isPurged || note == nil && verdict != .kept else {
       throw Breach(
         "lost: job \(offset) (id \(job.sent.id ?? "none")) is removed without an outcome or a command"
       )
@@ -179,6 +188,10 @@ extension QueueModel {
       accepted[lease.receipt, default: []].insert(offset)
     }
     jobs[offset] = nil
+    guard !isPurged else {
+      ids.purge(offset, job.sent.id)
+      return []
+    }
     let heir: UInt64? = outputs.first {
       book.sent[Int($0)].log == name && book.sent[Int($0)].id == job.sent.id
     }

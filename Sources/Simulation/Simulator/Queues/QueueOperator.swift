@@ -6,7 +6,7 @@ import Raft
 import Replication
 import SimulatedDisk
 
-/// Creates, pauses and deletes the queues, asks about their jobs, and cancels, redrives and discards them.
+/// Creates, pauses and deletes the queues, asks about their jobs, and cancels, retries, redrives, discards and purges them.
 struct QueueOperator {
   private let book: JobBook
   private var random: SeededRandom
@@ -28,6 +28,8 @@ struct QueueOperator {
       guard hasFaults else { continue }
       if random.oneIn(30), let call = cancel(queue) { calls.append(call) }
       if random.oneIn(30), let call = freeID(queue) { calls.append(call) }
+      if random.oneIn(30) { calls.append(retry(queue)) }
+      if random.oneIn(150) { calls.append(purge(queue)) }
       if random.oneIn(400) { calls.append(pause(queue, true)) }
       if random.oneIn(400), book.profile != .drain { calls.append(changeWindow(queue)) }
       if queue.name == JobBook.queues[1], random.oneIn(1_500) {
@@ -118,6 +120,33 @@ struct QueueOperator {
       offsets.map { queue.labels[Int($0)] }, !mayRedrive || random.oneIn(2)
     )
     if discards { book.discarded.formUnion(labels) } else { book.redriven.formUnion(labels) }
-    return QueueCall(QueueRequest(queue.id, .redrive(offsets, discards: discards)))
+    let step = JobChangeStep(discards ? .discard : .redrive, offsets.map { .init($0) })
+    return QueueCall(QueueRequest(queue.id, .change(step)))
+  }
+
+  private mutating func retry(_ queue: QueueModel) -> QueueCall {
+    let jobs: [JobChangeStep.Candidate] = candidates(of: queue).filter { _ in random.oneIn(3) }
+    book.retried.formUnion(jobs.map { queue.labels[Int($0.offset)] })
+    return QueueCall(QueueRequest(queue.id, .change(JobChangeStep(.retry, jobs))))
+  }
+
+  /// A dry run gives no cause for a change.
+  private mutating func purge(_ queue: QueueModel) -> QueueCall {
+    let state: JobChangeStep.Selection = [.all, .ready, .delayed, .retrying, .running, .dead][
+      random.below(6)]
+    let step = JobChangeStep(
+      .purge(state, end: UInt64(queue.labels.count)), candidates(of: queue),
+      isDryRun: random.oneIn(4))
+    for job in step.candidates where !step.isDryRun {
+      book.purged[queue.labels[Int(job.offset)], default: []].insert(state)
+    }
+    return QueueCall(QueueRequest(queue.id, .change(step)))
+  }
+
+  /// Leaves out the first job, as `cancel` does.
+  private func candidates(of queue: QueueModel) -> [JobChangeStep.Candidate] {
+    queue.jobs.sorted { $0.key < $1.key }.dropFirst().map {
+      .init($0, note: $1.note, job: $1.stored.job)
+    }
   }
 }

@@ -19,7 +19,7 @@ METHODS = {
     "Queues/CreateQueue": ["create"], "Queues/UpdateQueue": ["configure"], "Queues/DescribeQueue": ["describe"],
     "Queues/ListQueues": ["describe"], "Queues/GetJob": ["consume", "work"], "Queues/ListJobs": ["consume", "work"],
     "Queues/CancelJob": ["truncate"], "Queues/RedriveJobs": ["work", "truncate"],  # the second one discards
-    "Queues/PreviewRedriveJobs": ["work", "truncate"],
+    "Queues/ChangeJobs": ["work", "truncate"], "Queues/ListJobErrors": ["consume", "work"],
     "Queues/SetSchedule": ["configure"], "Queues/DeleteSchedule": ["configure"],  # both also need produce
     "Queues/RunSchedule": ["produce"], "Queues/ListSchedules": ["describe"],
 }

@@ -125,6 +125,12 @@ class Queue:
     def redrive(self, **fields):
         return self.call("RedriveJobs", pb.RedriveJobsRequest, **fields)
 
+    def change(self, action, **fields):
+        """Takes all steps, and returns the number of jobs."""
+        part = self.call("ChangeJobs", pb.ChangeJobsRequest, action=action, all=not {"ids", "offsets"} & set(fields), **fields)
+        rest = {**fields, "position": part.position, "end_position": part.end_position}
+        return part.count + (self.change(action, **rest) if part.more else 0)
+
     def set_schedule(self, name="s", dry_run=False, **schedule):
         return self.call("SetSchedule", pb.SetScheduleRequest, schedule={"name": name, **schedule}, dry_run=dry_run)
 

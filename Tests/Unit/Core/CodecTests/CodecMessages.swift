@@ -67,6 +67,8 @@ let codecMessages: [any ProtobufMessage.Type] = [
   DescribeQueueRequest.self, ListQueuesRequest.self, ListQueuesResponse.self, WorkQueueRequest.self,
   JobResult.self, JobOutput.self, WorkQueueResponse.self, Job.self, JobRequest.self, JobInfo.self,
   ListJobsRequest.self, ListJobsResponse.self, RedriveJobsRequest.self, RedriveJobsResponse.self,
+  ChangeJobsRequest.self, ChangeJobsResponse.self, ListJobErrorsRequest.self,
+  ListJobErrorsResponse.self, JobErrorCount.self,
   QueueSettings.self, QueueChange.self, QueueWorker.self, JobNote.self,
   Schedule.self, ScheduleInfo.self, SetScheduleRequest.self, ScheduleRequest.self,
   ListSchedulesRequest.self, ListSchedulesResponse.self, QueueSchedule.self,

@@ -10,7 +10,6 @@ import Testing
       return (state >> 33) % end
     }
     var (schedule, model, time) = (JobSchedule(), [WaitingJob](), UInt64(0))
-    var gone: Set<UInt64> = []
     for offset: UInt64 in 0..<2_000 {
       time += random(3)
       let kind = random(3)
@@ -24,13 +23,23 @@ import Testing
       if case let place = Int(random(UInt64(model.count))), random(4) == 0,
         model[place].kind != .immediate
       {
-        let cancelled = model.remove(at: place)
-        gone.insert(cancelled.place.offset)
-        schedule.withdraw(cancelled.place.offset, due: cancelled.due)
+        var moved = model.remove(at: place)
+        schedule.withdraw(moved)
+        // Some get a new time, which may be the old one.
+        if random(2) == 0 {
+          moved.kind = .retry
+          moved.due = random(3) == 0 ? moved.due : time + random(100)
+          schedule.add(moved)
+          model.append(moved)
+        }
       }
-      #expect(schedule.delayedCount(at: time) == model.count { $0.due > time })
+      _ = schedule.sweep(step: 3)
+      let delayed = model.filter { $0.due > time }
+      #expect(schedule.delayedCount(at: time) == delayed.count)
+      let soonest = delayed.sorted { ($0.due, $0.place.offset) < ($1.due, $1.place.offset) }
+      #expect(schedule.upcoming(at: time, limit: 5) == Array(soonest.prefix(5)))
       for _ in 0..<random(3) {
-        while let first = schedule.first(at: time), gone.contains(first.place.offset) {
+        while let first = schedule.first(at: time), schedule.isWithdrawn(first) {
           schedule.removeFirst(first)
         }
         let due = model.filter { $0.due <= time }
@@ -60,8 +69,7 @@ import Testing
     while true {
       _ = schedule.sortBacklog(at: time, step: 100)
       if let job = schedule.first(at: time) {
-        schedule.removeFirst(job)
-        taken.append(job)
+        if schedule.removeFirst(job) { taken.append(job) }
       } else if schedule.nextDue(after: time) != time + 1 {
         return taken
       }
@@ -71,7 +79,7 @@ import Testing
   @Test func `a large backlog comes by period and then by offset, without its withdrawn jobs`() {
     let period: UInt64 = 1 << 33
     var (schedule, jobs) = backlog(period: period)
-    for job in jobs.prefix(751) { schedule.withdraw(job.place.offset, due: job.due) }
+    for job in jobs.prefix(751) { schedule.withdraw(job) }
     jobs.removeFirst(751)
     jobs.sort { ($0.due / period, $0.place.offset) < ($1.due / period, $1.place.offset) }
     let taken = drain(&schedule, at: 4 * period)
@@ -111,6 +119,20 @@ import Testing
     #expect(moves == [true, false] && schedule.firstPlainOffset == 3)
     _ = schedule.setAside(before: 0, at: 9, step: 9)
     #expect(drain(&schedule, at: 9).map(\.place.offset) == [0, 1, 2, 3])
+  }
+
+  @Test func `a withdrawn job does not come back from being set aside`() {
+    var schedule = JobSchedule()
+    let jobs = (0..<3 as Range<UInt64>).map {
+      WaitingJob(RecordPlace(offset: $0, bytes: 1), id: .missing, due: $0, kind: .retry)
+    }
+    for job in jobs { schedule.add(job) }
+    schedule.withdraw(jobs[0])
+    _ = schedule.setAside(before: 3, at: 9, step: 9)
+    schedule.withdraw(jobs[1])
+    while schedule.sweep(step: 1) {}
+    _ = schedule.setAside(before: 0, at: 9, step: 9)
+    #expect(drain(&schedule, at: 9) == [jobs[2]])
   }
 
   @Test func `a job without a delay is due even if the clock has gone back`() {

@@ -13,6 +13,8 @@ final class QueueNarrator {
   private(set) var jobs: [String: WaitingJob] = [:]
   /// The offsets of an id's newest last note, and of its job.
   private(set) var lastNotes: [JobID: (note: UInt64, job: UInt64)] = [:]
+  /// The offset of each job's newest note, by the job's offset.
+  private(set) var notes: [UInt64: UInt64] = [:]
   private unowned let group: Group
   private var lines: [String] = []
 
@@ -88,6 +90,7 @@ final class QueueNarrator {
 
   private func text(ofNote record: Record) -> String {
     guard let note = try? JobNote(serialized: record.value) else { return "a damaged note" }
+    notes[note.offset] = record.offset
     if note.isLast {
       lastNotes[JobID(low: note.idLow, high: note.idHigh)] = (record.offset, note.offset)
     }

@@ -14,6 +14,7 @@ import TestSupport
 ///     add QUEUE [id=X] [delay=1s] [n=3]
 ///     work WORKER QUEUE [max=2] [wait=1s] [lease=1s] [RESULT...] [leave|extend]      repeat WORKER
 ///     count QUEUE      find QUEUE ID|OFFSET      cancel|discard|redrive QUEUE OFFSET      free QUEUE ID
+///     retry QUEUE OFFSET      purge QUEUE [STATE] [end=2] [dry]      upcoming QUEUE
 ///     pass 1s          scans hold|go      disks full|free      clock n1 -7200s      stop|start n1...      elect
 ///
 /// Settings are attempts, retry, limit, window and jobs. Results are done=0, done=0>LOG>LOG, fail=0, crash=0 and reject=0.
@@ -52,7 +53,11 @@ final class QueueTranscript {
       if case .work(let grant)? = outcome.answer(as: QueueOutcome.self) {
         workers[title]?.receipt = grant.receipt
       }
-      lines.append("\(title): \(narrator.text(of: outcome))")
+      if title == "upcoming", case .found(let jobs)? = outcome.answer(as: QueueOutcome.self) {
+        lines.append("upcoming: \(jobs.compactMap(\.offset))")
+      } else {
+        lines.append("\(title): \(narrator.text(of: outcome))")
+      }
       return true
     }
     return lines
@@ -75,7 +80,16 @@ final class QueueTranscript {
       guard let job = narrator.jobs["\(words[1]) \(words[2])"] else { throw Fault(word: words[2]) }
       try submit(.cancel(job), words)
     case "discard", "redrive":
-      try submit(.redrive([try number(words[2])], discards: words[0] == "discard"), words)
+      let step = JobChangeStep(
+        words[0] == "discard" ? .discard : .redrive, [.init(try number(words[2]))])
+      try submit(.change(step), words)
+    case "retry":
+      let offset = try number(words[2])
+      let job = JobChangeStep.Candidate(
+        offset, note: narrator.notes[offset], job: narrator.jobs["\(words[1]) \(offset)"])
+      try submit(.change(JobChangeStep(.retry, [job])), words)
+    case "purge": try purge(words)
+    case "upcoming": try submit(.upcoming(limit: 4), words)
     case "free":
       guard let (note, job) = narrator.lastNotes[try id(words)] else { throw Fault(word: words[2]) }
       try submit(.freeID(id(words), note: note, job: job), words)
@@ -122,6 +136,18 @@ final class QueueTranscript {
     let batch = AppendBatch { _, _ in }
     batch.add(Array(repeating: job, count: Int(count)), log: words[1], for: NotingCall())
     group.carryOut(leader, group[leader].append(batch, at: group.now))
+  }
+
+  /// Takes the jobs before `end=`, or all.
+  private func purge(_ words: [String]) throws {
+    let end =
+      try options(words).first.map { try number($0.value) } ?? log(words[1]).offsets.upperBound
+    let states: [JobChangeStep.Selection] = [.ready, .delayed, .retrying, .running, .dead]
+    let step = JobChangeStep(
+      .purge(states.first { words.contains("\($0)") } ?? .all, end: end),
+      (0..<end).map { .init($0, job: narrator.jobs["\(words[1]) \($0)"]) },
+      isDryRun: words.contains("dry"))
+    try submit(.change(step), words)
   }
 
   private func work(_ words: [String]) throws {

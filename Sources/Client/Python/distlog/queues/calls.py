@@ -1,9 +1,9 @@
-"""Creates, describes and changes queues, and finds, cancels and redrives their jobs."""
+"""Creates, describes and changes queues, and finds and changes their jobs."""
 
 from __future__ import annotations
 
 import math
-from collections.abc import Iterable, Mapping
+from collections.abc import AsyncIterator, Callable, Iterable, Mapping
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Literal, TypedDict
 
@@ -24,6 +24,9 @@ JobState = Literal["ready", "delayed", "running", "dead", "handled", "cancelled"
 _ON, _OFF = 1, 2
 _DURATIONS: dict[str, str] = {"retry": "retry_delay_ms", "processing_limit": "processing_limit_ms", "id_window": "id_window_ms"}
 _LISTS: dict[str, str] = {"dead": "JOB_DEAD", "running": "JOB_RUNNING", "retrying": "JOB_DELAYED"}
+_UNFINISHED: tuple[str, ...] = ("ready", "delayed", "retrying", "running", "dead")
+_TOO_OLD: str = "this needs servers of version 1.5"
+_Progress = Callable[[int], object]
 
 
 class QueueOptions(TypedDict, total=False):
@@ -82,6 +85,16 @@ class JobInfo:
     """None once the job has left the queue."""
 
 
+@dataclass(frozen=True)
+class JobErrorSummary:
+    """The dead and retrying jobs whose last errors begin with `line`, which has `#` for each number."""
+
+    line: str
+    dead: int
+    retrying: int
+    example_offset: int
+
+
 class QueueCalls:
     """The client's calls of the service `log.v1.Queues`, apart from those of workers. A job is named by its id or its offset."""
 
@@ -135,48 +148,102 @@ class QueueCalls:
             raise
 
     async def jobs(self, queue: str, state: Literal["dead", "running", "retrying"] = "dead", *, start: int = 0,
-                   limit: int | None = None) -> list[JobInfo]:
+                   limit: int | None = None, error: str | None = None) -> list[JobInfo]:
         """The jobs in a state, from the offset `start` on. "retrying" means those that wait for another attempt.
 
-        `consume` shows all unfinished jobs.
+        `error`: only those whose last error, or its line in `job_errors`, has this text. `consume` shows all unfinished jobs.
         """
         if state not in _LISTS:
             raise ValueError(f'`state` is {state!r}, not "dead", "running" or "retrying"; `consume` shows all unfinished jobs')
         found: list[JobInfo] = []
         while limit is None or len(found) < limit:
-            page: Any = await call(self._cluster, "ListJobs", queue=queue, state=_LISTS[state],
-                                   from_offset=found[-1].offset + 1 if found else start,
-                                   limit=0 if limit is None else min(limit - len(found), 100))
+            page: Any = await self._list_jobs(queue=queue, state=_LISTS[state], from_offset=start, error=_text(error),
+                                              limit=0 if limit is None else min(limit - len(found), 100))
             found += (_job(each, queue) for each in page.jobs)
             if not page.more:
                 break
+            start = page.next_offset or found[-1].offset + 1
         return found
+
+    async def upcoming_jobs(self, queue: str) -> list[JobInfo]:
+        """The next 100 delayed and retrying jobs, by due time."""
+        return [_job(each, queue) for each in (await self._list_jobs(queue=queue, state="JOB_DELAYED", upcoming=True)).jobs]
+
+    async def job_errors(self, queue: str) -> list[JobErrorSummary]:
+        """Counts the dead and retrying jobs by their errors, the most frequent first."""
+        found: dict[str, JobErrorSummary] = {}
+        async for part in self._steps("ListJobErrors", queue=queue):
+            for each in part.errors:
+                known = found.get(each.line) or JobErrorSummary(each.line, 0, 0, each.example_offset)
+                found[each.line] = copy_of(JobErrorSummary, each, dead=known.dead + each.dead,
+                                           retrying=known.retrying + each.retrying)
+        return sorted(found.values(), key=lambda each: (-each.dead - each.retrying, each.line))
 
     async def cancel_job(self, queue: str, job: str | int) -> JobInfo:
         """Removes an unfinished job, and frees its id. If it is running, its outputs are not stored."""
         return _job(await call(self._cluster, "CancelJob", queue=queue, repeats=False, **_name(job)), queue)
 
-    async def redrive_jobs(self, queue: str, jobs: Iterable[str | int] | None = None) -> int:
-        """Gives dead jobs a new set of attempts: all, or up to 10,000 `jobs`. Returns their number.
+    async def redrive_jobs(self, queue: str, jobs: Iterable[str | int] | None = None, *, error: str | None = None,
+                           dry_run: bool = False, progress: _Progress | None = None) -> int:
+        """Gives dead jobs a new set of attempts: all, up to 10,000 `jobs`, or those with `error`. Returns their number.
 
         Fails with JOB_NOT_DEAD, and changes nothing, if one of `jobs` is not dead.
+        `dry_run` only counts. `progress` gets the number so far after each step.
         """
-        return await self._redrive(queue, jobs, discard=False)
+        return await self._change_jobs(queue, "JOB_REDRIVE", jobs, progress, error=_text(error), dry_run=dry_run)
 
-    async def discard_jobs(self, queue: str, jobs: Iterable[str | int] | None = None) -> int:
+    async def discard_jobs(self, queue: str, jobs: Iterable[str | int] | None = None, *, error: str | None = None,
+                           dry_run: bool = False, progress: _Progress | None = None) -> int:
         """Like `redrive_jobs`, but removes the dead jobs for good."""
-        return await self._redrive(queue, jobs, discard=True)
+        return await self._change_jobs(queue, "JOB_DISCARD", jobs, progress, error=_text(error), dry_run=dry_run)
 
-    async def _redrive(self, queue: str, jobs: Iterable[str | int] | None, discard: bool) -> int:
+    async def retry_jobs(self, queue: str, jobs: Iterable[str | int] | None = None, *, error: str | None = None,
+                         dry_run: bool = False, progress: _Progress | None = None) -> int:
+        """Like `redrive_jobs`, but makes retrying jobs due now, and delayed ones among `jobs`. They keep their attempts."""
+        return await self._change_jobs(queue, "JOB_RETRY", jobs, progress, error=_text(error), dry_run=dry_run)
+
+    async def purge_queue(self, name: str, state: Literal["ready", "delayed", "retrying", "running", "dead"] | None = None, *,
+                          dry_run: bool = False, progress: _Progress | None = None) -> int:
+        """Removes the unfinished jobs for good, or those in one state, and frees their ids. Jobs that are added meanwhile stay.
+
+        Returns their number, which may be too low if the leader changes. The outputs of running jobs are not stored.
+        """
+        if state is not None and state not in _UNFINISHED:
+            raise ValueError(f"`state` is {state!r}, not None or one of {', '.join(_UNFINISHED)}")
+        return await self._change_jobs(name, "JOB_PURGE", None, progress, state=state and f"JOB_{state.upper()}", dry_run=dry_run)
+
+    async def _change_jobs(self, queue: str, action: str, jobs: Iterable[str | int] | None, progress: _Progress | None,
+                           **options: Any) -> int:
         if isinstance(jobs, (str, bytes, int)):
             raise TypeError("`jobs` is a list of ids and offsets, not one of them")
         names: list[dict[str, Any]] = [_name(job) for job in jobs or ()]
         if jobs is not None and not names:
             return 0
-        response: Any = await call(
-            self._cluster, "RedriveJobs", queue=queue, all=jobs is None, discard=discard, repeats=False,
-            ids=[name["id"] for name in names if "id" in name], offsets=[name["offset"] for name in names if "offset" in name])
-        return int(response.count)
+        chosen: dict[str, Any] = {"queue": queue, "all": jobs is None, "ids": [name["id"] for name in names if "id" in name],
+                                  "offsets": [name["offset"] for name in names if "offset" in name]}
+        if action in ("JOB_REDRIVE", "JOB_DISCARD") and not progress and not any(options.values()):  # servers of 1.4 can do that
+            return int((await call(self._cluster, "RedriveJobs", discard=action == "JOB_DISCARD", repeats=False, **chosen)).count)
+        count: int = 0
+        repeats: bool = jobs is None or options["dry_run"]
+        async for part in self._steps("ChangeJobs", action=action, repeats=repeats, **chosen, **options):
+            count += part.count
+            if progress:
+                progress(count)
+        return count
+
+    async def _steps(self, method: str, **fields: Any) -> AsyncIterator[Any]:
+        while True:
+            part: Any = await call(self._cluster, method, **fields)
+            yield part
+            if not part.more:
+                return
+            fields |= {"position": part.position, "end_position": part.end_position}
+
+    async def _list_jobs(self, **fields: Any) -> Any:
+        page: Any = await call(self._cluster, "ListJobs", **fields)
+        if (fields.get("error") or fields.get("upcoming")) and not page.filtered:
+            raise DistlogError(grpc.StatusCode.UNIMPLEMENTED, "UNIMPLEMENTED", _TOO_OLD)
+        return page
 
 
 async def call(cluster: Cluster, method: str, **fields: Any) -> Any:
@@ -185,7 +252,14 @@ async def call(cluster: Cluster, method: str, **fields: Any) -> Any:
     except DistlogError as error:
         if error.code != grpc.StatusCode.UNIMPLEMENTED:
             raise
-        raise DistlogError(error.code, "UNIMPLEMENTED", "queues need servers of version 1.4") from error
+        text: str = _TOO_OLD if method in ("ChangeJobs", "ListJobErrors") else "queues need servers of version 1.4"
+        raise DistlogError(error.code, "UNIMPLEMENTED", text) from error
+
+
+def _text(error: str | None) -> str:
+    if error is not None and not error:
+        raise ValueError("`error` is empty, and would match all jobs; nothing was done")
+    return error or ""
 
 
 def _name(job: str | int) -> dict[str, Any]:

@@ -1,0 +1,104 @@
+import ClusterProtocol
+import Jobs
+import LogState
+import Raft
+import Replication
+
+/// Retries, redrives, discards and purges.
+extension QueueEdit {
+  /// Returns whether the change is complete. If not, it keeps the candidates that must wait for a scan.
+  mutating func apply(_ change: inout JobChangeStep, _ write: inout QueueWrite)
+    throws(CommandRefusal) -> Bool
+  {
+    let index: QueueIndex = queue.index
+    var unsure: [JobChangeStep.Candidate] = []
+    if case .purge(_, let end) = change.kind {
+      guard change.isDryRun || write.takesCommands else { throw .diskFull }
+      // No last note will tell a new leader that they were duplicates.
+      guard end <= index.judgedEnd, change.isDryRun || removeDuplicates() else { return false }
+      unsure = change.candidates.filter { index.awaitingNotes.contains($0.offset) }
+    }
+    let chosen: [JobChangeStep.Candidate] = choose(for: change)
+    if !change.isDryRun { try apply(change.kind, to: chosen, &write) }
+    change.count += chosen.count
+    change.candidates = unsure
+    return unsure.isEmpty
+  }
+
+  /// Has a job come now that waits for its next attempt. Returns whether it has waited.
+  /// - Parameter error: that of its note, which the index knows only for the last job of a schedule.
+  @discardableResult mutating func makeDue(_ offset: UInt64, error: String? = nil) -> Bool {
+    guard let retry = queue.index.retries[offset], retry.due > clock.earliest else { return false }
+    queue.index.remove(retry)
+    // It may have been due before the clock went back.
+    if retry.isSuspect { queue.index.suspects.removeAll { $0 == offset } }
+    putBack(
+      retry.job, error ?? retry.error,
+      mark: retry.isSuspect ? .suspect : retry.runsAlone ? .runsAlone : .none)
+    return true
+  }
+
+  private func choose(for change: JobChangeStep) -> [JobChangeStep.Candidate] {
+    let index: QueueIndex = queue.index
+    let offsets: [UInt64] = change.candidates.map(\.offset)
+    let running: Set<UInt64> = Set(runningJobs(among: offsets).compactMap(\.offset))
+    let duplicates: Set<UInt64> = Set(index.duplicates.map(\.offset))
+    return change.candidates.filter { candidate in
+      let offset: UInt64 = candidate.offset
+      guard offset < index.judgedEnd, !isGone(offset), !duplicates.contains(offset),
+        !index.awaitingNotes.contains(offset)
+      else { return false }
+      let dead: TakenJob? = index.dead[offset]
+      let retry: QueueIndex.Retry? = index.retries[offset]
+      let due: UInt64 = retry?.due ?? candidate.job.map { $0.kind == .delayed ? $0.due : 0 } ?? 0
+      let waiting: JobChangeStep.Selection = due > clock.earliest ? .delayed : .ready
+      let state: JobChangeStep.Selection =
+        dead != nil ? .dead : running.contains(offset) ? .running : waiting
+      return switch change.kind {
+      case .retry: state == .delayed && candidate.note == retry?.job.note?.offset
+      case .redrive, .discard:
+        state == .dead && (candidate.note == nil || candidate.note == dead?.note?.offset)
+      case .purge(let wanted, _):
+        wanted == .all || wanted == state || wanted == .retrying && retry != nil
+      }
+    }
+  }
+
+  private mutating func apply(
+    _ kind: JobChangeStep.Kind, to chosen: [JobChangeStep.Candidate], _ write: inout QueueWrite
+  )
+    throws(CommandRefusal)
+  {
+    if case .purge = kind {
+      for job in takeOut(chosen.compactMap(\.job)) {
+        remove(job)
+        queue.index.ids.remove(job.id, of: job.place.offset)
+      }
+      return
+    }
+    let errorBytes: Int = kind == .retry ? chosen.reduce(0) { $0 + $1.error.utf8.count } : 0
+    guard
+      write.admit(QueueRoom.noteBytes * UInt64(chosen.count) + UInt64(errorBytes), for: .command)
+    else { throw .diskFull }
+    for candidate in chosen {
+      if kind != .retry {
+        redrive(candidate.offset, discards: kind == .discard, write.builder)
+      } else if candidate.note != nil {
+        makeDue(candidate.offset, error: candidate.error)
+        flushIfLarge(to: &write.builder)
+      } else if let job = candidate.job {
+        queue.index.schedule.withdraw(job)
+        putBack(TakenJob(job.place, id: job.id))
+      }
+    }
+  }
+
+  private mutating func redrive(_ offset: UInt64, discards: Bool, _ builder: borrowing EntryBuilder)
+  {
+    guard var job = queue.index.dead[offset] else { return }
+    queue.index.dead[offset] = nil
+    guard !discards else { return end(job, as: .discarded, freesID: false, builder) }
+    job.attempts = 0
+    putBack(job)
+  }
+}

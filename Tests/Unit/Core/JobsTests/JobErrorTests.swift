@@ -1,0 +1,24 @@
+import Jobs
+import Testing
+
+@Suite struct JobErrorTests {
+  @Test(arguments: [
+    ("user 17 not found\n  at line 3", "user # not found"),
+    ("timeout after 30s on node12\r\nmore", "timeout after #s on node#"),
+    ("<Task at 0x7f3a9c> 550e8400-e29b-41d4-a716-446655440000", "<Task at #> #-#-#-#-#"),
+    ("10.0.0.7:5432 is dead, café", "#.#.#.#:# is dead, café"),
+    ("", ""),
+  ])
+  func `an error is grouped by its first line, with numbers masked`(_ error: String, _ line: String)
+  {
+    #expect(JobError(error).line == line)
+  }
+
+  @Test func `a text is searched in the whole error, and in its masked line`() {
+    let error = JobError("user 17 not found\n  at line 3")
+    let texts = [
+      "user 17", "user # not found", "line 3", "", "user 18", "line #", "User", "line 34",
+    ]
+    #expect(texts.filter { error.has(Array($0.utf8)) } == Array(texts.prefix(4)))
+  }
+}
