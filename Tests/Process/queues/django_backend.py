@@ -60,7 +60,7 @@ class Project:
         """New settings, whose queues have the prefix `name` and a dot."""
         backend = {"BACKEND": BACKEND, "QUEUES": list(queues), "OPTIONS": {"prefix": f"{name}.", **options}}
         settings = {"INSTALLED_APPS": ["distlog.django", "django_tasks"], "DEBUG": True, "USE_TZ": use_tz,
-                    "TIME_ZONE": "Asia/Tokyo",
+                    "TIME_ZONE": "Asia/Tokyo", "CACHES": {"default": {"BACKEND": "django_tasks.Cache"}},
                     "DATABASES": {"default": {"ENGINE": "django.db.backends.sqlite3", "NAME": "tasks.sqlite3",
                                               "CONN_MAX_AGE": max_age}},
                     "TASKS": {"default": backend, "other": backend | {"OPTIONS": {"prefix": f"{name}.other."}},
@@ -179,14 +179,14 @@ def failures_are_retried_and_only_tasks_are_run(project):
 
 
 @check
-def database_connections_last_as_long_as_in_requests(project):
+def connections_last_as_long_as_in_requests(project):
     # With processes, the app connects at its start, and the child must not take that connection over.
     cases = ("closed", 0, [], 3), ("kept", None, [], 1), ("forked", None, ["--processes", "1"], 2)
     for name, max_age, words, connections in cases:
         project.configure(name, max_age=max_age)
-        project.script("query.enqueue(); query_async.enqueue(); query.enqueue()")
+        project.script("query.enqueue(); query_async.enqueue(); query.enqueue(); has_own_cache_connection.enqueue()")
         events = project.work(*words)
-        equal((outcomes(events), len(named("connected", events))), ([1, 1, 1], connections), f"queries and connections, {name}")
+        equal((outcomes(events), len(named("connected", events))), ([1, 1, 1, True], connections), f"the case {name}")
 
 
 @check

@@ -5,6 +5,8 @@ import os
 import sys
 
 from django import db
+from django.core.cache import cache
+from django.core.cache.backends.dummy import DummyCache
 from django.db.backends.signals import connection_created
 from django.dispatch import receiver
 from django.tasks import signals, task
@@ -29,6 +31,24 @@ def report_signal(signal, sender, task_result, **_):
 @receiver(connection_created)
 def report_connection(**_):
     report("connected")
+
+
+class Cache(DummyCache):
+    """Connects at its first use, as memcached's backends do."""
+
+    connected_in = None
+
+    def get(self, *_):
+        self.connected_in = self.connected_in or os.getpid()
+        return self.connected_in
+
+    def close(self, **_):
+        self.connected_in = None
+
+
+@task
+def has_own_cache_connection():
+    return cache.get("key") == os.getpid()
 
 
 @task
@@ -78,5 +98,6 @@ def plain():
 
 renamed = task(plain)
 
-if "--processes" in sys.argv:  # as an app does that uses its database at the start
+if "--processes" in sys.argv:  # as an app does that uses its database and cache at the start
     db.connection.ensure_connection()
+    cache.get("key")

@@ -5,8 +5,6 @@ from __future__ import annotations
 import contextlib
 import datetime
 import json
-import os
-import socket
 import traceback
 from typing import Any
 
@@ -19,6 +17,7 @@ from django.utils import timezone
 from django.utils.json import normalize_json
 from django.utils.module_loading import import_string
 
+from ..groups.base_session import process_name
 from ..groups.work import NeverRetry, RetryAfter
 from ..queues.job import Job
 
@@ -48,14 +47,13 @@ def _attempt(job: Job) -> TaskResult[..., Any]:
     task: Task[..., Any] | None = task_at(fields["task"])
     if not task:
         raise NeverRetry(f"{fields['task']} is not a Task")
-    worker: str = f"{socket.gethostname()}-{os.getpid()}"
     now: datetime.datetime = timezone.now()
     return TaskResult(
         task=task.using(backend=fields["backend"], queue_name=fields["queue_name"], run_after=run_after), id=job.id,
         enqueued_at=datetime.datetime.fromtimestamp(job.timestamp / 1e9, datetime.timezone.utc if settings.USE_TZ else None),
         status=TaskResultStatus("RUNNING"), started_at=now, finished_at=None, last_attempted_at=now,
         args=fields["args"], kwargs=fields["kwargs"], backend=fields["backend"], errors=[],
-        worker_ids=[""] * (job.attempt - 1) + [worker])  # Django counts them for `attempt`; the earlier ones are unknown
+        worker_ids=[""] * (job.attempt - 1) + [process_name()])  # Django counts them for `attempt`; earlier ones are unknown
 
 
 def task_at(path: str) -> Task[..., Any] | None:

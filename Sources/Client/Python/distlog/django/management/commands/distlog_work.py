@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import Any
 
 from django import db
+from django.core.cache import close_caches
 from django.core.management.base import BaseCommand, CommandError, CommandParser
 from django.tasks import DEFAULT_TASK_BACKEND_ALIAS, task_backends
 from django.tasks.exceptions import InvalidTask, InvalidTaskBackend
@@ -30,7 +31,7 @@ class Command(BaseCommand):
             queues: list[str] = _queues(backend, options["queues"])
             for queue in queues:
                 adapters.ensure_queue(adapters.shared_client(**backend.client_arguments), queue)
-            _close_databases()
+            _close_connections()
             work(dict.fromkeys(queues, handler.handle), client=backend.client_arguments, **options_of(options))
         except (DistlogError, InvalidTask, InvalidTaskBackend, OSError, ValueError) as error:
             raise CommandError(str(error)) from error
@@ -45,8 +46,9 @@ def _queues(backend: Backend, names: list[str]) -> list[str]:
     return [backend.queue_of(name) for name in names or sorted(backend.queues)]
 
 
-def _close_databases() -> None:
+def _close_connections() -> None:
     """Forked children must not share what the project has opened at its start."""
+    close_caches()
     for connection in db.connections.all(initialized_only=True):
         connection.close()
         if hasattr(connection, "close_pool"):
