@@ -25,7 +25,7 @@ check = checks.Checks()
 
 # A job's value is its handler's code. All that a worker says goes to one pipe.
 APP = """
-import asyncio, ctypes, distlog, logging, os, signal, subprocess, sys, threading, time
+import asyncio, ctypes, distlog, inspect, json, logging, os, signal, subprocess, sys, threading, time
 logging.basicConfig(stream=sys.stdout, format="%(message)s")
 signal.signal(signal.SIGINT, signal.default_int_handler)  # a script in the background inherits SIG_IGN
 
@@ -50,8 +50,8 @@ def plain(job):
     return eval(job.value)
 
 async def task(job):
-    if asyncio.iscoroutine(result := eval(job.value)):
-        await asyncio.create_task(result)
+    result = eval(job.value)
+    return await asyncio.create_task(result) if inspect.iscoroutine(result) else result
 """
 THREADS = "distlog.Client().queue({!r}, lease=3000, stop_timeout=3600).run(plain)"
 TASKS = "asyncio.run(distlog.aio.Client().queue({!r}, lease=3000, stop_timeout=3600).run(task))"
@@ -141,6 +141,34 @@ def an_applications_own_signal_handler_is_left_alone(server, client):
 
 
 @check
+def an_exit_by_the_applications_signal_handler_uses_no_attempt(server, client):
+    for name, program in (("own-exit", THREADS), ("own-exit-tasks", TASKS)):
+        queue(client, name, "signal.raise_signal(signal.SIGTERM)")
+        with script(server, "signal.signal(signal.SIGTERM, lambda *_: sys.exit())\n" + program.format(name)) as worker:
+            equal((end(worker), states(client, name, 1)), ((0, ""), [("ready", 0)]))
+
+
+@check
+def a_signal_that_a_later_handler_passes_on_stops_the_worker(server, client):
+    queue(client, "chain", "until('chain')", "None")
+    with script(server, "member = distlog.Client().queue('chain', lease=3000, stop_timeout=3600)\n"
+                        "former = signal.signal(signal.SIGTERM, lambda *given: say('mine') or former(*given))\n"
+                        "member.run(plain)\nsay('returned')") as worker:
+        await_line(worker, "begun")
+        worker.terminate()
+        await_line(worker, "takes no more jobs")
+        (server.workspace.path / "chain").touch()
+        equal((end(worker), states(client, "chain", 2)), ((0, "returned\n"), [("handled", 0), ("ready", 0)]))
+
+
+@check
+def work_warns_if_the_application_has_taken_sigterm(server, client):
+    queue(client, "taken")
+    with script(server, "signal.signal(signal.SIGTERM, say)\ndistlog.work({'taken': plain}, until_empty=True)") as worker:
+        true("its own handler of SIGTERM" in end(worker)[1], "the worker has not warned")
+
+
+@check
 def a_worker_in_a_thread_warns_once_if_sigterm_would_kill_it(server, client):
     queue(client, "aside", *["member.stop()"] * 2)
     with script(server, """import app
@@ -166,7 +194,7 @@ def sys_exit_fails_its_job_and_ends_run_but_other_exceptions_do_not(server, clie
 
 @check
 def the_command_survives_its_jobs_and_names_their_places(server, client):
-    exits = ("sys.exit()", "{}['user']", "None")
+    exits = ("sys.exit()", "{}['user']", "None", "json.loads('')", "(x for x in ())")
     for name, words in (("threads", ["threads=app:plain", "mixed=app:task", "--concurrency", "2"]),
                         ("tasks", ["tasks=app:task"]), ("forks", ["forks=app:plain", "forked=app:task", "--processes", "2"])):
         names = [queue(client, word.partition("=")[0], *exits, "leave()" if word.endswith("task") else exits[0])
@@ -175,7 +203,8 @@ def the_command_survives_its_jobs_and_names_their_places(server, client):
             code, output = end(worker)
         equal(code, 0, output)
         for each in names:
-            equal(states(client, each, 4), [("delayed", 1), ("delayed", 1), ("handled", 0), ("delayed", 1)], output)
+            equal(states(client, each, 6), [("delayed", 1)] * 2 + [("handled", 0)] + [("delayed", 1)] * 3, output)
+            true(client.job(each, 3).error.endswith("in <module>"), "the error does not end with the application's frame")
             first, *frames = client.job(each, 1).error.splitlines()
             equal((first, frames[-1], "app.py" in frames[-2]),
                   ("KeyError: 'user'", '  File "<string>", line 1, in <module>', True))
@@ -207,6 +236,13 @@ def a_child_that_crashes_or_hangs_costs_only_its_job(server, client):
     equal([job.error for job in client.jobs("crashes", "retrying")],
           ["ChildProcessError: the handler's process was killed by SIGKILL",
            "ChildProcessError: the handler's process has exited with 3"])
+
+
+@check
+def a_crash_loses_nothing_that_earlier_jobs_have_printed(server, client):
+    queue(client, "prints", "print('the first job')", "os._exit(3)")
+    with work(server, "prints=app:plain", "--processes", "1", "--until-empty") as worker:
+        true("the first job" in end(worker)[1], "the line is lost")
 
 
 @check
@@ -275,9 +311,8 @@ def children_are_renewed_after_their_jobs_or_above_their_size(server, client):
 @check
 def children_never_outlive_their_parent(server, client):
     queue(client, "orphans", "until('never')", "until('never')")
-    with script(server, "distlog.work({'orphans': plain}, processes=2, before_fork=lambda: say('before'),"
-                        "after_fork=lambda: say('after', os.getpid()))") as worker:
-        equal(checks.next_line(worker.stdout, "the first hook"), "before\n")
+    with script(server, "os.register_at_fork(after_in_child=lambda: say('after', os.getpid()))\n"
+                        "distlog.work({'orphans': plain}, processes=2)") as worker:
         lines = sorted(checks.next_line(worker.stdout, "a child speaks").split() for _ in range(4))
         equal([pid for word, pid in lines if word == "after"], [pid for word, pid in lines if word == "begun"])
         worker.kill()
@@ -330,7 +365,7 @@ def bad_import_paths_and_flags_are_refused_with_their_cause(server, _):
             ("", 2, "required"), ("emails", 2, "is not QUEUE=MODULE:FUNCTION"), ("q=json.loads", 2, "is not QUEUE="),
             ("q=nowhere:send", 2, "No module named 'nowhere'"), ("q=json:send", 2, "has no attribute 'send'"),
             ("q=broken:send", 2, 'broken.py", line 1'), ("q=os:sep", 2, "not a function"), ("q=ast:walk", 2, "does not yield"),
-            ("q=json:loads q=json:dumps", 2, "named twice"), ("q=json:loads --processes 0", 2, "from 1 on"),
+            ("q=json:loads q=json:dumps", 2, "named twice"), ("q=json:loads --processes 0", 2, "not 1 to 1024"),
             ("q=json:loads --processes 2 --concurrency 2", 2, "either"), ("q=json:loads --concurrency 2000", 2, "1 to 1024"),
             ("q=json:loads --max-jobs-per-child 5", 2, "need `processes`"), ("q=json:loads --lease 1ms", 2, "`lease` is 0.001"),
             ("q=json:loads --stop-timeout 5", 2, "not a duration"), ("q=json:loads --max-memory-per-child 5", 2, "not a size"),

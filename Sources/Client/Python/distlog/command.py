@@ -23,12 +23,6 @@ def _duration(text: str) -> float:
     return seconds
 
 
-def _count(text: str) -> int:
-    if not text.isdecimal() or not int(text):
-        raise argparse.ArgumentTypeError(f'"{text}" is not a number from 1 on')
-    return int(text)
-
-
 def _size(text: str) -> int:
     if not (found := re.fullmatch(r"(\d+(?:\.\d+)?) ?([KMG])(i?)B", text)):
         raise argparse.ArgumentTypeError(f'"{text}" is not a size, such as 512MiB')
@@ -36,13 +30,13 @@ def _size(text: str) -> int:
 
 
 _OPTIONS: dict[str, dict[str, Any]] = {
-    "concurrency": {"type": _count, "metavar": "N", "help": "jobs at a time, in threads or tasks (default: 1)"},
-    "processes": {"type": _count, "metavar": "N", "help": "jobs at a time, each in a child process"},
+    "concurrency": {"type": int, "metavar": "N", "help": "jobs at a time, in threads or tasks (default: 1)"},
+    "processes": {"type": int, "metavar": "N", "help": "jobs at a time, each in a child process"},
     "until_empty": {"action": "store_true", "help": "exit when no job is due or running"},
     "stop_timeout": {"type": _duration, "metavar": "TIME", "help": "time for running jobs after a signal (default: 25s)"},
     "lease": {"type": _duration, "metavar": "TIME", "help": "the jobs of a worker that is silent so long fail (default: 30s)"},
     "worker": {"metavar": "NAME", "help": "the worker's name (default: host and process id)"},
-    "max_jobs_per_child": {"type": _count, "metavar": "N", "help": "replace a child after so many jobs"},
+    "max_jobs_per_child": {"type": int, "metavar": "N", "help": "replace a child after so many jobs"},
     "max_memory_per_child": {"type": _size, "metavar": "SIZE", "help": "replace a child after a job that took it above this"},
 }
 

@@ -7,7 +7,7 @@ import concurrent.futures
 import inspect
 import os
 import threading
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Awaitable, Mapping
 from typing import Any, cast
 
 from . import aio
@@ -15,6 +15,7 @@ from .blocking import ClientOptions
 from .client import Client
 from .groups.blocking_member import Member
 from .groups.member import check_handler
+from .groups.turn import check_result
 from .groups.watchdog import MAX_ABANDONED
 from .queues import termination
 from .queues.job import Handler, Job
@@ -24,16 +25,14 @@ from .times import Seconds, seconds_of
 _CANCEL_POLL: float = 0.1  # seconds
 
 
-def work(handlers: Mapping[str, Handler], *, concurrency: int = 1, processes: int = 0, until_empty: bool = False,
+def work(handlers: Mapping[str, Handler], *, concurrency: int = 1, processes: int | None = None, until_empty: bool = False,
          stop_timeout: Seconds = 25, lease: Seconds = 30, worker: str = "", max_jobs_per_child: int | None = None,
-         max_memory_per_child: int | None = None, before_fork: Callable[[], object] | None = None,
-         after_fork: Callable[[], object] | None = None, client: ClientOptions | None = None) -> None:
+         max_memory_per_child: int | None = None, client: ClientOptions | None = None) -> None:
     """Runs the jobs of each queue in its handler, until SIGTERM or Ctrl-C. This is `python -m distlog work`.
 
     All queues share `concurrency` threads, or tasks for `async` handlers, or else so many forked `processes`. A child is
-    replaced after `max_jobs_per_child` jobs, or when it has used more than `max_memory_per_child` bytes. `before_fork` is
-    called before the first fork, and `after_fork` in each child. `until_empty`: it returns when no job is due or running.
-    `client` has the arguments of `Client`; see `Client.queue` for the others.
+    replaced after `max_jobs_per_child` jobs, or when it has used more than `max_memory_per_child` bytes. `until_empty`: it
+    returns when no job is due or running. `client` has the arguments of `Client`; see `Client.queue` for the others.
     """
     if not handlers:
         raise ValueError("a worker needs at least one queue")
@@ -45,22 +44,23 @@ def work(handlers: Mapping[str, Handler], *, concurrency: int = 1, processes: in
         return SharedSession(own._cluster, own._message, list(handlers), seconds_of(lease), worker, seconds_of(stop_timeout),
                              until_empty)
 
+    async def call(job: Job) -> None:
+        check_result(await cast("Awaitable[object]", handlers[job.log](job)))
+
     async def run_tasks() -> None:
         async with aio.Client(**client or {}) as own:
             member: aio.Member[Job] = aio.Member(session_of(own))
             if not processes:
-                return await member.run(lambda job: cast("Awaitable[object]", handlers[job.log](job)), concurrency=concurrency)
+                return await member.run(call, concurrency=concurrency)
             from .queues.child import Child  # only now: some systems lack its modules
             from .queues.children import Children
-            children = Children(Child(handlers, own._message, max_jobs_per_child, max_memory_per_child, after_fork))
+            children = Children(Child(handlers, own._message, max_jobs_per_child, max_memory_per_child))
             try:
                 await member.run(children.handle, concurrency=processes)
             finally:
                 await children.close()
 
     termination.prepare()
-    if processes and before_fork:
-        before_fork()
     if processes or all(map(inspect.iscoroutinefunction, handlers.values())):
         loop: asyncio.AbstractEventLoop = asyncio.new_event_loop()
         return _complete(loop, loop.create_task(run_tasks()))
@@ -68,8 +68,8 @@ def work(handlers: Mapping[str, Handler], *, concurrency: int = 1, processes: in
         Member[Job](blocking, session_of(blocking._client)).run(bridge, concurrency=concurrency, max_abandoned=MAX_ABANDONED)
 
 
-def _check_processes(processes: int, concurrency: int, *limits: int | None) -> None:
-    if not 0 <= processes <= 1024:
+def _check_processes(processes: int | None, concurrency: int, *limits: int | None) -> None:
+    if processes is not None and not 1 <= processes <= 1024:
         raise ValueError(f"`processes` is {processes}, not 1 to 1024")
     if processes and concurrency != 1:
         raise ValueError("give either `concurrency` or `processes`: each process runs one job at a time")
@@ -110,14 +110,14 @@ class _Bridge:
     def __exit__(self, *_: object) -> None:
         self._loop.call_soon_threadsafe(self._ended.set_result, None)
 
-    def __call__(self, job: Job) -> object:
+    def __call__(self, job: Job) -> None:
         outcome: Any = self._handlers[job.log](job)
         if not inspect.iscoroutine(outcome):
-            return outcome
+            return check_result(outcome)
         task: concurrent.futures.Future[object] = asyncio.run_coroutine_threadsafe(outcome, self._loop)
         while not task.done():
             if job.is_cancelled:
                 task.cancel()
                 return None
             concurrent.futures.wait([task], _CANCEL_POLL)
-        return task.result()
+        check_result(task.result())

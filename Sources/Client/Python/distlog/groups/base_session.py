@@ -7,7 +7,9 @@ import asyncio
 import logging
 import os
 import re
+import signal
 import socket
+import sys
 import time
 from collections.abc import Collection
 from contextlib import AbstractContextManager, nullcontext
@@ -16,7 +18,7 @@ from ..cluster import Cluster
 from ..runtime import Runtime
 from .interrupts import HandlerTimeout
 from .tracebacks import Tracebacks
-from .turn import Taker, Turn, is_interruption
+from .turn import Taker, Turn
 from .watchdog import Watchdog
 
 _log: logging.Logger = logging.getLogger("distlog")
@@ -97,7 +99,17 @@ class BaseSession(abc.ABC):
         return nullcontext()
 
     def is_interruption(self, error: BaseException) -> bool:
-        return is_interruption(error)
+        """Whether the worker was told to end. All else counts against the record, which could otherwise end every run."""
+        if isinstance(error, SystemExit):
+            return error.code in (None, 0, 128 + signal.SIGINT, 128 + signal.SIGTERM)
+        if not isinstance(error, asyncio.CancelledError):
+            return isinstance(error, (KeyboardInterrupt, GeneratorExit))
+        # A handler also gets this error from something that it awaits.
+        try:
+            task: asyncio.Task[object] | None = asyncio.current_task()
+        except RuntimeError:  # no event loop
+            return False
+        return task is not None and (sys.version_info < (3, 11) or task.cancelling() > 0)
 
     def is_fatal(self, error: BaseException) -> bool:
         return not isinstance(error, (Exception, HandlerTimeout))

@@ -10,10 +10,9 @@ import time
 from collections.abc import Callable
 from typing import Any
 
-from ..losses import check_has_run
 from . import interrupts
 from .base_session import BaseSession
-from .turn import Turn
+from .turn import Turn, check_result
 
 _GUARD_POLL: float = 1.0  # seconds
 
@@ -78,7 +77,7 @@ class _HandlerTask(TaskTaker):
                 continue
             turn.has_returned = True
             if result is not None:
-                check_has_run(result, "a handler must await what it calls, and must not yield")
+                check_result(result)
             turn.done()
 
     def abandon(self, turn: Turn) -> None:

@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-import asyncio
 import logging
-import signal
 import sys
 from dataclasses import dataclass
 from typing import Protocol
 
+from ..losses import check_has_run
 from .interrupts import HandlerTimeout
 from .tracebacks import Tracebacks
 from .work import NeverRetry, RetryAfter, Work, name_of
@@ -81,15 +80,5 @@ class Turn:
                              exc_info=error if tracebacks.is_new(error) else None)
 
 
-def is_interruption(error: BaseException) -> bool:
-    """Whether the worker was told to end. All else counts against the record, which could otherwise end every run."""
-    if isinstance(error, SystemExit):
-        return error.code in (None, 0, 128 + signal.SIGINT, 128 + signal.SIGTERM)
-    if not isinstance(error, asyncio.CancelledError):
-        return isinstance(error, (KeyboardInterrupt, GeneratorExit))
-    # A handler also gets this error from something that it awaits.
-    try:
-        task: asyncio.Task[object] | None = asyncio.current_task()
-    except RuntimeError:  # no event loop
-        return False
-    return task is not None and (sys.version_info < (3, 11) or task.cancelling() > 0)
+def check_result(result: object) -> None:
+    check_has_run(result, "a handler must await what it calls, and must not yield")

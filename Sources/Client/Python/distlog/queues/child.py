@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import ctypes
 import inspect
+import io
 import os
 import resource
 import signal
@@ -17,8 +18,7 @@ from typing import Any
 
 from .. import forks
 from ..groups.tracebacks import Tracebacks
-from ..groups.turn import Turn
-from ..losses import check_has_run
+from ..groups.turn import Turn, check_result
 from ..types import Record
 from . import termination
 from .job import Handler, Job, Taken
@@ -37,27 +37,25 @@ class Child:
     encode: Callable[[Record | str | bytes], Any]
     max_jobs: int | None
     max_memory: int | None  # bytes
-    after_fork: Callable[[], object] | None
 
     def serve(self, parent: int, sock: socket.socket) -> None:
         _detach(parent)
         forks.own(sock)  # the parent would not notice a crash while a grandchild has it
         loop: asyncio.AbstractEventLoop = asyncio.new_event_loop()
         asyncio.set_event_loop(loop)
-        if self.after_fork:
-            self.after_fork()
+        stream = io.BufferedReader(socket.SocketIO(sock, "rb"))  # `makefile` would keep the socket open in a grandchild
+        if isinstance(sys.stdout, io.TextIOWrapper):  # a crash would lose what the jobs have printed
+            sys.stdout.reconfigure(line_buffering=True)
         queues: list[str] = list(self.handlers)
         tracebacks = Tracebacks()
         count: int = 0
         is_last: bool = False
-        while not is_last and (header := _receive(sock, HEADER.size)):
+        while not is_last and (header := stream.read(HEADER.size)):
             size, number = HEADER.unpack(header)
-            job = Job(Taken.FromString(_receive(sock, size)), queues[number], self.encode)
+            job = Job(Taken.FromString(stream.read(size)), queues[number], self.encode)
             try:
                 outcome: object = self.handlers[job.log](job)
-                if inspect.isawaitable(outcome):
-                    outcome = loop.run_until_complete(outcome)
-                check_has_run(outcome, "a handler must await what it calls, and must not yield")
+                check_result(loop.run_until_complete(outcome) if inspect.isawaitable(outcome) else outcome)
             except BaseException as error:
                 Turn([job], 0).raised(error, f'queue "{job.log}"', tracebacks, is_fatal=False)
             count += 1
@@ -80,16 +78,6 @@ def _detach(parent: int) -> None:
     signal.pthread_sigmask(signal.SIG_UNBLOCK, termination.SIGNALS)
     asyncio._set_running_loop(None)
     sys.set_asyncgen_hooks(None, None)
-
-
-def _receive(sock: socket.socket, size: int) -> bytes:
-    """Empty when the parent has closed the socket."""
-    received: bytes = b""
-    while len(received) < size:
-        if not (part := sock.recv(size - len(received), socket.MSG_WAITALL)):
-            return b""
-        received += part
-    return received
 
 
 def _peak_memory() -> int:

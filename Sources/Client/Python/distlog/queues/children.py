@@ -32,7 +32,6 @@ class Children:
 
     def __init__(self, child: Child) -> None:
         self._child: Child = child
-        self._numbers: dict[str, int] = {queue: number for number, queue in enumerate(child.handlers)}
         self._idle: list[_Link] = []
         self._ending: set[asyncio.Task[int]] = set()
 
@@ -42,7 +41,7 @@ class Children:
         link: _Link = self._idle.pop() if self._idle else await self._fork()
         try:
             taken: bytes = job._taken.SerializeToString()
-            link.writer.write(HEADER.pack(len(taken), self._numbers[job.log]) + taken)
+            link.writer.write(HEADER.pack(len(taken), list(self._child.handlers).index(job.log)) + taken)
             size, is_last = HEADER.unpack(await link.reader.readexactly(HEADER.size))
             job._child_result = JobResult.FromString(await link.reader.readexactly(size))
         except (EOFError, OSError):

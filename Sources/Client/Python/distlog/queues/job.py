@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import traceback
 from collections.abc import Callable
 from typing import Any
@@ -17,6 +18,7 @@ JobResult: Any = message("log.v1.JobResult")
 _MAX_FRAMES: int = 5
 _MAX_FRAME_BYTES: int = 600  # of the 1,024 of an error
 _LIBRARY: str = os.path.dirname(os.path.dirname(__file__)) + os.sep
+_INSTALLED: re.Pattern[str] = re.compile(r"<frozen |/lib(64)?/python3|[/\\](site|dist)-packages[/\\]")
 
 
 class Job(Work):
@@ -80,10 +82,11 @@ Handler = Callable[[Job], object]
 
 
 def _with_frames(error: BaseException) -> str:
-    """The exception, and the application's last frames."""
-    lines: list[bytes] = [
-        f'\n  File "{frame.f_code.co_filename}", line {line}, in {frame.f_code.co_name}'.encode(errors="backslashreplace")
-        for frame, line in traceback.walk_tb(error.__traceback__) if not frame.f_code.co_filename.startswith(_LIBRARY)]
+    """The exception, and the application's last frames. Those of installed packages count only if there are no others."""
+    places: list[str] = [f'\n  File "{frame.f_code.co_filename}", line {line}, in {frame.f_code.co_name}' for frame, line
+                         in traceback.walk_tb(error.__traceback__) if not frame.f_code.co_filename.startswith(_LIBRARY)]
+    own: list[str] = [place for place in places if not _INSTALLED.search(place)]
+    lines: list[bytes] = [place.encode(errors="backslashreplace") for place in own or places]
     while len(lines) > _MAX_FRAMES or sum(map(len, lines)) > _MAX_FRAME_BYTES:
         del lines[0]
     frames: bytes = b"".join(lines)

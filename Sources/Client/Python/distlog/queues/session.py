@@ -93,7 +93,9 @@ class QueueSession(BaseSession):
         return termination.running(self)
 
     def is_interruption(self, error: BaseException) -> bool:
-        """SystemExit is none: a job whose handler raises it would end every worker, for ever."""
+        """A handler's own SystemExit is none: its job would end every worker, for ever."""
+        if isinstance(error, SystemExit):
+            return termination.is_from_signal(error)
         if isinstance(error, KeyboardInterrupt):
             return termination.may_raise_here()
         return isinstance(error, asyncio.CancelledError) and super().is_interruption(error)

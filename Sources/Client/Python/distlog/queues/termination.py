@@ -15,6 +15,7 @@ import socket
 import sys
 import threading
 import time
+import traceback
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
 from typing import TYPE_CHECKING, Any
@@ -103,6 +104,8 @@ class _Listener:
         def lasts() -> bool:
             return number == signal.SIGTERM or any(session in runs for session in self.runs)
         if self._wait(_BLOCKED, lambda: self.is_due) and lasts() or self._wait(_MAX_WAIT, lasts):
+            with suppress(OSError):  # not through `logging`, whose lock a handler may hold
+                os.write(2, b"distlog: the program has not ended in time after a signal, and is ended now\n")
             os._exit(128 + number)
         self.is_due = self.is_deferring = False
 
@@ -134,6 +137,8 @@ def running(session: QueueSession, *, only_stops: bool = False) -> Iterator[None
         _has_warned = True
         _log.warning("%s: SIGTERM would kill the running jobs: call `client.queue` in the main thread, or handle the signal",
                      session.title)
+    if only_stops and _is_main() and signal.getsignal(signal.SIGTERM) is not _handle:
+        _log.warning("%s: the application has its own handler of SIGTERM, so `stop_timeout` does not apply", session.title)
     if not (_is_main() and (listener := _listening())):
         yield
         return
@@ -160,6 +165,12 @@ def may_raise_here() -> bool:
     return _is_main() and any(callable(handler) and handler is not _handle for handler in map(signal.getsignal, SIGNALS))
 
 
+def is_from_signal(error: BaseException) -> bool:
+    """Whether the function that handles SIGTERM or Ctrl-C has raised it."""
+    handlers: list[object] = [getattr(signal.getsignal(number), "__code__", None) for number in SIGNALS]
+    return any(frame.f_code in handlers for frame, _ in traceback.walk_tb(error.__traceback__))
+
+
 def ignore(_number: int, _frame: object) -> None:
     """Unlike SIG_IGN, this handler is not passed on to children."""
 
@@ -183,7 +194,9 @@ def _handle(number: int, frame: object) -> None:
     if not listener or listener.process != os.getpid():  # uWSGI forks without Python's hooks
         _die()
     elif not listener.is_due and (sessions or listener.is_deferring):
-        if not listener.claim_wakeup():
+        is_passed_on: bool = signal.signal(number, _handle) is not _handle  # by a later handler, so the thread has dropped it
+        listener.only_stops |= is_passed_on  # that handler may expect `run` to return
+        if not listener.claim_wakeup() or is_passed_on:
             listener.bell.send(bytes([number]))
     else:
         was_deferred: bool = listener.is_due
