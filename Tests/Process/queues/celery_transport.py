@@ -192,6 +192,21 @@ def tasks_with_a_countdown_or_eta_wait_in_the_queue(server, client):
 
 
 @check
+def purge_removes_the_waiting_tasks(server, client):
+    project = Project(server, client, "purge")
+    for name in ("dead", "running", "ready", "also ready"):
+        project.send("late", name)
+    project.send("late", "delayed", countdown=HOUR)
+    with project.app.connection() as connection:
+        connection.default_channel.basic_get("celery").reject()
+        connection.default_channel.basic_get("celery")
+        project.await_counts(dead=1, running=1, ready=2, delayed=1)
+        with project.command("purge", "--force") as purge:  # the queue "videos" does not exist
+            true("Purged 3 messages from 2 known task queues" in purge.finish(), purge.output())
+        project.await_counts(dead=1, running=1, ready=0, delayed=0)
+
+
+@check
 def beat_adds_tasks(server, client):
     project = Project(server, client, "beat")
     client.create_queue(project.queue)

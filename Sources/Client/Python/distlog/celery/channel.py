@@ -70,6 +70,12 @@ class Channel(virtual.Channel):
         with as_kombu_errors():
             return self._client.describe_queue(self._broker.queue(queue)).ready
 
+    def _purge(self, queue: str) -> int:
+        """Running and dead jobs stay. The delayed ones go first: they may become ready meanwhile."""
+        name: str = self._broker.queue(queue)
+        with as_kombu_errors():
+            return self._client.purge_queue(name, "delayed") + self._client.purge_queue(name, "ready")
+
     # Producing
 
     def basic_publish(self, message: dict[str, Any], exchange: str, routing_key: str, **options: Any) -> Any:
