@@ -40,6 +40,7 @@ BENCHMARKS: dict[str, Benchmark] = {
     "workers": Benchmark("workers over HTTP beside JetStream, whose installation needs root", "drivers/http-workers.sh"),
     "queues": Benchmark("queues beside JetStream and RabbitMQ, which needs micromamba, mamba or conda", "loads/queue_rows.py"),
     "on-call": Benchmark("`queue retry`, `errors` and `purge` with a million jobs", "loads/on_call_rows.py"),
+    "schedules": Benchmark("10,000 schedules: idle, and all due at once", "loads/schedule_rows.py"),
     "python": Benchmark("CPU of the Python library beside Dramatiq and Celery; needs micromamba, mamba or conda",
                         "loads/python_rows.py"),
     "celery": Benchmark("a Celery worker's CPU on queues and on Valkey; needs micromamba, mamba or conda",
