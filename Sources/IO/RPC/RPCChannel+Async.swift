@@ -28,19 +28,8 @@ extension RPCChannel {
     maxSilence: Duration? = nil
   ) -> ResponseStream {
     let mailbox = StreamMailbox(self, maxSilence: maxSilence)
-    mailbox.open(path, shape: .serverStreaming, metadata: metadata, timeout: timeout)
-    mailbox.enqueue(request)
-    mailbox.enqueueEnd()
+    mailbox.open(path, request, metadata: metadata, timeout: timeout)
     return ResponseStream(mailbox)
-  }
-
-  /// Makes a call that streams messages in both directions.
-  package func bidirectional(
-    _ path: String, metadata: [(String, String)] = [], timeout: Duration? = nil
-  ) -> BidirectionalCall {
-    let mailbox = StreamMailbox(self)
-    mailbox.open(path, shape: .bidirectional, metadata: metadata, timeout: timeout)
-    return BidirectionalCall(mailbox)
   }
 
   private func unaryOnce(

@@ -8,7 +8,6 @@ package struct ResponseStream: AsyncSequence, Sendable {
   private let lifetime: CallLifetime
 
   init(_ mailbox: StreamMailbox) { lifetime = CallLifetime(mailbox) }
-  init(_ lifetime: CallLifetime) { self.lifetime = lifetime }
 
   package func makeAsyncIterator() -> Iterator { Iterator(lifetime) }
 
@@ -36,26 +35,6 @@ package struct ResponseStream: AsyncSequence, Sendable {
       try await next()
     }
   }
-}
-
-/// A bidirectional streaming call. Dropping the call and its `responses` cancels it.
-package struct BidirectionalCall: Sendable {
-  private let lifetime: CallLifetime
-
-  init(_ mailbox: StreamMailbox) { lifetime = CallLifetime(mailbox) }
-
-  /// The response messages, for a single reader.
-  package var responses: ResponseStream { ResponseStream(lifetime) }
-
-  /// Sends one request message. Waits while too many request bytes are queued.
-  package func send(_ message: [UInt8]) async throws(RPCError) {
-    try await lifetime.mailbox.send(message)
-  }
-
-  /// Ends the request: no more messages follow.
-  package func finish() { lifetime.mailbox.enqueueEnd() }
-
-  package func cancel() { lifetime.mailbox.cancel() }
 }
 
 /// Cancels a call when the last reference to this object is released.

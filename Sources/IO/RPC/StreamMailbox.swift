@@ -2,24 +2,14 @@ internal import GRPCWire
 internal import NIOCore
 internal import Synchronization
 
-/// Two message queues that connect a task with a streaming call on the event loop. Both have a limited size. Responses:
-/// the server may send more only when the task takes messages, so the queue holds at most one flow-control window, or
-/// one message. Requests: a task that sends faster than the network has to wait.
+/// The queue of responses that connects a task with a server-streaming call on the event loop. The server may send more
+/// only when the task takes messages, so the queue holds at most one flow-control window, or one message.
 final class StreamMailbox: Sendable {
-  /// Number of queued request bytes at which `send` starts to wait.
-  private static let maxRequestBytes = 256 << 10
-
   private struct Shared {
     var responses: [[UInt8]] = []
     /// The result of the call; nil while the call is open.
     var end: Result<Void, RPCError>?
     var reader: CheckedContinuation<Void, Never>?
-    var requests: [[UInt8]] = []
-    var requestsEnded = false
-    /// Size in bytes of the request messages that HTTP/2 has not sent yet.
-    var requestBytes = 0
-    var senders: [CheckedContinuation<Void, Never>] = []
-    var isSendScheduled = false
     var isCancelled = false
   }
 
@@ -30,22 +20,21 @@ final class StreamMailbox: Sendable {
   /// How long to wait for more response bytes before the call fails. nil: no limit.
   private let maxSilence: Duration?
 
-  init(_ channel: RPCChannel, maxSilence: Duration? = nil) {
+  init(_ channel: RPCChannel, maxSilence: Duration?) {
     self.channel = channel
     self.maxSilence = maxSilence
   }
 
-  func open(
-    _ path: String, shape: StreamingShape, metadata: [(String, String)], timeout: Duration?
-  ) {
+  func open(_ path: String, _ request: [UInt8], metadata: [(String, String)], timeout: Duration?) {
     let isOpen = channel.run { [self] in
       if shared.withLock({ $0.isCancelled }) { return end(.failure(.cancelled)) }
       handler.mailbox = self
       let call = channel.start(
-        path, shape: shape, metadata: metadata, timeout: timeout, handler: handler)
+        path, shape: .serverStreaming, metadata: metadata, timeout: timeout, handler: handler)
       call.managesFlowControl = true
       handler.call = call
-      sendRequests()
+      request.withUnsafeBytes { call.send($0) }
+      call.halfClose()
     }
     if !isOpen { end(.failure(channel.closedError)) }
   }
@@ -59,8 +48,6 @@ final class StreamMailbox: Sendable {
     guard isOpen else { return }
     _ = channel.run { [handler] in handler.call?.cancel() }
   }
-
-  // MARK: - Responses
 
   /// Waits for messages and returns all that have arrived. Returns nil if the call has ended with OK.
   func take() async throws(RPCError) -> [[UInt8]]? {
@@ -135,93 +122,12 @@ final class StreamMailbox: Sendable {
   }
 
   private func end(_ result: Result<Void, RPCError>) {
-    let (reader, senders) = shared.withLock { shared in
+    let reader = shared.withLock { shared in
       if shared.end == nil { shared.end = shared.isCancelled ? .failure(.cancelled) : result }
-      defer {
-        shared.reader = nil
-        shared.senders = []
-        shared.requests = []
-      }
-      return (shared.reader, shared.senders)
+      defer { shared.reader = nil }
+      return shared.reader
     }
     reader?.resume()
-    for sender in senders { sender.resume() }
-  }
-
-  // MARK: - Requests
-
-  /// Queues a request message, even if the queue is full.
-  func enqueue(_ message: [UInt8]) {
-    schedule { shared in
-      shared.requests.append(message)
-      shared.requestBytes += message.count
-    }
-  }
-
-  func enqueueEnd() { schedule { $0.requestsEnded = true } }
-
-  /// Queues a request message, and waits first while the queue is full. Throws if the call has ended.
-  func send(_ message: [UInt8]) async throws(RPCError) {
-    while true {
-      let (isFull, end) = shared.withLock { ($0.requestBytes >= Self.maxRequestBytes, $0.end) }
-      if let end {
-        try end.get()
-        throw .status(Status(.failedPrecondition, "the server has ended the call"))
-      }
-      if Task.isCancelled {
-        cancel()
-        throw .cancelled
-      }
-      guard isFull else { return enqueue(message) }
-      await withTaskCancellationHandler {
-        await withCheckedContinuation { waitForCapacity($0) }
-      } onCancel: {
-        cancel()
-      }
-    }
-  }
-
-  private func waitForCapacity(_ continuation: CheckedContinuation<Void, Never>) {
-    let goesOn = shared.withLock { shared in
-      guard shared.requestBytes >= Self.maxRequestBytes, shared.end == nil else { return true }
-      shared.senders.append(continuation)
-      return false
-    }
-    if goesOn { continuation.resume() }
-  }
-
-  private func schedule(_ change: (inout Shared) -> Void) {
-    let mustWake = shared.withLock { shared in
-      guard shared.end == nil else { return false }
-      change(&shared)
-      defer { shared.isSendScheduled = true }
-      return !shared.isSendScheduled
-    }
-    // `run` does nothing if the channel is closed. Then the call ends as well, so its messages are not needed.
-    if mustWake { _ = channel.run { [self] in sendRequests() } }
-  }
-
-  /// Passes all queued requests to the call. Runs on the event loop.
-  private func sendRequests() {
-    guard let call = handler.call else { return }
-    let (messages, isEnd) = shared.withLock { shared in
-      defer { shared.requests = [] }
-      shared.isSendScheduled = false
-      return (shared.requests, shared.requestsEnded)
-    }
-    for message in messages { message.withUnsafeBytes { call.send($0) } }
-    if isEnd { call.halfClose() }
-    noteTaken(call)
-  }
-
-  private func noteTaken(_ call: ClientCall) {
-    let senders = shared.withLock { shared -> [CheckedContinuation<Void, Never>] in
-      shared.requestBytes = call.bufferedBytes + shared.requests.reduce(0) { $0 + $1.count }
-      guard shared.requestBytes < Self.maxRequestBytes else { return [] }
-      defer { shared.senders = [] }
-      return shared.senders
-    }
-    for sender in senders { sender.resume() }
   }
 }
 
@@ -236,7 +142,7 @@ extension StreamMailbox {
       mailbox?.deliver(message)
     }
 
-    func readyToSend(on call: ClientCall) { mailbox?.noteTaken(call) }
+    func readyToSend(on call: ClientCall) {}
 
     func ended(_ status: Status, trailers: Metadata, on call: ClientCall) {
       let mailbox = self.mailbox

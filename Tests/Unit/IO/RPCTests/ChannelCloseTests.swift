@@ -16,9 +16,11 @@ import Testing
       async let reader = errorText { () async throws(RPCError) in
         for try await _ in channel.serverStream("/test.Echo/Silence", [1]) {}
       }
-      let call = channel.bidirectional("/test.Echo/Hold")
+      let blocks = Array(repeating: [UInt8](repeating: 1, count: 100_000), count: 100)
       async let sender = errorText { () async throws(RPCError) in
-        while true { try await call.send([UInt8](repeating: 1, count: 100_000)) }
+        if let error = await StreamingCall.run("/test.Echo/Hold", blocks, on: channel).error {
+          throw error
+        }
       }
       // These calls must end, whether they have started yet or not.
       await channel.close()
@@ -46,7 +48,6 @@ import Testing
       let group = MultiThreadedEventLoopGroup(numberOfThreads: 1)
       let channel = RPCChannel(try server.channel().configuration, on: group.next())
       #expect(try await channel.unary("/test.Echo/Unary", [1]) == [1])
-      let call = channel.bidirectional("/test.Echo/Hold")
       await channel.close()
       try await group.shutdownGracefully()
       let texts = [
@@ -56,9 +57,6 @@ import Testing
         },
         await errorText { () async throws(RPCError) in
           for try await _ in channel.serverStream("/test.Echo/Silence", [1]) {}
-        },
-        await errorText { () async throws(RPCError) in
-          while true { try await call.send([1]) }
         },
       ]
       for text in texts {

@@ -100,18 +100,11 @@ import Testing
   @Test func `a bidirectional stream keeps the order of its messages`() async throws {
     try await withServer { server in
       let channel = try server.channel()
-      let call = channel.bidirectional("/test.Echo/Stream")
-      async let sent: Void = {
-        for number in 0..<20_000 { try await call.send(Array("\(number)".utf8)) }
-        call.finish()
-      }()
-      var expected = 0
-      for try await message in call.responses {
-        #expect(message.text == "\(expected)")
-        expected += 1
-      }
-      #expect(expected == 20_000)
-      try await sent
+      let requests = (0..<20_000).map { Array("\($0)".utf8) }
+      let outcome = await StreamingCall.run("/test.Echo/Stream", requests, on: channel)
+      #expect(outcome.error == nil)
+      #expect(outcome.responses.count == 20_000)
+      #expect(zip(outcome.responses, requests).allSatisfy(==))
       await channel.close()
     }
   }
@@ -119,17 +112,13 @@ import Testing
   @Test func `sending waits while the server accepts no more data`() async throws {
     try await withServer { server in
       let channel = try server.channel()
-      let call = channel.bidirectional("/test.Echo/Hold", timeout: .milliseconds(500))
-      // The server does not extend the flow-control window. Once it is full, `send`
-      // waits until the call ends.
-      let task = Task {
-        let block = [UInt8](repeating: 1, count: 100_000)
-        var count = 0
-        while (try? await call.send(block)) != nil { count += 1 }
-        return count
-      }
+      // The server does not extend the flow-control window. Once it is full, the requests wait until the call ends.
+      let blocks = Array(repeating: [UInt8](repeating: 1, count: 100_000), count: 100)
+      async let held = StreamingCall.run(
+        "/test.Echo/Hold", blocks, on: channel, timeout: .milliseconds(500))
       #expect(try await channel.unary("/test.Echo/Unary", [5]) == [5])
-      #expect(await task.value < 20)
+      let outcome = await held
+      #expect(outcome.sent < 20)
       await channel.close()
     }
   }

@@ -43,15 +43,10 @@ private final class EndpointSlot: Sendable {
       cluster: cluster.cluster, log: cluster.log, from: NodeID(.random()), to: cluster.nodes[0].id)
     for (method, expected) in [(RaftMethod.deliver, "DRAINING"), (.append, "NOT_READY")] {
       endpoint.attach(cluster.nodes[0].runner)
-      let call = channel.bidirectional(method.path, metadata: hello.metadata, timeout: .seconds(60))
-      var responses = call.responses.makeAsyncIterator()
-      var reason: String?
-      do {
-        _ = try await responses.next()
-      } catch {
-        if case .status(let status) = error { reason = status.errorInfo()?.reason }
-      }
-      #expect(reason == expected)
+      let (responses, status) = await ResponseCollector.call(
+        method.path, on: channel, metadata: hello.metadata, timeout: .seconds(60))
+      #expect(responses.isEmpty)
+      #expect(status.errorInfo()?.reason == expected)
     }
     slot.endpoint.withLock { $0 = nil }
     await channel.close()

@@ -142,11 +142,15 @@ import Testing
     let cluster = try await Cluster()
     let leader = try await cluster.leader()
     let channel = try leader.channel()
-    let stream = channel.bidirectional(LogMethod.produceStream.path)
-    for number in 0..<300 { try await stream.send(request(["s\(number)"]).serialized()) }
-    stream.finish()
+    let requests = (0..<300).map { request(["s\($0)"]).serialized() }
+    let (answers, status) = await ResponseCollector.call(LogMethod.produceStream.path, on: channel)
+    { call in
+      for message in requests { message.withUnsafeBytes { call.send($0) } }
+      call.halfClose()
+    }
+    #expect(status.code == .ok)
     var next: UInt64 = 0
-    for try await answer in stream.responses {
+    for answer in answers {
       let response = try ProduceResponse(serialized: answer)
       #expect(response.offset == next)
       next += 1
