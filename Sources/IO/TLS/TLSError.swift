@@ -17,8 +17,6 @@ package enum TLSError: Error, Equatable, Sendable, CustomStringConvertible {
   case versionTooOld(peer: String)
   /// `peer` presented no certificate, although one is required.
   case noCertificate(peer: String)
-  /// `peer` closed the connection without a TLS close_notify, so data may be missing.
-  case truncated(peer: String, duringHandshake: Bool)
   /// `peer` violated the TLS protocol. The text names the violation, mostly in OpenSSL's words.
   case protocolViolation(peer: String, String)
   /// `peer` sends too many messages without data, such as KeyUpdate, or does not read the responses to them.
@@ -55,9 +53,6 @@ package enum TLSError: Error, Equatable, Sendable, CustomStringConvertible {
       "\(peer) offers only TLS versions below this side's minimum (1.2, or tls.minVersion)"
     case .noCertificate(let peer):
       "\(peer) presented no certificate; a client needs one signed by this server's CA"
-    case .truncated(let peer, true): "\(peer) closed the connection during the TLS handshake"
-    case .truncated(let peer, false):
-      "\(peer) closed the connection without a TLS close_notify; data may be missing"
     case .protocolViolation(let peer, let what): "\(peer) violated the TLS protocol (\(what))"
     case .flooded: "the peer sent too many TLS messages without data"
     case .closed(let peer): "the TLS connection with \(peer) is closed"

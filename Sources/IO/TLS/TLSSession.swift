@@ -231,18 +231,6 @@ package final class TLSSession {
     SSL_shutdown(ssl)
     ERR_clear_error()
   }
-
-  /// Handles the end of the TCP connection. Returns an error unless the peer had sent close_notify.
-  package func receivedEnd() -> TLSError? {
-    switch state {
-    case .closedByPeer: return nil
-    case .failed(let error): return error
-    case .handshaking, .established:
-      let error = TLSError.truncated(peer: peer, duringHandshake: state == .handshaking)
-      state = .failed(error)
-      return error
-    }
-  }
 }
 
 // MARK: - Handshake

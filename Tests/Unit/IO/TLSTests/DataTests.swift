@@ -72,20 +72,8 @@ import Testing
     pair.client.close()
     pair.exchange()
     #expect(pair.server.state == .closedByPeer)
-    #expect(pair.server.receivedEnd() == nil)
     pair.giveClient(try pair.encrypt([9], pair.server))
     #expect(pair.clientReceived == [9])
-  }
-
-  @Test func `a connection that ends without a TLS close counts as truncated`() throws {
-    let pair = try established()
-    #expect(
-      pair.server.receivedEnd() == .truncated(peer: "10.0.0.9:50000", duringHandshake: false))
-    let half = try SessionPair(client: Contexts.client(), server: Contexts.server())
-    try half.client.start()
-    #expect(
-      half.client.receivedEnd()?.description
-        == "localhost:8400 closed the connection during the TLS handshake")
   }
 
   @Test func `a changed byte is detected`() throws {
