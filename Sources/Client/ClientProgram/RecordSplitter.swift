@@ -39,9 +39,6 @@ package struct RecordSplitter: ~Copyable {
 
   deinit { memory.deallocate() }
 
-  /// Whether `next()` has returned all input that was read so far.
-  package var isEmpty: Bool { begin == end }
-
   // MARK: - Filling
 
   /// Returns the free part of the buffer, for more input. Invalidates the records that `next()` has returned.

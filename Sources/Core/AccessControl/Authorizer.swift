@@ -120,11 +120,6 @@ package struct Authorizer: Sendable {
     return denied.isEmpty && allowed.contains { $0.everything != nil } ? .all : .some
   }
 
-  /// Like `allows`, but with the action given by its name. Returns false if there is no action of this name.
-  package func permits(_ subject: String, _ action: String, _ object: String) -> Bool {
-    Action(rawValue: action).map { allows(subject: subject, action: $0, object: object) } ?? false
-  }
-
   /// Decides whether the action is allowed. If several rules lead to this result, the first in the file is named.
   /// - Parameter part: asks only for this part of the action.
   package func decide(subject: String, action: Action, part: ActionPart? = nil, object: String)

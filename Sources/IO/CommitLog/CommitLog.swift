@@ -94,7 +94,6 @@ public final class CommitLog: Sendable {
 extension CommitLog {
   package var identity: LogIdentity { engine.identity }
 
-  package var retention: Retention { engine.options.retention }
   /// The durable end of the log. All fields belong to the same moment.
   package var tail: LogTail { engine.tail }
   package var segmentCount: Int { engine.segmentCount }

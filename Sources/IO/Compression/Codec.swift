@@ -5,13 +5,7 @@ package enum Codec: String, CaseIterable, Sendable {
   case gzip, snappy, lz4, zstd
 
   /// Stops at `maxBytes` of output, whatever sizes the input states.
-  package func decompress(_ input: UnsafeRawBufferPointer, maxBytes: Int) throws(DecompressionError)
-    -> [UInt8]
-  {
-    try decode(input, maxBytes: maxBytes).bytes
-  }
-
-  /// The same. `isPortable` says that the input is one stream without options that some of Kafka's clients cannot read.
+  /// `isPortable` says that the input is one stream without options that some of Kafka's clients cannot read.
   package func decode(_ input: UnsafeRawBufferPointer, maxBytes: Int)
     throws(DecompressionError)
     -> (bytes: [UInt8], isPortable: Bool)

@@ -27,14 +27,6 @@ package final class HTTP2HeaderList {
     add(field)
   }
 
-  package func append(_ name: StaticString, _ value: String) {
-    var field = Self.field(named: name)
-    let start = bytes.count
-    bytes.append(contentsOf: value.utf8)
-    field.valuelen = bytes.count - start
-    add(field)
-  }
-
   package func append(_ name: String, _ value: String) {
     let start = bytes.count
     bytes.append(contentsOf: name.utf8)

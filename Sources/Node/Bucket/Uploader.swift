@@ -73,7 +73,7 @@ package final class Uploader<D: Disk> {
   }
 
   /// Takes the answer to the action `fetch`; nil if there is none.
-  package func fetched(_ pieces: Pieces?, at now: Instant) {
+  package func fetched(_ pieces: Pieces?) {
     guard let job = busy.take()?.job, case .fetch(_, _, let then) = job.step else { return }
     job.step = .request { try then(pieces) }
   }

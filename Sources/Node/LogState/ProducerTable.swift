@@ -117,11 +117,7 @@ package struct ProducerTable: Equatable, Sendable {
     }
   }
 
-  /// Validates a request of `count` records against this table.
-  package func validate(_ stamp: ProducerStamp, count: UInt64, subject: String) -> Verdict {
-    Self.validate(stamp, count: count, subject: subject, log: 0, of: producers[stamp.id])
-  }
-
+  /// Validates a request of `count` records against the state of its producer.
   package static func validate(
     _ stamp: ProducerStamp, count: UInt64, subject: String, log: UInt64, of producer: Producer?
   ) -> Verdict {

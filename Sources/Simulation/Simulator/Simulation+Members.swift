@@ -5,9 +5,6 @@ import Raft
 import Replication
 
 extension Simulation {
-  /// Number of nodes, including those that are not members.
-  var total: Int { options.nodes + plan.conditions.spares }
-
   static func initialMembers(_ nodes: Int, _ plan: Plan) -> [Member] {
     (0..<(plan.conditions.initialMembers > 0 ? plan.conditions.initialMembers : nodes)).map {
       node in

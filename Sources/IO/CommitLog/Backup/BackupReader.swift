@@ -19,7 +19,6 @@ struct BackupReader {
   private var sequence: UInt64 = 0
   private var payloadBytes: UInt64 = 0
   private var pending: [UInt8] = []
-  private var isDone = false
 
   /// - Parameter file: the backup's name in error messages.
   /// - Parameter acceptsLater: of a later version's backup, `run` then verifies the chunks, and passes on nothing.

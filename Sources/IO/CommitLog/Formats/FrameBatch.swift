@@ -48,11 +48,6 @@ package final class FrameBatch {
   package var openBodyBytes: Int { isOpen ? used - finishedBytes - FrameHeader.size : 0 }
   /// Raft index of the first finished frame; nil if there is none.
   package var firstIndex: UInt64? { finished.first?.index }
-  package var lastIndex: UInt64? { finished.last?.index }
-  /// Offset after the last finished frame's records; nil if there is no finished frame.
-  package var nextOffset: UInt64? { isEmpty ? nil : last.nextOffset }
-  /// Highest record timestamp of the log up to the last finished frame; nil if there is no finished frame.
-  package var maxTimestamp: UInt64? { isEmpty ? nil : last.maxTimestamp }
 
   /// `reset` frees a buffer that is larger than this, so that a burst does not take memory forever.
   private static let maxKeptBytes = 8 << 20

@@ -56,7 +56,6 @@ final class SegmentIndex<File: DiskFile>: Sendable {
   }
 
   var count: Int { published.load(ordering: .acquiring) }
-  var isFull: Bool { count == capacity }
 
   private func openFile() throws(CommitLogError) -> File {
     try file.withLock { (file) throws(CommitLogError) in

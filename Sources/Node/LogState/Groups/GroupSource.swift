@@ -101,8 +101,4 @@ package enum GroupPosition {
   }
 
   package static func index(_ position: UInt64) -> UInt64 { position >> recordBits }
-
-  package static func record(_ position: UInt64) -> UInt32 {
-    UInt32(position & (1 << recordBits - 1))
-  }
 }

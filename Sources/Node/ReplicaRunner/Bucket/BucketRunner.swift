@@ -95,7 +95,7 @@ package final class BucketRunner: @unchecked Sendable {
       case .fetch(let indexes, let node):
         Task { [self] in
           let pieces: Pieces? = await runner.pieces(indexes, of: node)
-          resume { $0.fetched(pieces, at: ReplicaRunner.now()) }
+          resume { $0.fetched(pieces) }
         }
       case .answer(let id, let answer): callers.removeValue(forKey: id)?.resume(returning: answer)
       }

@@ -67,7 +67,7 @@ final class ClusterUploader {
       switch action {
       case .run(let work): step = (work, bucket.store.now + bucket.delay())
       case .effects(let effects): cluster.carryOut(node, effects)
-      case .fetch: uploader.fetched(nil, at: cluster.instant)
+      case .fetch: uploader.fetched(nil)
       case .answer(let id, let answer): try answered(id, answer)
       }
     }

@@ -83,7 +83,7 @@ extension Simulation {
       note("n\(node + 1) uploads: \(uploadStatus(node))")
     case .fetch(let indexes, let other):
       let found: Pieces? = pieces(indexes, of: other, for: node)
-      nodes[node].uploader?.fetched(found, at: instant)
+      nodes[node].uploader?.fetched(found)
     case .result(let result):
       noteStart(of: result.retention, node, replica)
       carryOut(node, replica.finish(.bucket(result), at: instant))

@@ -103,7 +103,10 @@ import Testing
 
   @Test func `a transactional id needs its own action, and has no partitions`() throws {
     let rules = Authorizer(try Policy(parsing: "p, a, t, transaction\np, a, *, produce", file: "f"))
-    #expect(["t", "t@1", "u"].filter { rules.permits("a", "transaction", $0) } == ["t"])
+    #expect(
+      ["t", "t@1", "u"].filter { rules.allows(subject: "a", action: .transaction, object: $0) } == [
+        "t"
+      ])
   }
 
   @Test func `an object name of 64 KiB is matched against patterns`() throws {

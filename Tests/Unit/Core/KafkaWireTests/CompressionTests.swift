@@ -9,7 +9,7 @@ import Testing
     -> [UInt8]
   {
     let codec = try #require(Codec(rawValue: name))
-    return try bytes.withUnsafeBytes { try codec.decompress($0, maxBytes: maxBytes) }
+    return try bytes.withUnsafeBytes { try codec.decode($0, maxBytes: maxBytes).bytes }
   }
 
   @Test func `the limit is exact`() throws {

@@ -73,7 +73,7 @@ import Testing
       maxTimestampSoFar: 0)
     batch.append(Record(value: [UInt8](repeating: 3, count: 5_000)))
     #expect(batch.end())
-    #expect(batch.maxTimestamp == 10 && batch.nextOffset == 1 && batch.lastIndex == 1)
+    #expect(batch.last.maxTimestamp == 10 && batch.last.nextOffset == 1 && batch.last.index == 1)
     let log = try SimulatedLog("/log", disk: SimulatedDisk(), options: .small(TestClock()))
     #expect(log.write([batch]).written == 1)
     #expect(try log.allRecords().map(\.value.count) == [5_000])

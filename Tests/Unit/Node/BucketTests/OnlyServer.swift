@@ -91,7 +91,7 @@ final class OnlyServer: AppendCaller {
           step.run()
           uploader.finished(at: now)
         case .effects(let effects): carryOut(effects)
-        case .fetch: uploader.fetched(nil, at: now)
+        case .fetch: uploader.fetched(nil)
         case .answer(_, let given): answer = given
         }
       }

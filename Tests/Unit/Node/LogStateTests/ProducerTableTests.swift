@@ -18,7 +18,8 @@ import Testing
   private func validate(
     _ table: ProducerTable, _ stamp: ProducerStamp, count: UInt64 = 2, as subject: String = "alice"
   ) -> ProducerTable.Verdict {
-    table.validate(stamp, count: count, subject: subject)
+    ProducerTable.validate(
+      stamp, count: count, subject: subject, log: 0, of: table.producers[stamp.id])
   }
 
   @Test func `requests with the next sequence number are appended`() {
