@@ -6,12 +6,15 @@ Jobs have 128 bytes and an id. Each has failed once, and waits for an hour.
 import argparse
 import concurrent.futures
 import json
+import math
 import os
 import pathlib
 import subprocess
 import sys
 import threading
 import time
+
+import grpc
 
 from harness import checks, clusters, servers
 from harness.clients.logclient import Client
@@ -56,7 +59,10 @@ def measure(title: str, queue: Queue, verb: str, *words: str) -> dict[str, objec
         longest: float = 0
         while not stop.wait(0.005):
             sent: float = time.monotonic()
-            leader.produce(queue.out, b"other")
+            try:
+                leader.produce(queue.out, b"other")
+            except grpc.RpcError:
+                return math.inf
             longest = max(longest, time.monotonic() - sent)
         return longest
     before: int = term()

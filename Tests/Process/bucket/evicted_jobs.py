@@ -128,6 +128,25 @@ def a_local_job_passes_thousands_of_evicted_ones_that_the_leader_knows(workspace
     within(HANG, lambda: "QUEUE_UNREADABLE" not in alarms(cluster.nodes[0]), "the alarm ends")
 
 
+@check
+@scenario
+def they_are_retried_and_purged_from_the_store(workspace, bucket):
+    flags = ["--storage-segment-bytes", "1MiB", *clusters.CALM, *bucket.flags(interval="300ms", local_bytes="0")]
+    cluster = clusters.Cluster(workspace, 1, 1, flags=flags).start().await_followers()
+    queue = Queue(cluster, retry_delay_ms=3_600_000)
+    queue.add(b"dead", b"retrying", record(b"ready", id="ready"))
+    equal(queue.counts(), {"ready": 3})
+    worker = queue.worker()
+    dead, retrying = worker.take(max=2)
+    worker.ask([rejected(dead), failed(retrying, "down")], leave=True)
+    equal(queue.counts(), {"dead": 1, "delayed": 1, "ready": 1})
+    evict(cluster, queue)
+    with bucket.proxy.down():
+        equal(queue.change(pb.JOB_DISCARD), 1)
+    equal((queue.change(pb.JOB_RETRY, error="down"), queue.job(offset=1).error), (1, "down"))
+    equal((queue.change(pb.JOB_PURGE), queue.counts(), queue.info().bytes), (2, {}, 0))
+
+
 if __name__ == "__main__":
     checks.give_up_after(200)
     with servers.Workspace() as space, buckets.Store(space) as minio:
