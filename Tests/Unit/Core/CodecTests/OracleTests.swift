@@ -51,7 +51,10 @@ import Testing
         guard let theirs = try CMessage(type.descriptorName, bytes) else { continue }
         let expected = theirs.lines()
         // libprotobuf-c keeps unknown fields, and all map entries with the same key.
-        let differing = ["?=", "metadata[", "map_value[", "limits[", "labels[", "write_durations["]
+        var differing = ["?=", "metadata[", "map_value[", "limits[", "labels[", "write_durations["]
+        // Only a schedule's headers are a map.
+        differing +=
+          type.descriptorName.contains("Schedule") ? ["headers["] : ["definition.headers["]
         if expected.contains(where: { line in differing.contains { line.contains($0) } }) {
           continue
         }
