@@ -1,4 +1,4 @@
-"""Queues in the web console: finding a dead job, each action, and the command that it shows.
+"""Queues in the web console: finding a dead job, errors, charts, schedules, each action, and the command that it shows.
 
     page_queues.py [name of a check...]
 
@@ -17,6 +17,7 @@ from harness.clients import browser, web
 from harness.clients.logclient import Client
 from harness.clients.stubs import log_pb2 as pb, log_pb2_grpc as rpc
 from harness.clients.webconsole import LAPTOP, ODD, command, confirm, looks_right, press, show, sign_in, until, visit
+from harness.storage import releasedfolders
 
 check = checks.Checks()
 HOUR_MS = 3_600_000
@@ -26,8 +27,9 @@ WORKER = "-" + "w" * 127  # the server allows no markup in a worker's name
 class Site:
     """One server, and what an application does with its queues."""
 
-    def __init__(self, workspace):
-        server = workspace.server("--listen-http", "127.0.0.1:0", "--tls-client-auth", "optional").start()
+    def __init__(self, workspace, **options):
+        server = workspace.server("--listen-http", "127.0.0.1:0", "--tls-client-auth", "optional", **options).start()
+        self.workspace = workspace
         root = workspace.certificate("root")
         self.link = f"https://localhost:{web.port(server)}/ui"
         self.client = Client(server)
@@ -98,19 +100,20 @@ def a_dead_job_is_found_and_redriven_with_the_keyboard(site, page):
     press(page, "emails")
     until(page, "#jobs tbody", r"welcome-18\s+1\s.*550 no mailbox grace")
     until(page, "#queue-facts", "38 handled, 3 failed attempts")
+    until(page, "#errors tbody", "# no mailbox grace")
     looks_right(page, "queue")
     press(page, "welcome-18")
     until(page, "#record", r'(?s)State\s+dead.*Failed attempts\s+1.*550 no mailbox grace.*"to": "grace@example.com"')
     looks_right(page, "job")
     press(page, "Redrive")
-    until(page, "#action-preview", "will run the job “welcome-18” again")
+    until(page, "#action-preview", "will redrive the job “welcome-18” of emails")
     confirm(page, "Redriven: the job “welcome-18”")
     equal([site.state("emails", offset=offset) for offset in range(3)], [pb.JOB_DEAD, pb.JOB_READY, pb.JOB_DEAD])
     until(page, "#queue-facts", r"Ready\s+1; the oldest has waited")
     press(page, "Redrive all dead")
-    until(page, "#action-preview", "will run 2 dead jobs again")
+    until(page, "#action-preview", "will redrive 2 dead jobs")
     confirm(page, "Redriven: 2 dead jobs")
-    until(page, "#actions", "^Pause$")
+    until(page, "#actions", r"^Pause\s+Purge\s+Retry all$")
     equal(site.describe("emails").ready, 3)
 
 
@@ -126,6 +129,11 @@ def the_texts_of_users_stay_text(site, page):
         page.check(f"#jobs-list [value={name}]")
         until(page, "#jobs tbody", "(?s)" + ".*".join(map(re.escape, [f"{ODD} {name}", third, ODD])))
         looks_right(page, f"jobs-{name}")
+    until(page, "#errors tbody", rf"^{re.escape(ODD)}\s+1\s+Redrive\s+Discard\s+1\s+Retry$")
+    page.click("#errors button:text-is('Retry')")
+    until(page, "#action-preview", f"1 retrying job of -odd, whose error has “{re.escape(ODD)}”")
+    true(re.search(r"\b1 \w+ job", site.shell(command(page, "--dry-run"))), "the command finds the same error")
+    page.keyboard.press("Escape")
     find(page, "id", f"{ODD} dead")
     until(page, "#record-facts", r"\n\\u202eend")
     equal(page.inner_text("#record-title"), f"-odd, job “{ODD} dead”")
@@ -158,16 +166,163 @@ def only_the_previewed_jobs_are_discarded(site, page):
     until(page, "#jobs tbody", r"^offset 20\s")
     press(page, "offset 20")
     press(page, "Discard")
-    until(page, "#action-preview", "will never run the job at offset 20 again")
+    until(page, "#action-preview", "will permanently delete the job at offset 20")
     confirm(page, "Discarded")
     until(page, "#jobs tbody", r"^offset 0\s")
     press(page, "Discard all dead")
-    until(page, "#action-preview", "never run 20 dead jobs")
+    until(page, "#action-preview", "permanently delete 20 dead jobs")
     site.work("reports", 1, error="after the preview")
     confirm(page, "Not done: .*changed since the preview", "#action-problem")
-    confirm(page, "never run 21 dead jobs", "#action-preview")
+    confirm(page, "permanently delete 21 dead jobs", "#action-preview")
     confirm(page, "Discarded: 21 dead jobs")
     equal((site.describe("reports").dead, site.describe("reports").ready), (0, 0))
+
+
+@check
+def one_kind_of_error_is_brought_back(site, page):
+    site.create("orders", retry_delay_ms=HOUR_MS)
+    failures = [(4, "timeout after 30 s", True), (3, "timeout after 31 s", False), (2, "user 7 not found", True),
+                (1, "db: timeout after 5 s", True), (1, "\nno first line", True), (1, "other", False)]
+    for count, error, is_dead in failures:
+        site.add("orders", [""] * count)
+        site.work("orders", count, error=error, never_retry=is_dead)
+    show(page, "queue=orders")
+    until(page, "#errors tbody", r"^timeout after # s\s+4\s+Redrive\s+Discard\s+3\s+Retry\s+user # not found\s+2\s")
+    equal(buttons(page, "#errors tr:has-text('(no first line)')"), [], "an empty text would choose all jobs")
+    press(page, "Redrive")
+    until(page, "#action-preview", "redrive 5 dead jobs.*other errors have this text too")
+    confirm(page, "Redriven: 5 dead jobs")
+    page.click("#errors tr:has-text('timeout') button:text-is('Retry')")
+    until(page, "#action-preview", "retry 3 retrying jobs")
+    confirm(page, "Retried: 3 retrying jobs")
+    page.click("#errors button:text-is('user # not found')")
+    until(page, "#jobs tbody", r"^offset 7\s[^\n]*\noffset 8\s[^\n]*$")
+    page.fill("#jobs-error", "first line")
+    page.keyboard.press("Enter")
+    press(page, "Discard matching")
+    until(page, "#action-preview", "delete 1 dead job of orders, whose error has “first line”")
+    confirm(page, "Discarded: 1 dead job")
+    queue = site.describe("orders")
+    equal((queue.ready, queue.delayed, queue.dead), (8, 1, 2))
+    until(page, "#backlog", "Backlog: 9,")
+    until(page, "#handled", r"^Handled: 0.0/s$")
+    site.work("orders", 8, error="")
+    until(page, "#backlog", "Backlog: 1,")
+    until(page, "#handled", "highest")
+    equal(page.inner_text("#failures"), "Failed: 0.0/s")
+
+
+@check
+def upcoming_jobs_are_run_or_purged(site, page):
+    site.create("reminders")
+    for name, delay in ("later", "5h"), ("sooner", "3h"), ("last", "7h"), ("now", ""):
+        site.add("reminders", [name], delay=delay)
+    show(page, "queue=reminders")
+    page.check("#jobs-list [value=upcoming]")
+    until(page, "#jobs tbody", r"^sooner\s.*in \d h.*\nlater\s.*\nlast\s.*$")
+    press(page, "sooner")
+    press(page, "Run now")
+    until(page, "#action-preview", "retry the job “sooner”")
+    confirm(page, "Retried: the job “sooner”")
+    press(page, "Purge")
+    page.select_option("#action [name=state]", "delayed")
+    confirm(page, "permanently delete 2 delayed jobs", "#action-preview")
+    true("2 delayed jobs" in site.shell(command(page, "--dry-run")), "the command counts the same")
+    site.add("reminders", ["after the preview"], delay="1h")
+    confirm(page, "Purged: 2 delayed jobs")
+    equal((site.describe("reminders").ready, site.describe("reminders").delayed), (2, 1))
+
+
+@check
+def a_long_change_shows_its_progress_and_can_be_stopped(site, page):
+    site.create("mistake")
+    for _ in range(11):
+        site.add("mistake", [""] * 10, bytes(200_000))  # large jobs make the steps short
+    show(page, "queue=mistake")
+    held = []
+    holds = True
+
+    def next_step():
+        checks.within(10, lambda: page.wait_for_timeout(10) or held, "a step is requested")
+        return held.pop()
+
+    page.route("**/ChangeJobs", lambda route: held.append(route) if holds else route.continue_())
+    press(page, "Purge")
+    page.press("#action-run", "Enter")
+    next_step().continue_()
+    until(page, "#action-preview", r"Counted so far: \d+ unfinished jobs")
+    second = next_step()
+    holds = False
+    second.continue_()
+    until(page, "#action-preview", "permanently delete 110 unfinished jobs")
+    holds = True
+    page.press("#action-run", "Enter")
+    first = next_step()
+    page.click("#action-cancel")
+    first.continue_()
+    until(page, "#done", r"Stopped: .* at least \d+ unfinished jobs")
+    purged = int(re.search(r"\d+", page.inner_text("#done"))[0])
+    true(purged < 110, "the purge has stopped")
+    equal(site.describe("mistake").ready, 110 - purged)
+    page.unroute("**/ChangeJobs")
+
+
+@check
+def a_schedule_is_set_run_and_deleted(site, page):
+    def stored():
+        return site.queues.ListSchedules(pb.ListSchedulesRequest(queue="-sales"), timeout=HANG).schedules[0].schedule
+
+    site.create("-sales")
+    show(page, "queue=-sales")
+    press(page, "Add a schedule")
+    fields = {"name": "leap", "cron": "0 3 29 2 *", "zone": "Mars/Olympus", "value": ODD, "headers": f"note={ODD}"}
+    for field, text in fields.items():
+        page.fill(f"#action [name={field}]", text)
+    confirm(page, "Not possible: .*Mars/Olympus", "#action-problem")
+    page.fill("#action [name=zone]", "Asia/Tokyo")
+    confirm(page, r"adds the schedule leap. Its next times:(\n\d+-02-28 18:00:00 UTC, in .*){3}", "#action-preview")
+    looks_right(page, "schedule")
+    same = command(page)
+    confirm(page, "The schedule leap is set")
+    true("is unchanged" in site.shell(same), "the command sets the same")
+    press(page, "Run")
+    confirm(page, "is ready, at offset 0")
+    until(page, "#schedules tbody", r"^leap\s+0 3 29 2 \* \(Asia/Tokyo\)\s+\d+-02-28 18:00:00 UTC")
+    until(page, "#schedules tbody", r"1 added, 0 skipped\s+job at offset 0")
+    looks_right(page, "schedules")
+    press(page, "Run")
+    confirm(page, "Not done: its job at offset 0 is still ready", "#action-problem")
+    page.keyboard.press("Escape")
+    press(page, "leap")
+    page.select_option("#action [name=kind]", "every")
+    page.fill("#action [name=every]", "365d")
+    confirm(page, "replaces the schedule leap", "#action-preview")
+    confirm(page, "is set")
+    equal(stored(), pb.Schedule(name="leap", every_seconds=365 * 86400, value=ODD.encode(), headers={"note": ODD}))
+    binary = pb.Schedule(name="leap", cron="@yearly", value=b"\xff")
+    site.queues.SetSchedule(pb.SetScheduleRequest(queue="-sales", schedule=binary), timeout=HANG)
+    until(page, "#schedules tbody", "@yearly")
+    press(page, "leap")
+    confirm(page, "bytes that this form would change", "#action-problem")
+    page.keyboard.press("Escape")
+    press(page, "Delete")
+    until(page, "#action-preview", "delete the schedule leap")
+    confirm(page, "is deleted")
+    until(page, "#schedules-note", "^0 schedules")
+
+
+@check
+def schedules_are_not_mentioned_before_the_upgrade(site, page):
+    folder = site.workspace.path / "level-9"
+    releasedfolders.unpack("level-9", folder)
+    old = Site(site.workspace, data=folder / "data")
+    old.create("before")
+    password = old.shell("distlog-client user create visitor --read before").strip()
+    with visit(old, page.context, token=False, queue="before") as other:
+        sign_in(other, "visitor", password)
+        until(other, "#queue-facts", "up to date")
+        other.wait_for_selector("section[hidden]:has(#schedules)", state="attached")
+        true("schedule" not in other.inner_text("main").lower(), "the view is quiet about schedules")
 
 
 @check
@@ -233,7 +388,7 @@ def a_viewer_learns_which_right_is_lacking(site, page):
         press(page, button)
         until(page, "#action-problem", f"user:reader lacks the action “{action}” on payroll")
     site.shell(page.inner_text("#action-problem code"))
-    confirm(page, "will run 1 dead job again", "#action-preview")
+    confirm(page, "will redrive 1 dead job", "#action-preview")
     confirm(page, "Redriven: 1 dead job")
     equal([error for error in page.errors if "Failed to load resource" not in error], [], "errors of the page")
 

@@ -47,18 +47,25 @@ function setButton(text, kind = "primary") {
   $("action-run").ariaDisabled = kind === "busy";
 }
 
+/** Returns a function for work in steps, which shows its progress. Once the dialog is closed, it throws, and so stops the work. */
+const reporter = (isCurrent) => (text) => {
+  if (!isCurrent()) throw refusal("the dialog was closed");
+  put($("action-preview"), text);
+};
+
 /** Runs a plan once. The outcome is reported even if the dialog was closed meanwhile. Returns whether it has succeeded. */
 async function carryOut(plan, previewed, isCurrent) {
   $("action-fields").inert = true;
   try {
-    const text = await plan.run(previewed);
+    const text = await plan.run(previewed, reporter(isCurrent));
     if (isCurrent() && plan.opens) go(plan.opens);
     if (isCurrent()) for (const dialog of ["action", "record"]) $(dialog).close();
     put($("done"), { text, kind: "good" });
     return true;
   } catch (error) {
     const isKnown = error.isRefusal && error.reason !== "OUTCOME_UNKNOWN";
-    const text = isKnown ? `Not done: ${error.message}.` : `This may or may not be done: ${error.message}. Look before you repeat it.`;
+    const failure = isKnown ? `Not done: ${error.message}.` : `This may or may not be done: ${error.message}. Look before you repeat it.`;
+    const text = error.done ? `Stopped: ${error.message}. ${error.done}` : failure;
     if (isCurrent()) showProblem(text);
     else put($("done"), { text, kind: "problem" });
     return false;
@@ -71,8 +78,8 @@ async function carryOut(plan, previewed, isCurrent) {
 /**
  * Opens the dialog. `plan` gets the values of the fields, and throws if they are invalid. It returns:
  * - command: the same for a shell.
- * - preview: optional. Resolves to {text, isLoss}, which the viewer has to confirm.
- * - run: gets that preview, makes the change, and resolves to a sentence.
+ * - preview: optional. Gets a `reporter`. Resolves to {text, isLoss}, which the viewer has to confirm.
+ * - run: gets that preview and a `reporter`, makes the change, and resolves to a sentence. Its error's `done` says what it has changed.
  * - opens: optional. The view to show afterwards.
  */
 export function act({ title, about, verb, needs = [], fields = [], plan }) {
@@ -102,7 +109,7 @@ export function act({ title, about, verb, needs = [], fields = [], plan }) {
     try {
       const planned = plan(values());
       if (!previewed) await requireRights(needs);
-      const preview = previewed ? null : await planned.preview?.();
+      const preview = previewed ? null : await planned.preview?.(reporter(isCurrent));
       if (!isCurrent()) return;
       if (!preview) {
         if (!(await carryOut(planned, previewed, isCurrent)) && isCurrent()) update();

@@ -1,11 +1,45 @@
-// The rate and the p99 of writes, from the counts in /v1/cluster.
-import { $, number, put } from "./view.js";
+// Charts of the last hour: the cluster's writes, and a queue's jobs.
+import { $, number, put, sum } from "./view.js";
 
-/** Write requests between two polls: {time, seconds, counts}, where counts maps a duration's upper limit to a number. */
-const samples = [];
 let lastCounts = null;
 
-export function sample(servers) {
+function drawFigure([name, title, unit], points) {
+  const top = Math.max(0, ...points.map((point) => point[name] ?? 0));
+  const text = (value) => (unit && value < 100 ? value.toFixed(1) : number(Math.round(value))) + unit;
+  const now = points.at(-1)?.[name] ?? null;
+  put($(name).firstElementChild, `${title}: ${now === null ? "none" : text(now)}${top ? `, highest ${text(top)}` : ""}`);
+  // A sample covers the time since the last one, so only a point without a value breaks the line.
+  const path = points.map(({ x, [name]: value }, place) =>
+    (value === null ? "" : `${place && points[place - 1][name] !== null ? "L" : "M"}${x / 0.6} ${100 - (95 * value) / (top || 1)}h0`));
+  $(name).querySelector("path").setAttribute("d", path.join(""));
+}
+
+/** Returns a function that adds a sample with its `time`. `pointOf` makes a value for each figure from the samples of one point. */
+function charts(range, figures, pointOf) {
+  const samples = [];
+  function draw() {
+    const [step, groups] = [(range.value * 1000) / 60, new Map()];
+    const last = Math.floor(Date.now() / step);
+    for (const each of samples) {
+      const x = 60 + Math.floor(each.time / step) - last;
+      if (x >= 0) groups.set(x, [...(groups.get(x) ?? []), each]);
+    }
+    const points = [...groups].map(([x, group]) => ({ x, ...pointOf(group) }));
+    for (const figure of figures) drawFigure(figure, points);
+  }
+  range.onchange = draw;
+  draw();
+  return (sample) => {
+    samples.push(sample);
+    while (samples[0].time < sample.time - 3600e3) samples.shift();
+    draw();
+  };
+}
+
+/** Its samples have the write requests between two polls: `counts` maps a duration's upper limit to a number. */
+const addWrites = charts($("range"), [["rate", "Requests", "/s"], ["p99", "p99", " ms"]], measure);
+
+export function drawWrites(servers) {
   const [time, counts] = [Date.now(), {}];
   const now = new Map(servers.filter((server) => server.answers).map((server) => [server.id, server.writeDurations]));
   for (const [id, durations] of now) {
@@ -13,8 +47,7 @@ export function sample(servers) {
     // The counts of a server start again when it does.
     for (const limit in before ? durations : {}) counts[limit] = (counts[limit] ?? 0) + Math.max(0, durations[limit] - before[limit]);
   }
-  if (lastCounts) samples.push({ time, seconds: (time - lastCounts.time) / 1000, counts });
-  while (samples[0]?.time < time - 3600e3) samples.shift();
+  if (lastCounts) addWrites({ time, seconds: (time - lastCounts.time) / 1000, counts });
   lastCounts = { time, servers: now };
 }
 
@@ -33,24 +66,17 @@ function measure(group) {
   return { rate, p99: null };
 }
 
-export function drawCharts() {
-  const [step, groups] = [($("range").value * 1000) / 60, new Map()];
-  const last = Math.floor(Date.now() / step);
-  for (const each of samples) {
-    const x = 60 + Math.floor(each.time / step) - last;
-    if (x >= 0) groups.set(x, [...(groups.get(x) ?? []), each]);
-  }
-  const points = [...groups].map(([x, group]) => ({ x, ...measure(group) }));
-  for (const [name, title, unit] of [["rate", "Requests", "/s"], ["p99", "p99", " ms"]]) {
-    const known = points.filter((point) => point[name] !== null);
-    const top = Math.max(0, ...known.map((point) => point[name]));
-    const text = (value) => (value < 100 ? value.toFixed(1) : number(Math.round(value))) + unit;
-    const now = points.at(-1)?.[name] ?? null;
-    put($(name).firstElementChild, `${title}: ${now === null ? "none" : text(now)}${top ? `, highest ${text(top)}` : ""}`);
-    const path = known.map((point, place) =>
-      `${known[place - 1]?.x === point.x - 1 ? "L" : "M"}${point.x / 0.6} ${100 - (95 * point[name]) / (top || 1)}h0`);
-    $(name).querySelector("path").setAttribute("d", path.join(""));
-  }
+/** Starts the charts of a queue. Returns a function that takes each new QueueInfo. Dead jobs are not in the backlog. */
+export function queueCharts() {
+  const rate = (group, name) => sum(group, (each) => each[name]) / (sum(group, (each) => each.seconds) || 1);
+  const add = charts($("queue-range"), [["backlog", "Backlog", ""], ["handled", "Handled", "/s"], ["failures", "Failed", "/s"]],
+    (group) => ({ backlog: group.at(-1).backlog, handled: rate(group, "handled"), failures: rate(group, "failures") }));
+  let last = null;
+  return (queue) => {
+    const now = { ...queue, time: Date.now() };
+    // The counts start again if the queue is deleted and created.
+    const growth = (name) => Math.max(0, now[name] - (last ?? now)[name]);
+    add({ time: now.time, seconds: growth("time") / 1000, backlog: now.ready + now.delayed + now.running, handled: growth("handled"), failures: growth("failures") });
+    last = now;
+  };
 }
-
-$("range").onchange = drawCharts;

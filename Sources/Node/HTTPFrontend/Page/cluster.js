@@ -1,5 +1,5 @@
 // The state of the cluster, from /v1/cluster: its sentence on every view, and the servers and alarms.
-import { drawCharts, sample } from "./charts.js";
+import { drawWrites } from "./charts.js";
 import { interrupt } from "./records.js";
 import { poll } from "./server.js";
 import { $, ago, bytes, fill, number, plural, put, putAll } from "./view.js";
@@ -70,8 +70,7 @@ function showCluster(cluster) {
   const list = alarms.length ? alarms : [{ text: "None.", kind: "soft" }];
   if (cluster.plaintext) list.push({ text: `Note: on ${cluster.serverId}, ${cluster.plaintext}.`, kind: "bad" });
   putAll($("alarms"), list, () => "li");
-  sample(cluster.servers);
-  drawCharts();
+  drawWrites(cluster.servers);
 }
 
 function showSilence(error) {

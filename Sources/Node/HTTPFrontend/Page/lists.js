@@ -1,13 +1,23 @@
 // Tables with pages and a filter.
 import { poll } from "./server.js";
-import { $, fill, number, plural, put, range, settle } from "./view.js";
+import { $, fill, make, number, plural, put, range, settle } from "./view.js";
 
 const ROWS = 50;
+
+function addPager(name) {
+  const controls = make("span", { id: `${name}-pager`, className: "pager", hidden: true });
+  const part = (tag, suffix, label, properties) => make(tag, { id: `${name}-${suffix}`, ariaLabel: `${label} of ${name}`, ...properties });
+  controls.append(
+    part("button", "previous", "Previous page", { textContent: "‹" }), " ", part("input", "page", "Page", { type: "number", min: 1 }), " ",
+    part("button", "next", "Next page", { textContent: "›" }));
+  $(`${name}-note`).after(controls);
+}
 
 /** The controls of the table `name`. They call `onTurn` when the viewer wants other rows. */
 function pager(name, size, onTurn) {
   const part = (suffix) => $(`${name}-${suffix}`);
   let [page, pages] = [1, 1];
+  if (!part("pager")) addPager(name);
   function turnTo(wanted) {
     part("page").value = page = Math.max(1, Math.min(pages, Math.floor(wanted)));
     onTurn();

@@ -39,7 +39,7 @@ export function watchQueues({ signal, size }) {
   const show = localTable("queues", row, (queue, prefix) => queue.name.startsWith(prefix), size);
   const rank = (queue) => (queue.dead ? 0 : faults(queue).length ? 1 : 2);
   setTimeout(() => signal.aborted || !size || $("queues").closest("section").classList.remove("loading"), LOADING_MS);
-  poll({ get: (signal) => wholeList("Queues/ListQueues", "queues", "name", signal), signal }, ({ items }) => {
+  poll({ get: (signal) => wholeList("Queues/ListQueues", "queues", ({ name }) => name, signal), signal }, ({ items }) => {
     show(items.map(queueOf).sort((one, other) => rank(one) - rank(other)), items.length > 1 ? ", those in trouble first" : "");
     settle($("queues"));
   }, (error) => {

@@ -39,10 +39,18 @@ export async function call(method, request, signal = AbortSignal.timeout(CALL_MS
   return (await ask(`/log.v1.${method}`, { method: "POST", headers, body: JSON.stringify(request), signal })).json();
 }
 
-/** All pages of a list, which is sorted by `key`. */
-export async function wholeList(method, field, key, signal) {
+/** The responses of a method that works in steps. */
+export async function* steps(method, request, signal) {
+  for (let last = { more: true }; last.more; ) {
+    last = await call(method, { ...request, position: last.position, endPosition: last.endPosition ?? request.endPosition }, signal);
+    yield last;
+  }
+}
+
+/** All pages of a list, which is sorted by `keyOf`. */
+export async function wholeList(method, field, keyOf, signal, request = {}) {
   for (let items = [], warnings = []; ; ) {
-    const page = await call(method, { after: items.at(-1)?.[key] }, signal);
+    const page = await call(method, { ...request, after: items.length ? keyOf(items.at(-1)) : null }, signal);
     items = items.concat(page[field] ?? []);
     warnings = warnings.concat(page.warnings ?? []);
     if (!page.more) return { items, warnings };

@@ -28,15 +28,15 @@ export function createTopic() {
   });
 }
 
-function header(line) {
+export function header(line) {
   const [, name, value] = line.match(/^([^=]+)=(.*)$/s) ?? [];
   if (!name) throw refusal("write each header as name=value, one a line");
-  return { name, value: base64(value) };
+  return [name, value];
 }
 
 function planWrite(log, isJSON, { key, value, headers, partitioner }) {
   const lines = headers.split("\n").filter(Boolean);
-  const record = { key: base64(key), value: base64(value), headers: lines.map(header) };
+  const record = { key: base64(key), value: base64(value), headers: lines.map(header).map(([name, text]) => ({ name, value: base64(text) })) };
   try {
     if (isJSON) JSON.parse(value);
   } catch {

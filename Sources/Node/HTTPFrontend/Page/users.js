@@ -26,7 +26,7 @@ function showWarnings(all) {
 }
 
 export function openUsers(signal) {
-  const watch = (name, method, key, verb, show, remark) => poll({ get: (signal) => wholeList(method, name, key, signal), every: 5000, signal }, ({ items, warnings }) => {
+  const watch = (name, method, key, verb, show, remark) => poll({ get: (signal) => wholeList(method, name, (item) => item[key], signal), every: 5000, signal }, ({ items, warnings }) => {
     show(items, remark);
     if (name === "rules") showWarnings(warnings);
     settle($(name));

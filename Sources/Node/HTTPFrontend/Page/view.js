@@ -32,6 +32,9 @@ export function exact(amount, units) {
 
 /** A time of the methods, which count nanoseconds; empty without one. */
 export const timeText = (nanoseconds) => (nanoseconds ? `${new Date(nanoseconds / 1e6).toISOString().slice(0, 19).replace("T", " ")} UTC` : "");
+export const since = (nanoseconds) => (nanoseconds ? ago(new Date(nanoseconds / 1e6).toISOString()) : "");
+export const until = (nanoseconds) => (nanoseconds / 1e6 > Date.now() ? `in ${duration(nanoseconds / 1e6 - Date.now())}` : since(nanoseconds));
+export const moment = (nanoseconds) => nanoseconds && `${timeText(nanoseconds)}, ${until(nanoseconds)}`;
 export const sum = (items, valueOf) => items.reduce((total, item) => total + valueOf(item), 0);
 export const topicOf = (log) => log.split("@")[0];
 export const make = (tag, properties = {}) => Object.assign(document.createElement(tag), properties);
