@@ -6,8 +6,8 @@ import Raft
 
 /// The schedules of one queue at the log's end, with their next times. Only the leader computes those, so the servers' tzdata may differ.
 struct Timetable {
-  /// A few jumps of the clock stay apart. Beyond that, the shortest gap counts as used.
-  private static let maxUsedRanges: Int = 4
+  /// A few jumps of the clock stay apart. Beyond that, a gap counts as used: one that is over, or else the shortest.
+  private static let maxUsedRanges: Int = 8
 
   private(set) var schedules: SortedMap<String, QueueSchedule>
   /// It may be early, until the next `takeDue`.
@@ -79,8 +79,15 @@ struct Timetable {
     func gap(before place: Int) -> UInt64 {
       ranges[place].lowerBound - ranges[place - 1].upperBound
     }
+    // If the clock has jumped over a gap, the true time is in it until the schedule has run for as long.
+    func isOver(gapBefore place: Int) -> Bool {
+      let since: [ClosedRange<UInt64>] = ranges[place...].filter { $0.upperBound <= time }
+      return gap(before: place) <= since.reduce(0) { $0 + ($1.upperBound - $1.lowerBound) }
+    }
+    let places: Range<Int> = ranges.indices.dropFirst()
     if ranges.count > maxUsedRanges,
-      let place = ranges.indices.dropFirst().min(by: { gap(before: $0) < gap(before: $1) })
+      let place = places.first(where: isOver)
+        ?? places.min(by: { gap(before: $0) < gap(before: $1) })
     {
       ranges[place - 1] = ranges[place - 1].lowerBound...ranges[place].upperBound
       ranges.remove(at: place)
