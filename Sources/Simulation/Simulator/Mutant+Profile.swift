@@ -93,11 +93,11 @@ extension Mutant {
     case .newLeaderSkipsJobs, .lostJobKeepsOutputs, .repeatTakesNewJobs, .snapshotWithoutLeases,
       .historyKeepsLeases, .jobsDueByLogTime, .idsWithoutWindow:
       .queues
-    case .schedulesRepeatTimes, .schedulesRunEarly, .falseScheduleTimesStay, .scheduledJobsPileUp,
+    case .schedulesRepeatTimes, .falseScheduleTimesStay, .scheduledJobsPileUp,
       .schedulesCatchUp, .deadJobEndsSchedule, .setRestartsSchedule:
       .queues
     case .jobEndNeedsSpace, .notesTakeAllRoom: .drain
-    case .delaysBeginByClusterTime, .falseStampsStay: .skew
+    case .delaysBeginByClusterTime, .falseStampsStay, .schedulesRunEarly: .skew
     case .onlyOffsetsHold: .topics
     case .offsetsIgnoreGeneration, .generationBeforeCommit, .rebalanceEndsEarly,
       .failoverEndsSessions:

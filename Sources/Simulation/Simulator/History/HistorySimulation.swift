@@ -21,6 +21,8 @@ final class HistorySimulation {
   }
 
   private static let requestsPerRound = 50
+  /// By how many seconds all clocks may be off in the profile `queues`.
+  private static let clockErrors: [Int64] = [0, 0, 0, -25, 3_600, 36_000, 360_000]
 
   private let options: Simulation.Options
   private let cluster: HistoryCluster
@@ -71,6 +73,7 @@ final class HistorySimulation {
           try clients.act(&verdict)
           if hasGroup { try useGroup() }
           try transactions?.act(on: cluster)
+          if queues != nil, random.oneIn(150) { moveClocks() }
           try queues?.act(on: cluster)
           cluster.tick()
         }
@@ -84,6 +87,7 @@ final class HistorySimulation {
         cluster.tick()
       }
       try checkGroup()
+      if queues != nil { cluster.wallClock.jump(to: 0) }
       try queues?.finish(on: cluster)
       queues?.count(in: &verdict)
       verdict.groupOutputs = group.checker.outputs
@@ -95,6 +99,13 @@ final class HistorySimulation {
       cluster.now, cluster.events, remains.count
     )
     return verdict
+  }
+
+  private func moveClocks() {
+    let seconds: Int64 = Self.clockErrors[random.below(Self.clockErrors.count)]
+    note("all clocks are off by \(seconds) s")
+    cluster.wallClock.jump(to: seconds * Int64(Plan.second))
+    hadWrongClock = true
   }
 
   private func useGroup() throws {

@@ -38,9 +38,7 @@ struct QueueChecker {
     if book.usesTrueTime { stamp.clusterTime = UInt64(WallClock.start) + stamp.time }
     followTerm(entry, stamp)
     for change in entry.logs.changes { follow(change) }
-    if let time = stamp.clusterTime, book.profile == .queues {
-      for id in queues.keys { queues[id]?.doubtStamps(at: time) }
-    }
+    if let time = stamp.clusterTime, book.profile == .queues { doubtStamps(at: time) }
     var records: [UInt64: [EntryArchive.Stored]] = [:]
     for part in oracle.parts[index] ?? [] where names[part.log] != nil {
       records[part.log] = archive.records(of: part.log, in: print, at: index)
@@ -57,8 +55,12 @@ struct QueueChecker {
       let part = QueueModel.Entry(
         index: index, term: term, stamp: stamp, termBegan: termBegan, change: change,
         notes: records.removeValue(forKey: change.queue + 1)?.map(\.record) ?? [], labels: labels)
+      let before: [UInt64: QueueModel.Job] = change.schedules.isEmpty ? [:] : queue.jobs
+      book.retried.formUnion(queue.skippedJobs(in: change).compactMap { before[$0]?.sent.label })
       do {
         for label in try queue.apply(part, book) { outputs[label] = queue.id }
+        let added: [Record] = records[queue.id]?.map(\.record) ?? []
+        try queue.applySchedules(part, before: before, records: added, book)
       } catch {
         throw Breach("\(error), in \(queue.name)")
       }
@@ -69,8 +71,16 @@ struct QueueChecker {
     for (log, all) in written {
       let isOpen: Bool = entry.logs.sequences.contains { $0.log == log && $0.isTransactional }
       try checkLimit(of: log, all, outputs, stamp, book)
+      guard
+        !all.map(\.record).contains(where: ScheduleOperator.isScheduled)
+          || entry.logs.queues.contains(where: { $0.queue == log })
+      else { throw Breach("not in one entry: log \(log) gets a job without its schedule") }
       for stored in all { try add(stored, to: log, stamp, isOpen: isOpen, outputs, book) }
     }
+  }
+
+  mutating func doubtStamps(at time: UInt64) {
+    for id in queues.keys { queues[id]?.doubtStamps(at: time) }
   }
 
   private mutating func followTerm(_ entry: DecodedEntry, _ stamp: EntryArchive.Stamp) {
@@ -112,9 +122,13 @@ struct QueueChecker {
     _ stored: EntryArchive.Stored, to log: UInt64, _ stamp: EntryArchive.Stamp, isOpen: Bool,
     _ outputs: [UInt64: UInt64], _ book: JobBook
   ) throws {
-    let (record, label): (Record, UInt64) = (stored.record, JobBook.label(of: stored.record))
+    let record: Record = stored.record
+    // The jobs of a schedule are all alike, so each gets its label here.
+    let isScheduled: Bool = ScheduleOperator.isScheduled(record)
+    let label: UInt64 =
+      isScheduled ? book.newRecord(for: names[log] ?? "").label : JobBook.label(of: record)
     guard label < book.sent.count, case let sent = book.sent[Int(label)], sent.log == names[log],
-      !sent.isRefused, sent.record.headers == record.headers
+      !sent.isRefused, isScheduled || sent.record.headers == record.headers
     else { throw Breach("offset \(record.offset) of log \(log) was refused, or never sent") }
     guard places.updateValue(record.offset, forKey: label) == nil else {
       throw Breach("not once: record \(label) is stored twice")

@@ -25,6 +25,7 @@ struct QueueClients {
   private var producers: JobProducers
   private var workers: JobWorkers
   private var admin: QueueOperator
+  private var scheduler: ScheduleOperator
   private var random: SeededRandom
   /// The calls that a leader has got, and not answered.
   private var open: [QueueCall] = []
@@ -40,6 +41,7 @@ struct QueueClients {
     producers = JobProducers(book, random: random.fork())
     workers = JobWorkers(book, random: random.fork())
     admin = QueueOperator(book, random: random.fork())
+    scheduler = ScheduleOperator(random: random.fork())
   }
 
   /// In two of three runs, a scan needs many steps.
@@ -77,8 +79,11 @@ struct QueueClients {
     else { return nil }
     let known: UInt64? =
       book.usesTrueTime ? nil : leader.time(at: Instant(nanoseconds: now + Plan.second))
+    // The leader may see that the clocks have gone back, and write no entry.
+    if let known, known < time { checker.doubtStamps(at: known) }
     time = known ?? time
     calls += admin.step(checker, leader, hasFaults: leastLeft == nil)
+    calls += scheduler.step(checker, leader, at: time, hasFaults: leastLeft == nil)
     if let backlog {
       calls += backlog.step(checker, leader, at: now)
     } else if leastLeft == nil {
@@ -103,7 +108,7 @@ struct QueueClients {
     return (leader, calls)
   }
 
-  /// Ends the faults and the new jobs. Returns true when only the jobs and notes are left whose time is far off.
+  /// Ends the faults and the new jobs. Returns true when only the jobs and notes are left whose time is far off, and no schedule.
   mutating func finish(at now: UInt64) throws -> Bool {
     workers.hasFaults = false
     // On full disks, a queue may pause until its notes expire.
@@ -114,6 +119,7 @@ struct QueueClients {
       // Windows end in the order of their notes, also after the clock has gone back.
       let ends = queue.windows.sorted { $0.key < $1.key }
       return jobs.map { "job \($0) of \(queue.name)" }
+        + queue.schedules.keys.map { "the schedule \($0) of \(queue.name)" }
         + ends.prefix { $0.value.end < soon }.map { "note \($0.key) of \(queue.name)" }
     }
     if leastLeft.map({ left.count < $0.count }) ?? true { leastLeft = (left.count, now) }

@@ -68,6 +68,7 @@ struct QueueModel {
   /// By the worker's id.
   var leases: [UInt64: Lease] = [:]
   var ids = IDModel()
+  var schedules: [String: ScheduleModel] = [:]
   /// The jobs that each receipt has come with, and those for which a result was stored with it.
   var granted: [JobBook.Receipt: [TakenJob]] = [:]
   var accepted: [JobBook.Receipt: Set<UInt64>] = [:]

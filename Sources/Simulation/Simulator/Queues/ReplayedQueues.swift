@@ -2,7 +2,7 @@ import ClusterProtocol
 import CommitLog
 import LogState
 
-/// The expected workers and counts of the queues, computed by code that the server does not use.
+/// The expected workers, schedules and counts of the queues, computed by code that the server does not use.
 struct ReplayedQueues {
   /// By the id of the log, as a checkpoint has them.
   private var states: [UInt64: QueueChange] = [:]
@@ -19,6 +19,13 @@ struct ReplayedQueues {
         if worker.receipt != 0 { state.workers.append(worker) }
       }
       state.workers.sort { $0.id < $1.id }
+      for var schedule in change.schedules {
+        let old: QueueSchedule? = state.schedules.first { $0.name == schedule.name }
+        schedule.definition = schedule.definition ?? old?.definition
+        state.schedules.removeAll { $0.name == schedule.name }
+        if !schedule.deletes { state.schedules.append(schedule) }
+      }
+      state.schedules.sort { $0.name < $1.name }
       states[change.queue] = state
     }
     for change in changes.changes {
@@ -31,8 +38,11 @@ struct ReplayedQueues {
 
   func matches(_ table: QueueTable) -> Bool {
     let workers: [QueueWorker] = states.values.flatMap(\.workers)
+    let schedules: [QueueSchedule] = states.values.flatMap(\.schedules)
     return table.saved == states.values.sorted { $0.queue < $1.queue }
       && table.totals.workers == workers.count
       && table.totals.running == workers.reduce(0) { $0 + $1.jobCount }
+      && table.totals.schedules == schedules.count
+      && table.totals.scheduleBytes == schedules.reduce(0) { $0 + $1.bytes }
   }
 }
