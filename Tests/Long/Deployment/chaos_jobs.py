@@ -1,4 +1,4 @@
-"""The queue of chaos.py. It needs feature level 9, so it begins after the upgrade."""
+"""The queues and the schedule of chaos.py. They need feature level 10, so they begin after the upgrade."""
 
 import collections
 import concurrent.futures
@@ -39,6 +39,7 @@ class Jobs:
     """Two producers add jobs with ids and delays. Workers, which are killed and frozen, write their names to "results".
 
     The workers are the Python library's, `python -m distlog work --processes`, and `queue work --post` with its application.
+    A schedule adds jobs to the queue "ticks", whose worker writes their times to "times".
     """
 
     def __init__(self, cluster: kafkas.Cluster, stack: contextlib.ExitStack) -> None:
@@ -52,9 +53,14 @@ class Jobs:
                                for node in cluster.nodes), "the servers have loaded the rule")
         client: Client = Client(cluster.leader(60))
         client.create("results")
+        client.create("times")
         config: pb.QueueConfig = pb.QueueConfig(retry_delay_ms=100, id_window_ms=ID_WINDOW_MS)
-        rpc.QueuesStub(client.channel).CreateQueue(pb.CreateQueueRequest(queue="jobs", config=config), timeout=HANG)
+        queues: rpc.QueuesStub = rpc.QueuesStub(client.channel)
+        for name in "jobs", "ticks":
+            queues.CreateQueue(pb.CreateQueueRequest(queue=name, config=config), timeout=HANG)
+        queues.SetSchedule(pb.SetScheduleRequest(queue="ticks", schedule=pb.Schedule(name="tick", every_seconds=2)), timeout=HANG)
         cluster.await_topic("jobs", 1)
+        cluster.await_topic("times", 1)
         self._with_ids: list[pb.Record] = []
         self._grpc: RepeatingProducer = RepeatingProducer(cluster, "jobs", None, log="jobs")
         self._grpc.also_retried |= {"DISK_FULL", "NOT_MEMBER"}
@@ -69,6 +75,7 @@ class Jobs:
         return [[*python, HANDLER], [*python, HANDLER, port],
                 [*python, "-m", "distlog", "work", "jobs=chaos_worker:handle_or_crash", "--processes", "3", "--lease", "3s",
                  "--max-jobs-per-child", "20"],
+                [*python, "-m", "distlog", "work", "ticks=chaos_worker:handle_tick", "--lease", "3s"],
                 [servers.program("distlog-client"), "queue", "work", "jobs", "--post", f"http://127.0.0.1:{port}/",
                  "--concurrency", "3", "--lease", "3s"]]
 
@@ -134,14 +141,34 @@ class Jobs:
         equal([name for name, count in found.items() if count > 1], [], f"jobs with several results on {node.id}")
         return set(found)
 
+    @staticmethod
+    def _times(node: clusters.Node) -> list[float]:
+        """Of the schedule's handled jobs."""
+        times: list[float] = [float(record.value) for record in stored(node, "times")]
+        equal([each for each, count in collections.Counter(times).items() if count > 1], [], f"times with several jobs on {node.id}")
+        return times
+
     def await_results(self) -> None:
-        """Waits for the jobs that were acknowledged until now."""
+        """Waits for the jobs that were acknowledged until now, and for a scheduled one of a later time."""
         expected: set[bytes] = set(self.expected)
+        began: float = time.time()
 
         def all_have_run() -> bool:
             self._supervise()
             return expected <= self._results(self.cluster.leader(60))
         within(30, all_have_run, "each job has a result")
+
+        def goes_on() -> bool:
+            self._supervise()
+            return max(self._times(self.cluster.leader(60)), default=0) > began
+        within(30, goes_on, "the schedule goes on")
+
+    def _end_schedule(self) -> None:
+        queues: rpc.QueuesStub = rpc.QueuesStub(Client(self.cluster.leader(60)).channel)
+        info: pb.ScheduleInfo = queues.DeleteSchedule(pb.ScheduleRequest(queue="ticks", name="tick"), timeout=HANG)
+        self.counts["scheduled"] = info.added
+        self.counts["skipped times"] = info.skipped
+        within(30, lambda: len(self._times(self.cluster.leader(60))) >= info.added, "each scheduled job has a result")
 
     def await_empty_queue(self) -> pb.QueueInfo:
         """The producers must have ended."""
@@ -150,6 +177,7 @@ class Jobs:
             info: pb.QueueInfo = queues.DescribeQueue(pb.DescribeQueueRequest(queue="jobs"), timeout=HANG)
             return None if info.counting or info.ready or info.delayed or info.running else info
         self.await_results()
+        self._end_schedule()
         info: pb.QueueInfo = within(15, empty, "the queue is empty")
         self._supervise()
         equal((info.handled, info.dead), (len(self.expected), 0), "the numbers of handled and of dead jobs")
@@ -160,3 +188,4 @@ class Jobs:
         """Each job has exactly one result, and none is left. Call it after `await_empty_queue`."""
         equal(sorted(self._results(node) ^ set(self.expected)), [], f"missing and unexpected results on {node.id}")
         equal([record.value for record in stored(node, "jobs")], [], f"unfinished jobs on {node.id}")
+        equal(len(self._times(node)), self.counts["scheduled"], f"the number of scheduled jobs with a result on {node.id}")

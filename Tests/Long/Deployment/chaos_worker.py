@@ -3,9 +3,10 @@
     chaos_worker.py          a worker on the Python library
     chaos_worker.py PORT     a web application for `queue work --post`
 
-`python -m distlog work` runs `handle_or_crash`.
+`python -m distlog work` runs `handle_or_crash` and `handle_tick`.
 """
 
+import datetime
 import http.server
 import json
 import os
@@ -51,6 +52,14 @@ def handle_or_crash(job: distlog.Job) -> None:
     handle(job)
     if random.random() < 0.05 and job.attempt < 3:
         os._exit(1)
+
+
+def handle_tick(job: distlog.Job) -> None:
+    due: float = datetime.datetime.fromisoformat(dict(job.headers)["distlog-schedule-time"].decode()).timestamp()
+    if (began := time.time()) < due:
+        print(f"too early: a scheduled job began {due - began:.3f} s before its time", file=sys.stderr, flush=True)
+    job.produce("times", str(due))
+    work(job.attempt)
 
 
 class Route(http.server.BaseHTTPRequestHandler):
