@@ -13,7 +13,7 @@ extension Mutant {
     switch self {
     case .transactionsJudgedByApplied, .uploadsWithoutReadBack, .notesTakeAllRoom,
       .lostJobKeepsOutputs, .repeatTakesNewJobs, .historyKeepsLeases, .jobsDueByLogTime,
-      .idsWithoutWindow:
+      .idsWithoutWindow, .falseScheduleTimesStay, .schedulesRepeatTimes, .schedulesCatchUp:
       2
     case .historyKeepsTransactions, .snapshotWithoutLeases, .newLeaderSkipsJobs: 4
     case .falseStampsStay: 9

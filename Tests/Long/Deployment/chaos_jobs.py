@@ -145,7 +145,8 @@ class Jobs:
     def _times(node: clusters.Node) -> list[float]:
         """Of the schedule's handled jobs."""
         times: list[float] = [float(record.value) for record in stored(node, "times")]
-        equal([each for each, count in collections.Counter(times).items() if count > 1], [], f"times with several jobs on {node.id}")
+        repeated: list[float] = [each for each, count in collections.Counter(times).items() if count > 1]
+        equal(repeated, [], f"times with several jobs on {node.id}")
         return times
 
     def await_results(self) -> None:
