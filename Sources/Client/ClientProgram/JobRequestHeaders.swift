@@ -27,14 +27,10 @@ enum JobRequestHeaders {
   private static func percentEncoded(_ bytes: [UInt8], isSpecial: (_ position: Int, UInt8) -> Bool)
     -> String
   {
-    var encoded: [UInt8] = []
-    for (position, byte) in bytes.enumerated() {
-      if byte < 0x20 || byte > 0x7E || byte == UInt8(ascii: "%") || isSpecial(position, byte) {
-        encoded += ((byte < 16 ? "%0" : "%") + String(byte, radix: 16, uppercase: true)).utf8
-      } else {
-        encoded.append(byte)
-      }
-    }
-    return String(decoding: encoded, as: UTF8.self)
+    bytes.enumerated().map { (position, byte) -> String in
+      byte < 0x20 || byte > 0x7E || byte == UInt8(ascii: "%") || isSpecial(position, byte)
+        ? (byte < 16 ? "%0" : "%") + String(byte, radix: 16, uppercase: true)
+        : String(Unicode.Scalar(byte))
+    }.joined()
   }
 }

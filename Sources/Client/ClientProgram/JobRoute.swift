@@ -5,9 +5,6 @@ internal import TLS
 
 /// The route of `queue work --post`. It gets each job in a POST, over kept connections.
 package final class JobRoute: Sendable {
-  /// The job has not begun.
-  private struct Unreachable: Error {}
-
   private static let connectTimeout: Duration = .seconds(5)
   /// Firewalls forget idle connections, and tell neither end.
   private static let maxIdleTime: Duration = .seconds(30)
@@ -38,7 +35,7 @@ package final class JobRoute: Sendable {
     self.connect = connect
     self.contentType = contentType
     token = Mutex(try tokenFile.map { try CurrentToken(.file($0)) })
-    answers = RouteAnswers(client)
+    answers = RouteAnswers(client: client)
     health = RouteHealth(address.authority, notes: notes) { try await connect().close() }
   }
 
@@ -53,10 +50,10 @@ package final class JobRoute: Sendable {
     }
     do {
       try await request.value
-    } catch is Unreachable {
-      // In a cancelled task, an error does not count against the job.
+    } catch let error as CancellationError {
+      // The job has not begun, or was given up. In a cancelled task, an error does not count against it.
       withUnsafeCurrentTask { $0?.cancel() }
-      throw CancellationError()
+      throw error
     }
   }
 
@@ -90,7 +87,7 @@ package final class JobRoute: Sendable {
     do { connection = try await connect() } catch {
       health.cannotConnect(error)
       // A job that was sent may have killed the application, and must not come again without end.
-      throw unanswered ?? Unreachable()
+      throw unanswered ?? CancellationError()
     }
     return try await send(job, over: connection)
   }

@@ -2,24 +2,18 @@ internal import DistlogClient
 internal import Glibc
 internal import HTTP1
 internal import JSON
-internal import Synchronization
 internal import TextFormats
 
 /// Turns the responses of the route of `--post` into the outcomes and outputs of jobs.
-final class RouteAnswers: Sendable {
+struct RouteAnswers: Sendable {
   private typealias Failure = RecordCommand.Failure
 
   /// As for the request of an HTTP worker.
   static let maxBytes: Int = 4 << 20
   private static let resultType: String = "application/vnd.distlog.result+json"
   private static let maxQuotedBytes: Int = 500
-  private static let maxKnownLogs: Int = 1_000
 
-  private let client: DistlogClient
-  /// Whether a log's values are JSON, by its name.
-  private let holdsJSON: Mutex<[String: Bool]> = Mutex([:])
-
-  init(_ client: DistlogClient) { self.client = client }
+  let client: DistlogClient
 
   /// Whether it is what proxies answer while their application is down.
   static func isFromProxy(_ response: HTTPClientConnection.Response) -> Bool {
@@ -43,9 +37,12 @@ final class RouteAnswers: Sendable {
       !response.body.isEmpty
     else { return }
     guard !response.isCut else { throw Failure(description: "the route's result exceeds 4 MiB") }
-    for output in try RouteOutput.all(in: response.body) {
+    let outputs: [RouteOutput] = try RouteOutput.all(in: response.body)
+    var jsonLogs = Set<String>(outputs.filter { $0.quotedValue != nil }.map(\.log))
+    for log in jsonLogs where try await !isJSON(log) { jsonLogs.remove(log) }
+    for output in outputs {
       var record: Record = output.record
-      if let quoted = output.quotedValue, try await isJSON(output.log) { record.value = quoted }
+      if let quoted = output.quotedValue, jsonLogs.contains(output.log) { record.value = quoted }
       if let partitioner = output.partitioner {
         job.produce(record, to: output.log, partitioner: partitioner)
       } else {
@@ -54,19 +51,20 @@ final class RouteAnswers: Sendable {
     }
   }
 
+  /// Outlasts an outage of the servers, because the route has done the job.
   private func isJSON(_ log: String) async throws -> Bool {
-    if let known = holdsJSON.withLock({ $0[log] }) { return known }
-    let type: String
-    do { type = MediaType.essence(of: try await client.describeLog(log).contentType) } catch {
-      guard error.code != "NOT_FOUND" else { return false }
-      throw Failure(
-        description:
-          "an output needs \"encoding\", because the type of \"\(log)\" is unknown: \(error.message)"
-      )
+    while true {
+      do {
+        let type: String = MediaType.essence(of: try await client.describeLog(log).contentType)
+        return type == "application/json" || type.hasSuffix("+json")
+      } catch let error where error.isTransient {
+        try await Task.sleep(for: .milliseconds(100))
+      } catch {
+        guard error.code != "NOT_FOUND" else { return false }
+        let cause: String = "the type of \"\(log)\" is unknown: \(error.message)"
+        throw Failure(description: "an output needs \"encoding\", because \(cause)")
+      }
     }
-    let isJSON: Bool = type == "application/json" || type.hasSuffix("+json")
-    holdsJSON.withLock { if $0.count < Self.maxKnownLogs { $0[log] = isJSON } }
-    return isJSON
   }
 
   /// The status and the start of the body, in one line.

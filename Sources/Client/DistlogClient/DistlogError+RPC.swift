@@ -37,7 +37,7 @@ extension DistlogError {
   }
 
   /// Whether the same request may succeed later or on another server.
-  var isTransient: Bool {
+  package var isTransient: Bool {
     isConnectionFailure || code == "DEADLINE_EXCEEDED" || reason == .outcomeUnknown
       || reason == .rateLimited || awaitsPassword
   }

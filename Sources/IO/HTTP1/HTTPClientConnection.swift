@@ -14,7 +14,8 @@ package struct HTTPClientConnection: Sendable {
 
     package var status: Int { Int(head.status.code) }
 
-    package subscript(header: String) -> String? { head.headers.first(name: header) }
+    /// An empty header counts as none.
+    package subscript(header: String) -> String? { head.headers[header].first { !$0.isEmpty } }
   }
 
   package struct Failure: Error, CustomStringConvertible {

@@ -88,7 +88,8 @@ final class HTTPResponseReader: ChannelInboundHandler {
       if part.readableBytes > room { response?.isCut = true }
     case .end:
       guard let response = response.take(), let answer = answer.take() else { return }
-      if !response.head.isKeepAlive { context.close(promise: nil) }
+      // After 101, the parser reads no further response.
+      if !response.head.isKeepAlive || response.status == 101 { context.close(promise: nil) }
       answer.succeed(response)
     }
   }

@@ -17,7 +17,7 @@ import time
 import urllib.parse
 
 import distlog
-from harness import checks, clusters, servers
+from harness import checks, clusters, servers, testclock
 from harness.checks import equal, true, within
 from harness.clients import pythonlibrary
 from harness.clients.pythonlibrary import values
@@ -128,6 +128,9 @@ def each_answer_has_its_outcome(cluster, client):
         ((200, {"Content-Type": "application/json"}, b'{"outputs": 1}'), "handled", 0, ""),
         ((200, {}, huge), "handled", 0, ""),
         ((200, RESULT), "handled", 0, ""),
+        ((200, {"Distlog-Outcome": ""}), "handled", 0, ""),
+        ((101, {"Upgrade": "websocket", "Connection": "Upgrade"}), "delayed", 1, "answered 101"),
+        ((200, {"Upgrade": "h2,h2c", "Connection": "Upgrade, Keep-Alive"}, b"as Apache does"), "handled", 0, ""),
         (b"HTTP/1.1 103 Hints\r\n\r\nHTTP/1.1 200 OK\r\nConnection: close\r\n"
          b"Transfer-Encoding: chunked\r\n\r\n1\r\na\r\n0\r\n\r\n", "handled", 0, ""),
         (b"HTTP/1.0 200 OK\r\n\r\nuntil the end", "handled", 0, ""),
@@ -189,6 +192,40 @@ def outputs_are_those_of_an_http_worker(cluster, client):
     equal((json.loads(second.value), second.key, list(second.headers)), ({"n": 2**70}, b"\xff", [("a", b"1")]))
     equal((third.value, values(client, "typed"), values(client, "keyed@1")), (b"a", ['"tea"', "[1]"], ["b"]))
     equal(client.job("made", "17").state, "delayed")
+
+
+@check
+def refused_outputs_are_logged_with_the_id_of_their_job(cluster, client):
+    client.create_queue("astray", max_attempts=1)
+    client.produce("{}", log="astray", id="first")
+    client.produce("{}", log="astray", id="second")
+    with Route() as route, worker(cluster, "astray", route.url) as process:
+        route.take().answer(200, RESULT, b'{"outputs": [{"log": "missing", "value": 1}]}')
+        process.await_line('job "first", the job at offset 0 has failed, by an invalid output: no log "missing"')
+        process.await_line('job "first", the job at offset 0 is dead')
+
+
+@check
+def a_string_output_follows_its_logs_present_type_and_outlasts_an_outage(cluster, client):
+    result = b'{"outputs": [{"log": "retyped", "value": "tea"}]}'
+    client.create_queue("waits", max_attempts=1)
+    client.create_log("retyped")
+    client.produce("{}", log="waits")
+    with testclock.idle_time(), Route() as route, \
+            worker(cluster, "waits", route.url, "--concurrency", "2", "--timeout", "1s") as process:
+        request = route.take()
+        cluster.nodes[0].kill()
+        request.answer(200, RESULT, result)
+        process.await_line("trying again")
+        cluster.start().leader()
+        await_counts(client, "waits", ready=0, running=0)
+        equal(values(client, "retyped"), ["tea"], f"the outputs ({process.said()})")
+        client.delete_log("retyped")
+        client.create_log("retyped", content_type="application/json")
+        client.produce("{}", log="waits")
+        route.take().answer(200, RESULT, result)
+        await_counts(client, "waits", ready=0, running=0)
+        equal(values(client, "retyped"), ['"tea"'])
 
 
 @check

@@ -3,6 +3,7 @@ internal import LogAPI
 /// The jobs of one response, from the handler's first call until their results are known.
 final class JobLease: Sendable {
   typealias Handler = @Sendable ([QueueWork]) async throws -> Void
+  typealias Reporter = @Sendable (QueueWorker.Event, _ jobID: String?) -> Void
 
   private struct State {
     /// One for each job.
@@ -19,13 +20,13 @@ final class JobLease: Sendable {
 
   private let queue: String
   private let addsTraceHeaders: Bool
-  private let report: @Sendable (QueueWorker.Event, _ jobID: String?) -> Void
+  private let report: Reporter
   private let jobs: [(record: Record, attempt: Int)]
   private let state: Monitor<State>
 
   init(
     _ jobs: [(record: Record, attempt: Int)], of queue: String, addsTraceHeaders: Bool,
-    report: @escaping @Sendable (QueueWorker.Event, _ jobID: String?) -> Void
+    report: @escaping Reporter
   ) {
     self.jobs = jobs
     self.queue = queue
@@ -37,6 +38,12 @@ final class JobLease: Sendable {
   var offsets: [UInt64] { jobs.map(\.record.offset) }
   /// Nil for a batch of several jobs.
   var jobID: String? { jobs.count == 1 ? jobs[0].record.jobID : nil }
+
+  /// The id of the job that a server's note is about. Servers know only the hashes of ids.
+  func jobID(in note: String) -> String? {
+    let offset: UInt64? = UInt64(note.trimmingPrefix("the job at offset ").prefix { $0 != " " })
+    return jobs.first { $0.record.offset == offset }?.record.jobID
+  }
 
   /// Calls the handler with all jobs, and with halves of those for which it throws: only a job that was alone can be blamed.
   func run(_ handler: Handler) async {
@@ -88,7 +95,7 @@ final class JobLease: Sendable {
 
   /// Ends a call of the handler, and returns the jobs that it has left without an outcome.
   private func settle(_ part: [Int], _ thrown: RecordFailure?, isInterrupted: Bool) -> [Int] {
-    var events: [(event: QueueWorker.Event, jobID: String?)] = []
+    var errors: [(number: Int, text: String)] = []
     let rest: [Int] = state.read { state in
       guard !state.isGivenUp else { return [] }
       state.serial += 1
@@ -99,19 +106,17 @@ final class JobLease: Sendable {
           if applies, !isInterrupted { outcome.fail(thrown) }
           guard outcome.isSettled else { return true }
         }
-        let (offset, attempt): (UInt64, Int) = (jobs[number].record.offset, jobs[number].attempt)
-        state.settled.append((offset, outcome))
+        state.settled.append((jobs[number].record.offset, outcome))
         if let failure = outcome.failure, failure.countsAttempt {
-          events.append(
-            (
-              .jobFailed(offset: offset, attempt: attempt, error: failure.text),
-              jobs[number].record.jobID
-            ))
+          errors.append((number, failure.text))
         }
         return false
       }
     }
-    for (event, jobID) in events { report(event, jobID) }
+    for (number, text) in errors {
+      let (record, attempt) = jobs[number]
+      report(.jobFailed(offset: record.offset, attempt: attempt, error: text), record.jobID)
+    }
     return rest
   }
 

@@ -33,8 +33,10 @@ public struct JobTest: Sendable {
     let lease = JobLease([(job, attempt)], of: queue, addsTraceHeaders: false) { _, _ in }
     await lease.run { try await handler($0[0]) }
     let result: JobOutcome? = await lease.outcomes().first?.outcome
-    outputs = (result?.outputs ?? []).map {
-      (LogName.withoutSuffix($0.log), Record($0.record ?? .init()))
+    outputs = (result?.outputs ?? []).map { output in
+      let suffix: String? = [LogName.queueSuffix, KeyPartitioner.nameSuffix].first(
+        where: output.log.hasSuffix)
+      return (String(output.log.dropLast(suffix?.count ?? 0)), Record(output.record ?? .init()))
     }
     let failure: RecordFailure? = result.map(\.failure) ?? RecordFailure(CancellationError())
     outcome = failure.map(Self.outcome) ?? .handled
@@ -46,14 +48,5 @@ public struct JobTest: Sendable {
     case .after(let milliseconds): .retryAfter(.milliseconds(milliseconds))
     case .never: .rejected(failure.text)
     }
-  }
-}
-
-extension LogName {
-  /// Undoes `inRequest`.
-  fileprivate static func withoutSuffix(_ name: String) -> String {
-    String(
-      name.dropLast(
-        [queueSuffix, KeyPartitioner.nameSuffix].first(where: name.hasSuffix)?.count ?? 0))
   }
 }

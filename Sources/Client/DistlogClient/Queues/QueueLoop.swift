@@ -11,6 +11,8 @@ struct QueueLoop {
   private let maxJobs: Int
   /// The next request. It has the last receipt, and the results that no response has confirmed.
   private var request: WorkQueueRequest
+  /// The lease of those results.
+  private var lease: JobLease?
 
   init(
     _ pool: QueuePool, _ request: WorkQueueRequest, maxJobs: Int,
@@ -76,6 +78,7 @@ struct QueueLoop {
       do {
         let response: WorkQueueResponse = try await send()
         (request.receipt, request.results, request.waitMs) = (response.receipt, [], Self.waitMs)
+        lease = nil
         return response.jobs
       } catch {
         let isFull: Bool = error.reason == .diskFull || error.reason == .queueFull
@@ -99,6 +102,7 @@ struct QueueLoop {
       taken, of: pool.queue, addsTraceHeaders: pool.client.configuration.addsTraceHeaders,
       report: pool.report)
     guard pool.start(lease, handler, renewal: renewal) else { return }
+    self.lease = lease
     let (results, nextCount) = JobOutcome.results(of: await lease.outcomes())
     (request.results, request.max) = (results, UInt32(min(nextCount, maxJobs)))
   }
@@ -124,7 +128,7 @@ struct QueueLoop {
     let response: WorkQueueResponse = try await pool.client.callQueues(
       .work, request, isRepeatable: true,
       longPoll: wait == .zero ? nil : wait + pool.client.configuration.timeout / 2)
-    pool.received(response)
+    pool.received(response, after: lease)
     return response
   }
 }

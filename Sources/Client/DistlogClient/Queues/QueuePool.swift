@@ -121,12 +121,15 @@ final class QueuePool: Sendable {
     }
   }
 
-  func received(_ response: WorkQueueResponse) {
+  /// - Parameter lease: the one whose results the request had.
+  func received(_ response: WorkQueueResponse, after lease: JobLease?) {
     let known: [String] = state.read { state in
       state.isEstablished = true
       return exchange(&state.notes, with: response.notes)
     }
-    for note in response.notes where !known.contains(note) { report(.note(note)) }
+    for note in response.notes where !known.contains(note) {
+      report(.note(note), jobID: lease?.jobID(in: note))
+    }
   }
 
   func report(_ event: QueueWorker.Event, jobID: String? = nil) {
@@ -136,9 +139,8 @@ final class QueuePool: Sendable {
       return client.warnings.say(prefix + event.description)
     }
     Task { [self] in
-      let text: String? = await causeOfLoss(of: offsets[0]).map {
-        "offset \(offsets[0]): the lease has ended: \($0)"
-      }
+      let cause: String? = await causeOfLoss(of: offsets[0])
+      let text: String? = cause.map { "offset \(offsets[0]): the lease has ended: \($0)" }
       client.warnings.say(prefix + (text ?? event.description))
     }
   }
