@@ -12,7 +12,8 @@ struct OutcomeFile: Sendable {
   /// Creates the file, and opens the ends of the worker and of the command. Nil if the temporary folder is not writable.
   init?(ends: inout [Int32]) {
     let parent: String = getenv("TMPDIR").map { String(cString: $0) } ?? ""
-    folder = (parent.hasPrefix("/") ? parent : "/tmp") + "/distlog-outcome-" + UUID().uuidString
+    // Hidden, because a command may clean up with `rm -rf /tmp/*`.
+    folder = (parent.hasPrefix("/") ? parent : "/tmp") + "/.distlog-outcome-" + UUID().uuidString
     path = folder + "/" + UUID().uuidString
     guard mkdir(folder, 0o700) == 0 else { return nil }
     let isMade: Bool =

@@ -44,23 +44,25 @@ struct RecordCommand: Sendable {
 
   func run(for batch: [some CommandWork], input: [UInt8]) async throws {
     try await run(
-      for: batch[0], input: input,
+      for: batch[0], isAlone: batch.count == 1, input: input,
       variables: ["RECORD_COUNT": "\(batch.count)", "RECORD_ATTEMPT": "\(batch[0].attempt)"])
   }
 
-  private func run(for work: some CommandWork, input: [UInt8], variables: [String: String])
-    async throws
-  {
+  private func run(
+    for work: some CommandWork, isAlone: Bool = true, input: [UInt8], variables: [String: String]
+  ) async throws {
     do {
       try await execute(for: work, input: input, variables: variables)
       hasSucceeded.read { $0 = true }
-    } catch let fault as ProgramFailure where work is QueueWork && fault.code == .execFailed {
-      // One job can cause this, and must not end every worker that takes it.
-      if !hasSucceeded.read({ $0 }) {
-        await stop(fault.naming(offset: "\(work.record.offset)", of: work.log))
-      }
-      throw Failure(description: fault.message)
     } catch {
+      // One job can cause this, and must not end every worker that takes it.
+      if let job = work as? QueueWork, let cause = error as? ProgramFailure,
+        cause.code == .execFailed
+      {
+        let failure = Failure(description: cause.message)
+        guard isAlone, !hasSucceeded.read({ $0 }) else { throw failure }
+        job.fail(failure)
+      }
       // After `--exec cat | head`, every command would fail.
       let fault: ProgramFailure? =
         OutputSink.standardOutput.isReaderGone

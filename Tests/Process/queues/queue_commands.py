@@ -200,12 +200,26 @@ def a_missing_tool_fails_its_job_and_ends_only_a_worker_that_has_never_succeeded
 
 
 @check
+def a_missing_tool_costs_a_batch_only_one_attempt(cluster):
+    run(cluster, "queue create typo --max-attempts 1")
+    run(cluster, "produce --log typo", "true", "true", "true", "true")
+    run(cluster, "queue work typo --batch 4 --exec ./no-such-command", code=78, says="not found")
+    await_counts(cluster, "typo", dead=1, ready=3)
+    run(cluster, "produce --log typo", "./no-such-tool")
+    with worker(cluster, "typo --batch 4", "sh -e") as one:
+        await_counts(cluster, "typo", handled=3, dead=2)
+        run(cluster, "produce --log typo", "echo goes on")
+        equal(lines(one, 1), ["goes on"])
+
+
+@check
 def the_outcome_file_works_without_inherited_descriptors(cluster):
     reject = 'echo never-retry > "$RECORD_OUTCOME"'
     jobs = [f"import os, subprocess; os.closerange(3, 99); subprocess.run({reject!r}, shell=True, cwd='/', user={user})"
             for user in [None] + [65534] * (os.getuid() == 0)]
     jobs = [f"exec {sys.executable} -c {shlex.quote(job)}" for job in jobs]
     jobs += [f'set -C; {reject}; echo retry-after 1h > "$RECORD_OUTCOME"', "echo never-retry > /dev/fd/19"]
+    jobs += [f'rm -rf "${{TMPDIR:?}}"/*; {reject}; exit 0']
     run(cluster, "queue create files")
     with tempfile.TemporaryDirectory() as folder:
         os.chmod(folder, 0o755)
