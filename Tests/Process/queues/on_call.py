@@ -193,6 +193,74 @@ def a_purge_waits_for_a_transaction_that_hides_jobs(cluster):
 
 
 @check
+def a_purge_that_is_sent_again_spares_later_jobs(cluster):
+    """A client repeats the first request that waits or removes, without positions if no response has given it any."""
+    queue = Queue(cluster)
+    queue.add(b"before")
+    request = {"action": pb.JOB_PURGE, "all": True}
+    with cluster.await_brokers().raw() as kafka:
+        producer = rawtransactions.Producer(kafka, queue.name)
+        producer.write(b"open")
+        first = queue.call("ChangeJobs", pb.ChangeJobsRequest, **request)
+        queue.add(b"later")
+        producer.abort()
+    equal(first.count + queue.change(pb.JOB_PURGE, position=first.position, end_position=first.end_position), 1)
+    equal(values(queue.worker().take(max=9)), [b"later"])
+
+
+def dry_run(queue, action):
+    return queue.call("ChangeJobs", pb.ChangeJobsRequest, action=action, all=True, dry_run=True)
+
+
+@check
+def a_purge_does_not_go_on_in_a_new_queue_of_the_same_name(cluster):
+    queue = Queue(cluster)
+    queue.add(b"old", b"old")
+    end = dry_run(queue, pb.JOB_PURGE).end_position
+    with pythonlibrary.client(cluster) as library:
+        library.delete_queue(queue.name)
+        library.create_queue(queue.name)
+    queue.add(b"new", b"new", b"new")
+    stubs.failure(lambda: queue.change(pb.JOB_PURGE, end_position=end))
+    equal(queue.counts(), {"ready": 3})
+
+
+@check
+def a_purge_after_the_dry_run_of_a_new_queue_takes_nothing(cluster):
+    queue = Queue(cluster)
+    end = dry_run(queue, pb.JOB_PURGE).end_position
+    queue.add(b"later")
+    equal((queue.change(pb.JOB_PURGE, end_position=end), queue.counts()), (0, {"ready": 1}))
+
+
+@check
+def a_discard_spares_jobs_that_have_died_since_its_dry_run(cluster):
+    queue = Queue(cluster)
+    queue.add(*[b"job"] * 5)
+    fail_all(queue, 1, rejected)
+    end = dry_run(queue, pb.JOB_DISCARD).end_position
+    fail_all(queue, 4, rejected)
+    equal((queue.change(pb.JOB_DISCARD, end_position=end), queue.counts()), (1, {"dead": 4}))
+
+
+@check
+def an_empty_id_names_no_job(cluster):
+    queue = after_outage(cluster)
+    for call in lambda: queue.change(pb.JOB_DISCARD, ids=[""]), lambda: queue.redrive(ids=[""], discard=True):
+        equal(reason(call), "INVALID_ARGUMENT")
+    equal(queue.counts(), {"dead": 6, "delayed": 6})
+
+
+@check
+def the_line_of_an_error_that_begins_with_a_blank_one_takes_no_other_jobs(cluster):
+    queue, errors = Queue(cluster), ["\nValidationError: 1", "\n", "refused"]
+    queue.add(*[b"job"] * len(errors))
+    fail_all(queue, len(errors), lambda job: rejected(job, errors[job.offset]))
+    lines = [each.line for each in queue.call("ListJobErrors", pb.ListJobErrorsRequest).errors]
+    equal([queue.change(pb.JOB_DISCARD, error=line, dry_run=True) for line in lines], [1, 1, 1])
+
+
+@check
 def the_python_library_goes_through_many_errors(cluster):
     """There are more than a response counts, and than it searches."""
     def error(offset):
