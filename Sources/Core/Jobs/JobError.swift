@@ -4,7 +4,7 @@ package struct JobError {
 
   package init(_ text: String) { bytes = Array(text.utf8) }
 
-  /// The first line, with `#` for each number. A word of hexadecimal digits counts as one, if it has a decimal digit.
+  /// The first line with a text, with `#` for each number. A word of hexadecimal digits counts as one, if it has a decimal digit.
   package var line: String { String(decoding: masked, as: UTF8.self) }
 
   /// Whether the error or its `line` has the text.
@@ -13,9 +13,11 @@ package struct JobError {
   }
 
   private var masked: [UInt8] {
-    var rest: ArraySlice<UInt8> = bytes.prefix {
+    var rest: ArraySlice<UInt8> = bytes.drop { $0 <= UInt8(ascii: " ") }.prefix {
       $0 != UInt8(ascii: "\n") && $0 != UInt8(ascii: "\r")
     }
+    // An empty text would choose all errors.
+    guard !rest.isEmpty else { return Array("(no text)".utf8) }
     var line: [UInt8] = []
     while let first = rest.first {
       let word: ArraySlice<UInt8> = rest.prefix { $0.isDigit || $0.isLetter }

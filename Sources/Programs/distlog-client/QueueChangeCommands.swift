@@ -62,7 +62,7 @@ extension JobChange {
       "\(DecimalText.grouped(count)) \(words.state) job\(count == 1 ? "" : "s") of the queue \(queue)"
     }
     var count: UInt64 = 0
-    var end: UInt64 = 0
+    var scope: String = ""
     func perform(dryRun: Bool) async throws {
       count = 0
       let title: String = dryRun ? "counted" : words.outcome
@@ -70,9 +70,11 @@ extension JobChange {
         "\(title): \(jobs(count))"
       } during: {
         // Jobs that are added while the prompt waits must not be removed unseen.
-        end = try await client.changeJobs(self, in: queue, dryRun: dryRun, end: removes ? end : 0) {
+        scope = try await client.changeJobs(
+          self, in: queue, dryRun: dryRun, scope: removes ? scope : ""
+        ) {
           @MainActor in count = $0
-        }.end
+        }.scope
       }
     }
     let goesOn: Bool = try await confirmation.permits(context) {

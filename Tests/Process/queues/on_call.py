@@ -122,7 +122,7 @@ def a_purge_in_steps_outlasts_its_leader_and_spares_later_jobs(cluster):
     queue = Queue(cluster)
     for number in range(12):
         queue.add(*(record(bytes(700_000), id=f"{number}-{part}") for part in range(3)))
-    first = queue.call("ChangeJobs", pb.ChangeJobsRequest, action=pb.JOB_PURGE, all=True)
+    first = queue.call("ChangeJobs", pb.ChangeJobsRequest, action=pb.JOB_PURGE, all=True, scope=scope_of(queue, pb.JOB_PURGE))
     true(first.more and 0 < first.count < 36, f"the first step is {first}")
     queue.add(record(b"later", id="0-0"))
     leader = cluster.leader()
@@ -133,7 +133,7 @@ def a_purge_in_steps_outlasts_its_leader_and_spares_later_jobs(cluster):
     with pythonlibrary.client(cluster) as library:
         equal(library.purge_queue(queue.name, dry_run=True, progress=steps.append), 37 - first.count)
     equal(steps[-1], 37 - first.count)
-    rest = {"position": first.position, "end_position": first.end_position}
+    rest = {"position": first.position, "scope": first.scope}
     equal([queue.change(pb.JOB_PURGE, **rest) for _ in range(2)], [36 - first.count, 0], "the rest, and its repeat")
     equal(values(queue.worker().take(max=9)), [b"later"])
 
@@ -194,7 +194,7 @@ def a_purge_waits_for_a_transaction_that_hides_jobs(cluster):
 
 @check
 def a_purge_that_is_sent_again_spares_later_jobs(cluster):
-    """A client repeats the first request that waits or removes, without positions if no response has given it any."""
+    """A client repeats the first request that waits or removes, without a scope if no response has given it one."""
     queue = Queue(cluster)
     queue.add(b"before")
     request = {"action": pb.JOB_PURGE, "all": True}
@@ -204,33 +204,33 @@ def a_purge_that_is_sent_again_spares_later_jobs(cluster):
         first = queue.call("ChangeJobs", pb.ChangeJobsRequest, **request)
         queue.add(b"later")
         producer.abort()
-    equal(first.count + queue.change(pb.JOB_PURGE, position=first.position, end_position=first.end_position), 1)
+    equal(first.count + queue.change(pb.JOB_PURGE, position=first.position, scope=first.scope), 1)
     equal(values(queue.worker().take(max=9)), [b"later"])
 
 
-def dry_run(queue, action):
-    return queue.call("ChangeJobs", pb.ChangeJobsRequest, action=action, all=True, dry_run=True)
+def scope_of(queue, action):
+    return queue.call("ChangeJobs", pb.ChangeJobsRequest, action=action, all=True, dry_run=True).scope
 
 
 @check
 def a_purge_does_not_go_on_in_a_new_queue_of_the_same_name(cluster):
     queue = Queue(cluster)
     queue.add(b"old", b"old")
-    end = dry_run(queue, pb.JOB_PURGE).end_position
+    scope = scope_of(queue, pb.JOB_PURGE)
     with pythonlibrary.client(cluster) as library:
         library.delete_queue(queue.name)
         library.create_queue(queue.name)
     queue.add(b"new", b"new", b"new")
-    stubs.failure(lambda: queue.change(pb.JOB_PURGE, end_position=end))
+    stubs.failure(lambda: queue.change(pb.JOB_PURGE, scope=scope))
     equal(queue.counts(), {"ready": 3})
 
 
 @check
 def a_purge_after_the_dry_run_of_a_new_queue_takes_nothing(cluster):
     queue = Queue(cluster)
-    end = dry_run(queue, pb.JOB_PURGE).end_position
+    scope = scope_of(queue, pb.JOB_PURGE)
     queue.add(b"later")
-    equal((queue.change(pb.JOB_PURGE, end_position=end), queue.counts()), (0, {"ready": 1}))
+    equal((queue.change(pb.JOB_PURGE, scope=scope), queue.counts()), (0, {"ready": 1}))
 
 
 @check
@@ -238,9 +238,10 @@ def a_discard_spares_jobs_that_have_died_since_its_dry_run(cluster):
     queue = Queue(cluster)
     queue.add(*[b"job"] * 5)
     fail_all(queue, 1, rejected)
-    end = dry_run(queue, pb.JOB_DISCARD).end_position
+    scope = scope_of(queue, pb.JOB_DISCARD)
     fail_all(queue, 4, rejected)
-    equal((queue.change(pb.JOB_DISCARD, end_position=end), queue.counts()), (1, {"dead": 4}))
+    equal(queue.change(pb.JOB_PURGE, state=pb.JOB_DEAD, scope=scope, dry_run=True), 1)
+    equal((queue.change(pb.JOB_DISCARD, scope=scope), queue.counts()), (1, {"dead": 4}))
 
 
 @check
@@ -293,6 +294,7 @@ def http_has_the_same_methods(cluster):
     purge = {"queue": queue.name, "action": "JOB_PURGE", "all": True}
     for typo in {"dryrun": True}, {"state": "DEAD"}:
         equal(caller.failure("Queues/ChangeJobs", purge | typo)[0], 400)
+    purge |= {"scope": caller.call("Queues/ChangeJobs", purge)["scope"]}
     equal((caller.call("Queues/ChangeJobs", purge | {"state": "JOB_DEAD"})["count"], queue.counts()), ("6", {"delayed": 6}))
 
 
@@ -304,7 +306,7 @@ def a_request_that_could_take_more_than_it_says_is_refused(cluster):
             ("error", pb.JOB_PURGE, {"error": "user"}),
             ("error", pb.JOB_DISCARD, {"error": "user", "offsets": [0]}), ("state", pb.JOB_DISCARD, {"state": pb.JOB_DEAD}),
             ("state", pb.JOB_PURGE, {"state": pb.JOB_HANDLED}), ("offsets", pb.JOB_RETRY, {"ids": []}),
-            ("position", pb.JOB_PURGE, {"position": 3}), ("position", pb.JOB_PURGE, {"end_position": 2**64 - 1})):
+            ("position", pb.JOB_PURGE, {"position": 3}), ("scope", pb.JOB_PURGE, {"scope": "1.2.3"})):
         message = stubs.failure(lambda action=action, fields=fields: queue.change(action, **fields)).message
         true(message.startswith(f"{field}: "), f"{fields} is refused with {message}")
     equal(reason(lambda: queue.jobs(pb.JOB_DEAD, upcoming=True)), "INVALID_ARGUMENT")

@@ -55,7 +55,7 @@ extension DistlogClient {
     _ change: JobChange, in queue: String, dryRun: Bool = false,
     progress: @Sendable (UInt64) async -> Void = { _ in }
   ) async throws(DistlogError) -> UInt64 {
-    try await changeJobs(change, in: queue, dryRun: dryRun, end: 0, progress: progress).count
+    try await changeJobs(change, in: queue, dryRun: dryRun, scope: "", progress: progress).count
   }
 
   /// Counts the dead and retrying jobs by their errors, the most frequent first.
@@ -63,9 +63,9 @@ extension DistlogClient {
     var request = ListJobErrorsRequest()
     request.queue = queue
     var found: [String: JobErrorSummary] = [:]
+    var part: ListJobErrorsResponse
     repeat {
-      let part: ListJobErrorsResponse = try await callQueues(
-        .listErrors, request, isRepeatable: true)
+      part = try await callQueues(.listErrors, request, isRepeatable: true)
       for error in part.errors {
         var sum: JobErrorSummary =
           found[error.line] ?? JobErrorSummary(line: error.line, exampleOffset: error.exampleOffset)
@@ -74,41 +74,41 @@ extension DistlogClient {
         found[error.line] = sum
       }
       request.position = part.position
-      request.endPosition = part.endPosition
-    } while request.position < request.endPosition
+      request.scope = part.scope
+    } while part.more
     return found.values.sorted {
       ($1.dead &+ $1.retrying, $0.line) < ($0.dead &+ $0.retrying, $1.line)
     }
   }
 
-  /// - Parameter end: from a dry run, to leave later jobs alone; or 0.
+  /// - Parameter scope: from a dry run, to leave later jobs alone; or empty.
   package func changeJobs(
-    _ change: JobChange, in queue: String, dryRun: Bool, end: UInt64,
+    _ change: JobChange, in queue: String, dryRun: Bool, scope: String,
     progress: @Sendable (UInt64) async -> Void
-  ) async throws(DistlogError) -> (count: UInt64, end: UInt64) {
+  ) async throws(DistlogError) -> (count: UInt64, scope: String) {
     var request = try ChangeJobsRequest(change)
-    guard request.all || !request.ids.isEmpty || !request.offsets.isEmpty else { return (0, 0) }
+    guard request.all || !request.ids.isEmpty || !request.offsets.isEmpty else { return (0, "") }
     request.queue = queue
     request.dryRun = dryRun
-    request.endPosition = end
+    request.scope = scope
     var count: UInt64 = 0
+    var part: ChangeJobsResponse
     repeat {
-      let part: ChangeJobsResponse
       do {
         part = try await callQueues(.change, request, isRepeatable: request.all || dryRun)
       } catch {
-        guard error.reason == .unimplemented,
+        guard error.reason == .unimplemented, request.scope.isEmpty,
           let count = try await changeOnOlderServers(change, in: queue, dryRun: dryRun)
         else { throw error }
         await progress(count)
-        return (count, 0)
+        return (count, "")
       }
       count &+= part.count
       await progress(count)
       request.position = part.position
-      request.endPosition = part.endPosition
-    } while request.position < request.endPosition
-    return (count, request.endPosition)
+      request.scope = part.scope
+    } while part.more
+    return (count, request.scope)
   }
 
   /// Nil if servers before 1.5 cannot do it.

@@ -20,7 +20,7 @@ package struct ChangeJobsRequest: APIMessage {
   package var state: JobState = .unspecified
   package var dryRun: Bool = false
   package var position: UInt64 = 0
-  package var endPosition: UInt64 = 0
+  package var scope: String = ""
 
   package init() {}
 
@@ -34,7 +34,7 @@ package struct ChangeJobsRequest: APIMessage {
     .enumeration(7, "state", of: "log.v1.JobState", \.state.rawValue),
     .bool(8, "dry_run", \.dryRun),
     .uint64(9, "position", \.position),
-    .uint64(10, "end_position", \.endPosition),
+    .string(10, "scope", \.scope),
   ]
 }
 
@@ -42,7 +42,7 @@ package struct ChangeJobsResponse: APIMessage {
   package var count: UInt64 = 0
   package var more: Bool = false
   package var position: UInt64 = 0
-  package var endPosition: UInt64 = 0
+  package var scope: String = ""
 
   package init() {}
 
@@ -50,21 +50,21 @@ package struct ChangeJobsResponse: APIMessage {
     .uint64(1, "count", \.count),
     .bool(2, "more", \.more),
     .uint64(3, "position", \.position),
-    .uint64(4, "end_position", \.endPosition),
+    .string(4, "scope", \.scope),
   ]
 }
 
 package struct ListJobErrorsRequest: APIMessage {
   package var queue: String = ""
   package var position: UInt64 = 0
-  package var endPosition: UInt64 = 0
+  package var scope: String = ""
 
   package init() {}
 
   package static let table: [TableField<Self>] = [
     .string(1, "queue", \.queue),
     .uint64(2, "position", \.position),
-    .uint64(3, "end_position", \.endPosition),
+    .string(3, "scope", \.scope),
   ]
 }
 
@@ -72,7 +72,7 @@ package struct ListJobErrorsResponse: APIMessage {
   package var errors: [JobErrorCount] = []
   package var more: Bool = false
   package var position: UInt64 = 0
-  package var endPosition: UInt64 = 0
+  package var scope: String = ""
 
   package init() {}
 
@@ -80,7 +80,7 @@ package struct ListJobErrorsResponse: APIMessage {
     .messages(1, "errors", \.errors),
     .bool(2, "more", \.more),
     .uint64(3, "position", \.position),
-    .uint64(4, "end_position", \.endPosition),
+    .string(4, "scope", \.scope),
   ]
 }
 

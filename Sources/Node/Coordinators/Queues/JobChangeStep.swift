@@ -33,6 +33,8 @@ package struct JobChangeStep: Sendable {
   /// At most `QueueRequest.maxChosen`, each for another job.
   package internal(set) var candidates: [Candidate]
   package let isDryRun: Bool
+  /// A job counts as dead only if its note is before this offset: the operator has not seen those that have died since.
+  package var notesEnd: UInt64 = .max
   /// How many jobs earlier writes have taken.
   var count: Int = 0
 

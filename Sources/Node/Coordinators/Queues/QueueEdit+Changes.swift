@@ -54,6 +54,9 @@ extension QueueEdit {
       let waiting: JobChangeStep.Selection = due > clock.earliest ? .delayed : .ready
       let state: JobChangeStep.Selection =
         dead != nil ? .dead : running.contains(offset) ? .running : waiting
+      if let note = dead?.note, note.offset >= change.notesEnd {
+        guard case .purge(.all, _) = change.kind else { return false }
+      }
       return switch change.kind {
       case .retry: state == .delayed && candidate.note == retry?.job.note?.offset
       case .redrive, .discard:

@@ -15,7 +15,7 @@ extension JobCommands {
 
   func errors(_ request: ListJobErrorsRequest) async throws(OperationError) -> ListJobErrorsResponse
   {
-    var walk = try JobWalk(self, overNotes: true, from: request.position, to: request.endPosition)
+    var walk = try JobWalk(self, overNotes: true, from: request.position, in: request.scope)
     var counts: [String: JobErrorCount] = [:]
     while walk.goesOn, counts.count < Self.maxErrors {
       let (found, next) = try await walk.readNotes { note, _ in
@@ -35,7 +35,7 @@ extension JobCommands {
     response.errors = counts.values.sorted { $0.line < $1.line }
     response.more = !walk.rest.isEmpty
     response.position = walk.rest.lowerBound
-    response.endPosition = walk.rest.upperBound
+    response.scope = walk.scope
     return response
   }
 
@@ -44,7 +44,7 @@ extension JobCommands {
     // Only the notes have the errors. Without those, the leader's list of dead jobs needs no read.
     let readsNotes: Bool = action == .retry || !request.error.isEmpty
     var walk = try JobWalk(
-      self, overNotes: readsNotes, from: request.position, to: request.endPosition)
+      self, overNotes: readsNotes, from: request.position, in: request.scope)
     let kind: JobChangeStep.Kind =
       switch action {
       case .retry: .retry
@@ -54,7 +54,8 @@ extension JobCommands {
       }
     var response = ChangeJobsResponse()
     func submit(_ candidates: [JobChangeStep.Candidate]) async throws(OperationError) {
-      let change = JobChangeStep(kind, candidates, isDryRun: request.dryRun)
+      var change = JobChangeStep(kind, candidates, isDryRun: request.dryRun)
+      if request.all { change.notesEnd = walk.notesEnd }
       guard !candidates.isEmpty, case .changed(let jobs) = try await queue.submit(.change(change))
       else { return }
       response.count += UInt64(jobs)
@@ -63,7 +64,8 @@ extension JobCommands {
       try await submit(named(in: request, for: action))
       return response
     }
-    while walk.goesOn {
+    // A request without a scope may be a repeat, which must not take the jobs that have come since.
+    while walk.goesOn, request.dryRun || !request.scope.isEmpty {
       do throws(OperationError) {
         let (candidates, next) = try await step(
           of: walk, for: action, error: Array(request.error.utf8))
@@ -80,7 +82,7 @@ extension JobCommands {
     }
     response.more = !walk.rest.isEmpty
     response.position = walk.rest.lowerBound
-    response.endPosition = walk.rest.upperBound
+    response.scope = walk.scope
     return response
   }
 
@@ -93,12 +95,13 @@ extension JobCommands {
     request.all = whole.all
     var response = RedriveJobsResponse()
     do throws(OperationError) {
+      var part: ChangeJobsResponse
       repeat {
-        let part: ChangeJobsResponse = try await change(request)
+        part = try await change(request)
         response.count += part.count
         request.position = part.position
-        request.endPosition = part.endPosition
-      } while request.position < request.endPosition
+        request.scope = part.scope
+      } while part.more
     } catch {
       guard response.count > 0 else { throw error }
       throw OperationError(
@@ -119,6 +122,7 @@ extension JobCommands {
       throw .invalid(
         "offsets", "give either `all`, or 1 to \(QueueRequest.maxChosen) offsets and ids")
     }
+    guard !request.ids.contains("") else { throw .invalid("ids", "one of them is empty") }
     guard request.all || action != .purge else {
       throw .invalid("all", "a purge needs it; to remove one job, cancel it")
     }

@@ -128,7 +128,7 @@ class Queue:
     def change(self, action, **fields):
         """Takes all steps, and returns the number of jobs."""
         part = self.call("ChangeJobs", pb.ChangeJobsRequest, action=action, all=not {"ids", "offsets"} & set(fields), **fields)
-        rest = {**fields, "position": part.position, "end_position": part.end_position}
+        rest = {**fields, "position": part.position, "scope": part.scope}
         return part.count + (self.change(action, **rest) if part.more else 0)
 
     def set_schedule(self, name="s", dry_run=False, **schedule):

@@ -7,7 +7,8 @@ import Testing
     ("timeout after 30s on node12\r\nmore", "timeout after #s on node#"),
     ("<Task at 0x7f3a9c> 550e8400-e29b-41d4-a716-446655440000", "<Task at #> #-#-#-#-#"),
     ("10.0.0.7:5432 is dead, café", "#.#.#.#:# is dead, café"),
-    ("", ""),
+    ("\r\n  ValidationError: 1\nmore", "ValidationError: #"),
+    ("", "(no text)"), ("\n", "(no text)"),
   ])
   func `an error is grouped by its first line, with numbers masked`(_ error: String, _ line: String)
   {

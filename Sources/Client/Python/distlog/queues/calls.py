@@ -237,7 +237,7 @@ class QueueCalls:
             yield part
             if not part.more:
                 return
-            fields |= {"position": part.position, "end_position": part.end_position}
+            fields |= {"position": part.position, "scope": part.scope}
 
     async def _list_jobs(self, **fields: Any) -> Any:
         page: Any = await call(self._cluster, "ListJobs", **fields)
