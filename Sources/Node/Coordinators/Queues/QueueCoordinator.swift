@@ -227,6 +227,7 @@ final class QueueCoordinator: Coordinator {
       queue.scanAgain(log, state, limits, last: latest.tail.nextIndex - 1)
     }
     queue.update(settings, noteBytes: notes.bytes, isDiskFull: write.room.isDiskFull)
+    queue.index.followClock(clock.earliest)
     let storesResults: Bool = write.room.admits(0, for: .result)
     if !storesResults || now.since(queue.due) > Self.maxInterval { queue.leases.renewAll(at: now) }
     var edit = QueueEdit(queue, log, state, clock, logTime: logTime, at: now)

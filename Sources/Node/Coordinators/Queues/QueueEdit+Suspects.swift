@@ -32,9 +32,7 @@ extension QueueEdit {
   func takeSuspect(_ write: QueueWrite) -> (job: TakenJob, waiter: WaitingWorkers.Waiter)? {
     let index: QueueIndex = queue.index
     index.suspects = index.suspects.drop { isGone($0) || index.retries[$0] == nil }
-    guard let offset = index.suspects.first, let retry = index.retries[offset],
-      retry.due <= clock.earliest
-    else { return nil }
+    guard let offset = index.suspects.first, let retry = index.retries[offset] else { return nil }
     let rivals: [QueueWorker] = write.queues.values.flatMap(\.leases.withSuspects.values).filter {
       Self.isIsolated(retry.job) || $0.held.contains(where: Self.isIsolated)
     }

@@ -48,6 +48,7 @@ final class QueueIndex {
   private var leasedNotes: Set<UInt64>
   /// The latest time at which a delay or a window in this index begins.
   private var latestStart: UInt64 = 0
+  private var lastTime: UInt64 = 0
   /// The present, as of the first scan that had to guess such a time.
   private var guess: (time: UInt64, at: Instant)?
 
@@ -94,6 +95,14 @@ final class QueueIndex {
   func remove(_ retry: Retry) {
     retries[retry.job.place.offset] = nil
     schedule.withdraw(WaitingJob(retry.job.place, id: retry.job.id, due: retry.due, kind: .retry))
+  }
+
+  /// Returns the suspects to `schedule` if the clock has gone back, because they may not be due any more.
+  func followClock(_ time: UInt64) {
+    guard time < exchange(&lastTime, with: time) else { return }
+    for retry in exchange(&suspects, with: []).compactMap({ retries[$0] }) {
+      schedule.add(WaitingJob(retry.job.place, id: retry.job.id, due: retry.due, kind: .retry))
+    }
   }
 
   /// Whether `sortJobs` must set the next job aside.
