@@ -9,6 +9,7 @@ import json
 import sys
 import time
 import urllib.parse
+from unittest import mock
 
 import kombu
 from celery import Celery
@@ -16,6 +17,7 @@ from kombu.common import Broadcast
 from kombu.exceptions import ChannelError, OperationalError
 
 import distlog
+from distlog import adapters
 from harness import checks, clusters, servers
 from harness.checks import HANG, equal, true, within
 from harness.clients import logclient, pythonprograms
@@ -29,15 +31,22 @@ check = checks.Checks()
 
 # Each run of a task adds a line to the file `runs`.
 TASKS = f"""
-import os, signal, time
+import os, signal, sys, time
 from celery import Celery
 from celery.exceptions import Reject
 from kombu import Exchange, Queue
 
 app = Celery(broker=os.environ["URL"])
 app.conf.update(broker_transport="{TRANSPORT}", worker_prefetch_multiplier=100, worker_lost_wait=0.1,
+                broker_connection_retry_on_startup=True,
                 task_queues=[Queue("celery"), Queue("videos", Exchange("media", "topic"), "video.#")],
                 beat_schedule={{"tick": {{"task": "early", "schedule": 0.1, "args": ["tick"]}}}})
+if "gevent" in sys.argv:  # as Celery 5.4, which miscounts this pool, and drops the acknowledgements that it has put off
+    from celery.concurrency.gevent import TaskPool
+    from celery.worker.consumer import Consumer
+    Consumer.call_soon_ack = Consumer.call_soon
+    Consumer.perform_pending_operations = lambda _: None
+    TaskPool.num_processes = property(lambda pool: len(pool._pool))
 STRICT = dict(acks_late=True, acks_on_failure_or_timeout=False, reject_on_worker_lost=True)
 
 def run(task, name, action=""):
@@ -189,6 +198,24 @@ def tasks_with_a_countdown_or_eta_wait_in_the_queue(server, client):
     due = [client.job(project.queue, offset).due_unix_nano / 1e9 for offset in range(3)]
     equal(due[:2], [eta.timestamp()] * 2, "the due times")
     true(before - 0.001 <= due[2] - HOUR <= time.time() + 0.001, f"the countdown ends at {due[2]}")
+
+
+@check
+def a_send_that_celery_repeats_adds_one_task(server, client):
+    def lose_first_response(*arguments, **options):
+        add_job(*arguments, **options)
+        if sends.call_count == 1:
+            raise ConnectionError("the response is lost")
+    project = Project(server, client, "resend")
+    add_job = adapters.add_job
+    with mock.patch.object(adapters, "add_job", side_effect=lose_first_response) as sends:
+        project.send("early", "once", task_id="same")
+    equal((sends.call_count, client.describe_queue(project.queue).ready), (2, 1), "the sends and the tasks")
+    project.send("early", "again", task_id="same")
+    with project.app.connection() as connection:
+        message = connection.default_channel.basic_get("celery", no_ack=True)
+        connection.Producer().publish("a copy", routing_key="celery", **message.properties)
+    project.await_counts(handled=1, ready=2)
 
 
 @check

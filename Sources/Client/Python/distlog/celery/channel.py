@@ -4,6 +4,7 @@
 from __future__ import annotations
 
 import datetime
+import secrets
 from collections.abc import Callable
 from contextlib import suppress
 from typing import Any, NamedTuple
@@ -23,6 +24,7 @@ from .feed import Feed
 from .pool import Pool
 
 _GET_WAIT: float = 5  # seconds for a job that is ready, or in the pause after its first attempt
+_JOB_ID: str = "distlog_id"  # a property of messages
 _NO_BROADCASTS: str = ("distlog has no broadcasts and no temporary queues, so these do not work: "
                        "revoke, inspect and other remote control, receiving events, Broadcast queues, and the backend rpc://")
 
@@ -92,8 +94,10 @@ class Channel(virtual.Channel):
         due: datetime.datetime | None = None
         if "task" in message["headers"] and (eta := message["headers"].get("eta")):
             due = maybe_make_aware(maybe_iso8601(eta))
+        # kombu repeats a failed send with the same properties. The task's id would not do: Celery reuses it for retries.
+        job_id: str = message["properties"].setdefault(_JOB_ID, secrets.token_hex(16))
         with as_kombu_errors():
-            adapters.add_job(self._client, self._broker.queue(queue), json.dumps(message), at=due)
+            adapters.add_job(self._client, self._broker.queue(queue), json.dumps(message), id=job_id, at=due)
 
     # Consuming
 
@@ -152,6 +156,7 @@ class Channel(virtual.Channel):
         try:
             payload: Any = json.loads(job.value)
             payload["properties"]["delivery_tag"] = tag
+            payload["properties"].pop(_JOB_ID, None)  # a copy that the consumer sends is a new job
             payload["properties"]["delivery_info"]["redelivered"] = job.attempt > 1
             message: Any = self.Message(payload, channel=self)
         except Exception as error:
@@ -180,3 +185,6 @@ def _note_request(sender: Any, request: Any, **_: object) -> None:
     if isinstance(channel, Channel):
         channel.pool = channel.pool or Pool(sender, channel.fill_places)
         channel.pool.requests[request.message.delivery_tag] = request
+        if not sender.hub:  # with gevent, Celery 5.4 and 5.5 put these off for 2 seconds, and 5.4 drops them at its shutdown
+            request._on_ack = request.message.ack_log_error
+            request.on_reject = request.message.reject_log_error

@@ -23,7 +23,8 @@ class Pool:
         for tag, request in self.requests.copy().items():
             if request.acknowledged and request not in state.reserved_requests:
                 self.requests.pop(tag, None)
-        size: int = self._consumer.controller.max_concurrency or self._consumer.pool.num_processes
+        # Not `num_processes`: up to Celery 5.5, gevent's counts the running tasks, and prefork's fails after its stop.
+        size: int = self._consumer.controller.max_concurrency or self._consumer.pool.limit
         return size - len(unacknowledged | self.requests.keys()) if state.should_stop is None else 0
 
     def _task_ended(self, task: Any, **_: object) -> None:

@@ -16,7 +16,7 @@ from .. import forks
 from .broker import Broker, as_kombu_errors
 from .channel import Channel
 
-_MAX_WAIT: float = 1  # seconds; a place can also become free without an event, as when a pool grows
+_MAX_WAIT: float = 1  # seconds; a place can also become free without an event, as when a task expires
 
 TRANSPORT_ALIASES.setdefault("distlog", "distlog.celery:Transport")  # `celery report` knows only the URL
 
