@@ -39,12 +39,12 @@ function planChange(queue, verb, { job, error, listed, state }) {
   const which = (count) => (job ? `the ${jobName(job)}` : plural(count, `${kind} job`));
   const none = () => refusal(job ? `the ${jobName(job)} is no longer ${kind === "dead" ? kind : "delayed"}`
     : `${queue} has no ${kind} jobs${error ? " with this error" : ""}${verb === "Retry" ? " that are not due already" : ""}`);
-  async function walk(dryRun, endPosition, report) {
+  async function walk(dryRun, scope, report) {
     let count = 0;
     try {
-      for await (const step of steps("Queues/ChangeJobs", { ...request, dryRun, endPosition })) {
+      for await (const step of steps("Queues/ChangeJobs", { ...request, dryRun, scope })) {
         count += +(step.count ?? 0);
-        if (!step.more) return { count, end: step.endPosition };
+        if (!step.more) return { count, scope: step.scope };
         report(`${dryRun ? "Counted" : done} so far: ${which(count)}. Cancel stops it.`);
       }
     } catch (failure) {
@@ -52,16 +52,14 @@ function planChange(queue, verb, { job, error, listed, state }) {
     }
   }
   async function preview(report) {
-    const { count, end } = await walk(true, null, report);
+    const { count, scope } = await walk(true, null, report);
     if (!count) throw none();
     const surplus = count > listed ? " That is more than its row shows: other errors have this text too, or more jobs have failed." : "";
-    return { text: `This will ${will} ${which(count)} of ${queue}${error ? `, whose error has “${error}”` : ""}.${surplus}`, isLoss, count, end };
+    return { text: `This will ${will} ${which(count)} of ${queue}${error ? `, whose error has “${error}”` : ""}.${surplus}`, isLoss, scope };
   }
   async function run(previewed, report) {
-    // The preview's end keeps jobs that were added later. Without an error, it does not keep older ones that have died since.
-    const isUnsure = verb === "Discard" && !job && !error;
-    if (isUnsure && (await walk(true, previewed.end, report)).count > previewed.count) throw refusal("the number of dead jobs has changed since the preview");
-    const { count } = await walk(false, isLoss ? previewed.end : null, report);
+    // The preview's scope keeps the jobs that were added, or have died, since.
+    const { count } = await walk(false, isLoss ? previewed.scope : null, report);
     if (!count) throw none();
     return `${done}: ${which(count)} of ${queue}.`;
   }

@@ -42,7 +42,7 @@ export async function call(method, request, signal = AbortSignal.timeout(CALL_MS
 /** The responses of a method that works in steps. */
 export async function* steps(method, request, signal) {
   for (let last = { more: true }; last.more; ) {
-    last = await call(method, { ...request, position: last.position, endPosition: last.endPosition ?? request.endPosition }, signal);
+    last = await call(method, { ...request, position: last.position, scope: last.scope ?? request.scope }, signal);
     yield last;
   }
 }

@@ -25,6 +25,7 @@ _ON, _OFF = 1, 2
 _DURATIONS: dict[str, str] = {"retry": "retry_delay_ms", "processing_limit": "processing_limit_ms", "id_window": "id_window_ms"}
 _LISTS: dict[str, str] = {"dead": "JOB_DEAD", "running": "JOB_RUNNING", "retrying": "JOB_DELAYED"}
 _UNFINISHED: tuple[str, ...] = ("ready", "delayed", "retrying", "running", "dead")
+_STEP_WAIT: float = 3  # seconds; a server works for about one on a part of a search
 _TOO_OLD: str = "this needs servers of version 1.5"
 _Progress = Callable[[int], object]
 
@@ -233,15 +234,16 @@ class QueueCalls:
 
     async def _steps(self, method: str, **fields: Any) -> AsyncIterator[Any]:
         while True:
-            part: Any = await call(self._cluster, method, **fields)
+            part: Any = await call(self._cluster, method, wait=_STEP_WAIT, **fields)
             yield part
             if not part.more:
                 return
             fields |= {"position": part.position, "scope": part.scope}
 
     async def _list_jobs(self, **fields: Any) -> Any:
-        page: Any = await call(self._cluster, "ListJobs", **fields)
-        if (fields.get("error") or fields.get("upcoming")) and not page.filtered:
+        searches: bool = bool(fields.get("error") or fields.get("upcoming"))
+        page: Any = await call(self._cluster, "ListJobs", wait=_STEP_WAIT if searches else 0, **fields)
+        if searches and not page.filtered:
             raise DistlogError(grpc.StatusCode.UNIMPLEMENTED, "UNIMPLEMENTED", _TOO_OLD)
         return page
 
