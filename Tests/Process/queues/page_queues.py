@@ -172,10 +172,8 @@ def only_the_previewed_jobs_are_discarded(site, page):
     press(page, "Discard all dead")
     until(page, "#action-preview", "permanently delete 20 dead jobs")
     site.work("reports", 1, error="after the preview")
-    confirm(page, "Not done: .*changed since the preview", "#action-problem")
-    confirm(page, "permanently delete 21 dead jobs", "#action-preview")
-    confirm(page, "Discarded: 21 dead jobs")
-    equal((site.describe("reports").dead, site.describe("reports").ready), (0, 0))
+    confirm(page, "Discarded: 20 dead jobs")
+    equal((site.describe("reports").dead, site.describe("reports").ready), (1, 0))
 
 
 @check
