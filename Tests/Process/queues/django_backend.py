@@ -232,6 +232,14 @@ def what_cannot_work_is_refused_with_its_cause(project):
 
 
 @check
+def a_worker_waits_for_servers_that_are_down_at_its_start(project):
+    project.configure("boot", servers=[f"127.0.0.1:{clusters.free_ports(1)[0]}"], timeout=1)
+    with project.started("manage.py", "distlog_work", stderr=subprocess.PIPE) as worker:
+        line = worker.stderr.readline()
+        true("waits for the servers" in line, line)
+
+
+@check
 def a_service_that_may_not_create_its_queue_is_told_the_command(project):
     project.client.create_user("shop", "a long password of the shop")
     for words in ["--action", "produce", "--on"], ["--work"]:  # --write would also allow `create`

@@ -4,6 +4,7 @@
 """
 
 import contextlib
+import functools
 import io
 import os
 import pathlib
@@ -64,8 +65,9 @@ def queue(client, name, *codes, **options):
     return name
 
 
-def python(server, *words):
-    return running(server, *words, PYTHONPATH=f"{servers.REPOSITORY / 'Sources/Client/Python'}:{server.workspace.path}")
+def python(server, *words, **variables):
+    return running(server, *words, PYTHONPATH=f"{servers.REPOSITORY / 'Sources/Client/Python'}:{server.workspace.path}",
+                   **variables)
 
 
 def script(server, text, first=""):
@@ -378,6 +380,40 @@ def bad_import_paths_and_flags_are_refused_with_their_cause(server, _):
             except SystemExit as error:
                 found = error.code
             equal((found, cause in sys.stderr.getvalue()), (code, True), f"{words}: {sys.stderr.getvalue()}")
+
+
+@check
+def a_worker_that_boots_before_the_servers_waits_unless_its_certificates_are_wrong(server, client):
+    name = queue(client, "boot", "say('handled')")
+
+    def booting(*words, **variables):
+        return python(server, "-c", "import app, sys, distlog.command; sys.stderr = sys.stdout; sys.exit(distlog.command.main())",
+                      "work", f"{name}=app:plain", *words, DISTLOG_TIMEOUT="1s", **variables)
+    with booting(DISTLOG_CA=server.workspace.certificate("root").certificate) as worker:
+        code, output = end(worker)
+        equal((code, "not from the CA" in output), (1, True), output)
+    server.kill()
+    with booting() as worker, booting("--processes", "1") as stopped, booting("--until-empty") as once:
+        try:
+            for each in worker, stopped:
+                await_line(each, "waits for the servers")
+            stopped.terminate()
+            equal((end(stopped)[0], end(once)[0]), (-signal.SIGTERM, 1))
+        finally:
+            server.start()
+        await_line(worker, "the servers answer now")
+        await_line(worker, "handled")
+
+
+@check
+def outputs_to_one_topic_in_two_ways_are_refused_at_the_second(*_):
+    for first, log, second in ("crc32", "top", None), ("crc32", "top@1", None), (None, "top", "crc32"), ("crc32", "top", "murmur2"):
+        job = Job.for_test("")
+        job.produce("top", "a", partitioner=first)
+        job.produce("topic", "b", partitioner=second)
+        job.produce("top" if first else "top@1", "c", partitioner=first)
+        raises(ValueError, functools.partial(job.produce, log, "d", partitioner=second), '"top" has partitioner=')
+        equal(len(job.outputs), 3)
 
 
 @check

@@ -5,14 +5,17 @@ from __future__ import annotations
 import asyncio
 import concurrent.futures
 import inspect
+import logging
 import os
 import threading
+import time
 from collections.abc import Awaitable, Mapping
 from typing import Any, cast
 
 from . import aio
 from .blocking import ClientOptions
 from .client import Client
+from .cluster import is_temporary
 from .groups.blocking_member import Member
 from .groups.member import check_handler
 from .groups.turn import check_result
@@ -21,8 +24,11 @@ from .queues import termination
 from .queues.job import Handler, Job
 from .queues.shared_session import SharedSession
 from .times import Seconds, seconds_of
+from .types import DistlogError
 
-_CANCEL_POLL: float = 0.1  # seconds
+_CANCEL_POLL: float = 0.1  # seconds, as is the next
+_START_PAUSE: float = 0.5
+_log: logging.Logger = logging.getLogger("distlog")
 
 
 def work(handlers: Mapping[str, Handler], *, concurrency: int = 1, processes: int | None = None, until_empty: bool = False,
@@ -32,7 +38,8 @@ def work(handlers: Mapping[str, Handler], *, concurrency: int = 1, processes: in
 
     All queues share `concurrency` threads, or tasks for `async` handlers, or else so many forked `processes`. A child is
     replaced after `max_jobs_per_child` jobs, or when it has used more than `max_memory_per_child` bytes. `until_empty`: it
-    returns when no job is due or running. `client` has the arguments of `Client`; see `Client.queue` for the others.
+    returns when no job is due or running; otherwise it also waits for servers that are down at its start. `client` has the
+    arguments of `Client`; see `Client.queue` for the others.
     """
     if not handlers:
         raise ValueError("a worker needs at least one queue")
@@ -61,11 +68,35 @@ def work(handlers: Mapping[str, Handler], *, concurrency: int = 1, processes: in
                 await children.close()
 
     termination.prepare()
+    if not until_empty:
+        await_servers(client or {}, next(iter(handlers)))
     if processes or all(map(inspect.iscoroutinefunction, handlers.values())):
         loop: asyncio.AbstractEventLoop = asyncio.new_event_loop()
         return _complete(loop, loop.create_task(run_tasks()))
     with Client(**client or {}) as blocking, _Bridge(handlers) as bridge:
         Member[Job](blocking, session_of(blocking._client)).run(bridge, concurrency=concurrency, max_abandoned=MAX_ABANDONED)
+
+
+def await_servers(options: ClientOptions, queue: str) -> None:
+    """Returns when the cluster answers a question about the queue: a worker may boot before the servers."""
+    reasons: set[str] = set()
+    with Client(**options) as client:
+        while True:
+            try:
+                client.describe_queue(queue)
+                break
+            except DistlogError as error:
+                if error.reason in ("LOG_NOT_FOUND", "ACL_DENIED"):
+                    break
+                # A handshake that fails is UNREACHABLE, too, but waiting does not repair a certificate.
+                if not is_temporary(error) or error.reason == "UNREACHABLE" and "certificate" in str(error):
+                    raise
+                if error.reason not in reasons:
+                    _log.warning("the worker waits for the servers: %s", error)
+                reasons.add(error.reason)
+            time.sleep(_START_PAUSE)
+    if reasons:
+        _log.warning("the servers answer now")
 
 
 def _check_processes(processes: int | None, concurrency: int, *limits: int | None) -> None:

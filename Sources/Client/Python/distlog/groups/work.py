@@ -81,6 +81,8 @@ class Work(Record):
             raise ValueError("`produce` takes the name of a log, and then at least one record")
         if partitioner is not None:
             destination(log, partitioner)  # validates both
+        if self._outputs and (log, partitioner) not in self._outputs:
+            _check_one_way(log, partitioner, self._outputs)
         messages = [self._encode(record) for record in records]
         is_job: bool = jobs.add_headers(messages, id, delay, at) and bool(jobs.destination(log, partitioner))
         count, size = self._count + len(messages), self._bytes + sum(map(framed_size, messages))
@@ -120,6 +122,15 @@ class Work(Record):
         else:
             self._failure = {"error": text_of(error)}
         self._has_ended = True
+
+
+def _check_one_way(log: str, partitioner: Partitioner | None, earlier: Outputs) -> None:
+    """One commit can write to a topic in one way only."""
+    topic: str = log.partition("@")[0]
+    for other, way in earlier:
+        if way != partitioner and other.partition("@")[0] == topic:
+            raise ValueError(f'an earlier output to the topic "{topic}" has partitioner={way!r}, and this one {partitioner!r}: '
+                             "give all of a handler's outputs to one topic the same partitioner, or none")
 
 
 def output_destination(log: str, partitioner: Partitioner | None, queues: Collection[str]) -> dict[str, Any]:

@@ -12,6 +12,7 @@ from django.tasks.exceptions import InvalidTask, InvalidTaskBackend
 
 from .... import DistlogError, adapters, work
 from ....command import add_options, options_of
+from ....worker import await_servers
 from ... import Backend, handler
 
 
@@ -29,6 +30,8 @@ class Command(BaseCommand):
             if not isinstance(backend, Backend):
                 raise CommandError(f'the BACKEND of TASKS[{options["backend"]!r}] is not "distlog.django.Backend"')
             queues: list[str] = _queues(backend, options["queues"])
+            if not options["until_empty"]:
+                await_servers(backend.client_arguments, queues[0])
             for queue in queues:
                 adapters.ensure_queue(adapters.shared_client(**backend.client_arguments), queue)
             _close_connections()
