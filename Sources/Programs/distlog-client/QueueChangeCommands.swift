@@ -38,24 +38,35 @@ struct JobsArguments: ParsableArguments {
       throw ProgramFailure.usage("Name the jobs by id or --offset, or give --all or --error.")
     }
     let jobs: JobChange.Jobs = error.map { .withError($0) } ?? (all ? .all : .named(names))
-    try await change(jobs).run(in: name, confirmation, context)
+    try await change(jobs).run(in: name, byError: error != nil, confirmation, context)
   }
 }
 
 extension JobChange {
   private var words: (verb: String, outcome: String, state: String) {
     switch self {
-    case .retry: ("retry", "retried", "delayed")
+    case .retry(.named): ("retry", "retried", "delayed")
+    case .retry: ("retry", "retried", "retrying")
     case .redrive: ("redrive", "redriven", "dead")
     case .discard: ("discard", "discarded", "dead")
     case .purge(let state): ("purge", "purged", state?.rawValue ?? "unfinished")
     }
   }
 
+  /// Names the likely reasons why no job was found.
   @MainActor
-  fileprivate func run(in queue: String, _ confirmation: Confirmation, _ context: VerbContext)
-    async throws
-  {
+  private func advise(on queue: String, byError: Bool, _ context: VerbContext) {
+    if byError {
+      context.notes.prompt("hint: --error is case-sensitive; see `queue errors \(queue)`")
+    }
+    if case .retry = self { context.notes.prompt("hint: dead jobs need `queue redrive`") }
+    if case .redrive = self { context.notes.prompt("hint: retrying jobs need `queue retry`") }
+  }
+
+  @MainActor
+  fileprivate func run(
+    in queue: String, byError: Bool = false, _ confirmation: Confirmation, _ context: VerbContext
+  ) async throws {
     let client: DistlogClient = try context.client()
     let removes: Bool = ["discard", "purge"].contains(words.verb)
     func jobs(_ count: UInt64) -> String {
@@ -79,6 +90,7 @@ extension JobChange {
     }
     let goesOn: Bool = try await confirmation.permits(context) {
       try await perform(dryRun: true)
+      if count == 0 { advise(on: queue, byError: byError, context) }
       return Confirmation.Effect(
         text: "\(removes ? "permanently " : "")\(words.verb) \(jobs(count))",
         json: [words.outcome: count])
@@ -89,6 +101,7 @@ extension JobChange {
       throw error
     }
     try context.show(json: [words.outcome: count], table: "\(words.outcome): \(jobs(count))\n")
+    if confirmation.yes, count == 0 { advise(on: queue, byError: byError, context) }
   }
 }
 
@@ -96,7 +109,7 @@ struct QueueRetryCommand: Verb {
   static let configuration: CommandConfiguration = .init(
     commandName: "retry", abstract: "Make retrying jobs due now. They keep their attempts.",
     discussion: """
-        distlog-client queue retry emails --error 'connection refused'
+        distlog-client queue retry emails --error 'Connection refused'
         distlog-client queue retry emails reminder-17 --yes
 
       By id or offset, it also takes a delayed job that has never run. For dead jobs, use `queue redrive`.
@@ -117,7 +130,7 @@ struct QueuePurgeCommand: Verb {
         distlog-client queue purge emails --dry-run
         distlog-client queue purge emails --state ready --yes
 
-      Running jobs are not stopped, but their outputs are not stored. Later jobs, workers, settings and schedules stay.
+      The outputs of running jobs are not stored, and their workers stop them if they can. "delayed" includes retrying jobs. Later jobs, workers, settings and schedules stay.
       """)
 
   @OptionGroup(visibility: ConnectionOptions.visibility) var connection: ConnectionOptions
@@ -142,6 +155,7 @@ struct QueueRedriveCommand: Verb {
     commandName: "redrive", abstract: "Give dead jobs a new set of attempts.",
     discussion: """
         distlog-client queue redrive emails --all
+        distlog-client queue redrive emails --error 'Connection refused'
         distlog-client queue redrive emails welcome-17 --offset 42 --yes
 
       If one of the named jobs is not dead, nothing is done.

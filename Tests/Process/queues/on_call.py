@@ -73,6 +73,9 @@ def one_kind_of_error_is_brought_back_from_the_command_line(cluster):
           f"DEAD RETRYING ERROR 2 2 {lines[0]}".encode().split())
     for words, offsets in (([lines[0]], [0, 3]), (["db.py", "--state", "retrying"], [6, 9]), (["user 104"], [4]), (["none"], [])):
         equal([job["offset"] for job in ask(cluster, "jobs", queue.name, "--error", *words)["jobs"]], offsets)
+    cluster.client("queue", "redrive", queue.name, "--error", "Refused", "--dry-run", says="case-sensitive")
+    cluster.client("queue", "retry", queue.name, "--offset", "0", "--yes", says="`queue redrive`")
+    cluster.client("queue", "retry", queue.name, "--all", code=64, says="retry 6 retrying jobs")
     for flag in "--dry-run", "--yes":
         equal(queue.counts(), {"dead": 6, "delayed": 6})
         equal([ask(cluster, verb, queue.name, "--error", text, flag) for verb, text in
