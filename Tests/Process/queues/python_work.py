@@ -407,7 +407,8 @@ def a_worker_that_boots_before_the_servers_waits_unless_its_certificates_are_wro
 
 @check
 def outputs_to_one_topic_in_two_ways_are_refused_at_the_second(*_):
-    for first, log, second in ("crc32", "top", None), ("crc32", "top@1", None), (None, "top", "crc32"), ("crc32", "top", "murmur2"):
+    cases = ("crc32", "top", None), ("crc32", "top@1", None), (None, "top", "crc32"), ("crc32", "top", "murmur2")
+    for first, log, second in cases:
         job = Job.for_test("")
         job.produce("top", "a", partitioner=first)
         job.produce("topic", "b", partitioner=second)
