@@ -180,6 +180,7 @@ def a_bad_schedule_is_refused_with_its_cause(cluster):
           for zone in ("Mars/Olympus", "Asia", "localtime", "Asia/../Asia/Tokyo", "/etc/localtime", "Asia/Tokyo\0")),
         ({"cron": "@daily", "zone": "A" * 9000}, "64 bytes"), ({"cron": "1," * 9000}, "than 400 bytes"),
         ({"cron": "\1" * 392 + " * * * *"}, "minute"),
+        ({"cron": "@daily", "headers": {f"h{number}": "" for number in range(63)}}, "at most 62"),
         *(({"cron": "@daily", "headers": {name: "1s"}}, name) for name in ("distlog-id", "Distlog-Delay", "distlog-at"))]
     for fields, cause in cases:
         try:

@@ -79,6 +79,10 @@ struct ScheduleCommands {
     guard schedule.zone.utf8.count <= 64 else {
       throw .invalid("schedule.zone", "has at most 64 bytes")
     }
+    let maxHeaders: Int = queue.core.limits.headers - 2
+    guard schedule.headers.pairs.count <= maxHeaders else {
+      throw .invalid("schedule.headers", "at most \(maxHeaders), because each job gets two more")
+    }
     var definition: ScheduleDefinition = .init()
     definition.cron = schedule.cron
     definition.zone = schedule.zone == "UTC" ? "" : schedule.zone
