@@ -136,6 +136,19 @@ def one_job_stands_for_the_times_of_an_outage_a_pause_or_a_full_queue(cluster):
 
 
 @check
+def in_a_full_queue_the_time_that_has_waited_longest_comes_first(cluster):
+    queue = daily(cluster, max_jobs=1)
+    blocker = queue.add(b"blocker").offset
+    go_to(cluster, 1)
+    due = queue.set_schedule("often", every_seconds=1, value=b"often").next_unix_seconds[0]
+    within(HANG, lambda: queue.set_schedule("now", dry_run=True, every_seconds=1).next_unix_seconds[0] > due + 1, "both are due")
+    queue.cancel(offset=blocker)
+    jobs = queue.worker().take()
+    queue.delete_schedule("often")
+    equal(values(jobs), [b"report"])
+
+
+@check
 def clocks_that_jump_and_come_back_repeat_no_time_and_stop_no_schedule(cluster):
     queue = daily(cluster)
     times = []

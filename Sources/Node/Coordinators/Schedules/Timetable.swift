@@ -33,7 +33,8 @@ struct Timetable {
     if !schedule.deletes { timer.add(timer(of: schedule, at: now)) }
   }
 
-  /// The schedules that need a write, by name, with their next times. The caller must `store` or `postpone` each.
+  /// The schedules that need a write, with their next times. The caller must `store` or `postpone` each.
+  /// The oldest time is first, or in a full queue, a frequent schedule would take all room.
   mutating func takeDue(by clock: JobClock, at now: Instant) -> [(QueueSchedule, next: UInt64)] {
     timer = ScheduleTimer()
     missingZone = nil
@@ -47,7 +48,7 @@ struct Timetable {
         timer.add(own)
       }
     }
-    return due
+    return due.sorted { $0.next < $1.next }
   }
 
   mutating func postpone(_ schedule: QueueSchedule, at now: Instant) {
