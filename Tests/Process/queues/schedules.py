@@ -247,6 +247,25 @@ def a_leader_that_lacks_a_zone_raises_an_alarm_until_it_is_installed(cluster):
     equal(await_next(queue, 2), (1, 0))
 
 
+@check
+def a_time_that_a_new_tzdata_moves_comes_once_and_not_early(cluster):
+    queue, witness = Queue(cluster), daily(cluster)
+    zones = cluster.workspace.path / "zones/Asia"
+    shutil.copy(zones / "Tokyo", zones / "Moved")
+    date = datetime.datetime.fromtimestamp(midnight(1), datetime.UTC)
+    info = queue.set_schedule(cron=f"0 20 {date.day} {date.month} *", zone="Asia/Moved")
+    equal(info.next_unix_seconds[0], midnight(1) + 11 * 3600)
+    shutil.copy(zones / "Dhaka", zones / "Moved")
+    moved = midnight(1) + 14 * 3600
+    with testclock.hurried(10):
+        within(300, lambda: list(queue.schedules()["s"].next_unix_seconds[:1]) == [moved], "the leader reads the zone again")
+    go_to(cluster, 1)
+    await_next(witness, 2)
+    go_to(cluster, 2)
+    within(HANG, lambda: queue.schedules()["s"].next_unix_seconds[0] > moved, "the time has passed")
+    equal((finish(queue), queue.delete_schedule().skipped), (stamp(moved), 0))
+
+
 def main():
     checks.give_up_after(600)
     with servers.Workspace() as workspace:

@@ -18,6 +18,8 @@ struct Timetable {
   /// The end of the queue's notes when its index was new. The state of a job is known once they are scanned.
   var inheritedNotes: UInt64?
   private var nextTimes: [String: UInt64] = [:]
+  /// The schedules whose next time was computed again when it came, because a new tzdata may have moved it.
+  private var confirmed: Set<String> = []
   private let zones: ZoneCache
 
   init(_ schedules: SortedMap<String, QueueSchedule>, zones: ZoneCache) {
@@ -29,6 +31,7 @@ struct Timetable {
   /// Follows a change that is being stored. It must have the definition.
   mutating func store(_ schedule: QueueSchedule, at now: Instant) {
     nextTimes[schedule.name] = nil
+    confirmed.remove(schedule.name)
     schedules[schedule.name] = schedule.deletes ? nil : schedule
     if !schedule.deletes { timer.add(timer(of: schedule, at: now)) }
   }
@@ -41,7 +44,13 @@ struct Timetable {
     isAwake = false
     var due: [(QueueSchedule, next: UInt64)] = []
     for schedule in schedules.values {
-      let own: ScheduleTimer = timer(of: schedule, at: now)
+      var own: ScheduleTimer = timer(of: schedule, at: now)
+      if own.hasCome(by: clock), schedule.definition?.zone.isEmpty == false,
+        confirmed.insert(schedule.name).inserted
+      {
+        nextTimes[schedule.name] = nil
+        own = timer(of: schedule, at: now)
+      }
       if own.isDue(by: clock), let next = nextTimes[schedule.name] {
         due.append((schedule, next))
       } else {
