@@ -30,8 +30,6 @@ extension QueueEdit {
   @discardableResult mutating func makeDue(_ offset: UInt64, error: String? = nil) -> Bool {
     guard let retry = queue.index.retries[offset], retry.due > clock.earliest else { return false }
     queue.index.remove(retry)
-    // It may have been due before the clock went back.
-    if retry.isSuspect { queue.index.suspects.removeAll { $0 == offset } }
     putBack(
       retry.job, error ?? retry.error,
       mark: retry.isSuspect ? .suspect : retry.runsAlone ? .runsAlone : .none)
