@@ -2,7 +2,7 @@ import Glibc
 import NIOCore
 import TLS
 
-/// Writes small pieces of a response straight to the socket. The pipeline would need a promise, a buffer and a call of each
+/// Writes small responses, and small pieces of one, straight to the socket. The pipeline would need a promise, a buffer and a call of each
 /// handler, for each follower and event. May be used only while no earlier piece waits in the pipeline.
 struct DirectOutput {
   /// Where to write what the socket has not taken.
@@ -13,15 +13,15 @@ struct DirectOutput {
   private let encryption: TLSHandler?
   private let scratch: UnsafeMutableRawBufferPointer
 
-  init?(after encoder: ChannelHandlerContext, scratch: UnsafeMutableRawBufferPointer) {
-    let pipeline = encoder.pipeline.syncOperations
+  init?(after start: ChannelHandlerContext, scratch: UnsafeMutableRawBufferPointer) {
+    let pipeline = start.pipeline.syncOperations
     guard
       let socket = try? pipeline.withUnsafeTransportIfAvailable(
         of: NIOBSDSocket.Handle.self, { $0 })
     else { return nil }
-    context = (try? pipeline.context(handlerType: TLSHandler.self)) ?? encoder
+    context = (try? pipeline.context(handlerType: TLSHandler.self)) ?? start
     encryption = context.handler as? TLSHandler
-    channel = encoder.channel
+    channel = start.channel
     self.socket = socket
     self.scratch = scratch
   }

@@ -12,7 +12,7 @@ final class FairInput: ChannelDuplexHandler {
 
   private weak var connection: HTTPConnection?
   private let isBeforeDecoder: Bool
-  private var context: ChannelHandlerContext?
+  private(set) var context: ChannelHandlerContext?
   /// Nothing more is read from the socket while there is some.
   private var waiting = ByteBuffer()
   private var memory: HTTPMemory?

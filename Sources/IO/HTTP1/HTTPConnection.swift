@@ -9,7 +9,6 @@ import TLS
 /// are handled one after the other.
 final class HTTPConnection: ChannelInboundHandler {
   typealias InboundIn = HTTPServerRequestPart
-  typealias OutboundOut = HTTPServerResponsePart
 
   enum Phase {
     /// Waiting for a request, at first also for the TLS handshake. Past `deadline`, the connection is closed.
@@ -17,9 +16,14 @@ final class HTTPConnection: ChannelInboundHandler {
     /// `memory` counts the body of the request.
     case receiving(HTTPRequestHead, HTTPRequest, memory: HTTPMemory)
     case handling(HTTPExchange)
-    case sending
+    case sending(closes: Bool)
     /// The connection will be closed. All input is ignored.
     case closing
+  }
+
+  private enum Input {
+    case part(HTTPServerRequestPart)
+    case malformed
   }
 
   let loop: HTTPLoop
@@ -27,8 +31,6 @@ final class HTTPConnection: ChannelInboundHandler {
   let address: String
   private(set) var phase = Phase.waiting
   private var context: ChannelHandlerContext?
-  /// Where the pieces of a response are written. The handlers for HTTP have nothing to do with them.
-  private var encoder: ChannelHandlerContext?
   /// When the client must have sent its request, or read its response.
   private(set) var deadline = NIODeadline.now() + HTTPLimits.firstRequest
   /// When the client connected, or got its last response.
@@ -40,13 +42,14 @@ final class HTTPConnection: ChannelInboundHandler {
   /// Whether the kernel has taken all pieces of the response that were written.
   var isFlushed: Bool { waitingPieces == 0 }
   private var waitingPieces = 0
-  /// Nil before the first piece, which takes the head of the response with it.
   private var direct: DirectOutput?
+  /// The head of a response in pieces. The first piece takes it along.
+  private var unsentHead: ByteBuffer?
   /// The TLS configuration by which the client's certificate was last checked.
   private var checkedBy: TLSContext?
   /// Parts of the next request, which came before the client had read the last response. Nothing more is read meanwhile:
   /// a client that sends requests and reads nothing would fill the memory with responses.
-  private var early: [HTTPServerRequestPart] = []
+  private var early: ArraySlice<Input> = []
   /// Whether the client has closed its sending side. It may still wait for a response.
   private var hasInputEnded = false
   /// The same, but set at once, even if earlier input still waits.
@@ -54,7 +57,7 @@ final class HTTPConnection: ChannelInboundHandler {
   /// Holds the input that `inputAllowance` does not let through.
   var input: FairInput?
   /// The part of the current request's declared length that has not arrived.
-  private var missingBytes = 0
+  private(set) var missingBytes = 0
   /// The request, while `Handlers.admit` has not decided about its body.
   private var undecided: HTTPExchange?
   /// Memory for the head of the current request.
@@ -63,8 +66,6 @@ final class HTTPConnection: ChannelInboundHandler {
   private(set) var hasAsked = false
   /// Whether the client asked for another protocol. The decoder then stops, so nothing may be read after this request.
   private var isLastRequest = false
-  /// Whether the head of a response is written, and its end is not.
-  private var isResponding: Bool = false
 
   init(_ loop: HTTPLoop, _ tls: TLSSession?, address: String) {
     self.loop = loop
@@ -84,6 +85,13 @@ final class HTTPConnection: ChannelInboundHandler {
     switch phase {
     case .receiving, .handling, .sending: true
     case .waiting, .closing: false
+    }
+  }
+
+  private var isResponding: Bool {
+    switch phase {
+    case .handling, .sending: true
+    case .waiting, .receiving, .closing: false
     }
   }
 
@@ -107,7 +115,10 @@ final class HTTPConnection: ChannelInboundHandler {
 
   // MARK: - Channel events
 
-  func handlerAdded(context: ChannelHandlerContext) { self.context = context }
+  func handlerAdded(context: ChannelHandlerContext) {
+    self.context = context
+    direct = input?.context.flatMap { DirectOutput(after: $0, scratch: loop.scratch) }
+  }
 
   func channelActive(context: ChannelHandlerContext) {
     if !loop.add(self) { context.close(promise: nil) }
@@ -117,7 +128,7 @@ final class HTTPConnection: ChannelInboundHandler {
 
   func handlerRemoved(context: ChannelHandlerContext) {
     end()
-    (self.context, encoder, direct) = (nil, nil, nil)
+    (self.context, direct) = (nil, nil)
   }
 
   private func end() {
@@ -132,13 +143,7 @@ final class HTTPConnection: ChannelInboundHandler {
   func errorCaught(context: ChannelHandlerContext, error: any Error) {
     loop.configuration.logger.debug(
       "a connection failed", metadata: ["peer": "\(address)", "error": "\(error)"])
-    if error is HTTPParserError, !isResponding { refuseMalformedRequest(context) }
-    guard case .sending = phase, error is HTTPParserError else {
-      return context.close(promise: nil)
-    }
-    // What follows the last request is no HTTP. The client still gets its response.
-    early = []
-    hasInputEnded = true
+    if error is HTTPParserError { take(.malformed, context) } else { context.close(promise: nil) }
   }
 
   func userInboundEventTriggered(context: ChannelHandlerContext, event: Any) {
@@ -166,12 +171,15 @@ final class HTTPConnection: ChannelInboundHandler {
   }
 
   func channelRead(context: ChannelHandlerContext, data: NIOAny) {
-    let part = unwrapInboundIn(data)
+    take(.part(unwrapInboundIn(data)), context)
+  }
+
+  private func take(_ next: Input, _ context: ChannelHandlerContext) {
     if early.isEmpty {
-      guard case .sending = phase else { return receive(part) }
+      guard isResponding else { return receive(next) }
       read(false, context)
     }
-    early.append(part)
+    early.append(next)
   }
 
   private func read(_ isOn: Bool, _ context: ChannelHandlerContext) {
@@ -179,7 +187,8 @@ final class HTTPConnection: ChannelInboundHandler {
     try? context.channel.syncOptions?.setOption(.autoRead, value: isOn && !isLastRequest)
   }
 
-  private func receive(_ part: HTTPServerRequestPart) {
+  private func receive(_ next: Input) {
+    guard case .part(let part) = next else { return refuseMalformedRequest() }
     if case .body(let bytes) = part { missingBytes = max(0, missingBytes - bytes.readableBytes) }
     switch (part, phase) {
     case (.head(let head), .waiting): begin(head)
@@ -195,7 +204,7 @@ final class HTTPConnection: ChannelInboundHandler {
         refuse(503, "the server has no memory left for this request: try again later")
       }
     case (.end, .receiving(let head, let request, let memory)):
-      if head.method == .CONNECT || head.headers.contains(name: "upgrade") {
+      if head.method == .CONNECT || request.firstValue("upgrade") != nil {
         isLastRequest = true
         if let context { read(false, context) }
       }
@@ -233,9 +242,9 @@ final class HTTPConnection: ChannelInboundHandler {
       return refuse(503, "the server has no memory left for this request: try again later")
     }
     deadline = .now() + HTTPLimits.nextPart
-    let length = head.headers.first(name: "content-length").flatMap { Int($0) } ?? 0
+    let length = request.firstValue("content-length").flatMap { Int($0) } ?? 0
     (missingBytes, hasAsked) = (length, true)
-    guard length > 0 || head.headers.contains(name: "transfer-encoding") else { return }
+    guard length > 0 || request.firstValue("transfer-encoding") != nil else { return }
     guard length <= HTTPLimits.bodyBytes else {
       return refuse(
         413, "the request's body has \(length) bytes; the limit is \(HTTPLimits.bodyBytes)")
@@ -246,14 +255,13 @@ final class HTTPConnection: ChannelInboundHandler {
     if preview.isOpen { undecided = preview }
   }
 
-  func admitted(_ head: HTTPRequestHead) {
+  func admitted(_ head: HTTPRequestHead, _ request: HTTPRequest) {
     if undecided.take() != nil {
       deadline = .now() + HTTPLimits.nextPart
       resumeInput()
     }
-    if head.headers.first(name: "expect")?.lowercased() == "100-continue" {
-      let proceed = HTTPResponseHead(version: head.version, status: .continue)
-      context?.writeAndFlush(wrapOutboundOut(.head(proceed)), promise: nil)
+    if request.firstValue("expect")?.lowercased() == "100-continue" {
+      write(ByteBuffer(string: "\(head.version) 100 Continue\r\n\r\n"))
     }
   }
 
@@ -293,105 +301,94 @@ final class HTTPConnection: ChannelInboundHandler {
     send(own ?? .text(status, reason + "\n"), head, id: request.id, closes: true)
   }
 
-  /// NIO's own response to such a request has no `Date`.
-  private func refuseMalformedRequest(_ context: ChannelHandlerContext) {
-    let headers: HTTPHeaders = [
-      "connection": "close", "content-length": "0", "date": loop.date.current(),
-    ]
-    let head = HTTPResponseHead(version: .http1_1, status: .badRequest, headers: headers)
-    context.write(wrapOutboundOut(.head(head)), promise: nil)
-    context.writeAndFlush(wrapOutboundOut(.end(nil)), promise: nil)
+  private func refuseMalformedRequest() {
+    if case .closing = phase { return close(nil) }
+    let response = HTTPResponse(400)
+    response.head(.http1_1, id: nil, date: loop.date.current(), length: 0, closes: true).map(write)
+    phase = .closing
+    close(nil)
   }
 
   func send(_ response: HTTPResponse, _ head: HTTPRequestHead, id: String, closes: Bool) {
     undecided.take()?.cancel()
-    guard let context else { return }
     let closes = closes || !head.isKeepAlive || loop.isDraining || isLastRequest
     // The response to HEAD may be made without the body that GET would have.
     let hasLength =
-      ![204, 304].contains(response.status) && (head.method != .HEAD || !response.body.isEmpty)
-    writeHead(response, head, id: id, length: hasLength ? response.body.count : nil, closes: closes)
-    count(unread: response.body.count)
-    if !response.body.isEmpty, head.method != .HEAD {
-      context.write(
-        wrapOutboundOut(.body(.byteBuffer(ByteBuffer(bytes: response.body)))), promise: nil)
+      response.status != 204 && response.status != 304
+      && (head.method != .HEAD || !response.body.isEmpty)
+    let length: Int? = hasLength ? response.body.count : nil
+    guard var bytes = encodedHead(response, head, id: id, length: length, closes: closes) else {
+      return
     }
+    if head.method != .HEAD { bytes.writeBytes(response.body) }
+    write(bytes)
     endResponse(closes: closes)
   }
 
-  private func writeHead(
+  /// Closes the connection if a header is invalid.
+  private func encodedHead(
     _ response: HTTPResponse, _ head: HTTPRequestHead, id: String, length: Int?, closes: Bool
-  ) {
-    var headers = HTTPHeaders(response.headers.map { ($0.name, $0.value) })
-    if let length { headers.add(name: "content-length", value: "\(length)") }
-    if !response.headers.contains(where: { $0.name == "cache-control" }) {
-      headers.add(name: "cache-control", value: "no-store")
-    }
-    headers.add(name: "date", value: loop.date.current())
-    headers.add(name: "x-content-type-options", value: "nosniff")
-    headers.add(name: "x-request-id", value: id)
-    if closes { headers.add(name: "connection", value: "close") }
-    let start = HTTPResponseHead(
-      version: head.version, status: .init(statusCode: response.status), headers: headers)
-    isResponding = true
-    context?.write(wrapOutboundOut(.head(start)), promise: nil)
-  }
-
-  private func count(unread bytes: Int) {
-    if unread == nil { unread = memory() }
-    unread?.count(bytes)
+  ) -> ByteBuffer? {
+    let bytes: ByteBuffer? = response.head(
+      head.version, id: id, date: loop.date.current(), length: length, closes: closes)
+    if bytes == nil { close("a header of the response has a control character") }
+    return bytes
   }
 
   func endResponse(closes: Bool) {
-    guard let context else { return }
-    phase = .sending
-    isResponding = false
-    deadline = .now() + HTTPLimits.response
-    let bound = NIOLoopBound(self, eventLoop: loop.eventLoop)
-    let sent = context.eventLoop.makePromise(of: Void.self)
-    sent.futureResult.whenComplete { _ in bound.value.sent(closes: closes) }
-    context.writeAndFlush(wrapOutboundOut(.end(nil)), promise: sent)
+    if let head = unsentHead.take() { write(head) }
+    if case .closing = phase { return }
+    phase = .sending(closes: closes)
+    if isFlushed { sent() } else { deadline = .now() + HTTPLimits.response }
   }
 
   /// The body has no chunks, and ends with the connection: so each piece takes one TLS record and one system call.
   func beginStream(_ response: HTTPResponse, _ head: HTTPRequestHead, id: String) {
-    writeHead(response, head, id: id, length: nil, closes: true)
-    encoder = try? context?.pipeline.syncOperations.context(handlerType: HTTPResponseEncoder.self)
+    unsentHead = encodedHead(response, head, id: id, length: nil, closes: true)
   }
 
+  /// Passes the decoder by, which would take the bytes for parts of a response.
   func write(_ bytes: ByteBuffer) {
+    if var head = unsentHead.take() {
+      head.writeImmutableBuffer(bytes)
+      return write(head)
+    }
     if isFlushed, let direct, direct.takes(bytes.readableBytes) {
       do {
         if let rest = try direct.write(bytes) { write(rest, to: direct.context) }
       } catch {
         close("\(error)")
       }
-    } else if let encoder {
-      if direct == nil { direct = DirectOutput(after: encoder, scratch: loop.scratch) }
-      write(bytes, to: encoder)
+    } else if let context = input?.context {
+      write(bytes, to: context)
     }
   }
 
   private func write(_ bytes: ByteBuffer, to context: ChannelHandlerContext) {
     let written = context.eventLoop.makePromise(of: Void.self)
     waitingPieces += 1
-    written.futureResult.assumeIsolatedUnsafeUnchecked().whenSuccess { self.flushed() }
+    written.futureResult.assumeIsolatedUnsafeUnchecked().whenComplete {
+      if case .success = $0 { self.flushed() } else { self.close(nil) }
+    }
     context.writeAndFlush(NIOAny(bytes), promise: written)
     guard !isFlushed, case .handling = phase else { return }
     deadline = .now() + HTTPLimits.response
-    count(unread: bytes.readableBytes)
+    if unread == nil { unread = memory() }
+    unread?.count(bytes.readableBytes)
   }
 
   private func flushed() {
     waitingPieces -= 1
+    guard isFlushed else { return }
+    if case .sending = phase { return sent() }
     // Without `unread`, the write has not had to wait.
-    guard isFlushed, case .handling(let exchange) = phase, unread.take() != nil else { return }
+    guard case .handling(let exchange) = phase, unread.take() != nil else { return }
     deadline = .distantFuture
     exchange.onWritable?()
   }
 
-  private func sent(closes: Bool) {
-    guard case .sending = phase else { return }
+  private func sent() {
+    guard case .sending(let closes) = phase else { return }
     unread = nil
     guard closes || hasInputEnded && early.isEmpty else {
       phase = .waiting
@@ -424,9 +421,7 @@ final class HTTPConnection: ChannelInboundHandler {
   /// Continues with the request that came too early. It runs later: many short requests would otherwise nest their calls.
   private func receiveEarly() {
     loop.eventLoop.assumeIsolated().execute { [self] in
-      let parts = early
-      early = []
-      for part in parts { receive(part) }
+      while !isResponding, let next = early.popFirst() { receive(next) }
       if early.isEmpty, let context { read(true, context) }
       closeIfUnneeded()
       resumeInput()
@@ -449,6 +444,10 @@ final class HTTPConnection: ChannelInboundHandler {
 
   /// Whether a response is under way that waits for events, for any length of time.
   var isLive: Bool { if case .handling(let exchange) = phase { exchange.isLive } else { false } }
+
+  func endWait(ifOverAt now: NIODeadline) {
+    if case .handling(let exchange) = phase { exchange.endWait(ifOverAt: now) }
+  }
 
   /// Closes the connection if the client's certificate has expired, or the current TLS configuration does not accept it.
   func recheck() {

@@ -22,6 +22,7 @@ package final class HTTPExchange {
   private(set) var connection: HTTPConnection?
   /// Counts the request's body until nothing refers to this object, even if the client has left.
   private let memory: HTTPMemory
+  private var waitLimit: (end: NIODeadline, giveUp: () -> Void)?
 
   init(
     _ head: HTTPRequestHead, _ request: HTTPRequest, _ client: HTTPClient,
@@ -44,11 +45,25 @@ package final class HTTPExchange {
     finish()?.send(response, head, id: request.id, closes: closes)
   }
 
+  /// For `Handlers.admit`: whether the body has a few KiB at most, and comes without being asked for.
+  package var hasShortBody: Bool {
+    (1...4_096).contains(connection?.missingBytes ?? 0) && request.firstValue("expect") == nil
+  }
+
   /// For `Handlers.admit`: lets the body come, unless the request has had its response. It is not read before.
-  package func admit() { finish()?.admitted(head) }
+  package func admit() { finish()?.admitted(head, request) }
 
   /// Closes the connection without a response, or without the rest of it.
   package func abort() { finish()?.close(nil) }
+
+  /// Calls `giveUp` up to a second after `time`, unless the response is complete by then.
+  package func limitWait(to time: TimeAmount, _ giveUp: @escaping () -> Void) {
+    if isOpen { waitLimit = (.now() + time, giveUp) }
+  }
+
+  func endWait(ifOverAt now: NIODeadline) {
+    if let end = waitLimit?.end, end <= now { waitLimit.take()?.giveUp() }
+  }
 
   /// Runs `body` at once or, if the event loop is busy, when the turn of this subject comes.
   package func runFairly(for subject: String, _ body: @escaping () -> Void) {
@@ -99,7 +114,7 @@ package final class HTTPExchange {
   }
 
   private func finish() -> HTTPConnection? {
-    defer { (connection, onCancel, onWritable) = (nil, nil, nil) }
+    defer { (connection, onCancel, onWritable, waitLimit) = (nil, nil, nil, nil) }
     return connection
   }
 }

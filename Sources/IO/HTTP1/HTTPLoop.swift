@@ -88,6 +88,7 @@ final class HTTPLoop {
         } else if connection.isLive {
           connection.recheck()
         }
+        connection.endWait(ifOverAt: now)
       }
       // Goes on until the memory of the last connection is returned.
       if !self.trimmer.trimIfDue(now: now.uptimeNanoseconds) || !self.connections.isEmpty {

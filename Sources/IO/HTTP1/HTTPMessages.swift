@@ -13,13 +13,16 @@ package struct HTTPRequest {
   /// Headers with lower-case names, in order.
   package var headers: [(name: String, value: String)]
   package var body: ByteBuffer
-  /// Random id that the response repeats in its header `x-request-id`.
+  /// A unique id that the response repeats in its header `x-request-id`.
   package var id: String
 
   /// All values of a header. `name` must be lower-case.
   package func values(_ name: String) -> [String] {
-    headers.filter { $0.name == name }.map(\.value)
+    headers.compactMap { $0.name == name ? $0.value : nil }
   }
+
+  /// The first of those.
+  package func firstValue(_ name: String) -> String? { headers.first { $0.name == name }?.value }
 
   /// The first value of a query parameter.
   package func parameter(_ name: String) -> String? { query.first { $0.name == name }?.value }

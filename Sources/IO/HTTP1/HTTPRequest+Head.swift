@@ -1,6 +1,7 @@
 import Foundation
 import NIOCore
 import NIOHTTP1
+import Synchronization
 
 extension HTTPRequest {
   /// A request that could not be read.
@@ -11,10 +12,20 @@ extension HTTPRequest {
   /// Returns nil if the URI is not valid, or if the request's head has other characters than ASCII. Swift compares such
   /// strings by Unicode's rules, for which a crafted one can take seconds.
   init?(_ head: HTTPRequestHead) {
-    guard head.uri.isASCII, head.headers.allSatisfy({ $0.name.isASCII && $0.value.isASCII }),
-      head.uri.utf8.count(where: { $0 == UInt8(ascii: "&") }) < Self.maxParameters,
+    guard head.headers.allSatisfy({ $0.name.isASCII && $0.value.isASCII }),
+      let (path, query) = head.uri.isPlainPath ? (head.uri, []) : Self.split(head.uri)
+    else { return nil }
+    self.init(
+      method: head.method.rawValue, path: path, query: query,
+      headers: head.headers.map { ($0.name.asciiLowercased, $0.value) }, body: ByteBuffer(),
+      id: Self.newID())
+  }
+
+  private static func split(_ target: String) -> (String, [(name: String, value: String)])? {
+    guard target.isASCII,
+      target.utf8.count(where: { $0 == UInt8(ascii: "&") }) < Self.maxParameters,
       // In a request, two slashes begin a path. Foundation would take its first part for a host.
-      let uri = URLComponents(string: head.uri.hasPrefix("//") ? "//host" + head.uri : head.uri),
+      let uri = URLComponents(string: target.hasPrefix("//") ? "//host" + target : target),
       uri.path.isASCII,
       // Foundation reads a part whose escapes are not UTF-8 as empty.
       uri.percentEncodedPath.removingPercentEncoding != nil
@@ -28,10 +39,7 @@ extension HTTPRequest {
       else { return nil }
       query.append((name, value))
     }
-    self.init(
-      method: head.method.rawValue, path: uri.path.isEmpty ? "/" : uri.path, query: query,
-      headers: head.headers.map { ($0.name.lowercased(), $0.value) }, body: ByteBuffer(),
-      id: Self.newID())
+    return (uri.path.isEmpty ? "/" : uri.path, query)
   }
 
   /// The parameter that can have any bytes. Its value stays percent-encoded.
@@ -55,11 +63,43 @@ extension HTTPRequest {
   /// Each takes 32 bytes, even an empty one.
   private static let maxParameters = 64
 
+  /// Only the first id asks the kernel for a random number.
+  private static let lastID: Atomic<UInt64> = Atomic(.random(in: .min ... .max))
+
   private static func newID() -> String {
-    String(UInt64.random(in: .min ... .max), radix: 16)
+    let step: UInt64 = 0x9E37_79B9_7F4A_7C15
+    return String(lastID.wrappingAdd(step, ordering: .relaxed).newValue >> 4, radix: 16)
   }
 }
 
 extension String {
-  fileprivate var isASCII: Bool { utf8.allSatisfy { $0 < 0x80 && $0 != 0 } }
+  fileprivate var isASCII: Bool { hasOnly { $0 < 0x80 && $0 != 0 } }
+
+  /// Whether this URI is a path without a query or escapes.
+  fileprivate var isPlainPath: Bool {
+    utf8.first == UInt8(ascii: "/")
+      && hasOnly {
+        switch Unicode.Scalar($0) {
+        case "a"..."z", "A"..."Z", "0"..."9", "/", ".", "-", "_", "@": true
+        default: false
+        }
+      }
+  }
+
+  fileprivate var asciiLowercased: String {
+    var text: String = self
+    return text.withUTF8 { bytes in
+      String(unsafeUninitializedCapacity: bytes.count) { target in
+        for (place, byte) in bytes.enumerated() {
+          target[place] = (0x41...0x5A).contains(byte) ? byte | 0x20 : byte
+        }
+        return bytes.count
+      }
+    }
+  }
+
+  private func hasOnly(_ isValid: (UInt8) -> Bool) -> Bool {
+    var text: String = self
+    return text.withUTF8 { $0.allSatisfy(isValid) }
+  }
 }

@@ -120,11 +120,8 @@ package final class HTTPServer: Sendable {
     limits.maxHeaderFieldSize = 16 << 10
     limits.maxHeaderListSize = 32 << 10
     limits.maxHeaderFieldCount = 100
-    var encoding = HTTPResponseEncoder.Configuration()
-    encoding.automaticallySetFramingHeaders = false
-    try pipeline.configureHTTPServerPipeline(
-      withErrorHandling: false, withEncoderConfiguration: encoding,
-      withDecoderLimitConfiguration: limits)
+    let decoder = HTTPRequestDecoder(leftOverBytesStrategy: .dropBytes, limitConfiguration: limits)
+    try pipeline.addHandler(ByteToMessageHandler(decoder))
     try pipeline.addHandler(connection)
   }
 

@@ -36,11 +36,10 @@ extension HTTPFrontend {
   private func append(
     _ record: CheckedRecords, to service: LogService, _ reply: Reply, _ caller: Caller
   ) {
-    let timer = reply.failLater(.outcomeUnknown(after: Self.longestWait), after: Self.longestWait)
+    reply.failLater(.outcomeUnknown(after: Self.longestWait), after: Self.longestWait)
     service.loop(on: reply.eventLoop).appender.append(
       record, to: LogName.default, by: caller.subject, span: reply.span?.span
     ) { result in
-      timer.cancel()
       switch result {
       case .success(let offset): reply.json("{\"offset\":\(offset)}")
       case .failure(let status): reply.fail(status)
@@ -77,11 +76,10 @@ extension HTTPFrontend {
   private func read(
     _ offset: UInt64, from service: LogService, _ reply: Reply, _ caller: Caller
   ) {
-    let timer = reply.failLater(.noAnswer, after: Self.longestWait)
+    reply.failLater(.noAnswer, after: Self.longestWait)
     let client = (subject: caller.subject, address: reply.exchange.client.address)
     service.read(offset, by: client, on: reply.eventLoop, BookText.answer) {
       [gate] result in
-      timer.cancel()
       // The read may have waited while the rules or the keys for access tokens changed.
       let refusal = gate.denial(to: caller) ?? gate.denial(of: .consume, to: caller)
       switch result.unless(refusal) {

@@ -10,7 +10,7 @@ extension HTTPExchange {
   func origin(among allowed: [String]) -> String? {
     allowed.isEmpty || request.isForMethod
       ? nil
-      : request.values("origin").first.flatMap { allowed.contains($0.lowercased()) ? $0 : nil }
+      : request.firstValue("origin").flatMap { allowed.contains($0.lowercased()) ? $0 : nil }
   }
 
   /// The status that refuses a request made by a page of another site; nil for all others.
@@ -22,7 +22,7 @@ extension HTTPExchange {
     guard hosts.count == 1 else { return .badRequest("the request needs one Host header") }
     // Without TLS, nothing proves that a name is this server's. An attacker may have set the address of their own name to
     // this machine (DNS rebinding). That is impossible with an IP address.
-    let name: String = Self.name(in: hosts[0])
+    let name: String = client.usesTLS ? "" : Self.name(in: hosts[0])
     let isUnproven: Bool = !client.usesTLS && !Loopback.contains(name)
     if isUnproven, !names.contains(name), !(isExposed && IPNetwork.isAddress(name)) {
       return .foreign("the host \(name) is not in http.hosts")
@@ -30,21 +30,21 @@ extension HTTPExchange {
     if isAllowed { return nil }
     let rule: String = request.isForMethod ? "may not call methods" : "is not in http.origins"
     // Only the browser knows the origin under which a proxy serves this port. No page can set this header.
-    let site: String? = request.values("sec-fetch-site").first
+    let site: String? = request.firstValue("sec-fetch-site")
     if site == "same-origin" { return nil }
     if let site, site != "none" {
       return .foreign("it comes from a page of another site, which \(rule)")
     }
     // For browsers without that header. A proxy may have ended TLS.
-    let own: [String] = (client.usesTLS ? ["https://"] : ["https://", "http://"]).map {
-      $0 + hosts[0].lowercased()
+    var own: [String] {
+      (client.usesTLS ? ["https://"] : ["https://", "http://"]).map { $0 + hosts[0].lowercased() }
     }
-    if let origin = request.values("origin").first, !own.contains(origin.lowercased()) {
+    if let origin = request.firstValue("origin"), !own.contains(origin.lowercased()) {
       return .foreign(
         "it comes from a page of \(origin), which \(rule); a proxy must pass on the header Host")
     }
     // To other names than loopback's, browsers send Sec-Fetch-Site only with TLS. A GET for an image or script has no Origin.
-    if isExposed || isUnproven, let page = request.values("referer").first?.lowercased(),
+    if isExposed || isUnproven, let page = request.firstValue("referer")?.lowercased(),
       !own.contains(where: { page.hasPrefix($0 + "/") })
     {
       return .foreign("it comes from a page of another site, which \(rule)")

@@ -52,6 +52,12 @@ package final class HTTPFrontend: Sendable {
   /// What responds on the port for clients.
   package var forClients: HTTPServer.Handlers {
     HTTPServer.Handlers { [self] exchange in
+      // Such a body takes no more memory than a head, and `serve` makes the same checks.
+      if exchange.hasShortBody, exchange.request.method == "POST",
+        LogRoute(exchange.request.path) != nil
+      {
+        return exchange.admit()
+      }
       guard let reply = reply(to: exchange) else { return }
       identify(reply) { [self] caller in
         do throws(OperationError) { try admit(reply, caller) } catch { reply.fail(error) }
@@ -82,7 +88,7 @@ package final class HTTPFrontend: Sendable {
   /// Throws if the caller may not send this request's body.
   private func admit(_ reply: Reply, _ caller: Caller) throws(OperationError) {
     if reply.request.streamPath != nil { return try admitToStream(reply, caller) }
-    if let route = LogRoute(reply.request.path) { return try admit(to: route, reply, caller) }
+    if let route = reply.logRoute { return try admit(to: route, reply, caller) }
     if reply.request.isForMethod { return try methods.admit(reply, caller, gate) }
     guard reply.request.path == "/" else {
       throw .badRequest("\(reply.request.path) takes no body: check the path")
@@ -153,7 +159,7 @@ package final class HTTPFrontend: Sendable {
       throw refusal
     }
     if request.streamPath != nil { return try serveStream(reply, caller) }
-    if let route = LogRoute(request.path) { return try serve(route, reply, caller) }
+    if let route = reply.logRoute { return try serve(route, reply, caller) }
     if request.isForMethod { return try methods.serve(reply, caller, gate) }
     switch (request.method, request.path) {
     case (_, "/") where request.query.contains { $0.name == "log" && $0.value != "default" }:

@@ -8,9 +8,8 @@ struct IgnoredInput {
   static let producerHeaders: [String] = ["producer-id", "producer-epoch", "producer-seq"]
   private static let maxWarnings: Int = 8
   private static let maxNameBytes: Int = 40
-  private static let protocolPrefixes: [String] = ["stream-", "producer-", "distlog-"]
   /// A client that sends one of these relies on it.
-  private static let conditions: Set<String> = [
+  private static let conditions: [String] = [
     "if-match", "if-none-match", "if-unmodified-since", "idempotency-key", "last-event-id",
   ]
 
@@ -94,7 +93,7 @@ struct IgnoredInput {
   private var headerWarnings: [String] {
     request.headers.compactMap { name, value -> String? in
       guard
-        Self.protocolPrefixes.contains(where: { name.utf8.starts(with: $0.utf8) })
+        name.hasPrefix("stream-") || name.hasPrefix("producer-") || name.hasPrefix("distlog-")
           || Self.conditions.contains(name)
       else { return nil }
       let known: [String] = knownHeaders

@@ -14,6 +14,7 @@ final class Reply {
   /// The caller's name in the access rules; empty until it is known.
   var subject = ""
   let exchange: HTTPExchange
+  let logRoute: LogRoute?
   /// Headers that any response gets.
   var headers: Headers = []
   /// Warnings about parts of the body that have no effect. They contain no text of the client.
@@ -32,6 +33,7 @@ final class Reply {
 
   init(_ exchange: HTTPExchange, _ statistics: HTTPStatistics, _ log: RequestLog) {
     self.exchange = exchange
+    logRoute = LogRoute(exchange.request.path)
     self.statistics = statistics
     self.log = log
   }
@@ -52,7 +54,7 @@ final class Reply {
 
   /// The path without the name of a log.
   private var route: String {
-    request.streamPath == nil ? LogRoute(request.path)?.pattern ?? request.path : "/v1/stream/{log}"
+    logRoute?.pattern ?? (request.streamPath == nil ? request.path : "/v1/stream/{log}")
   }
 
   func send(_ response: HTTPResponse, _ failure: OperationError? = nil) {
@@ -119,8 +121,8 @@ final class Reply {
   }
 
   /// Responds with `status` if there is no other response in time.
-  func failLater(_ status: OperationError, after time: TimeAmount) -> Scheduled<Void> {
-    eventLoop.assumeIsolated().scheduleTask(in: time) { self.fail(status) }
+  func failLater(_ status: @escaping @autoclosure () -> OperationError, after time: TimeAmount) {
+    exchange.limitWait(to: time) { self.fail(status()) }
   }
 
   func text(_ status: Int, _ text: String) { send(.text(status, text)) }
@@ -186,7 +188,7 @@ final class Reply {
   func fail(_ status: OperationError, headers: Headers = []) {
     let connect: ConnectError? = request.isForMethod ? ConnectError(status) : nil
     let usual: Int =
-      request.streamPath == nil && LogRoute(request.path) == nil
+      request.streamPath == nil && logRoute == nil
       ? status.httpStatus : status.httpStatusOfStream
     let code: Int = connect?.httpStatus ?? usual
     // An EventSource gives up for good after any error status, but connects again if the connection is closed.

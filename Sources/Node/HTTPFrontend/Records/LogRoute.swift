@@ -10,30 +10,28 @@ enum LogRoute {
   case cursor(log: String, name: String)
   case work(WorkSource, name: String)
 
+  /// - Parameter path: has only ASCII.
   init?(_ path: String) {
-    if path.utf8.starts(with: "/v1/keys/".utf8) {
-      self = .keys(log: String(path.dropFirst("/v1/keys/".count)))
-      return
+    if let log = path.after("/v1/records/") {
+      self = .records(log: Self.unescapingStar(log))
+    } else if let rest = path.after("/v1/queues/") ?? path.after("/v1/groups/") {
+      guard rest.hasSuffix("/work") else { return nil }
+      let name: String = rest.bytes(0..<rest.utf8.count - "/work".utf8.count)
+      self = .work(path.hasPrefix("/v1/queues/") ? .queue : .group, name: name)
+    } else if let log = path.after("/v1/keys/") {
+      self = .keys(log: log)
+    } else if let rest = path.after("/v1/cursors/") {
+      let names = rest.split(separator: "/", maxSplits: 1, omittingEmptySubsequences: false)
+      let log: String = Self.unescapingStar(String(names[0]))
+      self = names.count == 1 ? .cursors(log: log) : .cursor(log: log, name: String(names[1]))
+    } else {
+      return nil
     }
-    for source in WorkSource.allCases where path.utf8.starts(with: source.prefix.utf8) {
-      guard case let rest = path.dropFirst(source.prefix.count), rest.hasSuffix("/work") else {
-        return nil
-      }
-      self = .work(source, name: String(rest.dropLast("/work".count)))
-      return
-    }
-    let isRecords = path.utf8.starts(with: "/v1/records/".utf8)
-    guard isRecords || path.utf8.starts(with: "/v1/cursors/".utf8) else { return nil }
-    let names = path.utf8.split(
-      separator: UInt8(ascii: "/"), maxSplits: isRecords ? 3 : 4, omittingEmptySubsequences: false
-    )
-    .dropFirst(3).map { String(decoding: $0, as: UTF8.self) }
-    // Many libraries escape the star.
-    let log = names[0].lowercased().hasSuffix("%2a") ? names[0].dropLast(3) + "*" : names[0]
-    self =
-      isRecords
-      ? .records(log: log)
-      : names.count == 1 ? .cursors(log: log) : .cursor(log: log, name: names[1])
+  }
+
+  /// Many libraries escape the star.
+  private static func unescapingStar(_ log: String) -> String {
+    log.hasSuffix("%2a") || log.hasSuffix("%2A") ? log.dropLast(3) + "*" : log
   }
 
   /// The path without names, for metrics and traces.
@@ -49,12 +47,12 @@ enum LogRoute {
   }
 
   /// The operations by HTTP method.
-  var methods: [String: LogMethod] {
+  var methods: KeyValuePairs<String, LogMethod> {
     switch self {
     case .records, .work: ["POST": .produce]
     case .keys: ["GET": .getLatest]
     case .cursors: ["GET": .listCursors]
-    case .cursor: ["GET": .getCursor, "PUT": .commitCursor, "DELETE": .deleteCursor]
+    case .cursor: ["DELETE": .deleteCursor, "GET": .getCursor, "PUT": .commitCursor]
     }
   }
 
@@ -80,8 +78,19 @@ enum LogRoute {
 }
 
 /// From where a worker takes its records.
-enum WorkSource: CaseIterable {
+enum WorkSource {
   case group, queue
 
   var prefix: String { self == .group ? "/v1/groups/" : "/v1/queues/" }
+}
+
+extension String {
+  fileprivate func after(_ prefix: String) -> String? {
+    hasPrefix(prefix) ? bytes(prefix.utf8.count..<utf8.count) : nil
+  }
+
+  fileprivate func bytes(_ range: Range<Int>) -> String {
+    var text: String = self
+    return text.withUTF8 { String(decoding: $0[range], as: UTF8.self) }
+  }
 }

@@ -57,8 +57,8 @@ extension HTTPFrontend {
     -> LogMethod
   {
     let request = reply.request
-    guard let method = route.methods[request.method] else {
-      let allowed = route.methods.keys.sorted().joined(separator: ", ")
+    guard let method = route.methods.first(where: { $0.key == request.method })?.value else {
+      let allowed = route.methods.map(\.key).joined(separator: ", ")
       reply.headers.append(("allow", allowed))
       throw OperationError(
         reason: .wrongMethod, "\(route.pattern) supports only \(allowed)")
@@ -116,10 +116,9 @@ extension HTTPFrontend {
         try gate.check(.produce, on: log, caller)
         let (records, warnings, notJSON) = try parsed.get()
         reply.warnings = warnings
-        let timer = reply.failLater(
+        reply.failLater(
           .outcomeUnknown(after: Self.longestWait), after: Self.longestWait)
         func finish(_ result: Result<String, OperationError>) {
-          timer.cancel()
           switch result {
           case .success(let text):
             if let named {

@@ -195,11 +195,10 @@ extension HTTPFrontend {
   private func write(
     _ request: StreamRequest, _ values: [Range<Int>], _ service: LogService, _ reply: Reply
   ) {
-    let timer = reply.failLater(.outcomeUnknown(after: Self.longestWait), after: Self.longestWait)
+    reply.failLater(.outcomeUnknown(after: Self.longestWait), after: Self.longestWait)
     service.loop(on: reply.eventLoop).appender.write(
       request, values, of: reply.request.body, by: reply.subject, span: reply.span?.span
     ) { result in
-      timer.cancel()
       let failure: OperationError? = if case .failure(let error) = result { error } else { nil }
       service.core.changeReports.note(
         request.changes, by: reply.subject, at: reply.exchange.client.address, failure: failure)

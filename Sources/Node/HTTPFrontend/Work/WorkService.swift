@@ -27,7 +27,7 @@ extension HTTPFrontend {
     guard reply.exchange.isOpen else { return }
     let address: String = reply.exchange.client.address
     let limit: TimeAmount = .milliseconds(Int64(body.waitMs)) + Self.longestWait
-    let timer = reply.eventLoop.assumeIsolated().scheduleTask(in: limit) {
+    reply.exchange.limitWait(to: limit) {
       reply.exchange.onCancel?()
       reply.fail(
         OperationError(
@@ -36,7 +36,6 @@ extension HTTPFrontend {
     }
     let isLight: Bool = body.takesFewJobs && reply.request.body.readableBytes <= 4 << 10
     reply.run(on: isLight ? loop.executor : nil) { [gate] () throws(OperationError) -> [UInt8] in
-      defer { timer.cancel() }
       do throws(OperationError) {
         let (core, requester) = (loop.core, gate.requester(caller, at: address))
         let request: WorkRequest = try await body.completed(on: core)
