@@ -1,10 +1,10 @@
 #!/usr/bin/env bash
-# Counts the work of three servers for one write, with callgrind. The profiles stay in bench/out/counts.
+# Counts the work of three servers for one write or job, with callgrind. The profiles stay in bench/out/counts.
 #
 #   Benchmarks/drivers/counts.sh [OLD]      OLD: a folder with another optimized distlogd, for ratios
 #
 #   DISTLOG_BENCH_SECONDS   how long to count each of a load's two runs (default 10)
-#   DISTLOG_BENCH_PARTS     counts only these loads: one-caller, 256-callers, pipelined
+#   DISTLOG_BENCH_PARTS     counts only these loads: one-caller, 256-callers, pipelined, 64-workers
 #   DISTLOG_BIN_DIR         where the programs are (default: the release build)
 set -euo pipefail
 cd "$(dirname "$0")/../.."
@@ -13,12 +13,11 @@ source Benchmarks/drivers/servers.sh
 tools=${DISTLOG_BIN_DIR:-$(swift build -c release --show-bin-path)}
 seconds=${DISTLOG_BENCH_SECONDS:-10}
 declare -A builds=([new]=$tools [old]=${1:-})
-declare -A rows=([one-caller]='128 B, 1 in flight' [256-callers]='128 B, 256 in flight' [pipelined]='128 B, 8 connections')
-read -ra loads <<<"${DISTLOG_BENCH_PARTS:-one-caller 256-callers pipelined}"
+declare -A rows=([one-caller]='128 B, 1 in flight' [256-callers]='128 B, 256 in flight' [pipelined]='128 B, 8 connections' [64-workers]=jobs)
+read -ra loads <<<"${DISTLOG_BENCH_PARTS:-one-caller 256-callers pipelined 64-workers}"
 for load in "${loads[@]}"; do [ -n "${rows[$load]:-}" ] || fail "there is no load \"$load\"; there are: ${!rows[*]}"; done
 [ $# = 0 ] || [ -x "$1/distlogd" ] || fail "there is no $1/distlogd"
 credentials=(--ca certs/ca.pem --cert certs/root.pem --key certs/root-key.pem)
-policy=Tests/Fixtures/policy-1.0.csv
 ready_within=300
 clean_up_at_exit
 make_work_folder 4
@@ -45,14 +44,18 @@ slow_clocks() {
   sleep 1
 }
 
-log_end() {
+ask() { # <argument>...: leaves the response in $work/answer.json
   local began=$SECONDS
   # The first handshakes time out while callgrind translates their code.
-  until "$tools/distlog-client" --servers "$leader" "${credentials[@]}" log show -o json >"$work/log.json" 2>"$work/error"; do
+  until "$tools/distlog-client" --servers "$leader" "${credentials[@]}" "$@" -o json >"$work/answer.json" 2>"$work/error"; do
     [ $((SECONDS - began)) -lt 90 ] || fail "the leader does not answer: $(cat "$work/error")"
     sleep 1
   done
-  python3 -c 'import json, sys; print(json.load(sys.stdin)["endOffset"])' <"$work/log.json"
+}
+
+progress() { # <row>: how many records are written, or jobs handled
+  if [ "$1" = jobs ]; then ask queue show jobs; else ask log show; fi
+  python3 -c 'import json, sys; found = json.load(sys.stdin); print(found.get("handled", found.get("endOffset")))' <"$work/answer.json"
 }
 
 # Lets the load run, suspends it, and waits until the servers have done all that it has sent.
@@ -80,14 +83,19 @@ warm_up() {
 
 count() { # <name> <row>
   local client before after place run
-  before=$(log_end)
-  "$tools/distlog-bench" node --server "$leader" --server-pid "${cluster[0]}" "${credentials[@]}" --folder "$work" \
-    --only "$2" --seconds 3600 --quiet </dev/null &
+  local bench=("$tools/distlog-bench" node --server-pid "${cluster[0]}" --folder "$work" --only "$2" --seconds 3600 --quiet)
+  if [ "$2" = jobs ]; then
+    ask queue create jobs
+    "$tools/distlog-bench" queue add --queue jobs --jobs 500000 --server "$leader" "${credentials[@]}" >/dev/null
+    bench=("$tools/distlog-bench" queue work --queue jobs --jobs 500000 --workers 64)
+  fi
+  before=$(progress "$2")
+  "${bench[@]}" --server "$leader" "${credentials[@]}" </dev/null &
   client=$!
   running[$client]=1
   for _ in $(seq 30); do
     write_for 2
-    after=$(log_end)
+    after=$(progress "$2")
     [ "$after" = "$before" ] || break
   done
   warm_up
@@ -96,12 +104,12 @@ count() { # <name> <row>
   tell_callgrind instrumentation on
   warm_up
   for run in "$out/$1"-{1,2}; do
-    before=$(log_end)
+    before=$(progress "$2")
     tell_callgrind zero
     write_for "$seconds"
     tell_callgrind dump
     for place in 0 1 2; do mv "$work/profile.${cluster[place]}".* "$run.$place"; done
-    after=$(log_end)
+    after=$(progress "$2")
     echo $((after - before)) >"$run.writes"
   done
   stop "$client"
@@ -111,6 +119,9 @@ for build in new ${1:+old}; do
   # Valgrind would take minutes to read the debug information.
   objcopy --strip-debug "${builds[$build]}/distlogd" "$work/distlogd"
   head -c 16 /dev/zero >"$work/clock"
+  # Releases before 1.4 refuse the right that workers need.
+  policy=Tests/Fixtures/policy-1.0.csv
+  [[ " ${loads[*]} " != *' 64-workers '* ]] || policy=certs/policy.csv
   launch_cluster "$work" --raft-election-timeout 5s
   for load in "${loads[@]}"; do
     echo "$build: $load" >&2

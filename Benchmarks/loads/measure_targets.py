@@ -121,15 +121,22 @@ def busy_readers(workspace):
 
 @measurement
 def consumers_at_followers(workspace):
-    cluster = clusters.Cluster(workspace).start()
-    leader, root = cluster.leader(), cluster.root
-    consumers = [subprocess.Popen(
-        [servers.program("distlog-client"), "--servers", node.address, "--ca", root.ca, "--cert", root.certificate, "--key", root.key,
-         "bench", "consume", "--follow", "--from", "earliest", "--clients", "4", "--records", "5000", "-o", "json"], stdout=subprocess.PIPE)
-        for node in cluster.nodes if node is not leader]
-    written = bench(cluster, "produce", "--size", "128", "--clients", "1", "--rate", "1000", "--warmup", "1s", "--duration", "5s", "--no-verify")
-    read = max(json.loads(each.communicate(timeout=60)[0])["latencyMilliseconds"]["p99"] for each in consumers)
-    note("p99 to 8 consumers at followers, to that of produce", read / written["latencyMilliseconds"]["p99"], 2, "x", digits=1)
+    """A stall delays only the producer's figure, so the divisor is the best of three rounds."""
+    reads, writes = zip(*(p99_of_consumers_and_producer(workspace) for _ in range(3)), strict=True)
+    note("p99 to 8 consumers at followers, to that of produce", statistics.median(reads) / min(writes), 2, "x", digits=1)
+
+
+def p99_of_consumers_and_producer(parent):
+    with servers.Workspace(parent.path) as workspace:
+        cluster = clusters.Cluster(workspace).start()
+        leader, root = cluster.leader(), cluster.root
+        consumers = [subprocess.Popen(
+            [servers.program("distlog-client"), "--servers", node.address, "--ca", root.ca, "--cert", root.certificate, "--key", root.key,
+             "bench", "consume", "--follow", "--from", "earliest", "--clients", "4", "--records", "5000", "-o", "json"], stdout=subprocess.PIPE)
+            for node in cluster.nodes if node is not leader]
+        written = bench(cluster, "produce", "--size", "128", "--clients", "1", "--rate", "1000", "--warmup", "1s", "--duration", "5s", "--no-verify")
+        read = max(json.loads(each.communicate(timeout=60)[0])["latencyMilliseconds"]["p99"] for each in consumers)
+        return read, written["latencyMilliseconds"]["p99"]
 
 
 @measurement

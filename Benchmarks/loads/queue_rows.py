@@ -17,6 +17,7 @@ import sys
 import time
 from collections.abc import Callable, Iterator
 from typing import TypeVar
+from unittest import mock
 
 import grpc
 
@@ -188,6 +189,37 @@ def http() -> None:
         times: list[float] = site.work_over_http(QUEUE, "delay", scaled(150, 10), "other")
     write, delivered = statistics.median(times[0::2]), statistics.median(times[1::2])
     show("from a write until a worker over HTTP has the job", f"{1000 * delivered:.2f} ms, {delivered / write:.2f} single writes")
+
+
+def costs() -> None:
+    """The servers' CPU for a request with one job or record. With --old, the two builds take turns."""
+    def single(site: Site, number: int, http: bool) -> float:
+        site.create(queue := f"single-{http}-{number}")
+        return site.drain(SINGLE, queue, http)[1]
+
+    def write(site: Site, http: bool) -> float:
+        records, before = scaled(SINGLE.jobs), cpu_seconds(site.cluster)
+        if http:
+            site.work_over_http("other", "write", SINGLE.workers, records)
+        else:
+            site.run("add", records, "other", batch=1, in_flight=SINGLE.workers)
+        return 1e6 * (cpu_seconds(site.cluster) - before) / records
+    with contextlib.ExitStack() as stack:
+        sites: list[Site] = [stack.enter_context(started([]))]
+        if options.old:
+            with mock.patch.object(servers, "program", lambda name: str(options.old.resolve() / name)):
+                sites.append(stack.enter_context(started([])))
+        for title, http, target in ("gRPC", False, 0.65), ("HTTP", True, 0.45):
+            new, *old = medians(lambda number, http=http: tuple(single(site, number, http) for site in sites))
+            title = f"servers' CPU for a single job over {title}"
+            if old:
+                show(f"{title}, to 1.4.0's", f"{rounded(new)} and {rounded(old[0])} µs", new / old[0], most=target)
+            else:
+                show(title, f"{rounded(new)} µs")
+        sites[0].client.create("other", content_type="application/json")
+        posted, called = medians(lambda _: (write(sites[0], http=True), write(sites[0], http=False)))
+    show("servers' CPU for one record over HTTP, to gRPC; 64 callers", f"{rounded(posted)} and {rounded(called)} µs",
+         posted / called, most=2)
 
 
 def delivery() -> None:
@@ -373,14 +405,15 @@ def disk() -> None:
 
 ROWS: dict[str, Callable[[], None]] = {
     "single": functools.partial(rates, SINGLE), "batches": functools.partial(rates, BATCHES), "delivery": delivery, "http": http,
-    "post": post, "processes": processes, "lateness": lateness, "beside": beside_delayed, "failover": failover,
-    "burst": burst, "disk": disk}
+    "costs": costs, "post": post, "processes": processes, "lateness": lateness, "beside": beside_delayed,
+    "failover": failover, "burst": burst, "disk": disk}
 
 
 def main() -> int:
     parser: argparse.ArgumentParser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--rows", nargs="+", choices=ROWS, default=list(ROWS))
     parser.add_argument("--peers", nargs="*", choices=PEERS, default=list(PEERS), help="without names: none")
+    parser.add_argument("--old", type=pathlib.Path, help="a folder with the programs of 1.4.0, for the row costs")
     parser.add_argument("--scale", type=float, default=1, help="share of the usual numbers of jobs")
     parser.add_argument("--rounds", type=int, default=3, help="for each rate")
     parser.add_argument("--lead", type=float, default=45, help="seconds for adding and packing the jobs of lateness and burst")

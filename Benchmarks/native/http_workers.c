@@ -3,6 +3,7 @@
 //   http_workers CA CERT KEY PORT GROUP LOG drain WORKERS BATCH RECORDS   prints the seconds until all are committed, and its CPU time
 //   http_workers CA CERT KEY PORT GROUP LOG idle WORKERS                  waits for records until it is killed
 //   http_workers CA CERT KEY PORT GROUP LOG delay TURNS OTHER_LOG         prints the seconds of a write and of a delivery, for each turn
+//   http_workers CA CERT KEY PORT GROUP LOG write CALLERS RECORDS         writes one record to a request, and prints the seconds
 //
 // If GROUP is "-", LOG is a queue.
 #define _GNU_SOURCE
@@ -134,6 +135,18 @@ static void *idle(void *number) {
   return NULL;
 }
 
+static void *write_records(void *number) {
+  for (Connection *own = dial((long)number);;) {
+    char *body = own->out + HEAD_BYTES, *end = stpcpy(body, "{\"value\":\"");
+    end = stpcpy((char *)memset(end, 'a', 126) + 126, "\"}");
+    post(own, "records", source, "", end - body);
+    receive(own);
+    if (++committed != records) continue;
+    dprintf(STDOUT_FILENO, "%f\n", seconds(CLOCK_MONOTONIC) - began);
+    _exit(0);
+  }
+}
+
 // Waits until the servers are idle, and sends a record. Returns the time of that.
 static double begin_write(Connection *own, const char *log) {
   usleep(SETTLE_MICROSECONDS);
@@ -157,7 +170,8 @@ static void delay(long turns, const char *other_log) {
 }
 
 int main(int count, char **words) {
-  const char *mode = count == 9 ? "idle" : count == 10 ? "delay" : count == 11 ? "drain" : NULL;
+  int writes = count == 10 && !strcmp(words[7], "write");
+  const char *mode = count == 9 ? "idle" : writes ? "write" : count == 10 ? "delay" : count == 11 ? "drain" : NULL;
   if (!mode || strcmp(words[7], mode)) errx(64, "the first lines of http_workers.c list the arguments");
   context = SSL_CTX_new(TLS_client_method());
   SSL_CTX_set_verify(context, SSL_VERIFY_PEER, NULL);
@@ -172,10 +186,12 @@ int main(int count, char **words) {
   }
   workers = atol(words[8]);
   if (!strcmp(mode, "drain")) batch = atol(words[9]), records = atol(words[10]);
+  if (writes) records = atol(words[9]);
+  void *(*work)(void *) = writes ? write_records : records ? drain : idle;
   began = seconds(CLOCK_MONOTONIC);
   for (long number = 0; number < workers; number++) {
     pthread_t thread;
-    if (pthread_create(&thread, NULL, records ? drain : idle, (void *)number)) errx(1, "cannot start worker %ld", number);
+    if (pthread_create(&thread, NULL, work, (void *)number)) errx(1, "cannot start worker %ld", number);
   }
   pause();
 }

@@ -54,5 +54,5 @@ def rows(folder: pathlib.Path, load: str) -> list[list[str]]:
 
 
 if __name__ == "__main__":
-    print(table(["For one write", "server", *COLUMNS, "instructions of two runs differ by"],
+    print(table(["For one write or job", "server", *COLUMNS, "instructions of two runs differ by"],
                 [row for load in sys.argv[2:] for row in rows(pathlib.Path(sys.argv[1]), load)], {0, 1}))
