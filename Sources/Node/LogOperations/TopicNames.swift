@@ -63,8 +63,12 @@ struct DistinctLogs {
   {
     let routes: Bool = partitioner != .unspecified
     let earlier: Bool? = isRouted.updateValue(routes, forKey: LogName.topic(of: log))
-    guard logs.insert(log).inserted, earlier == nil || earlier == false && !routes else {
+    guard logs.insert(log).inserted || earlier != routes else {
       throw .invalid(field(), "an earlier request has the same log: join their records")
+    }
+    guard earlier == nil || earlier == false && !routes else {
+      throw .invalid(
+        field(), "write to a topic either by key, with one partitioner, or by partition")
     }
   }
 }
