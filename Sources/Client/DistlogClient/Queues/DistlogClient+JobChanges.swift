@@ -90,14 +90,15 @@ extension DistlogClient {
     guard request.all || !request.ids.isEmpty || !request.offsets.isEmpty else { return (0, "") }
     request.queue = queue
     request.dryRun = dryRun
-    request.scope = scope
+    request.scope = scope.isEmpty && request.all && !dryRun ? ChangeJobsRequest.newScope : scope
     var count: UInt64 = 0
     var part: ChangeJobsResponse
     repeat {
       do {
         part = try await callQueues(.change, request, isRepeatable: request.all || dryRun)
       } catch {
-        guard error.reason == .unimplemented, request.scope.isEmpty,
+        guard error.reason == .unimplemented,
+          ["", ChangeJobsRequest.newScope].contains(request.scope),
           let count = try await changeOnOlderServers(change, in: queue, dryRun: dryRun)
         else { throw error }
         await progress(count)

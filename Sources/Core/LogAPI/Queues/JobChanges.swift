@@ -10,6 +10,9 @@ package enum JobAction: Int32, Sendable {
 }
 
 package struct ChangeJobsRequest: APIMessage {
+  /// Asks for a scope, and changes nothing. A repeat of a request without one would take the jobs that have come since.
+  package static let newScope: String = "new"
+
   package var queue: String = ""
   package var offsets: [UInt64] = []
   package var ids: [String] = []

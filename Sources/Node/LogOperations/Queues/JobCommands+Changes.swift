@@ -43,8 +43,9 @@ extension JobCommands {
     let (action, selection): (JobAction, JobChangeStep.Selection) = try validate(request)
     // Only the notes have the errors. Without those, the leader's list of dead jobs needs no read.
     let readsNotes: Bool = action == .retry || !request.error.isEmpty
+    let onlyGetsScope: Bool = request.scope == ChangeJobsRequest.newScope
     var walk = try JobWalk(
-      self, overNotes: readsNotes, from: request.position, in: request.scope)
+      self, overNotes: readsNotes, from: request.position, in: onlyGetsScope ? "" : request.scope)
     let kind: JobChangeStep.Kind =
       switch action {
       case .retry: .retry
@@ -64,8 +65,7 @@ extension JobCommands {
       try await submit(named(in: request, for: action))
       return response
     }
-    // A request without a scope may be a repeat, which must not take the jobs that have come since.
-    while walk.goesOn, request.dryRun || !request.scope.isEmpty {
+    while walk.goesOn, !onlyGetsScope {
       do throws(OperationError) {
         let (candidates, next) = try await step(
           of: walk, for: action, error: Array(request.error.utf8))

@@ -226,7 +226,8 @@ class QueueCalls:
             return int((await call(self._cluster, "RedriveJobs", discard=action == "JOB_DISCARD", repeats=False, **chosen)).count)
         count: int = 0
         repeats: bool = jobs is None or options["dry_run"]
-        async for part in self._steps("ChangeJobs", action=action, repeats=repeats, **chosen, **options):
+        scope: str = "new" if jobs is None and not options["dry_run"] else ""  # so that a repeat takes no later jobs
+        async for part in self._steps("ChangeJobs", action=action, repeats=repeats, scope=scope, **chosen, **options):
             count += part.count
             if progress:
                 progress(count)
