@@ -8,8 +8,8 @@
 #   PEERS                   a folder with a NAME/run.sh for each other system, such as Benchmarks/peers
 #   DISTLOG_BENCH_SECONDS   how long to measure each row (default 4; with PEERS or --headline 1.5)
 #   DISTLOG_BENCH_PARTS     runs only these parts, and keeps the results of the others: pair-1, pair-2 and so on, peer-NAME,
-#                           groups, http-workers, followers, kafka, memory, failover, readers, large-log, references, curves;
-#                           with --headline: round-1 to round-3, peer-NAME, kills, curves; or only: report
+#                           groups, jobs, http-workers, followers, kafka, memory, failover, readers, large-log, references, curves;
+#                           with --headline: round-1 to round-3, peer-NAME, jobs, kills, curves; or only: report
 #   DISTLOG_BENCH_OLD       like --old: a folder with distlogd of 1.1.0, to which the targets refer (default: scripts/build/old.sh builds it)
 #   DISTLOG_BENCH_FOLDER    where the data goes, on the disk to measure (default: bench/data)
 #   DISTLOG_BIN_DIR         where the programs are (default: the release build)
@@ -134,6 +134,7 @@ run_part() { # <part>; in a subshell, with servers and a folder of its own
     launch_cluster "$tools" --raft-election-timeout 1500ms # so that a stall of the machine causes no election
     rows "new-${1#round-}-all" "$leader" "${cluster[*]}"
     ;;
+  jobs) lines jobs targets single_jobs ;;
   kills) lines failover targets leader_kills ;;
   peer-*) peer "${1#peer-}" ;;
   groups) lines groups groups --peers "$out" ;;
@@ -153,8 +154,8 @@ read -ra parts <<<"${DISTLOG_BENCH_PARTS:-}"
 if [ ${#parts[@]} = 0 ]; then
   rm -f "$out"/*.{json,csv,md,svg,log}
   # The pairs and the other systems take turns, so that a machine that gets slower or faster affects all.
-  parts=(pair-1 "${peers[@]:0:2}" groups http-workers pair-2 "${peers[@]:2}" pair-3 followers kafka memory failover readers curves references large-log)
-  [ -z "$headline" ] || parts=(round-1 "${peers[@]:0:2}" round-2 "${peers[@]:2}" round-3 kills curves)
+  parts=(pair-1 "${peers[@]:0:2}" groups jobs http-workers pair-2 "${peers[@]:2}" pair-3 followers kafka memory failover readers curves references large-log)
+  [ -z "$headline" ] || parts=(round-1 "${peers[@]:0:2}" round-2 "${peers[@]:2}" round-3 jobs kills curves)
 fi
 failed=()
 for part in "${parts[@]}"; do

@@ -102,6 +102,20 @@ def leader_freezes(workspace):
 
 
 @measurement
+def single_jobs(workspace):
+    cluster = clusters.Cluster(workspace, flags=clusters.CALM).start()
+    root, jobs, rates = cluster.root, 100_000, []
+    cluster.client("queue", "create", "jobs")
+    common = [f"--server={cluster.leader().address}", f"--ca={root.ca}", f"--cert={root.certificate}", f"--key={root.key}",
+              "--queue=jobs", f"--jobs={jobs}"]
+    for _ in range(3):
+        for words in ["add"], ["work", "--workers=64"]:
+            output = subprocess.check_output([servers.program("distlog-bench"), "queue", *words, *common], timeout=300)
+        rates.append(jobs / json.loads(output)["seconds"])
+    lines.append(["64 workers of a queue, one job a call", f"{statistics.median(rates):,.0f}/s", "", None])
+
+
+@measurement
 def busy_readers(workspace):
     """The readers run only when a core is idle, as if they were on another machine."""
     from harness.security import attack, busyreaders

@@ -53,10 +53,10 @@ FIGURES = {RATE: ("{:,.0f}/s", "rate"), "p50": ("{:,.0f} µs", "p50"), CPU: ("{:
 # As in `distlog-bench compare`.
 ACCEPTED_LOSS = 0.03
 # The parts of bench.sh that write lines of the table.
-PARTS = "followers", "memory", "failover", "readers", "large-log", "groups", "http-workers", "kafka"
+PARTS = "jobs", "followers", "memory", "failover", "readers", "large-log", "groups", "http-workers", "kafka"
 # The lines of the README.
 HEADLINE = ("256 callers, one record a call", "1 caller, p50", "pipelined produce, 8 connections", "consume in batches",
-            "no acknowledgement after kill -9, median of 9")
+            "64 workers of a queue, one job a call", "no acknowledgement after kill -9, median of 9")
 
 Line = collections.namedtuple("Line", "title figure target is_reached ahead to_old", defaults=({}, ""))
 

@@ -79,13 +79,14 @@ struct JSONPart {
   }
 
   /// The members of an object by name. Other names are refused, so that a misspelt one loses no data.
-  func members(_ known: String...) throws(OperationError) -> [String: JSONPart] {
-    var found = [String: JSONPart](minimumCapacity: 6)
-    try forEachMember(among: known) { found[known[$0]] = $1 }
-    return found
+  func members(_ known: String...) throws(OperationError) -> JSONMembers {
+    var found: [JSONMembers.Member] = []
+    found.reserveCapacity(6)
+    try forEachMember(among: known) { found.append((known[$0], $1)) }
+    return JSONMembers(all: found)
   }
 
-  /// The same without a dictionary: `body` gets the place of each name in `known`, which has at most 64.
+  /// The same without a list: `body` gets the place of each name in `known`, which has at most 64.
   func forEachMember(among known: [String], _ body: (Int, JSONPart) -> Void) throws(OperationError)
   {
     var seen: UInt64 = 0

@@ -7,14 +7,14 @@ import Protobuf
 /// The members "id", "delay" and "at" of a record, which stand for the headers of a job.
 extension RecordLines {
   /// Removes those members. If there are any, the record's log must be a queue.
-  static func takeJobHeaders(from members: inout [String: JSONPart], warn: (String) -> Void)
+  static func takeJobHeaders(from members: inout JSONMembers, warn: (String) -> Void)
     throws(OperationError) -> [Header]
   {
     var headers: [Header] = []
     for (member, name) in [
       ("id", JobHeaders.idName), ("delay", JobHeaders.delayName), ("at", JobHeaders.atName),
     ] {
-      guard let part = members.removeValue(forKey: member)?.unlessNull else { continue }
+      guard let part = members.remove(member)?.unlessNull else { continue }
       let isNumberedID: Bool = member == "id" && part.decimal != nil
       let isString: Bool = member == "id" ? !isNumberedID : part.isString
       var text: String = isString ? try part.string() : String(decoding: part.bytes, as: UTF8.self)

@@ -33,7 +33,7 @@ enum RecordLines {
       if line.allSatisfy({ $0 == 0x20 || $0 == 0x09 || $0 == 0x0D }) { continue }
       do {
         let text = JSONPart(bytes: UnsafeRawBufferPointer(rebasing: line), name: "the line")
-        var members: [String: JSONPart] = try members(of: text)
+        var members: JSONMembers = try members(of: text)
         let ofJob: [Header] = try takeJobHeaders(from: &members) {
           firstLines[$0] = firstLines[$0] ?? number
         }
@@ -77,7 +77,7 @@ enum RecordLines {
 
   /// - Parameter ignored: gets the names of members that have no effect.
   static func record(
-    _ members: [String: JSONPart], of line: JSONPart, maxHeaders: Int, ignored: inout Set<String>
+    _ members: JSONMembers, of line: JSONPart, maxHeaders: Int, ignored: inout Set<String>
   )
     throws(OperationError) -> Record
   {
@@ -101,7 +101,7 @@ enum RecordLines {
       record.timestampUnixNano = nanoseconds
       if members["timestampUnixNano"] != nil { ignored.insert("timestampUnixNano") }
     }
-    for name in members.keys where placeNames.contains(name) { ignored.insert(name) }
+    for (name, _) in members.all where placeNames.contains(name) { ignored.insert(name) }
     if record.hasEmptyKey, !record.key.isEmpty { ignored.insert("hasEmptyKey") }
     if record.hasNullValue && !record.value.isEmpty
       || record.headers.contains(where: { $0.hasNullValue && !$0.value.isEmpty })
@@ -112,7 +112,7 @@ enum RecordLines {
   }
 
   /// Only `term` marks a line of `distlog-client`. A "timestamp" may be a mistake for "time", in a line whose value is text.
-  private static func members(of line: JSONPart) throws(OperationError) -> [String: JSONPart] {
+  private static func members(of line: JSONPart) throws(OperationError) -> JSONMembers {
     do {
       return try line.members(
         "value", "key", "headers", "time", "encoding", "offset", "hasEmptyKey", "hasNullValue",
@@ -155,10 +155,11 @@ enum RecordLines {
   /// A key or the value of a header: by itself, or in an object with its encoding.
   private static func bytes(_ part: JSONPart, _ isBase64: Bool) throws(OperationError) -> [UInt8] {
     try value(
-      in: part.isObject ? part.members("value", "encoding") : ["value": part], of: part, isBase64)
+      in: part.isObject ? part.members("value", "encoding") : JSONMembers(all: [("value", part)]),
+      of: part, isBase64)
   }
 
-  private static func value(in members: [String: JSONPart], of object: JSONPart, _ isBase64: Bool)
+  private static func value(in members: JSONMembers, of object: JSONPart, _ isBase64: Bool)
     throws(OperationError) -> [UInt8]
   {
     if members["value"]?.unlessNull == nil, try isSet(members["hasNullValue"]) { return [] }

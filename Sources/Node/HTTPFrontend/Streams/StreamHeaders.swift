@@ -106,6 +106,7 @@ extension HTTPRequest {
   }
 
   func producer() throws(OperationError) -> (id: String, epoch: UInt64, sequence: UInt64)? {
+    guard headers.contains(where: { $0.name.hasPrefix("producer-") }) else { return nil }
     let most: UInt64 = 1 << 53 - 1
     switch (
       try name(in: "Producer-Id"), try number(in: "Producer-Epoch", upTo: most),

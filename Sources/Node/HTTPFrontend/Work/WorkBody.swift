@@ -44,10 +44,10 @@ struct WorkBody: Sendable {
     self.source = source
     try RecordLines.refuseWideText(bytes)
     let body = JSONPart(bytes: bytes, name: "the body")
-    let members: [String: JSONPart] = try body.members(
+    var members: JSONMembers = try body.members(
       "worker", "instance", "logs", "max", "wait", "lease", "encoding", "receipt", "results",
-      "extend", "leave"
-    ).compactMapValues(\.unlessNull)
+      "extend", "leave")
+    members.removeNulls()
     guard let worker = members["worker"] else {
       throw body.wrong("has no \"worker\": give each worker a name of its own")
     }
@@ -131,7 +131,7 @@ struct WorkBody: Sendable {
   }
 
   /// Reads how the worker wants its next batch.
-  private mutating func readWishes(_ members: [String: JSONPart], isLarge: Bool)
+  private mutating func readWishes(_ members: JSONMembers, isLarge: Bool)
     throws(OperationError)
   {
     if let most = members["max"] {
@@ -154,7 +154,7 @@ struct WorkBody: Sendable {
     }
   }
 
-  private mutating func readPurpose(_ members: [String: JSONPart]) throws(OperationError) {
+  private mutating func readPurpose(_ members: JSONMembers) throws(OperationError) {
     if try members["leave"]?.bool() == true { request.purpose = .leave }
     if try members["extend"]?.bool() == true {
       guard request.purpose == .next, request.results.isEmpty else {
@@ -224,13 +224,13 @@ struct WorkBody: Sendable {
   private mutating func add(
     _ output: JSONPart, to result: inout WorkResult, _ limits: ServiceLimits
   ) throws(OperationError) {
-    var members: [String: JSONPart] = try output.members(
+    var members: JSONMembers = try output.members(
       "log", "value", "key", "headers", "partitioner", "time", "encoding", "hasEmptyKey",
       "hasNullValue", "id", "delay", "at", "attempt", "offset", "slot", "epoch", "jobId")
     let needsLog: () -> OperationError = {
       output.wrong("needs a \"log\", whose name has \(LogName.rule)")
     }
-    guard let named = members.removeValue(forKey: "log"), named.isString else { throw needsLog() }
+    guard let named = members.remove("log"), named.isString else { throw needsLog() }
     guard let log = try? named.string(), TopicPartition(log) != nil else {
       return try fail(&result, by: needsLog())
     }
@@ -247,7 +247,7 @@ struct WorkBody: Sendable {
       plainLogs.insert(log)
     }
     // A worker may pass on a record as it got it, with the id for its result.
-    if members["attempt"] != nil, members.removeValue(forKey: "id") != nil { ignored.insert("id") }
+    if members["attempt"] != nil, members.remove("id") != nil { ignored.insert("id") }
     let needsQueue: Bool = (members["delay"]?.unlessNull ?? members["at"]?.unlessNull) != nil
     var record: Record
     let ofJob: [Header]
