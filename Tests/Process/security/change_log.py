@@ -109,6 +109,8 @@ def change_everything(cluster, lines, node, name):
     call("CancelJob", name, queue=name, offset=0)
     call("RedriveJobs", name, queue=name, all=True)
     call("ChangeJobs", queue=name, all=True, action=pb.JOB_PURGE, dry_run=True)
+    call("ChangeJobs", queue=name, all=True, action=pb.JOB_PURGE, scope="new")
+    call("ChangeJobs", name, queue=name, offsets=[0], action=pb.JOB_RETRY, scope="new")
     call("ChangeJobs", name, queue=name, all=True, action=pb.JOB_PURGE)
     equal(json_format.Parse(lines.details, pb.ChangeJobsRequest()).action, pb.JOB_PURGE)
     schedule = {"name": "yearly", "cron": "@yearly", "value": b"s3cret", "headers": {"token": "s3cret"}}

@@ -83,7 +83,11 @@ extension QueueMethod {
 
   func changes(of queue: String, by request: [UInt8]) -> [AdministrativeChange] {
     guard isAdministrative else { return [] }
-    if self == .change, (try? ChangeJobsRequest(serialized: request))?.dryRun == true { return [] }
+    if self == .change, let change = try? ChangeJobsRequest(serialized: request),
+      change.dryRun || change.all && change.scope == ChangeJobsRequest.newScope
+    {
+      return []
+    }
     var shown: [UInt8] = request
     if self == .setSchedule, var set = try? SetScheduleRequest(serialized: request) {
       guard !set.dryRun else { return [] }
