@@ -40,8 +40,6 @@ package final class AsyncCall: ServerCallHandler {
   /// Ends a call, on its event loop. If it does so later, it returns what to call if the call ends before.
   package typealias Ending = @Sendable (ServerCall) -> (() -> Void)?
 
-  private static let maxLightBytes: Int = 4 << 10
-
   private let doubt: UnknownOutcomeStatuses?
   private let answer: @Sendable (_ request: [UInt8]) async -> Ending
   private var work: Task<Void, Never>?
@@ -50,8 +48,6 @@ package final class AsyncCall: ServerCallHandler {
   package var object: (UnsafeRawBufferPointer) -> String? = { _ in nil }
   /// Whether the task counts for the `TaskLimit`. One that waits for events does not: only its connection's streams limit those.
   package var isLimited: Bool = true
-  /// Runs the task of a small request, if that computes little.
-  package var lightExecutor: (any TaskExecutor)?
 
   /// - Parameters:
   ///   - doubt: statuses for a call that ends before its change is completed. nil: the call changes nothing.
@@ -117,8 +113,7 @@ package final class AsyncCall: ServerCallHandler {
 
   private func start(_ request: [UInt8], on call: ServerCall, then done: @escaping () -> Void) {
     let bound = NIOLoopBound((handler: self, call: call, done: done), eventLoop: call.eventLoop)
-    let executor: (any TaskExecutor)? = request.count <= Self.maxLightBytes ? lightExecutor : nil
-    work = Task(executorPreference: executor) { [answer] in
+    work = Task { [answer] in
       // Many calls can end before their task begins.
       let ending = Task.isCancelled ? nil : await answer(request)
       bound.eventLoop.execute {

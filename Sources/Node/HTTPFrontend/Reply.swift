@@ -94,12 +94,11 @@ final class Reply {
 
   /// Runs an operation in a task. Responds with its error, or else calls `done`.
   func run<Value: Sendable>(
-    on executor: LoopExecutor? = nil,
     _ operation: @escaping @Sendable () async throws(OperationError) -> Value,
     then done: @escaping (Value) -> Void
   ) {
     let bound = NIOLoopBound((reply: self, done: done), eventLoop: eventLoop)
-    let task = Task(executorPreference: executor) {
+    let task = Task {
       let result = await Result.of(operation)
       bound.eventLoop.execute {
         let (reply, done) = bound.value

@@ -64,6 +64,10 @@ package protocol ReplicaAccess: AnyObject, Sendable {
 
   func append(_ batch: AppendBatch)
   func request(_ command: Command, by rights: CallRights?) async -> CommandOutcome
+  func submit(
+    _ command: Command, by rights: CallRights?,
+    then done: @escaping @Sendable (CommandOutcome) -> Void
+  ) -> @Sendable () -> Void
   func truncate(before offset: UInt64, by rights: CallRights?) async -> CommandOutcome
   func failure(of outcome: CommandOutcome) -> LogFailure?
   /// Has the leader run a call. Returns nil if nothing was changed, and the caller should try again.

@@ -17,8 +17,7 @@ final class QueuedCommand: @unchecked Sendable {
 
   /// Returns the outcome to the caller. Does nothing if the command has started or was refused before.
   func end(_ outcome: CommandOutcome) {
-    caller?.resume(returning: outcome)
-    caller = nil
+    caller.take()?.answer(outcome)
   }
 
   /// Why the command must not start: the caller has cancelled it or is not authorized. nil if it may start.

@@ -38,6 +38,25 @@ extension ReplicaRunner {
     return outcome
   }
 
+  /// Like `request`, without a task, for a command that does not change the status.
+  /// - Parameter done: is called in the middle of the replica's work, so it may only pass the outcome on.
+  /// - Returns: what cancels the command, unless it has started.
+  package func submit(
+    _ command: Command, by rights: CallRights?,
+    then done: @escaping @Sendable (CommandOutcome) -> Void
+  ) -> @Sendable () -> Void {
+    let queued = QueuedCommand(rights) { [self] id in
+      step { replica.request(command, id: id, at: $0) }
+    }
+    queued.caller = .init(answer: done)
+    onLoop { [self] in requests.enqueue(queued) }
+    return { [self] in onLoop { [self] in requests.cancel(queued) } }
+  }
+
+  private func onLoop(_ body: @escaping @Sendable () -> Void) {
+    if eventLoop.inEventLoop { body() } else { eventLoop.execute(body) }
+  }
+
   /// Calls `begin` on the event loop when the command may start, and returns its outcome. Callers take turns; commands
   /// of the server itself start at once. A command does not start if its task is cancelled or its caller not
   /// authorized.
@@ -48,7 +67,7 @@ extension ReplicaRunner {
     return await withTaskCancellationHandler {
       await withCheckedContinuation { caller in
         eventLoop.execute { [self] in
-          command.caller = caller
+          command.caller = .init { caller.resume(returning: $0) }
           requests.enqueue(command)
         }
       }

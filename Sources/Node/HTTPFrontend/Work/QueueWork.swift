@@ -35,13 +35,14 @@ struct QueueWork {
     }
   }
 
-  /// Returns the response's body.
+  var serialized: [UInt8] { request.serialized() }
+
+  /// The body for the leader's response.
   /// - Parameter notes: sentences to add to the leader's.
-  func run(
-    on core: LogServiceCore, by caller: Requester, preferring encoding: RecordText.Encoding?,
-    notes: () -> [String]
-  ) async throws(OperationError) -> [UInt8] {
-    let encoded: [UInt8] = try await core.queues.work(request.serialized(), by: caller)
+  func body(
+    for encoded: [UInt8], on core: LogServiceCore, preferring encoding: RecordText.Encoding?,
+    notes: [String]
+  ) throws(OperationError) -> [UInt8] {
     let text = RecordText(
       preferring: encoding ?? (core.holdsJSON(request.queue) ? .json : .text), in: "")
     var body = OutputBuffer(capacity: 256 + 2 * encoded.count)
@@ -58,7 +59,7 @@ struct QueueWork {
     response.notAccepted += rest.notAccepted.map {
       (String($0), "the result is stored already, or the job is no longer this worker's")
     }
-    response.notes += rest.notes + notes()
+    response.notes += rest.notes + notes
     return response.json(after: &body)
   }
 

@@ -34,7 +34,11 @@ struct WorkBody: Sendable {
   private var adjustments: Set<String> = []
 
   var waitMs: UInt32 { request.waitMs }
-  var takesFewJobs: Bool { source == .queue && request.records <= 16 }
+  /// The request, if it is for a few jobs, and need not be `completed`.
+  var lightRequest: WorkRequest? {
+    source == .queue && request.records <= 16 && strings.isEmpty && withHeaders.isEmpty
+      ? request : nil
+  }
 
   init(
     _ bytes: UnsafeRawBufferPointer, for source: WorkSource, _ name: String, _ limits: ServiceLimits

@@ -25,7 +25,6 @@ extension HTTPFrontend {
     reply.warnings = body.warnings(on: loop.core)
     reply.exchange.isLive = true
     guard reply.exchange.isOpen else { return }
-    let address: String = reply.exchange.client.address
     let limit: TimeAmount = .milliseconds(Int64(body.waitMs)) + Self.longestWait
     reply.exchange.limitWait(to: limit) {
       reply.exchange.onCancel?()
@@ -34,38 +33,70 @@ extension HTTPFrontend {
           reason: .outcomeUnknown, as: .deadlineExceeded,
           "the cluster has not answered in time: repeat the request"))
     }
-    let isLight: Bool = body.takesFewJobs && reply.request.body.readableBytes <= 4 << 10
-    reply.run(on: isLight ? loop.executor : nil) { [gate] () throws(OperationError) -> [UInt8] in
-      do throws(OperationError) {
-        let (core, requester) = (loop.core, gate.requester(caller, at: address))
-        let request: WorkRequest = try await body.completed(on: core)
-        func notes() -> [String] {
-          body.plainLogs.sorted().filter {
-            LogName.isValid($0) && core.partitionCount(of: $0) ?? 0 > 1
-              && gate.permits(caller.subject, action: "produce", on: $0)
-          }.map {
-            "outputs for \($0) go to its first partition: name a \"partitioner\", or write \($0)@0"
-          }
+    let requester: Requester = gate.requester(caller, at: reply.exchange.client.address)
+    guard let request = body.lightRequest,
+      reply.request.body.readableBytes <= WorkCall.maxLightBytes
+    else {
+      return runInTask(body, loop, reply, caller, requester)
+    }
+    let work = QueueWork(request, receipt: body.receipt)
+    let call = WorkCall(work.serialized, by: requester, on: loop) { [self] outcome in
+      reply.exchange.runFairly(for: reply.subject) { [self] in
+        do throws(OperationError) {
+          let json: [UInt8] = try work.body(
+            for: outcome.get(), on: loop.core, preferring: body.encoding,
+            notes: notes(on: body, loop.core, for: caller))
+          reply.send(HTTPResponse(200, type: "application/json", json))
+        } catch {
+          reply.fail(explained(error, to: caller))
         }
+      }
+    }
+    reply.exchange.onCancel = { call.cancel() }
+  }
+
+  private func runInTask(
+    _ body: WorkBody, _ loop: ServiceLoop, _ reply: Reply, _ caller: Caller, _ requester: Requester
+  ) {
+    let address: String = reply.exchange.client.address
+    reply.run { [self] () throws(OperationError) -> [UInt8] in
+      do throws(OperationError) {
+        let core: LogServiceCore = loop.core
+        let request: WorkRequest = try await body.completed(on: core)
         guard body.source == .group else {
-          return try await QueueWork(request, receipt: body.receipt)
-            .run(on: core, by: requester, preferring: body.encoding, notes: notes)
+          let work = QueueWork(request, receipt: body.receipt)
+          return try work.body(
+            for: await core.queues.work(work.serialized, by: requester), on: core,
+            preferring: body.encoding, notes: notes(on: body, core, for: caller))
         }
         var response: WorkResponse = try await WorkTurn.run(
           request, by: requester, on: loop, address: address)
-        response.notes += notes()
+        response.notes += notes(on: body, core, for: caller)
         return response.json(core, preferring: body.encoding)
       } catch {
-        guard error.report.kind != .aborted else {
-          throw OperationError(
-            reason: .outcomeUnknown, as: .unavailable, "the leader has changed: repeat the request")
-        }
-        // To the operation, a token that has expired looks like a missing right.
-        throw gate.denial(to: caller) ?? error
+        throw explained(error, to: caller)
       }
     } then: {
       reply.send(HTTPResponse(200, type: "application/json", $0))
     }
+  }
+
+  private func notes(on body: WorkBody, _ core: LogServiceCore, for caller: Caller) -> [String] {
+    body.plainLogs.filter {
+      LogName.isValid($0) && core.partitionCount(of: $0) ?? 0 > 1
+        && gate.permits(caller.subject, action: "produce", on: $0)
+    }.sorted().map {
+      "outputs for \($0) go to its first partition: name a \"partitioner\", or write \($0)@0"
+    }
+  }
+
+  private func explained(_ error: OperationError, to caller: Caller) -> OperationError {
+    guard error.report.kind != .aborted else {
+      return OperationError(
+        reason: .outcomeUnknown, as: .unavailable, "the leader has changed: repeat the request")
+    }
+    // To the operation, a token that has expired looks like a missing right.
+    return gate.denial(to: caller) ?? error
   }
 }
 

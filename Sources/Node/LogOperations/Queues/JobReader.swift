@@ -68,6 +68,16 @@ final class JobReaders: Sendable {
   /// Has at most one for each thread that runs tasks.
   private let idle: Mutex<[JobReader]> = Mutex([])
 
+  func readFromMemory<Value>(
+    on core: LogServiceCore, _ work: (JobReader) throws(JobReader.Failure) -> Value
+  ) -> Result<Value, JobReader.Failure> {
+    let reader: JobReader =
+      idle.withLock { $0.popLast() }
+      ?? JobReader(LogReader(log: core.runner.log, reach: .disk), reach: .memory)
+    defer { idle.withLock { $0.append(reader) } }
+    return Result { () throws(JobReader.Failure) in try work(reader) }
+  }
+
   /// Runs `work` with the committed state of a log: at once if its records are in memory, and otherwise again on a reader thread.
   /// - Parameter last: the highest offset that `work` reads.
   /// - Returns: nil as the value if the log was deleted.
@@ -84,11 +94,9 @@ final class JobReaders: Sendable {
         return .failure(.init(offset: last, cause: nil))
       }
     }
-    let reader: JobReader =
-      idle.withLock { $0.popLast() }
-      ?? JobReader(LogReader(log: core.runner.log, reach: .disk), reach: .memory)
-    let quick = Result { () throws(JobReader.Failure) in try work(reader, known) }
-    idle.withLock { $0.append(reader) }
+    let quick: Result<Value?, JobReader.Failure> = readFromMemory(on: core) {
+      reader throws(JobReader.Failure) in try work(reader, known)
+    }
     guard case .failure = quick else { return quick }
     return await core.coldReads.run(for: subject, until: .now + BucketThreads.patience) {
       [known] attempt in

@@ -16,7 +16,15 @@ struct JobResults {
   private let validator: RequestValidator
   private var outputCount: Int = 0
 
-  init(_ message: UnsafeRawBufferPointer, _ validator: RequestValidator) throws(OperationError) {
+  init(_ request: [UInt8], _ validator: RequestValidator) throws(OperationError) {
+    self = try request.withUnsafeBytes { bytes in
+      Result { () throws(OperationError) in try JobResults(bytes, validator) }
+    }.get()
+  }
+
+  private init(_ message: UnsafeRawBufferPointer, _ validator: RequestValidator)
+    throws(OperationError)
+  {
     self.validator = validator
     var (reader, isAscending) = (WireReader(message), true)
     while let result = try next(in: &reader) {

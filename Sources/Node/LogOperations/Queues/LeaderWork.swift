@@ -23,21 +23,48 @@ struct LeaderWork {
   /// Returns the encoded response.
   /// - Parameter call: from `OpenWorkCalls`.
   func run(_ encoded: [UInt8], call: UInt64) async throws(OperationError) -> [UInt8] {
-    var results: JobResults = try encoded.withUnsafeBytes { bytes in
-      Result { () throws(OperationError) in try JobResults(bytes, queue.core.validator) }
-    }.get()
-    var grant: QueueGrant = try await submit(&results, call: call)
-    var remarks: [String] = results.remarks + grant.died.map { "the job at offset \($0) is dead" }
-    if grant.unanswered > 0, request.purpose == .next {
-      remarks.append("jobs without a result are not handled, and come again")
+    var results: JobResults = try JobResults(encoded, queue.core.validator)
+    let grant: QueueGrant = try await submit(&results, call: call)
+    return try await response(to: grant, remarks: results.remarks)
+  }
+
+  /// Reads the jobs.
+  func response(to given: QueueGrant, remarks: [String]) async throws(OperationError) -> [UInt8] {
+    var grant: QueueGrant = given
+    guard let last = grant.lastOffset else { return encoded(grant, jobs: [], remarks: remarks) }
+    let found: Result<[UInt8]?, JobReader.Failure> = await queue.core.jobReaders.read(
+      queue.id, on: queue.core, upTo: last, for: caller.subject
+    ) { (reader, log) throws(JobReader.Failure) in
+      try Self.jobsField(given.jobs, of: log, reader)
     }
-    var jobs: [UInt8] = []
-    switch await jobsField(grant.jobs) {
-    case .success(let found): jobs = found ?? []
+    switch found {
+    case .success(let jobs): return encoded(grant, jobs: jobs ?? [], remarks: remarks)
     case .failure(let failure):
       let why: String = "the job cannot be read: " + queue.core.failure(of: failure.error).message
       grant.receipt = try await leave(at: grant.receipt, puttingOff: failure.offset, why).receipt
-      remarks.append("at offset \(failure.offset), \(why)")
+      return encoded(grant, jobs: [], remarks: remarks + ["at offset \(failure.offset), \(why)"])
+    }
+  }
+
+  /// Nil unless the jobs are in memory.
+  func responseFromMemory(to grant: QueueGrant) -> [UInt8]? {
+    guard let last = grant.lastOffset else { return encoded(grant, jobs: [], remarks: []) }
+    guard let log = queue.core.runner.log(id: queue.id), last < log.offsets.upperBound else {
+      return nil
+    }
+    let jobs: [UInt8]? = try? queue.core.jobReaders.readFromMemory(on: queue.core) {
+      reader throws(JobReader.Failure) in try Self.jobsField(grant.jobs, of: log, reader)
+    }.get()
+    guard let jobs else { return nil }
+    return encoded(grant, jobs: jobs, remarks: [])
+  }
+
+  private func encoded(_ grant: QueueGrant, jobs: consuming [UInt8], remarks earlier: [String])
+    -> [UInt8]
+  {
+    var remarks: [String] = earlier + grant.died.map { "the job at offset \($0) is dead" }
+    if grant.unanswered > 0, request.purpose == .next {
+      remarks.append("jobs without a result are not handled, and come again")
     }
     if jobs.isEmpty, request.purpose == .next, (try? queue.log())?.settings.queue?.isPaused == true
     {
@@ -117,35 +144,35 @@ struct LeaderWork {
   }
 
   /// The field `jobs` of the response, with the records as they are stored. Leaves out those that are cancelled.
-  private func jobsField(_ jobs: [TakenJob]) async -> Result<[UInt8]?, JobReader.Failure> {
-    guard let last = jobs.lazy.map(\.place.offset).max() else { return .success(nil) }
-    return await queue.core.jobReaders.read(
-      queue.id, on: queue.core, upTo: last, for: caller.subject
-    ) { (reader, log) throws(JobReader.Failure) in
-      var writer = WireWriter(capacity: jobs.reduce(0) { $0 + Int($1.place.bytes) + 32 })
-      var start: Int = 0
-      while start < jobs.count {
-        let first: UInt64 = jobs[start].place.offset
-        var count: Int = 1
-        while start + count < jobs.count, jobs[start + count].place.offset == first + UInt64(count)
-        {
-          count += 1
-        }
-        try reader.read(first..<first + UInt64(count), of: log) { record, _ in
-          writer.nested(2) {
-            $0.bytes(1, record.content, always: true)
-            $0.varint(2, UInt64(jobs[start + Int(record.offset - first)].attempts) + 1)
-          }
-        }
-        start += count
+  private static func jobsField(_ jobs: [TakenJob], of log: NamedLog, _ reader: JobReader)
+    throws(JobReader.Failure) -> [UInt8]
+  {
+    var writer = WireWriter(capacity: jobs.reduce(0) { $0 + Int($1.place.bytes) + 32 })
+    var start: Int = 0
+    while start < jobs.count {
+      let first: UInt64 = jobs[start].place.offset
+      var count: Int = 1
+      while start + count < jobs.count, jobs[start + count].place.offset == first + UInt64(count) {
+        count += 1
       }
-      return writer.withUnsafeBytes { written in
-        var bytes: [UInt8] = []
-        // The other fields follow.
-        bytes.reserveCapacity(written.count + 32)
-        bytes += written
-        return bytes
+      try reader.read(first..<first + UInt64(count), of: log) { record, _ in
+        writer.nested(2) {
+          $0.bytes(1, record.content, always: true)
+          $0.varint(2, UInt64(jobs[start + Int(record.offset - first)].attempts) + 1)
+        }
       }
+      start += count
+    }
+    return writer.withUnsafeBytes { written in
+      var bytes: [UInt8] = []
+      // The other fields follow.
+      bytes.reserveCapacity(written.count + 32)
+      bytes += written
+      return bytes
     }
   }
+}
+
+extension QueueGrant {
+  fileprivate var lastOffset: UInt64? { jobs.lazy.map(\.place.offset).max() }
 }

@@ -1,12 +1,13 @@
 import Raft
 import Synchronization
 
-/// The tasks that serve workers of queues. They can wait for long, here or on the leader, so they are cancelled when this
+/// The calls of workers of queues. They can wait for long, here or on the leader, so they are cancelled when this
 /// server stops or the leader changes. Any thread.
 final class OpenWorkCalls: Sendable {
-  /// Invariant: each task removes itself before it ends.
+  private struct Call { let cancel: () -> Void }
+
   private struct State: @unchecked Sendable {
-    var tasks: [UInt64: UnsafeCurrentTask] = [:]
+    var calls: [UInt64: Call] = [:]
     var lastCall: UInt64 = 0
     var leader: NodeID?
     var isDraining: Bool = false
@@ -14,30 +15,32 @@ final class OpenWorkCalls: Sendable {
 
   private let state: Mutex<State> = Mutex(State())
 
-  /// Adds the current task, which must call `end`. Returns a number for its call; nil if the server is stopping.
-  func begin() -> UInt64? {
-    state.withLock { state in
+  /// Returns a number for the call, which must `end`; nil if the server is stopping.
+  /// - Parameter cancel: is called on any thread, but not after `end`.
+  func begin(cancel: @escaping () -> Void) -> UInt64? {
+    nonisolated(unsafe) let call = Call(cancel: cancel)
+    return state.withLock { state in
       guard !state.isDraining else { return nil }
       state.lastCall += 1
-      withUnsafeCurrentTask { state.tasks[state.lastCall] = $0 }
+      state.calls[state.lastCall] = call
       return state.lastCall
     }
   }
 
-  func end(_ call: UInt64) { state.withLock { $0.tasks[call] = nil } }
+  func end(_ call: UInt64) { state.withLock { $0.calls[call] = nil } }
 
   /// A leader that hangs or is cut off would not end the calls that wait there.
   func note(leader: NodeID?) {
     state.withLock { state in
       guard let old = exchange(&state.leader, with: leader), old != leader else { return }
-      for task in state.tasks.values { task.cancel() }
+      for call in state.calls.values { call.cancel() }
     }
   }
 
   func drain() {
     state.withLock { state in
       state.isDraining = true
-      for task in state.tasks.values { task.cancel() }
+      for call in state.calls.values { call.cancel() }
     }
   }
 }

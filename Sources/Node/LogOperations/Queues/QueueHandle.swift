@@ -101,21 +101,25 @@ struct QueueHandle: Sendable {
     -> QueueOutcome
   {
     if let result = outcome.answer(as: QueueOutcome.self) { return result }
+    throw failure(of: outcome, of: action)
+  }
+
+  func failure(of outcome: CommandOutcome, of action: QueueRequest.Action) -> OperationError {
     switch outcome.answer(as: JobRefusal.self) {
-    case .notFound?: throw .logDeleted(name)
+    case .notFound?: return .logDeleted(name)
     case .tooManyWorkers(let limit)?:
-      throw OperationError(
+      return OperationError(
         reason: .tooManyMembers, "the queues have \(limit) workers, which is the limit",
         metadata: [("limit", "\(limit)")], retryAfter: .seconds(5))
     case .outputs(let refused)?:
-      throw OperationError(refused.first?.failure ?? .noLeader, isIdempotent: true)
+      return OperationError(refused.first?.failure ?? .noLeader, isIdempotent: true)
     case .notReady?:
-      throw OperationError(
+      return OperationError(
         reason: .notReady,
         "the leader has not read all of the queue \"\(name)\" yet: it is new in its role, evicted jobs are out "
           + "of reach, or a transaction is open",
         metadata: [(ErrorReport.unreadQueueKey, name)], retryAfter: .milliseconds(200))
-    case .schedule(let refusal)?: throw OperationError(refusal, of: name)
+    case .schedule(let refusal)?: return OperationError(refusal, of: name)
     case nil:
       // A repeat would fail, take jobs that have died again, or add another job.
       let mayBeRepeated: Bool =
@@ -124,7 +128,7 @@ struct QueueHandle: Sendable {
         case .schedule(.delete), .schedule(.run): false
         default: true
         }
-      throw OperationError(
+      return OperationError(
         core.runner.failure(of: outcome) ?? .noLeader, isIdempotent: mayBeRepeated)
     }
   }

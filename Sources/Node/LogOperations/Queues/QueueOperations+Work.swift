@@ -10,18 +10,22 @@ extension QueueOperations {
   {
     let request = try SerializedWork(bytes, by: caller.subject)
     let rights: CallRights = try await admit(caller, to: QueueMethod.work.actions, request.queue)
-    guard let call = core.openWorkCalls.begin() else { throw .stopping }
+    let task: UnsafeCurrentTask? = withUnsafeCurrentTask { $0 }
+    guard let call = core.openWorkCalls.begin(cancel: { task?.cancel() }) else { throw .stopping }
     defer { core.openWorkCalls.end(call) }
     let response: [UInt8]
     do throws(OperationError) {
       response = try await run(request, call: call, by: caller, rights)
     } catch {
-      guard Task.isCancelled || error.report.kind == .aborted else { throw error }
-      throw OperationError(
-        reason: .outcomeUnknown, as: .unavailable,
-        "the leader has changed, or this server is stopping: repeat the request")
+      throw error.forWorker(isCancelled: Task.isCancelled)
     }
-    // The rules may have changed during the wait, or the token may have expired.
+    return try await checked(response, to: request, rights)
+  }
+
+  /// The rules may have changed during the wait, or the token may have expired.
+  func checked(_ response: [UInt8], to request: SerializedWork, _ rights: CallRights)
+    async throws(OperationError) -> [UInt8]
+  {
     do { try rights.check() } catch {
       await giveBack(response, of: request)
       throw error
@@ -59,5 +63,15 @@ extension QueueOperations {
     (leave.queue, leave.worker) = (request.queue, request.work.name)
     (leave.receipt, leave.leave) = (lost.receipt, true)
     _ = try? await work(leave.serialized(), by: Requester(request.work.subject) { _, _ in true })
+  }
+}
+
+extension OperationError {
+  /// A worker's request is always safe to repeat.
+  func forWorker(isCancelled: Bool) -> OperationError {
+    guard isCancelled || report.kind == .aborted else { return self }
+    return OperationError(
+      reason: .outcomeUnknown, as: .unavailable,
+      "the leader has changed, or this server is stopping: repeat the request")
   }
 }

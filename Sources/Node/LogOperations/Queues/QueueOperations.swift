@@ -148,16 +148,24 @@ package struct QueueOperations: Sendable {
   func admit(_ caller: Requester, to actions: [String], _ queue: String?)
     async throws(OperationError) -> CallRights
   {
-    if let queue, !LogName.isValid(queue) {
-      throw .invalid("queue", "a queue's name has \(LogName.rule)")
-    }
-    let rights = CallRights(subject: caller.subject) {
-      actions.contains { caller.permits($0, queue) }
-        ? nil : .denied(subject: caller.subject, action: actions[0], object: queue ?? "*")
-    }
+    let rights: CallRights = try rights(of: caller, to: actions, queue)
     try rights.check()
     try await core.groups.requireLevel(FeatureLevel.queues, for: "queues")
     return rights
+  }
+
+  /// Does not check them.
+  func rights(of caller: Requester, to actions: [String], _ queue: String?) throws(OperationError)
+    -> CallRights
+  {
+    if let queue, !LogName.isValid(queue) {
+      throw .invalid("queue", "a queue's name has \(LogName.rule)")
+    }
+    return CallRights(subject: caller.subject) {
+      [subject = caller.subject, permits = caller.permits] in
+      actions.contains { permits($0, queue) }
+        ? nil : .denied(subject: subject, action: actions[0], object: queue ?? "*")
+    }
   }
 }
 

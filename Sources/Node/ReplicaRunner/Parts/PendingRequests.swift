@@ -6,7 +6,7 @@ import Serving
 /// The callers that wait for a command or a linearizable read. Each gets exactly one answer. A class, because a command may
 /// end while it starts. Confined to one event loop.
 final class PendingRequests {
-  typealias CommandCaller = CheckedContinuation<CommandOutcome, Never>
+  struct CommandCaller { let answer: (CommandOutcome) -> Void }
   typealias Reader = CheckedContinuation<UInt64?, Never>
 
   /// Running many commands at once would block the event loop.
@@ -56,7 +56,7 @@ final class PendingRequests {
   }
 
   func resolve(command id: UInt64, _ outcome: CommandOutcome) {
-    (running.removeValue(forKey: id) ?? parked.removeValue(forKey: id))?.resume(returning: outcome)
+    (running.removeValue(forKey: id) ?? parked.removeValue(forKey: id))?.answer(outcome)
   }
 
   func park(command id: UInt64) { parked[id] = running.removeValue(forKey: id) }

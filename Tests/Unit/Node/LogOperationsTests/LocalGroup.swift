@@ -42,6 +42,14 @@ final class LocalGroup: ReplicaAccess {
     isLeader ? await runner.request(command, by: rights) : .refused(.raft(.notLeader(nil)))
   }
 
+  func submit(
+    _ command: Command, by rights: CallRights?,
+    then done: @escaping @Sendable (CommandOutcome) -> Void
+  ) -> @Sendable () -> Void {
+    let task = Task { done(await request(command, by: rights)) }
+    return { task.cancel() }
+  }
+
   func runOnLeader(_ call: ForwardedCall) async -> Result<[UInt8], ErrorReport>? {
     await role.leader?(call)
   }

@@ -133,7 +133,7 @@ import Testing
     for _ in 0..<2 {
       let outcome = await withCheckedContinuation { caller in
         let command = QueuedCommand(nil) { _ in }
-        command.caller = caller
+        command.caller = .init { caller.resume(returning: $0) }
         requests.enqueue(command)
         requests.abandon(term: 3, index: 9)
       }
