@@ -197,13 +197,10 @@ def costs() -> None:
         site.create(queue := f"single-{http}-{number}")
         return site.drain(SINGLE, queue, http)[1]
 
-    def write(site: Site, http: bool) -> float:
-        records, before = scaled(SINGLE.jobs), cpu_seconds(site.cluster)
-        if http:
-            site.work_over_http("other", "write", SINGLE.workers, records)
-        else:
-            site.run("add", records, "other", batch=1, in_flight=SINGLE.workers)
-        return 1e6 * (cpu_seconds(site.cluster) - before) / records
+    def write(load: Callable[[int], object]) -> float:
+        records, before = scaled(SINGLE.jobs), cpu_seconds(sites[0].cluster)
+        load(records)
+        return 1e6 * (cpu_seconds(sites[0].cluster) - before) / records
     with contextlib.ExitStack() as stack:
         sites: list[Site] = [stack.enter_context(started([]))]
         if options.old:
@@ -217,9 +214,13 @@ def costs() -> None:
             else:
                 show(title, f"{rounded(new)} µs")
         sites[0].client.create("other", content_type="application/json")
-        posted, called = medians(lambda _: (write(sites[0], http=True), write(sites[0], http=False)))
-    show("servers' CPU for one record over HTTP, to gRPC; 64 callers", f"{rounded(posted)} and {rounded(called)} µs",
-         posted / called, most=2)
+        posted, called, shared = medians(lambda _: tuple(map(write, (
+            lambda records: sites[0].work_over_http("other", "write", SINGLE.workers, records),
+            lambda records: sites[0].run("add", records, "other", batch=1, in_flight=SINGLE.workers, connections=SINGLE.workers),
+            lambda records: sites[0].run("add", records, "other", batch=1, in_flight=SINGLE.workers)))))
+    show("servers' CPU for one record over HTTP, to gRPC; 64 callers with a connection each",
+         f"{rounded(posted)} and {rounded(called)} µs", posted / called, most=2)
+    show("the same over gRPC with one connection for all", f"{rounded(shared)} µs")
 
 
 def delivery() -> None:

@@ -137,8 +137,8 @@ static void *idle(void *number) {
 
 static void *write_records(void *number) {
   for (Connection *own = dial((long)number);;) {
-    char *body = own->out + HEAD_BYTES, *end = stpcpy(body, "{\"value\":\"");
-    end = stpcpy((char *)memset(end, 'a', 126) + 126, "\"}");
+    char *body = own->out + HEAD_BYTES, *end = stpcpy(body, "{\"value\":[\"");
+    end = stpcpy((char *)memset(end, 'a', 124) + 124, "\"]}");
     post(own, "records", source, "", end - body);
     receive(own);
     if (++committed != records) continue;

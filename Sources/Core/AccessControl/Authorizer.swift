@@ -94,7 +94,10 @@ package struct Authorizer: Sendable {
   package func allows(subject: String, action: Action, part: ActionPart? = nil, object: String)
     -> Bool
   {
-    decide(subject: subject, action: action, part: part, object: object).allowed
+    guard action != .access else {
+      return decide(subject: subject, action: action, part: part, object: object).allowed
+    }
+    return tables(of: subject, action, part).allows(Self.name(of: object, inRulesFor: action))
   }
 
   /// The names in the policy, in no particular order. One that has members is left to them, unless it may use consumer groups itself.
@@ -125,8 +128,7 @@ package struct Authorizer: Sendable {
   package func decide(subject: String, action: Action, part: ActionPart? = nil, object: String)
     -> Decision
   {
-    let object: String =
-      action.hasEscapedObject ? object : Self.topic(ofPartition: object) ?? object
+    let object: String = Self.name(of: object, inRulesFor: action)
     // The file is the root of trust: nothing stored locks out its administrators.
     if action == .access, !stored.isEmpty {
       let byFile: Decision = withStoredRules(of: nil).decide(
@@ -140,6 +142,10 @@ package struct Authorizer: Sendable {
   /// A rule with its origin.
   package func citation(of rule: PolicyRule) -> String {
     (rule.grant == nil ? "\(file):\(rule.line)" : "stored") + ": \(rule.text)"
+  }
+
+  private static func name(of object: String, inRulesFor action: Action) -> String {
+    action.hasEscapedObject ? object : topic(ofPartition: object) ?? object
   }
 
   /// The text before "@", if there is one. Rules name topics, so that "orders@1" cannot escape a denial of "orders".

@@ -34,6 +34,11 @@ struct RuleTables {
   var allowed: [RuleTable] = []
   var denied: [RuleTable] = []
 
+  /// As `decidingRule` decides, without a search for the first rule.
+  func allows(_ object: String) -> Bool {
+    !denied.contains { $0.matches(object) } && allowed.contains { $0.matches(object) }
+  }
+
   /// A denial wins. Of several rules with the same effect, the first in the file does.
   func decidingRule(for object: String) -> PolicyRule? {
     func first(in tables: [RuleTable]) -> PolicyRule? {
@@ -61,6 +66,11 @@ struct RuleTable: Sendable {
     case .exactly(let name): exact.merge([ExactName(name): rule]) { first, _ in first }
     case .prefix(let beginning): prefixes.append((beginning, rule))
     }
+  }
+
+  func matches(_ object: String) -> Bool {
+    everything != nil || exact.keys.contains(ExactName(object))
+      || prefixes.contains { object.utf8.starts(with: $0.beginning.utf8) }
   }
 
   func firstRule(matching object: String) -> PolicyRule? {

@@ -46,8 +46,6 @@ package final class AsyncCall: ServerCallHandler {
   private var withdraw: (() -> Void)?
   /// Returns what a request is about, so that the rules are checked for that; see `ServerCall.refusal(on:)`.
   package var object: (UnsafeRawBufferPointer) -> String? = { _ in nil }
-  /// Whether the task counts for the `TaskLimit`. One that waits for events does not: only its connection's streams limit those.
-  package var isLimited: Bool = true
 
   /// - Parameters:
   ///   - doubt: statuses for a call that ends before its change is completed. nil: the call changes nothing.
@@ -99,7 +97,7 @@ package final class AsyncCall: ServerCallHandler {
     if let refusal = call.reserveMemory(forRequest: message) { return call.finish(refusal) }
     let request = Array(message)
     // Another server calls for many clients, and has limited the calls of each.
-    guard isLimited, let owner = call.owner, !owner.isPeer else {
+    guard let owner = call.owner, !owner.isPeer else {
       return start(request, on: call) {}
     }
     let tasks = owner.loop.tasks

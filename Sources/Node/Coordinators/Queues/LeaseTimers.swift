@@ -31,7 +31,9 @@ struct LeaseTimers {
   mutating func follow(
     _ worker: QueueWorker, at now: Instant, limitMs: UInt32, continues: Bool = false
   ) {
-    withSuspects[worker.id] = worker.holdsSuspect && !worker.jobs.isEmpty ? worker : nil
+    if worker.holdsSuspect || !withSuspects.isEmpty {
+      withSuspects[worker.id] = worker.holdsSuspect && !worker.jobs.isEmpty ? worker : nil
+    }
     guard worker.receipt != 0 else { return timers[worker.id] = nil }
     let lease: UInt64? = worker.jobs.isEmpty ? nil : UInt64(worker.leaseMs) * 1_000_000
     let began: Instant = continues ? timers[worker.id]?.began ?? now : now

@@ -12,24 +12,29 @@ struct AddJobs: AsyncParsableCommand {
   @OptionGroup var measured: MeasuredQueue
   @Option(help: "Jobs in a request.") var batch: Int = 1000
   @Option(help: "Requests in flight.") var inFlight: Int = 4
+  @Option(help: "Connections that these share.") var connections: Int = 1
   @Option(help: "When the first jobs are due, in seconds since 1970.") var due: Double?
   @Option(help: "Seconds after --due over which the jobs are spread at random.")
   var spread: Double = 0
   @Option(help: "Give each job an id with this prefix.") var ids: String?
 
   func validate() throws {
-    guard batch > 0, inFlight > 0, (0...1e9).contains(spread), (0...1e10).contains(due ?? 0) else {
+    guard min(batch, inFlight, connections) > 0, (0...1e9).contains(spread),
+      (0...1e10).contains(due ?? 0)
+    else {
       throw ValidationError(
-        "--batch and --in-flight must be at least 1, --spread 0 to 1e9, and --due 0 to 1e10.")
+        "--batch, --in-flight and --connections must be at least 1, --spread 0 to 1e9, and --due 0 to 1e10."
+      )
     }
   }
 
   func run() async throws {
-    try await measured.run(connections: 1) { channels, done in
+    try await measured.run(connections: connections) { channels, done in
       var (values, sent, stored) = (JobValues(), 0, 0)
       let began = monotonicNow()
-      for _ in 0..<inFlight {
-        let call = RepeatedCall(channels[0], LogMethod.produce.rawValue, failing: done)
+      for place in 0..<inFlight {
+        let call = RepeatedCall(
+          channels[place % connections], LogMethod.produce.rawValue, failing: done)
         var numbers = 0..<0
         func next() {
           numbers = sent..<min(sent + batch, measured.jobs)
