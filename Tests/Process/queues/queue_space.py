@@ -39,10 +39,11 @@ def started(*flags, segments=8):
 def fill(disks, write):
     """Repeats `write` until the disks are full."""
     def is_full():
+        is_final = not disks.is_cleaning()
         while (refused := reason(write)) is None:
-            pass
+            is_final = False
         true(refused in ("DISK_FULL", "OUTCOME_UNKNOWN", "NO_LEADER"), f"the refusal is {refused}")
-        return 2 * len(disks.alarms("DISK_FULL")) > len(disks.nodes)
+        return is_final and 2 * len(disks.alarms("DISK_FULL")) > len(disks.nodes)
     within(HANG, is_full, "writes are refused")
 
 

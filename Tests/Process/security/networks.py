@@ -150,11 +150,6 @@ def plain_text_is_for_the_named_networks_and_hosts(workspace):
     site.start()
     with rawkafka.Connection(network.HOST, kafka, None) as connection:
         equal(connection.create("orders", 1).error_code, 0)
-    stranger = network.Place(127)
-    for port in (http, kafka):
-        # An admitted connection would stay open.
-        equal(stranger.run("bash", "-c", f"cat </dev/tcp/{network.HOST}/{port}"), "")
-        site.logs("not in plaintext.networks", stranger.host, str(port))
     for headers, status in (({}, 200), ({"host": "node1.LOG.test"}, 200), ({"host": "[fd00::1]:80"}, 200),
                             ({"host": "other.test"}, 403), ({"host": "10.77.0.254.other.test"}, 403),
                             ({"origin": "http://other.test"}, 403), ({"referer": "http://other.test/"}, 403)):
@@ -167,6 +162,12 @@ def plain_text_is_for_the_named_networks_and_hosts(workspace):
         page.goto(f"http://node1.log.test:{http}/ui")
         page.get_by_text("plain text is on").wait_for()
         page.locator("#logs").get_by_text("orders").wait_for()
+    # After the browser, which drops its requests when an interface changes.
+    stranger = network.Place(127)
+    for port in (http, kafka):
+        # An admitted connection would stay open.
+        equal(stranger.run("bash", "-c", f"cat </dev/tcp/{network.HOST}/{port}"), "")
+        site.logs("not in plaintext.networks", stranger.host, str(port))
 
 
 @check

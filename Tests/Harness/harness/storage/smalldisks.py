@@ -81,10 +81,16 @@ class SmallDisks:
     def fill(self, log):
         """Writes until two servers are full."""
         def is_full():
+            is_final = not self.is_cleaning()
             while self.accepts(log, self.value):
-                pass
-            return len(self.alarms("DISK_FULL")) >= 2
+                is_final = False
+            return is_final and len(self.alarms("DISK_FULL")) >= 2
         checks.within(LONG, is_full, "writes are refused")
+
+    def is_cleaning(self):
+        """Whether a server is busy with its files. While it packs, a disk can be full for just a moment."""
+        found = [log_pb2_grpc.ClusterStub(Client(node).channel).GetStatus(log_pb2.GetStatusRequest(), timeout=LONG) for node in self.cluster.up()]
+        return any(status.cleaning and not status.cleaning.startswith("waits") for status in found)
 
     def alarms(self, kind):
         status = log_pb2_grpc.ClusterStub(self.client.channel).GetStatus(log_pb2.GetStatusRequest(), timeout=30)

@@ -61,6 +61,7 @@ import Testing
   ) throws {
     let authorizer = Authorizer(try Policy(parsing: Self.policy, file: "policy.csv"))
     #expect(authorizer.allows(subject: subject, action: action, object: object) == allowed)
+    #expect(authorizer.decide(subject: subject, action: action, object: object).allowed == allowed)
   }
 
   @Test func `a decision names the rule it is based on`() throws {
