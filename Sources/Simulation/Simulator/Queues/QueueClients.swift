@@ -25,7 +25,8 @@ struct QueueClients {
   private var producers: JobProducers
   private var workers: JobWorkers
   private var admin: QueueOperator
-  private var scheduler: ScheduleOperator
+  /// Nil in one run of four: a wrong clock shows in schedules first, which would hide its effect on jobs.
+  private var scheduler: ScheduleOperator?
   private var random: SeededRandom
   /// The calls that a leader has got, and not answered.
   private var open: [QueueCall] = []
@@ -41,7 +42,7 @@ struct QueueClients {
     producers = JobProducers(book, random: random.fork())
     workers = JobWorkers(book, random: random.fork())
     admin = QueueOperator(book, random: random.fork())
-    scheduler = ScheduleOperator(random: random.fork())
+    scheduler = seed % 4 == 3 ? nil : ScheduleOperator(random: random.fork())
   }
 
   /// In two of three runs, a scan needs many steps.
@@ -83,7 +84,7 @@ struct QueueClients {
     if let known, known < time { checker.doubtStamps(at: known) }
     time = known ?? time
     calls += admin.step(checker, leader, hasFaults: leastLeft == nil)
-    calls += scheduler.step(checker, leader, at: time, hasFaults: leastLeft == nil)
+    calls += scheduler?.step(checker, leader, at: time, hasFaults: leastLeft == nil) ?? []
     if let backlog {
       calls += backlog.step(checker, leader, at: now)
     } else if leastLeft == nil {

@@ -28,8 +28,10 @@ struct QueueOperator {
       guard hasFaults else { continue }
       if random.oneIn(30), let call = cancel(queue) { calls.append(call) }
       if random.oneIn(30), let call = freeID(queue) { calls.append(call) }
-      if random.oneIn(30) { calls.append(retry(queue)) }
-      if random.oneIn(150) { calls.append(purge(queue)) }
+      // A backlog must mostly stay until its workers have emptied it.
+      let rarity: Int = book.profile == .drain ? 30 : 1
+      if random.oneIn(30 * rarity) { calls.append(retry(queue)) }
+      if random.oneIn(150 * rarity) { calls.append(purge(queue)) }
       if random.oneIn(400) { calls.append(pause(queue, true)) }
       if random.oneIn(400), book.profile != .drain { calls.append(changeWindow(queue)) }
       if queue.name == JobBook.queues[1], random.oneIn(1_500) {
