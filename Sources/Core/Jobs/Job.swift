@@ -54,3 +54,21 @@ package struct TakenJob: Equatable, Sendable {
     (self.place, self.id, self.attempts, self.note) = (place, id, attempts, note)
   }
 }
+
+/// A job that waits for another attempt.
+package struct JobRetry: Sendable {
+  package let job: TakenJob
+  package let due: UInt64
+  package let runsAlone: Bool
+  package let isSuspect: Bool
+  /// Empty unless it is the last job of a schedule.
+  package let error: String
+
+  package init(job: TakenJob, due: UInt64, runsAlone: Bool, isSuspect: Bool, error: String) {
+    self.job = job
+    self.due = due
+    self.runsAlone = runsAlone
+    self.isSuspect = isSuspect
+    self.error = error
+  }
+}

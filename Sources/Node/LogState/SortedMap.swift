@@ -1,3 +1,5 @@
+package import Jobs
+
 /// A dictionary in the order of its keys. A change of a copy takes logarithmic time, where `Dictionary` would copy all.
 package struct SortedMap<Key: Comparable & Sendable, Value: Sendable>: Sendable {
   private struct Pair: Keyed {
@@ -25,12 +27,32 @@ package struct SortedMap<Key: Comparable & Sendable, Value: Sendable>: Sendable 
   }
 
   package subscript(key: Key) -> Value? {
-    get { pairs.find(key) { $0.pointee.value } }
-    set {
-      guard let newValue else { return pairs.remove(key) }
-      var exists: Bool = false
-      pairs.change(key) { ($0.value, exists) = (newValue, true) }
-      if !exists { pairs.insert(Pair(key: key, value: newValue)) }
-    }
+    get { value(of: key) }
+    set { store(newValue, as: key) }
+  }
+
+  private func value(of key: Key) -> Value? { pairs.find(key) { $0.pointee.value } }
+
+  private mutating func store(_ value: Value?, as key: Key) {
+    guard let value else { return pairs.remove(key) }
+    var exists: Bool = false
+    pairs.change(key) { ($0.value, exists) = (value, true) }
+    if !exists { pairs.insert(Pair(key: key, value: value)) }
+  }
+}
+
+// These hold millions of jobs. Other modules would call the generic code, which is many times slower.
+// `@_specialize` on the subscript crashes the compiler.
+extension SortedMap<UInt64, JobRetry> {
+  package subscript(offset: UInt64) -> JobRetry? {
+    get { value(of: offset) }
+    set { store(newValue, as: offset) }
+  }
+}
+
+extension SortedMap<UInt64, TakenJob> {
+  package subscript(offset: UInt64) -> TakenJob? {
+    get { value(of: offset) }
+    set { store(newValue, as: offset) }
   }
 }

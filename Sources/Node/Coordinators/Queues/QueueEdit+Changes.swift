@@ -47,7 +47,7 @@ extension QueueEdit {
         !index.awaitingNotes.contains(offset)
       else { return false }
       let dead: TakenJob? = index.dead[offset]
-      let retry: QueueIndex.Retry? = index.retries[offset]
+      let retry: JobRetry? = index.retries[offset]
       let due: UInt64 = retry?.due ?? candidate.job.map { $0.kind == .delayed ? $0.due : 0 } ?? 0
       let waiting: JobChangeStep.Selection = due > clock.earliest ? .delayed : .ready
       let state: JobChangeStep.Selection =

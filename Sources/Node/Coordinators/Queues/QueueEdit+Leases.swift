@@ -101,7 +101,7 @@ extension QueueEdit {
     let index: QueueIndex = queue.index
     var (jobs, bytes): ([TakenJob], Int) = ([], 0)
     while jobs.count < max(1, count), let next = firstDue(onlyRetries: firstAttempts == 0) {
-      let retry: QueueIndex.Retry? = next.kind == .retry ? index.retries[next.place.offset] : nil
+      let retry: JobRetry? = next.kind == .retry ? index.retries[next.place.offset] : nil
       bytes += Int(next.place.bytes)
       guard jobs.isEmpty || retry?.runsAlone != true && bytes <= Self.maxGrantBytes else { break }
       index.schedule.removeFirst(next)

@@ -11,21 +11,12 @@ import Raft
 /// `dead`, in `awaitingNotes`, or in `duplicates`. A job leaves a lease only by its end or with a new note, and the scan of that
 /// note brings it back here.
 final class QueueIndex {
-  struct Retry {
-    let job: TakenJob
-    let due: UInt64
-    let runsAlone: Bool
-    let isSuspect: Bool
-    /// Empty unless it is the last job of a schedule.
-    let error: String
-  }
-
   var schedule = JobSchedule()
   var ids = JobIDs()
   /// The offsets of the suspects whose turn has come, in that order. Some may be gone.
   var suspects: ArraySlice<UInt64> = []
   /// The jobs in `schedule` and `suspects` that have a note.
-  var retries = SortedMap<UInt64, Retry>()
+  var retries = SortedMap<UInt64, JobRetry>()
   var dead = SortedMap<UInt64, TakenJob>()
   /// The jobs whose newest note is not scanned yet.
   var awaitingNotes: Set<UInt64> = []
@@ -92,7 +83,7 @@ final class QueueIndex {
       || schedule.sweep(step: step)
   }
 
-  func remove(_ retry: Retry) {
+  func remove(_ retry: JobRetry) {
     retries[retry.job.place.offset] = nil
     schedule.withdraw(WaitingJob(retry.job.place, id: retry.job.id, due: retry.due, kind: .retry))
   }
@@ -185,7 +176,7 @@ final class QueueIndex {
       RecordPlace(offset: note.offset, bytes: note.bytes), id: id, attempts: note.attempts,
       note: place)
     guard note.fate == .waiting else { return dead[note.offset] = job }
-    retries[note.offset] = Retry(
+    retries[note.offset] = JobRetry(
       job: job, due: note.until, runsAlone: note.runsAlone, isSuspect: note.isSuspect,
       error: note.error)
     schedule.add(WaitingJob(job.place, id: id, due: note.until, kind: .retry))
