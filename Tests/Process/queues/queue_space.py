@@ -22,7 +22,7 @@ from harness.security.passwords import reason
 from harness.storage import ext4
 from harness.storage.packfiles import await_packing
 from harness.storage.smalldisks import MIB, small_disks
-from harness.workers.queueworkers import Queue, done, failed, record, refusal, rejected
+from harness.workers.queueworkers import Queue, RefusedError, done, failed, record, refusal, rejected
 
 check = checks.Checks()
 HOUR_MS = 3_600_000
@@ -37,13 +37,12 @@ def started(*flags, segments=8):
 
 
 def fill(disks, write):
-    """Repeats `write` until the disks are full."""
+    """Repeats `write` until the disks are full, and packing cannot change that any more."""
     def is_full():
-        is_final = not disks.is_cleaning()
         while (refused := reason(write)) is None:
-            is_final = False
+            pass
         true(refused in ("DISK_FULL", "OUTCOME_UNKNOWN", "NO_LEADER"), f"the refusal is {refused}")
-        return is_final and 2 * len(disks.alarms("DISK_FULL")) > len(disks.nodes)
+        return disks.has_cleaned() and 2 * len(disks.alarms("DISK_FULL")) > len(disks.nodes)
     within(HANG, is_full, "writes are refused")
 
 
@@ -56,10 +55,17 @@ def commit(disks, offset):
     disks.client.cursors.CommitCursor(pb.CommitCursorRequest(log="large", name="reader", next_offset=offset), timeout=HANG)
 
 
-def drain(worker):
-    """Handles jobs until none comes. Returns their offsets."""
+def drain(worker, may_pause=False):
+    """Handles jobs until none comes. Returns their offsets. `may_pause`: results may have to wait until notes are removed."""
+    def answer():
+        try:
+            return worker.ask(list(map(done, worker.jobs)), max=1_000, wait_ms=300)
+        except RefusedError as error:
+            if not may_pause or error.reason != "DISK_FULL":
+                raise
+            return None
     offsets = []
-    while worker.ask(list(map(done, worker.jobs)), max=1_000, wait_ms=300).jobs:
+    while within(HANG, answer, "the results are stored").jobs:
         offsets += [job.offset for job in worker.jobs]
     return offsets
 
@@ -159,7 +165,7 @@ def the_notes_of_ids_leave_room_for_commands_on_a_disk_that_another_log_has_fill
         equal(queue.cancel(id="reminder").state, pb.JOB_CANCELLED)
         queue.update(id_window_ms=1)
         while len(handled) < count:
-            handled += within(HANG, lambda: drain(worker), "jobs begin once the notes have expired")
+            handled += within(HANG, lambda: drain(worker, may_pause=True), "jobs begin once the notes have expired")
         equal((sorted(handled), queue.counts()), (list(range(count)), {}))
         commit(disks, 20)
 
@@ -182,7 +188,7 @@ def dead_jobs_that_pause_a_queue_on_a_full_disk_are_named_and_can_be_discarded()
         disks.cluster.client("queue", "discard", queue.name, "--all", "--yes")
         handled = []
         while len(dead) + len(handled) < count:
-            handled += within(HANG, lambda: drain(worker), "jobs begin again")
+            handled += within(HANG, lambda: drain(worker, may_pause=True), "jobs begin again")
         equal((sorted(dead + handled), queue.counts()), (list(range(count)), {}))
 
 

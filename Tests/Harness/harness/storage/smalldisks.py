@@ -81,16 +81,16 @@ class SmallDisks:
     def fill(self, log):
         """Writes until two servers are full."""
         def is_full():
-            is_final = not self.is_cleaning()
             while self.accepts(log, self.value):
-                is_final = False
-            return is_final and len(self.alarms("DISK_FULL")) >= 2
+                pass
+            return len(self.alarms("DISK_FULL")) >= 2
         checks.within(LONG, is_full, "writes are refused")
 
-    def is_cleaning(self):
-        """Whether a server is busy with its files. While it packs, a disk can be full for just a moment."""
-        found = [log_pb2_grpc.ClusterStub(Client(node).channel).GetStatus(log_pb2.GetStatusRequest(), timeout=LONG) for node in self.cluster.up()]
-        return any(status.cleaning and not status.cleaning.startswith("waits") for status in found)
+    def has_cleaned(self):
+        """Whether all servers have done what they can for their files."""
+        stubs_of_nodes = [log_pb2_grpc.ClusterStub(Client(node).channel) for node in self.nodes]
+        found = [stub.GetStatus(log_pb2.GetStatusRequest(), timeout=LONG) for stub in stubs_of_nodes]
+        return all(status.cleaning.startswith("waits") and status.cleaning_index >= status.applied_index for status in found)
 
     def alarms(self, kind):
         status = log_pb2_grpc.ClusterStub(self.client.channel).GetStatus(log_pb2.GetStatusRequest(), timeout=30)
