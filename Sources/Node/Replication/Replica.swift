@@ -216,8 +216,9 @@ package final class Replica<D: Disk> {
       let isLagging: Bool = answersDue <= self.now
       if isLagging { appends.committed(after: committedIndex, through: core.commit, at: self.now) }
       let maySend: Bool = nextSend <= self.now
+      let end: UInt64 = states.latest.tail.nextIndex
       handleQueued()
-      runCoordinators(maySend: maySend)
+      runCoordinators(maySend: maySend, hasRecords: states.latest.tail.nextIndex != end)
       if core.hasTurnWork { perform(core.handle(.turnEnded, at: self.now)) }
       pump()
       startDisk()

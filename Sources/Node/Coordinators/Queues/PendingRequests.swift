@@ -10,6 +10,7 @@ struct PendingRequests {
   private var requests: [Element] = []
 
   var isEmpty: Bool { requests.isEmpty }
+  var count: Int { requests.count }
   /// As in `Coordinator`.
   var nextBytes: UInt64 {
     requests.contains(where: \.request.mayPassOutputs) ? 0 : firstOutputBytes

@@ -19,6 +19,7 @@ final class QueueCoordinator: Coordinator {
   /// By the id of the queue's log.
   private var queues: [UInt64: ServedQueue] = [:]
   private var requests = PendingRequests()
+  private var timing = WorkerTiming()
   /// Whether `queues` has all queues.
   private var isStarted: Bool = false
   /// No queue is due earlier.
@@ -37,6 +38,7 @@ final class QueueCoordinator: Coordinator {
   }
 
   var due: Instant { min(queuesDue, timerDue) }
+  var gathersUntil: Instant { timing.nextWrite(requests: requests.count) }
   var hasRequests: Bool { !requests.isEmpty }
   var addsState: Bool { false }
   var nextBytes: UInt64 { requests.nextBytes }
@@ -71,6 +73,7 @@ final class QueueCoordinator: Coordinator {
     (queues, isStarted, queuesDue, endedIDs) = ([:], false, .never, 0)
     timer = ScheduleTimer()
     timerDue = .never
+    timing = WorkerTiming()
   }
 
   /// Nil if the queue does not exist.
@@ -96,6 +99,7 @@ final class QueueCoordinator: Coordinator {
 
   func applied(changing logs: [UInt64], on host: any CoordinatorHost) {
     updateTimers(on: host)
+    timing.applied(through: host.applied.tail.nextIndex - 1, requests: requests.count, at: host.now)
     let table: LogTable = host.applied.logs
     for id in logs {
       let log: NamedLog? = table[id: id]
@@ -167,13 +171,16 @@ final class QueueCoordinator: Coordinator {
     if timerDue <= now { wakeTimetables(on: host) }
     let active: [ServedQueue] = activeQueues(on: host, &outcomes)
     let arrived: [UInt64] = active.flatMap { $0.arrivals.map(\.id) }
+    var grants: Int = 0
     host.proposeEntries { (builder: EntryBuilder) -> [PendingEntry] in
       let state: ReplicatedState = host.latest
       var write = QueueWrite(builder, after: state, on: host, limits, queues: queues)
       for queue in active { serve(queue, after: state, &write) }
       outcomes += write.outcomes
+      grants = write.grants
       return write.builder.entries
     }
+    timing.wrote(grants: grants, through: host.latest.tail.nextIndex - 1, at: now)
     let answered = Set<UInt64>(outcomes.map(\.id))
     for id in arrived where !answered.contains(id) { host.emit(.parked(id: id)) }
     host.answerWhenCommitted(outcomes)

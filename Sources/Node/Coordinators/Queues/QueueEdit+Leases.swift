@@ -77,6 +77,7 @@ extension QueueEdit {
       // The numbers of a lease are varints.
       write.take(6 * UInt64(new.jobs.count))
       write.totals.running += grant.jobs.count
+      write.grants += 1
       write.answer(waiter.id, .work(grant))
       flushIfLarge(to: &write.builder)
     }

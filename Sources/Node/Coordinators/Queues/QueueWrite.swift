@@ -17,6 +17,8 @@ struct QueueWrite {
   let queues: [UInt64: ServedQueue]
   let limits: QueueLimits
   var totals: QueueTable.Totals
+  /// How many workers have got jobs.
+  var grants: Int = 0
   /// The names that several workers have, in any queues.
   private(set) lazy var sharedNames: Set<String> = {
     let states: QueueTable = host.latest.queues

@@ -7,7 +7,7 @@
 /// arrive even during a write, the clients do not wait for answers, and there is no delay.
 ///
 /// All times are in nanoseconds of a monotonic clock, passed in by the caller.
-struct ReplicaTiming {
+package struct ReplicaTiming {
   /// With this many queued requests, a write starts without waiting for more.
   private static let enough = 512
   /// Estimated time to answer one client and to receive its next request, in nanoseconds.
@@ -25,8 +25,10 @@ struct ReplicaTiming {
   private var lastDone: UInt64 = 0
   private var writes = 0
 
+  package init() {}
+
   /// Records the end of a write of `count` requests that took `nanoseconds`. `queued` requests are waiting now.
-  mutating func wrote(_ count: Int, took nanoseconds: UInt64, queued: Int, now: UInt64) {
+  package mutating func wrote(_ count: Int, took nanoseconds: UInt64, queued: Int, now: UInt64) {
     let cycle = max(nanoseconds, now - lastDone)
     lastDone = now
     writes &+= 1
@@ -41,7 +43,7 @@ struct ReplicaTiming {
   }
 
   /// Time at which to write the `queued` requests; nil: now.
-  func start(queued: Int, now: UInt64) -> UInt64? {
+  package func start(queued: Int, now: UInt64) -> UInt64? {
     queued >= expected || now >= waitsUntil ? nil : waitsUntil
   }
 }

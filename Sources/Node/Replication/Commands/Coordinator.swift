@@ -17,6 +17,8 @@ package protocol Coordinator: AnyObject {
   var nextBytes: UInt64 { get }
   /// When `write` must be called even without requests.
   var due: Instant { get }
+  /// Until then it waits for more requests, unless the replica writes anyway.
+  var gathersUntil: Instant { get }
 
   /// Queues a request, or answers it at once.
   func begin(_ request: Request, id: UInt64, on host: any CoordinatorHost) throws(CommandRefusal)
@@ -47,6 +49,7 @@ extension Coordinator {
   package var addsState: Bool { hasRequests }
   package var nextBytes: UInt64 { 0 }
   package var due: Instant { .never }
+  package var gathersUntil: Instant { .zero }
   package func updateTimers(on host: any CoordinatorHost) {}
   package func stop(on host: any CoordinatorHost) {}
   package func applied(changing logs: [UInt64], on host: any CoordinatorHost) {}

@@ -13,7 +13,8 @@ struct CoordinatorWork {
   var nextUpdate: Instant = .never
 
   mutating func add(_ coordinator: any Coordinator) {
-    (hasRequests, due) = (hasRequests || coordinator.hasRequests, min(due, coordinator.due))
+    hasRequests = hasRequests || coordinator.hasRequests
+    due = min(due, max(coordinator.due, coordinator.gathersUntil))
   }
 }
 
@@ -35,24 +36,30 @@ extension Replica {
   /// Time at which `runCoordinators` has something to write.
   var coordinatorsDue: Instant {
     guard case let next = nextSend, next < .never else { return .never }
-    if work.hasRequests, coordinators.contains(where: { isReady($0) }) { return max(now, next) }
-    return work.due == .never || !core.canPropose || diskQueue.isBlocked
-      ? .never : max(work.due, next)
+    var due: Instant = core.canPropose && !diskQueue.isBlocked ? work.due : .never
+    if work.hasRequests {
+      for coordinator in coordinators where isReady(coordinator) {
+        due = min(due, max(now, coordinator.gathersUntil))
+      }
+    }
+    return max(due, next)
   }
 
   private func isReady(_ coordinator: any Coordinator) -> Bool {
     coordinator.hasRequests && !delays(records: coordinator.nextBytes)
   }
 
-  /// - Parameter maySend: as of the start of the turn, so that commands share a write with its records.
-  func runCoordinators(maySend: Bool) {
+  /// - Parameters:
+  ///   - maySend: as of the start of the turn, so that commands share a write with its records.
+  ///   - hasRecords: whether this turn writes some.
+  func runCoordinators(maySend: Bool, hasRecords: Bool) {
     let updatesAll: Bool = work.nextUpdate <= now
     guard updatesAll || work.hasRequests || work.due <= now else { return }
     if updatesAll { work.nextUpdate = now + CoordinatorWork.updateInterval }
     (work.hasRequests, work.due) = (false, .never)
     for coordinator in coordinators {
       if updatesAll || coordinator.hasRequests || coordinator.due <= now {
-        run(coordinator, maySend: maySend)
+        run(coordinator, maySend: maySend && (hasRecords || coordinator.gathersUntil <= now))
       }
       work.add(coordinator)
     }
