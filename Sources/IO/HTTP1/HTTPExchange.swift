@@ -45,9 +45,10 @@ package final class HTTPExchange {
     finish()?.send(response, head, id: request.id, closes: closes)
   }
 
-  /// For `Handlers.admit`: whether the body has a few KiB at most, and comes without being asked for.
+  /// For `Handlers.admit`: whether the body has a few KiB at most, is not compressed, and comes without being asked for.
   package var hasShortBody: Bool {
-    (1...4_096).contains(connection?.missingBytes ?? 0) && request.firstValue("expect") == nil
+    (1...4_096).contains(connection?.missingBytes ?? 0)
+      && !request.headers.contains { $0.name == "expect" || $0.name == "content-encoding" }
   }
 
   /// For `Handlers.admit`: lets the body come, unless the request has had its response. It is not read before.

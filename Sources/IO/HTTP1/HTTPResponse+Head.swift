@@ -26,6 +26,7 @@ extension HTTPResponse {
     add("\r\ndate: ", date)
     head.writeStaticString("\r\nx-content-type-options: nosniff")
     if let id { add("\r\nx-request-id: ", id) }
+    if !closes, version == .http1_0 { head.writeStaticString("\r\nconnection: keep-alive") }
     head.writeStaticString(closes ? "\r\nconnection: close\r\n\r\n" : "\r\n\r\n")
     return head
   }
