@@ -11,23 +11,26 @@ extension Mutant {
   /// For a mutant that few runs detect: a seed whose run of 20 s does. It only saves time, and may become outdated.
   package var likelySeed: UInt64? {
     switch self {
-    case .transactionsJudgedByApplied, .uploadsWithoutReadBack, .notesTakeAllRoom,
-      .lostJobKeepsOutputs, .repeatTakesNewJobs, .historyKeepsLeases, .jobsDueByLogTime,
-      .idsWithoutWindow, .falseScheduleTimesStay, .schedulesRepeatTimes, .schedulesCatchUp:
+    case .uploadsWithoutReadBack, .lostJobKeepsOutputs, .repeatTakesNewJobs, .historyKeepsLeases,
+      .jobsDueByLogTime, .idsWithoutWindow, .schedulesCatchUp:
       2
+    case .delaysBeginByClusterTime: 3
     case .historyKeepsTransactions, .snapshotWithoutLeases, .newLeaderSkipsJobs: 4
-    case .falseStampsStay: 9
+    case .transactionsJudgedByApplied: 5
+    case .falseStampsStay, .endNeedsSpace: 9
+    case .falseScheduleTimesStay: 10
     case .cursorsJudgedByApplied, .removesWhatOtherLogsNeed, .atomicAppendInPieces,
       .fetchedCountsAsCurrent, .snapshotBeforeFetch, .snapshotWithoutUsers, .usersJudgedByApplied:
       12
     case .offsetsExpireByTimeOfDay, .packsBeyondApplied: 13
-    case .compactionStopsWhenFull, .endNeedsSpace: 16
+    case .packsByUncommitted: 15
+    case .compactionStopsWhenFull: 16
     case .preVotesCountedAsVotes, .staleVotesCounted: 21
     case .resendsWholeLog: 26
     case .confirmedByFirstAppend: 30
-    case .packsByUncommitted: 31
     case .incompleteCountsAsUp: 36
-    case .lateSurveyCounted: 58
+    case .notesTakeAllRoom: 46
+    case .lateSurveyCounted, .schedulesRepeatTimes: 58
     case .startsAtUncommitted: 68
     case .duplicateAnsweredEarly: 78
     default: nil
