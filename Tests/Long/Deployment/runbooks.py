@@ -25,6 +25,7 @@ from harness.links import network
 PAGES = [(servers.REPOSITORY / f"docs/{name}.md").read_text().replace("10.0.0.", "10.77.0.")
          for name in ("operations", "cluster", "backup", "access", "logs", "disk-space", "upgrade")]
 SECTIONS = dict(section.split("\n", 1) for page in PAGES for section in page.split("\n## ")[1:])
+EXPORTS = re.search(r"```sh\n(export .*?)```", (servers.REPOSITORY / "docs/clients.md").read_text(), re.DOTALL)[1].replace("10.0.0.", "10.77.0.")
 check = checks.Checks()
 
 
@@ -82,7 +83,7 @@ class Task:
             return machine.restart()
         if command.startswith("distlogd serve"):
             return self.cluster.start()
-        exports = re.search(r"```sh\n(export .*?)```", PAGES[0], re.DOTALL)[1] if "distlog-client" in command else ""
+        exports = EXPORTS if "distlog-client" in command else ""
         keyboard, terminal = pty.openpty()
         os.write(keyboard, types.encode() + b"\n")
         result = subprocess.run(
@@ -233,7 +234,7 @@ def main():
     checks.give_up_after(600)
     with servers.Workspace() as workspace:
         for ending in (".pem", "-key.pem"):
-            shutil.copy(workspace.certificates / f"root{ending}", workspace.certificates / f"admin{ending}")
+            shutil.copy(workspace.certificates / f"root{ending}", workspace.certificates / f"me{ending}")
         cluster = clusters.Cluster(workspace, count=0)
         cluster.nodes = [Machine(cluster, number) for number in (1, 2, 3)]
         old = str(options.old / "distlogd") if options.old else servers.program("distlogd")
