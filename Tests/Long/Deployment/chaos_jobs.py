@@ -90,7 +90,7 @@ class Jobs:
         """Also returns the results that it must have."""
         self.counts["jobs"] += 1
         name: str = f"job-{self.counts['jobs']}"
-        task: dict[str, object] = {"name": name, "has_follow_up": random.random() < 0.1}
+        task: dict[str, object] = {"name": name, "sent": time.time(), "has_follow_up": random.random() < 0.1}
         headers: dict[str, str] = {"distlog-id": name} if has_id else {}
         delay: int = random.randrange(1, 10_000)
         if (kind := random.choice(["plain", "delay", "at"])) == "delay":

@@ -23,13 +23,15 @@ def outputs_of(value: bytes, written: float = 0) -> list[dict]:
     """`written` is the job's timestamp in seconds, if the worker passes it on."""
     began: float = time.time()
     task: dict = json.loads(value)
-    # A delay counts from the cluster's time, which can be behind while one clock is wrong and another is missing.
-    due: float = task["at_ms"] / 1000 if "at_ms" in task else written + task.get("delay_ms", 0) / 1000
+    # A delay counts from the job's timestamp. While one clock is ahead and another is missing, that can lie in the
+    # future. The servers discard such a stamp later (rule 44), and the delay then counts from the request.
+    start: float = written if written <= began else task["sent"]
+    due: float = task["at_ms"] / 1000 if "at_ms" in task else start + task.get("delay_ms", 0) / 1000
     if began < due:
         print(f"too early: {task} began {due - began:.3f} s before its time", file=sys.stderr, flush=True)
     outputs: list[dict] = [{"log": "results", "value": task["name"]}]
     if task.get("has_follow_up"):
-        follow_up: str = json.dumps({"name": task["name"] + "+", "delay_ms": FOLLOW_UP_DELAY_MS})
+        follow_up: str = json.dumps({"name": task["name"] + "+", "sent": began, "delay_ms": FOLLOW_UP_DELAY_MS})
         outputs.append({"log": "jobs", "value": follow_up, "delay": FOLLOW_UP_DELAY_MS / 1000})
     return outputs
 
