@@ -190,7 +190,7 @@ def every_append_takes_a_partitioner(cluster, client):
     invalid(lambda: write(client, "ways", [b"k"], expected_offset=0), "cannot be combined")
     invalid(lambda: write(client, "ways", [b"k"], 9), "9 is not a Partitioner")
     invalid(lambda: client.produce("ways@key", b"x"), "a log name has")
-    invalid(lambda: client.produce_all(request("ways@1", b"x"), keyed("ways", [b"k"])), "the same log")
+    invalid(lambda: client.produce_all(request("ways@1", b"x"), keyed("ways", [b"k"])), "either by key")
     for path in "stream/ways?partitioner=crc32", "records/ways?partitioner=md5", "records/ways@1?partitioner=crc32":
         equal(http(cluster, "POST", f"/v1/{path}", b'{"value": 1}').status, 400, path)
     equal(sorted((key, place[0]) for place, key in stored(client, "ways").items()),
