@@ -91,6 +91,7 @@ extension MaintenanceScheduler {
       knowsDeletions: facts.mayFetch && facts.knowsDeletions,
       isAlone: members == 1 && facts.isLeader && facts.hasCommittedInTerm,
       isStalled: fetcher.hasAskedAllInVain(members: members), fetched: fetched,
+      isSnapshotUrgent: facts.isSnapshotUrgent,
       applied: facts.ahead?.featureLevel == facts.applied.featureLevel
         ? facts.liveness(of: facts.applied, ahead: nil) : nil)
   }

@@ -21,6 +21,8 @@ struct SnapshotReceiver {
 
   /// The last entry of the snapshot that waits for packed records; nil if none does.
   var postponedPosition: LogPosition? { postponed?.position }
+  /// Whether commits wait for that snapshot.
+  var isUrgent: Bool { postponed?.isUrgent == true }
 
   mutating func receive(_ chunk: SnapshotChunk, _ bytes: ArraySlice<UInt8>) -> Step {
     if chunk.start == 0 {
