@@ -46,7 +46,7 @@ package final class PackWriter<D: Disk> {
 
   /// - Parameters:
   ///   - name: tells this draft from others that are written at the same time.
-  ///   - bytes: the size of the pack, if it frees more than that. Such a pack gets a file of the reserve on a full disk.
+  ///   - bytes: the size of the pack, if it may take a file of the reserve on a full disk. Space must become free through it.
   package convenience init(
     _ engine: LogEngine<D>, from index: UInt64, name: String, bytes: UInt64? = nil,
     prefersReserve: Bool = false
