@@ -52,9 +52,9 @@ def fill(server: servers.Server, client: Client, copy: str) -> dict[str, Any]:
 
 
 def content(server: servers.Server, client: Client) -> dict[str, Any]:
-    """The settings and counts of all queues, and their dead and delayed jobs."""
+    """The settings and counts of these queues, and their dead and delayed jobs."""
     queues, found = rpc.QueuesStub(client.channel), {}
-    for name in (info.name for info in queues.ListQueues(pb.ListQueuesRequest(), timeout=HANG).queues):
+    for name in (info.name for info in queues.ListQueues(pb.ListQueuesRequest(), timeout=HANG).queues if info.name.endswith("-jobs")):
         jobs = [MessageToDict(queues.GetJob(pb.JobRequest(queue=name, id=each), timeout=HANG)) for each in ("dead", "later")]
         info = queues.DescribeQueue(pb.DescribeQueueRequest(queue=name), timeout=HANG)
         found[f"queue {name}"] = {"config": MessageToDict(info.config), "jobs": jobs,

@@ -11,11 +11,13 @@ from harness.clients.logclient import Client
 from harness.clients.stubs import log_pb2 as pb, log_pb2_grpc as rpc
 from harness.storage import (
     released_level_6 as level_6, released_level_7 as level_7, released_level_8 as level_8, released_level_9 as level_9,
+    released_level_10 as level_10,
 )
 
 FIXTURES = servers.REPOSITORY / "Tests/Fixtures/released"
-CURSORS, NAMED_LOGS, STREAMS, PACKS, GROUPS, TRANSACTIONS, USERS, QUEUES = range(2, 10)  # the feature levels that brought them
-ADDITIONS = {TRANSACTIONS: level_7, USERS: level_8, QUEUES: level_9}  # what each level adds to the folder of the one before
+CURSORS, NAMED_LOGS, STREAMS, PACKS, GROUPS, TRANSACTIONS, USERS, QUEUES, SCHEDULES = range(2, 11)  # the feature levels that brought them
+# What each level adds to the folder of the one before.
+ADDITIONS = {TRANSACTIONS: level_7, USERS: level_8, QUEUES: level_9, SCHEDULES: level_10}
 
 
 def unpack(name, folder):
