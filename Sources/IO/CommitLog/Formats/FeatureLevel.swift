@@ -3,7 +3,7 @@
 /// A data folder stores its level, so that an older version refuses to open it.
 package enum FeatureLevel {
   /// The level of this version. Versions before 0.5 have level 0.
-  package static let current: UInt32 = 10
+  package static let current: UInt32 = 11
   package static let cursors: UInt32 = 2
   package static let namedLogs: UInt32 = 3
   /// The level that brings the state of the Durable Streams protocol, and entries with both records and a change of their log.
@@ -72,4 +72,6 @@ package enum FeatureLevel {
   package static let queues: UInt32 = 9
   /// The level that brings the schedules of queues.
   package static let schedules: UInt32 = 10
+  /// The level of all formats that version 2.0 brings.
+  package static let version2: UInt32 = 11
 }
