@@ -44,6 +44,24 @@ package enum DurationText {
     return DecimalNumber.ambiguity(of: text)
   }
 
+  /// Like `parse`, for an age that may well be months, such as a retention. There `6m` is refused, although `1h30m` is not.
+  package static func parseAge(_ text: String) -> Duration? {
+    mayMeanMonths(text) ? nil : parse(text)
+  }
+
+  /// Why `parseAge` refuses a text that could mean several durations; nil for other texts.
+  package static func ambiguity(ofAge text: String) -> String? {
+    guard mayMeanMonths(text), parse(text) != nil else { return ambiguity(of: text) }
+    let count: UInt64 = UInt64(TypedText.trimmed(text.prefix { $0 != "m" })) ?? 1
+    return "m may mean minutes or months: write \(count)min, or days as in \(30 * count)d"
+  }
+
+  /// Whether the text has the unit `m`, and no unit of the clock beside it.
+  private static func mayMeanMonths(_ text: String) -> Bool {
+    let names: [Substring] = text.split { !$0.isLetter }
+    return names.contains("m") && names.allSatisfy { $0 == "m" || "dwDW".contains($0.prefix(1)) }
+  }
+
   /// Formats a duration in the largest unit, up to days, that divides it: `30 d`, `90 min`.
   package static func exact(_ duration: Duration) -> String {
     let nanoseconds = duration.inNanoseconds

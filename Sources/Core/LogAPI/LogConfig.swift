@@ -99,7 +99,7 @@ extension LogSetting {
     header: "Distlog-Compact", kafka: "cleanup.policy", needs: (7, "compacted logs"))
   package static let compactAfter = Self(
     "compact_after_ms", .delay(\.compactAfterMs), flag: "--compact-after",
-    title: "age for compaction", help: "Compact only records older than this. (default: 10m)",
+    title: "age for compaction", help: "Compact only records older than this. (default: 10min)",
     header: "Distlog-Compact-After", kafka: "min.compaction.lag.ms", needs: (7, "compacted logs"))
   package static let tombstoneRetention = Self(
     "tombstone_retention_ms", .delay(\.tombstoneRetentionMs), flag: "--tombstone-retention",

@@ -20,7 +20,7 @@ package enum TimePoint: Equatable, Sendable {
     }
     if text == "now" { return .before(.zero) }
     if !text.isEmpty, text.utf8.allSatisfy({ (0x30...0x39).contains($0) }) {
-      guard let count = UInt64(text) else { return nil }
+      guard let count = UInt64(text), !resemblesDate(text) else { return nil }
       let unit: UInt64
       switch text.utf8.count {
       case ...11: unit = 1_000_000_000
@@ -39,10 +39,18 @@ package enum TimePoint: Equatable, Sendable {
   package static func ambiguity(of text: String) -> String? {
     let text = String(text.drop { $0 == "@" })
     guard parse(text) == nil else { return nil }
+    if resemblesDate(text) {
+      return "this may be a date, or a count since 1970: write a date as in 2026-01-31"
+    }
     if parse(text + "Z") != nil { return "the time zone is missing: add Z for UTC, or +02:00" }
     if DurationText.parse(text) != nil { return "a time before now is written as @-\(text)" }
     let isDuration = text.hasPrefix("-") && text.contains(where: \.isLetter)
     return isDuration ? DurationText.ambiguity(of: String(text.dropFirst())) : nil
+  }
+
+  /// Digits such as 2026, 202601, 20260131 or 202601311200. As counts since 1970, they are before 1977 or after 2600.
+  private static func resemblesDate(_ text: String) -> Bool {
+    [4, 6, 8, 12, 14].contains(text.utf8.count) && text.hasPrefix("20") && UInt64(text) != nil
   }
 
   /// Rewrites a time without seconds, or with a zone such as ` UTC` (as `cert show` prints it), `+0200` or `+02`.

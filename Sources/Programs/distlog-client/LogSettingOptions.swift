@@ -11,8 +11,8 @@ struct LogSettingOptions: ParsableArguments {
   @Option(
     parsing: .unconditional,
     help: ArgumentHelp("Delete the whole log after this time, or none.", valueName: "duration"),
-    transform: Limit<DurationValue>.read)
-  var expiresIn: Limit<DurationValue>?
+    transform: Limit<AgeValue>.read)
+  var expiresIn: Limit<AgeValue>?
 
   @Option(
     help: ArgumentHelp("A label; repeatable. An empty value removes it.", valueName: "name=value"))

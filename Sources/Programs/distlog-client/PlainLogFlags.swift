@@ -94,9 +94,9 @@ struct PlainLogFlags: ParsableArguments, CustomReflectable {
         try Limit<ByteCountValue>.read($0).number(or: -1) { Int64(clamping: $0.bytes) }
       }
     case .age:
-      number("duration") { try Limit<DurationValue>.read($0).number(or: -1, \.milliseconds) }
+      number("duration") { try Limit<AgeValue>.read($0).number(or: -1, \.milliseconds) }
     case .count: number("n") { try Limit<Count>.read($0).number(or: -1, \.count) }
-    case .delay: number("duration") { LogConfig.milliseconds(try DurationValue.read($0).duration) }
+    case .delay: number("duration") { LogConfig.milliseconds(try AgeValue.read($0).duration) }
     }
   }
 }

@@ -14,6 +14,20 @@ struct DurationValue: ArgumentValue {
   static func ambiguity(of text: String) -> String? { DurationText.ambiguity(of: text) }
 }
 
+/// A duration that may well be months.
+struct AgeValue: ArgumentValue {
+  static let forms: String = "a duration with a unit, such as 90min, 12h or 7d"
+  let duration: Duration
+
+  var milliseconds: Int64 { duration.inNanoseconds / 1_000_000 }
+
+  static func parse(_ text: String) -> AgeValue? {
+    DurationText.parseAge(text).map { AgeValue(duration: $0) }
+  }
+
+  static func ambiguity(of text: String) -> String? { DurationText.ambiguity(ofAge: text) }
+}
+
 struct ByteCountValue: ArgumentValue {
   static let forms = "a size, such as 4096, 64KiB or 10GiB"
   let bytes: UInt64

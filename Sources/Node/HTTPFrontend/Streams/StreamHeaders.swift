@@ -97,8 +97,9 @@ extension HTTPRequest {
       }
       return isOn ? 1 : 0
     case .age, .delay:
-      guard let time = DurationText.parse(text) else {
-        throw .badRequest("\(field) must be a duration like 0s, 10m or 7d")
+      guard let time = DurationText.parseAge(text) else {
+        let cause: String = DurationText.ambiguity(ofAge: text).map { "; \($0)" } ?? ""
+        throw .badRequest("\(field) must be a duration like 0s, 10min or 7d\(cause)")
       }
       return LogConfig.milliseconds(time)
     case .size, .count: return Int64(try number(in: field, upTo: 1 << 53) ?? 0)

@@ -38,6 +38,20 @@ struct TypedValueTests {
     }
   }
 
+  @Test func `an age that may mean months is refused`() {
+    for text in ["6m", " 6 m", "1.5m", "6m15d"] { #expect(DurationText.parseAge(text) == nil) }
+    #expect(DurationText.ambiguity(ofAge: "6m")?.hasSuffix("6min, or days as in 180d") == true)
+    for (text, count) in ["6min": 360, "1h30m": 5400, "6m30s": 390, "6ms 994ms": 1, "1d": 86_400] {
+      #expect(DurationText.parseAge(text) == .seconds(count), "\(text)")
+    }
+  }
+
+  @Test(arguments: ["2026", "202601", "@20260131", "202601311200", "20260131120000"])
+  func `digits that may be a date are no count since 1970`(text: String) {
+    #expect(TimePoint.parse(text) == nil)
+    #expect(TimePoint.ambiguity(of: text)?.contains("2026-01-31") == true)
+  }
+
   @Test func `times are read with common zones, and never without one`() {
     for time in ["22:13:00 UTC", "22:13Z", "23:13:00+01", "23:43:00 +0130", "21:13:00.0-01:00"] {
       #expect(StartPosition.parse("2023-11-14 \(time)") == .time(.at(1_699_999_980_000_000_000)))
