@@ -7,8 +7,12 @@ package struct JobHeaders {
   package static let delayName: String = "distlog-delay"
   package static let atName: String = "distlog-at"
   package static let maxIDBytes: Int = 256
-  /// A hundred years, in nanoseconds.
+  /// The longest delay of a new job: 30 years, in nanoseconds. A time since 1970 that is taken for a delay is longer.
+  private static let maxNewDelay: UInt64 = 10_958 * 86_400_000_000_000
+  /// The longest delay of a stored job: a hundred years, in nanoseconds.
   private static let maxDelay: UInt64 = 36_525 * 86_400_000_000_000
+  /// The earliest time of a new job: 1971. A duration, or a time in a larger unit, that is taken for nanoseconds is earlier.
+  private static let minNewTime: UInt64 = 365 * 86_400_000_000_000
 
   /// Points into the record.
   package private(set) var id: UnsafeRawBufferPointer?
@@ -18,7 +22,7 @@ package struct JobHeaders {
   package private(set) var at: UInt64?
   /// The record's timestamp; 0 if `fields` has none.
   package private(set) var written: UInt64 = 0
-  /// Why a queue refuses the record; nil if it does not.
+  /// Why a queue refuses the record; nil if it does not. A stored job keeps its delay or time, even if a new one may not have it.
   package private(set) var flaw: String?
 
   /// - Parameter fields: an encoded log.v1.Record, or only its headers.
@@ -63,15 +67,15 @@ package struct JobHeaders {
     } else if Self.matches(name, "distlog-delay") {
       if delay != nil { flaw = "it has \(Self.delayName) twice" }
       delay = Self.duration(value)
-      guard delay == nil else { return }
+      if let delay, delay <= Self.maxNewDelay { return }
       flaw =
-        "\(Self.delayName) must be a duration of up to a hundred years with the units ms, s, m, h, d or w, as in 1h30m"
+        "\(Self.delayName) must be a duration of up to 30 years with the units ms, s, m, h, d or w, as in 1h30m; for a time, use \(Self.atName)"
     } else if Self.matches(name, "distlog-at") {
       if at != nil { flaw = "it has \(Self.atName) twice" }
       at = value.count <= 64 ? CalendarTime.parse(String(decoding: value, as: UTF8.self)) : nil
-      guard at == nil else { return }
+      if let at, at >= Self.minNewTime { return }
       flaw =
-        "\(Self.atName) must be a time from 1970 to 2553 with a zone in RFC 3339, as in 2030-01-31T12:00:00Z"
+        "\(Self.atName) must be a time from 1971 to 2553 with a zone in RFC 3339, as in 2030-01-31T12:00:00Z"
     }
   }
 

@@ -4,29 +4,22 @@ import JSON
 ///
 /// It takes more forms than the job's headers, whose grammar is fixed: a leader of 1.4 parses stored headers again.
 package struct JobTimeParser: Sendable {
-  /// Its text, like that of a warning, begins with the name of the flag or member.
+  /// Its text begins with the name of the flag or member.
   package struct Refusal: Error {
     package let text: String
   }
 
-  package static let flags: Self = .init(
-    delayName: "--delay", atName: "--at", takesDatesBefore1970: true)
-  /// HTTP's warnings are quoted strings, so they have no quotes of their own.
-  package static let json: Self = .init(
-    delayName: "`delay`", atName: "`at`", takesDatesBefore1970: false)
+  package static let flags: Self = .init(delayName: "--delay", atName: "--at")
+  package static let json: Self = .init(delayName: "`delay`", atName: "`at`")
 
-  /// A hundred years, as in `JobHeaders`.
-  private static let maxDelaySeconds: Double = 36_525 * 86_400
-  /// Over 31 years. As a time since 1970 it is in 2001.
-  private static let timeLikeSeconds: Double = 1e9
+  /// 30 years, as in `JobHeaders`.
+  private static let maxDelaySeconds: Double = 10_958 * 86_400
   /// 2001-01-01T00:00:00Z, in nanoseconds.
   private static let earliestPlausible: UInt64 = 978_307_200_000_000_000
   private static let maxTextBytes: Int = 256
 
   private let delayName: String
   private let atName: String
-  /// From a program, such a date is a value that was never set. The flag has always taken it.
-  private let takesDatesBefore1970: Bool
 
   /// The value of the header `distlog-delay`. It is rounded up, so that no job begins early.
   package static func header(for delay: Duration) -> String {
@@ -35,43 +28,36 @@ package struct JobTimeParser: Sendable {
   }
 
   /// - Parameter isSeconds: whether `text` is a JSON number, which needs no unit.
-  package func delay(_ text: String, isSeconds: Bool = false, warn: (String) -> Void)
+  package func delay(_ text: String, isSeconds: Bool = false, warn: (String) -> Void = { _ in })
     throws(Refusal) -> Duration
   {
     try checkLength(of: text, named: delayName)
     let exact: Duration? = isSeconds ? nil : DurationText.parse(text)
     guard let seconds = isSeconds ? Double(text) : exact?.inSeconds, seconds >= 0 else {
       throw refusal(
-        "\(delayName) must be a duration from 0 to a hundred years, such as 90s, 10m or 1h30m",
+        "\(delayName) must be a duration from 0 to 30 years, such as 90s, 10m or 1h30m",
         cause(ofDelay: text))
     }
-    // Someone who means decades writes days.
-    let hasManyDigits: Bool = isSeconds || text.prefix(while: \.isNumber).count >= 10
-    let advice: String? =
-      hasManyDigits && seconds >= Self.timeLikeSeconds
-      ? "it looks like a time since 1970; for that, use \(atName)" : nil
     guard seconds <= Self.maxDelaySeconds else {
-      throw refusal("\(delayName) is more than a hundred years", advice)
+      throw refusal("\(delayName) is more than 30 years", "for a time since 1970, use \(atName)")
     }
-    if let advice { warn("\(delayName) is more than 31 years: \(advice)") }
     return exact ?? .microseconds(Int64((seconds * 1e6).rounded()))
   }
 
   /// Takes the absolute forms of a `TimePoint`, and returns nanoseconds since 1970.
-  package func time(_ text: String, warn: (String) -> Void) throws(Refusal) -> UInt64 {
+  package func time(_ text: String, warn: (String) -> Void = { _ in }) throws(Refusal) -> UInt64 {
     try checkLength(of: text, named: atName)
     let forms: String =
       "\(atName) must be a time in RFC 3339 (2030-01-31T12:00:00Z), or a number of seconds, ms, us or ns since 1970"
     guard case .at(let time)? = TimePoint.parse(text) else {
       throw refusal(forms, cause(ofTime: text))
     }
-    if !text.contains("-"), time < Self.earliestPlausible {
-      warn(
-        "\(atName) is a number that means a time before 2001, which is due at once: for a duration, use \(delayName)"
-      )
-    } else if CalendarTime.nanoseconds(TimePoint.asRFC3339(TypedText.trimmed(text[...]))) ?? 0 < 0 {
-      guard takesDatesBefore1970 else { throw refusal(forms, "this date is before 1970") }
-      warn("\(atName) is a date before 1970, which is due at once")
+    guard time >= Self.earliestPlausible else {
+      throw refusal(
+        forms,
+        text.contains("-")
+          ? "this date is before 2001"
+          : "this number means a time before 2001; for a duration, use \(delayName)")
     }
     return time
   }

@@ -213,7 +213,7 @@ def a_kafka_client_learns_which_jobs_of_a_batch_are_invalid(cluster):
     futures = [producer.send("mixed", b"v", headers=each) for each in headers]
     producer.flush(HANG)
     equal([type(future.exception).__name__ for future in futures], ["KafkaError", "InvalidRecordError"] * 2)
-    true("up to a hundred years" in str(futures[3].exception), futures[3].exception)
+    true("up to 30 years" in str(futures[3].exception), futures[3].exception)
     producer.close()
 
     # If a response names only one record, librdkafka gives all of them its code.
@@ -228,27 +228,21 @@ def a_kafka_client_learns_which_jobs_of_a_batch_are_invalid(cluster):
 
 
 @check
-def http_takes_the_times_of_the_flags_and_warns_of_likely_mistakes(cluster):
+def http_takes_the_times_of_the_flags_and_refuses_likely_mistakes(cluster):
     queue = Queue(cluster, "times")
-    for member, value, header, warning in [
-            ("delay", "10 minutes", "600000ms", None), ("delay", "36525d", "3155760000000ms", None),
-            ("delay", 1800000000, "1800000000000ms", "line 2: `delay` is more than 31 years: it looks like a time"),
-            ("at", "2130-01-31 13:00+0100", "2130-01-31T12:00:00.000000000Z", None),
-            ("at", 4102444800, "2100-01-01T00:00:00.000000000Z", None),
-            ("at", 600, "1970-01-01T00:10:00.000000000Z", "line 2: `at` is a number that means a time before 2001")]:
-        answer = queue.post("records/times", {"value": "v"}, *[{"value": "v", member: value}] * 2)
-        said = answer.headers["distlog-warning"]
-        true(said.startswith(f'"{warning}') and said.count('"') == 2 if warning else said is None, f"{value} warns: {said}")
+    for member, value, header in [
+            ("delay", "10 minutes", "600000ms"), ("delay", "10958d", "946771200000ms"),
+            ("at", "2130-01-31 13:00+0100", "2130-01-31T12:00:00.000000000Z"), ("at", 4102444800, "2100-01-01T00:00:00.000000000Z")]:
+        queue.post("records/times", {"value": "v"}, {"value": "v", member: value})
         equal(headers_of(queue.stored()[-1]), {member: header})
-    for member, value, cause in [("delay", "10", "the unit is missing"), ("delay", "36526d", "more than a hundred years"),
-                                 ("delay", True, "must be a duration"), ("at", "2130-01-31T12:00:00", "zone is missing")]:
-        answer = queue.post("records/times", {"value": "v", member: value}, status=400)
+    for member, value, cause in [("delay", "10", "the unit is missing"), ("delay", 1800000000, "more than 30 years"),
+                                 ("delay", True, "must be a duration"), ("at", "2130-01-31T12:00:00", "zone is missing"),
+                                 ("at", 600, "a time before 2001")]:
+        answer = queue.post("records/times", {"value": "v"}, {"value": "v", member: value}, status=400)
         true(cause.encode() in answer.body, answer.body)
-
-    first = queue.post("queues/times/work", {"worker": "w"}).json()
-    results = [{"id": first["records"][0]["id"], "outputs": [{"log": "times", "value": "v", "delay": 1800000000}]}]
-    answer = queue.post("queues/times/work", {"worker": "w", "receipt": first["receipt"], "results": results, "leave": True})
-    true("looks like a time" in answer.headers["distlog-warning"], "a worker's output gets the warning, too")
+    for mistake, cause in (job(delay="1800000000s"), "up to 30 years"), (job(at="1970-01-01T00:00:01.8Z"), "from 1971"):
+        invalid(lambda mistake=mistake: queue.client.log.Produce(pb.ProduceRequest(log="times", records=[mistake])), cause)
+    equal(len(queue.stored()), 8)
 
 
 @check

@@ -40,25 +40,27 @@ import Jobs
 
   @Test(arguments: [
     "", "10", "-5s", "s", ".5s", "1e3s", "10M", "10 years", "1h30", "36526d", "36525d1ms",
-    "999999999999999w", "9999999999999999ms",
+    "999999999999999w", "9999999999999999ms", "1800000000s", "1800000000000ms",
   ])
-  func `a delay without a unit, or over a hundred years, is a flaw`(_ text: String) {
+  func `a delay without a unit, or over 30 years, is a flaw`(_ text: String) {
     #expect(parse(["distlog-delay": text]).flaw?.hasPrefix("distlog-delay must be") == true)
   }
 
   @Test func `a job is due at once without a delay, or with a time in the past`() {
     let cases: [KeyValuePairs<String, String>] = [
       [:], ["other": "x"], ["distlog-delay": "0"], ["distlog-delay": "0ms"],
-      ["distlog-at": "1970-01-01T00:00:01Z"],
     ]
     for headers in cases {
       let job = parse(headers)
       #expect(job.due == nil && job.flaw == nil && job.id == nil)
     }
+    let past = parse([("distlog-at", Array("2020-01-01T00:00:00Z".utf8))], written: .max)
+    #expect(past.due == nil && past.flaw == nil)
   }
 
   @Test func `a time needs its zone`() {
-    #expect(parse(["distlog-at": "1970-01-01T01:01:00+01:00"]).due == 60 * Self.second)
+    let job = parse(["distlog-at": "1971-01-01T01:01:00+01:00"])
+    #expect(job.flaw == nil && job.due == (365 * 86_400 + 60) * Self.second)
     #expect(parse(["distlog-at": "2030-01-31T12:00:00"]).flaw != nil)
     #expect(parse(["distlog-at": "tomorrow"]).flaw != nil)
   }
@@ -79,6 +81,14 @@ import Jobs
   }
 
   @Test func `the latest timestamp does not overflow`() {
-    #expect(parse([("distlog-delay", Array("36525d".utf8))], written: .max).flaw == nil)
+    #expect(parse([("distlog-delay", Array("36525d".utf8))], written: .max).due == nil)
+  }
+
+  @Test func `a stored job keeps a delay or time that a new one may not have`() {
+    let (far, early) = (
+      parse(["distlog-delay": "36525d"]), parse(["distlog-at": "1970-01-01T00:20:00Z"])
+    )
+    #expect(far.flaw != nil && far.due == (1 + 36_525 * 86_400) * Self.second)
+    #expect(early.flaw != nil && early.due == 1_200 * Self.second)
   }
 }
