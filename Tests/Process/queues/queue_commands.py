@@ -137,17 +137,27 @@ def produce_gives_jobs_ids_and_times_or_writes_nothing(cluster):
 
 
 @check
-def produce_warns_of_a_duration_as_time_and_of_a_time_as_duration(cluster):
+def produce_refuses_a_duration_as_time_and_a_time_as_duration(cluster):
     run(cluster, "queue create doubtful")
-    for number in 1200, 600:
-        run(cluster, f"produce --log doubtful --at {number} x", says="--at is a number that means a time before 2001")
+    run(cluster, "produce --log doubtful --at 1200 x", code=64, says="this number means a time before 2001")
     for line in b'{"value":"","delay":1800000000}', b'{"encoding":"text","value":"","delay":1800000000}':
-        run(cluster, "produce --log doubtful --frame json", text=line, says="`delay` is more than 31 years: it looks like a time")
-    run(cluster, "produce --log doubtful --frame json", text=b'{"value":"","at":600}', says="before 2001")
+        run(cluster, "produce --log doubtful --frame json", text=line, code=74, says="`delay` is more than 30 years")
+    run(cluster, "produce --log doubtful --frame json", text=b'{"value":"","at":600}', code=74, says="before 2001")
     run(cluster, "produce --log doubtful --id words x --delay", "10 minutes")
-    run(cluster, "produce --log doubtful --delay 36526d x", code=64, says="--delay is more than a hundred years")
+    run(cluster, "produce --log doubtful --delay 10959d x", code=64, says="--delay is more than 30 years")
     run(cluster, "produce --log doubtful --at 10m x", code=64, says="for a duration, use --delay")
-    await_counts(cluster, "doubtful", ready=3, delayed=3)
+    await_counts(cluster, "doubtful", ready=0, delayed=1)
+
+
+@check
+def each_exception_of_a_command_has_its_line_of_errors(cluster):
+    run(cluster, "queue create traced --max-attempts 1")
+    for program in "{}[17]", "{}[18]", "1/0":
+        run(cluster, "produce --log traced", program)
+    with worker(cluster, "traced", f"{sys.executable} -", stderr=subprocess.DEVNULL):
+        await_counts(cluster, "traced", dead=3)
+    errors = ask(cluster, "queue errors traced")["errors"]
+    equal({each["line"]: each["dead"] for each in errors}, {"KeyError: #": 2, "ZeroDivisionError: division by zero": 1})
 
 
 @check

@@ -15,6 +15,25 @@ import Testing
     #expect(JobError(error).line == line)
   }
 
+  @Test(arguments: [
+    (
+      "the command exited with code 1: Traceback (most recent call last):\n  File \"a.py\", line 3, in <module>\n"
+        + "    mail(17)\n    ~~~~^^^^\nsmtplib.SMTPDataError: user 17\nhas no mailbox",
+      "smtplib.SMTPDataError: user #"
+    ),
+    ("KeyError: 'id'\n  File \"a.py\", line 3, in run", "KeyError: 'id'"),
+    (
+      "the command exited with code 1: /a.js:1\nthrow e\n^\n\nTypeError: no 5\n    at f (/a.js:1:7)\n\nNode.js v18",
+      "TypeError: no #"
+    ),
+    ("the route has answered 422: order 17", "the route has answered 422: order #"),
+    ("the command exited with code 3", "the command exited with code 3"),
+    ("wrong code 48151", "wrong code #"),
+  ])
+  func `each exception and each status has a line of its own`(_ error: String, _ line: String) {
+    #expect(JobError(error).line == line)
+  }
+
   @Test func `a text is searched in the whole error, and in its masked line`() {
     let error = JobError("user 17 not found\n  at line 3")
     let texts = [
