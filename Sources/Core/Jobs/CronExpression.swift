@@ -27,6 +27,9 @@ package struct CronExpression: Sendable, Hashable {
     if fields.count == 1, let meaning = Self.nicknames[fields[0].lowercased()] {
       fields = meaning.split(separator: " ")
     }
+    if let remedy = Self.remedy(forOtherDialect: fields) {
+      throw CronError(message: "the cron expression \"\(text)\" \(remedy)")
+    }
     guard fields.count == 5 else {
       throw CronError(
         message: "the cron expression \"\(text)\" needs five fields (minute, hour, day of month, "
@@ -42,6 +45,29 @@ package struct CronExpression: Sendable, Hashable {
     weekdays = try CronField(
       fields[4], called: "day of week", in: 0...7,
       names: ["sun", "mon", "tue", "wed", "thu", "fri", "sat", "sun"])
+  }
+
+  /// What to write instead of the forms of Quartz, Spring, AWS and Go's libraries. They are not translated: these dialects
+  /// number the days of the week differently, and a sixth field is a second in one and a year in another.
+  private static func remedy(forOtherDialect fields: [Substring]) -> String? {
+    guard let first = fields.first else { return nil }
+    let rest: String = fields.dropFirst().joined(separator: " ")
+    if let prefix = ["CRON_TZ=", "TZ="].first(where: first.hasPrefix) {
+      let zone: Substring = first.dropFirst(prefix.count)
+      return "has a zone: write \"\(rest)\", and set the schedule's zone (--zone \(zone))"
+    }
+    if first.lowercased() == "@every" {
+      return "is an interval: set that instead of a cron expression (--every \(rest))"
+    }
+    let weekdays: String = "days of the week by name, or from 0 for Sunday"
+    if fields.count == 6 || fields.count == 7 {
+      return
+        "needs five fields: leave out the seconds at its start and a year at its end, and write "
+        + "* for ?, and \(weekdays). For less than a minute, set an interval (--every 30s)"
+    }
+    guard fields.count == 5, fields.contains("?") else { return nil }
+    let plain: String = fields.map { $0 == "?" ? "*" : $0 }.joined(separator: " ")
+    return "has a ?: write \"\(plain)\", with \(weekdays)"
   }
 
   /// The first match after `second`, in seconds since 1970. Nil if there is none, or if `second` is after the year 2554.

@@ -66,6 +66,12 @@ import Testing
 
   @Test(arguments: [
     ("", "needs five fields"), ("0 0 3 * * *", "needs five fields"), ("@reboot", "@daily"),
+    ("0 0 3 ? * MON 2030", "leave out the seconds"), ("0 3 ? * mon", "write \"0 3 * * mon\""),
+    (
+      "CRON_TZ=Asia/Tokyo 0 3 * * *",
+      "write \"0 3 * * *\", and set the schedule's zone (--zone Asia/Tokyo)"
+    ),
+    ("@every 5m", "--every 5m"),
     ("60 * * * *", "minute \"60\" needs a number from 0 to 59, not \"60\""),
     ("* 1,,2 * * *", "hour \"1,,2\" needs a number from 0 to 23, not \"\""),
     ("* * 0 * *", "from 1 to 31"), ("* * L * *", "day of month \"L\""),
