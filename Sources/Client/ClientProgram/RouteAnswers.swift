@@ -84,16 +84,21 @@ struct RouteAnswers: Sendable {
     return .seconds(min(max(1, seconds), Double(Int32.max)))
   }
 
-  /// Reads a date such as "Sun, 06 Nov 1994 08:49:37 GMT".
+  /// Reads the three forms of RFC 9110 section 5.6.7: "Sun, 06 Nov 1994 08:49:37 GMT", "Sunday, 06-Nov-94 08:49:37 GMT"
+  /// and "Sun Nov  6 08:49:37 1994".
   private static func seconds(until date: String) -> Double? {
     let months: [Substring] = "Jan Feb Mar Apr May Jun Jul Aug Sep Oct Nov Dec".split(
       separator: " ")
-    let words: [Substring] = date.split(separator: " ")
+    var words: [Substring] = date.split { $0 == " " || $0 == "-" }
+    if words.count == 5 { words = [words[0], words[2], words[1], words[4], words[3], "GMT"] }
     guard words.count == 6, words[5] == "GMT", let place = months.firstIndex(of: words[2]) else {
       return nil
     }
-    let month: Substring = "0\(place + 1)".suffix(2)
-    return CalendarTime.parse("\(words[3])-\(month)-\(words[1])T\(words[4])Z")
-      .map { Double($0) / 1e9 - Double(time(nil)) }
+    let year: Substring = words[3].count == 2 ? "20" + words[3] : words[3]
+    let (month, day) = ("0\(place + 1)".suffix(2), "0\(words[1])".suffix(2))
+    guard let then = CalendarTime.parse("\(year)-\(month)-\(day)T\(words[4])Z") else { return nil }
+    let seconds: Double = Double(then) / 1e9 - Double(time(nil))
+    // With two digits, a year that is more than 50 years ahead means one of the last century.
+    return words[3].count == 2 && seconds > 50 * 365.25 * 86_400 ? 0 : seconds
   }
 }

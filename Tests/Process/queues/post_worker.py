@@ -136,6 +136,8 @@ def each_answer_has_its_outcome(cluster, client):
         (b"HTTP/1.0 200 OK\r\n\r\nuntil the end", "handled", 0, ""),
         ((429, {"Retry-After": "3600"}), "delayed", 0, 1),
         ((503, {"retry-after": in_two_hours}), "delayed", 0, 2),
+        *(((429, {"Retry-After": time.strftime(form, time.gmtime(time.time() + 7200))}), "delayed", 0, 2)
+          for form in ("%A, %d-%b-%y %H:%M:%S GMT", "%a %b %e %H:%M:%S %Y")),
         ((503, {"Retry-After": "9" * 400}), "delayed", 0, 7 * 24),
         ((200, {"Distlog-Outcome": "retry-after 3h"}), "delayed", 0, 3),
         ((200, {"Distlog-Outcome": "never-retry"}, b"no such user"), "dead", 1, "200: no such user"),
