@@ -83,6 +83,7 @@ package struct ClusterView {
   }
 
   /// The problems that `cluster health` reports, such as a server more than `lag` records behind the leader.
+  /// They leave out what only the backup lacks.
   package func problems(lag: UInt64, serversOnly: Bool = false) -> [String] {
     var problems: [String] = []
     if let stallReason { problems.append(stallReason) }
@@ -111,7 +112,7 @@ package struct ClusterView {
     }
     for alarm in status.alarms {
       let severity = AlarmKind.severity(of: alarm.kind)
-      if severity == .warning || (serversOnly && severity == .application) { continue }
+      guard severity == .problem || severity == .application && !serversOnly else { continue }
       problems.append("\(alarm.server): \(alarm.kind): \(alarm.message)")
     }
     // Most conditions have an alarm, which says more.
@@ -122,9 +123,8 @@ package struct ClusterView {
     return problems
   }
 
-  /// The problems that `serversOnly` leaves out.
-  package var applicationProblems: [String] {
-    status.alarms.filter { AlarmKind.severity(of: $0.kind) == .application }
+  package func alarms(of severity: AlarmKind.Severity) -> [String] {
+    status.alarms.filter { AlarmKind.severity(of: $0.kind) == severity }
       .map { "\($0.server): \($0.kind): \($0.message)" }
   }
 

@@ -14,6 +14,8 @@ package enum AlarmKind: CaseIterable, Sendable {
     case warning
     /// An application causes it, so it does not make a server's restart unsafe.
     case application
+    /// The records lack a backup. That makes no restart unsafe, and no script that waits for the servers should wait for it.
+    case backup
     case problem
   }
 
@@ -96,10 +98,10 @@ package enum AlarmKind: CaseIterable, Sendable {
       "Correct it with NTP. Then restart a single server.")
 
     // MARK: The bucket
-    case .bucketBehind: Row("BUCKET_BEHIND", .warning,
+    case .bucketBehind: Row("BUCKET_BEHIND", .backup,
       "For three `bucket.interval`s, uploads, deletions or reads have failed or lagged. New records may have no backup.",
       "[Find the cause](operations.md#the-bucket-is-behind).")
-    case .bucketNotOwned: Row("BUCKET_NOT_OWNED", .warning,
+    case .bucketNotOwned: Row("BUCKET_NOT_OWNED", .backup,
       "The cluster only reads its bucket.", "[Find the cause](operations.md#the-bucket-is-not-owned) before you take it over.")
     case .bucketDamaged: Row("BUCKET_DAMAGED", .problem,
       "The named object is damaged, missing, archived or forbidden.", "[Repair the bucket](operations.md#the-bucket-is-damaged).")

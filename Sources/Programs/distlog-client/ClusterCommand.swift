@@ -47,8 +47,8 @@ struct ClusterHealthCommand: Verb {
         distlog-client cluster health --wait --timeout 1m
         distlog-client cluster health --wait --servers-only      between restarts
 
-      Prints each problem. Exits 0 if there is none, 10 otherwise. A damaged bucket is a problem. One that fails or is not \
-      owned stops no write, and is only a warning without --bucket.
+      Prints each problem. Exits 0 if there is none, 10 otherwise. A bucket that has no restore point, is behind or is not \
+      owned is a problem, too. It stops no write, so with --wait or --servers-only it is only a warning.
       """)
 
   @OptionGroup(visibility: ConnectionOptions.visibility) var connection: ConnectionOptions
@@ -59,10 +59,12 @@ struct ClusterHealthCommand: Verb {
   @Option(help: ArgumentHelp("Maximum lag of a server, in records.", valueName: "n"))
   var lag: UInt64 = 1000
 
-  @Flag(help: "Also require a bucket that takes uploads, and has a restore point.")
+  @Flag(help: "Require a bucket that takes uploads and has a restore point, also with --wait.")
   var bucket: Bool = false
 
-  @Flag(help: "Only warn of alarms that applications cause, such as a blocked group.")
+  @Flag(
+    help: "Only warn of the bucket, and of alarms that applications cause, such as a blocked group."
+  )
   var serversOnly: Bool = false
 
   func run(_ context: VerbContext) async throws {
@@ -81,14 +83,19 @@ struct ClusterHealthCommand: Verb {
           view = try await ClusterView(client)
         }
         problems = view.problems(lag: lag, serversOnly: serversOnly)
+        let needsBackup: Bool = bucket || !wait && !serversOnly
+        if needsBackup { problems += view.alarms(of: .backup) }
         if let status = view.status.bucket {
-          if let problem = status.problem, bucket { problems.append(problem) }
+          // The first failure of an upload is no problem yet, unless none has ever worked.
+          if let problem = status.problem, bucket || needsBackup && status.restorePointIndex == 0 {
+            problems.append(problem)
+          }
           if let problem = status.problem, problems.isEmpty { context.notes.warn(problem) }
         } else if bucket {
           problems.append("the cluster has no bucket")
         }
         if problems.isEmpty, let warning = view.tooFewVoters { context.notes.warn(warning) }
-        for warning in view.applicationProblems where problems.isEmpty {
+        for warning in view.alarms(of: .application) where problems.isEmpty {
           context.notes.warn(warning)
         }
       } catch {

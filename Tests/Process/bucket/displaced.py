@@ -40,7 +40,8 @@ def servers_that_come_back_empty_lose_nothing_by_a_take_over(store):
         for words in ["cluster", "status"], ["bucket", "status"]:
             text = empty.client(*words).decode()
             true("distlogd restore --from-bucket" in text and "take-over" not in text, text)
-        empty.client("cluster", "health", says="restore --from-bucket")
+        empty.client("cluster", "health", "--wait", says="restore --from-bucket")
+        true(b"BUCKET_NOT_OWNED" in empty.client("cluster", "health", code=10), "health names the alarm")
         empty.client("bucket", "take-over", "--dry-run", says="gets none of its records")
         empty.client("bucket", "verify", code=10, says="nothing was checked")
         empty.client("cluster", "health", "--bucket", code=10)

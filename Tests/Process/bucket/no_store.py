@@ -29,6 +29,9 @@ def a_server_starts_and_takes_writes_without_its_store(cluster):
                        "--bucket-interval", "100ms"]
         node.start()
         cluster.client("produce", "one")
+        checks.true(b"the bucket" in cluster.client("cluster", "health", code=10), "health names the bucket")
+        for flag in "--wait", "--servers-only":
+            cluster.client("cluster", "health", flag, says="the bucket")
         cluster.client("bucket", "take-over", "--yes", code=75, says="a request to the bucket failed")
         changelines.expect(cluster, ("TakeOverBucket", "", "unknown"))
         checks.within(20, lambda: b"BUCKET_BEHIND" in cluster.client("cluster", "status"), "there is an alarm")

@@ -9,6 +9,7 @@ The severity says how `cluster health` counts one:
 
 - A *problem* makes it exit with 10.
 - An *application* alarm does so too, except with `--servers-only`.
+- A *backup* alarm does so too, except with `--servers-only` or `--wait`.
 - A *warning* leaves the cluster `healthy`.
 """
 
