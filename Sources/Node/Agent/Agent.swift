@@ -161,7 +161,7 @@ package final class Agent: Sendable {
   private func start(_ prepared: Prepared, _ live: LiveSettings) async throws {
     // First, before anything that may take long, such as a repair of the log. Otherwise a supervisor such as Kubernetes
     // would get no response, and kill the server in the middle of the repair.
-    try await ports.openForProbes(frontend.forProbes)
+    try await ports.openForProbes(frontend.forProbes(hasMetrics: configuration.healthHasMetrics))
     let peers = prepared.certificates.peers
     let bucket: (store: MeteredStore, uploads: UploadOptions)? = try openBucket()
     stopProgress.waits(for: "the disk to open the log")

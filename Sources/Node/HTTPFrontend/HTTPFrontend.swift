@@ -98,14 +98,18 @@ package final class HTTPFrontend: Sendable {
   }
 
   /// What responds on the port for probes and Prometheus, which has neither TLS nor access control, and no records.
-  package var forProbes: HTTPServer.Handlers {
+  package func forProbes(hasMetrics: Bool) -> HTTPServer.Handlers {
     HTTPServer.Handlers { [self] in
       Reply($0, statistics, log).fail(.noBody)
     } serve: { [self] exchange in
       let reply = Reply(exchange, statistics, log)
       if health(reply) { return }
-      if reply.request.path == "/metrics" { return metrics(reply) }
-      refuse(reply, pages: "/livez", "/readyz", "/leader", "/version", "/metrics")
+      guard reply.request.path == "/metrics" else {
+        return refuse(reply, pages: "/livez", "/readyz", "/leader", "/version", "/metrics")
+      }
+      if hasMetrics { return metrics(reply) }
+      reply.fail(
+        .noPage("/metrics", "/metrics on the port of listen.http, because health.metrics is off"))
     }
   }
 

@@ -10,7 +10,7 @@ package import TLS
 
 /// All settings of a server, parsed and validated.
 package struct AgentConfiguration: Sendable {
-  package let version = ProjectVersion.current
+  package var version: String { ProjectVersion.current }
   package enum LogFormat: String, CaseIterable, Sendable {
     case automatic = "auto"
     case text
@@ -29,6 +29,8 @@ package struct AgentConfiguration: Sendable {
   package var kafka: KafkaSettings?
   /// The port for probes and Prometheus; nil if there is none.
   package var listenHealth: PeerAddress?
+  /// Whether that port serves the metrics, and not only probes.
+  package var healthHasMetrics: Bool
   package var advertise: PeerAddress?
   /// Addresses of other servers, which this one contacts to join or form a cluster.
   package var seeds: [PeerAddress]
@@ -88,7 +90,7 @@ package struct AgentConfiguration: Sendable {
   package var retainsWhenFull: Bool
   package var recordBytes: Int
   /// Maximum size of a message from a client. The default is that of gRPC libraries.
-  package var messageBytes = 4 << 20
+  package var messageBytes: Int
   /// Maximum memory for requests and responses in progress, in bytes.
   package var memoryBytes: Int
   package var connections: Int
@@ -99,7 +101,7 @@ package struct AgentConfiguration: Sendable {
   /// The origins of other sites whose pages may use the HTTP port, in lower case.
   package var httpOrigins: [String]
   package var httpMethods: HTTPMethodAccess
-  package var streamsPerConnection = 256
+  package var streamsPerConnection: Int
   package var consumerStall: Duration
   package var groupLimits = GroupLimits()
   package var reflection: Bool
@@ -115,7 +117,7 @@ package struct AgentConfiguration: Sendable {
   package var traceRatio: Double
   package var drain: Duration
   package var stopHold: Duration
-  /// What is accepted, but may not do what was meant. Each names its line, flag or variable.
+  /// The risks that the operator has chosen, such as plain text. Each names its line, flag or variable.
   package var warnings: [String] = []
 
   /// The address announced to other servers. Its port is 0 if any free port may be used.
@@ -123,6 +125,11 @@ package struct AgentConfiguration: Sendable {
 
   package init(_ values: SettingValues) throws(ConfigurationError) {
     let read = SettingReader(values: values)
+    self = try read.collecting { () throws(ConfigurationError) in try Self(reading: read) }
+  }
+
+  private init(reading read: SettingReader) throws(ConfigurationError) {
+    let values: SettingValues = read.values
     let id = values["node.id"].text
     nodeID = id.isEmpty ? ProcessInfo.processInfo.hostName : id
     try read.check(
@@ -140,7 +147,8 @@ package struct AgentConfiguration: Sendable {
         "http.hosts", HostName.isValid(name), "\"\(name)\" is not a host name without a port or *")
     }
     if usesHTTPS, !httpHosts.isEmpty {
-      read.warn("http.hosts", "has no effect unless http.tls is off")
+      read.refuse(
+        "http.hosts", "is only for http.tls: off; with TLS, the certificate has the names")
     }
     httpOrigins = TypedText.words(values["http.origins"].text).map { $0.lowercased() }
     try read.check(
@@ -151,6 +159,7 @@ package struct AgentConfiguration: Sendable {
     subjectLimits.cursors = try read.integer("limits.cursorsPerSubject", 0...10_000)
     httpConnections = try read.integer("limits.httpConnections", 1...100_000)
     listenHealth = try read.optionalAddress("listen.health")
+    healthHasMetrics = try read.isOn("health.metrics")
     advertise = values["advertise.rpc"].text.isEmpty ? nil : try read.address("advertise.rpc")
     seeds = try read.addresses("join.seeds")
     expected =
@@ -173,7 +182,13 @@ package struct AgentConfiguration: Sendable {
     let timeout: Duration = try read.duration(
       "raft.electionTimeout", .milliseconds(values["raft.heartbeat"].text.isEmpty ? 40 : 20))
     electionTimeout = min(timeout, .seconds(365 * 86_400))  // so that its multiples do not overflow
-    heartbeat = min(.milliseconds(50), electionTimeout / 8)
+    heartbeat =
+      values["raft.heartbeat"].text.isEmpty
+      ? min(.milliseconds(50), electionTimeout / 8)
+      : try read.duration("raft.heartbeat", .milliseconds(5))
+    try read.check(
+      "raft.heartbeat", heartbeat * 4 <= electionTimeout,
+      "must be at most a quarter of raft.electionTimeout")
     slowDisk = try read.duration("raft.slowDiskTimeout", .milliseconds(100))
     certificate = try read.file("tls.cert", "this node's certificate")
     key = try read.file("tls.key", "its private key")
@@ -208,19 +223,24 @@ package struct AgentConfiguration: Sendable {
     scrubRate = try read.size("storage.scrubRate", 0...(1 << 40))
     retention = Retention(
       bytes: UInt64(try read.size("logs.retentionBytes", 0...(1 << 60))),
-      age: try read.duration("logs.retentionAge", .zero).nanoseconds)
+      age: try read.age("logs.retentionAge").nanoseconds)
     retainsForCursors = try read.isOn("logs.retainForCursors")
     retainsWhenFull = try read.isOn("logs.retainWhenFull")
     maxBytesForCursors = try read.size("logs.retainForCursorsBytes", 0...(1 << 60))
     createsLogs = try read.isOn("logs.autoCreate")
     recordBytes = try read.size("logs.maxRecordBytes", 1...LogAPI.Record.maxBytes)
+    messageBytes = try read.size("limits.messageBytes", (64 << 10)...(12 << 20))
+    try read.check(
+      "limits.messageBytes", messageBytes >= recordBytes + (64 << 10),
+      "must be at least 64KiB above logs.maxRecordBytes")
+    streamsPerConnection = try read.integer("limits.streamsPerConnection", 1...100_000)
     memoryBytes =
       values["limits.memoryBytes"].text.isEmpty
       ? MachineMemory.share : try read.size("limits.memoryBytes", (64 << 20)...(1 << 40))
     connections = try read.integer("limits.connections", 1...1_000_000)
     groupLimits.groupsPerSubject = try read.integer("limits.groupsPerSubject", 0...10_000)
     groupLimits.membersPerSubject = try read.integer("limits.membersPerSubject", 0...100_000)
-    groupLimits.offsetRetention = try read.duration("kafka.offsetRetention", .zero).nanoseconds
+    groupLimits.offsetRetention = try read.age("kafka.offsetRetention").nanoseconds
     consumerStall = try read.duration("limits.consumerStall", .seconds(1))
     reflection = try read.isOn("rpc.reflection")
     logLevel = try read.choice("log.level", Logger.Level.self)
@@ -239,16 +259,7 @@ package struct AgentConfiguration: Sendable {
     external = try ExternalSettings(reading: read, nodeID: nodeID)
     plaintext = try PlaintextSettings(reading: read, for: self)
     bucket = try BucketConfiguration(reading: read)
-    for key in Setting.all.filter(\.isDeprecated).map(\.key) where !values[key].text.isEmpty {
-      do {
-        try setDeprecated(key, read)
-      } catch {
-        // Version 1.0 ignored these variables, and its servers must still start.
-        guard values[key].origin.hasPrefix("environment") else { throw error }
-        read.warnings.append("\(error); the default applies")
-      }
-    }
-    warnings = values.warnings + read.warnings
+    warnings = read.warnings
   }
 
   private func kafkaSettings(_ read: SettingReader) throws(ConfigurationError) -> KafkaSettings? {
@@ -274,25 +285,6 @@ package struct AgentConfiguration: Sendable {
       listen: address, advertised: announced, usesTLS: usesTLS, clientAuth: clientAuth,
       connections: connections, partitions: partitions, readFrom: readFrom,
       maxTransactionTimeout: timeout, sessionTimeout: session)
-  }
-
-  private mutating func setDeprecated(_ key: String, _ read: SettingReader)
-    throws(ConfigurationError)
-  {
-    switch key {
-    case "raft.heartbeat":
-      let interval = try read.duration(key, .milliseconds(5))
-      try read.check(
-        key, interval * 4 <= electionTimeout, "must be at most a quarter of raft.electionTimeout")
-      heartbeat = interval
-    case "limits.messageBytes":
-      let bytes = try read.size(key, (64 << 10)...(12 << 20))
-      try read.check(
-        key, bytes >= recordBytes + (64 << 10), "must be at least 64KiB above logs.maxRecordBytes")
-      messageBytes = bytes
-    case "limits.streamsPerConnection": streamsPerConnection = try read.integer(key, 1...100_000)
-    default: preconditionFailure("the deprecated setting \(key) is not read")
-    }
   }
 
   static func isOfName(_ character: Character) -> Bool {

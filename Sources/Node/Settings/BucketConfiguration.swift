@@ -25,15 +25,21 @@ package struct BucketConfiguration: Sendable {
 
   /// Nil without `bucket.url`.
   package init?(_ values: SettingValues) throws(ConfigurationError) {
-    try self.init(reading: SettingReader(values: values))
+    let read = SettingReader(values: values)
+    let parsed: Self? = try read.collecting { () throws(ConfigurationError) in
+      try Self(reading: read)
+    }
+    guard let parsed else { return nil }
+    self = parsed
   }
 
   init?(reading read: SettingReader) throws(ConfigurationError) {
     guard !read.isOff("bucket.url") else {
+      guard read.trimmed("bucket.url").isEmpty else { return nil }
       for setting in Setting.all where setting.key.hasPrefix("bucket.") && !read.isOff(setting.key)
       {
         guard read.trimmed(setting.key) != setting.standard else { continue }
-        read.warn(setting.key, "has no effect without bucket.url")
+        read.refuse(setting.key, "needs bucket.url; to run without a bucket, set that to off")
       }
       return nil
     }
@@ -43,7 +49,7 @@ package struct BucketConfiguration: Sendable {
       ? nil
       : try read.mark("bucket.localBytes", DiskMark(share: 1, maxBytes: .max), maxPercent: 100)
     interval = try read.duration("bucket.interval", .milliseconds(100))
-    keep = try read.duration("bucket.keep", .zero)
+    keep = try read.age("bucket.keep")
     checkedBytesPerDay = UInt64(try read.size("bucket.checkRate", 0...Int.max))
   }
 
@@ -75,7 +81,7 @@ package struct BucketConfiguration: Sendable {
     options.variables = read.values.awsVariables
     options.usesInstanceRole = try read.isOn("bucket.instanceRole")
     if options.usesInstanceRole, options.credentials != nil {
-      read.warn("bucket.instanceRole", "has no effect, because bucket.credentials is set")
+      read.refuse("bucket.instanceRole", "set only one of this and bucket.credentials")
     }
     switch try read.choice("bucket.dialect", Dialect.self) {
     case .auto: break

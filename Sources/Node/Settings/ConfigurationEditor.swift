@@ -20,7 +20,7 @@ package enum ConfigurationEditor {
       values.filter { !$0.value.isEmpty }
     ) { $1 }
     if let result = try? ConfigurationFile(path, text: edited),
-      result.entries.mapValues(\.text) == expected, result.warnings.count <= file.warnings.count
+      result.entries.mapValues(\.text) == expected, result.mistakes.count <= file.mistakes.count
     {
       return edited
     }

@@ -18,7 +18,7 @@ struct ConfigurationFile {
   let text: String
   /// By dotted key.
   private(set) var entries: [String: Entry] = [:]
-  private(set) var warnings: [String] = []
+  private(set) var mistakes: [String] = []
 
   init(_ path: String) throws(ConfigurationError) {
     guard let content = FileManager.default.contents(atPath: path) else {
@@ -104,8 +104,8 @@ struct ConfigurationFile {
       let items = list.compactMap { Self.isNull($0) ? nil : $0.scalar?.string }
       (entry.text, entry.items) = (items.joined(separator: ","), items)
     }
-    if let earlier = entries.updateValue(entry, forKey: key) {
-      warnings.append("\(place): \(key) is set twice; line \(earlier.line) has no effect")
+    if let earlier = entries.updateValue(entry, forKey: key), earlier.text != entry.text {
+      mistakes.append("\(place): \(key) is set twice, first in line \(earlier.line)")
     }
   }
 

@@ -24,9 +24,10 @@ package struct PlaintextSettings: Sendable {
     if let kafka = server.kafka, !kafka.usesTLS, !kafka.listen.isLoopback { ports.append("kafka") }
     guard let first = ports.first else {
       if !networks.isEmpty {
-        read.warn(
+        read.refuse(
           "plaintext.networks",
-          "has no effect, because no port beyond loopback has http.tls or kafka.tls off")
+          "limits only ports beyond loopback with http.tls or kafka.tls off, and there is none: remove it"
+        )
       }
       return nil
     }

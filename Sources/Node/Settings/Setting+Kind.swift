@@ -2,9 +2,6 @@ extension Setting {
   /// Replaces an invalid value that may contain a secret.
   static let hidden: String = "(not shown)"
 
-  /// Whether the setting is only kept for existing configurations.
-  package var isDeprecated: Bool { help.hasPrefix("Deprecated") }
-
   /// Whether the value names a file or folder.
   package var isPath: Bool { traits.contains("path") }
 
@@ -20,7 +17,7 @@ extension Setting {
   /// `flag`, and its shorter forms.
   package var flags: [String] { [flag] + traits.filter { $0.hasPrefix("--") }.map(String.init) }
 
-  /// Whether `word`, a spelling of YAML's null, is also a valid name for this setting. It stays one: with the default, a
+  /// Whether `word`, a spelling of YAML's null, is also a valid name for this setting. It is refused then: with the default, a
   /// server would change its identity, or admit others.
   func takesAsName(_ word: String) -> Bool {
     key == "node.id"

@@ -40,7 +40,8 @@ extension Setting {
     listen.rpc                  | 127.0.0.1:8400 | --listen            | host:port to serve gRPC on.
     listen.http                 |                |                     | host:port to serve HTTP on (default: off).
     listen.kafka                |                |                     | host:port to serve Kafka's clients on; set it on all servers (default: off).
-    listen.health               |                |                     | host:port for health and metrics in plain HTTP, without access control (default: off).
+    listen.health               |                |                     | host:port for probes in plain HTTP, without access control (default: off).
+    health.metrics              | on             |                     | Serve the metrics, with the names and sizes of logs, to all who reach listen.health: on or off. listen.http serves them with access control.
     advertise.rpc               |                |                     | host:port at which clients and other servers reach this one (default: the listen address).
     advertise.kafka             |                |                     | host:port at which Kafka's clients reach this server (default: the host of advertise.rpc if listen.kafka is 0.0.0.0 or has the host of listen.rpc, else listen.kafka).
     join.seeds                  |                | list repeats --join | host:port of the cluster's servers, separated by commas.
@@ -103,10 +104,10 @@ extension Setting {
     logs.retainWhenFull         | off            |                     | Keep those records even if full disks have stopped writes for a minute: on or off.
     logs.autoCreate             | off            |                     | Create a log with its first record, if the rules allow the client to create it: on or off.
     logs.maxRecordBytes         | 1MiB           |                     | Maximum record size: value, key and headers; up to 3MiB.
-    raft.heartbeat              |                |                     | Deprecated. Heartbeat interval of the leader (default: an eighth of raft.electionTimeout, 50ms at most).
+    raft.heartbeat              |                |                     | Heartbeat interval of the leader (default: an eighth of raft.electionTimeout, 50ms at most).
     raft.electionTimeout        | 400ms          |                     | Election timeout; each server waits 1 to 1.5 times this.
     raft.slowDiskTimeout        | 2s             |                     | A leader steps down when its disk hangs for this long.
-    limits.messageBytes         | 4MiB           |                     | Deprecated. Maximum size of a gRPC message from a client, up to 12MiB.
+    limits.messageBytes         | 4MiB           |                     | Maximum size of a gRPC message from a client, up to 12MiB.
     limits.memoryBytes          |                |                     | Memory for requests and responses in progress (default: a quarter of the machine's or cgroup's, 1GiB at most).
     limits.keyIndexBytes        | 256MiB         |                     | Memory for the keys of logs, up to 38 bytes each: a quarter for compaction, the rest for get.
     limits.deletionVectorBytes  | 32MiB          |                     | Maximum size of the lists of offsets that compaction has removed, in all logs. The leader's setting counts.
@@ -115,7 +116,7 @@ extension Setting {
     limits.kafkaConnections     | 4096           |                     | Maximum number of connections to listen.kafka; at most a quarter of the limit of open files.
     limits.logsPerSubject       | 0              |                     | Maximum number of logs that one subject has created; 0 = no limit.
     limits.cursorsPerSubject    | 0              |                     | Maximum number of cursors that one subject has created; 0 = no limit.
-    limits.streamsPerConnection | 256            |                     | Deprecated. Maximum open calls per connection.
+    limits.streamsPerConnection | 256            |                     | Maximum open calls per connection.
     limits.groupsPerSubject     | 0              |                     | Most consumer groups that one subject may create; 0 = no limit.
     limits.membersPerSubject    | 0              |                     | Most members that one subject may have in all consumer groups; 0 = no limit.
     limits.consumerStall        | 10min          |                     | Close a stream whose client reads nothing for this long.

@@ -10,8 +10,27 @@ internal import TLS
 final class SettingReader {
   let values: SettingValues
   var warnings: [String] = []
+  private var mistakes: [String]
 
-  init(values: SettingValues) { self.values = values }
+  init(values: SettingValues) { (self.values, mistakes) = (values, values.mistakes) }
+
+  /// Runs `parse`, and throws one error with a line for each mistake, so that the operator can correct them at once.
+  func collecting<Value>(_ parse: () throws(ConfigurationError) -> Value) throws(ConfigurationError)
+    -> Value
+  {
+    do {
+      let value: Value = try parse()
+      if mistakes.isEmpty { return value }
+    } catch {
+      mistakes.append(error.description)
+    }
+    throw ConfigurationError(mistakes.joined(separator: "\n"))
+  }
+
+  /// Notes a mistake after which parsing can go on.
+  func refuse(_ key: String, _ message: String) {
+    mistakes.append("\(key) (\(values[key].place)): \(message)")
+  }
 
   func warn(_ key: String, _ message: String) {
     warnings.append("\(key) (\(values[key].place)): \(message)")
@@ -119,6 +138,15 @@ final class SettingReader {
     return duration
   }
 
+  /// A duration that may well be months.
+  func age(_ key: String) throws(ConfigurationError) -> Duration {
+    let (text, age): (String, Duration) = (values[key].text, try duration(key, .zero))
+    if let cause = DurationText.ambiguity(ofAge: text), DurationText.parseAge(text) == nil {
+      refuse(key, cause)
+    }
+    return age
+  }
+
   func choice<Choice: RawRepresentable<String> & CaseIterable>(
     _ key: String, _ type: Choice.Type
   ) throws(ConfigurationError) -> Choice {
@@ -153,7 +181,7 @@ final class SettingReader {
     let items = values[key].text.split(separator: ",").map { String($0.drop { $0 == " " }) }
     // Not trimmed: a name that has matched nobody must not begin to match after an upgrade.
     for item in items where item != TypedText.trimmed(item) {
-      warn(key, "the blanks around \(item.debugDescription) are part of the name")
+      refuse(key, "remove the blanks around \(item.debugDescription), or that name")
     }
     return items
   }
@@ -192,7 +220,6 @@ final class SettingReader {
       inet_pton(AF_INET6, String(text[..<colon]), &binary) == 1
     {
       text = "[\(text[..<colon])]\(text[colon...])"
-      warn(key, "an IPv6 address without brackets is deprecated; it is read as \"\(text)\"")
     }
     guard let address = PeerAddress(text, ports: ports) else {
       throw wrong(key, "host:port, with a port from \(ports.lowerBound) to 65535")

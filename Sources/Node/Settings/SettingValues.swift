@@ -17,8 +17,8 @@ package struct SettingValues: Sendable {
   }
 
   private var values: [String: Value] = [:]
-  /// What is accepted, but may not do what was meant.
-  package private(set) var warnings: [String] = []
+  /// The lines and variables that would be ignored, or could mean two things. A configuration is refused with all of them.
+  private(set) var mistakes: [String] = []
   /// The variables in which a bucket's key is looked for.
   private(set) var awsVariables: [String: String] = [:]
 
@@ -33,7 +33,7 @@ package struct SettingValues: Sendable {
       try ConfigurationFile(
         Self.isInUse(path) ? path : TypedText.expandingHome(in: path, to: home) ?? path)
     }
-    warnings = (file?.warnings ?? []) + UnknownVariables.warnings(Array(environment.keys))
+    mistakes = (file?.mistakes ?? []) + UnknownVariables.mistakes(Array(environment.keys))
     for setting in Setting.all {
       var value =
         if let text = flags[setting.key] {
@@ -46,23 +46,13 @@ package struct SettingValues: Sendable {
       if setting.isPath, let expanded = TypedText.expandingHome(in: value.text, to: home) {
         if Self.isInUse(value.text) {
           let path = "\(FileManager.default.currentDirectoryPath)/\(value.text)"
-          warn(setting, value, "~ is not expanded, because \(path) exists; write that path")
+          refuse(setting, value, "~ may mean the home folder or \(path); write the whole path")
         } else {
           value.text = expanded
         }
       }
-      if ["logs.retentionAge", "bucket.keep"].contains(setting.key), value.text.hasSuffix("m"),
-        let count = UInt64(value.text.dropLast())
-      {
-        warn(
-          setting, value,
-          "\(value.text) is minutes, not months; write \(count)min, or days as in 30d")
-      }
       if setting.key.hasPrefix("logs.retention"), value.text.lowercased() == "none" {
         value.text = setting.standard
-      }
-      if setting.isDeprecated, value.origin != "default" {
-        warn(setting, value, "this setting is deprecated")
       }
       if Self.mayBeSecret(value.text, of: setting.key) { value.text = Setting.hidden }
       values[setting.key] = value
@@ -101,14 +91,15 @@ package struct SettingValues: Sendable {
       setting.key == "node.dataDir"
       ? Self.isInUse(entry.text) : setting.isPath && Self.isFile(entry.text)
     guard !entry.text.isEmpty, isPath || setting.takesAsName(entry.text) else { return nil }
-    warn(
+    refuse(
       setting, value,
-      "\(entry.text) is taken as a name; put it in quotes, or remove the line for the default")
+      "\(entry.text) may mean a name or no value; put it in quotes, or remove the line for the default"
+    )
     return value
   }
 
-  private mutating func warn(_ setting: Setting, _ value: Value, _ text: String) {
-    warnings.append("\(setting.key) (\(value.place)): \(text)")
+  private mutating func refuse(_ setting: Setting, _ value: Value, _ text: String) {
+    mistakes.append("\(setting.key) (\(value.place)): \(text)")
   }
 
   /// Whether anything but an empty folder has this very path. A server must not leave the files that it has used.

@@ -39,12 +39,9 @@ struct Check: AsyncParsableCommand {
       return "\(padded)  \(value.text.isEmpty ? "-" : value.text)  (\(value.origin))"
     }
     say(lines.joined(separator: "\n"))
-    // Also if the settings are not valid: a misspelt variable may be the cause.
-    for warning in (try? AgentConfiguration(values))?.warnings ?? values.warnings {
-      warn(warning)
-    }
     do {
       let configuration = try AgentConfiguration(values)
+      for warning in configuration.warnings { warn(warning) }
       try await Agent.check(configuration, warn: warn)
       if let bucket: BucketConfiguration = configuration.bucket {
         if !skipBucket, ProcessInfo.processInfo.environment["DISTLOG_CHECK_SKIP_BUCKET"] != "1" {

@@ -56,7 +56,7 @@ class Workspace:
         self._lease.close()
         for server in self.servers:
             server.kill()
-        if os.environ.get("DISTLOG_KEEP"):
+        if os.environ.get("DISTLOG_TEST_KEEP"):
             print(f"kept {self.path}")
         else:
             shutil.rmtree(self.path, ignore_errors=True)

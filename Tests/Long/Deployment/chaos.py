@@ -481,7 +481,7 @@ def main():
         finally:
             for machine in machines:
                 machine.node.kill()
-                if os.environ.get("DISTLOG_KEEP"):
+                if os.environ.get("DISTLOG_TEST_KEEP"):
                     subprocess.run(["cp", "-a", machine.node.data, workspace.path], timeout=60)
                 machine.mount.unmount()
         if code:

@@ -85,20 +85,26 @@ def yaml_may_have_lists_booleans_and_nulls(user):
     equal((limits["logs.retentionAge"], limits["logs.retentionBytes"]), (604_800_000, 3 << 29))
     user.settings("\nlogs.retentionAge: 6M\n", code=78)
     user.heard("c.yaml:2", "months")
-    equal(user.settings("logs.retentionAge: 6m\nlogs.retentionBytes: none\n")["logs.retentionBytes"], "0")
-    user.heard("c.yaml:1", "minutes, not months")
+    equal(user.settings("logs.retentionAge: 6min\nlogs.retentionBytes: none\n")["logs.retentionBytes"], "0")
     user.settings("node:\n  id:\u00a0a\n  eventLoops: 1\n", code=78)
     user.heard("line 2 has a no-break space")
 
 
 @check
-def doubtful_settings_keep_their_effect_and_get_a_warning(user):
-    found = user.settings("log.level: debug\nlog:\n  level: error\nnode.id: null\ntls.peerNames: node1,a ,b\n",
-                          LOGS_RETENSION_AGE="1d", DATA_DIR="x", SERVICE_HOST="x", PORT="x")
-    equal((found["log.level"], found["node.id"]), ("error", "null"))
-    user.heard("c.yaml:3: log.level is set twice", "c.yaml:4", "c.yaml:5", "DISTLOG_LOGS_RETENTION_AGE?",
-               "DISTLOG_NODE_DATA_DIR?")
-    equal(user.said.count("warning:"), 5, user.said)
+def check_names_each_setting_that_is_ignored_or_ambiguous(user):
+    lines = ["log.level: debug", "log: {level: error}", "node.id: null", "tls.peerNames: node1,a ,b", "logs.retentionAge: 6m",
+             "bucket.localBytes: 1GiB", "plaintext.networks: 10.0.0.0/8", "http.hosts: a.test"]
+    user.settings("\n".join(lines), code=78, LOGS_RETENSION_AGE="1d", DATA_DIR="x")
+    user.heard(*(f"c.yaml:{line}" for line in range(2, 9)), "6min", "180d", "DISTLOG_LOGS_RETENTION_AGE?", "DISTLOG_NODE_DATA_DIR?")
+    for name in "DATA_DIR", "DATADIR", "DATA_PATH", "HTTP_PORT":
+        user.settings("", code=78, **{name: "x"})
+        user.heard(f"DISTLOG_{name} is no setting")
+    user.run("serve", program="distlogd", code=78, DATA_DIR="x")
+    user.heard("DISTLOG_NODE_DATA_DIR?")
+    of_kubernetes = {f"{service}{name}": "x" for service in ("", "KAFKA_", "NODE_1_", "DATA_")
+                     for name in ("SERVICE_HOST", "SERVICE_PORT_RPC", "PORT", "PORT_8400_TCP_ADDR")}
+    user.settings("bucket: {url: off, localBytes: 1GiB}\nnode.id: 'null'", LOG="orders", **of_kubernetes)
+    equal(user.said, "")
     user.run("version", SERVER="x")
     user.heard("DISTLOG_SERVERS?")
 
@@ -111,9 +117,9 @@ def a_tilde_is_expanded_unless_data_is_in_the_old_place(user):
     old = user.workspace.server(data="~/old").start()
     user.run("produce", "kept", SERVERS=old.address)
     old.terminate()
-    old.data, old.wrapper = "~/old", ["env", "-C", user.path, f"HOME={user.home}"]
+    user.settings("node.dataDir: ~/old\n", code=78)
+    user.heard("c.yaml:1", f"{user.path}/~/old; write the whole path")
     equal(user.run("cat", SERVERS=old.start().address), "kept\n")
-    checks.within(10, lambda: "~ is not expanded" in old.log(), "a warning")
     true(not (user.home / "old").exists(), "nothing in the home folder")
 
 
@@ -203,7 +209,7 @@ def json_lines_may_have_a_byte_order_mark_and_values_keep_theirs(user):
 
 
 @check
-def deprecated_settings_have_their_effect(user):
+def heartbeat_and_limits_of_calls_have_their_effect(user):
     server = user.workspace.server("--raft-heartbeat", "100ms", "--limits-message-bytes", "12MiB", "--limits-memory-bytes",
                                    "64MiB", "--limits-streams-per-connection", "1", data="deprecated").start()
     large = log_pb2.ProduceRequest(records=[log_pb2.Record(value=bytes(1_000_000))] * 12)
@@ -218,11 +224,10 @@ def deprecated_settings_have_their_effect(user):
         equal(status_of(lambda: stub.Consume(log_pb2.ConsumeRequest(), timeout=0.5)), "DEADLINE_EXCEEDED", "a second call")
         stream.cancel()
         equal(status_of(lambda: stub.Consume(log_pb2.ConsumeRequest(), timeout=60)), "OK")
-    user.settings("raft: {heartbeat: 5ms, electionTimeout: 20ms}\nlisten.health: ::1:8400\n")
-    user.heard("raft.heartbeat (file c.yaml:1): this setting is deprecated", "[::1]:8400")
+    user.settings("raft: {heartbeat: 5ms, electionTimeout: 20ms}\nlisten.health: ::1:0\n")
+    equal(user.said, "")
     user.settings("raft.heartbeat: 1s\n", code=78)
-    user.settings("", RAFT_HEARTBEAT="1s")
-    user.heard("the default applies")
+    user.settings("", code=78, RAFT_HEARTBEAT="1s")
 
 
 @check

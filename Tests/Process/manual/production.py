@@ -2,15 +2,19 @@
 
 # test:
 
+import base64
 import contextlib
+import functools
 import pathlib
 import re
 import shutil
 import ssl
 import sys
 
+import yaml
 from harness import checks, clusters, servers
 from harness.checks import equal, true, within
+from harness.clients import web
 from harness.operations import manual
 
 check = checks.Checks()
@@ -81,6 +85,22 @@ def three_services_use_the_three_ports(reader: Reader) -> None:
     within(20, lambda: ORDER in reader.service.run(curl), "audit reads the record")
     equal(reader.exit_code("produce forged --log orders --user audit --password-file prod/audit.password"), 77)
     true("1 record" in reader.follow("backup"), "the backup has the record")
+
+
+@check
+def only_a_prometheus_that_logs_in_gets_the_metrics(reader: Reader) -> None:
+    [create] = [step.commands for step in manual.steps("docs/monitoring.md") if step.marker == "prometheus"]
+    reader.admin.run(create)
+    page = reader.local((servers.REPOSITORY / "docs/monitoring.md").read_text())
+    [job] = yaml.safe_load(re.search(r"```yaml\n(.*?)```", page, re.DOTALL)[1])["scrape_configs"]
+    password = (reader.folder / job["basic_auth"]["password_file"]).read_text().strip()
+    login = {"Authorization": "Basic " + base64.b64encode(f"{job['basic_auth']['username']}:{password}".encode()).decode()}
+    tls = web.context(ca=reader.folder / "prod/admin" / job["tls_config"]["ca_file"])
+    for host, port in (target.split(":") for target in job["static_configs"][0]["targets"]):
+        scrape = functools.partial(web.ask, int(port), path="/metrics", tls=tls, host=host)
+        within(20, lambda scrape=scrape: b'log="orders"' in scrape(headers=login).body, f"{host} serves its metrics")
+        equal(scrape().status, 401, "the status without a login")
+        equal([web.ask(reader.health, path=path, host=host).status for path in ("/livez", "/metrics")], [200, 404])
 
 
 @check

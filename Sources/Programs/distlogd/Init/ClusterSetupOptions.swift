@@ -48,7 +48,7 @@ struct ClusterSetupOptions: ParsableArguments {
   @Option(help: ArgumentHelp("The port for Kafka's clients. (default: 9092)", valueName: "port"))
   var kafkaPort: Int?
 
-  @Option(help: ArgumentHelp("The port for probes and metrics. (default: 8081)", valueName: "port"))
+  @Option(help: ArgumentHelp("The port for probes. (default: 8081)", valueName: "port"))
   var healthPort: Int?
 
   var isGiven: Bool { !servers.isEmpty || !add.isEmpty || renew }

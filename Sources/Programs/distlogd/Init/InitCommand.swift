@@ -80,7 +80,7 @@ struct InitCommand: ParsableCommand {
       let isPlain = !value.contains(" ") && !value.hasSuffix(":")
       return "\(key): \(isPlain ? value : "\"\(value)\"")\n"
     }
-    let settings = Setting.all.filter { !$0.isDeprecated }.map { setting in
+    let settings = Setting.all.map { setting in
       let (key, help) = (setting.key, setting.help)
       if let value = values[key] { return "# \(help)\n" + line(key, value) }
       if let example = examples[key] { return "# \(help) Example:\n# " + line(key, example) }

@@ -52,6 +52,7 @@ struct ServerFolder {
       "tls.cert": installed.file("server.pem"), "tls.key": installed.file("server-key.pem"),
       "tls.ca": installed.file("ca.pem"), "tls.peerNames": Self.names.joined(separator: ","),
       "tls.clientAuth": "optional", "acl.policy": installed.file("policy.csv"),
+      "health.metrics": "off",
     ]
     if options.ca == nil { common["tls.crl"] = installed.file("ca.crl") }
     try files.create()
