@@ -20,6 +20,9 @@ package struct Member: TableDrivenMessage, Equatable {
   /// The feature level from which the log has these two fields.
   package static let brokerLevel: UInt32 = 6
 
+  /// Its settings as it has last reported them; nil for the standard ones. Needs feature level 11.
+  package var retention: RetentionDefaults?
+
   package init() {}
 
   package init(_ id: NodeID, name: String, address: String, isLearner: Bool) {
@@ -54,6 +57,7 @@ package struct Member: TableDrivenMessage, Equatable {
     .bool(7, "may_vote", \.mayVote),
     .uint32(8, "broker_number", \.brokerNumber),
     .string(9, "kafka_address", \.kafkaAddress),
+    .message(10, "retention", \.retention),
   ]
 }
 

@@ -48,6 +48,8 @@ package struct PeerMessage: ProtobufMessage {
   package var waivesNotice: Bool = false
   /// Only in heartbeat responses: `Fitness.bits` of the sender.
   package var conditions: UInt32 = 0
+  /// As in `SpaceReport`.
+  package var retention: RetentionDefaults?
 
   package init() {}
 
@@ -69,6 +71,7 @@ package struct PeerMessage: ProtobufMessage {
     FieldDescription(26, "space_window", .uint64), FieldDescription(27, "is_exhausted", .bool),
     FieldDescription(28, "retention_defaults", .uint32), FieldDescription(29, "is_blocked", .bool),
     FieldDescription(30, "waives_notice", .bool), FieldDescription(31, "conditions", .uint32),
+    FieldDescription(32, "retention", .message, of: "raft.v1.RetentionDefaults"),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -108,6 +111,7 @@ package struct PeerMessage: ProtobufMessage {
       case .varint(29): isBlocked = try reader.bool()
       case .varint(30): waivesNotice = try reader.bool()
       case .varint(31): conditions = try reader.uint32()
+      case .length(32): try reader.message(into: &retention)
       default: try reader.skip(tag)
       }
     }
@@ -142,6 +146,7 @@ package struct PeerMessage: ProtobufMessage {
     writer.bool(29, isBlocked)
     writer.bool(30, waivesNotice)
     writer.varint(31, conditions)
+    writer.message(32, retention)
   }
 }
 

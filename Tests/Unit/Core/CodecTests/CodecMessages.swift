@@ -46,7 +46,7 @@ let codecMessages: [any ProtobufMessage.Type] = [
   InitProducerRequest.self,
   InitProducerResponse.self, WhoAmIRequest.self, WhoAmIResponse.self, CheckAccessRequest.self,
   CheckAccessResponse.self, PeerMessage.self, DeliverResponse.self,
-  Member.self, MembersEntry.self, ProducerEntry.self,
+  Member.self, MembersEntry.self, RetentionDefaults.self, ProducerEntry.self,
   Introduction.self, InitialCluster.self,
   ProduceAllRequest.self, ProduceAllResponse.self, CreateLogRequest.self, CloseLogRequest.self,
   DeleteLogRequest.self, DeleteLogResponse.self,
