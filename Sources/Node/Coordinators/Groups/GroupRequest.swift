@@ -262,8 +262,8 @@ package enum GroupRefusal: Error, Equatable, Sendable {
 package struct GroupLimits: Sendable {
   package var groupsPerSubject = 0
   package var membersPerSubject = 0
-  /// How long a group of Kafka clients keeps its offsets without members and commits, in nanoseconds; 0 = for ever.
-  package var offsetRetention: UInt64 = 7 * 86_400 * 1_000_000_000
+  /// How long a group of Kafka clients keeps its offsets without members and commits, in nanoseconds; 0 = while there is room.
+  package var offsetRetention: UInt64 = 0
 
   package init() {}
 }
