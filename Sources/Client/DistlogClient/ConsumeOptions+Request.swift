@@ -4,6 +4,17 @@ extension ConsumeOptions {
   /// Whether the read goes by positions, not by offsets.
   package var readsSeveral: Bool { readsAllPartitions || !logs.isEmpty }
 
+  /// A server that is cut off from the others knows an old end of the log.
+  var asksLeaderForEnd: Bool { stop == .end && !takesLocalEnd }
+
+  func check() throws(DistlogError) {
+    guard readsSeveral || position.isEmpty else {
+      throw .badOptions("position needs logs or readsAllPartitions; one log resumes at an offset")
+    }
+    guard logs.isEmpty || logID == 0 else { throw .badOptions("logs excludes logID") }
+    try checkForTopic()
+  }
+
   func checkForTopic() throws(DistlogError) {
     guard readsAllPartitions else { return }
     try DistlogClient.requireTopic(log)
@@ -31,9 +42,9 @@ extension ConsumeOptions {
     request.logs = logs
     request.wholeTopic = readsAllPartitions
     request.position = position
-    request.maxRecords = max(2, maxRecords)
+    request.maxRecords = maxRecords
     request.maxBytes = maxBytes
-    request.consistency = isLinearizable || ownsCursor ? .linearizable : .local
+    request.consistency = isLinearizable || ownsCursor || asksLeaderForEnd ? .linearizable : .local
     request.onTruncated = lost == .skip ? .earliest : .fail
     request.keyFilter = key
     let (seconds, attoseconds) = heartbeat.components

@@ -22,7 +22,8 @@ public struct ConsumeOptions: Sendable, Equatable {
   public enum Stop: Sendable, Equatable {
     /// Never: the read waits for new records.
     case never
-    /// Stop at the end that the log has when the read starts.
+    /// Stop at the end that the log has when the read starts. Only a leader knows it. If there is none within the timeout,
+    /// the read returns what one server has, and then throws NO_LEADER unless `lost` is `skip`.
     case end
     /// Stop before the record with this offset.
     case offset(UInt64)
@@ -30,9 +31,9 @@ public struct ConsumeOptions: Sendable, Equatable {
     case time(UInt64)
   }
 
-  /// What to do if requested records were already deleted by retention.
+  /// What to do if requested records were already deleted, or are in a `RecordBatch.Gap`.
   public enum LostRecords: Sendable, Equatable {
-    /// Throw an error with the reason OFFSET_TRUNCATED.
+    /// Throw an error with the reason OFFSET_TRUNCATED. A read that stops passes gaps and throws at its end.
     case fail
     /// Continue at the oldest existing record, and count the skipped ones in `RecordBatch.lostRecords`.
     case skip
@@ -73,6 +74,8 @@ public struct ConsumeOptions: Sendable, Equatable {
   var history: UInt64?
   /// Whether `start` is a cursor that only this read moves. Servers apply a topic's cursor again when the read resumes.
   var ownsCursor: Bool = false
+  /// Whether the stop `end` means the end of whichever server answers.
+  var takesLocalEnd: Bool = false
 
   /// Creates options for a read of the whole default log that then waits for new records.
   public init() {}

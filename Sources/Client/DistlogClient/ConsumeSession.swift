@@ -15,6 +15,8 @@ package final class ConsumeSession {
     var isReported = false
     /// Whether the wait for a new access token was reported.
     var isWaitReported = false
+    /// Whether a server has found no leader to ask, or has waited for one in silence.
+    var lacksLeader: Bool = false
   }
 
   private let seeds: Seeds
@@ -30,6 +32,8 @@ package final class ConsumeSession {
   private var awaitsPosition = false
   /// The object of the bucket that servers have failed to read since the last record. Heartbeats do not end that outage.
   private var unreadable: (object: String, since: ContinuousClock.Instant)?
+  /// Why the batches so far may lack records. The read throws this after its last batch.
+  package private(set) var shortfall: DistlogError?
   /// Called once per outage, before the next attempt to reconnect, with the error and the position to continue at. Not
   /// called for an expired access token, because mostly there is a new one.
   package var onReconnect: (@Sendable (DistlogError, ConsumeOptions.Start) -> Void)?
@@ -79,8 +83,9 @@ package final class ConsumeSession {
           if options.readsAllPartitions, options.position.isEmpty {
             throw DistlogError.withoutTopics
           }
-          return nil
+          break
         }
+        try checkGap(of: batch)
         if batch.partitions > 1, let name = options.soleName(of: batch) {
           warnings.ofPlainName(name, partitions: batch.partitions)
         }
@@ -90,9 +95,46 @@ package final class ConsumeSession {
         if batch.isStalled { await leaveStalledServer(isolation: actor) }
         return batch
       } catch {
-        try await prepareRetry(after: error, in: &outage, isolation: actor)
+        try await recover(from: error, in: &outage, isolation: actor)
       }
     }
+    if let shortfall { throw shortfall }
+    return nil
+  }
+
+  /// Servers go on after a gap, whatever `lost` says. The error can wait only if the read ends.
+  private func checkGap(of batch: RecordBatch) throws(DistlogError) {
+    // A server ends the read of a topic at a loss. Its gaps are about the deletion of other logs.
+    guard batch.gap != nil, batch.lostRecords > 0, options.lost == .fail,
+      !options.readsAllPartitions
+    else { return }
+    guard options.stop != .never else {
+      stream?.cancel()
+      throw DistlogError(gapOf: batch)
+    }
+    shortfall = shortfall ?? DistlogError(gapOf: batch)
+  }
+
+  /// Like `prepareRetry`. But if no leader tells where the log ends, the read goes on with what one server has: at once
+  /// if missing records are accepted, and otherwise after the timeout.
+  private func recover(
+    from error: DistlogError, in outage: inout Outage, isolation actor: isolated (any Actor)?
+  ) async throws(DistlogError) {
+    if error.reason == .noLeader || error.reason == .streamStalled { outage.lacksLeader = true }
+    guard outage.lacksLeader, options.asksLeaderForEnd, !options.isLinearizable, !options.ownsCursor
+    else { return try await prepareRetry(after: error, in: &outage, isolation: actor) }
+    if options.lost == .skip, error.reason == .noLeader {
+      stream = nil
+    } else {
+      do {
+        return try await prepareRetry(after: error, in: &outage, isolation: actor)
+      } catch {
+        guard error.mayResume else { throw error }
+      }
+    }
+    (options.takesLocalEnd, outage) = (true, Outage())
+    guard options.lost == .fail else { return warnings.say(DistlogError.unconfirmedEnd.message) }
+    shortfall = shortfall ?? .unconfirmedEnd
   }
 
   /// Makes the read continue at another server. If all are stalled, it moves on with each heartbeat.
@@ -166,7 +208,7 @@ package final class ConsumeSession {
     before limit: ContinuousClock.Instant, isolation actor: isolated (any Actor)?
   ) async throws(DistlogError) -> ConsumeStream {
     if let stream { return stream }
-    try options.checkForTopic()
+    try options.check()
     // Another server may not know the latest records yet, and would end the read before them.
     let staysAtLeader = options.stop == .end
     let resolvesNames = options.hasOnlyNames && !staysAtLeader

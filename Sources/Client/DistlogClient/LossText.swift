@@ -1,7 +1,9 @@
 internal import LogAPI
 
-/// The warnings about records that a read goes on without.
+/// The texts about records that a read goes on without.
 package enum LossText {
+  static let hint: String = "to go on without them, use --on-lost skip (Swift: `lost = .skip`)"
+
   /// Nil if the batch reports neither a loss nor a gap.
   package static func warning(for batch: RecordBatch) -> String? {
     let log = batch.log.isEmpty ? "some logs" : batch.log
@@ -21,4 +23,21 @@ package enum LossText {
     default: return "skipped records of \(log): \(gap.rawValue)"
     }
   }
+}
+
+extension DistlogError {
+  /// For a batch whose gap has records that the read has missed.
+  init(gapOf batch: RecordBatch) {
+    self.init(
+      .server, reason: .offsetTruncated,
+      "the read has missed records of \(batch.log.isEmpty ? "some logs" : batch.log): "
+        + (batch.gap == .accessChanged ? "the right to consume has changed" : "they were deleted"),
+      hint: LossText.hint)
+  }
+
+  /// For a read that has had to take one server's end of the log.
+  static let unconfirmedEnd: DistlogError = DistlogError(
+    .server, reason: .noLeader,
+    "no leader answers, so the newest records may be missing",
+    hint: "try again when there is a leader; " + LossText.hint)
 }

@@ -21,8 +21,8 @@ public struct RecordBatch: Sendable {
   public private(set) var position: [UInt8] = []
   /// Differs for each log that has had this name; 0 for the default log. See `ConsumeOptions.logID`.
   public private(set) var logID: UInt64 = 0
-  /// In a read of several logs: why it goes on without records of `log`, or of any logs if that is empty, whatever
-  /// `ConsumeOptions.lost` says. `lostRecords` is then 1 for an unknown number, or 0 if a deleted log was read to its end.
+  /// In a read of several logs: why it goes on without records of `log`, or of any logs if that is empty; see
+  /// `ConsumeOptions.lost`. `lostRecords` is then 1 for an unknown number, or 0 if a deleted log was read to its end.
   public private(set) var gap: Gap?
   /// The number of partitions of the log's topic; may be 0 if it has only one.
   private(set) var partitions: UInt32 = 0

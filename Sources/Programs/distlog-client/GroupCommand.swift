@@ -65,7 +65,7 @@ struct GroupCreateCommand: Verb {
   @Option(help: "What stays in order. (default: key)")
   var by: Order?
 
-  @Flag(help: "Succeed if the group exists.")
+  @Flag(help: "Succeed if the group exists with these settings.")
   var ifNotExists = false
 
   @OptionGroup var settings: GroupSettings
@@ -86,11 +86,10 @@ struct GroupCreateCommand: Verb {
     let group = try await client.createGroup(
       name, logs: source.logs, options, ifNotExists: ifNotExists)
     if by == .key, group.options.ordersByLog {
-      context.notes.warn("--by key has no effect: the group exists, and is ordered by log")
+      throw DistlogError.groupExists(name, withOther: "ordered by log")
     }
-    if settings.hasAutomaticAttempts, let count = group.options.maxAttempts {
-      context.notes.warn(
-        "--max-attempts auto has no effect: the group has \(count); see `group set`")
+    if settings.hasAutomaticAttempts, group.options.maxAttempts != nil {
+      throw DistlogError.groupExists(name, withOther: "max attempts")
     }
     try context.show(json: group.json, table: group.table)
   }

@@ -283,6 +283,12 @@ def a_prefix_is_a_source_and_deleted_records_are_reported(cluster):
     within(20, lambda: all(Client(node).offsets("shop-b")[0] == 1 for node in cluster.up()), "all servers have truncated")
     run(cluster, "consume --group late", code=11, says="--on-lost skip")
     equal(run(cluster, "consume --group late --on-lost skip", says="already deleted: 1"), "3\n")
+    fill(cluster, "shop-a", [4])
+    client.delete("shop-a")
+    within(20, lambda: not any("shop-a" in run(cluster, "log list", servers_at=node.address) for node in cluster.up()),
+           "all servers have deleted it")
+    run(cluster, "consume --group shops", code=11, says="records of shop-a were deleted")
+    equal(run(cluster, "consume --group shops --on-lost skip", says="skipped records of shop-a"), "")
 
 
 @check
@@ -332,7 +338,8 @@ def bad_requests_change_nothing(cluster):
             ("consume default --group x-kept", 12, "group show"), ("group show x-new", 1, "group list"),
             ("group set x-kept", 64, "Name a setting"), ("group redrive x-kept --yes", 64, "--all"),
             ("group redrive x-kept --all", 64, "Nothing was done"), ("consume --group x-kept --batch 2", 64, "--exec"),
-            ("group create x-kept some --if-not-exists --session 3s", 0, "keeps its session"),
+            ("group create x-kept some --if-not-exists --session 3s", 1, "other settings: session"),
+            ("group create x-kept some --if-not-exists --session 10s", 0, ""),
             ("group create x-kept some --if-not-exists --from latest", 0, "start has no effect"),
             ("group delete x-kept", 64, "Nothing was done")):
         cluster.client(*shlex.split(line), text=b"", code=code, says=says)

@@ -116,9 +116,11 @@ def a_deleted_log_is_reported_also_when_its_entries_are_gone(workspace):
         client.create(name)
         client.produce(name, b"0")
     position = end_of(client, "o-*")
-    with running(cluster, "consume", "--log", "o-*", "--follow", "-n", "3") as consumer:
-        equal([consumer.stdout.readline() for _ in range(2)], [b"o-read\t0\n", b"o-unread\t0\n"])
-        consumer.send_signal(signal.SIGSTOP)
+    words = "consume", "--log", "o-*", "--follow", "-n", "3"
+    with running(cluster, *words, "--on-lost", "skip") as consumer, running(cluster, *words) as strict:
+        for each in consumer, strict:
+            equal([each.stdout.readline() for _ in range(2)], [b"o-read\t0\n", b"o-unread\t0\n"])
+            each.send_signal(signal.SIGSTOP)
         server.kill()
         server.start()
         client = Client(cluster.leader(60))
@@ -140,6 +142,9 @@ def a_deleted_log_is_reported_also_when_its_entries_are_gone(workspace):
         output, errors = consumer.communicate(timeout=60)
         equal((consumer.returncode, output), (0, b"o-unread\tnew\n"))
         true(b"the log o-unread was deleted with unread records" in errors, errors)
+        strict.send_signal(signal.SIGCONT)
+        output, errors = strict.communicate(timeout=60)
+        equal((strict.returncode, output, b"has missed records of o-unread" in errors), (11, b"", True), errors)
     equal(after(client, position, "o-*", heartbeat_ms=60_000), [("o-read", "LOG_DELETED", 0), lost, ("o-unread", 0)])
     equal(after(client, position, "o-unread"), [lost, ("o-unread", 0)], "a log that is named in full")
     told = client.in_order("o-*", position=position)[1][0].position

@@ -17,21 +17,11 @@ extension DistlogClient {
       throw .invalidArgument("updateGroup does not move a group: use resetGroup")
     }
     let config: GroupConfig = try options.config(logs: [])
-    let group: GroupDescription = try await update(name) {
+    return try await update(name) {
       $0.config = config
       $0.clearMaxAttempts = clearsMaxAttempts
       $0.clearDeadLetterLog = clearsDeadLetterLog
     }
-    if options.deadLetterLog == "" { warnOfKeptDeadLetterLog(of: group) }
-    return group
-  }
-
-  /// For an empty name, which servers take for "unchanged".
-  func warnOfKeptDeadLetterLog(of group: GroupDescription) {
-    guard let log = group.options.deadLetterLog else { return }
-    warnings.say(
-      "an empty deadLetterLog has no effect: the group \(group.name) keeps \(log); `updateGroup` with clearsDeadLetterLog removes it"
-    )
   }
 
   /// Makes the members finish their running records, and wait. Does not wait for that. Needs feature level 7.

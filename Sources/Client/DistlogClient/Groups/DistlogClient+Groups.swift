@@ -14,7 +14,8 @@ extension DistlogClient {
     GroupMember(driver: try MemberDriver(self, group: name, logs: logs, options))
   }
 
-  /// Creates a group without members. Throws an error with the reason GROUP_EXISTS if it exists, unless `ifNotExists` is true.
+  /// Creates a group without members. Throws an error with the reason GROUP_EXISTS if it exists, unless `ifNotExists` is true
+  /// and it has the given settings.
   @discardableResult
   public func createGroup(
     _ name: String, logs: [String], _ options: GroupOptions = .init(), ifNotExists: Bool = false
@@ -28,9 +29,7 @@ extension DistlogClient {
     let group: GroupDescription = .init(
       try await callGroups(.create, request, isRepeatable: ifNotExists))
     if ifNotExists, case let kept = options.differences(from: group.options), !kept.isEmpty {
-      warnings.say(
-        "the group \(name) exists, and keeps its \(kept.joined(separator: ", ")); `group set` changes settings"
-      )
+      throw .groupExists(name, withOther: kept.joined(separator: ", "))
     }
     return group
   }
@@ -114,5 +113,14 @@ extension DistlogClient {
     _ method: GroupMethod, _ request: some ProtobufMessage, isRepeatable: Bool
   ) async throws(DistlogError) -> Response {
     try await callLeader(path: method.path, request.serialized(), isRepeatable: isRepeatable)
+  }
+}
+
+extension DistlogError {
+  package static func groupExists(_ name: String, withOther settings: String) -> DistlogError {
+    DistlogError(
+      .server, reason: .groupExists, "the group \(name) exists with other settings: \(settings)",
+      hint: "leave them out to keep the group as it is; `distlog-client group set` changes settings"
+    )
   }
 }

@@ -37,6 +37,12 @@ public struct GroupOptions: Sendable, Equatable {
   public init() {}
 
   func config(logs: [String]) throws(DistlogError) -> GroupConfig {
+    // Servers would take it for "unchanged".
+    guard deadLetterLog != "" else {
+      throw .invalidArgument(
+        "deadLetterLog must not be empty: nil keeps it, and `updateGroup` with clearsDeadLetterLog removes it"
+      )
+    }
     var config = GroupConfig()
     config.logs = logs.map { $0.isEmpty ? LogName.default : $0 }
     config.byLog = ordersByLog
@@ -55,10 +61,9 @@ public struct GroupOptions: Sendable, Equatable {
       self[keyPath: setting] == nil || self[keyPath: setting] == group[keyPath: setting]
         ? nil : name
     }
-    let hasLetterLog: Bool = deadLetterLog != "" || group.deadLetterLog != nil
     return [
       differing(\.session, "session"), differing(\.processingLimit, "processing limit"),
-      hasLetterLog ? differing(\.deadLetterLog, "dead-letter log") : nil,
+      differing(\.deadLetterLog, "dead-letter log"),
       differing(\.maxAttempts, "max attempts"),
       differing(\.retryDelay, "retry delay"),
     ].compactMap { $0 }

@@ -213,14 +213,14 @@ struct MemberCore {
   private mutating func receive(_ batch: GroupBatch) {
     calls[.read] = nil
     let losses = batch.summary.losses
-    if options.lost == .fail, let loss = losses.first(where: { $0.cause == .offsetTruncated }) {
+    if options.lost == .fail, let loss = losses.first {
       let what: String =
         readsRedriven
         ? "redriven dead letters" : "records of \(loss.log.isEmpty ? "the source" : loss.log)"
       failure = DistlogError(
-        .server, code: "OUT_OF_RANGE", reason: loss.cause,
+        .server, code: "OUT_OF_RANGE", reason: ErrorReason.offsetTruncated.name,
         "\(what) were deleted before the group \(join.group) read them",
-        hint: "skip the deleted records (--on-lost skip)")
+        hint: LossText.hint)
       return
     }
     actions += losses.map {

@@ -263,12 +263,6 @@ final class MemberDriver: Sendable {
     if request.groupID == 0, options.namesStart || options.group.start != .earliest {
       try await client.warnOfUnusedStart(ofGroup: group)
     }
-    // The join reports a refusal.
-    if request.groupID == 0, options.group.deadLetterLog == "",
-      let existing = try? await client.describeGroup(group)
-    {
-      client.warnOfKeptDeadLetterLog(of: existing)
-    }
     return try await client.callGroups(.join, request, isRepeatable: true)
   }
 

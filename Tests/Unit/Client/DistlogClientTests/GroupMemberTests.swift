@@ -27,6 +27,33 @@ extension RealServerTests {
     return (client, options)
   }
 
+  @Test func `an empty dead-letter log is refused`() async throws {
+    let server = try await RealServer()
+    var (client, options) = try await Self.prepare(server, records: 1)
+    options.group.deadLetterLog = ""
+    let error = #expect(throws: DistlogError.self) { try client.group("g", logs: ["in"], options) }
+    #expect(error?.message.contains("clearsDeadLetterLog") == true)
+  }
+
+  @Test func `deleted records end a member, unless it has accepted their loss`() async throws {
+    let server = try await RealServer()
+    let (client, options) = try await Self.prepare(server, records: 3)
+    var (skipping, listening) = (options, options)
+    skipping.lost = .skip
+    listening.onEvent = { _ in }
+    for name in ["skipping", "listening"] { try await client.createGroup(name, logs: ["in"]) }
+    try await client.truncateLog("in", before: 2)
+    for (name, accepting) in [("skipping", skipping), ("listening", listening)] {
+      let error = await #expect(throws: DistlogError.self) {
+        try await client.group(name, logs: ["in"], options).run { _ in }
+      }
+      #expect(error?.reason == "OFFSET_TRUNCATED")
+      let member = try client.group(name, logs: ["in"], accepting)
+      try await member.run { #expect($0.record.offset == 2) }
+      #expect(member.lostRecords == 2)
+    }
+  }
+
   @Test func `members store each output once and in its key's order, and none of a failed attempt`()
     async throws
   {

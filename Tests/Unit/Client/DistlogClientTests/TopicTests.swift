@@ -15,23 +15,6 @@ extension RealServerTests {
     }
   }
 
-  @Test func `an empty dead-letter log warns if the group keeps one`() async throws {
-    let (server, heard) = (try await RealServer(), Heard())
-    var (_, options) = try await Self.prepare(server, records: 1)
-    let client = try heard.client(of: server)
-    options.group.deadLetterLog = "out"
-    try await client.createGroup("kept", logs: ["in"], options.group)
-    options.group.deadLetterLog = ""
-    var change = GroupOptions()
-    change.deadLetterLog = ""
-    for (name, warnings) in [("kept", 3), ("plain", 0)] {
-      try await client.createGroup(name, logs: ["in"], options.group, ifNotExists: true)
-      try await client.group(name, logs: ["in"], options).run { _ in }
-      try await client.updateGroup(name, change)
-      #expect(heard.take().count == warnings)
-    }
-  }
-
   @Test func `outputs of a group to the plain name of a topic warn once`() async throws {
     let (server, heard) = (try await RealServer(), Heard())
     let (_, options) = try await Self.prepare(server, records: 20)
@@ -86,19 +69,15 @@ extension RealServerTests {
     #expect(heard.take().map { $0.contains("only partition 0 of 3") } == [true])
   }
 
-  @Test func `skipped records and options without effect are reported`() async throws {
+  @Test func `skipped records and a dropped producer are reported`() async throws {
     let (server, heard) = (try await RealServer(), Heard())
     let client = try heard.client(of: server)
     try await client.produce([Record("a"), Record("b"), Record("c")])
-    try await client.truncateLog(before: 2)
+    try await client.truncateLog("default", before: 2)
     var (writing, reading) = (ProducerOptions(), ConsumeOptions())
     (reading.start, reading.stop, reading.lost) = (.offset(0), .end, .skip)
     for try await _ in client.consume(reading) {}
     #expect(heard.take() == ["skipped records that were already deleted: 2"])
-    (writing.name, writing.isIdempotent) = ("n", false)
-    try await client.producer(writing).finish()
-    try await client.updateLog(retentionBytes: 0, retainsForCursors: true)
-    #expect(heard.take().map { $0.contains("has no effect") } == [true, true])
     reading.logs = ["*"]
     await #expect(throws: DistlogError.self) { try await client.consumer("c", reading) }
     #expect(try await client.cursors().isEmpty)

@@ -61,6 +61,46 @@ extension RealServerTests {
       await client.close()
     }
 
+    @Test func `a read of a prefix that has missed records throws after the others`() async throws {
+      let server = try await RealServer()
+      let client = try server.client()
+      var options = ConsumeOptions()
+      (options.logs, options.stop) = (["o-*"], .end)
+      for log in ["o-gone", "o-kept"] { try await client.createLog(log) }
+      try await client.produce([ClientRecord("first")], to: "o-kept")
+      for try await batch in client.consume(options).batches { options.position = batch.position }
+      for log in ["o-gone", "o-kept"] { try await client.produce([ClientRecord(log)], to: log) }
+      try await client.deleteLog("o-gone")
+      for lost in [ConsumeOptions.LostRecords.fail, .skip] {
+        options.lost = lost
+        var (offsets, reason): ([UInt64], String?) = ([], nil)
+        do {
+          for try await record in client.consume(options) { offsets.append(record.offset) }
+        } catch { reason = error.reason }
+        #expect(offsets == [1])
+        #expect(reason == (lost == .fail ? "OFFSET_TRUNCATED" : nil))
+      }
+      await client.close()
+    }
+
+    @Test func `a read obeys or refuses each of its options`() async throws {
+      let server = try await RealServer()
+      let client = try server.client()
+      try await client.produce((0..<3).map { ClientRecord("\($0)") })
+      var (single, positioned, several) = (ConsumeOptions(), ConsumeOptions(), ConsumeOptions())
+      (single.maxRecords, single.stop) = (1, .end)
+      #expect(try await client.consume(single).batches.reduce([]) { $0 + [$1.count] } == [1, 1, 1])
+      (positioned.log, positioned.position) = ("default@0", [1])
+      (several.logs, several.logID) = (["*"], 1)
+      for options in [positioned, several] {
+        let error = await #expect(throws: DistlogError.self) {
+          for try await _ in client.consume(options) { break }
+        }
+        #expect(error?.origin != .server)
+      }
+      await client.close()
+    }
+
     @Test func `a request that is too old to be recognized is in doubt, whatever a server adds`() {
       let status = Status(
         .failedPrecondition, "too old", reason: "SEQUENCE_TOO_OLD",
