@@ -26,17 +26,17 @@ package final class ConsumeRun {
   private let limits: Limits
   /// Commits what was printed; nil if the read has no cursor.
   private let keeper: CursorKeeper?
+  private var cursor: CursorOutput?
   private let output: OutputSink
+  private var reader: OutputReader
   private let notes: Notes
   private let interrupt: Interrupt
   private let began = ContinuousClock.now
   private var summary = Summary()
   /// The name of the log that is read, unless there are several.
   private var log = LogName.default
-  /// Of the last record that was printed.
-  private var lastOffset: UInt64 = 0
-  /// Whether the server has skipped deleted records in a gap, which it does whatever `--on-lost` says.
-  private var hasTruncationGap: Bool = false
+  /// The records in `buffer`, if the read has a cursor.
+  private var printed: [CursorOutput.Printed] = []
   private var buffer = OutputBuffer(capacity: 512 << 10)
 
   package init(
@@ -47,7 +47,9 @@ package final class ConsumeRun {
     self.writer = writer
     self.limits = limits
     self.keeper = keeper
+    cursor = keeper.map { CursorOutput($0) }
     self.output = output
+    reader = OutputReader(output)
     self.notes = notes
     self.interrupt = interrupt
   }
@@ -58,7 +60,9 @@ package final class ConsumeRun {
     do {
       let check = Task { await warnBeyondEnd(options) }
       let watch = Task { if options.stop == .never { await watchForLeader() } }
+      let pipe = Task { if keeper != nil { try await watchReader() } }
       defer {
+        pipe.cancel()
         check.cancel()
         watch.cancel()
       }
@@ -67,24 +71,21 @@ package final class ConsumeRun {
     } catch {
       failure = error
     }
-    if output.isReaderGone { failure = ProgramFailure.output(.readerGone) }
-    if failure == nil, hasTruncationGap, options.lost == .fail {
-      failure = ProgramFailure(
-        .offsetOutOfRange, code: .offsetTruncated, "records were deleted before they were read",
-        hint: "--on-lost skip accepts that")
+    do {
+      if keeper != nil {
+        try reader.waitUntilRead { try cursor?.pass(upTo: $0) }
+        try passRead()
+      }
+    } catch {
+      // The cursor is lost, which `flush` reports.
     }
+    if output.isReaderGone { failure = ProgramFailure.output(.readerGone) }
     do {
       // In a task of its own, because an interrupt has cancelled this one.
       try await Task { [keeper] in try await keeper?.flush() }.value
     } catch {
       // If the cursor was lost, that has ended the read.
       failure = error
-    }
-    if output.isReaderGone, keeper != nil, summary.records > 0 {
-      var text: String =
-        "the output was closed, and the cursor has passed what was left in the pipe"
-      if case .offset(let start) = options.start { text += "; this run began at offset \(start)" }
-      notes.warn(text)
     }
     summary.elapsed = .now - began
     if failure == nil || summary.records > 0 { notes.summary(summary) }
@@ -128,6 +129,19 @@ package final class ConsumeRun {
     }
   }
 
+  /// Moves the cursor on while the read waits for records.
+  private func watchReader() async throws {
+    while true {
+      try await Task.sleep(for: .milliseconds(100))
+      try passRead()
+    }
+  }
+
+  private func passRead() throws(DistlogError) {
+    reader.refresh()
+    try cursor?.pass(upTo: reader.bytesRead)
+  }
+
   private var isFull: Bool { limits.isReached(by: summary) }
 
   private func read(_ session: ConsumeSession) async throws {
@@ -145,31 +159,34 @@ package final class ConsumeRun {
       guard let batch else { return }
       try take(batch)
     }
+    if isFull, let shortfall = session.shortfall { throw shortfall }
   }
 
   private func take(_ batch: RecordBatch) throws {
     summary.lostRecords += batch.lostRecords
-    if batch.gap == .truncated { hasTruncationGap = true }
     if let warning = LossText.warning(for: batch) { notes.warn(warning) }
-    let whole = try render(batch, limit: .max)
-    var written = 0
+    let before: Int = reader.bytesWritten
+    let whole = try render(batch, limit: .max, after: before)
+    cursor?.add(printed, of: batch)
     do {
-      try buffer.withUnsafeBytes { try output.write($0, written: &written) }
+      try buffer.withUnsafeBytes { try reader.write($0) }
     } catch {
       // Format the batch again, to count only the records that were written completely.
-      summary = try render(batch, limit: written)
+      summary = try render(batch, limit: reader.bytesWritten - before, after: before)
       throw error
     }
-    let printed: Int = Int(whole.records - summary.records)
     summary = whole
-    // If the limit was reached inside this batch, the rest of it was not printed.
-    try keeper?.passed(printed, of: batch, next: isFull ? lastOffset + 1 : nil)
+    if keeper != nil { try passRead() }
     notes.progress(records: summary.records, bytes: summary.bytes)
   }
 
   /// Formats a batch into `buffer`. Returns `summary` plus the records whose text ends in the first `limit` bytes.
-  private func render(_ batch: RecordBatch, limit: Int) throws -> Summary {
+  ///
+  /// - Parameter earlier: the size of the output before this batch.
+  private func render(_ batch: RecordBatch, limit: Int, after earlier: Int) throws -> Summary {
     buffer.removeAll()
+    printed = []
+    if keeper != nil { printed.reserveCapacity(batch.count) }
     var counted = summary
     try batch.forEach { record throws(DistlogError) in
       try writer.write(
@@ -178,7 +195,7 @@ package final class ConsumeRun {
       guard buffer.count <= limit else { return false }
       counted.records += 1
       counted.bytes += UInt64(record.value.count)
-      lastOffset = record.offset
+      if keeper != nil { printed.append((record.offset, earlier + buffer.count)) }
       if batch.log.isEmpty { counted.lastOffset = record.offset }
       return !limits.isReached(by: counted)
     }

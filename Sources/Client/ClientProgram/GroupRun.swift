@@ -11,6 +11,8 @@ package final class GroupRun {
   private let began = ContinuousClock.now
   private var summary = Summary()
   private var buffer = OutputBuffer(capacity: 512 << 10)
+  /// Where the text of each record in `buffer` ends.
+  private var ends: [Int] = []
   /// What has made this program stop the member.
   private var failure: (any Error)?
 
@@ -21,27 +23,35 @@ package final class GroupRun {
     if limits.isReached(by: summary) { member.stop() }
   }
 
-  /// A record counts as handled when all of its text is written.
+  /// A record counts as handled when the reader of the output has read all of its text.
   package func print(with writer: RecordWriter, namesLogs: Bool, to output: OutputSink) async throws
   {
     try await summarizing {
       let turns: GroupTurns = try GroupTurns(member)
+      var reader: OutputReader = OutputReader(output)
       while let turn = try await turns.next() {
-        let before = summary.records
-        var written = 0
+        let (before, start): (UInt64, Int) = (summary.records, reader.bytesWritten)
+        var whole: Summary?
         do {
-          let whole = try render(turn, writer, namesLogs, limit: .max)
-          try buffer.withUnsafeBytes { try output.write($0, written: &written) }
-          advance(to: whole)
+          whole = try render(turn, writer, namesLogs, limit: .max)
+          try buffer.withUnsafeBytes { try reader.write($0) }
         } catch {
-          // Format the records again, to count only those that were written completely.
-          summary = (try? render(turn, writer, namesLogs, limit: written)) ?? summary
           stop(after: error)
         }
-        turns.end(turn, handled: Int(summary.records - before))
-      }
-      if output.isReaderGone, summary.records > 0 {
-        notes.warn("the output was closed, and the group has passed what was left in the pipe")
+        var reported: Int = 0
+        reader.waitUntilRead { bytes in
+          let read: Int = ends[reported...].prefix { $0 <= bytes - start }.endIndex
+          turns.report(turn, handled: exchange(&reported, with: read)..<read)
+        }
+        if let whole, failure == nil, reader.bytesRead == reader.bytesWritten {
+          advance(to: whole)
+        } else {
+          // Format the records again, to count only those that were read completely.
+          let limit: Int = reader.bytesRead - start
+          summary = (try? render(turn, writer, namesLogs, limit: limit)) ?? summary
+          member.stop()
+        }
+        turns.end(turn, handled: reported..<max(reported, Int(summary.records - before)))
       }
     }
   }
@@ -129,10 +139,12 @@ package final class GroupRun {
     throws -> Summary
   {
     buffer.removeAll()
+    ends.removeAll(keepingCapacity: true)
     var counted = summary
     try turn.forEach { record, log throws(DistlogError) in
       try writer.write(record, of: log, isOneOfSeveral: namesLogs, to: &buffer)
       guard buffer.count <= limit else { return false }
+      ends.append(buffer.count)
       counted.records += 1
       counted.bytes += UInt64(record.value.count)
       return !limits.isReached(by: counted)

@@ -64,18 +64,18 @@ package final class Notes {
     guard now - lastProgress >= Self.progressInterval else { return }
     lastProgress = now
     hasProgressLine = true
-    say("\r\u{1B}[K" + text(now - began))
+    say("\r\u{1B}[K" + text(now - began).escapingControls)
   }
 
   package func warn(_ text: String) { line(warning(text)) }
 
   /// Warns from any thread. A task for the main actor might not run before the program ends.
   package nonisolated func warnNow(_ text: String) {
-    try? sink.write((showsProgress ? "\r\u{1B}[K" : "") + warning(text) + "\n")
+    say((showsProgress ? "\r\u{1B}[K" : "") + warning(text).escapingControls + "\n")
   }
 
   private nonisolated func warning(_ text: String) -> String {
-    guard asJSON else { return "warning: \(text.escapingBidiControls)" }
+    guard asJSON else { return "warning: \(text)" }
     let object: JSONObject = ["warning": text]
     return object.text
   }
@@ -87,9 +87,9 @@ package final class Notes {
 
   private func line(_ text: String) {
     clearProgress()
-    say(text + "\n")
+    say(text.escapingControls + "\n")
   }
 
   /// Writes to standard error. Ignores a failed write, because there is no other place to report it.
-  private func say(_ text: String) { try? sink.write(text) }
+  private nonisolated func say(_ text: String) { try? sink.write(withControls: text) }
 }

@@ -13,14 +13,18 @@ package struct OutputSink: Sendable {
   package static let standardOutput = OutputSink(descriptor: STDOUT_FILENO)
   package static let standardError = OutputSink(descriptor: STDERR_FILENO)
 
-  private let descriptor: Int32
+  let descriptor: Int32
 
   package init(descriptor: Int32) { self.descriptor = descriptor }
 
-  /// Whether the reader of a pipe has closed it.
-  package var isReaderGone: Bool {
+  /// Whether the reader of a pipe or socket has closed it.
+  package var isReaderGone: Bool { conditions & (POLLERR | POLLHUP) != 0 }
+
+  /// What `poll` reports without being asked.
+  var conditions: Int32 {
     var entry = pollfd(fd: descriptor, events: 0, revents: 0)
-    return poll(&entry, 1, 0) > 0 && entry.revents & Int16(POLLERR) != 0
+    while poll(&entry, 1, 0) < 0, errno == EINTR {}
+    return Int32(entry.revents)
   }
 
   /// Waits until the reader of a pipe closes it. Blocks its thread.
@@ -56,13 +60,19 @@ package struct OutputSink: Sendable {
       switch errno {
       case EINTR: continue
       case EAGAIN: try waitUntilWritable()
-      case EPIPE: throw .readerGone
+      case EPIPE, ECONNRESET: throw .readerGone
       case let code: throw .io(errno: code)
       }
     }
   }
 
+  /// Writes text that may quote users. On a terminal, its controls are escaped.
   package func write(_ text: String) throws(Failure) {
+    try write(withControls: isTerminal ? text.escapingControls : text)
+  }
+
+  /// For text with this program's own escape sequences.
+  package func write(withControls text: String) throws(Failure) {
     try Array(text.utf8).span.bytes.withUnsafeBytes { bytes throws(Failure) in try write(bytes) }
   }
 

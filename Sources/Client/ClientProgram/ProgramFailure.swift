@@ -92,7 +92,7 @@ package struct ProgramFailure: Error, Equatable, Sendable {
     if message.isEmpty { return "" }
     guard asJSON else {
       let label = colour ? "\u{1B}[1;31merror:\u{1B}[0m" : "error:"
-      return ("\(label) \(message)\n" + (hint.map { "hint: \($0)\n" } ?? "")).escapingBidiControls
+      return label + (" \(message)\n" + (hint.map { "hint: \($0)\n" } ?? "")).escapingControls
     }
     var error = JSONObject()
     error.set("code", code)
@@ -110,7 +110,7 @@ package struct ProgramFailure: Error, Equatable, Sendable {
       }
       error.set("metadata", pairs)
     }
-    return (["error": error] as JSONObject).text + "\n"
+    return (["error": error] as JSONObject).text.escapingControls + "\n"
   }
 }
 

@@ -61,26 +61,46 @@ package struct RecordFormat: Equatable, Sendable {
   package func write(
     _ record: borrowing RecordView, of log: String = "default", to output: inout OutputBuffer
   ) throws(DistlogError) {
+    for part in parts { try Self.write(part, of: record, in: log, to: &output) }
+    output.append(0x0A)
+  }
+
+  /// Escapes the controls in what comes from the record. Those in the format's own text, such as colours, stay.
+  func writeEscaped(_ record: borrowing RecordView, of log: String, to output: inout OutputBuffer)
+    throws(DistlogError)
+  {
     for part in parts {
-      switch part {
-      case .text(let bytes): bytes.withUnsafeBytes { output.append($0) }
-      case .log: output.append(log)
-      case .offset: output.append(String(record.offset))
-      case .term: output.append(String(record.term))
-      case .time(let form): output.append(Self.text(of: record.timestamp, form))
-      case .key(let encoding): Self.write(record.key, encoding, to: &output)
-      case .value(let encoding): Self.write(record.value, encoding, to: &output)
-      case .keyBytes(let isBigEndian): Self.write(record.key.count, isBigEndian, to: &output)
-      case .valueBytes(let isBigEndian): Self.write(record.value.count, isBigEndian, to: &output)
-      case .isNull: output.append(record.hasNullValue ? "1" : "0")
-      case .shownValue where record.hasNullValue:
-        output.append(
-          "(tombstone of \(JSONText.quoted(String(decoding: record.key, as: UTF8.self))))")
-      case .shownValue: output.append(record.value)
-      case .headers: Self.write(try record.decodedHeaders(), to: &output)
+      if case .text = part {
+        try Self.write(part, of: record, in: log, to: &output)
+      } else {
+        var raw: OutputBuffer = OutputBuffer(capacity: 0)
+        try Self.write(part, of: record, in: log, to: &raw)
+        output.append(raw.escapedText)
       }
     }
     output.append(0x0A)
+  }
+
+  private static func write(
+    _ part: Part, of record: borrowing RecordView, in log: String, to output: inout OutputBuffer
+  ) throws(DistlogError) {
+    switch part {
+    case .text(let bytes): bytes.withUnsafeBytes { output.append($0) }
+    case .log: output.append(log)
+    case .offset: output.append(String(record.offset))
+    case .term: output.append(String(record.term))
+    case .time(let form): output.append(Self.text(of: record.timestamp, form))
+    case .key(let encoding): Self.write(record.key, encoding, to: &output)
+    case .value(let encoding): Self.write(record.value, encoding, to: &output)
+    case .keyBytes(let isBigEndian): Self.write(record.key.count, isBigEndian, to: &output)
+    case .valueBytes(let isBigEndian): Self.write(record.value.count, isBigEndian, to: &output)
+    case .isNull: output.append(record.hasNullValue ? "1" : "0")
+    case .shownValue where record.hasNullValue:
+      output.append(
+        "(tombstone of \(JSONText.quoted(String(decoding: record.key, as: UTF8.self))))")
+    case .shownValue: output.append(record.value)
+    case .headers: Self.write(try record.decodedHeaders(), to: &output)
+    }
   }
 
   private static func text(of time: UInt64, _ form: TimeForm) -> String {

@@ -5,6 +5,12 @@ package import JSON
 package enum RecordWriter: Sendable {
   case framing(Framing)
   case format(RecordFormat)
+  /// The same for a terminal: whatever a record contains, the terminal only displays it.
+  indirect case escaping(RecordWriter)
+
+  package func adapted(to output: OutputSink) -> RecordWriter {
+    output.isTerminal ? .escaping(self) : self
+  }
 
   /// - Parameter isOneOfSeveral: whether records of other logs are written, too. JSON then has the log's name.
   package func write(
@@ -13,6 +19,11 @@ package enum RecordWriter: Sendable {
   ) throws(DistlogError) {
     switch self {
     case .format(let format): try format.write(record, of: log, to: &output)
+    case .escaping(.format(let format)): try format.writeEscaped(record, of: log, to: &output)
+    case .escaping(let writer):
+      var raw: OutputBuffer = OutputBuffer(capacity: record.value.count)
+      try writer.write(record, of: log, isOneOfSeveral: isOneOfSeveral, to: &raw)
+      output.append(raw.escapedText)
     case .framing(.lines):
       output.append(record.value)
       output.append(0x0A)
@@ -28,5 +39,12 @@ package enum RecordWriter: Sendable {
       output.append(0x0A)
     case .framing(.whole): output.append(record.value)
     }
+  }
+}
+
+extension OutputBuffer {
+  /// Invalid UTF-8 becomes U+FFFD: some terminals take a single byte for a C1 control.
+  var escapedText: String {
+    withUnsafeBytes { String(decoding: $0, as: UTF8.self) }.escapingControls
   }
 }

@@ -1,5 +1,3 @@
-internal import JSON
-
 /// A text table with headings and aligned columns.
 package struct Table {
   package enum Alignment: Sendable { case left, right }
@@ -18,7 +16,7 @@ package struct Table {
 
   /// The table's lines, without trailing spaces. Control characters in cells are escaped.
   package var text: String {
-    let shown = [columns.map(\.title)] + rows.map { $0.map(Self.printable) }
+    let shown = [columns.map(\.title)] + rows.map { $0.map { $0.escaping(\.isControl) } }
     let widths = columns.indices.map { column in shown.map { $0[column].count }.max() ?? 0 }
     return shown.map { row in
       var line = ""
@@ -29,18 +27,6 @@ package struct Table {
       }
       while line.last == " " { line.removeLast() }
       return line + "\n"
-    }.joined()
-  }
-
-  private static func printable(_ cell: String) -> String {
-    cell.unicodeScalars.map { scalar in
-      if scalar.value < 0x20 {
-        return String(JSONText.quoted(String(scalar)).dropFirst().dropLast())
-      }
-      guard scalar.properties.generalCategory == .control || scalar.properties.isBidiControl else {
-        return String(scalar)
-      }
-      return scalar.spelledOut
     }.joined()
   }
 }

@@ -17,8 +17,8 @@ struct ConsumeCommand: Verb {
 
       Stops at the end of the log, unless you give --follow or --from latest. With --to OFFSET or --to @TIME, waits for \
       records that are not written yet. With --cursor, the cluster remembers what was printed, and the next run continues there; \
-      --from then applies to the first run only. A record counts as processed when it is written to standard output; if the \
-      program that reads it may fail, or if several workers share the log, use --group with --exec. To copy binary records unchanged, use --frame length with both `consume` and \
+      --from then applies to the first run only. A record counts as processed when it has left the pipe; if the \
+      program that has read it may still fail, or if several workers share the log, use --group with --exec. To copy binary records unchanged, use --frame length with both `consume` and \
       `produce`.
       """)
 

@@ -43,7 +43,8 @@ struct GetCommand: Verb {
       key: keyBytes(), in: context.log(log))
     var text: OutputBuffer = OutputBuffer()
     try batch.forEach { record throws(DistlogError) in
-      try writer.write(record, of: batch.log, isOneOfSeveral: true, to: &text)
+      try writer.adapted(to: context.output).write(
+        record, of: batch.log, isOneOfSeveral: true, to: &text)
       return true
     }
     try text.withUnsafeBytes { try context.output.write($0) }

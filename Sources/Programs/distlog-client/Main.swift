@@ -65,7 +65,8 @@ struct Main {
       if failure.exitCode == .success { return .success }
       failure = verb.connection.namingServers(in: failure, environment)
       let colour = verb.connection.usesColour(environment, on: .standardError)
-      try? OutputSink.standardError.write(failure.text(asJSON: asJSON, colour: colour))
+      try? OutputSink.standardError.write(
+        withControls: failure.text(asJSON: asJSON, colour: colour))
       return Interrupt.shared.isRaised ? .interrupted : failure.exitCode
     }
   }

@@ -57,16 +57,13 @@ struct MembershipOptions: ParsableArguments {
     options.follows = follows
     options.lost = reading.onLost == .skip ? .skip : .fail
     options.onEvent = { [notes = context.notes] in notes.warnNow($0.warning) }
-    if reading.linearizable {
-      context.notes.warn(
-        "--linearizable has no effect with --group: a group always gets every acknowledged record")
-    }
     var limits = ConsumeRun.Limits()
     limits.records = reading.number
     limits.bytes = reading.maxBytes?.bytes
     let member = try client.group(group, logs: source.logs, options)
     let run = GroupRun(member, limits: limits, notes: context.notes)
-    let writer = try reading.writer(context, isForSeveral: source.single == nil)
+    let writer = try reading.writer(
+      context, isForSeveral: source.single == nil, isPrinted: command.exec == nil)
     let (exec, batch, concurrency) = (command.exec, command.batch, command.concurrency)
     let work = Task {
       if let exec, let batch {

@@ -50,7 +50,8 @@ struct ReadingOptions: ParsableArguments {
   @Flag(help: "Include every record acknowledged before this command started (linearizable read).")
   var linearizable = false
 
-  @Option(help: "What to do if requested records were already deleted.")
+  @Option(
+    help: "What to do if records are missed: deleted ones, or the newest if there is no leader.")
   var onLost: OnLost = .fail
 
   @Option(help: ArgumentHelp("Print only records with exactly this key.", valueName: "key"))
@@ -100,7 +101,13 @@ struct ReadingOptions: ParsableArguments {
     options.start = try await start.resolved(by: client, in: options.log)
     if case .time(let time) = options.stop, time <= WallClock.now {
       // Convert a stop time in the past to an offset now, so that the read does not wait for newer records.
-      options.stop = .offset(try await client.findOffset(in: options.log, at: time).offset)
+      let found: FoundOffset = try await client.findOffset(in: options.log, at: time)
+      options.stop = .offset(found.offset)
+      if found.isAtEnd, onLost == .fail {
+        // The server may lag. Asking for the end makes it catch up, or fails without a leader.
+        _ = try await client.endOffset(of: options.log)
+        options.stop = .offset(try await client.findOffset(in: options.log, at: time).offset)
+      }
     }
     var keeper: CursorKeeper?
     if let cursor {
@@ -143,12 +150,18 @@ struct ReadingOptions: ParsableArguments {
   }
 
   /// `-o json` also prints records as JSON, unless --frame or --format is given.
+  ///
+  /// - Parameter isPrinted: false if the records go to a command, and not to standard output.
   @MainActor
-  func writer(_ context: VerbContext, isForSeveral: Bool) throws -> RecordWriter {
-    if let chosen = try RecordWriter.chosen(frame, format) { return chosen }
-    if context.isJSON { return .framing(.json) }
-    if context.output.isTerminal { return .format(RecordFormat(forTerminalWithLog: isForSeveral)) }
-    return isForSeveral ? .format(try RecordFormat("%l\t%v")) : .framing(.lines)
+  func writer(_ context: VerbContext, isForSeveral: Bool, isPrinted: Bool = true) throws
+    -> RecordWriter
+  {
+    let chosen: RecordWriter? =
+      try RecordWriter.chosen(frame, format) ?? (context.isJSON ? .framing(.json) : nil)
+    if isPrinted, context.output.isTerminal {
+      return .escaping(chosen ?? .format(RecordFormat(forTerminalWithLog: isForSeveral)))
+    }
+    return try chosen ?? (isForSeveral ? .format(RecordFormat("%l\t%v")) : .framing(.lines))
   }
 }
 

@@ -36,8 +36,10 @@ struct Dump: ParsableCommand {
     var faults = 0
     guard left > 0 else { return }
     var buffer = Data()
+    let isTerminal: Bool = OutputSink.standardOutput.isTerminal
     func print(_ record: Record, isOpen: Bool) -> Bool {
-      buffer.append(contentsOf: (line(record, isOpen: isOpen) + "\n").utf8)
+      let text: String = line(record, isOpen: isOpen) + "\n"
+      buffer.append(contentsOf: (isTerminal ? text.escapingControls : text).utf8)
       if buffer.count > 1 << 16 { flush(&buffer) }
       left -= 1
       return left > 0

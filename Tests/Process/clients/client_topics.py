@@ -8,6 +8,7 @@ import contextlib
 import itertools
 import json
 import logging.handlers
+import subprocess
 import sys
 from unittest import mock
 
@@ -249,7 +250,7 @@ def a_consumer_ends_if_another_moves_its_cursor(cluster):
     with library(cluster, "shared") as (python, _):
         records = python.consume(all_partitions=True, cursor="c", commit_every=3600)
         next(records)
-        with running(cluster, *words) as command:
+        with running(cluster, *words, stdout=subprocess.DEVNULL) as command:
             within(30, lambda: python.cursor("c", all_partitions=True).lag == 0, "the command has committed")
             raises(distlog.DistlogError, records.close, "REVISION_MISMATCH")
 

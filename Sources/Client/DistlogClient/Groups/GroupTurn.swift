@@ -23,6 +23,8 @@ package struct GroupTurn: Sendable {
     var reported: Int = 0
     /// Set if the turn goes on, with only this slot.
     var keptSlot: UInt32?
+    /// Whether the turn goes on with all its slots.
+    var keepsAllSlots: Bool = false
     /// By slot.
     var stops: [UInt32: Stop] = [:]
     /// Set if a batch has failed: its records come again in batches of this size.

@@ -19,9 +19,21 @@ package struct GroupTurns: Sendable {
     return turn
   }
 
-  /// - Parameter handled: number of the turn's records, from the first on, that are done.
-  package func end(_ turn: GroupTurn, handled: Int) {
+  /// Lets more records of a turn be committed, and begins the processing limit anew.
+  ///
+  /// - Parameter handled: the numbers of the records that are done since the turn's last report.
+  package func report(_ turn: GroupTurn, handled: Range<Int>) {
+    guard !handled.isEmpty else { return }
+    driver.busySince.store(NIODeadline.now().uptimeNanoseconds, ordering: .relaxed)
+    let report: GroupTurn.Report = GroupTurn.Report(
+      handled: handled.upperBound, reported: handled.lowerBound, keepsAllSlots: true)
+    driver.send(.turnEnded(turn, report))
+  }
+
+  /// - Parameter handled: as for `report`.
+  package func end(_ turn: GroupTurn, handled: Range<Int>) {
     driver.busySince.store(.max, ordering: .relaxed)
-    driver.send(.turnEnded(turn, GroupTurn.Report(handled: handled)))
+    driver.send(
+      .turnEnded(turn, GroupTurn.Report(handled: handled.upperBound, reported: handled.lowerBound)))
   }
 }

@@ -200,9 +200,11 @@ struct OwnedSlots {
   }
 
   mutating func endTurn(_ turn: GroupTurn, _ report: GroupTurn.Report) {
-    if report.keptSlot == nil { turns -= 1 }
+    if report.keptSlot == nil, !report.keepsAllSlots { turns -= 1 }
     var lost = Set(turn.claims.keys)
-    for number in lost { isBusy[Int(number)] = number == report.keptSlot }
+    for number in lost where !report.keepsAllSlots {
+      isBusy[Int(number)] = number == report.keptSlot
+    }
     var counts = [Int](repeating: 0, count: Int(lost.max() ?? 0) + 1)
     var lastUnhandled: [UInt32: UInt64] = [:]
     for number in report.reported..<report.handled {
