@@ -232,7 +232,8 @@ def http_takes_the_times_of_the_flags_and_refuses_likely_mistakes(cluster):
     queue = Queue(cluster, "times")
     for member, value, header in [
             ("delay", "10 minutes", "600000ms"), ("delay", "10958d", "946771200000ms"),
-            ("at", "2130-01-31 13:00+0100", "2130-01-31T12:00:00.000000000Z"), ("at", 4102444800, "2100-01-01T00:00:00.000000000Z")]:
+            ("at", "2130-01-31 13:00+0100", "2130-01-31T12:00:00.000000000Z"),
+            ("at", 4102444800, "2100-01-01T00:00:00.000000000Z")]:
         queue.post("records/times", {"value": "v"}, {"value": "v", member: value})
         equal(headers_of(queue.stored()[-1]), {member: header})
     for member, value, cause in [("delay", "10", "the unit is missing"), ("delay", 1800000000, "more than 30 years"),

@@ -10,7 +10,7 @@ from harness import servers
 from harness.checks import HANG, equal
 from harness.clients.logclient import Client
 from harness.clients.stubs import log_pb2 as pb, log_pb2_grpc as rpc
-from harness.storage.released_level_9 import LEASE_MS, add, work
+from harness.storage.released_level_9 import LEASE_MS, add, queue_names, work
 
 SCHEDULES = [pb.Schedule(name="leap", cron="0 3 29 2 *", zone="Europe/Berlin", value=b"leap", headers={"team": "billing"}),
              pb.Schedule(name="yearly", every_seconds=365 * 86_400, value=b"yearly")]
@@ -23,7 +23,8 @@ def fill(server: servers.Server, client: Client, copy: str) -> dict[str, Any]:
     queues.CreateQueue(pb.CreateQueueRequest(queue=queue, config=config), timeout=HANG)
     add(client, queue, "suspect", id="suspect")
     taken = work(client, queue, b"first", wait_ms=30_000)
-    work(client, queue, b"first", receipt=taken.receipt, results=[pb.JobResult(offset=0, error="killed", crashed=True)], leave=True)
+    crash = pb.JobResult(offset=0, error="killed", crashed=True)
+    work(client, queue, b"first", receipt=taken.receipt, results=[crash], leave=True)
     for schedule in *SCHEDULES, pb.Schedule(name="deleted", cron="0 3 29 2 *"):
         queues.SetSchedule(pb.SetScheduleRequest(queue=queue, schedule=schedule), timeout=HANG)
     queues.DeleteSchedule(pb.ScheduleRequest(queue=queue, name="deleted"), timeout=HANG)
@@ -35,11 +36,11 @@ def fill(server: servers.Server, client: Client, copy: str) -> dict[str, Any]:
 def content(server: servers.Server, client: Client) -> dict[str, Any]:
     """The schedules and the suspect of each of these queues."""
     queues, found = rpc.QueuesStub(client.channel), {}
-    for name in (info.name for info in queues.ListQueues(pb.ListQueuesRequest(), timeout=HANG).queues if info.name.endswith("-timed")):
-        schedules = queues.ListSchedules(pb.ListSchedulesRequest(queue=name), timeout=HANG).schedules
+    for name in queue_names(client, ending="-timed"):
+        schedules = [[MessageToDict(each.schedule), each.added, each.last_offset]
+                     for each in queues.ListSchedules(pb.ListSchedulesRequest(queue=name), timeout=HANG).schedules]
         suspect = queues.GetJob(pb.JobRequest(queue=name, id="suspect"), timeout=HANG)
-        found[f"queue {name}"] = {"schedules": [[MessageToDict(each.schedule), each.added, each.last_offset] for each in schedules],
-                                  "suspect": [suspect.attempts, suspect.error]}
+        found[f"queue {name}"] = {"schedules": schedules, "suspect": [suspect.attempts, suspect.error]}
     return found
 
 

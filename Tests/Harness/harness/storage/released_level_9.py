@@ -27,6 +27,11 @@ def work(client: Client, queue: str, instance: bytes, **fields: Any) -> pb.WorkQ
     return rpc.QueuesStub(client.channel).WorkQueue(request, timeout=HANG)
 
 
+def queue_names(client: Client, ending: str) -> list[str]:
+    listed = rpc.QueuesStub(client.channel).ListQueues(pb.ListQueuesRequest(), timeout=HANG).queues
+    return [info.name for info in listed if info.name.endswith(ending)]
+
+
 def fill(server: servers.Server, client: Client, copy: str) -> dict[str, Any]:
     """A paused queue with a job in each state, a dropped duplicate, and a plain job. Returns the running job's receipt."""
     queues, queue = rpc.QueuesStub(client.channel), f"{copy}-jobs"
@@ -54,7 +59,7 @@ def fill(server: servers.Server, client: Client, copy: str) -> dict[str, Any]:
 def content(server: servers.Server, client: Client) -> dict[str, Any]:
     """The settings and counts of these queues, and their dead and delayed jobs."""
     queues, found = rpc.QueuesStub(client.channel), {}
-    for name in (info.name for info in queues.ListQueues(pb.ListQueuesRequest(), timeout=HANG).queues if info.name.endswith("-jobs")):
+    for name in queue_names(client, ending="-jobs"):
         jobs = [MessageToDict(queues.GetJob(pb.JobRequest(queue=name, id=each), timeout=HANG)) for each in ("dead", "later")]
         info = queues.DescribeQueue(pb.DescribeQueueRequest(queue=name), timeout=HANG)
         found[f"queue {name}"] = {"config": MessageToDict(info.config), "jobs": jobs,

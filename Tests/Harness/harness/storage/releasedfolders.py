@@ -15,7 +15,8 @@ from harness.storage import (
 )
 
 FIXTURES = servers.REPOSITORY / "Tests/Fixtures/released"
-CURSORS, NAMED_LOGS, STREAMS, PACKS, GROUPS, TRANSACTIONS, USERS, QUEUES, SCHEDULES = range(2, 11)  # the feature levels that brought them
+# The feature levels that brought them.
+CURSORS, NAMED_LOGS, STREAMS, PACKS, GROUPS, TRANSACTIONS, USERS, QUEUES, SCHEDULES = range(2, 11)
 # What each level adds to the folder of the one before.
 ADDITIONS = {TRANSACTIONS: level_7, USERS: level_8, QUEUES: level_9, SCHEDULES: level_10}
 
