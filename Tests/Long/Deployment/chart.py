@@ -200,19 +200,23 @@ def a_setting_has_the_effect_of_the_value_for_the_same_thing():
 
 
 @check
-def a_value_without_effect_gets_a_warning():
+def a_value_without_effect_is_refused():
     for values, expected in (
-            (EVERYTHING, []), ({"settings": {"node": {"eventLoops": 2}, "shutdown": {"drain": "30000ms"}}}, []),
-            ({"settings": {"log.level": "debug", "log": {"level": "error"}}}, ["settings.log.level"]),
-            ({"settings": {"shutdown.drain": "0.5min 1s"}}, ["settings.shutdown.drain"]),
-            ({"settings": {"join.bootstrapExpect": 3}, "bootstrap": False}, ["bootstrap"]),
-            ({"settings": {"listen.http": "[::]:8080"}, "http": {"enabled": False}}, ["settings.listen.http"]),
-            ({"settings": {"advertise.rpc": "$(POD).a:1"}, "rpc": {"advertise": "$(POD).b:1"}}, ["settings.advertise.rpc"]),
-            ({"bucket": {"secretName": "s3"}}, ["bucket.secretName"]),
-            (FOLDERS, []), ({**FOLDERS, "policy": EVERYTHING["policy"]}, ["policy"]),
-            ({"files": {"policy.csv": "p, a, *, consume"}}, ["policy"])):
+            (EVERYTHING, ""), ({"settings": {"node": {"eventLoops": 2}, "shutdown": {"drain": "30000ms"}}}, ""),
+            ({"settings": {"log.level": "debug", "log": {"level": "error"}}}, "settings.log.level"),
+            ({"settings": {"shutdown.drain": "0.5min 1s"}}, "settings.shutdown.drain"),
+            ({"settings": {"join.bootstrapExpect": 3}, "bootstrap": False}, "bootstrap"),
+            ({"settings": {"listen.http": "[::]:8080"}, "http": {"enabled": False}}, "settings.listen.http"),
+            ({"settings": {"advertise.rpc": "$(POD).a:1"}, "rpc": {"advertise": "$(POD).b:1"}}, "settings.advertise.rpc"),
+            ({"bucket": {"secretName": "s3"}}, "bucket.secretName"),
+            ({"bucket": {"secretName": "s3"}, "settings": {"bucket.url": False}}, ""),
+            (FOLDERS, ""), ({**FOLDERS, "policy": EVERYTHING["policy"]}, "policy"),
+            ({"files": {"policy.csv": "p, a, *, consume"}}, ""),
+            ({"files": {"policy.csv": "p, a, *, consume"}, "policy": EVERYTHING["policy"]}, "policy"),
+            ({"files": {"distlogd.yaml": "log: {level: debug}"}, "settings": {"logs.retentionAge": "7d"}}, "logs.retentionAge")):
         result = helm("template", values=values)
-        equal((result.returncode, re.findall(r"# Warning: (\S+):", result.stdout)), (0, expected), f"warnings for {values}")
+        true(result.returncode != 0 and expected in result.stderr if expected else result.returncode == 0,
+             f"{values}: {result.stderr}")
 
 
 @check
@@ -340,12 +344,12 @@ def a_server_uploads_with_the_key_of_a_secret_and_the_job_restores_its_volume():
     with servers.Workspace() as workspace, buckets.Store(workspace) as store:
         bucket, [rpc] = store.bucket(), clusters.free_ports(1)
         values = {**RESTORE, "http": {"enabled": False}, "kafka": {"enabled": False}, "settings": {
-            "bucket": {"url": bucket.url, "interval": "100ms"}, "join": {"seeds": [], "bootstrapExpect": 1},
+            "bucket": {"url": bucket.url, "interval": "100ms"}, "join": {"seeds": []},
             "advertise.rpc": f"$(POD).localhost:{rpc}", "node.dataDir": str(workspace.path / "data")}}
         tls = {key: (workspace.certificates / f"{name}.pem").read_text()
                for key, name in (("tls.crt", "node1"), ("tls.key", "node1-key"), ("ca.crt", "ca"))}
         server = FirstPod(workspace, values, {"distlog-tls": tls, "s3": {"file": buckets.credentials_text()}},
-                          "--listen", f"127.0.0.1:{rpc}").start()
+                          "--listen", f"127.0.0.1:{rpc}", "--expect", "1").start()
         client = Client(server)
         client.produce("default", b"kept")
         ask = clusters.log_pb2_grpc.ClusterStub(client.channel).GetStatus

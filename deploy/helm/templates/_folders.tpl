@@ -1,6 +1,6 @@
 {{/* Takes the values, and returns the files that a pod uses of its folder, by setting. `settings` wins. */}}
 {{- define "distlog.folderFiles" -}}
-{{- $given := dict "settings" dict "warnings" dict }}
+{{- $given := dict "settings" dict }}
 {{- include "distlog.flatten" (dict "from" .settings "to" $given "prefix" "") }}
 {{- $files := dict "tls.cert" "server.pem" "tls.key" "server-key.pem" "tls.ca" "ca.pem" "tls.crl" "ca.crl" "acl.policy" "policy.csv" }}
 {{- range keys $given.settings }}{{ $_ := unset $files . }}{{ end }}
@@ -35,9 +35,8 @@ projected:
   {{- $_ := set $.ofPod $key (print "/etc/distlog/tls/$(POD)/" $file) }}
 {{- end }}
 {{- if hasKey .ofPod "acl.policy" }}
-  {{- /* The default of `policy` only has comments and grants to root. */}}
-  {{- if or (get (default dict $values.files) "policy.csv") (not (regexMatch `^((p, root, \*, [a-z.]+|#.*)\n)*$` $values.policy)) }}
-    {{- $_ := set .warnings "policy" "has no effect: the rules are in the folders" }}
+  {{- if or (get (default dict $values.files) "policy.csv") (include "distlog.hasOwnPolicy" $values) }}
+    {{- fail "set only one of folders and policy: the rules are in the folders" }}
   {{- end }}
 {{- end }}
 {{- $_ := merge .settings (dict "tls.clientAuth" "optional" "tls.peerNames" "node1,node2,node3,node4,node5,node6,node7,node8,node9") }}

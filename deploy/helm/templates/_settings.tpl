@@ -5,13 +5,13 @@ What the values mean for a server, as JSON. All objects take ports and addresses
   ofPod     the settings that differ between the pods, with $(POD); they become environment variables
   hold      shutdown.hold
   ports     the ports that Services lead to, by name
-  warnings  values that have no effect, because another one wins
+It fails for a value that would have no effect.
 */}}
 {{- define "distlog.server" -}}
 {{- if and .Values.bootstrap (gt (int .Values.replicas) 3) }}
   {{- fail "more than 3 replicas need bootstrap=false: install 3, and add the others once they run" }}
 {{- end }}
-{{- $server := dict "chart" . "settings" dict "ofPod" dict "ports" dict "warnings" dict }}
+{{- $server := dict "chart" . "settings" dict "ofPod" dict "ports" dict }}
 {{- include "distlog.flatten" (dict "from" .Values.settings "to" $server "prefix" "") }}
 {{- include "distlog.resolvePorts" $server }}
 {{- include "distlog.resolveNames" $server }}
@@ -19,7 +19,7 @@ What the values mean for a server, as JSON. All objects take ports and addresses
 {{- if .Values.folders }}{{ include "distlog.resolveFolders" $server }}{{ end }}
 {{- include "distlog.checkBucket" $server }}
 {{- /* Not in the file, where images before 1.4 would refuse it. A variable wins, so it repeats what `files` says. */}}
-{{- $given := dict "settings" dict "warnings" dict }}
+{{- $given := dict "settings" dict }}
 {{- $text := get (default dict .Values.files) "distlogd.yaml" | toString }}
 {{- include "distlog.flatten" (dict "from" (pick (fromYaml $text) "shutdown" "shutdown.hold") "to" $given "prefix" "") }}
 {{- $_ := dig "shutdown.hold" (dig "shutdown.hold" "24h" $server.settings) $given.settings | toString | set $server "hold" }}
@@ -28,7 +28,7 @@ What the values mean for a server, as JSON. All objects take ports and addresses
 {{- range $key, $value := $server.settings }}{{ $_ := set $file $key $value }}{{ end }}
 {{- /* Only an empty server reads join.bootstrapExpect. */}}
 {{- $_ := omit $file "join.bootstrapExpect" | toYaml | sha256sum | set $server "checksum" }}
-{{- set (pick $server "checksum" "ofPod" "hold" "ports" "warnings") "file" (toYaml $file) | toJson }}
+{{- set (pick $server "checksum" "ofPod" "hold" "ports") "file" (toYaml $file) | toJson }}
 {{- end }}
 
 {{/* What the chart sets in distlogd.yaml, unless `settings` has the same key. */}}
@@ -51,7 +51,7 @@ bucket.credentials: /etc/distlog/bucket/credentials
 {{- end }}
 {{- end }}
 
-{{/* Copies `from` into the settings of `to`, with dotted keys. Nested keys win: --set makes those, and values.yaml has dotted ones. */}}
+{{/* Copies `from` into the settings of `to`, with dotted keys. A nested key, as --set makes it, replaces a dotted default of values.yaml. */}}
 {{- define "distlog.flatten" -}}
 {{- range $name, $value := .from }}
   {{- if not (kindIs "map" $value) }}
@@ -59,7 +59,7 @@ bucket.credentials: /etc/distlog/bucket/credentials
     {{- $earlier := dig $key $value $.to.settings | toJson }}
     {{- $isDefault := has (print $key "=" $earlier) (list "node.eventLoops=1" `shutdown.drain="20s"`) }}
     {{- if and (ne $earlier (toJson $value)) (not $isDefault) }}
-      {{- $_ := set $.to.warnings (print "settings." $key) (printf "%s has no effect: the nested key sets %s" $earlier (toJson $value)) }}
+      {{- fail (printf "settings.%s is %s as a dotted key, and %s as a nested one: set only one" $key $earlier (toJson $value)) }}
     {{- end }}
     {{- /* A number where the server takes text, such as an audience, must have kept its digits. */}}
     {{- if hasPrefix "auth." $key }}{{ $_ := include "distlog.text" (list (print "settings." $key) $value) }}{{ end }}
@@ -88,7 +88,7 @@ bucket.credentials: /etc/distlog/bucket/credentials
     {{- else if or (lt $given 1) (gt $given 65535) }}
       {{- fail (printf "settings.%s must be host:port, as in [::]:%d, not %q" $key $port $address) }}
     {{- else if not $isOpen }}
-      {{- $_ := set $.warnings (print "settings." $key) (printf "no Service leads to it: %s.enabled is false" $name) }}
+      {{- fail (printf "settings.%s needs %s.enabled: no Service would lead to it" $key $name) }}
     {{- else if not (has $port (list $default $given)) }}
       {{- fail (printf "settings.%s has the port %d, but %s.port is %d: set only one" $key $given $name $port) }}
     {{- end }}
@@ -109,7 +109,7 @@ bucket.credentials: /etc/distlog/bucket/credentials
   {{- $given := get $.settings $key | default "" | toString }}
   {{- $value := get $own $key | default $given }}
   {{- if and $given (ne $given $value) }}
-    {{- $_ := set $.warnings (print "settings." $key) (printf "has no effect: %s.advertise is set" (trimPrefix "advertise." $key)) }}
+    {{- fail (printf "set only one of settings.%s and %s.advertise" $key (trimPrefix "advertise." $key)) }}
   {{- end }}
   {{- if $value }}
     {{- if not (contains "$(POD)" $value) }}
@@ -127,7 +127,8 @@ bucket.credentials: /etc/distlog/bucket/credentials
 {{- $url := get .settings "bucket.url" | default "" | toString | trim | lower }}
 {{- $_ := set . "hasBucket" (not (has $url (list "" "off" "false" "no"))) }}
 {{- if not .hasBucket }}
-  {{- if ($values.bucket).secretName }}{{ $_ := set .warnings "bucket.secretName" "has no effect without settings.bucket.url" }}{{ end }}
+  {{- $isIdle := and ($values.bucket).secretName (not (hasKey .settings "bucket.url")) }}
+  {{- if and $isIdle (not ($values.restore).enabled) }}{{ fail "bucket.secretName needs settings.bucket.url; to run without a bucket, set that to off" }}{{ end }}
 {{- else if and ($values.bucket).secretName (get .settings "bucket.credentials") }}
   {{- fail "set only one of bucket.secretName and settings.bucket.credentials" }}
 {{- else if not (or ($values.bucket).secretName (get .settings "bucket.credentials")) }}
@@ -139,7 +140,6 @@ bucket.credentials: /etc/distlog/bucket/credentials
 {{- if ($values.restore).enabled }}
   {{- if not .hasBucket }}{{ fail "restore.enabled needs settings.bucket.url" }}{{ end }}
   {{- if $values.bootstrap }}{{ fail "restore.enabled needs bootstrap=false: after a failed restore, empty servers would form a cluster" }}{{ end }}
-  {{- $_ := set .warnings "restore.enabled" "no server runs: set it to false when the Job has completed" }}
 {{- end }}
 {{- end }}
 
@@ -147,13 +147,25 @@ bucket.credentials: /etc/distlog/bucket/credentials
 {{- $values := .chart.Values }}
 {{- if and $values.tls.caBundle (hasKey .settings "tls.ca") }}{{ fail "set only one of tls.caBundle and settings.tls.ca" }}{{ end }}
 {{- if and (not $values.bootstrap) (get .settings "join.bootstrapExpect" | int) }}
-  {{- $_ := set .warnings "bootstrap" "false has no effect: settings.join.bootstrapExpect lets empty servers form a cluster" }}
+  {{- fail "with bootstrap=false, remove settings.join.bootstrapExpect: it lets empty servers form a cluster" }}
 {{- end }}
-{{- range $file, $name := dict "distlogd.yaml" "settings" "policy.csv" "policy" }}
-  {{- if get (default dict $values.files) $file }}{{ $_ := set $.warnings $name (print "has no effect: files has " $file) }}{{ end }}
+{{- if and (get (default dict $values.files) "policy.csv") (include "distlog.hasOwnPolicy" $values) }}
+  {{- fail "set only one of policy and the file policy.csv in files" }}
+{{- end }}
+{{- with get (default dict $values.files) "distlogd.yaml" }}
+  {{- $file := dict "settings" dict }}
+  {{- include "distlog.flatten" (dict "from" (fromYaml .) "to" $file "prefix" "") }}
+  {{- range keys (omit $.settings "node.eventLoops" "shutdown.drain" "shutdown.hold") }}
+    {{- if not (hasKey $file.settings .) }}{{ fail (printf "settings.%s must also be in the file distlogd.yaml in files, which replaces settings" .) }}{{ end }}
+  {{- end }}
 {{- end }}
 {{- $drain := include "distlog.seconds" (get .settings "shutdown.drain" | default "20s") }}
 {{- if gt (addf $drain 10) (float64 $values.terminationGracePeriodSeconds) }}
-  {{- $_ := set .warnings "settings.shutdown.drain" "Kubernetes kills the server earlier: raise terminationGracePeriodSeconds" }}
+  {{- fail "terminationGracePeriodSeconds must be 10 s above settings.shutdown.drain, or Kubernetes kills the server earlier" }}
 {{- end }}
+{{- end }}
+
+{{/* Takes the values. Empty if `policy` is like its default, which only has comments and grants to root. */}}
+{{- define "distlog.hasOwnPolicy" -}}
+{{- if not (regexMatch `^((p, root, \*, [a-z.]+|#.*)\n)*$` .policy) }}true{{ end }}
 {{- end }}

@@ -1,7 +1,3 @@
-{{- $server := include "distlog.server" . | fromJson }}
-{{- range $value, $warning := $server.warnings }}
-# Warning: {{ $value }}: {{ $warning }}.
-{{- end }}
 apiVersion: v1
 kind: ConfigMap
 metadata:
