@@ -6,9 +6,11 @@
 import asyncio
 import concurrent.futures
 import datetime
+import functools
 import inspect
 import os
 import sys
+import unittest.mock
 
 import distlog
 from distlog import Append, DistlogError, Record
@@ -57,11 +59,15 @@ def fifty_logs_share_one_connection(_, client):
 
 @check
 def logs_are_managed(_, client):
-    expiry = datetime.datetime.fromtimestamp(4e9)
+    expiry = datetime.datetime.fromtimestamp(4e9, datetime.timezone.utc)
     log = client.create_log("kept", retention_seconds=3600.5, labels={"a": "1", "b": "2"}, content_type="a/b", expires=expiry)
     equal((log.retention_seconds, log.retention_bytes, log.content_type, log.expires), (3600.5, None, "a/b", 4 * 10**18))
     raises(DistlogError, lambda: client.create_log("kept"), "LOG_EXISTS")
     equal(client.create_log("kept", if_not_exists=True).instance_id, log.instance_id)
+    same = {"retention_seconds": 3600.5, "retention_bytes": None, "labels": {"a": "1"}, "expires": expiry, "read_only": False}
+    equal(client.create_log("kept", if_not_exists=True, **same).instance_id, log.instance_id)
+    for name, other in {"retention_seconds": 60, "labels": {"a": "2"}, "expires": None, "compact": True, "partitions": 2}.items():
+        raises(DistlogError, lambda given={name: other}: client.create_log("kept", if_not_exists=True, **given), "LOG_EXISTS")
     client.produce(*"abc", log="kept")
     equal(client.truncate_log("kept", before=1).offsets, range(1, 3))
     client.update_log("kept", retention_seconds=None, retention_records=9, expires=None, labels={"a": ""}, read_only=True)
@@ -76,7 +82,75 @@ def logs_are_managed(_, client):
 
 
 @check
-def wrong_arguments_are_named(_, client):
+def a_record_is_not_taken_for_the_name_of_its_log(server, client):
+    client.create_log("orders")
+    end = client.offset("latest")
+    for second in "x", Record(b"x", b"k"):
+        raises(ValueError, lambda second=second: client.produce("orders", second), 'produce(record, log="orders")')
+    client.produce("orders")
+    client.produce("orders", "1", log="default")
+    client.produce("no-such-log", "2")
+    with connect(server, log="default") as named:
+        named.produce("orders", "3")
+    equal(values(client, "default", end), ["orders", "orders", "1", "no-such-log", "2", "orders", "3"])
+    equal(values(client, "orders"), [])
+
+
+@check
+def a_value_of_none_deletes_its_key(_, client):
+    client.create_log("nulls")
+    client.produce(Record(b"1", b"k"), Record(None, b"k", {"h": None}), log="nulls")
+    last = next(client.consume(1, log="nulls"))
+    equal((client.latest("k", log="nulls"), last.is_tombstone, last.headers[0][1] is distlog.NULL), (None, True, True))
+
+
+@check
+def a_read_of_a_prefix_fails_if_it_misses_records(_, client):
+    for name in "miss-a", "miss-b":
+        client.create_log(name)
+    start = next(client.batches("latest", logs="miss-*")).position
+    for name in "miss-a", "miss-b":
+        client.produce(name, log=name)
+    client.delete_log("miss-a")
+
+    def read(found, **options):
+        found.extend(record.value for record in client.consume(logs="miss-*", position=start, **options))
+        return found
+    before_end, following, gaps = [], [], []
+    raises(DistlogError, lambda: read(before_end, stop="end"), "OFFSET_TRUNCATED: the read misses some records of miss-a")
+    raises(DistlogError, lambda: read(following), "LOG_DELETED")
+    equal((before_end, following), ([b"miss-b"], []))
+    equal([read([], stop="end", on_lost="skip"), read([], stop="end", on_gap=gaps.append)], [[b"miss-b"]] * 2)
+    equal(gaps, [distlog.Gap("miss-a", "LOG_DELETED", True)])
+
+
+@check
+def doubtful_variables_and_contexts_are_refused(server, _):
+    root, contexts = server.workspace.certificate("root"), server.workspace.path / "config" / "distlog" / "contexts"
+    contexts.mkdir(parents=True)
+    for content, variables, text in [("", {"DISTLOG_SERVER": server.address}, "rename it to DISTLOG_SERVERS"),
+                                     ("", {"DISTLOG_LOGS": "orders"}, "rename it to DISTLOG_LOG"),
+                                     ("LOG=a", {"DISTLOG_SERVERS": server.address}, "has no SERVERS"),
+                                     ("LOG=a\r\nLOG=a\r\nLOG=b", {}, "c:3 sets LOG a second time"),
+                                     (f"# eu\nSERVER={server.address}", {}, "c:2 is not a setting")]:
+        (contexts / "c").write_text(content)
+        with unittest.mock.patch.dict(os.environ, variables, XDG_CONFIG_HOME=str(contexts.parents[1]), DISTLOG_CONTEXT="c"):
+            raises(ValueError, lambda: distlog.Client(ca=root.ca), text)
+    with unittest.mock.patch.dict(os.environ, DISTLOG_SERVER=server.address, DISTLOG_LOG_LEVEL="info"), connect(server) as own:
+        equal(len(own.servers()), 1, "servers, with a variable that the application passes itself")
+    with unittest.mock.patch.dict(os.environ, grpc_proxy="socks5://alice:s3cret@localhost:1", no_grpc_proxy=""):
+        with connect(server) as proxied:
+            true("s3cret" not in str(raises(ValueError, proxied.servers, "is not http://host:port")), "the password is hidden")
+
+
+@check
+def wrong_arguments_are_named(server, client):
+    raises(ValueError, lambda: connect(server, log=""), "empty")
+    raises(ValueError, lambda: client.delete_cursor("c", log=""), "empty")
+    raises(ValueError, lambda: client.truncate_log(None, before=1), "empty")
+    raises(TypeError, lambda: client.update_log("default", read_only="off"), "True or False")
+    raises(ValueError, lambda: client.create_log("wrong", expires=datetime.datetime(2100, 1, 1)), "has no zone")
+    raises(ValueError, lambda: next(client.consume(datetime.datetime(2020, 1, 1))), "has no zone")
     raises(ValueError, lambda: client.truncate_log("", before=1), "empty")
     raises(ValueError, lambda: client.produce("a", log=""), "empty")
     raises(ValueError, lambda: client.update_log("default", retention_bytes=0), "more than 0")
@@ -133,7 +207,7 @@ def several_logs_are_read_in_one_order_across_a_restart(server, client):
 def reads_start_and_stop_anywhere(_, client):
     client.create_log("timed")
     client.produce(*(Record(b"%d" % second, timestamp=second * 10**9) for second in range(1, 6)), log="timed")
-    at = datetime.datetime.fromtimestamp
+    at = functools.partial(datetime.datetime.fromtimestamp, tz=datetime.timezone.utc)
     equal((values(client, "timed", at(2), at(4)), client.offset(at(3), log="timed")), (["2", "3"], 2))
     equal(values(client, "timed", distlog.Tail(2), linearizable=True), ["4", "5"])
     equal([batch.next_offset for batch in client.batches(log="timed", stop="end", max_records=2)], [2, 4, 5])
@@ -206,6 +280,20 @@ def servers_are_managed_and_watched(*_):
             equal(client.finish_upgrade().feature_level, status.feature_level)
             raises(DistlogError, lambda: client.promote_server("node9"), "node9")
             equal([server.id for server in client.remove_server("node1")], ["node2"])
+
+
+@check
+def a_read_to_the_end_fails_at_a_server_without_a_leader(*_):
+    with clusters.servers.Workspace() as workspace:
+        cluster = clusters.Cluster(workspace, 2, 2, 2).start_without_timeouts()
+        leader = cluster.leader()
+        with connect(leader) as client:
+            client.produce("a")
+        leader.kill()
+        with connect(cluster.up()[0], timeout=0.5) as client:
+            for source in {"log": "default"}, {"logs": "d*"}:
+                error = raises(DistlogError, lambda source=source: list(client.consume(stop="end", **source)))
+                true(distlog.cluster.is_temporary(error), error)
 
 
 def main():

@@ -48,7 +48,7 @@ def a_reader_of_an_empty_log_is_told_what_it_has_missed(workspace):
     cluster, node = single(workspace)
     with library(cluster) as client:
         read = distlog.reading.Read(client._client._cluster, "earliest", None, b"", "fail", "")
-        responses = client._iterate(client._client._read(read))
+        responses = client._iterate(distlog.consumer.Consumer(client._client, read).responses())
         true(next(responses).heartbeat, "the read has begun")
         node.kill()
         node.start()

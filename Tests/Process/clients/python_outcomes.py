@@ -266,12 +266,11 @@ def settings_are_read_as_people_write_them(server):
     contexts.mkdir(parents=True)
     lines = [f"SERVERS=localhost.:{server.port}, {server.address}  # both", "# staging", "CA=~/certs/ca.pem", "TIMEOUT=1 minute"]
     (contexts / "staging").write_bytes("\r\n".join(lines).encode("utf-8-sig"))
-    done = run(server, "typed", f"""
+    run(server, "typed", f"""
         import pathlib
-        distlog.Client(log="").produce("context")
+        distlog.Client().produce("context")
         distlog.Client("localhost.:{server.port}", cert="~/certs/root.pem", ca=pathlib.Path("~/certs/ca.pem")).produce("given")
         """, DISTLOG_CONTEXT="staging", DISTLOG_SERVERS="no address", DISTLOG_CA="")
-    equal(done.stderr.count('`log` is empty, so the log "typed" is used'), 1, "the number of warnings")
     equal(Client(server).read("typed"), [b"context", b"given"], "the log")
 
 

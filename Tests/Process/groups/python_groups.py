@@ -292,6 +292,8 @@ def a_group_is_managed_while_its_member_runs(_, client):
 def a_member_reports_deleted_records_and_ends_on_stop_or_with_its_log(_, client):
     prepare(client, "cut", "abcd")
     client.truncate_log("cut", before=2)
+    raises(DistlogError, lambda: client.group("cut", "cut").run(copy), 'OFFSET_TRUNCATED: group "cut" misses 2 records of cut')
+    equal(state(client, "cut"), ("", 0, 0))
     gaps = []
     for work in (member := client.group("cut", "cut", on_gap=gaps.append)):
         copy(work)

@@ -52,21 +52,21 @@ def letters(client, name):
 
 
 @check
-def settings_that_a_group_does_not_take_are_reported(_server, client):
-    def warned_at_join(name, **options):
-        with warnings() as lines:
-            client.group(name, "settled", stop="end", **options).run(lambda _: None)
-        return [line.split("`")[1] for line in lines]
+def settings_that_a_group_does_not_take_are_refused(_server, client):
+    def join(name, **options):
+        client.group(name, "settled", stop="end", **options).run(lambda _: None)
     client.create_log("settled")
     client.create_log("settled-letters")
-    client.create_group("settled", "settled", by="log", dead_letter_log="settled-letters")
-    equal(warned_at_join("settled", dead_letter_log="", by="key"), ["by", "dead_letter_log"])
-    equal(warned_at_join("settled", dead_letter_log=None, retry=1), ["dead_letter_log"])
+    made = client.create_group("settled", "settled", by="log", dead_letter_log="settled-letters", max_attempts=3)
+    raises(DistlogError, lambda: join("settled", dead_letter_log="", by="key"), "by='log', dead_letter_log='settled-letters'")
+    raises(DistlogError, lambda: join("settled", dead_letter_log=None, retry=1), "GROUP_EXISTS")
+    raises(DistlogError, lambda: join("settled", max_attempts=0), "max_attempts=3")
+    raises(DistlogError, lambda: client.create_group("settled", "settled", if_not_exists=True, session=77), "GROUP_EXISTS")
     for _ in "new", "existing":
-        equal(warned_at_join("unsettled", dead_letter_log="", by="key"), [])
+        join("unsettled", dead_letter_log="", by="key", max_attempts=0)
     with warnings() as lines:
-        kept = client.create_group("settled", "settled", if_not_exists=True, start="latest", retry=1, session=77).options
-    equal(([line.split("`")[1] for line in lines], kept["dead_letter_log"]), (["start", "session"], "settled-letters"))
+        kept = client.create_group("settled", "settled", if_not_exists=True, start="latest", **made.options).options
+    equal(([line.split("`")[1] for line in lines], kept), (["start"], made.options))
 
 
 @check
@@ -118,6 +118,7 @@ def a_job_says_that_it_waits_for_a_record_that_was_put_off(_, client):
         member.run(lambda work: (work.retry_after(3600, "busy"), member.stop()))
     equal((["were put off" in line for line in lines], client.describe_group("later").slots[0].error), ([True], "busy"))
     raises(ValueError, lambda: distlog.RetryAfter(float("nan")), "put off")
+    raises(ValueError, lambda: distlog.RetryAfter(1_800_000_000), "looks like a time")
 
 
 @check
@@ -273,7 +274,7 @@ def a_group_is_changed_paused_and_resumed(_, client):
 
 @check
 def a_job_whose_records_are_all_deleted_is_told(_, client):
-    parts, jobs, gaps = ["gone", "gone@1", "gone@2"], [f"gone-{number}" for number in range(10)], []
+    parts, jobs, gaps = ["gone@0", "gone@1", "gone@2"], [f"gone-{number}" for number in range(10)], []
 
     async def note(gap):
         await asyncio.sleep(0.05)  # the member learns meanwhile that it has no lag
@@ -284,6 +285,8 @@ def a_job_whose_records_are_all_deleted_is_told(_, client):
     for part in parts:
         client.produce("a", "b", log=part)
         client.truncate_log(part, before=2)
+    for _ in "first", "again":
+        raises(DistlogError, lambda: list(client.group(jobs[0], "gone", stop="end")), "OFFSET_TRUNCATED")
     for job, on_gap in zip(jobs, [note, gaps.append] * 5, strict=True):
         gaps.clear()
         equal((list(client.group(job, "gone", stop="end", on_gap=on_gap)), bool(gaps)), ([], True), job)
@@ -301,13 +304,15 @@ def no_argument_or_callback_is_ignored_without_a_word(_, client):
     equal(values(client, "words", 0, on_lost=note, on_gap=told.append), ["b", "c"])
     equal(told, [1, distlog.Gap("words", "OFFSET_TRUNCATED", True, 1)])
     raises(TypeError, lambda: values(client, "words", 0, on_lost=lambda count: note(count)), "coroutine")
-    raises(TypeError, lambda: client.group("words", "words").run(lambda work: (copy(work) for _ in "a")), "generator")
-    cases = [("`on_gap`", lambda: values(client, "words", on_gap=print)),
-             ("`on_lost`", lambda: values(client, None, logs="words", on_lost=print)),
-             ("`commit_every`", lambda: values(client, "words", commit_every=5)),
-             ("`start`", lambda: values(client, "words", 2, cursor="old")),
-             ("step", lambda: client.checksum(range(1, 3, 2), log="words")),
-             ("too late", lambda: [(work.done(), work.fail("too late")) for work in client.group("words", "words", stop="end")]),
+    raises(TypeError, lambda: client.group("words", "words", on_lost="skip").run(lambda work: (copy(work) for _ in "a")),
+           "generator")
+    raises(ValueError, lambda: values(client, "words", on_gap=print), "`on_gap` is never called")
+    raises(ValueError, lambda: values(client, None, logs="words", on_lost=print), "cannot count")
+    raises(ValueError, lambda: values(client, "words", commit_every=5), "`commit_every`")
+    raises(ValueError, lambda: client.checksum(range(1, 3, 2), log="words"), "step")
+    raises(ValueError, lambda: [(work.done(), work.fail("too late")) for work in client.group("words", "words", on_lost="skip")],
+           "too late")
+    cases = [("`start`", lambda: values(client, "words", 2, cursor="old")),
              ("`start`", lambda: list(client.group("words", "words", start=1, stop="end")))]
     for word, call in cases:
         with warnings() as lines:

@@ -7,11 +7,9 @@ import asyncio
 import concurrent.futures
 import contextlib
 import datetime
-import os
 import signal
 import sys
 import threading
-import time
 import unittest.mock
 from collections.abc import Callable, Iterator
 
@@ -144,28 +142,13 @@ def a_timedelta_stands_for_any_seconds(cluster: clusters.Cluster, _: Client) -> 
     equal(asyncio.run(read()), [b"a"])
 
 
-@contextlib.contextmanager
-def local_zone(zone: str) -> Iterator[None]:
-    try:
-        with unittest.mock.patch.dict(os.environ, TZ=zone):
-            time.tzset()
-            yield
-    finally:
-        time.tzset()
-
-
 @check
-def a_time_without_a_zone_gets_one_warning_that_names_the_zone(_: clusters.Cluster, client: Client) -> None:
+def a_time_that_may_mean_another_is_refused(_: clusters.Cluster, client: Client) -> None:
     client.create_queue("zones")
-    noon = datetime.datetime(2100, 1, 1, 12)
-    in_utc = noon.replace(tzinfo=datetime.timezone.utc)
-    for zone, name, hours in (("CET-1", "CET (UTC+0100)", -1), ("EST5", "EST (UTC-0500)", 5)):
-        with local_zone(zone), unittest.TestCase().assertLogs("distlog") as logged:
-            client.produce("", log="zones", at=in_utc)
-            equal(logged.output, [], "warnings for a time with a zone")
-            offsets = [client.produce("", log="zones", at=noon) for _ in range(2)]
-        equal([name in line for line in logged.output], [True], logged.output)
-        equal(client.job("zones", offsets[0]).due_unix_nano, (int(in_utc.timestamp()) + hours * HOUR) * 10**9)
+    raises(ValueError, lambda: client.produce("", log="zones", at=datetime.datetime(2100, 1, 1, 12)), "has no zone")
+    raises(TypeError, lambda: client.produce("", log="zones", at=1200), "`delay` takes seconds")
+    raises(ValueError, lambda: client.produce("", log="zones", delay=1_800_000_000), "as `at`")
+    equal(values(client, "zones"), [])
 
 
 @check

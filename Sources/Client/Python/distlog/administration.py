@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import logging
 import time
 from collections.abc import AsyncGenerator
 from contextlib import closing
@@ -96,7 +95,7 @@ class AdministrationCalls:
     async def checksum(self, offsets: range, *, log: str | None = None) -> Checksum:
         """A checksum of one server's records. It may end before `offsets` does: then ask again for the rest."""
         if offsets.step != 1:
-            logging.getLogger("distlog").warning("the step of `offsets` has no effect: a checksum covers each record")
+            raise ValueError(f"`offsets` has the step {offsets.step}, but a checksum covers each record: leave the step out")
         answer = await self._cluster.call(
             "/log.v1.Cluster/Checksum", log=self._cluster.log(log), from_offset=offsets.start, to_offset=offsets.stop)
         return Checksum(answer.crc32c, range(answer.from_offset, answer.to_offset), answer.removed_records)

@@ -10,20 +10,18 @@ from __future__ import annotations
 
 import asyncio
 import datetime
+import functools
 import importlib
-import logging
 import os
-import secrets
-import socket
-from collections.abc import AsyncGenerator, Awaitable, Callable, Iterator, Sequence
+import re
+from collections.abc import AsyncGenerator, Awaitable, Callable, Sequence
 from contextlib import AsyncExitStack, aclosing
 from typing import TYPE_CHECKING, Any, Literal
 
-import grpc
-
-from . import forks, jobs, losses, topics
+from . import forks, jobs, topics
 from .administration import AdministrationCalls
 from .cluster import Cluster, is_temporary, trace_metadata
+from .consumer import Consumer
 from .groups.calls import GroupCalls, GroupOptions, config_of, start_of
 from .groups.member import Member as Member
 from .groups.session import Session
@@ -36,8 +34,8 @@ from .queues.calls import QueueCalls
 from .queues.job import Job
 from .queues.schedules import ScheduleCalls
 from .queues.session import QueueSession
-from .reading import Batch, Read, ReadOptions, follow, locate, locate_in_topic
-from .runtime import AsyncioRuntime, Poller, Runtime, Semaphore
+from .reading import Batch, Read, ReadOptions, locate, locate_in_topic
+from .runtime import AsyncioRuntime, Poller, Runtime
 from .settings import Settings
 from .times import Seconds, seconds_of
 from .transactions import TransactionCalls
@@ -46,8 +44,6 @@ from .users import UserCalls
 
 if TYPE_CHECKING:
     from typing_extensions import Unpack
-
-_log = logging.getLogger("distlog")
 
 
 class Client(LogCalls, GroupCalls, QueueCalls, ScheduleCalls, TransactionCalls, UserCalls, AdministrationCalls):
@@ -73,10 +69,11 @@ class Client(LogCalls, GroupCalls, QueueCalls, ScheduleCalls, TransactionCalls, 
                             TOKEN=token, TOKEN_FILE=token_file, SERVER_NAME=server_name, LOG=log or "",
                             USER=user, PASSWORD=password, PASSWORD_FILE=password_file)
         if log == "":
-            _log.warning('`log` is empty, so the log "%s" is used', settings.log or "default")
+            raise ValueError("`log` is empty: give the name of a log, or leave it out")
         if timeout is not None:
             settings.timeout = seconds_of(timeout)
         self._settings: Settings = settings
+        self._has_named_log: bool = log is not None
         self._tracing = importlib.import_module(".tracing", __package__) if tracing else None
         self._clusters: dict[int, Cluster] = {}  # by process
         self._writers: dict[Poller, Writers] = {}
@@ -128,11 +125,14 @@ class Client(LogCalls, GroupCalls, QueueCalls, ScheduleCalls, TransactionCalls, 
         They are written once, even if servers fail meanwhile. If an error has `is_outcome_unknown`, they may be in the log.
         With `expected_offset`, it fails with OFFSET_MISMATCH unless the first record gets that offset.
         With a `partitioner`, each record goes to the partition of its key, which the result has in `places`.
+        Without one, a topic of several partitions refuses keys with PARTITION_NEEDED.
 
         In a queue, the records are jobs. They are due after `delay` seconds, or `at` a time. One with an `id` is dropped if
         another with that id is unfinished or has ended lately. For any other log, these arguments fail with NOT_A_QUEUE.
         """
         cluster: Cluster = self._cluster
+        if log is None and len(records) > 1 and not self._has_named_log:
+            await self._refuse_name_of_log(records[0])
         log = cluster.log(log)
 
         def write() -> Awaitable[Acknowledgement]:
@@ -147,6 +147,20 @@ class Client(LogCalls, GroupCalls, QueueCalls, ScheduleCalls, TransactionCalls, 
                 return await write()
             finally:
                 trace_metadata.reset(former)
+
+    async def _refuse_name_of_log(self, first: object) -> None:
+        """`produce("orders", "x")` has the form of `Work.produce`, and of Kafka's clients."""
+        if not (isinstance(first, str) and re.fullmatch(f"{topics.NAME}(@[0-9]+)?", first)):
+            return
+        try:
+            await self.describe_log(first)
+        except DistlogError as error:
+            if not is_temporary(error):  # there is no such log for this client
+                return
+            error.is_outcome_unknown = False  # no record was sent
+            raise
+        raise ValueError(f'the first record, "{first}", is the name of a log: write `produce(record, log="{first}")`, '
+                         f'or pass `log="{self._cluster.log(None)}"` if it is a record')
 
     async def produce_all(self, *appends: Append) -> list[Acknowledgement]:
         """Like `produce`, for up to 1,000 logs: appends to all of them or to none. Returns the first offset in each."""
@@ -192,60 +206,50 @@ class Client(LogCalls, GroupCalls, QueueCalls, ScheduleCalls, TransactionCalls, 
         one. The next consumer with that cursor continues there; `start` applies only if the cursor is new. The position is
         committed every `commit_every` seconds. `stop`: "end", or the offset or time before which to stop. `on_lost`: "skip"
         goes on if the next records are already deleted, and logs a warning; a function gets their number instead.
+        A commit waits for what the loop has passed to `Producer.send`, and fails with an error that the loop has not seen.
         `ReadOptions` has the other arguments, such as `log` and `logs`.
         """
-        read = Read(self._cluster, start, stop, key, on_lost, cursor, **options)
-        commit_every = seconds_of(commit_every)
-        check_commit_every(commit_every, cursor)
-        keeper = await CursorKeeper.open(self, read, commit_every) if cursor else None
+        consumer = Consumer(self, Read(self._cluster, start, stop, key, on_lost, cursor, **options), commit_every)
+        if cursor:
+            await consumer.open_cursor()
         try:
-            async with aclosing(self._read(read, keeper)) as responses:
+            async with aclosing(consumer.responses()) as responses:
                 async for response in responses:
-                    for record in records_in(response, read, keeper):
+                    for record in consumer.records(response):
                         yield record
         finally:
-            if keeper:
-                await keeper.close()
+            if consumer.keeper:
+                await consumer.keeper.close()
 
     async def batches(self, start: Start = "earliest", *, stop: Stop = None, key: bytes = b"",
                       on_lost: OnLost = "fail", **options: Unpack[ReadOptions]) -> AsyncGenerator[Batch, None]:
         """Like `consume`, but returns the records in lists, which is faster. With `logs`, one may have only a position."""
         read = Read(self._cluster, start, stop, key, on_lost, "", **options)
-        async with aclosing(self._read(read)) as responses:
+        async with aclosing(Consumer(self, read).responses()) as responses:
             async for response in responses:
                 if (batch := read.batch(response)) is not None:
                     yield batch
-
-    async def _read(self, read: Read, keeper: CursorKeeper | None = None) -> AsyncGenerator[Any, None]:
-        losses.warn_of_unused(read.on_lost, read.on_gap, reads_several=read.is_of_several)
-        if keeper and not read.all_partitions:
-            read.start, read.log_id = keeper.cursor.next_offset, read.log_id or keeper.cursor.log_id
-        try:
-            async with aclosing(follow(read.cluster, await read.request())) as responses:
-                async for response in responses:
-                    await losses.await_losses(read.cluster.runtime, response, response.log or read.name, read.on_lost, read.on_gap)
-                    yield response
-        except DistlogError as error:
-            if keeper and error.reason == "POSITION_MISMATCH":
-                keeper._failure = error  # its offset means another record now
-            raise
 
     async def offset(self, start: Start, *, log: str | None = None) -> int:
         """The offset that a start position means now."""
         return start if isinstance(start, int) else (await locate(self._cluster, self._cluster.log(log), start)).next_offset
 
     def group(self, name: str, logs: str | Sequence[str], *, start: Start = "earliest", stop: Literal["end"] | None = None,
-              on_gap: Callable[[Gap], object] | None = None, **options: Unpack[GroupOptions]) -> Member:
+              on_lost: Literal["fail", "skip"] = "fail", on_gap: Callable[[Gap], object] | None = None,
+              **options: Unpack[GroupOptions]) -> Member:
         """A worker that shares `logs` with the other members of a group: one log, or names and prefixes such as `orders-*`.
 
         The first member creates the group, at `start`. With `stop="end"`, the worker ends when the whole group has passed what
-        the source has now. `on_gap` is called, beside the heartbeats, before the worker passes records that were deleted
-        unread; by default a warning is logged. `GroupOptions` has the other arguments.
+        the source has now. At records that were deleted unread it ends with OFFSET_TRUNCATED, unless `on_lost` is "skip" or
+        there is an `on_gap`, which is called beside the heartbeats before they are passed.
+        `GroupOptions` has the other arguments.
         """
         if stop not in (None, "end"):
             raise ValueError('`stop` must be "end" or None')
+        if on_lost not in ("fail", "skip"):
+            raise ValueError('`on_lost` must be "fail" or "skip"; `on_gap` takes a function')
         join = {"config": config_of(logs, options), "start": start_of(start)}
-        return Member(Session(self._cluster, self._message, name, join, stop == "end", on_gap))
+        return Member(Session(self._cluster, self._message, name, join, stop == "end", on_gap, on_lost == "skip"))
 
     def queue(self, name: str, *, lease: Seconds = 30, worker: str = "", stop_timeout: Seconds = 25) -> Member[Job]:
         """A worker of a queue, with the loop, handlers, outputs and outcomes of a group's member. It does not create the queue.
@@ -262,9 +266,11 @@ class Client(LogCalls, GroupCalls, QueueCalls, ScheduleCalls, TransactionCalls, 
     async def cursor(self, name: str, *, log: str | None = None, all_partitions: bool = False) -> Cursor | None:
         """The newest committed state of a cursor; None if there is none.
 
-        With `all_partitions`, its `next_offset`, `lag` and `lost` are sums. A partition without the cursor counts as unread.
+        For a topic, its `next_offset`, `lag` and `lost` are sums. A partition without the cursor counts as unread.
         """
-        log = self._cluster.log(log)
+        return await topics.log_or_topic(functools.partial(self._get_cursor, name, self._cluster.log(log)), all_partitions)
+
+    async def _get_cursor(self, name: str, log: str, all_partitions: bool) -> Cursor | None:
         try:
             answer = await self._cluster.call("/log.v1.Cursors/GetCursor", log=topics.topic_of(log) if all_partitions else log,
                                               name=name, whole_topic=all_partitions)
@@ -273,14 +279,14 @@ class Client(LogCalls, GroupCalls, QueueCalls, ScheduleCalls, TransactionCalls, 
                 return None
             raise
         if not all_partitions:
-            topics.warn_of_plain_name(self._cluster, log, answer.partitions)
+            topics.check_one_log(log, answer.partitions)
         elif not answer.partitions:
             raise topics.unsupported()
         return _cursor(answer)
 
     async def commit(self, name: str, next_offset: int, *, log: str | None = None, expected_revision: int | None = None,
                      allow_rewind: bool = False, metadata: str = "", history: int | None = None) -> Cursor:
-        """Moves a cursor, or creates it. `consume` does this by itself.
+        """Moves a cursor, or creates it. `consume` does this by itself. Of a topic, name a partition, such as `orders@0`.
 
         With `expected_revision`, it fails with REVISION_MISMATCH if somebody else has committed; 0 means: if it exists. Give it
         a unique `metadata`, too: by that, the server recognizes a request that is repeated because its response was lost.
@@ -292,15 +298,18 @@ class Client(LogCalls, GroupCalls, QueueCalls, ScheduleCalls, TransactionCalls, 
         if expected_revision is not None:
             request.expected_revision = expected_revision
         answer = await self._cluster.call(path, request, repeats=not allow_rewind if expected_revision is None else metadata != "")
-        topics.warn_of_plain_name(self._cluster, request.log, answer.partitions)
         return _cursor(answer)
 
     async def move_cursor(self, name: str, start: Start, *, log: str | None = None, all_partitions: bool = False) -> Cursor:
         """Moves a cursor to a start position, also back, or creates it. Stop its consumer first."""
-        log = self._cluster.log(log)
-        if not all_partitions:
-            return await self.commit(name, await self.offset(start, log=log), log=log, allow_rewind=True)
-        return await self._commit_position(name, log, await locate_in_topic(self._cluster, log, start), allow_rewind=True)
+        topic: str = self._cluster.log(log)
+
+        async def move(is_topic: bool) -> Cursor:
+            if not is_topic:
+                return await self.commit(name, await self.offset(start, log=topic), log=topic, allow_rewind=True)
+            position: bytes = await locate_in_topic(self._cluster, topic, start)
+            return await self._commit_position(name, topic, position, allow_rewind=True)
+        return await (move(all_partitions) if isinstance(start, int) else topics.log_or_topic(move, all_partitions))
 
     async def _commit_position(self, name: str, topic: str, position: bytes, owner: str = "", allow_rewind: bool = False,
                                revision: int | None = None) -> Cursor:
@@ -316,177 +325,15 @@ class Client(LogCalls, GroupCalls, QueueCalls, ScheduleCalls, TransactionCalls, 
             page = await self._cluster.call("/log.v1.Cursors/ListCursors", log=self._cluster.log(log), prefix=prefix,
                                             after=found[-1].name if found else "", after_log=found[-1].log if found else "")
             found += map(_cursor, page.cursors)
-            if page.cursors and not self._cluster.log(log).endswith("*"):
-                topics.warn_of_plain_name(self._cluster, self._cluster.log(log), page.cursors[0].partitions)
             if not page.more:
                 return found
 
     async def delete_cursor(self, name: str, *, log: str | None = None, all_partitions: bool = False) -> None:
-        if all_partitions:  # fails with a server that would delete it only in partition 0
-            await self.cursor(name, log=log, all_partitions=True)
-        await self._cluster.call("/log.v1.Cursors/DeleteCursor", log=self._cluster.log(log), name=name, whole_topic=all_partitions,
-                                 repeats=False)
-
-
-class CursorKeeper:
-    """Commits the position of a consumer in the background, until another consumer takes over its cursor."""
-
-    def __init__(self, client: Client, cursor: Cursor, owner: str, interval: float, log: str) -> None:
-        self._client, self.cursor, self._owner, self._log = client, cursor, owner, log
-        self.processed = cursor.next_offset
-        # `processed` and its history: one value, because another thread sets it.
-        self._reached: tuple[int, int | None] = (cursor.next_offset, None)
-        self._tried: tuple[int, int | None] = self._reached  # the same for the last commit, which may have got no response
-        self._failure: Exception | None = None
-        self._cluster: Cluster = client._cluster
-        self._lock = Semaphore(self._cluster.runtime, 1)
-        self._work = self._cluster.runtime.spawn(self._run(interval))
-        self._cluster.parts.add(self)
-
-    @classmethod
-    async def open(cls, client: Client, read: Read, interval: float) -> CursorKeeper:
-        name, start, log = read.cursor, read.start, read.name
-        # A loop that was left with `break` closes its keeper only when Python finalizes the generator.
-        for earlier in list(client._cluster.parts):
-            if isinstance(earlier, CursorKeeper) and (earlier.cursor.log, earlier.cursor.name) == (log.removesuffix("@0"), name):
-                await earlier._try_commit()
-        # Says who has committed. The random part makes it an idempotency key.
-        owner = f"{socket.gethostname()} process {os.getpid()} {secrets.token_hex(8)}"
-        # Stored before the first record is read: a start such as "latest" would mean a later offset after a crash.
-        if read.all_partitions:
-            cursor = await client.cursor(name, log=log, all_partitions=True)
-            if cursor and start != "earliest":
-                _log.warning('`start` applies only to a new cursor: "%s" goes on where it was', name)
-            # One that exists is committed where it stands: a plain cursor holds no partitions that are added later.
-            for _ in range(3):
-                if cursor is None:
-                    break
-                try:
-                    position: bytes = await locate_in_topic(client._cluster, log, start, name)
-                    cursor = await client._commit_position(name, log, position, cursor.metadata, revision=cursor.revision)
-                    return TopicKeeper(client, cursor, owner, interval, log)
-                except DistlogError as error:
-                    # The read reports a loss itself, and needs no room on the server.
-                    if error.reason in ("OFFSET_TRUNCATED", "DISK_FULL", "TOO_MANY_FILES"):
-                        break
-                    if error.reason not in ("REVISION_MISMATCH", "CURSOR_NOT_FOUND"):
-                        raise
-                cursor = await client.cursor(name, log=log, all_partitions=True)
-            owes_commit: bool = cursor is not None
-            cursor = cursor or await client._commit_position(name, log, await locate_in_topic(client._cluster, log, start), owner)
-            keeper: TopicKeeper = TopicKeeper(client, cursor, owner, interval, log)
-            keeper._owes_commit = owes_commit
-            return keeper
-        cursor = await client.cursor(name, log=log) or await client.commit(
-            name, await client.offset(start, log=log), log=log, expected_revision=0, metadata=owner)
-        if cursor.metadata != owner and start not in ("earliest", cursor.next_offset):
-            _log.warning('`start` applies only to a new cursor: "%s" goes on at offset %d', name, cursor.next_offset)
-        return cls(client, cursor, owner, interval, log)
-
-    def passed(self, response: Any, offset: int | None = None) -> None:
-        """Notes that a response is processed: before `offset`, or all of it. Raises the error if the cursor cannot be moved."""
-        if self._failure:
-            raise self._failure
-        if offset is None:  # with a filter, this can be far beyond the last record
-            offset = response.next_offset
-        self.processed, self._reached = offset, (offset, response.history)
-
-    async def close(self) -> None:
-        """Commits what is processed, and stops."""
-        if self._cluster.runtime.process != os.getpid():  # that is the parent's to do
-            return
-        self._work.cancel()
-        try:
-            if self in self._cluster.parts:
-                await self._commit()
-        finally:
-            self._cluster.parts.discard(self)
-
-    async def _run(self, interval: float) -> None:
-        while not self._failure:
-            await self._cluster.runtime.sleep(interval)
-            forks.check_owner(self._cluster.runtime.process)
-            await self._try_commit()
-
-    async def _try_commit(self) -> None:
-        try:
-            await self._commit()
-        except Exception as error:
-            if not (isinstance(error, DistlogError) and is_temporary(error)):
-                self._failure = error
-
-    async def _commit(self) -> None:
-        async with self._lock:
-            if self._failure:
-                raise self._failure
-            # A commit without a response is repeated first, to learn the revision.
-            for offset, history in (self._tried, self._reached):
-                if offset > self.cursor.next_offset:
-                    self._tried = (offset, history)
-                    self.cursor = await self._client.commit(
-                        self.cursor.name, offset, log=self._log, expected_revision=self.cursor.revision,
-                        metadata=self._owner, history=history)
-
-
-class TopicKeeper(CursorKeeper):
-    """Keeps a cursor in all partitions of a topic. `cursor` stays as it was found."""
-
-    # Whether a position must be committed even without lag, because that has failed at the start.
-    _owes_commit: bool = False
-    # The position after the last whole response; and log, offset and history inside the next one.
-    _progress: tuple[bytes, tuple[str, int, int] | None] = (b"", None)
-    _committed: tuple[bytes, tuple[str, int, int] | None] = (b"", None)
-
-    def passed(self, response: Any, offset: int | None = None) -> None:
-        if self._failure:
-            raise self._failure
-        if offset is None:
-            self._progress = response.position, None
-        else:
-            self._progress = self._progress[0], (response.log, offset, response.history)
-
-    async def _commit(self) -> None:
-        async with self._lock:
-            if self._failure:
-                raise self._failure
-            position, inside = progress = self._progress
-            if progress == self._committed:
-                return
-            now: Cursor = await self._own_cursor()
-            # Every entry moves the position, also a commit. An idle consumer must not commit for ever.
-            if self._owes_commit or now.lag or now.lost or not all(each.revision for each in now.partitions):
-                if position:
-                    await self._client._commit_position(now.name, self._log, position, self._owner, revision=now.revision)
-                    self._owes_commit = False
-                if inside:
-                    log, offset, history = inside
-                    await self._client.commit(now.name, offset, log=log if "@" in log else f"{log}@0", metadata=self._owner,
-                                              history=history)
-            self._committed = progress
-
-    async def _own_cursor(self) -> Cursor:
-        """Recognizes another consumer by its metadata, also when there is nothing to commit."""
-        now: Cursor | None = await self._client.cursor(self.cursor.name, log=self._log, all_partitions=True)
-        found: dict[str, int] = {each.log: each.revision for each in self.cursor.partitions}
-        if now and all(each.revision == found.get(each.log, 0) or each.metadata == self._owner for each in now.partitions):
-            return now
-        raise DistlogError(grpc.StatusCode.FAILED_PRECONDITION, "REVISION_MISMATCH",
-                           f'the cursor "{self.cursor.name}" of "{self._log}" was moved or deleted by somebody else')
-
-
-def check_commit_every(seconds: float, cursor: str) -> None:
-    if seconds != 1.0 and not cursor:
-        _log.warning("`commit_every` has no effect without `cursor`: this read stores no position")
-
-
-def records_in(response: Any, read: Read, keeper: CursorKeeper | None = None) -> Iterator[Record]:
-    """The records of a response. Each counts as processed when the caller asks for the next one."""
-    for record in read.batch(response) or ():
-        if keeper:
-            keeper.passed(response, record.offset)
-        yield record
-    if keeper:
-        keeper.passed(response)
+        async def delete(is_topic: bool) -> None:
+            await self._get_cursor(name, self._cluster.log(log), is_topic)  # fails where a server would take only partition 0
+            await self._cluster.call("/log.v1.Cursors/DeleteCursor", log=self._cluster.log(log), name=name, whole_topic=is_topic,
+                                     repeats=False)
+        await topics.log_or_topic(delete, all_partitions)
 
 
 def _cursor(answer: Any) -> Cursor:

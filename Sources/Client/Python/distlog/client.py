@@ -20,7 +20,9 @@ from collections.abc import AsyncGenerator, AsyncIterator, Callable, Generator, 
 from contextlib import ExitStack, closing, suppress
 from typing import TYPE_CHECKING, Any, Literal, TypeVar, cast
 
-from . import aio, blocking
+from . import aio, blocking, sends
+from .consumer import Consumer
+from .cursor_keeper import CursorKeeper
 from .futures import OffsetFuture
 from .groups.blocking_member import Member
 from .groups.calls import GroupOptions
@@ -28,7 +30,7 @@ from .jobs import Delay
 from .queues.job import Job
 from .reactor import Reactor
 from .reading import Batch, Read, ReadOptions
-from .times import Seconds, seconds_of
+from .times import Seconds
 from .topics import Partitioner
 from .types import Cursor, Gap, OnLost, Record, Start, Stop
 
@@ -95,28 +97,28 @@ class Client:
         one. The next consumer with that cursor continues there; `start` applies only if the cursor is new. The position is
         committed every `commit_every` seconds. `stop`: "end", or the offset or time before which to stop. `on_lost`: "skip"
         goes on if the next records are already deleted, and logs a warning; a function gets their number instead.
+        A commit waits for what the loop has passed to `Producer.send`, and fails with an error that the loop has not seen.
         `ReadOptions` has the other arguments, such as `log` and `logs`.
         """
-        read = Read(self._client._cluster, start, stop, key, on_lost, cursor, **options)
-        commit_every = seconds_of(commit_every)
-        aio.check_commit_every(commit_every, cursor)
+        consumer = Consumer(self._client, Read(self._client._cluster, start, stop, key, on_lost, cursor, **options), commit_every)
         reactor = self._reactor
-        keeper = reactor.run_in_background(aio.CursorKeeper.open(self._client, read, commit_every)) if cursor else None
+        if cursor:
+            reactor.run_in_background(consumer.open_cursor())
         # The cycle collector may end this generator in any thread, and while that holds any lock. Then waiting for the commit
         # could deadlock. It first clears the weak references to what it frees, at least those with a callback.
         marker: set[None] = set()
         reachable = weakref.ref(marker, id)
         try:
-            with closing(self._iterate(self._client._read(read, keeper))) as responses:
+            with closing(self._iterate(consumer.responses())) as responses:
                 for response in responses:
-                    yield from aio.records_in(response, read, keeper)
+                    yield from consumer.records(response)
         finally:
-            if keeper and (reachable() is None or reactor.is_in_background):
+            if (keeper := consumer.keeper) and (reachable() is None or reactor.is_in_background):
                 reactor.post(lambda: reactor.spawn(self._close_dropped(keeper)))
             elif keeper and reactor.is_usable:
                 reactor.run_in_background(keeper.close())
 
-    async def _close_dropped(self, keeper: aio.CursorKeeper) -> None:
+    async def _close_dropped(self, keeper: CursorKeeper) -> None:
         try:
             await keeper.close()
         except Exception as error:
@@ -126,7 +128,7 @@ class Client:
                 on_lost: OnLost = "fail", **options: Unpack[ReadOptions]) -> Generator[Batch, None, None]:
         """Like `consume`, but returns the records in lists, which is faster. With `logs`, one may have only a position."""
         read = Read(self._client._cluster, start, stop, key, on_lost, "", **options)
-        with closing(self._iterate(self._client._read(read))) as responses:
+        with closing(self._iterate(Consumer(self._client, read).responses())) as responses:
             for response in responses:
                 if (batch := read.batch(response)) is not None:
                     yield batch
@@ -141,9 +143,11 @@ class Client:
                 responses.aclose().send(None)
 
     def group(self, name: str, logs: str | Sequence[str], *, start: Start = "earliest", stop: Literal["end"] | None = None,
-              on_gap: Callable[[Gap], object] | None = None, **options: Unpack[GroupOptions]) -> Member:
+              on_lost: Literal["fail", "skip"] = "fail", on_gap: Callable[[Gap], object] | None = None,
+              **options: Unpack[GroupOptions]) -> Member:
         """A worker that shares `logs` with the other members of a group; see `aio.Client.group`."""
-        return Member(self, self._client.group(name, logs, start=start, stop=stop, on_gap=on_gap, **options)._session)
+        return Member(self, self._client.group(name, logs, start=start, stop=stop, on_lost=on_lost, on_gap=on_gap,
+                                               **options)._session)
 
     def queue(self, name: str, *, lease: Seconds = 30, worker: str = "", stop_timeout: Seconds = 25) -> Member[Job]:
         """A worker of a queue; see `aio.Client.queue`."""
@@ -308,6 +312,8 @@ class Producer:
             if self._is_closed:
                 raise ValueError("the producer is closed")
             self._producer._check_running()
+            if loops := sends.current.get():
+                future._join(loops, self._producer._cluster.settings.timeout)
             self._open += 1
             is_first = not self._queued
             self._queued.append((message, future))
@@ -331,7 +337,7 @@ class Producer:
 
     async def _flush(self) -> None:
         self._hand_over()
-        await self._producer.flush()
+        await self._producer._drain()
 
     def _hand_over(self) -> None:
         with self._changed:
@@ -355,7 +361,8 @@ class Producer:
         if not was_closed:
             self._client._producers.discard(self)
             self._reactor.run_in_background(self._close())
+            self._producer._report()
 
     async def _close(self) -> None:
         self._hand_over()
-        await self._producer.close()
+        await self._producer._finish()

@@ -8,13 +8,12 @@ import re
 from collections.abc import Sequence
 from typing import Any
 
-from .times import Seconds, seconds_of, with_zone
+from .times import LEAST_TIMESTAMP, Seconds, seconds_of, with_zone
 
 Delay = Seconds
 """How long a job waits: seconds, or a timedelta."""
 
 ID_HEADER: str = "distlog-id"
-_LEAST_TIMESTAMP: int = 1_000_000_000
 _DELAY_HEADER: str = "distlog-delay"
 _AT_HEADER: str = "distlog-at"
 _MAX_ID_BYTES: int = 256
@@ -64,7 +63,7 @@ def _schedule(delay: Delay | None, at: datetime.datetime | None) -> dict[str, by
         if delay is not None:
             raise ValueError("a job has either `delay` or `at`, not both")
         if not isinstance(at, datetime.datetime):
-            raise TypeError(f"`at` is a datetime, not {type(at).__name__}")
+            raise TypeError(f"`at` is a datetime, not {type(at).__name__}; `delay` takes seconds from now")
         return {_AT_HEADER: with_zone(at).astimezone(datetime.timezone.utc).isoformat().replace("+00:00", "Z").encode()}
     if delay is None:
         return {}
@@ -73,6 +72,6 @@ def _schedule(delay: Delay | None, at: datetime.datetime | None) -> dict[str, by
         raise TypeError(f"`delay` is a number of seconds or a timedelta, not {type(delay).__name__}")
     if not 0 <= seconds <= _MAX_DELAY:
         raise ValueError(f"`delay` is {seconds} seconds, not 0 to a hundred years")
-    if seconds >= _LEAST_TIMESTAMP and not isinstance(delay, datetime.timedelta):
+    if seconds >= LEAST_TIMESTAMP and not isinstance(delay, datetime.timedelta):
         raise ValueError(f"`delay` is {seconds} seconds, which looks like a time: pass a datetime as `at`")
     return {_DELAY_HEADER: b"%dms" % math.ceil(seconds * 1000)}

@@ -12,7 +12,7 @@ import grpc
 
 from .cluster import Cluster, is_temporary
 from .times import Seconds, seconds_of
-from .topics import warn_of_plain_name
+from .topics import check_one_log
 from .transactions import OpenTransaction, transaction_of
 from .types import DistlogError, Record, bytes_of, nanoseconds, record_of
 
@@ -21,6 +21,7 @@ if TYPE_CHECKING:
 
 _ON, _OFF = 1, 2
 _NEVER = 2**64 - 1
+_TOGGLES: tuple[str, ...] = ("retain_for_cursors", "read_only", "keep_batches", "compact")
 _COMPACTION_TIMES: dict[str, str] = {
     "compact_after_seconds": "compact_after_ms", "tombstone_retention_seconds": "tombstone_retention_ms"}
 
@@ -100,7 +101,7 @@ class LogCalls:
 
     async def create_log(self, name: str, *, if_not_exists: bool = False, content_type: str = "",
                          **options: Unpack[LogOptions]) -> LogInfo:
-        """Creates a log. Fails with LOG_EXISTS unless `if_not_exists`; then an existing log keeps its settings."""
+        """Creates a log. Fails with LOG_EXISTS; with `if_not_exists`, only if that log has other settings than the given ones."""
         return await self._log_call("CreateLog", name, repeats=if_not_exists, if_not_exists=if_not_exists,
                                     config={"content_type": content_type, **_config(options)})
 
@@ -109,10 +110,8 @@ class LogCalls:
         return await self._change_log("UpdateLog", name, config=_config(options))
 
     async def truncate_log(self, name: str, *, before: int) -> LogInfo:
-        """Deletes the records before an offset for good."""
-        info: LogInfo = await self._change_log("TruncateLog", name, before_offset=before)
-        warn_of_plain_name(self._cluster, name, info.partitions)
-        return info
+        """Deletes the records before an offset for good. Of a topic, name a partition, such as `orders@0`."""
+        return await self._change_log("TruncateLog", name, before_offset=before)
 
     async def close_log(self, name: str) -> LogInfo:
         """Closes a log for good: it takes no more records, and reads end at its last one."""
@@ -158,11 +157,14 @@ class LogCalls:
         name has come to mean another log. A caller without the right `describe` cannot know that, and gets the error."""
         async def instance() -> str:
             try:
-                return str((await self._cluster.call("/log.v1.Logs/DescribeLog", name=_named(name))).instance_id)
+                info: Any = await self._cluster.call("/log.v1.Logs/DescribeLog", name=_named(name))
             except DistlogError as error:
                 if is_temporary(error):
                     raise
                 return ""
+            if method == "TruncateLog":
+                check_one_log(name, info.config.partitions)
+            return str(info.instance_id)
 
         async def is_same() -> bool:
             try:
@@ -186,6 +188,9 @@ class LogCalls:
             ignored = "the log keeps all records: compaction needs servers of version 1.2"
         if ignored:
             raise DistlogError(grpc.StatusCode.UNIMPLEMENTED, "UNIMPLEMENTED", ignored)
+        if fields.get("if_not_exists") and (others := [each for each in config if _differs(each, config[each], answer.config)]):
+            raise DistlogError(grpc.StatusCode.ALREADY_EXISTS, "LOG_EXISTS", f'the log "{name}" exists with other settings '
+                               f"({', '.join(others)}): pass the same, or change the log with `update_log`", {"log": name})
         return info
 
 
@@ -193,6 +198,18 @@ def _named(name: str) -> str:
     if not name:  # the servers would change the default log
         raise ValueError("the name of the log is empty")
     return name
+
+
+def _differs(field: str, given: Any, config: Any) -> bool:
+    """Whether a log's `config` has another value than a request has given. Responses say "off" or "none" in several ways."""
+    kept: Any = getattr(config, field)
+    if field == "labels":
+        return any(kept.get(label, "") != value for label, value in given.items())
+    if field == "content_type":
+        return given not in ("", kept)
+    if field in _TOGGLES:
+        return bool((given == _ON) != (kept == _ON))
+    return bool(max(kept, 0) != (0 if given == _NEVER else max(given, 0)))
 
 
 def _config(options: Mapping[str, Any]) -> dict[str, Any]:
@@ -204,13 +221,13 @@ def _config(options: Mapping[str, Any]) -> dict[str, Any]:
                 raise ValueError(f"`{name}` is {value}: it must be more than 0, or None for no limit")
             field, factor = ("retention_ms", 1000) if name == "retention_seconds" else (name, 1)
             config[field] = -1 if value is None else math.ceil(value * factor)
-        elif name == "compact" and not isinstance(value, bool):  # "off" would turn it on
-            raise TypeError(f"`compact` is {value!r}: it must be True or False")
+        elif name in _TOGGLES and value not in (True, False):  # "off" would turn it on
+            raise TypeError(f"`{name}` is {value!r}: it must be True or False")
         elif name in _COMPACTION_TIMES:
             if value is None or not 0 <= value < math.inf:
                 raise ValueError(f"`{name}` is {value}: it must be a finite number, 0 or more")
             config[_COMPACTION_TIMES[name]] = math.ceil(value * 1000) or -1
-        elif name in ("retain_for_cursors", "read_only", "keep_batches", "compact"):
+        elif name in _TOGGLES:
             config[name] = _ON if value else _OFF
         elif name == "expires":
             config["expires_unix_nano"] = _NEVER if value is None else nanoseconds(value)

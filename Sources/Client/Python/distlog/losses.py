@@ -1,4 +1,4 @@
-"""Reports records that a read goes on without: to the application's callback, or else in a warning."""
+"""Reports records that a read goes on without: to the application's callback, or else in an error or a warning."""
 
 from __future__ import annotations
 
@@ -7,17 +7,19 @@ import logging
 from collections.abc import Callable
 from typing import Any
 
+import grpc
+
 from .runtime import Runtime
-from .types import Gap, OnLost
+from .types import DistlogError, Gap, OnLost
 
 _log: logging.Logger = logging.getLogger("distlog")
 
 
-def warn_of_unused(on_lost: OnLost, on_gap: Callable[[Gap], object] | None, reads_several: bool) -> None:
-    if reads_several and callable(on_lost):
-        _log.warning("`on_lost` is not called in a read of several logs, which cannot count lost records: use `on_gap`")
-    if on_gap and not reads_several and on_lost == "fail":
-        _log.warning('`on_gap` is not called, because a read of one log fails at deleted records: add `on_lost="skip"`')
+def loss_error(reader: str, gap: Gap) -> DistlogError:
+    """For a loss that the application has not accepted."""
+    return DistlogError(grpc.StatusCode.OUT_OF_RANGE, "OFFSET_TRUNCATED",
+                        f"{reader} misses {gap.records or 'some'} records of {gap.log or 'its logs'} ({gap.reason}): "
+                        'to go on without them, pass `on_lost="skip"` or `on_gap`', {"log": gap.log, "cause": gap.reason})
 
 
 def report_losses(response: Any, log: str, on_lost: OnLost, on_gap: Callable[[Gap], object] | None) -> None:

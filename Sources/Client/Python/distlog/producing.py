@@ -18,7 +18,7 @@ from typing import Any, Protocol, TypeVar
 
 import grpc
 
-from . import denials, forks, jobs, topics
+from . import denials, forks, jobs, sends, topics
 from .cluster import Cluster, in_doubt
 from .futures import AsyncOffsetFuture
 from .jobs import Delay
@@ -50,17 +50,12 @@ class Writer:
                     is_in_doubt: bool = False) -> Acknowledgement:
         """`to`: from `topics.destination`. `is_in_doubt`: a pipeline may have written these records."""
         request = _ProduceRequest(**to, records=records, expected_offset=expected_offset)
-        return self.acknowledgement(request.log, await self._send("/log.v1.Log/Produce", request, [request], is_in_doubt))
+        return acknowledgement_of(await self._send("/log.v1.Log/Produce", request, [request], is_in_doubt))
 
     async def write_all(self, appends: list[dict[str, Any]]) -> list[Acknowledgement]:
         request = _ProduceAllRequest(requests=appends)
         response = await self._send("/log.v1.Log/ProduceAll", request, request.requests)
-        return [self.acknowledgement(append["log"], each) for append, each in zip(appends, response.responses, strict=True)]
-
-    def acknowledgement(self, log: str, response: Any) -> Acknowledgement:
-        if response.partitions:
-            topics.warn_of_plain_name(self._cluster, log, response.partitions)
-        return acknowledgement_of(response)
+        return [acknowledgement_of(each) for each in response.responses]
 
     def request(self, to: dict[str, Any], records: list[Any], after: int) -> Any:
         """For a pipeline: the request that follows so many unacknowledged records. The last write must have succeeded."""
@@ -207,8 +202,10 @@ class Producer:
             with self._claiming:
                 if not self._is_elsewhere:
                     self._check_running()
-                    future = AsyncOffsetFuture()
-                    self._add([(self._message(record, id, delay, at), future)])
+                    message, future = self._message(record, id, delay, at), AsyncOffsetFuture()
+                    if (loops := sends.current.get()) and not self._is_closed:
+                        future._join(loops, self._cluster.settings.timeout)
+                    self._add([(message, future)])
                     return future
         if self._is_closed:
             raise ValueError("the producer is closed")
@@ -225,15 +222,22 @@ class Producer:
         """Waits until all records sent so far are acknowledged. Raises the error if one is not."""
         if self._is_elsewhere:  # `send` has waited
             return
-        goal = self._settled + len(self._waiting)
-        await self._wait(lambda: self._settled >= goal)
+        await self._drain()
         self._report()
 
     async def close(self) -> None:
         """Waits until all records are acknowledged. Raises the error if one is not."""
         self._is_closed = True
-        if self._is_elsewhere:
-            return
+        if not self._is_elsewhere:
+            await self._finish()
+            self._report()
+
+    async def _drain(self) -> None:
+        goal: int = self._settled + len(self._waiting)
+        await self._wait(lambda: self._settled >= goal)
+
+    async def _finish(self) -> None:
+        self._is_closed = True
         try:
             if self._work and not self._work.done():
                 await self._work
@@ -244,7 +248,6 @@ class Producer:
             if self._pipeline:
                 self._pipeline.call.close()
             self._cluster.parts.discard(self)
-        self._report()
 
     @property
     def _is_elsewhere(self) -> bool:
@@ -270,8 +273,10 @@ class Producer:
         return message
 
     def _report(self) -> None:
+        """For the application's thread or task, whose loops learn of their failed records by it."""
         refusal, self._refusal = self._refusal, None
         if error := self.failure or refusal:
+            sends.note_reported(self)
             raise error
 
     def _check_running(self) -> None:
@@ -363,7 +368,7 @@ class Producer:
         while True:
             while (response := pipeline.take()) is not None:
                 writer.advance(len(self._batches[0].records))
-                self._acknowledge(writer.acknowledgement(self._to["log"], response))
+                self._acknowledge(acknowledgement_of(response))
                 sent -= 1
             wait = math.inf
             while pipeline.is_healthy and sent < self._max_in_flight:
@@ -418,6 +423,8 @@ class Producer:
         for offset, (_, future) in zip(places or itertools.count(int(first)), self._waiting[:count], strict=False):
             if not future.done():
                 future.set_result(offset)
+            if future._sends:
+                future._note_end()
         self._end(count)
 
     def _in_doubt(self) -> int:
@@ -435,9 +442,10 @@ class Producer:
 
     def _fail(self, count: int, error: Exception) -> None:
         for _, future in self._waiting[:count]:
+            future._note_failure(error, self)
             if not future.done():
-                future.set_exception(error)
-                future.exception()  # Marks it as seen: `close` raises the error, too.
+                future._fail(error)
+            future._note_end()
         self._end(count)
 
     def _end(self, count: int) -> None:

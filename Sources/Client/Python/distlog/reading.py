@@ -13,7 +13,7 @@ import grpc
 
 from . import topics
 from .cluster import SILENCE, Cluster, is_temporary
-from .losses import report_losses
+from .losses import await_losses, loss_error, report_losses
 from .messages import message
 from .transactions import TransactionWait
 from .types import DistlogError, Gap, OnLost, Record, Start, Stop, Tail, bytes_of, names_of, nanoseconds, record_of
@@ -25,17 +25,17 @@ class ReadOptions(TypedDict, total=False):
     """More arguments of `consume` and `batches`."""
 
     log: str | None
-    """The log; by default the client's."""
+    """The log; by default the client's. A topic's name means all its partitions, and `orders@0` one."""
     log_id: int
     """The `Batch.log_id` that belongs to a saved offset. The read fails if that log was deleted, also if its name is in use."""
     logs: str | Sequence[str] | None
     """Instead of `log`: names and prefixes such as `orders-*`. Their records come in the order of their commits."""
     all_partitions: bool
-    """Reads all partitions of `log`, also later ones. Works like `logs`, and also takes `cursor`, `key` and a `Tail`."""
+    """Reads `log` like a topic, with a `Batch.position`, even if it has only one partition."""
     position: bytes
-    """With `logs` or `all_partitions`: the `Batch.position` after which the read goes on."""
+    """With `logs` or a topic: the `Batch.position` after which the read goes on."""
     on_gap: Callable[[Gap], object] | None
-    """Called when the read goes on without records of a log. By default, a warning is logged."""
+    """Called when the read goes on without records of a log. Without it or `on_lost`, a read that misses records fails."""
     linearizable: bool
     """Whether the server first asks the leader, so that it has all that was acknowledged before."""
     max_records: int
@@ -45,7 +45,7 @@ class ReadOptions(TypedDict, total=False):
 
 
 class Batch(list[Record]):
-    """Records of one log. A later read goes on after them with `next_offset` and `log_id`, or with `position` for `logs`."""
+    """Records of one log. A later read goes on after them with `next_offset` and `log_id`, or else with `position`."""
 
     log: str
     log_id: int
@@ -86,6 +86,17 @@ class Read:
             raise ValueError('`on_lost` must be "fail", "skip" or a function')
         if self.max_records < 2:
             raise ValueError("`max_records` must be 2 or more")
+        if self.on_gap and self.on_lost == "fail" and not (self.is_of_several or self.position):
+            raise ValueError('`on_gap` is never called, because a read of `log` fails at deleted records: add `on_lost="skip"`')
+        self.name = self.cluster.log(self.log)
+        self.all_partitions |= bool(self.position) and self.logs is None
+        self._resumed: dict[str, Any] = {}  # where partition 0 goes on, after its topic has grown
+        self._check_source()
+
+    def _check_source(self) -> None:
+        if self.is_of_several and callable(self.on_lost):
+            raise ValueError("a read of several logs or partitions cannot count lost records for `on_lost`: "
+                             'pass `on_lost="skip"`, and the function as `on_gap`')
         if self.all_partitions:
             topics.topic_of(self.cluster.log(self.log))
             if self.logs is not None or self.log_id or self.cursor and self.position:
@@ -93,13 +104,44 @@ class Read:
             if isinstance(self.start, int) or self.stop not in (None, "end"):
                 raise ValueError('a read of `all_partitions` does not start at an offset, and stops at "end" or never')
         elif self.logs is None:
-            if self.position:
-                raise ValueError("`position` belongs to a read of `logs`")
+            return
         elif self.log is not None or self.log_id or self.cursor or self.key:
             raise ValueError("`logs` cannot be combined with `log`, `log_id`, `cursor` or `key`")
         elif isinstance(self.start, (int, Tail)) or self.stop not in (None, "end"):
             raise ValueError('a read of `logs` starts at "earliest", "latest", a time or `position`, and stops at "end" or never')
-        self.name = self.cluster.log(self.log)
+
+    def widen(self, refusal: DistlogError, has_begun: bool = False, request: Any = None) -> None:
+        """Turns to all partitions, if the servers have refused the name as that of a topic. Otherwise raises their error.
+
+        `has_begun`: the topic has grown during the read, and partition 0 goes on at the cursor, or else as `request` would.
+        """
+        if has_begun:
+            self.start, self.log_id = "earliest", 0
+            if not self.cursor:
+                self._resumed = {"offset": request.offset, "log_id": request.log_id,
+                                 "history": request.history if request.HasField("history") else None}
+        has_offset: bool = isinstance(self.start, int) or bool(self.log_id) or self.stop not in (None, "end")
+        if refusal.reason != "PARTITION_NEEDED" or self.is_of_several or has_offset:
+            raise refusal
+        self.all_partitions = True
+        self._check_source()
+
+    async def responses(self, request: Any) -> AsyncGenerator[Any, None]:
+        """Fails at a loss that is not accepted. A read that ends, and stores no position, first returns all other records."""
+        loss: DistlogError | None = None
+        async with aclosing(follow(self.cluster, request)) as responses:
+            async for response in responses:
+                if self.all_partitions and response.gap not in ("", "OFFSET_TRUNCATED"):
+                    response.gap, response.lost_records = "", 0  # of other logs: the servers fail a read whose own topic is gone
+                if response.gap and response.lost_records and self.on_lost == "fail" and not self.on_gap:
+                    loss = loss or loss_error("the read", Gap(response.log, response.gap, True))
+                    if self.cursor or not self.stop:
+                        break
+                    continue
+                await await_losses(self.cluster.runtime, response, response.log or self.name, self.on_lost, self.on_gap)
+                yield response
+        if loss:
+            raise loss
 
     async def request(self) -> Any:
         """The first request. For one log it has offsets, since "latest" would mean another record after an outage."""
@@ -108,11 +150,12 @@ class Read:
         if self.is_of_several:
             source: dict[str, Any] = ({"log": self.name, "whole_topic": True} if self.logs is None
                                       else {"logs": names_of(self.logs)})
-            source |= {"start": "START_CURSOR", "cursor": self.cursor} if self.cursor else start_fields(self.start)
+            source |= self._resumed or (
+                {"start": "START_CURSOR", "cursor": self.cursor} if self.cursor else start_fields(self.start))
             # A server that lags has another end, and may have deleted logs under these names.
             request.MergeFrom(_ConsumeRequest(
                 position=self.position, stop="STOP_END" if self.stop else "STOP_NEVER",
-                consistency=int(bool(self.stop) or not self.position), **source))
+                consistency=int(self.linearizable or bool(self.stop) or not self.position), **source))
             return request
         request.log, request.log_id = self.name, self.log_id
         if not isinstance(self.start, int):
@@ -134,12 +177,8 @@ class Read:
 
     def batch(self, response: Any) -> Batch | None:
         """Reports the losses in a response, and returns its records. None if it has neither records nor a new position."""
-        log = response.log if self.is_of_several else self.name.removesuffix("@0")
+        log = response.log if self.is_of_several else self.name
         report_losses(response, log, self.on_lost, self.on_gap)
-        if not self.is_of_several:
-            topics.warn_of_plain_name(self.cluster, self.name, response.partitions)
-        elif self.logs is not None and response.partitions > 1 and topics.names_only(log, names_of(self.logs)):
-            topics.warn_of_plain_name(self.cluster, log, response.partitions)
         if not response.records and response.position == self.position:
             return None
         batch = Batch(record_of(record, log) for record in response.records)
@@ -166,7 +205,7 @@ async def locate(cluster: Cluster, log: str, start: Start, log_id: int = 0) -> A
     # A server that is cut off from the others knows an old end of the log.
     response = await cluster.call("/log.v1.Log/Consume", log=log, log_id=log_id, stop="STOP_OFFSET", max_records=2,
                                   consistency=int(start != "earliest"), stable_next=start == "latest", **start_fields(start))
-    topics.warn_of_plain_name(cluster, log, response.partitions)
+    topics.check_one_log(log, response.partitions)
     return response
 
 
@@ -194,6 +233,8 @@ async def follow(cluster: Cluster, request: Any) -> AsyncGenerator[Any, None]:
                 while (response := await call.read(silence)) is not None:
                     if request.whole_topic and not response.partitions:
                         raise topics.unsupported()
+                    if response.partitions > 1 and (topics.names_only(response.log, request.logs) or not is_of_several):
+                        topics.check_one_log(request.log or response.log, response.partitions)
                     if response.records:
                         unreadable.clear()
                         cluster.read_pace.took(min(time.monotonic() - asked, silence))

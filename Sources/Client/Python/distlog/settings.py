@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import difflib
 import os
 import pathlib
 import re
@@ -9,6 +10,8 @@ import re
 from . import typed_text
 from .credentials import Certificates
 from .login import Login, chosen_login
+
+_MISSPELT: float = 0.85  # the least similarity of two names; LOGS and LOG have 0.857
 
 
 class Settings:
@@ -18,6 +21,10 @@ class Settings:
     def __init__(self, **arguments: str) -> None:
         variables = {name.removeprefix("DISTLOG_"): value for name, value in os.environ.items() if name.startswith("DISTLOG_")}
         context = _context(variables.get("CONTEXT", ""))
+        _check_spelling(variables, arguments)
+        if variables.get("CONTEXT") and variables.get("SERVERS") and not (arguments.get("SERVERS") or context.get("SERVERS")):
+            raise ValueError(f'the context "{variables["CONTEXT"]}" has no SERVERS, so DISTLOG_SERVERS would choose its cluster: '
+                             "unset that, or save the context with --servers")
         sources = [arguments, context, variables] if variables.get("CONTEXT") else [arguments, variables, context]
 
         def setting(name: str) -> str:
@@ -31,8 +38,6 @@ class Settings:
         if os.path.abspath(context.get("CA", ca)) != os.path.abspath(ca):
             context.pop("TOKEN_FILE", None)
             context.pop("PASSWORD_FILE", None)
-        if "PASSWORD" in context:
-            raise ValueError("a context holds no password: name a file with PASSWORD_FILE=, or set DISTLOG_PASSWORD")
         variables.pop("TOKEN", None)  # only an argument
         self.login: Login | None = chosen_login(sources)
         self.certificates = Certificates(ca, setting("CERT"), setting("KEY"))
@@ -44,6 +49,15 @@ class Settings:
         if not re.fullmatch(r"[\w.~+/=-]*", self.token, re.ASCII):  # RFC 6750 section 2.1
             raise ValueError("`token` has characters that no access token has")
         self.timeout = _seconds(setting("TIMEOUT") or "30s")
+
+
+def _check_spelling(variables: dict[str, str], arguments: dict[str, str]) -> None:
+    """Refuses a misspelt variable, without which the client would use another cluster or log."""
+    known: tuple[str, ...] = (*typed_text.NAMES, "CONTEXT", "PASSWORD")
+    for name in sorted(variables.keys() - known):
+        for meant in difflib.get_close_matches(name.upper(), known, n=1, cutoff=_MISSPELT):
+            if variables[name] and not (arguments.get(meant) or variables.get(meant)):
+                raise ValueError(f"there is no variable DISTLOG_{name}: rename it to DISTLOG_{meant}, or unset it")
 
 
 def _context(name: str) -> dict[str, str]:

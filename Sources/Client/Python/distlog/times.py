@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 import datetime
-import functools
-import logging
 
 Seconds = float | datetime.timedelta
 """A duration: a number of seconds, or a timedelta."""
+
+LEAST_TIMESTAMP: int = 1_000_000_000  # so many seconds are no duration, but a time since 1970
 
 
 def seconds_of(duration: Seconds) -> float:
@@ -15,15 +15,8 @@ def seconds_of(duration: Seconds) -> float:
 
 
 def with_zone(time: datetime.datetime) -> datetime.datetime:
-    """Takes a datetime without a zone as local time, as Python does. That is wrong for `utcnow()`, hence the warning."""
-    if time.utcoffset() is not None:
-        return time
-    local: datetime.datetime = time.astimezone()
-    _warn_once_of_zone(f"{local:%Z (UTC%z)}")
-    return local
-
-
-@functools.cache
-def _warn_once_of_zone(zone: str) -> None:
-    logging.getLogger("distlog").warning(
-        "a datetime without a zone is taken as local time, %s: give it one, as in `datetime.now(timezone.utc)`", zone)
+    """Python would take a datetime without a zone as local time, which is wrong for `utcnow()`."""
+    if time.utcoffset() is None:
+        raise ValueError(f"the datetime {time} has no zone: write `datetime.now(timezone.utc)`, or add "
+                         "`.replace(tzinfo=timezone.utc)` if it is in UTC, or `.astimezone()` if it is local time")
+    return time

@@ -1,37 +1,41 @@
-"""What reads and writes of a whole topic share, and the warning for a name that means only its first partition."""
+"""What reads and writes of a whole topic share."""
 
 from __future__ import annotations
 
-import logging
 import re
-import weakref
-from typing import Any, Literal, get_args
+from collections.abc import Awaitable, Callable, Sequence
+from typing import Any, Literal, TypeVar, get_args
 
 import grpc
 
-from .cluster import Cluster
 from .types import DistlogError
 
 Partitioner = Literal["murmur2", "crc32"]
 """How a key chooses its partition: as in Kafka's Java client and kafka-python, or as in librdkafka."""
 
-_MAX_WARNED: int = 10_000
-_warned: weakref.WeakKeyDictionary[Cluster, set[str]] = weakref.WeakKeyDictionary()
+NAME: str = r"[A-Za-z0-9._-]{1,249}"
+_Value = TypeVar("_Value")
 
 
-def warn_of_plain_name(cluster: Cluster, log: str, partitions: int) -> None:
-    """Warns once for each client and topic."""
-    if partitions < 2 or "@" in log or log in (warned := _warned.setdefault(cluster, set())):
-        return
-    if len(warned) >= _MAX_WARNED:
-        warned.clear()
-    warned.add(log)
-    logging.getLogger("distlog").warning(
-        '"%s" means only partition 0 of %d: name %s@0 if that is intended; `all_partitions` reads the whole topic, and '
-        "`partitioner` writes by key", log, partitions, log)
+def check_one_log(log: str, partitions: int) -> None:
+    """Refuses the plain name of a topic as the servers do. Those of version 1.5 answer for partition 0 instead."""
+    if partitions > 1 and "@" not in log:
+        raise DistlogError(grpc.StatusCode.FAILED_PRECONDITION, "PARTITION_NEEDED",
+                           f'"{log}" has {partitions} partitions, each with its own offsets: name one, as in {log}@0',
+                           {"log": log, "partitions": str(partitions)})
 
 
-def names_only(log: str, names: list[str]) -> bool:
+async def log_or_topic(call: Callable[[bool], Awaitable[_Value]], all_partitions: bool) -> _Value:
+    """Makes a call for one log, and again for all partitions if the name turns out to be that of a topic."""
+    try:
+        return await call(all_partitions)
+    except DistlogError as error:
+        if error.reason != "PARTITION_NEEDED":
+            raise
+    return await call(True)
+
+
+def names_only(log: str, names: Sequence[str]) -> bool:
     """Whether a read of these names and prefixes has `log` by its plain name, and no other partition of it."""
     others: str = f"{log}@"
     return log in names and not any(name.startswith(others) or name.endswith("*") and others.startswith(name[:-1])
@@ -41,7 +45,7 @@ def names_only(log: str, names: list[str]) -> bool:
 def topic_of(name: str) -> str:
     if partition := re.fullmatch(r"([A-Za-z0-9._-]+)@[0-9]+", name):
         raise ValueError(f"{name} is one partition; name {partition[1]}")
-    if not re.fullmatch(r"[A-Za-z0-9._-]{1,249}", name) or name in (".", ".."):
+    if not re.fullmatch(NAME, name) or name in (".", ".."):
         raise ValueError(f"{name!r} is not the name of one whole topic, which has 1 to 249 characters of A-Z a-z 0-9 . _ -")
     return name
 

@@ -8,6 +8,7 @@ import pathlib
 import re
 
 PATHS = ("CA", "CERT", "KEY", "TOKEN_FILE", "PASSWORD_FILE")
+NAMES: tuple[str, ...] = ("SERVERS", "SERVER_NAME", "TIMEOUT", "LOG", "USER", *PATHS)  # of a context's settings
 
 _UNITS = {"ns nsec nanosecond nanoseconds": 1e-9, "us \u00b5s \u03bcs usec microsecond microseconds": 1e-6,
           "ms msec millisecond milliseconds": 1e-3, "s sec secs second seconds": 1, "m min mins minute minutes": 60,
@@ -28,15 +29,23 @@ def read(file: pathlib.Path) -> str:
 
 def context(file: pathlib.Path) -> dict[str, str]:
     """The settings in lines such as `SERVERS=host:8400`, also as a shell script would have them."""
-    settings = {}
-    for line in re.split(r"[\r\n]", read(file)):
-        if found := re.fullmatch(r"\s*(?:export\s+)?(?:DISTLOG_)?(\w+)\s*=(.*)", line, re.IGNORECASE):
-            key, value = found[1].upper(), found[2]
-            # The name of a file may well have blanks, quotes or a #.
-            if key not in PATHS or not os.path.exists(value):
-                quoted = re.fullmatch(r"""\s*(["'])(.*?)\1\s*(#.*)?""", value)
-                value = quoted[2] if quoted else re.sub(r"\s#.*", "", value).strip()
-            settings[key] = path(value) if key in PATHS else value
+    settings: dict[str, str] = {}
+    for number, line in enumerate(re.split(r"\r\n?|\n", read(file)), 1):
+        if not line.strip() or line.lstrip().startswith("#"):
+            continue
+        found = re.fullmatch(r"\s*(?:export\s+)?(?:DISTLOG_)?(\w+)\s*=(.*)", line, re.IGNORECASE)
+        if found and found[1].upper() == "PASSWORD":
+            raise ValueError("a context holds no password: name a file with PASSWORD_FILE=, or set DISTLOG_PASSWORD")
+        if not found or (key := found[1].upper()) not in NAMES:  # without the line, which may have a password
+            raise ValueError(f"{file}:{number} is not a setting, such as SERVERS=host:8400; there are {', '.join(NAMES)}")
+        value = found[2]
+        # The name of a file may well have blanks, quotes or a #.
+        if key not in PATHS or not os.path.exists(value):
+            quoted = re.fullmatch(r"""\s*(["'])(.*?)\1\s*(#.*)?""", value)
+            value = quoted[2] if quoted else re.sub(r"\s#.*", "", value).strip()
+        value = path(value) if key in PATHS else value
+        if settings.setdefault(key, value) != value:
+            raise ValueError(f"{file}:{number} sets {key} a second time: keep one line")
     return settings
 
 

@@ -53,6 +53,7 @@ class Record:
     """A record of a log. `offset` and `timestamp` (nanoseconds since 1970) are set by the server, `log` by a read.
 
     Kafka's clients take an empty key for null unless `has_empty_key`, and an empty value only with `has_null_value`.
+    In a write, a value of None is null, too: `Record(None, key)` is a tombstone.
     """
 
     value: bytes
@@ -79,7 +80,7 @@ class Record:
     @property
     def is_tombstone(self) -> bool:
         """Whether the value is null, so that the record deletes its key."""
-        return self.value is NULL or self.has_null_value and not self.value
+        return self.value is NULL or self.value is None or self.has_null_value and not self.value
 
     @property
     def partition(self) -> int:
@@ -156,7 +157,7 @@ class Cursor:
     log_id: int
     log: str = field(default="", compare=False)
     updated: int = field(default=0, compare=False)  # nanoseconds since 1970
-    # With `all_partitions`: the cursor of each partition, with revision 0 where there is none yet.
+    # For a topic: the cursor of each partition, with revision 0 where there is none yet.
     partitions: tuple[Cursor, ...] = field(default=(), compare=False, repr=False)
 
 
@@ -258,8 +259,10 @@ def message_of(record: Record | str | bytes) -> Any:
         raise TypeError(f"a record is a distlog.Record, str or bytes, not {type(record).__name__}")
     headers = record.headers.items() if isinstance(record.headers, Mapping) else record.headers
     return _Record(value=bytes_of(record.value), key=bytes_of(record.key), timestamp_unix_nano=record.timestamp,
-                   headers=[{"name": name, "value": bytes_of(value), "has_null_value": value is NULL} for name, value in headers],
-                   has_empty_key=record.has_empty_key, has_null_value=record.has_null_value or record.value is NULL)
+                   headers=[{"name": name, "value": bytes_of(value), "has_null_value": value is NULL or value is None}
+                            for name, value in headers],
+                   has_empty_key=record.has_empty_key,
+                   has_null_value=record.has_null_value or record.value is NULL or record.value is None)
 
 
 def framed_size(message: Any) -> int:

@@ -56,7 +56,8 @@ class Backend(BaseTaskBackend):
         # Jobs outlast deploys, so the handlers of later versions must read these fields.
         value: str = json.dumps({"task": task.module_path, "args": result.args, "kwargs": result.kwargs, "backend": self.alias,
                                  "queue_name": task.queue_name, "run_after": task.run_after and task.run_after.isoformat()})
+        # Without USE_TZ, Django's times have no zone, and it makes TIME_ZONE that of the process.
         adapters.add_job(adapters.shared_client(**self.client_arguments), self.queue_of(task.queue_name), value,
-                         id=result.id, at=task.run_after)
+                         id=result.id, at=task.run_after and task.run_after.astimezone())
         task_enqueued.send(type(self), task_result=result)
         return result

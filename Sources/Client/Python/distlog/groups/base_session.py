@@ -119,6 +119,7 @@ class BaseSession(abc.ABC):
 
     def raised(self, turn: Turn, error: BaseException) -> bool:
         """Takes what a handler has raised. Returns whether that ends the worker."""
+        turn.close_sends()
         is_fatal: bool = self.is_fatal(error) and (not turn.is_abandoned or isinstance(error, (KeyboardInterrupt, SystemExit)))
         if not self.is_interruption(error):
             turn.raised(error, self.title, self._tracebacks, is_fatal=is_fatal)

@@ -46,6 +46,7 @@ class Member(Generic[AnyWork]):
                 turn.done()
         finally:
             if turn:
+                turn.close_sends()
                 turn.has_returned = turn.is_left = True
             if turn is None or not (self._is_entered or self._session.has_left):
                 if reachable() is None or self._reactor.is_in_background:

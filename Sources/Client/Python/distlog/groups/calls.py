@@ -116,7 +116,7 @@ class GroupCalls:
 
     async def create_group(self, name: str, logs: str | Sequence[str], *, start: Start = "earliest",
                            if_not_exists: bool = False, **options: Unpack[GroupOptions]) -> GroupInfo:
-        """Creates a group before its first member does. With `if_not_exists`, an existing one keeps its settings."""
+        """Creates a group before its first member does. With `if_not_exists`, one that has the given settings may exist."""
         config, position = config_of(logs, options), start_of(start)
         if if_not_exists and start != "earliest":
             with contextlib.suppress(DistlogError):  # the next call reports a refusal
@@ -125,7 +125,7 @@ class GroupCalls:
         info = await self._cluster.call("/log.v1.Groups/CreateGroup", group=name, config=config, start=position,
                                         if_not_exists=if_not_exists, repeats=if_not_exists)
         if if_not_exists:
-            warn_of_kept_settings(info, config)
+            check_same(info, config)
         return _info(info)
 
     async def describe_group(self, name: str) -> GroupInfo:
@@ -146,7 +146,7 @@ class GroupCalls:
         given: dict[str, Any] = dict(changes)
         if not given or given.keys() - GroupChanges.__annotations__.keys():
             raise TypeError(f"`update_group` takes one or more of {', '.join(GroupChanges.__annotations__)}")
-        removed = [each for each in ("dead_letter_log", "max_attempts") if each in given and given[each] in (None, "")]
+        removed = [each for each in ("dead_letter_log", "max_attempts") if each in given and given[each] in (None, "", 0)]
         config = _settings({each: value for each, value in given.items() if each not in removed})
         return await self._update(name, config=config, **{f"clear_{each}": True for each in removed})
 
@@ -213,7 +213,7 @@ def _settings(options: Mapping[str, Any]) -> dict[str, Any]:
                 raise ValueError(f'`by` is {value!r}, not "key" or "log"')
             config["by_log"] = value == "log"
         elif name == "max_attempts" and value == 0:  # as in `GroupInfo.options` of a group without it
-            logging.getLogger("distlog").warning("`max_attempts` is 0, so it stays as the group has it")
+            config[name] = 0
         elif name != "dead_letter_log" and (value is None or value <= 0):  # to the servers, 0 means "unchanged"
             raise ValueError(f"`{name}` is {value}: it must be more than 0")
         else:
@@ -226,13 +226,17 @@ def warn_of_unused_start(group: str) -> None:
         '`start` applies only to a new group: "%s" goes on where it is. `reset_group` moves it', group)
 
 
-def warn_of_kept_settings(info: Any, config: Mapping[str, Any]) -> None:
-    """Names the fields of `config` that the group in the response `info` has otherwise."""
+def check_same(info: Any, config: Mapping[str, Any]) -> None:
+    """Fails if the group in the response `info` has other values for the fields of `config`."""
+    others: list[str] = []
     for name, kept in _info(info).options.items():
         key = "by_log" if name == "by" else _DURATIONS.get(name, name)
         if key in config and (config[key] or None) != (getattr(info.config, key) or None):
-            advice = "`update_group` changes it" if name in GroupChanges.__annotations__ else "It is fixed at creation"
-            logging.getLogger("distlog").warning('`%s` has no effect: the group "%s" keeps %r. %s', name, info.name, kept, advice)
+            others.append(f"{name}={kept!r}")
+    if others:
+        raise DistlogError(grpc.StatusCode.ALREADY_EXISTS, "GROUP_EXISTS", f'the group "{info.name}" exists with '
+                           f"{', '.join(others)}: pass the same; `update_group` changes all but `slots` and `by`",
+                           {"group": info.name})
 
 
 def start_of(start: Start) -> dict[str, Any]:

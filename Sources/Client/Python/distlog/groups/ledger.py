@@ -333,6 +333,10 @@ class Ledger:
         self._step_limit = min(2 * self._step_limit, _MAX_STEPS)
         self._refresh()
 
+    def shorten(self, steps: int) -> None:
+        """Limits the next commit to so many steps."""
+        self.is_commit_due, self._step_limit = True, steps
+
     def refused(self, commit: Commit, error: str) -> None:
         """The servers refuse an output. Commits are halved until its record is alone, and then that record has failed."""
         self.is_commit_due, self._step_limit = True, len(commit.steps) // 2 or _MAX_STEPS

@@ -47,6 +47,7 @@ class Member(Generic[AnyWork]):
                 turn.done()
         finally:
             if turn:
+                turn.close_sends()
                 turn.has_returned = turn.is_left = True
             if turn is None or not (self._is_entered or self._session.has_left):
                 await self.close()

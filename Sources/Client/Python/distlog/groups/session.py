@@ -14,13 +14,12 @@ from typing import Any
 import grpc
 
 from ..cluster import Cluster, is_temporary
-from ..losses import check_has_run
+from ..losses import check_has_run, loss_error
 from ..runtime import Condition
-from ..topics import warn_of_plain_name
 from ..transactions import TransactionWait
 from ..types import DistlogError, Gap, Record, record_of
 from .base_session import BaseSession, process_name
-from .calls import warn_of_kept_settings, warn_of_unused_start
+from .calls import check_same, warn_of_unused_start
 from .ledger import MAX_UNCOMMITTED, Commit, Ledger, Slot
 from .turn import Taker, Turn
 from .work import name_of, naming, text_of
@@ -30,7 +29,6 @@ _REFUSED_OUTPUT = ("RECORD_TOO_LARGE", "MESSAGE_TOO_LARGE", "INVALID_ARGUMENT")
 _LEVEL = 7  # below this feature level, servers would count `retry_after`, `reject` and a `partitioner` as plain failures
 _QUEUE_LEVEL: int = 9
 _LONG_WAIT_MS: int = 10_000
-_MAX_CHECKED_LOGS: int = 1000  # a handler with a log for each customer must not cause look-ups for ever
 _log = logging.getLogger("distlog")
 
 
@@ -38,9 +36,10 @@ class Session(BaseSession):
     """A membership in a group, which is renewed when the servers end it."""
 
     def __init__(self, cluster: Cluster, encode: Callable[[Record | str | bytes], Any], group: str, join: dict[str, Any],
-                 stops_at_end: bool, on_gap: Callable[[Gap], object] | None) -> None:
+                 stops_at_end: bool, on_gap: Callable[[Gap], object] | None, skips_losses: bool) -> None:
         super().__init__(cluster, "group", group)
         self.group, self._stops_at_end, self._on_gap = group, stops_at_end, on_gap
+        self._accepts_losses: bool = skips_losses or on_gap is not None
         self._join_fields: dict[str, Any] = dict(join, member_name=f"{process_name()}-{secrets.token_hex(4)}")
         self._ledger = Ledger(encode)
         self._level, self._is_paused = 0, False
@@ -54,7 +53,6 @@ class Session(BaseSession):
         self._sent: tuple[Commit, int] | None = None  # the commit without a response, and its member
         self._is_sent_outdated: bool = False  # a slot of that commit is lost or has a new epoch
         self._drops: int = 0  # how often a refused commit has made the member forget its positions
-        self._look_ups: dict[str, asyncio.Future[None]] = {}  # by the log of an output
         self._has_warned_of_wait: bool = False
 
     async def open(self) -> None:
@@ -122,7 +120,6 @@ class Session(BaseSession):
             if self._member and not (self.has_crashed and self._ledger.is_narrowing):
                 with suppress(DistlogError, asyncio.TimeoutError):  # then the session expires
                     await self.runtime.within(self._duration, self._call("LeaveGroup", member_id=self._member))
-            await self.runtime.wait(list(self._look_ups.values()))
         finally:
             self._cluster.parts.discard(self)
 
@@ -184,7 +181,7 @@ class Session(BaseSession):
     # Membership
 
     async def _beat(self) -> None:
-        await self._warn_of_unused_arguments()
+        await self._check_unused_arguments()
         while True:
             sent = time.monotonic()
             joined = await self._call("JoinGroup", group_id=self._group_id, max_uncommitted=MAX_UNCOMMITTED,
@@ -200,18 +197,20 @@ class Session(BaseSession):
                 await self._heartbeat(wait=self._duration / 3 if self._expiry - time.monotonic() > self._duration / 2 else 0)
             await self._condition.until(lambda: self._takers and not self._ledger.running)
 
-    async def _warn_of_unused_arguments(self) -> None:
+    async def _check_unused_arguments(self) -> None:
         has_start = self._join_fields["start"] != {"start": "START_EARLIEST"}
         # To the servers, an empty value means "unchanged".
         empty = {name: value for name, value in self._join_fields["config"].items() if name != "logs" and not value}
         if has_start or empty:
             try:
-                warn_of_kept_settings(await self._call("DescribeGroup"), empty)
-                if has_start:
-                    warn_of_unused_start(self.group)
+                info: Any = await self._call("DescribeGroup")
             except DistlogError as error:
                 if is_temporary(error):  # the join reports all else
                     raise
+                return
+            check_same(info, empty)
+            if has_start:
+                warn_of_unused_start(self.group)
 
     async def _report(self) -> None:
         while True:
@@ -262,7 +261,11 @@ class Session(BaseSession):
             commit, member = self._sent or (self._ledger.next_commit(), self._member)
             if not commit.progress:
                 continue
-            self._sent, sent = (commit, member), time.monotonic()
+            self._sent = commit, member
+            if not await self._await_sends(commit):
+                self._sent, self._is_sent_outdated = None, False
+                continue
+            sent = time.monotonic()
             try:
                 assignment = await self._call(
                     "CommitGroup", member_id=member, progress=list(commit.progress.values()), appends=commit.appends)
@@ -281,6 +284,16 @@ class Session(BaseSession):
                 self._adopt(assignment, sent)
             self._sent, self._is_sent_outdated = None, False
 
+    async def _await_sends(self, commit: Commit) -> bool:
+        """Returns whether the commit may go. The records before one whose send has failed go first, and then the member ends."""
+        for count, step in enumerate(commit.steps):
+            if (sends := step.work._sends) and not sends.is_settled and (error := await sends.error(self.runtime)):
+                if not count:
+                    raise naming(error, self.title, step.work) if isinstance(error, DistlogError) else error
+                self._ledger.shorten(count)
+                return False
+        return True
+
     def _refused(self, commit: Commit, error: DistlogError) -> None:
         """Searches for the record whose outputs are refused. Raises the error unless it is that record's own fault."""
         if is_temporary(error) or error.reason == "GROUP_NOT_FOUND":
@@ -295,18 +308,10 @@ class Session(BaseSession):
         raise naming(error, self.title, causes[0].work) if causes else error
 
     def _warn_after(self, commit: Commit) -> None:
-        for log in (append["log"] for append in commit.appends):
-            if "@" not in log and log not in self._look_ups and len(self._look_ups) < _MAX_CHECKED_LOGS:
-                self._look_ups[log] = self.runtime.spawn(self._warn_if_partitioned(log))
         if self._stops_at_end and not self._has_warned_of_wait and any(
                 each.get("retry_after_ms", 0) >= _LONG_WAIT_MS for each in commit.progress.values()):
             self._has_warned_of_wait = True
             _log.warning('group "%s": waiting for records that were put off; `describe_group` says until when', self.group)
-
-    async def _warn_if_partitioned(self, log: str) -> None:
-        with suppress(DistlogError):  # a member needs no right to describe
-            info: Any = await self._cluster.call("/log.v1.Logs/DescribeLog", name=log or "default")
-            warn_of_plain_name(self._cluster, log, info.config.partitions)
 
     def _report_dead_letters(self, commit: Commit, assignment: Any) -> None:
         numbers = assignment.dead_letter_slots
@@ -366,6 +371,8 @@ class Session(BaseSession):
 
     async def _add(self, slots: list[Slot], response: Any) -> None:
         for loss in response.losses:
+            if not self._accepts_losses:
+                raise loss_error(self.title, Gap(loss.log, loss.cause, True, loss.records))
             if not self._on_gap:
                 _log.warning('group "%s" passes %s deleted records of %s: %s',
                              self.group, loss.records or "some", loss.log or "its source", loss.cause)

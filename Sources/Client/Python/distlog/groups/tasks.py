@@ -10,6 +10,7 @@ import time
 from collections.abc import Callable
 from typing import Any
 
+from ..sends import Failures
 from . import interrupts
 from .base_session import BaseSession
 from .turn import Turn, check_result
@@ -23,6 +24,7 @@ class TaskTaker:
     def __init__(self, session: BaseSession) -> None:
         self._session: BaseSession = session
         self._answer: asyncio.Future[Turn | None] | None = None
+        self._failures: Failures = {}
         self.task: asyncio.Task[Any] | None = None
         self.is_replaceable: bool = False
         self.max_records: int | None = None
@@ -32,7 +34,9 @@ class TaskTaker:
         try:
             await asyncio.sleep(0)  # heartbeats and commits must get to run, also if the handler never waits
             self._session.exchange(ended, self)
-            return await self._answer
+            if turn := await self._answer:
+                turn.open_sends(self._failures)
+            return turn
         except asyncio.CancelledError:
             self._session.desert(self)
             raise

@@ -9,6 +9,7 @@ from typing import Any
 
 from ..losses import check_has_run
 from ..reactor import Reactor
+from ..sends import Failures
 from . import interrupts
 from .base_session import BaseSession
 from .turn import Turn
@@ -24,6 +25,7 @@ class ThreadTaker:
         self._session: BaseSession = session
         self._is_main: bool = is_main
         self._answers: queue.SimpleQueue[Turn | None] = queue.SimpleQueue()
+        self._failures: Failures = {}
         self.is_replaceable: bool = False
         self.max_records: int | None = None
 
@@ -35,7 +37,9 @@ class ThreadTaker:
             self._reactor.stand_in(self._answers.qsize)
             while True:
                 try:
-                    return self._answers.get(timeout=1)
+                    if turn := self._answers.get(timeout=1):
+                        turn.open_sends(self._failures)
+                    return turn
                 except queue.Empty:
                     self._reactor.check_may_wait()
         except BaseException:

@@ -8,6 +8,7 @@ from dataclasses import dataclass
 from typing import Protocol
 
 from ..losses import check_has_run
+from ..sends import Failures, Sends
 from .interrupts import HandlerTimeout
 from .tracebacks import Tracebacks
 from .work import NeverRetry, RetryAfter, Work, name_of
@@ -50,7 +51,18 @@ class Turn:
         first: str = name_of(self.works[0])
         return first if len(self.works) == 1 else f"a batch of {len(self.works)} records from {first}"
 
+    def open_sends(self, failures: Failures) -> None:
+        """From here on, the outcomes of the records depend on what the calling thread or task sends."""
+        sends: Sends = Sends(failures).enter()
+        for work in self.works:
+            work._sends = sends
+
+    def close_sends(self) -> None:
+        if sends := self.works[0]._sends:
+            sends.is_open = False
+
     def done(self) -> None:
+        self.close_sends()
         for work in self.works:
             work._has_ended = True
         self.has_returned = True

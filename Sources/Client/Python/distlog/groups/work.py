@@ -3,14 +3,14 @@
 from __future__ import annotations
 
 import datetime
-import logging
 import math
 from collections.abc import Callable, Collection
 from typing import TYPE_CHECKING, Any
 
 from .. import jobs
 from ..jobs import Delay
-from ..times import Seconds, seconds_of
+from ..sends import Sends
+from ..times import LEAST_TIMESTAMP, Seconds, seconds_of
 from ..topics import Partitioner, destination
 from ..types import DistlogError, Record, framed_size, headers_of
 
@@ -36,6 +36,8 @@ class RetryAfter(Exception):
         seconds = seconds_of(seconds)
         if math.isnan(seconds):
             raise ValueError(f"a record can be put off for a number of seconds, not for {seconds}")
+        if LEAST_TIMESTAMP <= seconds < math.inf:
+            raise ValueError(f"a record is put off for {seconds} seconds, which looks like a time: subtract `time.time()`")
         super().__init__(seconds, reason)
         self.seconds: float = min(max(seconds, 0), _MAX_DELAY)
         self.reason: str = reason
@@ -65,12 +67,13 @@ class Work(Record):
         self._count = self._bytes = 0
         self._has_ended = self._is_abandoned = False
         self._failure: dict[str, Any] = {}  # fields of GroupProgress
+        self._sends: Sends | None = None  # those of its turn
 
     def produce(self, log: str, *records: Record | str | bytes, partitioner: Partitioner | None = None,
                 id: str | None = None, delay: Delay | None = None, at: datetime.datetime | None = None) -> None:
         """Adds outputs. They are stored in the commit that passes this record, or not at all. Does not wait.
 
-        With a `partitioner`, `log` is a topic, and each record goes to the partition of its key; without, to partition 0.
+        With a `partitioner`, `log` is a topic, and each record goes to the partition of its key.
         `id`, `delay` and `at` are for a queue, as in `Client.produce`. An output may reuse the id of the job that it ends.
         """
         if self._has_ended:
@@ -99,9 +102,9 @@ class Work(Record):
         self._has_ended = True
 
     def fail(self, error: BaseException | str) -> None:
-        """Drops the outputs, unless the work has ended. The record comes again after a pause, or becomes a dead letter."""
+        """Drops the outputs. The record comes again after a pause, or becomes a dead letter."""
         if self._has_ended and not self._is_abandoned:
-            logging.getLogger("distlog").warning("%s has its outcome already, so this is ignored: %r", name_of(self), error)
+            raise ValueError(f"{name_of(self)} has its outcome already, so it cannot fail with {error!r}")
         self._fail(error)
 
     def retry_after(self, seconds: Seconds, reason: str = "") -> None:

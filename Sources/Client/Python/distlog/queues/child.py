@@ -19,6 +19,7 @@ from typing import Any
 from .. import forks
 from ..groups.tracebacks import Tracebacks
 from ..groups.turn import Turn, check_result
+from ..runtime import AsyncioRuntime
 from ..types import Record
 from . import termination
 from .job import Handler, Job, Taken
@@ -53,11 +54,16 @@ class Child:
         while not is_last and (header := stream.read(HEADER.size)):
             size, number = HEADER.unpack(header)
             job = Job(Taken.FromString(stream.read(size)), queues[number], self.encode)
+            turn, title = Turn([job], 0), f'queue "{job.log}"'
+            turn.open_sends({})
             try:
                 outcome: object = self.handlers[job.log](job)
                 check_result(loop.run_until_complete(outcome) if inspect.isawaitable(outcome) else outcome)
             except BaseException as error:
-                Turn([job], 0).raised(error, f'queue "{job.log}"', tracebacks, is_fatal=False)
+                turn.raised(error, title, tracebacks, is_fatal=False)
+            turn.close_sends()
+            if job._sends and not job._sends.is_settled:
+                loop.run_until_complete(job._await_sends(AsyncioRuntime(), title))
             count += 1
             is_last = count == self.max_jobs or self.max_memory is not None and _peak_memory() > self.max_memory
             result: bytes = job._result().SerializeToString()

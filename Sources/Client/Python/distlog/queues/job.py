@@ -2,15 +2,17 @@
 
 from __future__ import annotations
 
+import logging
 import os
 import re
 import traceback
 from collections.abc import Callable
 from typing import Any
 
-from ..groups.work import NeverRetry, RetryAfter, Work, output_destination, text_of
+from ..groups.work import NeverRetry, RetryAfter, Work, name_of, output_destination, text_of
 from ..jobs import ID_HEADER, add_headers
 from ..messages import message
+from ..runtime import Runtime
 from ..types import Record, message_of, record_of
 
 Taken: Any = message("log.v1.Job")
@@ -66,6 +68,12 @@ class Job(Work):
 
     def _fail(self, error: BaseException | str) -> None:
         super()._fail(error if isinstance(error, (str, RetryAfter, NeverRetry)) else _with_frames(error))
+
+    async def _await_sends(self, runtime: Runtime, title: str) -> None:
+        """Fails the job if its handler has sent a record that is not stored, and has not seen the error."""
+        if self._sends and not (self._failure or self._sends.is_settled) and (error := await self._sends.error(runtime)):
+            logging.getLogger("distlog").warning("%s: a send of %s has failed: %s", title, name_of(self), error)
+            self._failure = {"error": text_of(f"a send has failed: {error}")}
 
     def _result(self) -> Any:
         if self._child_result and not self._failure:

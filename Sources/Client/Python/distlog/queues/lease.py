@@ -48,6 +48,7 @@ class Lease:
 
     async def take(self, max_jobs: int, *, waits: bool = True) -> list[Job]:
         """Stores the results, and returns the next jobs."""
+        await self._await_sends()
         while not self._batches:
             self._is_renewed = False
             is_brief: bool = not waits or bool(self._ended) and self._is_overdue  # a loss is reported at once
@@ -91,6 +92,7 @@ class Lease:
         if self._must_expire:
             return
         try:
+            await self._await_sends()
             if self._ended:
                 return await self._send(0, leave=True)
         except DistlogError as error:
@@ -104,6 +106,10 @@ class Lease:
             if self._is_renewed:
                 _log.warning("%s: jobs could not be given back, and wait for the end of their lease: %r",
                              self._session.title, error)
+
+    async def _await_sends(self) -> None:
+        for job in self._ended:
+            await job._await_sends(self._session.runtime, self._session.title)
 
     @property
     def _is_overdue(self) -> bool:

@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import base64
 import ipaddress
-import logging
 import os
 import re
 import socket
@@ -59,8 +58,9 @@ def _proxy(host: str) -> urllib.parse.SplitResult | None:
         proxy: urllib.parse.SplitResult = urllib.parse.urlsplit(text)
         if proxy.scheme == "http" and proxy.hostname and proxy.port != 0:
             return proxy
-    logging.getLogger("distlog").warning("the proxy in grpc_proxy, https_proxy or http_proxy is ignored: it is not http://host:port")
-    return None
+    # Without the text, which may have a password.
+    raise ValueError("the proxy in grpc_proxy, https_proxy or http_proxy is not http://host:port: correct it, "
+                     f"or add {host} to no_proxy to connect directly")
 
 
 def _first_variable(*names: str) -> str:

@@ -1,0 +1,105 @@
+"""Keeps a consumer from committing a record before the copies that its loop has sent are stored.
+
+1. While the application has a record or a batch, a `Sends` is open in its context: in its thread or task, and in the tasks
+   that it starts. Nested loops have one each.
+2. A producer, of any client, adds the future of each record to the open ones, and removes it when it has the outcome.
+3. A failed record stays in `failures` until the application has seen its error: it has asked the future, or a `flush` or
+   `close` of that producer has raised inside the same loop.
+4. Before a commit passes the record, it awaits `Sends.error`. If there is one, the record is not passed.
+
+Producers, loops and commits may be in different threads, so each change here is one operation on a dict.
+"""
+
+from __future__ import annotations
+
+import contextvars
+from collections.abc import Callable
+
+import grpc
+
+from .runtime import Condition, Poller, Runtime
+from .types import DistlogError
+
+Failures = dict["Sent", tuple[Exception, object]]
+"""The failed records whose error one loop has not seen, each with that error and its producer."""
+
+current: contextvars.ContextVar[tuple[Sends, ...]] = contextvars.ContextVar("sends", default=())
+
+
+class Sent:
+    """The part of a producer's future that reports to the loops in which its record was sent."""
+
+    _sends: tuple[Sends, ...] = ()
+
+    def _join(self, loops: tuple[Sends, ...], timeout: float) -> None:
+        """`timeout`: that of the producer's client."""
+        self._sends = loops
+        for sends in loops:
+            if sends.is_open:
+                sends.is_used = True
+                sends.waiting[self] = timeout
+
+    def _note_failure(self, error: Exception, producer: object) -> None:
+        """Comes before the future gets the error, so that its callbacks can see it."""
+        for sends in self._sends:
+            if self in sends.waiting:
+                sends.failures[self] = error, producer
+
+    def _note_end(self) -> None:
+        for sends in self._sends:
+            sends.waiting.pop(self, None)
+            if not sends.waiting and (wake := sends.wake):
+                wake()
+
+    def _note_seen(self) -> None:
+        for sends in self._sends:
+            sends.failures.pop(self, None)
+
+
+class Sends:
+    """The records that a loop or a handler has sent while it had one record or batch."""
+
+    __slots__ = ("failures", "is_open", "is_used", "waiting", "wake")
+
+    def __init__(self, failures: Failures) -> None:
+        self.failures: Failures = failures  # of the whole loop
+        self.waiting: dict[Sent, float] = {}
+        self.is_open: bool = True
+        self.is_used: bool = False
+        self.wake: Callable[[], None] | None = None
+
+    def enter(self) -> Sends:
+        """Makes the sends of the calling thread or task count, until `is_open` is cleared."""
+        if self not in (loops := current.get()):
+            current.set((*[sends for sends in loops if sends.is_open], self))
+        return self
+
+    @property
+    def is_settled(self) -> bool:
+        """Whether a commit needs neither to wait nor to fail."""
+        return not (self.waiting or self.failures and self._unseen())
+
+    async def error(self, runtime: Runtime) -> Exception | None:
+        """Waits for all outcomes. Returns the first error that the loop has not seen."""
+        ended: Condition = Condition(runtime)
+        poller: Poller = runtime.poller()
+        self.wake = lambda: poller.defer(ended.notify)
+        while waiting := self.waiting.copy():
+            # A producer that runs ends a batch within its timeout. One in an event loop that has stopped never does.
+            if not await ended.until(lambda: not self.waiting, 2 * max(waiting.values())) and len(self.waiting) == len(waiting):
+                return DistlogError(grpc.StatusCode.DEADLINE_EXCEEDED, "OUTCOME_UNKNOWN",
+                                    "records that the loop has sent are not acknowledged, so its position is not committed")
+        if self._unseen():
+            await runtime.sleep(0)  # asyncio runs a future's callbacks in its next pass
+        return self._unseen()
+
+    def _unseen(self) -> Exception | None:
+        return next((error for sent, (error, _) in self.failures.copy().items() if self in sent._sends), None)
+
+
+def note_reported(producer: object) -> None:
+    """The error of a `flush` or `close` tells the calling loops of all their records that have failed in this producer."""
+    for sends in current.get():
+        for sent, (_, source) in sends.failures.copy().items():
+            if source is producer and sends.is_open:
+                sends.failures.pop(sent, None)
