@@ -80,7 +80,7 @@ def in_python(connection, setup):
                     method(result[name])
 
     client = distlog.Client(setup["server"], ca=setup["ca"], cert=setup["cert"], key=setup["key"], timeout=3600)
-    member = client.group(setup["group"], setup["logs"])
+    member = client.group(setup["group"], setup["logs"], on_lost="skip")
     script, notes = Script(connection, member.stop), logging.Handler()
     notes.emit = lambda line: script.say(note=line.getMessage())
     logging.getLogger("distlog").addHandler(notes)
