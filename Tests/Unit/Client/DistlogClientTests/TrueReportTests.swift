@@ -22,7 +22,7 @@ extension RealServerTests {
       let producer = try await client.producer()
       for number in 0..<10 { try await producer.send(ClientRecord("\(number)")) }
       try await producer.finish()
-      try await client.truncateLog(before: 7)
+      try await client.truncateLog("default", before: 7)
       let error = await #expect(throws: DistlogError.self) { try await session.next() }
       #expect(error?.reason == "OFFSET_TRUNCATED")
       await client.close()
@@ -52,7 +52,7 @@ extension RealServerTests {
       let server = try await RealServer()
       let client = try server.client()
       try await client.produce((0..<3).map { ClientRecord("\($0)") })
-      try await client.truncateLog(before: 2)
+      try await client.truncateLog("default", before: 2)
       var options = ConsumeOptions()
       (options.start, options.stop, options.lost) = (.offset(0), .end, .skip)
       let records = client.consume(options)
