@@ -66,11 +66,13 @@ package struct DeleteUserRequest: APIMessage {
 package struct ChangeRulesRequest: APIMessage {
   package var grant: [AccessRule] = []
   package var revoke: [AccessRule] = []
+  package var revokeAll: String = ""
 
   package init() {}
 
   package static let table: [TableField<Self>] = [
     .messages(1, "grant", \.grant), .messages(2, "revoke", \.revoke),
+    .string(3, "revoke_all", \.revokeAll),
   ]
 }
 
