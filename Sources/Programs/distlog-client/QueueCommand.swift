@@ -38,7 +38,7 @@ struct QueueCreateCommand: Verb {
   @Argument(help: "The queue's name, which no log may have.")
   var name: String
 
-  @Flag(help: "Succeed if the queue exists.")
+  @Flag(help: "Succeed if the queue exists with the given settings.")
   var ifNotExists: Bool = false
 
   @Option(help: ArgumentHelp("What the jobs' values are. It cannot change.", valueName: "type"))

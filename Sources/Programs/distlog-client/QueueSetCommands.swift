@@ -23,8 +23,8 @@ struct QueueSettingOptions: ParsableArguments {
   @Option(
     help: ArgumentHelp(
       "How long after a job's end its id drops further jobs; 0 for not at all. (default: 1h)",
-      valueName: "duration"), transform: DurationValue.read)
-  var idWindow: DurationValue?
+      valueName: "duration"), transform: AgeValue.read)
+  var idWindow: AgeValue?
 
   @Option(
     help: ArgumentHelp(

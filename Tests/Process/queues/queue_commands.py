@@ -96,7 +96,7 @@ def scripted(cluster, name, **more):
 @check
 def a_queue_is_created_changed_filled_and_deleted(cluster):
     run(cluster, "queue create life --max-jobs 2 --id-window 0")
-    run(cluster, "queue create life --if-not-exists --max-jobs 3", says="keeps its max jobs")
+    run(cluster, "queue create life --if-not-exists --max-jobs 3", code=1, says="differs in its max jobs")
     changed = ask(cluster, "queue set life --max-attempts 7")
     equal([changed[name] for name in ("maxAttempts", "maxJobs", "idWindowMs")], [7, 2, 0])
     equal([ask(cluster, f"queue {verb} life")["paused"] for verb in ("pause", "resume")], [True, False])

@@ -15,7 +15,7 @@ extension DistlogClient {
   ///   - name: as for a log. If a log has it, the error has the reason LOG_EXISTS.
   ///   - options: the queue's settings.
   ///   - contentType: what the jobs' values are, for their readers. It cannot be changed later.
-  ///   - ifNotExists: whether an existing queue counts as success. It keeps its settings.
+  ///   - ifNotExists: whether an existing queue counts as success, unless it differs in a given setting.
   @discardableResult
   public func createQueue(
     _ name: String, _ options: QueueOptions = .init(), contentType: String = "",
@@ -24,13 +24,7 @@ extension DistlogClient {
     var request = CreateQueueRequest()
     (request.queue, request.config, request.ifNotExists) = (name, try options.config(), ifNotExists)
     request.config?.contentType = contentType
-    let queue = QueueDescription(try await callQueues(.create, request, isRepeatable: ifNotExists))
-    var kept: [String] = options.differences(from: queue.options)
-    if !["", queue.contentType].contains(contentType) { kept.append("content type") }
-    if ifNotExists, !kept.isEmpty {
-      warnings.once("the queue \(name) exists, and keeps its \(kept.joined(separator: ", "))")
-    }
-    return queue
+    return QueueDescription(try await callQueues(.create, request, isRepeatable: ifNotExists))
   }
 
   /// Changes the settings that `options` names, also for running workers.

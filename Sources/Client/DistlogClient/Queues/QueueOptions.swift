@@ -33,16 +33,4 @@ public struct QueueOptions: Sendable, Equatable {
     config.maxJobs = try .setting(maxJobs, "the number of jobs")
     return config
   }
-
-  /// The names of the settings that are set, and that a queue has otherwise.
-  func differences(from queue: QueueOptions) -> [String] {
-    func differing(_ setting: KeyPath<Self, (some Equatable)?>, _ name: String) -> String? {
-      [nil, queue[keyPath: setting]].contains(self[keyPath: setting]) ? nil : name
-    }
-    return [
-      differing(\.maxAttempts, "max attempts"), differing(\.retryDelay, "retry delay"),
-      differing(\.processingLimit, "processing limit"), differing(\.idWindow, "id window"),
-      differing(\.maxJobs, "max jobs"),
-    ].compactMap { $0 }
-  }
 }

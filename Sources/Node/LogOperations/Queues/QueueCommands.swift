@@ -30,7 +30,18 @@ struct QueueCommands {
       throw .invalid("queue", "the name \"\(request.queue)\" is reserved")
     }
     let settings: LogSettings = try (request.config ?? QueueConfig()).settings(isNew: true)
-    return try await change(request.queue, .create(settings, ifNotExists: request.ifNotExists))
+    let info: QueueInfo = try await change(
+      request.queue, .create(settings, ifNotExists: request.ifNotExists))
+    var wanted: QueueConfig = request.config ?? QueueConfig()
+    wanted.contentType = settings.contentType
+    let others: [String] = wanted.differences(from: info.config ?? QueueConfig())
+    guard others.isEmpty || !request.ifNotExists else {
+      throw OperationError(
+        reason: .logExists,
+        "the queue \"\(info.name)\" exists, and differs in its \(others.joined(separator: ", ")): "
+          + "leave that out, or change the queue with `queue set`", metadata: [("log", info.name)])
+    }
+    return info
   }
 
   func update(_ request: UpdateQueueRequest) async throws(OperationError) -> QueueInfo {

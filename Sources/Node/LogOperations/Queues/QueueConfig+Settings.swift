@@ -14,6 +14,19 @@ extension QueueConfig {
     (paused, contentType) = (Toggle(queue.isPaused), settings.contentType)
   }
 
+  /// The names of the settings that are given, and that a queue has otherwise. A pause is no setting.
+  func differences(from queue: QueueConfig) -> [String] {
+    func differing(_ setting: KeyPath<Self, some Equatable>, _ name: String) -> String? {
+      [Self()[keyPath: setting], queue[keyPath: setting]].contains(self[keyPath: setting])
+        ? nil : name
+    }
+    return [
+      differing(\.maxAttempts, "max attempts"), differing(\.retryDelayMs, "retry delay"),
+      differing(\.processingLimitMs, "processing limit"), differing(\.idWindowMs, "id window"),
+      differing(\.maxJobs, "max jobs"), differing(\.contentType, "content type"),
+    ].compactMap { $0 }
+  }
+
   /// The settings of the log that a request to create or update a queue asks for.
   func settings(isNew: Bool) throws(OperationError) -> LogSettings {
     let limits: [(field: String, value: Int64, valid: ClosedRange<Int64>)] = [
