@@ -24,7 +24,8 @@ def show(title: str, figure: str, value: float, most: float) -> None:
 
 
 def started(workspace: servers.Workspace, count: int) -> list[Queue]:
-    cluster: clusters.Cluster = clusters.Cluster(workspace).start().await_followers()
+    flags: list[str] = ["--limits-schedules-per-subject", "0"]
+    cluster: clusters.Cluster = clusters.Cluster(workspace, flags=flags).start().await_followers()
     return [Queue(cluster) for _ in range(count)]
 
 

@@ -13,9 +13,10 @@ package struct JobError {
   /// as a number, if it has a decimal digit.
   package var line: String { String(decoding: masked, as: UTF8.self) }
 
-  /// Whether the error or its `line` has the text.
+  /// Whether the error contains the text.
   package func has(_ text: [UInt8]) -> Bool {
-    Self.has(text, in: bytes) || Self.has(text, in: masked)
+    text.isEmpty
+      || bytes.indices.contains { bytes[$0] == text[0] && bytes[$0...].starts(with: text) }
   }
 
   /// The exception's line in a stack trace, or else the first line with a text. Python prints the exception after its frames,
@@ -41,6 +42,8 @@ package struct JobError {
 
   private var masked: [UInt8] {
     var rest: ArraySlice<UInt8> = heading
+    // Nobody copies the spaces at the end of a line.
+    while let last = rest.last, last <= 0x20 { rest.removeLast() }
     // An empty text would choose all errors.
     guard !rest.isEmpty else { return Array("(no text)".utf8) }
     var line: [UInt8] = []
@@ -65,11 +68,6 @@ package struct JobError {
   private static func isStatus(_ word: ArraySlice<UInt8>, after line: [UInt8]) -> Bool {
     word.count <= 3 && word.allSatisfy(\.isDigit)
       && statusLeads.contains { line.suffix($0.count).elementsEqual($0) }
-  }
-
-  private static func has(_ text: [UInt8], in bytes: [UInt8]) -> Bool {
-    text.isEmpty
-      || bytes.indices.contains { bytes[$0] == text[0] && bytes[$0...].starts(with: text) }
   }
 }
 

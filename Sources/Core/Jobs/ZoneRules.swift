@@ -29,6 +29,11 @@ package struct ZoneRules: Sendable {
     transitions = table
   }
 
+  /// What the zone's clocks show at a time. Both are in seconds since 1970.
+  package func localTime(at time: UInt64) -> UInt64 {
+    UInt64(clamping: Int128(time) + Int128(period(at: Int64(clamping: time)).offset))
+  }
+
   /// The offset at `time`, and the time of the next transition.
   func period(at time: Int64) -> (offset: Int64, end: Int64) {
     var low = 0

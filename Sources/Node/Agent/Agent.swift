@@ -247,7 +247,7 @@ package final class Agent: Sendable {
     let missed: [String: UInt64] =
       service?.core.groups.missedRecords(ofFirst: GroupHealth.maxSeries) ?? [:]
     let queues: String = await QueueHealth.metrics(
-      service?.core.queues.summaries().map(\.info) ?? [])
+      service?.core.queues.summaries() ?? [])
     return await metrics.text(ports.rpc, runner, version: configuration.version)
       + ports.kafkaMetrics + queues
       + GroupHealth.metrics(groups + rest, missed: missed, at: wallClock())

@@ -1,7 +1,7 @@
 import ClusterProtocol
 import ReplicaAccess
-package import LogAPI
-import LogOperations
+import LogAPI
+package import LogOperations
 import Metrics
 
 /// The metrics and the alarms of queues. Only the leader has them.
@@ -9,8 +9,8 @@ package enum QueueHealth {
   /// Maximum number of queues with metrics: each is ten time series in the monitoring system.
   private static let maxSeries: Int = 1_000
 
-  package static func metrics(_ all: [QueueInfo]) -> String {
-    guard case let queues = all.prefix(maxSeries), !queues.isEmpty else { return "" }
+  package static func metrics(_ all: [QueueSummary]) -> String {
+    guard case let queues = all.prefix(maxSeries).map(\.info), !queues.isEmpty else { return "" }
     var text = MetricsText()
     func write(_ name: String, _ help: String, _ value: (QueueInfo) -> UInt64) {
       text.begin(name, name.hasSuffix("_total") ? .counter : .gauge, help)
@@ -36,7 +36,23 @@ package enum QueueHealth {
     write("distlog_queue_handled_total", "Jobs that workers have handled.", \.handled)
     write("distlog_queue_failures_total", "Failed attempts.", \.failures)
     write("distlog_queue_duplicates_total", "Jobs dropped because of their id.", \.duplicates)
+    writeSkippedTimes(of: all, to: &text)
     return text.text
+  }
+
+  /// Of more than `maxSeries` schedules, those that have skipped most.
+  private static func writeSkippedTimes(of queues: [QueueSummary], to text: inout MetricsText) {
+    let name: String = "distlog_schedule_skipped_total"
+    text.begin(name, .counter, "Times at which a schedule's last job was still waiting or running.")
+    let all: [(queue: String, schedule: String, count: UInt64)] = queues.flatMap { queue in
+      queue.skippedTimes.map { (queue.info.name, $0.key, $0.value) }
+    }
+    let sorted = all.sorted {
+      ($1.count, $0.queue, $0.schedule) < ($0.count, $1.queue, $1.schedule)
+    }
+    for (queue, schedule, count) in sorted.prefix(maxSeries) {
+      text.add(name, [("queue", queue), ("schedule", schedule)], count)
+    }
   }
 
   // Swift 6.3.1 crashes with ThreadSanitizer if this is inlined.

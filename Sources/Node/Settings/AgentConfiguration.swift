@@ -157,6 +157,7 @@ package struct AgentConfiguration: Sendable {
       "each must be like https://app.example.com or http://localhost:3000, without a path or *")
     subjectLimits.logs = try read.integer("limits.logsPerSubject", 0...100_000)
     subjectLimits.cursors = try read.integer("limits.cursorsPerSubject", 0...10_000)
+    subjectLimits.schedules = try read.integer("limits.schedulesPerSubject", 0...10_000)
     httpConnections = try read.integer("limits.httpConnections", 1...100_000)
     listenHealth = try read.optionalAddress("listen.health")
     healthHasMetrics = try read.isOn("health.metrics")

@@ -117,6 +117,7 @@ extension Setting {
     limits.logsPerSubject       | 0              |                     | Maximum number of logs that one subject has created; 0 = no limit.
     limits.cursorsPerSubject    | 0              |                     | Maximum number of cursors that one subject has created; 0 = no limit.
     limits.streamsPerConnection | 256            |                     | Maximum open calls per connection.
+    limits.schedulesPerSubject  | 1000           |                     | Maximum number of schedules that one subject has created, each counted once per 1,600 bytes; 0 = no limit.
     limits.groupsPerSubject     | 0              |                     | Most consumer groups that one subject may create; 0 = no limit.
     limits.membersPerSubject    | 0              |                     | Most members that one subject may have in all consumer groups; 0 = no limit.
     limits.consumerStall        | 10min          |                     | Close a stream whose client reads nothing for this long.

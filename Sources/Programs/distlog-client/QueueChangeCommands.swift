@@ -26,7 +26,8 @@ struct JobsArguments: ParsableArguments {
 
   @Option(
     help: ArgumentHelp(
-      "Take those whose error, or its line in `queue errors`, has this text.", valueName: "text"))
+      "Take those of this line of `queue errors`, or else those whose error has this text.",
+      valueName: "text"))
   var error: String?
 
   @OptionGroup var confirmation: Confirmation
@@ -80,9 +81,9 @@ extension JobChange {
       try await context.notes.showing {
         "\(title): \(jobs(count))"
       } during: {
-        // Jobs that are added while the prompt waits must not be removed unseen.
+        // Jobs that are added, or change their state, while the prompt waits must not be changed unseen.
         scope = try await client.changeJobs(
-          self, in: queue, dryRun: dryRun, scope: removes ? scope : ""
+          self, in: queue, dryRun: dryRun, scope: scope
         ) {
           @MainActor in count = $0
         }.scope
@@ -96,11 +97,16 @@ extension JobChange {
         json: [words.outcome: count])
     }
     guard goesOn else { return }
+    let asked: UInt64 = count
     do { if confirmation.yes || count > 0 { try await perform(dryRun: false) } } catch {
       if count > 0 { context.notes.warn("stopped after \(jobs(count)); run the command again") }
       throw error
     }
     try context.show(json: [words.outcome: count], table: "\(words.outcome): \(jobs(count))\n")
+    if count < asked {
+      context.notes.prompt(
+        "The others have changed their state since the question, and were left alone.")
+    }
     if confirmation.yes, count == 0 { advise(on: queue, byError: byError, context) }
   }
 }
@@ -130,7 +136,7 @@ struct QueuePurgeCommand: Verb {
         distlog-client queue purge emails --dry-run
         distlog-client queue purge emails --state ready --yes
 
-      The outputs of running jobs are not stored, and their workers stop them if they can. "delayed" includes retrying jobs. Later jobs, workers, settings and schedules stay.
+      The outputs of running jobs are not stored, and their workers stop them if they can. "delayed" jobs have not run yet. Later jobs, workers, settings and schedules stay.
       """)
 
   @OptionGroup(visibility: ConnectionOptions.visibility) var connection: ConnectionOptions

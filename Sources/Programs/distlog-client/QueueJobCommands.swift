@@ -78,7 +78,8 @@ struct QueueJobsCommand: Verb {
 
   @Option(
     help: ArgumentHelp(
-      "Only those whose error, or its line in `queue errors`, has this text.", valueName: "text"))
+      "Only those of this line of `queue errors`, or else those whose error has this text.",
+      valueName: "text"))
   var error: String?
 
   @Flag(help: "List the next delayed and retrying jobs by due time, at most 100.")

@@ -34,15 +34,15 @@ struct ScheduleSetCommand: Verb {
         distlog-client queue schedule set reports nightly --cron '0 3 * * mon-fri' --zone Europe/Berlin sales
         distlog-client queue schedule set cleanup sessions --every 10m
 
-      With the same arguments, it changes nothing.
+      With the same arguments, it changes nothing. It fails if the schedule has a zone, a value or headers that you leave out.
       """)
 
   @OptionGroup(visibility: ConnectionOptions.visibility) var connection: ConnectionOptions
 
   @OptionGroup var target: ScheduleArgument
 
-  @Argument(help: "The value of each job.")
-  var value: String = ""
+  @Argument(help: "The value of each job; '' removes it.")
+  var value: String?
 
   @Option(
     help: ArgumentHelp(
@@ -64,16 +64,22 @@ struct ScheduleSetCommand: Verb {
     transform: HeaderValue.read)
   var header: [HeaderValue] = []
 
+  @Flag(help: "Remove the schedule's headers.")
+  var noHeaders: Bool = false
+
   @Flag(help: "Show the next times, and change nothing.")
   var dryRun: Bool = false
 
   func run(_ context: VerbContext) async throws {
     let timing: ScheduleTiming =
       switch (cron, zone, every) {
-      case (let cron?, _, nil): .cron(cron, zone: zone ?? "UTC")
+      case (let cron?, _, nil): .cron(cron, zone: zone ?? "")
       case (nil, nil, let every?): .every(every.duration)
       default: throw ProgramFailure.usage("Give either --cron, with or without --zone, or --every.")
       }
+    guard header.isEmpty || !noHeaders else {
+      throw ProgramFailure.usage("Give either --header or --no-headers.")
+    }
     let pairs: [(String, String)] = header.map {
       ($0.header.name, String(decoding: $0.header.value, as: UTF8.self))
     }
@@ -81,7 +87,8 @@ struct ScheduleSetCommand: Verb {
       throw ProgramFailure.usage("The headers of a schedule need different names.")
     }
     let schedule: ScheduleDescription = try await context.client().setSchedule(
-      target.name, in: target.queue, timing, value: Array(value.utf8), headers: headers,
+      target.name, in: target.queue, timing, value: value.map { Array($0.utf8) },
+      headers: headers.isEmpty && !noHeaders ? nil : headers,
       dryRun: dryRun)
     let outcome: String = !schedule.hasChanged ? "is unchanged" : dryRun ? "would be set" : "is set"
     let times: String = schedule.nextTexts.map { "  \($0)\n" }.joined()

@@ -4,6 +4,7 @@ on_call.py [CHECK ...]
 """
 
 import concurrent.futures
+import functools
 import json
 import os
 import pathlib
@@ -106,7 +107,7 @@ def a_retry_by_name_takes_a_delayed_job_and_upcoming_jobs_come_by_due_time(clust
 
 @check
 def a_purge_takes_one_state_or_all_and_frees_only_their_ids(cluster):
-    states = {"ready": ["ready"], "delayed": ["retrying", "delayed"], "retrying": ["retrying"], "running": ["running"],
+    states = {"ready": ["ready"], "delayed": ["delayed"], "retrying": ["retrying"], "running": ["running"],
               "dead": ["dead"], None: ["dead", "retrying", "running", "ready", "delayed"]}
     with pythonlibrary.client(cluster) as library:
         for state, ids in states.items():
@@ -141,25 +142,77 @@ def a_purge_in_steps_outlasts_its_leader_and_spares_later_jobs(cluster):
     equal(values(queue.worker().take(max=9)), [b"later"])
 
 
-@check
-def jobs_that_are_added_while_the_prompt_waits_stay(cluster):
-    queue, root = Queue(cluster), cluster.root
-    queue.add(b"mistake", b"mistake")
-    keyboard, terminal = pty.openpty()
+def confirm(cluster, words, question, meanwhile):
+    """Runs a command of `queue` on a terminal, and answers its question after `meanwhile`. Returns its output."""
+    root, (keyboard, terminal) = cluster.root, pty.openpty()
     with subprocess.Popen([servers.program("distlog-client"), "--servers", cluster.addresses(), "--ca", root.ca, "--cert",
-                           root.certificate, "--key", root.key, "--timeout", servers.CLIENT_TIMEOUT, "queue", "purge",
-                           queue.name], stdin=terminal, stdout=subprocess.PIPE, stderr=subprocess.PIPE) as process:
+                           root.certificate, "--key", root.key, "--timeout", servers.CLIENT_TIMEOUT, "queue", *words],
+                          stdin=terminal, stdout=subprocess.PIPE, stderr=subprocess.PIPE) as process:
         try:
-            question = f"this will permanently purge 2 unfinished jobs of the queue {queue.name}. Continue?".encode()
-            equal(process.stderr.read(len(question)), question)
-            queue.add(b"good")
+            expected = f"this will {question} of the queue {words[1]}. Continue?".encode()
+            equal(process.stderr.read(len(expected)), expected)
+            meanwhile()
             os.write(keyboard, b"y\n")
-            equal(process.communicate(timeout=HANG)[0].decode(), f"purged: 2 unfinished jobs of the queue {queue.name}\n")
+            return process.communicate(timeout=HANG)[0].decode()
         finally:
             process.kill()
             os.close(keyboard)
             os.close(terminal)
+
+
+@check
+def jobs_that_are_added_while_the_prompt_waits_stay(cluster):
+    queue = Queue(cluster)
+    queue.add(b"mistake", b"mistake")
+    equal(confirm(cluster, ["purge", queue.name], "permanently purge 2 unfinished jobs", lambda: queue.add(b"good")),
+          f"purged: 2 unfinished jobs of the queue {queue.name}\n")
     equal(values(queue.worker().take(max=9)), [b"good"])
+
+
+@check
+def jobs_that_fail_while_the_prompt_waits_are_left_alone(cluster):
+    for verb, flag, result, question, counts in (
+            ("purge", "--state=retrying", failed, "permanently purge 1 retrying job", {"delayed": 100}),
+            ("retry", "--all", failed, "retry 1 retrying job", {"ready": 1, "delayed": 100}),
+            ("redrive", "--all", rejected, "redrive 1 dead job", {"ready": 1, "dead": 100})):
+        queue = Queue(cluster, retry_delay_ms=HOUR_MS)
+        queue.add(*[b"job"] * 101)
+        fail_all(queue, 1, result)
+        confirm(cluster, [verb, queue.name, flag], question, functools.partial(fail_all, queue, 100, result))
+        equal(queue.counts(), counts, verb)
+
+
+@check
+def a_purge_spares_jobs_that_have_begun_or_come_due_since_its_dry_run(cluster):
+    queue = Queue(cluster)
+    queue.add(b"running", b"begins", b"returns", b"ready")
+    queue.worker().take()
+    scope = scope_of(queue, pb.JOB_PURGE)
+    queue.worker().take()
+    equal(queue.change(pb.JOB_PURGE, state=pb.JOB_RUNNING, scope=scope), 1)
+    worker = queue.worker()
+    worker.take()
+    queue.add(record(b"comes due", delay="2s"))
+    scope = scope_of(queue, pb.JOB_PURGE)
+    counted = queue.change(pb.JOB_PURGE, state=pb.JOB_READY, scope=scope, dry_run=True)
+    worker.ask(leave=True)
+    within(HANG, lambda: queue.counts().get("ready") == 3, "the delay has ended")
+    equal(queue.change(pb.JOB_PURGE, state=pb.JOB_READY, scope=scope), counted)
+    equal([queue.job(offset=offset).state for offset in range(4)],
+          [pb.JOB_FINISHED, pb.JOB_RUNNING, pb.JOB_READY, pb.JOB_FINISHED])
+
+
+@check
+def a_later_job_with_the_id_that_was_asked_about_is_left_alone(cluster):
+    queue = Queue(cluster)
+
+    def add_dead():
+        queue.add(record(b"job", id="one"))
+        fail_all(queue, 1, rejected)
+    add_dead()
+    confirm(cluster, ["discard", queue.name, "one"], "permanently discard 1 dead job",
+            lambda: (queue.cancel(id="one"), add_dead()))
+    equal(queue.counts(), {"dead": 1})
 
 
 @check
@@ -183,31 +236,35 @@ def a_purge_catches_jobs_that_keep_changing(cluster):
 
 
 @check
-def a_purge_waits_for_a_transaction_that_hides_jobs(cluster):
+def a_purge_names_a_transaction_that_hides_jobs(cluster):
     queue = Queue(cluster)
-    queue.add(b"before")
+    queue.add(b"dead", b"before")
+    fail_all(queue, 1, rejected)
     with cluster.await_brokers().raw() as kafka:
         producer = rawtransactions.Producer(kafka, queue.name)
         producer.write(b"open")
         queue.add(b"behind")
-        equal(reason(lambda: queue.change(pb.JOB_PURGE)), "NOT_READY")
+        cluster.client("queue", "purge", queue.name, "--yes", code=75, says=f'the transaction "{queue.name}" is open')
+        equal(queue.change(pb.JOB_PURGE, state=pb.JOB_DEAD), 1)
         producer.abort()
     equal((queue.change(pb.JOB_PURGE), queue.counts()), (2, {}))
 
 
 @check
-def a_purge_that_is_sent_again_spares_later_jobs(cluster):
+def a_purge_that_is_sent_again_spares_later_jobs_and_takes_no_half_of_a_transaction(cluster):
     queue = Queue(cluster)
     queue.add(b"before")
     request = {"action": pb.JOB_PURGE, "all": True, "scope": "new"}
+    first = queue.call("ChangeJobs", pb.ChangeJobsRequest, **request)
     with cluster.await_brokers().raw() as kafka:
         producer = rawtransactions.Producer(kafka, queue.name)
-        producer.write(b"open")
-        first = queue.call("ChangeJobs", pb.ChangeJobsRequest, **request)
-        queue.add(b"later")
-        producer.abort()
-    equal(first.count + queue.change(pb.JOB_PURGE, position=first.position, scope=first.scope), 1)
-    equal(values(queue.worker().take(max=9)), [b"later"])
+        producer.write(b"first half")
+        equal(reason(lambda: queue.call("ChangeJobs", pb.ChangeJobsRequest, **request)), "TRANSACTION_OPEN")
+        equal(first.count + queue.change(pb.JOB_PURGE, position=first.position, scope=first.scope), 1)
+        producer.send(b"second half")
+        producer.commit()
+    within(HANG, lambda: queue.counts() == {"ready": 2}, "the transaction has ended")
+    equal(values(queue.worker().take(max=9)), [b"first half", b"second half"])
 
 
 def scope_of(queue, action):
@@ -261,6 +318,22 @@ def the_line_of_an_error_that_begins_with_a_blank_one_takes_no_other_jobs(cluste
     fail_all(queue, len(errors), lambda job: rejected(job, errors[job.offset]))
     lines = [each.line for each in queue.call("ListJobErrors", pb.ListJobErrorsRequest).errors]
     equal([queue.change(pb.JOB_DISCARD, error=line, dry_run=True) for line in lines], [1, 1, 1])
+
+
+@check
+def a_line_of_errors_takes_no_jobs_of_lines_that_contain_it(cluster):
+    queue = Queue(cluster)
+    errors = ["timeout", "timeout after 5 s", "db: timeout after 7 s", "refused\nafter a timeout", "closed: ", "closed: reset"]
+    queue.add(*[b"job"] * len(errors))
+    fail_all(queue, len(errors), lambda job: rejected(job, errors[job.offset]))
+    for each in ask(cluster, "errors", queue.name)["errors"]:
+        equal([job.offset for job in queue.jobs(pb.JOB_DEAD, error=each["line"].strip()).jobs], [each["exampleOffset"]])
+        equal(queue.change(pb.JOB_REDRIVE, error=each["line"].strip(), dry_run=True), 1)
+    equal(queue.change(pb.JOB_DISCARD, error="imeout", dry_run=True), 4, "a text that is no line")
+    equal([ask(cluster, "discard", queue.name, "--error", "timeout after # s", "--yes")["discarded"] for _ in range(2)], [1, 0])
+    scope = queue.call("ChangeJobs", pb.ChangeJobsRequest, action=pb.JOB_DISCARD, all=True, error="timeout", scope="new").scope
+    equal([queue.change(pb.JOB_DISCARD, error="timeout", scope=scope) for _ in range(2)], [1, 0], "a request, and its repeat")
+    equal([job.offset for job in queue.jobs(pb.JOB_DEAD).jobs], [2, 3, 4, 5])
 
 
 @check

@@ -50,7 +50,7 @@ def a_job_behind_an_open_transaction_is_not_called_absent(cluster):
     own, forwarding = client(leader).queues, client(next(node for node in cluster.nodes if node is not leader)).queues
     calls = [(own.GetJob, by_id), (own.GetJob, by_offset), (own.CancelJob, by_id), (forwarding.GetJob, by_id)]
     answers = [method.future(name, timeout=HANG) for method, name in calls]
-    equal([reason(answer.result) for answer in answers], ["NOT_READY"] * 4)
+    equal([reason(answer.result) for answer in answers], ["TRANSACTION_OPEN"] * 4)
     producer.abort_transaction(HANG)
     equal(values(queue.worker().take(max=2)), [b"behind"])
     equal(queue.job(id="behind").offset, offset)

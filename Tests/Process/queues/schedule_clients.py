@@ -70,6 +70,28 @@ def the_command_line_sets_lists_runs_and_deletes(cluster, client):
 
 
 @check
+def a_schedule_loses_no_part_that_a_change_leaves_out(cluster, client):
+    def stored():
+        (found,) = client.schedules("parts")
+        return found.cron, found.zone, found.value, found.headers
+    client.create_queue("parts")
+    whole = {"value": "sales", "zone": "Europe/Berlin", "headers": {"a": "1"}}
+    client.set_schedule("parts", "one", cron=CRON, **whole)
+    for rest, lost in (("", "zone and value and headers"), ("--dry-run -H a=1 sales", "zone"), ("--zone UTC -H a=1", "value"),
+                       ("--zone UTC sales", "headers")):
+        run(cluster, f"set parts one --cron @yearly {rest}", code=1, says=f"would lose its {lost}:")
+    for part in whole:
+        rest = {name: each for name, each in whole.items() if name != part}
+        raises(DistlogError, lambda rest=rest: client.set_schedule("parts", "one", cron="@yearly", **rest), f"lose its {part}:")
+    equal(stored(), (CRON, "Europe/Berlin", b"sales", {"a": "1"}))
+    run(cluster, f"set parts one --cron '{CRON}' --zone UTC --no-headers ''")
+    equal(stored(), (CRON, "UTC", b"", {}))
+    client.set_schedule("parts", "one", cron=CRON, **whole)
+    client.set_schedule("parts", "one", "", every=4_000_000_000, headers={})
+    equal(stored(), (None, None, b"", {}))
+
+
+@check
 def the_command_line_names_the_cause_of_a_refusal(cluster, client):
     client.create_queue("wrong")
     for flags, code, cause in (

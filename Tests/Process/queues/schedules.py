@@ -15,14 +15,17 @@ from harness import checks, clusters, servers, testclock
 from harness.checks import HANG, equal, true, within
 from harness.clients import stubs
 from harness.clients.stubs import log_pb2 as pb
+from harness.operations import observations
 from harness.operations.wallclocks import prolong_certificates, set_clock_error
-from harness.security.passwords import reason
+from harness.security.passwords import Administrator, reason, rule
 from harness.storage.packfiles import alarms
-from harness.workers.queueworkers import Queue, done, failed, rejected, values
+from harness.workers.queueworkers import Queue, client, done, failed, rejected, values
 
 check = checks.Checks()
 DAY = 86_400
 TODAY = int(time.time()) // DAY
+# The clocks begin on this day. Otherwise, a check's step to the last day of an earlier one would correct a slow clock.
+FAR = 4000
 
 
 def midnight(day):
@@ -33,9 +36,9 @@ def stamp(seconds):
     return datetime.datetime.fromtimestamp(seconds, datetime.UTC).strftime("%Y-%m-%dT%H:%M:%SZ")
 
 
-def go_to(cluster, day):
+def go_to(cluster, day, hour=12):
     """Sets all clocks to noon of a day, so that no test meets a real midnight."""
-    noon = midnight(day) + DAY // 2
+    noon = midnight(day) + hour * 3600
     for node in cluster.nodes:
         set_clock_error(node, noon - int(time.time()))
     probes = cluster.probes
@@ -118,10 +121,26 @@ def a_time_makes_a_job_due_that_waits_for_a_retry(cluster):
 
 
 @check
-def one_job_stands_for_the_times_of_an_outage_a_pause_or_a_full_queue(cluster):
-    stopped, paused, full = daily(cluster), daily(cluster, paused=pb.TOGGLE_ON), daily(cluster, max_jobs=1)
-    blocker = full.add(b"blocker").offset
-    equal(reason(full.run_schedule), "QUEUE_FULL")
+def a_correction_replaces_the_job_that_retries_and_lets_a_running_one_finish(cluster):
+    queue = daily(cluster)
+    go_to(cluster, 1)
+    worker = queue.worker()
+    worker.ask([failed(worker.take()[0], "typo")])
+    queue.set_schedule(cron="@daily", value=b"second")
+    equal([(job.value, job.attempt) for job in worker.take()], [(b"second", 1)])
+    queue.set_schedule(cron="@daily", value=b"third")
+    equal(queue.counts(), {"running": 1})
+    cluster.lead(next(node for node in cluster.nodes if node is not cluster.leader())).await_followers()
+    (job,) = worker.take([failed(worker.jobs[0], "typo")], max=9)
+    headers = {header.name: header.value.decode() for header in queue.job(offset=job.offset).record.headers}
+    equal((job.value, headers["distlog-schedule-time"]), (b"third", stamp(midnight(1))))
+    worker.ask([failed(job)], leave=True)
+    equal((queue.counts(), queue.job(offset=job.offset).attempts, queue.delete_schedule().added), ({"delayed": 1}, 1, 1))
+
+
+@check
+def one_job_stands_for_the_times_of_an_outage_or_a_pause(cluster):
+    stopped, paused = daily(cluster), daily(cluster, paused=pb.TOGGLE_ON)
     for node in cluster.nodes:
         node.kill()
         set_clock_error(node, midnight(5) + DAY // 2 - int(time.time()))
@@ -129,23 +148,49 @@ def one_job_stands_for_the_times_of_an_outage_a_pause_or_a_full_queue(cluster):
     equal((await_next(stopped, 6), finish(stopped)), ((1, 0), stamp(midnight(1))))
     equal(await_next(paused, 6), (1, 0))
     go_to(cluster, 6)
-    equal((await_next(paused, 7), await_next(full, 1)), ((1, 1), (0, 0)))
+    equal(await_next(paused, 7), (1, 1))
+    equal(observations.value(observations.samples(cluster.leader()), "distlog_schedule_skipped_total", queue=paused.name,
+                             schedule="s"), 1)
     paused.update(paused=pb.TOGGLE_OFF)
-    full.cancel(offset=blocker)
-    equal((await_next(full, 7), finish(full), finish(paused)), ((1, 0), stamp(midnight(1)), stamp(midnight(1))))
+    equal(finish(paused), stamp(midnight(1)))
+
+
+def fill_with_a_dead_job(queue):
+    """For a queue of one job. Returns the job's offset."""
+    offset, worker = queue.add(b"blocker").offset, queue.worker()
+    worker.ask([rejected(worker.take()[0])], leave=True)
+    equal(queue.counts(), {"dead": 1})
+    return offset
 
 
 @check
-def in_a_full_queue_the_time_that_has_waited_longest_comes_first(cluster):
-    queue = daily(cluster, max_jobs=1)
-    blocker = queue.add(b"blocker").offset
-    go_to(cluster, 1)
-    due = queue.set_schedule("often", every_seconds=1, value=b"often").next_unix_seconds[0]
-    within(HANG, lambda: queue.set_schedule("now", dry_run=True, every_seconds=1).next_unix_seconds[0] > due + 1, "both are due")
-    queue.cancel(offset=blocker)
-    jobs = queue.worker().take()
-    queue.delete_schedule("often")
-    equal(values(jobs), [b"report"])
+def a_full_queue_takes_the_jobs_of_its_schedules_unless_dead_jobs_alone_fill_it(cluster):
+    full, dead = daily(cluster, max_jobs=1), daily(cluster, max_jobs=1)
+    full.add(b"produced")
+    blocker = fill_with_a_dead_job(dead)
+    equal((reason(lambda: full.add(b"refused")), reason(dead.run_schedule)), ("QUEUE_FULL", "QUEUE_FULL"))
+    go_to(cluster, 2)
+    equal((await_next(full, 3), values(full.worker().take(max=9))), ((1, 0), [b"produced", b"report"]))
+    equal(await_next(dead, 1), (0, 0))
+    dead.cancel(offset=blocker)
+    equal((await_next(dead, 3), finish(dead)), ((1, 0), stamp(midnight(1))))
+
+
+@check
+def a_slow_clock_that_is_corrected_adds_no_job_for_a_time_before_the_schedule(cluster):
+    earlier = daily(cluster)
+    go_to(cluster, -3)
+    await_next(earlier, -2)
+    go_to(cluster, 0, hour=15)
+    equal(await_next(earlier, 1), (0, 0))
+    earlier.delete_schedule()
+    # This one is set while the clocks are behind a time that they have shown.
+    go_to(cluster, FAR + 10)
+    go_to(cluster, FAR + 5)
+    later = Queue(cluster)
+    later.set_schedule(cron="@daily")
+    go_to(cluster, FAR + 11)
+    equal((await_next(later, FAR + 12), finish(later)), ((1, 0), stamp(midnight(FAR + 11))))
 
 
 @check
@@ -166,7 +211,7 @@ def clocks_that_jump_and_come_back_repeat_no_time_and_stop_no_schedule(cluster):
 @check
 def setting_it_again_changes_nothing_and_other_arguments_replace_it(cluster):
     queue = daily(cluster, max_jobs=1)
-    blocker = queue.add(b"blocker").offset
+    blocker = fill_with_a_dead_job(queue)
     go_to(cluster, 1)
     equal(queue.set_schedule(cron="@daily", zone="UTC", value=b"report").changed, False)
     equal(queue.set_schedule(cron="@daily", value=b"other", dry_run=True).changed, True)
@@ -175,7 +220,7 @@ def setting_it_again_changes_nothing_and_other_arguments_replace_it(cluster):
     equal((info.changed, info.next_unix_seconds[0]), (True, midnight(1)), "the time that is due stays")
     queue.cancel(offset=blocker)
     equal(values(queue.worker().take()), [b"other"])
-    equal(queue.set_schedule(cron="0 9 * * *", zone="Asia/Tokyo").next_unix_seconds[0], midnight(2))
+    equal(queue.set_schedule(cron="0 9 * * *", zone="Asia/Tokyo", may_clear_value=True).next_unix_seconds[0], midnight(2))
     queue.client().logs.DeleteLog(pb.DeleteLogRequest(name=queue.name), timeout=HANG)
     queue.call("CreateQueue", pb.CreateQueueRequest)
     equal(queue.schedules(), {})
@@ -230,6 +275,30 @@ def many_schedules_are_listed_in_pages_and_each_adds_one_job_up_to_the_limit_of_
 
 
 @check
+def a_subject_that_has_its_share_of_schedules_blocks_no_other(_):
+    """Each of these counts as 20 of the 1,000 that a subject has by default."""
+    with servers.Workspace() as workspace:
+        cluster = clusters.Cluster(workspace, count=1, expected=1, seeds=1).start()
+        queue, other = Queue(cluster), Queue(cluster)
+        rules = [rule("nobody", action, each.name) for action in ("write", "configure") for each in (queue, other)]
+        Administrator(cluster.leader()).users.ChangeRules(pb.ChangeRulesRequest(grant=rules), timeout=HANG)
+
+        def set_one(name, where=queue, size=31_000):
+            request = pb.SetScheduleRequest(queue=where.name, schedule={"name": name, "cron": "@yearly", "value": bytes(size)})
+            return reason(lambda: client(cluster.leader(), "nobody").queues.SetSchedule(request, timeout=HANG))
+        equal({set_one(f"s{number}") for number in range(50)}, {None})
+        cluster.leader().kill()
+        cluster.start()
+        equal([set_one("more", other, 1), set_one("s0", size=32_100), set_one("s0", size=31_001)],
+              ["SUBJECT_LIMIT", "SUBJECT_LIMIT", None])
+        other.set_schedule(cron="@yearly")
+        queue.delete_schedule("s0")
+        equal([set_one("one", other), set_one("two", other)], [None, "SUBJECT_LIMIT"])
+        queue.client().logs.DeleteLog(pb.DeleteLogRequest(name=queue.name), timeout=HANG)
+        equal(set_one("two", other), None)
+
+
+@check
 def a_leader_that_lacks_a_zone_raises_an_alarm_until_it_is_installed(cluster):
     go_to(cluster, 0)
     queue = Queue(cluster)
@@ -266,10 +335,26 @@ def a_time_that_a_new_tzdata_moves_comes_once_and_not_early(cluster):
     equal((finish(queue), queue.delete_schedule().skipped), (stamp(moved), 0))
 
 
+@check
+def a_time_that_a_new_tzdata_moves_into_the_past_comes_once(cluster):
+    """At 12:00 UTC it is 18:00 in Dhaka, and 21:00 in Tokyo."""
+    go_to(cluster, 0)
+    queue, zones = Queue(cluster), cluster.workspace.path / "zones/Asia"
+    shutil.copy(zones / "Dhaka", zones / "Earlier")
+    equal(queue.set_schedule(cron="0 20 * * *", zone="Asia/Earlier").next_unix_seconds[0], midnight(0) + 14 * 3600)
+    shutil.copy(zones / "Tokyo", zones / "Earlier")
+    with testclock.hurried(10):
+        within(300, lambda: queue.counts() == {"ready": 1}, "the leader reads the zone again")
+    equal(finish(queue), stamp(midnight(0) + 11 * 3600))
+    go_to(cluster, 0, hour=15)
+    info = queue.delete_schedule()
+    equal((info.added, info.skipped), (1, 0))
+
+
 def main():
     checks.give_up_after(600)
     with servers.Workspace() as workspace:
-        cluster = clusters.Cluster(workspace, flags=clusters.CALM)
+        cluster = clusters.Cluster(workspace, flags=(*clusters.CALM, *observations.HEALTH, "--limits-schedules-per-subject", "0"))
         prolong_certificates(workspace, ["ca", "root", *(node.id for node in cluster.nodes)])
         shutil.copytree("/usr/share/zoneinfo/Asia", workspace.path / "zones/Asia")
         for node in cluster.nodes:
@@ -277,6 +362,7 @@ def main():
             node.wrapper.append(f"TZDIR={workspace.path}/zones")
         cluster.probes = Queue(cluster.start().await_followers())
         cluster.probes.set_schedule("clock", every_seconds=4_000_000_000)
+        go_to(cluster, FAR)
         return check.run(cluster, only=sys.argv[1:])
 
 

@@ -8,14 +8,16 @@ public enum JobChange: Sendable, Equatable {
     case all
     /// Up to 10,000.
     case named([JobDescription.Name])
-    /// Those whose last error, or its line in `jobErrors(in:)`, has the text.
+    /// Those of this line of `jobErrors(in:)`. If the text is no such line, those whose last error contains it.
     case withError(String)
   }
 
   /// The jobs that a purge takes.
   public enum State: String, Sendable, CaseIterable {
     /// As `QueueDescription` counts them.
-    case ready, delayed, running, dead
+    case ready, running, dead
+    /// Those whose first attempt is not due yet.
+    case delayed
     /// Those that have run before, and wait for another attempt.
     case retrying
   }
@@ -46,7 +48,7 @@ extension DistlogClient {
   /// Changes jobs in short steps, and returns their number. It may be too low if the leader changes meanwhile.
   ///
   /// - Parameters:
-  ///   - change: leaves the jobs alone that are added after it has begun.
+  ///   - change: leaves the jobs alone that are added, or come into its state, after it has begun.
   ///   - queue: the queue's name.
   ///   - dryRun: only counts, and throws where the change would.
   ///   - progress: gets the number so far after each step.
@@ -81,7 +83,7 @@ extension DistlogClient {
     }
   }
 
-  /// - Parameter scope: from a dry run, to leave later jobs alone; or empty.
+  /// - Parameter scope: from a dry run, to take only the jobs that it has counted; or empty.
   package func changeJobs(
     _ change: JobChange, in queue: String, dryRun: Bool, scope: String,
     progress: @Sendable (UInt64) async -> Void

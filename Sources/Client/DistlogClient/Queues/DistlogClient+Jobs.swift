@@ -15,7 +15,7 @@ extension DistlogClient {
     try await jobs(list, in: queue, withError: nil, from: offset, limit: limit)
   }
 
-  /// Like `jobs(_:in:from:limit:)`, for the jobs whose last error, or its line in `jobErrors(in:)`, has a text.
+  /// Like `jobs(_:in:from:limit:)`, for the jobs that `JobChange.Jobs.withError` chooses.
   public func jobs(
     _ list: JobDescription.List, in queue: String, withError text: String?, from offset: UInt64 = 0,
     limit: Int = 100

@@ -3,23 +3,24 @@ internal import Protobuf
 
 extension DistlogClient {
   /// Creates or replaces a schedule. With the same arguments it changes nothing, so every process may call it at every start.
+  /// It fails if the schedule has a zone, a value or headers that the call leaves out.
   ///
   /// - Parameters:
   ///   - name: the schedule's name within the queue.
   ///   - queue: must exist.
   ///   - timing: when to add a job. A time is skipped while the last job is waiting or running.
-  ///   - value: of each job.
-  ///   - headers: of each job, but none for an id or a delay.
+  ///   - value: of each job; empty to remove it.
+  ///   - headers: of each job, but none for an id or a delay; empty to remove them.
   ///   - dryRun: only checks the schedule, and computes its next times.
   @discardableResult
   public func setSchedule(
-    _ name: String, in queue: String, _ timing: ScheduleTiming, value: [UInt8] = [],
-    headers: [String: String] = [:], dryRun: Bool = false
+    _ name: String, in queue: String, _ timing: ScheduleTiming, value: [UInt8]? = nil,
+    headers: [String: String]? = nil, dryRun: Bool = false
   ) async throws(DistlogError) -> ScheduleDescription {
     var schedule = Schedule()
     schedule.name = name
-    schedule.value = value
-    schedule.headers = StringMap(headers.map { ($0.key, $0.value) })
+    schedule.value = value ?? []
+    schedule.headers = StringMap((headers ?? [:]).map { ($0.key, $0.value) })
     switch timing {
     case .cron(let expression, let zone):
       schedule.cron = expression
@@ -35,6 +36,8 @@ extension DistlogClient {
     request.queue = queue
     request.schedule = schedule
     request.dryRun = dryRun
+    request.mayClearValue = value != nil
+    request.mayClearHeaders = headers != nil
     return ScheduleDescription(try await callSchedules(.setSchedule, request, isRepeatable: true))
   }
 

@@ -4,9 +4,20 @@ internal import Protobuf
 /// When a schedule adds its jobs.
 public enum ScheduleTiming: Sendable, Equatable {
   /// Five cron fields, as in `0 3 * * mon-fri`, or `@daily` and the like. The zone has a name such as `Europe/Berlin`.
-  case cron(String, zone: String = "UTC")
+  /// Without one it is UTC, but cannot replace a schedule's other zone.
+  case cron(String, zone: String = "")
   /// At each multiple of these whole seconds, counted from 1970.
   case every(Duration)
+
+  /// Whether both have the same fields and zone, or the same interval.
+  public static func == (left: Self, right: Self) -> Bool {
+    switch (left, right) {
+    case (.cron(let fields, let zone), .cron(let others, let other)):
+      fields == others && (zone.isEmpty ? "UTC" : zone) == (other.isEmpty ? "UTC" : other)
+    case (.every(let interval), .every(let other)): interval == other
+    default: false
+    }
+  }
 }
 
 /// A schedule, which adds a job to its queue at each of its times.

@@ -49,6 +49,8 @@ package struct SetScheduleRequest: APIMessage {
   package var dryRun: Bool = false
   package var afterUnixSeconds: UInt64 = 0
   package var times: UInt32 = 0
+  package var mayClearValue: Bool = false
+  package var mayClearHeaders: Bool = false
 
   package init() {}
 
@@ -58,6 +60,8 @@ package struct SetScheduleRequest: APIMessage {
     .bool(3, "dry_run", \.dryRun),
     .uint64(4, "after_unix_seconds", \.afterUnixSeconds),
     .uint32(5, "times", \.times),
+    .bool(6, "may_clear_value", \.mayClearValue),
+    .bool(7, "may_clear_headers", \.mayClearHeaders),
   ]
 }
 

@@ -8,7 +8,7 @@ package struct JobChangeStep: Sendable {
     case purge(Selection, end: UInt64)
   }
 
-  /// As in `QueueCounts`, or for `retrying`, in `JobList`.
+  /// As in `QueueCounts`, and `retrying` as in `JobList`. Those jobs are not `delayed`.
   package enum Selection: Hashable, Sendable { case all, ready, delayed, retrying, running, dead }
 
   package struct Candidate: Sendable {
@@ -33,8 +33,8 @@ package struct JobChangeStep: Sendable {
   /// At most `QueueRequest.maxChosen`, each for another job.
   package internal(set) var candidates: [Candidate]
   package let isDryRun: Bool
-  /// A job counts as dead only if its note is before this offset: the operator has not seen those that have died since.
-  package var notesEnd: UInt64 = .max
+  /// When the operator has chosen the jobs. One that has come into the right state since is left alone.
+  package var seen: QueueMoment = .init(jobs: .max, notes: .max)
   /// How many jobs earlier writes have taken.
   var count: Int = 0
 

@@ -31,6 +31,8 @@ final class QueueCoordinator: Coordinator {
   private var endedIDs: Int = 0
   private let limits: QueueLimits
   private let zones: ZoneCache
+  /// `ZoneCache.version` when the timetables were last woken.
+  private var zoneVersion: Int = 0
 
   init(_ limits: QueueLimits, zones: @escaping ZoneSource) {
     self.limits = limits
@@ -151,10 +153,12 @@ final class QueueCoordinator: Coordinator {
   private func wakeTimetables(on host: any CoordinatorHost) {
     let clock: JobClock = host.jobClock
     timerDue = .never
-    guard timer.isDue(by: clock) else { return }
+    zones.refresh(at: host.now)
+    let hasNewZones: Bool = exchange(&zoneVersion, with: zones.version) != zones.version
+    guard hasNewZones || timer.isDue(by: clock) else { return }
     timer = ScheduleTimer()
     for queue in queues.values {
-      if queue.timetable.timer.isDue(by: clock) {
+      if hasNewZones || queue.timetable.timer.isDue(by: clock) {
         queue.timetable.isAwake = true
         wake(queue, on: host)
       } else {
@@ -276,7 +280,7 @@ final class QueueCoordinator: Coordinator {
       switch action {
       case .work, .withdraw, .schedule: continue
       case .count: patience = Self.patience.counts
-      case .find, .list, .cancel, .freeID, .change, .upcoming: break
+      case .find, .list, .cancel, .freeID, .moment, .change, .upcoming: break
       }
       queue.commands.append(
         .init(id: id, action: action, mark: mark, jobsEnd: jobsEnd, deadline: now + patience))

@@ -38,8 +38,7 @@ extension QueueEdit {
 
   private func choose(for change: JobChangeStep) -> [JobChangeStep.Candidate] {
     let index: QueueIndex = queue.index
-    let offsets: [UInt64] = change.candidates.map(\.offset)
-    let running: Set<UInt64> = Set(runningJobs(among: offsets).compactMap(\.offset))
+    let receipts: [UInt64: UInt64] = leaseReceipts(among: change.candidates.map(\.offset))
     let duplicates: Set<UInt64> = Set(index.duplicates.map(\.offset))
     return change.candidates.filter { candidate in
       let offset: UInt64 = candidate.offset
@@ -51,18 +50,34 @@ extension QueueEdit {
       let due: UInt64 = retry?.due ?? candidate.job.map { $0.kind == .delayed ? $0.due : 0 } ?? 0
       let waiting: JobChangeStep.Selection = due > clock.earliest ? .delayed : .ready
       let state: JobChangeStep.Selection =
-        dead != nil ? .dead : running.contains(offset) ? .running : waiting
-      if let note = dead?.note, note.offset >= change.notesEnd {
-        guard case .purge(.all, _) = change.kind else { return false }
-      }
+        dead != nil ? .dead : receipts[offset] != nil ? .running : waiting
+      let note: UInt64? = (dead ?? retry?.job)?.note?.offset
+      let isAsSeen: Bool =
+        receipts[offset].map { $0 < change.seen.receipt } ?? note.map { $0 < change.seen.notes }
+        ?? true
       return switch change.kind {
-      case .retry: state == .delayed && candidate.note == retry?.job.note?.offset
+      case .retry: isAsSeen && state == .delayed && candidate.note == note
       case .redrive, .discard:
-        state == .dead && (candidate.note == nil || candidate.note == dead?.note?.offset)
-      case .purge(let wanted, _):
-        wanted == .all || wanted == state || wanted == .retrying && retry != nil
+        isAsSeen && state == .dead && (candidate.note == nil || candidate.note == note)
+      case .purge(.all, _): true
+      case .purge(.ready, _): isAsSeen && state == .ready && due <= change.seen.time
+      case .purge(.delayed, _): state == .delayed && retry == nil
+      case .purge(.retrying, _): isAsSeen && retry != nil
+      case .purge(let wanted, _): isAsSeen && state == wanted
       }
     }
+  }
+
+  /// The receipts of the running jobs' leases, by offset. May have others between these offsets, too.
+  private func leaseReceipts(among offsets: [UInt64]) -> [UInt64: UInt64] {
+    guard let first = offsets.min(), let last = offsets.max() else { return [:] }
+    var receipts: [UInt64: UInt64] = [:]
+    for worker in state.workers {
+      for job in worker.held(in: first..<max(last, last &+ 1)) {
+        receipts[job.place.offset] = worker.receipt
+      }
+    }
+    return receipts
   }
 
   private mutating func apply(

@@ -19,7 +19,11 @@ extension QueueEdit {
         } else if command.deadline > now {
           queue.commands.append(command)
         } else {
-          guard case .count = command.action else { throw .queue(.notReady) }
+          let isHeldBack: Bool =
+            queue.index.hasJudged(command.mark) && log.stableEnd < log.offsets.upperBound
+          guard case .count = command.action else {
+            throw .queue(isHeldBack ? .openTransaction : .notReady)
+          }
           write.answer(command.id, .counts(counts(isCounting: true)))
         }
       } catch {
@@ -48,6 +52,13 @@ extension QueueEdit {
     case .freeID(let id, let note, let offset):
       guard write.admit(QueueRoom.noteBytes, for: .command) else { throw .diskFull }
       return .changed(jobs: free(id, blockedBy: note, of: offset, write.builder) ? 1 : 0)
+    case .moment(let selection):
+      let haveRun: Bool = [.retrying, .running, .dead].contains(selection)
+      guard haveRun || log.stableEnd == log.offsets.upperBound else { return nil }
+      return .moment(
+        QueueMoment(
+          jobs: log.stableEnd, notes: command.mark.notes, time: clock.earliest,
+          receipt: write.newReceipt))
     case .change(var step):
       if try apply(&step, &write) { return .changed(jobs: step.count) }
       command.action = .change(step)
@@ -82,6 +93,9 @@ extension QueueEdit {
       present < min(queue.shrunk.until, queue.shrunk.from + queue.settings.idWindow)
     counts.readFailure = index.scanner.failure.map { "\($0)" }
     counts.missingZone = queue.timetable.missingZone
+    for schedule in queue.timetable.schedules.values {
+      counts.skippedTimes[schedule.name] = schedule.skipped
+    }
     return counts
   }
 
@@ -145,7 +159,7 @@ extension QueueEdit {
   }
 
   /// May have others between these offsets, too.
-  func runningJobs(among offsets: [UInt64]) -> [FoundJob] {
+  private func runningJobs(among offsets: [UInt64]) -> [FoundJob] {
     guard let first = offsets.min(), let last = offsets.max() else { return [] }
     return runningJobs(in: first..<max(last, last &+ 1))
   }

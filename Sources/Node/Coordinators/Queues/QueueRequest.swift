@@ -21,6 +21,9 @@ package struct QueueRequest: Sendable {
     /// Frees the id of the discarded job whose last note is at this offset. The outcome is `changed`, with 0 if that note no
     /// longer blocks the id.
     case freeID(JobID, note: UInt64, job: UInt64)
+    /// The outcome is `moment`: the present, before a purge of these jobs. If an open transaction may have some, it waits
+    /// for its end, so that the purge takes all of a transaction's jobs or none.
+    case moment(JobChangeStep.Selection)
     /// The outcome is `changed`.
     case change(JobChangeStep)
     /// The outcome is `found`: the first jobs that are not due yet, by due time.
@@ -106,6 +109,7 @@ package enum QueueOutcome: Equatable, Sendable {
   case counts(QueueCounts)
   case found([FoundJob])
   case changed(jobs: Int)
+  case moment(QueueMoment)
   case schedules([ScheduleStatus])
 }
 
@@ -147,6 +151,8 @@ package struct QueueCounts: Equatable, Sendable {
   package var readFailure: String?
   /// The zone of a schedule, if the leader lacks it.
   package var missingZone: String?
+  /// `QueueSchedule.skipped`, by the schedules' names.
+  package var skippedTimes: [String: UInt64] = [:]
 }
 
 /// Where to read what became of a job. Its record or note may be removed before they are read: then ask again.
@@ -190,6 +196,8 @@ package enum JobRefusal: Error, Equatable, Sendable {
   case outputs([RefusedOutputs])
   /// The leader has not read the queue yet, or cannot read it.
   case notReady
+  /// The request has waited in vain for the end of a transaction.
+  case openTransaction
   case schedule(ScheduleRefusal)
 }
 

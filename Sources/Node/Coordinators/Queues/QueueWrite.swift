@@ -17,6 +17,8 @@ struct QueueWrite {
   let queues: [UInt64: ServedQueue]
   let limits: QueueLimits
   var totals: QueueTable.Totals
+  /// As in `QueueTable`, with the changes of this write.
+  lazy var scheduleCreators: SubjectCounts = host.latest.queues.scheduleCreators
   /// How many workers have got jobs.
   var grants: Int = 0
   /// The names that several workers have, in any queues.
@@ -45,6 +47,9 @@ struct QueueWrite {
 
   /// Suspects came with the same level as schedules.
   var marksSuspects: Bool { host.latest.featureLevel >= FeatureLevel.schedules }
+
+  /// Whether all servers store a schedule's creator, and its fields from `setAt` on.
+  var storesWholeSchedules: Bool { host.latest.featureLevel >= FeatureLevel.version2 }
 
   /// A number that no receipt of an earlier write has, in any history.
   var newReceipt: UInt64 { histories.number(of: builder.nextIndex) }

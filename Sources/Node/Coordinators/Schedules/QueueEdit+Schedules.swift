@@ -35,6 +35,7 @@ extension QueueEdit {
       }
       flushIfLarge(to: &write.builder)
     }
+    if !queue.timetable.outdated.isEmpty { replaceOutdatedJobs(&write) }
     if queue.timetable.isAwake { useDueTimes(&write) }
   }
 
@@ -46,17 +47,17 @@ extension QueueEdit {
     switch command {
     case .list(let name, let limit):
       return queue.timetable.schedules.values(from: name, limit: limit).map { status(of: $0) }
-    case .preview(let name, let definition, let times, let after):
-      var new: QueueSchedule = try replacement(of: name, by: definition, write)
+    case .preview(let name, let definition, let times, let omitted, let after):
+      var new: QueueSchedule = try replacement(of: name, by: definition, omitted, &write)
       let differs: Bool = new != queue.timetable.schedules[name]
       if let after {
-        new.since = after
+        queue.timetable.move(&new, to: after, at: now)
         new.used = []
       }
       return [status(of: new, times: times, hasChanged: differs)]
-    case .set(let name, let definition, let times):
+    case .set(let name, let definition, let times, let omitted):
       let old: QueueSchedule? = queue.timetable.schedules[name]
-      let new: QueueSchedule = try replacement(of: name, by: definition, write)
+      let new: QueueSchedule = try replacement(of: name, by: definition, omitted, &write)
       if new != old { try replace(old, with: new, &write) }
       return [status(of: new, times: times, hasChanged: new != old)]
     case .delete(let name):
@@ -75,7 +76,7 @@ extension QueueEdit {
       case .active: break
       case .inactive:
         try addJob(of: &schedule, at: time / Self.second, to: &jobs, &write)
-        storeProgress(of: schedule)
+        storeProgress(of: schedule, write)
       }
       append(jobs, &write)
       return [status(of: schedule, hasChanged: !jobs.isEmpty)]
@@ -88,30 +89,53 @@ extension QueueEdit {
   }
 
   /// What `set` stores. With the same times as before, a time that is due stays due.
-  private func replacement(of name: String, by definition: ScheduleDefinition, _ write: QueueWrite)
-    throws(CommandRefusal) -> QueueSchedule
-  {
+  private func replacement(
+    of name: String, by definition: ScheduleDefinition, _ omitted: [ScheduleCommand.Part],
+    _ write: inout QueueWrite
+  ) throws(CommandRefusal) -> QueueSchedule {
     let old: QueueSchedule? = queue.timetable.schedules[name]
+    let before: ScheduleDefinition = old?.definition ?? .init()
+    let lost: [ScheduleCommand.Part] = omitted.filter(before.has)
+    guard lost.isEmpty else { throw .schedule(.wouldLose(name, lost)) }
     var new: QueueSchedule = old ?? QueueSchedule()
-    let hasSameTimes: Bool =
-      new.definition?.cron == definition.cron && new.definition?.zone == definition.zone
-      && new.definition?.everySeconds == definition.everySeconds
-    if !hasSameTimes || Mutant.setRestartsSchedule.isOn { new.since = clock.latest / Self.second }
     new.name = name
     new.definition = definition
-    guard new != old else { return new }
-    do throws(ScheduleRefusal) {
-      guard try !queue.timetable.times(of: new, count: 1, at: now).isEmpty else {
-        throw .invalid(field: "cron", "\(definition.cron.debugDescription) matches no date")
-      }
-      let (limits, totals): (QueueLimits, QueueTable.Totals) = (write.limits, write.totals)
-      guard old != nil || totals.schedules < limits.schedules,
-        totals.scheduleBytes + new.bytes - (old?.bytes ?? 0) <= limits.scheduleBytes
-      else { throw .tooMany(limit: limits.schedules, bytes: limits.scheduleBytes) }
-    } catch {
-      throw .schedule(error)
+    new.definition?.creator = old?.creator ?? (write.storesWholeSchedules ? definition.creator : "")
+    let hasSameTimes: Bool =
+      before.cron == definition.cron && before.zone == definition.zone
+      && before.everySeconds == definition.everySeconds
+    if !hasSameTimes || Mutant.setRestartsSchedule.isOn {
+      queue.timetable.move(&new, to: clock.latest / Self.second, at: now)
+      new.setAt = [new.since, write.builder.logTime / Self.second]
     }
+    if new.lastJob > 0, before.value != definition.value || before.headers != definition.headers {
+      new.isLastOutdated = true
+    }
+    guard new != old else { return new }
+    do { try validate(new, replacing: old, &write) } catch { throw .schedule(error) }
     return new
+  }
+
+  private func validate(
+    _ new: QueueSchedule, replacing old: QueueSchedule?, _ write: inout QueueWrite
+  )
+    throws(ScheduleRefusal)
+  {
+    guard try !queue.timetable.times(of: new, count: 1, at: now).isEmpty else {
+      throw .invalid(
+        field: "cron", "\((new.definition?.cron ?? "").debugDescription) matches no date")
+    }
+    let limits: QueueLimits = write.limits
+    let growth: Int = new.weight - (old?.weight ?? 0)
+    let share: Int = write.builder.schedulesPerSubject
+    if growth > 0, share > 0, !new.creator.isEmpty,
+      write.scheduleCreators[new.creator] + growth > share
+    {
+      throw .subjectLimit(new.creator, limit: share)
+    }
+    guard old != nil || write.totals.schedules < limits.schedules,
+      write.totals.scheduleBytes + new.bytes - (old?.bytes ?? 0) <= limits.scheduleBytes
+    else { throw .tooMany(limit: limits.schedules, bytes: limits.scheduleBytes) }
   }
 
   private mutating func replace(
@@ -123,8 +147,9 @@ extension QueueEdit {
     else { throw .diskFull }
     write.totals.scheduleBytes += growth
     write.totals.schedules += old == nil ? 1 : new.deletes ? -1 : 0
+    write.scheduleCreators.add(new.weight - (old?.weight ?? 0), to: (old ?? new).creator)
     queue.timetable.store(new, at: now)
-    store(new)
+    store(write.storesWholeSchedules ? new : new.forOlderServers)
   }
 
   private func status(
@@ -132,7 +157,9 @@ extension QueueEdit {
   ) -> ScheduleStatus {
     var shown: QueueSchedule = schedule
     // While the clocks set no bound, the present is the best guess.
-    if shown.since == JobClock.unbounded / Self.second { shown.since = time / Self.second }
+    if shown.since == JobClock.unbounded / Self.second {
+      queue.timetable.move(&shown, to: time / Self.second, at: now)
+    }
     let isActive: Bool = if case .inactive = lastJob(of: schedule) { false } else { true }
     return ScheduleStatus(
       schedule: schedule,
@@ -140,7 +167,34 @@ extension QueueEdit {
       isActive: isActive, hasChanged: hasChanged)
   }
 
-  // MARK: Times
+  // MARK: Jobs
+
+  /// A job that was added before its schedule was corrected gets no further attempt: one with the new value and headers
+  /// takes its place, for the same time. This comes before the grants of each write, and lets a running attempt finish.
+  private mutating func replaceOutdatedJobs(_ write: inout QueueWrite) {
+    var jobs: [Record] = []
+    var retrying: [(schedule: QueueSchedule, retry: JobRetry)] = []
+    for name in queue.timetable.outdated {
+      guard let schedule = queue.timetable.schedules[name], !isGone(schedule.lastJob - 1) else {
+        queue.timetable.outdated.remove(name)
+        continue
+      }
+      if let retry = queue.index.retries[schedule.lastJob - 1] {
+        retrying.append((schedule, retry))
+      }
+    }
+    for (old, retry) in retrying.sorted(by: { $0.schedule.name < $1.schedule.name }) {
+      var schedule: QueueSchedule = old
+      let due: UInt64 = old.lastTime > 0 ? old.lastTime : time / Self.second
+      guard (try? addJob(of: &schedule, at: due, to: &jobs, &write)) != nil else { continue }
+      queue.index.remove(retry)
+      remove(retry.job)
+      schedule.added = old.added
+      storeProgress(of: schedule, write)
+      if isLarge { append(exchange(&jobs, with: []), &write) }
+    }
+    append(jobs, &write)
+  }
 
   /// A time that finds no room stays due, and so stands for all that pass meanwhile.
   private mutating func useDueTimes(_ write: inout QueueWrite) {
@@ -160,8 +214,12 @@ extension QueueEdit {
   ) -> Bool {
     guard write.admit(Self.scheduleBytes, for: .firstAttempt) else { return false }
     var schedule: QueueSchedule = old
+    let present: UInt64 = clock.earliest / Self.second
     if ScheduleTimer(next: next, since: old.since).isFalse(by: clock) {
-      schedule.since = clock.latest / Self.second
+      queue.timetable.move(&schedule, to: clock.latest / Self.second, at: now)
+    } else if let start = old.setAt.filter({ max(next, old.since) < $0 && $0 <= present }).max() {
+      // The time is from a slow clock, which has since jumped to where the schedule began.
+      queue.timetable.move(&schedule, to: start, at: now)
     } else {
       switch lastJob(of: old) {
       case .unknown: return false
@@ -172,9 +230,10 @@ extension QueueEdit {
         guard (try? addJob(of: &schedule, at: next, to: &jobs, &write)) != nil else { return false }
       }
       schedule.used = Timetable.adding(next, toUsedOf: old)
-      schedule.since = Mutant.schedulesCatchUp.isOn ? next : max(next, clock.earliest / Self.second)
+      let since: UInt64 = Mutant.schedulesCatchUp.isOn ? next : max(next, present)
+      queue.timetable.move(&schedule, to: since, at: now)
     }
-    storeProgress(of: schedule)
+    storeProgress(of: schedule, write)
     return true
   }
 
@@ -195,7 +254,9 @@ extension QueueEdit {
     of schedule: inout QueueSchedule, at due: UInt64, to jobs: inout [Record],
     _ write: inout QueueWrite
   ) throws(CommandRefusal) {
-    if let failure = write.builder.refusal(ofJobs: UInt64(jobs.count) + 1, in: log.name) {
+    if let failure = write.builder.refusal(ofJobs: UInt64(jobs.count) + 1, in: log.name),
+      !mayExceed(failure, write)
+    {
       throw .schedule(.job(failure))
     }
     let size: UInt64 = Self.scheduleBytes + UInt64(schedule.bytes)
@@ -214,14 +275,27 @@ extension QueueEdit {
         timestamp: time))
     count(bytes: Int(size))
     schedule.lastJob = end + UInt64(jobs.count)
+    schedule.lastTime = due
+    schedule.isLastOutdated = false
     schedule.added += 1
   }
 
-  private mutating func storeProgress(of schedule: QueueSchedule) {
+  /// Producers would take each free place first, so a schedule's one active job needs none. Its dead jobs pile up,
+  /// though, so it stops when dead jobs alone fill the queue, and where workers stop in the cluster.
+  private func mayExceed(_ failure: LogFailure, _ write: QueueWrite) -> Bool {
+    switch failure {
+    case .log(.queue(_, .full)), .log(.queue(_, .clusterFull)):
+      UInt64(queue.index.dead.count) < queue.settings.maxJobs
+        && write.host.latest.logs.jobs < QueueSettings.maxJobsInCluster / 2 * 3
+    default: false
+    }
+  }
+
+  private mutating func storeProgress(of schedule: QueueSchedule, _ write: QueueWrite) {
     queue.timetable.store(schedule, at: now)
     var progress: QueueSchedule = schedule
     progress.definition = nil
-    store(progress)
+    store(write.storesWholeSchedules ? progress : progress.forOlderServers)
   }
 
   /// Ends the entry, so that the builder knows the jobs' offsets.
@@ -231,6 +305,28 @@ extension QueueEdit {
     outputs.add(jobs, log: log.name)
     add(outputs.requests, from: outputs)
     flush(to: &write.builder)
+  }
+}
+
+extension QueueSchedule {
+  /// Without the fields that need `FeatureLevel.version2`. Until then, only this leader knows them.
+  fileprivate var forOlderServers: QueueSchedule {
+    var older: QueueSchedule = self
+    older.setAt = []
+    older.localSince = 0
+    older.lastTime = 0
+    older.isLastOutdated = false
+    return older
+  }
+}
+
+extension ScheduleDefinition {
+  fileprivate func has(_ part: ScheduleCommand.Part) -> Bool {
+    switch part {
+    case .zone: !zone.isEmpty
+    case .value: !value.isEmpty
+    case .headers: !headers.pairs.isEmpty
+    }
   }
 }
 

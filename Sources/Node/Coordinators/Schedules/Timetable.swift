@@ -18,39 +18,48 @@ struct Timetable {
   /// The end of the queue's notes when its index was new. The state of a job is known once they are scanned.
   var inheritedNotes: UInt64?
   private var nextTimes: [String: UInt64] = [:]
-  /// The schedules whose next time was computed again when it came, because a new tzdata may have moved it.
-  private var confirmed: Set<String> = []
+  /// The `ZoneCache.version` of `nextTimes`.
+  private var zoneVersion: Int = 0
+  /// The names of the schedules with `isLastOutdated`. Those whose last job has ended may be missing.
+  var outdated: Set<String>
   private let zones: ZoneCache
 
   init(_ schedules: SortedMap<String, QueueSchedule>, zones: ZoneCache) {
     self.schedules = schedules
     self.zones = zones
     isAwake = !schedules.isEmpty
+    outdated = Set(schedules.values.filter(\.isLastOutdated).map(\.name))
   }
 
   /// Follows a change that is being stored. It must have the definition.
   mutating func store(_ schedule: QueueSchedule, at now: Instant) {
     nextTimes[schedule.name] = nil
-    confirmed.remove(schedule.name)
+    if schedule.isLastOutdated {
+      outdated.insert(schedule.name)
+    } else {
+      outdated.remove(schedule.name)
+    }
     schedules[schedule.name] = schedule.deletes ? nil : schedule
     if !schedule.deletes { timer.add(timer(of: schedule, at: now)) }
   }
 
+  /// Lets the schedule go on with its first time after `since`.
+  func move(_ schedule: inout QueueSchedule, to since: UInt64, at now: Instant) {
+    schedule.since = since
+    schedule.localSince = localTime(of: schedule, at: now) ?? 0
+  }
+
   /// The schedules that need a write, with their next times. The caller must `store` or `postpone` each.
-  /// The oldest time is first, or in a full queue, a frequent schedule would take all room.
+  /// The oldest time is first, or on a full disk, a frequent schedule would take all room.
   mutating func takeDue(by clock: JobClock, at now: Instant) -> [(QueueSchedule, next: UInt64)] {
     timer = ScheduleTimer()
     missingZone = nil
     isAwake = false
+    zones.refresh(at: now)
+    if exchange(&zoneVersion, with: zones.version) != zones.version { nextTimes = [:] }
     var due: [(QueueSchedule, next: UInt64)] = []
     for schedule in schedules.values {
-      var own: ScheduleTimer = timer(of: schedule, at: now)
-      if own.hasCome(by: clock), schedule.definition?.zone.isEmpty == false,
-        confirmed.insert(schedule.name).inserted
-      {
-        nextTimes[schedule.name] = nil
-        own = timer(of: schedule, at: now)
-      }
+      let own: ScheduleTimer = timer(of: schedule, at: now)
       if own.isDue(by: clock), let next = nextTimes[schedule.name] {
         due.append((schedule, next))
       } else {
@@ -73,6 +82,10 @@ struct Timetable {
       Mutant.schedulesRepeatTimes.isOn ? [] : Self.used(by: schedule)
     var times: [UInt64] = []
     var last: UInt64 = schedule.since
+    // A new tzdata that puts the zone's clocks forward moves times before `since`, although they have not had their turn.
+    if schedule.localSince > 0, let local = localTime(of: schedule, at: now) {
+      last -= min(last, local - min(local, schedule.localSince))
+    }
     while times.count < count, let time = next(last) {
       let range: ClosedRange<UInt64>? = used.first { $0.contains(time) }
       last = range?.upperBound ?? time
@@ -103,6 +116,12 @@ struct Timetable {
       ranges.remove(at: place)
     }
     return ranges.flatMap { [$0.lowerBound, $0.upperBound] }
+  }
+
+  /// `since` on the clocks of the schedule's zone; nil if it has none, or if that is missing.
+  private func localTime(of schedule: QueueSchedule, at now: Instant) -> UInt64? {
+    guard let name = schedule.definition?.zone, !name.isEmpty else { return nil }
+    return zones.rules(of: name, at: now)?.localTime(at: schedule.since)
   }
 
   private static func used(by schedule: QueueSchedule) -> [ClosedRange<UInt64>] {

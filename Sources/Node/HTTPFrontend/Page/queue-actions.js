@@ -54,12 +54,12 @@ function planChange(queue, verb, { job, error, listed, state }) {
   async function preview(report) {
     const { count, scope } = await walk(true, null, report);
     if (!count) throw none();
-    const surplus = count > listed ? " That is more than its row shows: other errors have this text too, or more jobs have failed." : "";
-    return { text: `This will ${will} ${which(count)} of ${queue}${error ? `, whose error has “${error}”` : ""}.${surplus}`, isLoss, scope };
+    const surplus = count > listed ? " That is more than its row shows: more jobs have failed." : "";
+    return { text: `This will ${will} ${which(count)} of ${queue}${error ? `, with the error “${error}”` : ""}.${surplus}`, isLoss, scope };
   }
   async function run(previewed, report) {
-    // The preview's scope keeps the jobs that were added, or have died, since.
-    const { count } = await walk(false, isLoss ? previewed.scope : null, report);
+    // The preview's scope keeps the jobs that were added, or have changed their state, since.
+    const { count } = await walk(false, previewed.scope, report);
     if (!count) throw none();
     return `${done}: ${which(count)} of ${queue}.`;
   }
@@ -70,7 +70,7 @@ function planChange(queue, verb, { job, error, listed, state }) {
 /** Makes one of the CHANGES to all jobs, one `job`, or those whose `error` has a text. `listed` is how many the viewer expects. */
 export function changeJobs(queue, verb, chosen = {}) {
   const { state, isLoss, about } = CHANGES[verb];
-  const states = [["", "all unfinished"], ["ready", "ready"], ["delayed", "delayed or retrying"], ...["retrying", "running", "dead"].map((each) => [each, each])];
+  const states = [["", "all unfinished"], ["ready", "ready"], ...["delayed", "retrying", "running", "dead"].map((each) => [each, each])];
   act({
     title: `${verb} ${chosen.job ? "a job" : chosen.error ? `${state} jobs with one error` : verb === "Purge" ? queue : `all ${state} jobs`}`,
     verb, about, needs: [[isLoss ? "truncate" : "work", queue]], fields: verb === "Purge" ? [{ name: "state", label: "Jobs", choices: states }] : [],
@@ -104,7 +104,7 @@ function readSchedule({ name, kind, cron, zone, every, value, headers }) {
   const job = { name: name.trim(), value: base64(value), headers: Object.fromEntries(lines.map(header)) };
   if (!job.name || !(kind === "cron" ? cron : every).trim()) throw refusal("enter a name and the times");
   if (Object.keys(job.headers).length < lines.length) throw refusal("the headers of a schedule need different names");
-  const timing = { cron: cron.trim(), zone: zone.trim() };
+  const timing = { cron: cron.trim(), zone: zone.trim() || "UTC" };
   if (kind === "cron") return [{ ...job, ...timing }, { ...timing, header: lines }];
   const [, count, unit] = every.trim().match(/^(\d+) ?([dhms])$/) ?? [];
   const everySeconds = (count * TIME_UNITS[unit]) / 1000;
@@ -121,15 +121,18 @@ export function setSchedule(queue, old = {}) {
   function plan(values) {
     if (!isText) throw refusal("its value or headers have bytes that this form would change; use a client library");
     const [schedule, flags] = readSchedule(values);
+    // The form of a new schedule has not shown what one with its name would lose.
+    const request = { queue, schedule, mayClearValue: !!name, mayClearHeaders: !!name };
+    flags["no-headers"] = Object.keys(headers).length > 0 && !flags.header.length;
     async function preview() {
       // Without one of these rights, the form lacks the old value and headers, and would erase them.
       if (name) await requireRights([["work", queue]]).catch(() => requireRights([["consume", queue]]));
-      const { changed, nextUnixSeconds = [] } = await call("Queues/SetSchedule", { queue, schedule, dryRun: true });
+      const { changed, nextUnixSeconds = [] } = await call("Queues/SetSchedule", { ...request, dryRun: true });
       const exists = (await listSchedules(queue)).some((each) => each.schedule.name === schedule.name);
       const effect = !changed ? "This changes nothing." : `This ${exists ? "replaces the" : "adds the"} schedule ${schedule.name}.`;
       return { text: [`${effect} Its next times:`, ...nextUnixSeconds.map((time) => moment(time * 1e9))].join("\n"), isLoss: changed && exists && !name };
     }
-    const run = () => call("Queues/SetSchedule", { queue, schedule }).then(() => `The schedule ${schedule.name} is set.`);
+    const run = () => call("Queues/SetSchedule", request).then(() => `The schedule ${schedule.name} is set.`);
     return { command: command("queue schedule set", [queue, schedule.name, values.value], flags), preview, run };
   }
   act({

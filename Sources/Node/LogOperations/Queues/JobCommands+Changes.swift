@@ -15,12 +15,12 @@ extension JobCommands {
 
   func errors(_ request: ListJobErrorsRequest) async throws(OperationError) -> ListJobErrorsResponse
   {
-    var walk = try JobWalk(self, overNotes: true, from: request.position, in: request.scope)
+    let scope: JobScope = try await scope(named: request.scope, at: request.position)
+    var walk = try JobWalk(self, overNotes: true, from: request.position, in: scope)
     var counts: [String: JobErrorCount] = [:]
     while walk.goesOn, counts.count < Self.maxErrors {
       let (found, next) = try await walk.readNotes { note, _ in
-        note.fate == .waiting && note.error.isEmpty
-          ? nil : (JobError(note.error).line, note.fate, note.offset)
+        note.errorLine.map { ($0, note.fate, note.offset) }
       }
       for (line, fate, offset) in found {
         var count: JobErrorCount = counts[line] ?? JobErrorCount()
@@ -35,8 +35,23 @@ extension JobCommands {
     response.errors = counts.values.sorted { $0.line < $1.line }
     response.more = !walk.rest.isEmpty
     response.position = walk.rest.lowerBound
-    response.scope = walk.scope
+    response.scope = scope.text
     return response
+  }
+
+  /// Whether a text is a line of `errors`. If it is not, this reads all notes.
+  func errorMatch(of text: String, in scope: JobScope) async throws(OperationError)
+    -> JobScope.ErrorMatch
+  {
+    var walk = try JobWalk(self, overNotes: true, from: 0, in: scope)
+    while !walk.rest.isEmpty {
+      let (found, next) = try await walk.readNotes { note, offset in
+        note.errorLine == text ? offset : nil
+      }
+      guard found.isEmpty else { return .line }
+      walk.advance(to: next)
+    }
+    return .part
   }
 
   func change(_ request: ChangeJobsRequest) async throws(OperationError) -> ChangeJobsResponse {
@@ -44,8 +59,13 @@ extension JobCommands {
     // Only the notes have the errors. Without those, the leader's list of dead jobs needs no read.
     let readsNotes: Bool = action == .retry || !request.error.isEmpty
     let onlyGetsScope: Bool = request.scope == ChangeJobsRequest.newScope
-    var walk = try JobWalk(
-      self, overNotes: readsNotes, from: request.position, in: onlyGetsScope ? "" : request.scope)
+    var scope: JobScope = try await scope(
+      named: onlyGetsScope ? "" : request.scope, at: request.position,
+      purging: action == .purge ? selection : nil)
+    if !request.error.isEmpty, scope.errorMatch == .undecided {
+      scope.errorMatch = try await errorMatch(of: request.error, in: scope)
+    }
+    var walk = try JobWalk(self, overNotes: readsNotes, from: request.position, in: scope)
     let kind: JobChangeStep.Kind =
       switch action {
       case .retry: .retry
@@ -54,21 +74,24 @@ extension JobCommands {
       case .purge: .purge(selection, end: walk.rest.upperBound)
       }
     var response = ChangeJobsResponse()
+    response.scope = scope.text
     func submit(_ candidates: [JobChangeStep.Candidate]) async throws(OperationError) {
       var change = JobChangeStep(kind, candidates, isDryRun: request.dryRun)
-      if request.all { change.notesEnd = walk.notesEnd }
+      if request.all { change.seen = walk.scope.moment }
       guard !candidates.isEmpty, case .changed(let jobs) = try await queue.submit(.change(change))
       else { return }
       response.count += UInt64(jobs)
     }
     guard request.all else {
-      try await submit(named(in: request, for: action))
+      // A later job may have an id that the dry run was about.
+      let end: UInt64 = request.scope.isEmpty ? .max : scope.moment.jobs
+      try await submit(named(in: request, for: action).filter { $0.offset < end })
       return response
     }
     while walk.goesOn, !onlyGetsScope {
       do throws(OperationError) {
         let (candidates, next) = try await step(
-          of: walk, for: action, error: Array(request.error.utf8))
+          of: walk, for: action, error: request.error)
         try await submit(candidates)
         walk.advance(to: next)
       } catch  where error.reason == .diskFull && walk.step > 1 {
@@ -82,7 +105,6 @@ extension JobCommands {
     }
     response.more = !walk.rest.isEmpty
     response.position = walk.rest.lowerBound
-    response.scope = walk.scope
     return response
   }
 
@@ -111,6 +133,19 @@ extension JobCommands {
     return response
   }
 
+  /// - Parameter text: empty to begin a pass.
+  private func scope(
+    named text: String, at position: UInt64, purging selection: JobChangeStep.Selection? = nil
+  ) async throws(OperationError) -> JobScope {
+    guard text.isEmpty else { return try JobScope(queue, text: text) }
+    guard position == 0 else { throw JobWalk.wrongPosition }
+    guard let selection else { return try JobScope(queue) }
+    guard case .moment(let present) = try await queue.submit(.moment(selection)) else {
+      throw .notReady
+    }
+    return try JobScope(queue, at: present)
+  }
+
   private func validate(_ request: ChangeJobsRequest) throws(OperationError) -> (
     JobAction, JobChangeStep.Selection
   ) {
@@ -136,7 +171,7 @@ extension JobCommands {
     return (action, selection)
   }
 
-  private func step(of walk: JobWalk, for action: JobAction, error text: [UInt8])
+  private func step(of walk: JobWalk, for action: JobAction, error text: String)
     async throws(OperationError)
     -> (values: [JobChangeStep.Candidate], next: UInt64)
   {
@@ -157,9 +192,11 @@ extension JobCommands {
         dead.count < walk.step ? .max : dead[walk.step - 1] + 1
       )
     }
+    let isLine: Bool = walk.scope.errorMatch == .line
+    let part: [UInt8] = Array(text.utf8)
     return try await walk.readNotes { note, offset in
       guard (note.fate == .waiting) == (action == .retry),
-        text.isEmpty || JobError(note.error).has(text)
+        text.isEmpty || (isLine ? note.errorLine == text : JobError(note.error).has(part))
       else { return nil }
       return .init(note.offset, note: offset, error: note.error)
     }
@@ -183,4 +220,9 @@ extension JobCommands {
     }
     return candidates
   }
+}
+
+extension JobNote {
+  /// Its line of `ListJobErrors`; nil if the job waits without an error.
+  var errorLine: String? { fate == .waiting && error.isEmpty ? nil : JobError(error).line }
 }

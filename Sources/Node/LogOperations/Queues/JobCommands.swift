@@ -47,6 +47,7 @@ struct JobCommands {
     response.nextOffset = request.fromOffset
     response.filtered = request.upcoming || !request.error.isEmpty
     var bytes: Int = 0
+    var match: JobScope.ErrorMatch = .undecided
     // Jobs can change before they are read, and clients of 1.4 need a last one to go on from.
     repeat {
       let found: [FoundJob] = try await find(
@@ -55,7 +56,9 @@ struct JobCommands {
           : .list(list, from: response.nextOffset, limit: searched + 1))
       response.more = found.count > searched
       for job in found.prefix(searched) {
-        if let info = try await describe(job, withError: request.error)?.info {
+        if let info = try await describe(job, withError: request.error)?.info,
+          try await chooses(info, byError: request.error, &match)
+        {
           bytes += info.serialized().count
           guard response.jobs.isEmpty || bytes <= Self.page.bytes && response.jobs.count < limit
           else {
@@ -68,6 +71,15 @@ struct JobCommands {
       }
     } while response.more && response.jobs.isEmpty && !response.filtered
     return response
+  }
+
+  /// Whether a text chooses a job that `describe` has found by it. Only a job of another line needs a look at all lines.
+  private func chooses(_ job: JobInfo, byError text: String, _ match: inout JobScope.ErrorMatch)
+    async throws(OperationError) -> Bool
+  {
+    guard !text.isEmpty, JobError(job.error).line != text else { return true }
+    if match == .undecided { match = try await errorMatch(of: text, in: JobScope(queue)) }
+    return match == .part
   }
 
   /// A job that has ended already is only described, but for a discarded one that is named by its id: that id becomes free.
@@ -165,7 +177,7 @@ struct JobCommands {
 
   // MARK: Reading them
 
-  /// Nil if the job's record or note has been removed since it was found, or if its error lacks the text.
+  /// Nil if the job's record or note has been removed since it was found, or if its error neither has the text nor that line.
   func describe(_ found: FoundJob, withError text: String = "") async throws(OperationError)
     -> Described?
   {
@@ -184,7 +196,8 @@ struct JobCommands {
       note.move(from: stored.record.timestampUnixNano, to: info.changedUnixNano)
     }
     (info.offset, info.attempts) = (found.offset ?? note.offset, note.attempts)
-    guard text.isEmpty || JobError(note.error).has(Array(text.utf8)) else { return nil }
+    guard text.isEmpty || note.errorLine == text || JobError(note.error).has(Array(text.utf8))
+    else { return nil }
     // Errors often quote their job.
     let mayRead: Bool = QueueMethod.getJob.actions.contains { caller.permits($0, queue.name) }
     if mayRead { info.error = note.error }

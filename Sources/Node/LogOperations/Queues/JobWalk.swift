@@ -11,9 +11,7 @@ struct JobWalk {
   /// A request takes no further step after so many, or after so long.
   private static let longest: (steps: Int, time: Duration) = (10, .seconds(1))
 
-  /// Names the queue, its history, and the ends of its two logs when the pass began.
-  let scope: String
-  let notesEnd: UInt64
+  let scope: JobScope
   /// The offsets that are still to be read.
   private(set) var rest: Range<UInt64>
   /// How many records a step reads; large ones count several times.
@@ -24,36 +22,20 @@ struct JobWalk {
   private let began: ContinuousClock.Instant = .now
   private var steps: Int = 0
 
-  /// - Parameter given: empty to begin a pass.
-  init(_ commands: JobCommands, overNotes: Bool, from position: UInt64, in given: String)
+  init(_ commands: JobCommands, overNotes: Bool, from position: UInt64, in scope: JobScope)
     throws(OperationError)
   {
-    let handle: QueueHandle = commands.queue
-    let notes: UInt64 = LogTable.notesID(of: handle.id)
-    let ends: [UInt64] = [handle.id, notes].compactMap {
-      handle.core.runner.log(id: $0)?.offsets.upperBound
-    }
-    guard ends.count == 2 else { throw .logDeleted(handle.name) }
-    let present: [UInt64] = [handle.id, handle.core.runner.logs.histories.current] + ends
-    let numbers: [UInt64] =
-      given.isEmpty ? present : given.split(separator: ".").compactMap { UInt64($0) }
-    guard numbers.count == present.count, numbers.starts(with: present.prefix(2)),
-      zip(numbers, present).allSatisfy(<=)
-    else {
-      throw .invalid(
-        "scope",
-        "is from no response about this queue: if it was created again or restored, begin again")
-    }
-    let end: UInt64 = numbers[overNotes ? 3 : 2]
-    guard position <= (given.isEmpty ? 0 : end) else {
-      throw .invalid("position", "must be 0, or from the last response like `scope`")
-    }
-    queue = handle
+    let end: UInt64 = overNotes ? scope.moment.notes : scope.moment.jobs
+    guard position <= end else { throw Self.wrongPosition }
+    queue = commands.queue
     subject = commands.caller.subject
-    log = overNotes ? notes : handle.id
-    scope = numbers.map(String.init).joined(separator: ".")
-    notesEnd = numbers[3]
+    log = overNotes ? LogTable.notesID(of: queue.id) : queue.id
+    self.scope = scope
     rest = position..<end
+  }
+
+  static var wrongPosition: OperationError {
+    .invalid("position", "must be 0, or from the last response like `scope`")
   }
 
   var goesOn: Bool {

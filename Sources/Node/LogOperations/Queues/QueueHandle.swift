@@ -12,6 +12,8 @@ package struct QueueSummary: Sendable {
   package let readFailure: String?
   /// The zone of a schedule, if the leader lacks it.
   package let missingZone: String?
+  /// How many times each schedule has skipped, by its name.
+  package let skippedTimes: [String: UInt64]
 }
 
 /// One queue on the leader, as one caller uses it: submits requests to its coordinator.
@@ -58,7 +60,8 @@ struct QueueHandle: Sendable {
     (info.counting, info.idWindowShrunk) = (counts.isCounting, counts.hasShrunkWindow)
     info.createdUnixNano = log.created
     return QueueSummary(
-      info: info, readFailure: counts.readFailure, missingZone: counts.missingZone)
+      info: info, readFailure: counts.readFailure, missingZone: counts.missingZone,
+      skippedTimes: counts.skippedTimes)
   }
 
   /// By name, and without those that were deleted meanwhile. Several share each wait for a write.
@@ -116,9 +119,12 @@ struct QueueHandle: Sendable {
     case .notReady?:
       return OperationError(
         reason: .notReady,
-        "the leader has not read all of the queue \"\(name)\" yet: it is new in its role, evicted jobs are out "
-          + "of reach, or a transaction is open",
+        "the leader has not read all of the queue \"\(name)\" yet: it is new in its role, or evicted jobs are "
+          + "out of reach",
         metadata: [(ErrorReport.unreadQueueKey, name)], retryAfter: .milliseconds(200))
+    case .openTransaction?:
+      let logs: LogTable = core.runner.logs.named
+      return logs[id: id].map { TransactionWait(in: $0, of: logs).error } ?? .logDeleted(name)
     case .schedule(let refusal)?: return OperationError(refusal, of: name)
     case nil:
       // A repeat would fail, take jobs that have died again, or add another job.

@@ -24,17 +24,22 @@ struct ScheduleCommands {
     let schedule: Schedule = request.schedule ?? Schedule()
     let name: String = try checked(schedule.name, field: "schedule.name")
     try requireProduce()
-    let definition: ScheduleDefinition = try definition(of: schedule)
+    var definition: ScheduleDefinition = try definition(of: schedule)
+    definition.creator = caller.subject
+    let omitted: [ScheduleCommand.Part] = ScheduleCommand.Part.allCases.filter(request.omits)
     let times: Int = request.times == 0 ? ScheduleCommand.defaultTimes : Int(request.times)
     guard times <= Self.maxTimes else {
       throw .invalid("times", "must be at most \(Self.maxTimes)")
     }
-    guard request.dryRun else { return try await one(.set(name, definition, times: times)) }
+    guard request.dryRun else {
+      return try await one(.set(name, definition, times: times, omits: omitted))
+    }
     let after: UInt64 = request.afterUnixSeconds
     guard after < 1 << 34 else {
       throw .invalid("after_unix_seconds", "must be before the year 2514")
     }
-    return try await one(.preview(name, definition, times: times, after: after > 0 ? after : nil))
+    return try await one(
+      .preview(name, definition, times: times, omits: omitted, after: after > 0 ? after : nil))
   }
 
   func delete(_ request: ScheduleRequest) async throws(OperationError) -> ScheduleInfo {
@@ -122,6 +127,29 @@ struct ScheduleCommands {
   }
 }
 
+extension SetScheduleRequest {
+  /// Whether the request says nothing about a part. An interval has no zone.
+  fileprivate func omits(_ part: ScheduleCommand.Part) -> Bool {
+    let given: Schedule = schedule ?? Schedule()
+    return switch part {
+    case .zone: given.zone.isEmpty && !given.cron.isEmpty
+    case .value: given.value.isEmpty && !mayClearValue
+    case .headers: given.headers.pairs.isEmpty && !mayClearHeaders
+    }
+  }
+}
+
+extension ScheduleCommand.Part {
+  /// How a request removes the part.
+  fileprivate var removal: String {
+    switch self {
+    case .zone: "the zone UTC"
+    case .value: "an empty value (in the API, `may_clear_value`)"
+    case .headers: "empty headers (`--no-headers`; in the API, `may_clear_headers`)"
+    }
+  }
+}
+
 extension ScheduleInfo {
   fileprivate init(_ status: ScheduleStatus, withJob: Bool) {
     self.init()
@@ -154,6 +182,18 @@ extension OperationError {
         reason: .scheduleNotFound, "the queue \"\(queue)\" has no schedule \"\(name)\"",
         metadata: [("log", queue)])
     case .invalid(let field, let why): self = .invalid("schedule.\(field)", why)
+    case .wouldLose(let name, let parts):
+      self = .invalid(
+        "schedule",
+        "\"\(name)\" would lose its \(parts.map(\.rawValue).joined(separator: " and ")): "
+          + "give the whole schedule again, or else \(parts.map(\.removal).joined(separator: " and "))"
+      )
+    case .subjectLimit(let subject, let limit):
+      self.init(
+        reason: .subjectLimit,
+        "\"\(subject)\" would have more schedules than its limit of \(limit), where one counts for each "
+          + "\(QueueSchedule.bytesPerWeight) bytes: delete some, or raise limits.schedulesPerSubject",
+        metadata: [("subject", subject), ("resource", "schedules"), ("limit", "\(limit)")])
     case .tooMany(let limit, let bytes):
       self.init(
         reason: .tooManySchedules,

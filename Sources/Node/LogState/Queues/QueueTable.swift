@@ -67,6 +67,8 @@ package struct QueueTable: Sendable, Equatable {
 
   private var queues = SortedTree<QueueState>()
   package private(set) var totals: Totals = .init()
+  /// The sum of `QueueSchedule.weight` for each creator.
+  package private(set) var scheduleCreators: SubjectCounts = .init()
 
   package init() {}
 
@@ -95,13 +97,27 @@ package struct QueueTable: Sendable, Equatable {
 
   mutating func remove(_ id: UInt64) {
     addToTotals(id, times: -1)
+    for schedule in queues[id]?.schedules.values ?? [] {
+      scheduleCreators.add(-schedule.weight, to: schedule.creator)
+    }
     queues.remove(id)
   }
 
   mutating func apply(_ change: QueueChange) {
     addToTotals(change.queue, times: -1)
+    addToCreators(change, times: -1)
     queues.change(change.queue) { $0.apply(change) }
+    addToCreators(change, times: 1)
     addToTotals(change.queue, times: 1)
+  }
+
+  /// Counts the schedules that the change sets or deletes.
+  private mutating func addToCreators(_ change: QueueChange, times: Int) {
+    guard !change.schedules.isEmpty else { return }
+    for name in Set(change.schedules.filter { $0.deletes || $0.definition != nil }.map(\.name)) {
+      guard let schedule = queues[change.queue]?.schedules[name] else { continue }
+      scheduleCreators.add(times * schedule.weight, to: schedule.creator)
+    }
   }
 
   private mutating func addToTotals(_ id: UInt64, times: Int) {

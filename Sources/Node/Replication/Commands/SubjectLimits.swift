@@ -2,10 +2,12 @@ import ClusterProtocol
 import CommitLog
 import LogState
 
-/// How many logs and cursors one subject may have created. 0: no limit. The leader's values decide.
+/// How many logs, cursors and schedules one subject may have created. 0: no limit. The leader's values decide.
 package struct SubjectLimits: Sendable {
   package var logs = 0
   package var cursors = 0
+  /// By `QueueSchedule.weight`.
+  package var schedules: Int = 0
   private var recordsCreators = false
 
   package init() {}
@@ -50,4 +52,9 @@ package struct SubjectLimits: Sendable {
       try admitting(change, to: table, by: subject)
     }
   }
+}
+
+extension EntryBuilder {
+  /// As in `SubjectLimits`.
+  package var schedulesPerSubject: Int { limits.schedules }
 }

@@ -14,6 +14,7 @@ final class EntryArchive {
     let time: UInt64
     /// Nil if the leader did not know it. With `JobBook.usesTrueTime`, the checker puts the true time here.
     var clusterTime: UInt64?
+    var logTime: UInt64 = 0
   }
 
   struct Stored {
@@ -39,7 +40,8 @@ final class EntryArchive {
     let key = Key(index: header.index, term: header.term, checksum: header.bodyChecksum)
     guard stamps[key] == nil else { return }
     stamps[key] = Stamp(
-      time: replica.now.nanoseconds - Plan.second, clusterTime: replica.time(at: replica.now))
+      time: replica.now.nanoseconds - Plan.second, clusterTime: replica.time(at: replica.now),
+      logTime: header.logTime)
   }
 
   func noteWrites(_ jobs: [DiskJob], of replica: Replica<SimulatedDisk>) {

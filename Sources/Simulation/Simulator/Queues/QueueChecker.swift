@@ -1,5 +1,6 @@
 import ClusterProtocol
 import CommitLog
+import Coordinators
 import LogState
 import Raft
 import Replication
@@ -57,6 +58,9 @@ struct QueueChecker {
         notes: records.removeValue(forKey: change.queue + 1)?.map(\.record) ?? [], labels: labels)
       let before: [UInt64: QueueModel.Job] = change.schedules.isEmpty ? [:] : queue.jobs
       book.retried.formUnion(queue.skippedJobs(in: change).compactMap { before[$0]?.sent.label })
+      for job in queue.replacedJobs(in: change).compactMap({ before[$0] }) {
+        book.purged[job.sent.label, default: []].insert(.retrying)
+      }
       do {
         for label in try queue.apply(part, book) { outputs[label] = queue.id }
         let added: [Record] = records[queue.id]?.map(\.record) ?? []
@@ -105,13 +109,14 @@ struct QueueChecker {
   }
 
   /// A request of a producer, or of another queue's worker, may pass the limit, but not begin beyond it. That worker may
-  /// while this queue's own workers wait for space in its queue.
+  /// while this queue's own workers wait for space in its queue. A schedule's job has no need of space.
   private func checkLimit(
     of log: UInt64, _ all: [EntryArchive.Stored], _ outputs: [UInt64: UInt64],
     _ stamp: EntryArchive.Stamp, _ book: JobBook
   ) throws {
     let mayWait: Bool = book.lastFeeds[log].map { stamp.time < $0 + 3 * Plan.second } ?? false
-    let sources: [UInt64?] = all.map { outputs[JobBook.label(of: $0.record)] }
+    let sources: [UInt64?] = all.filter { !ScheduleOperator.isScheduled($0.record) }
+      .map { outputs[JobBook.label(of: $0.record)] }
     guard let queue = queues[log], queue.jobs.count >= queue.settings.effective.maxJobs,
       sources.contains(where: { $0 == nil || $0 != log && !mayWait })
     else { return }

@@ -176,7 +176,7 @@ extension QueueModel {
       ? [.all, .dead]
       : job.holder != nil
         ? [.all, .running]
-        : job.note != nil ? [.all, .ready, .delayed, .retrying] : [.all, .ready, .delayed]
+        : job.note != nil ? [.all, .ready, .retrying] : [.all, .ready, .delayed]
     let isPurged: Bool =
       note == nil && outputs.isEmpty && book.purged[label]?.isDisjoint(with: states) == false
     guard !fates.isEmpty || isPurged || note == nil && verdict != .kept else {

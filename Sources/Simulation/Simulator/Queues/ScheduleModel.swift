@@ -11,6 +11,8 @@ struct ScheduleModel {
   struct Context {
     /// By the cluster's time, or by the true one; in nanoseconds, and 0 if it is unknown.
     let time: UInt64
+    /// Of the entry, in nanoseconds.
+    let logTime: UInt64
     /// As in `JobBook.tolerance`.
     let earlyTolerance: UInt64
     /// The schedule's last job before and after the entry, unless it has ended.
@@ -27,6 +29,10 @@ struct ScheduleModel {
 
   private(set) var stored: QueueSchedule = .init()
   private var used: Set<UInt64> = []
+  /// Whether the value has changed since the last job was added.
+  private var isLastOutdated: Bool = false
+  /// The latest time before which the schedule did not exist, by any clock.
+  private var latestStart: UInt64 = 0
 
   /// The only cron expression has every minute.
   private var period: UInt64 {
@@ -48,15 +54,25 @@ struct ScheduleModel {
     let counts: (added: UInt64, skipped: UInt64) = (
       change.added &- stored.added, change.skipped &- stored.skipped
     )
-    guard counts.added == 1 || change.lastJob == stored.lastJob else {
-      throw Breach("no cause: the last job changes")
-    }
+    let isReplaced: Bool = counts == (0, 0) && change.lastJob != stored.lastJob
+    guard counts.added == 1 || change.lastJob == stored.lastJob || isReplaced && isLastOutdated
+    else { throw Breach("no cause: the last job changes") }
     switch (change.definition, counts) {
-    case (let definition?, (0, 0)): try checkSet(definition, since: change.since, context)
+    case (let definition?, (0, 0)):
+      try checkSet(definition, since: change.since, context)
+      if definition.value != stored.definition?.value { isLastOutdated = true }
+      latestStart = max(latestStart, change.since, context.logTime / Plan.second)
+    case (nil, (0, 0)) where isReplaced:
+      guard change.since == stored.since else { throw Breach("no cause: the next time moves") }
+      _ = try takeJob(context)
     case (nil, (1, 0)): try add(by: change, context)
     case (nil, (0, 1)):
       try checkSkip(context)
       try use(next, since: change.since, context)
+    case (nil, (0, 0)) where change.since > stored.since:
+      guard next < change.since, change.since <= min(latestStart, context.latest) else {
+        throw Breach("no cause: times after the schedule's start are dropped")
+      }
     case (nil, (0, 0)):
       guard stored.since >= context.earliest + Self.tolerance, change.since >= context.earliest
       else { throw Breach("no cause: the next time is computed again") }
@@ -76,7 +92,8 @@ struct ScheduleModel {
     }
   }
 
-  private mutating func add(by change: QueueSchedule, _ context: Context) throws {
+  /// Checks the new job, and returns its time in nanoseconds.
+  private mutating func takeJob(_ context: Context) throws -> UInt64 {
     let headers: [String]? = context.record?.headers.map {
       String(decoding: $0.value, as: UTF8.self)
     }
@@ -84,6 +101,12 @@ struct ScheduleModel {
       let time = CalendarTime.parse(headers[1]), context.record?.value == stored.definition?.value
     else { throw Breach("not in one entry: the job is \(context.record as Any)") }
     guard context.after?.isDead != false else { throw Breach("piled up: the last job is active") }
+    isLastOutdated = false
+    return time
+  }
+
+  private mutating func add(by change: QueueSchedule, _ context: Context) throws {
+    let time: UInt64 = try takeJob(context)
     let isRun: Bool = stored.name == ScheduleOperator.changing && change.since == stored.since
     if !isRun { try use(time / Plan.second, since: change.since, context) }
   }
@@ -115,6 +138,15 @@ extension QueueModel {
       .map { $0.lastJob &- 1 }
   }
 
+  /// The offsets of the last jobs in whose place the entry adds others.
+  func replacedJobs(in change: QueueChange) -> [UInt64] {
+    change.schedules.compactMap { new in
+      guard let old = schedules[new.name]?.stored, new.added == old.added, new.lastJob > old.lastJob
+      else { return nil }
+      return old.lastJob &- 1
+    }
+  }
+
   /// Checks the schedules of an entry, after its other changes.
   /// - Parameters:
   ///   - before: the jobs before the entry.
@@ -129,7 +161,8 @@ extension QueueModel {
       let last: UInt64 = schedule.stored.lastJob &- 1
       let place: Int? = unclaimed.firstIndex { $0.offset + 1 == change.lastJob }
       let context: ScheduleModel.Context = .init(
-        time: entry.stamp.clusterTime ?? 0, earlyTolerance: book.tolerance.early,
+        time: entry.stamp.clusterTime ?? 0, logTime: entry.stamp.logTime,
+        earlyTolerance: book.tolerance.early,
         before: before[last], after: jobs[last], record: place.map { unclaimed.remove(at: $0) })
       do { try schedule.apply(change, context) } catch {
         throw Breach("\(error), as \(schedule.stored) becomes \(change) at \(entry.stamp)")

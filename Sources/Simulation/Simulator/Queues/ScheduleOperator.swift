@@ -28,7 +28,8 @@ struct ScheduleOperator {
     guard leader.applied.featureLevel >= FeatureLevel.schedules else { return [] }
     return checker.queues.values.sorted { $0.id < $1.id }.flatMap { queue -> [QueueCall] in
       let isFull: Bool =
-        queue.jobs.count >= queue.settings.effective.maxJobs || !leader.admits(records: 1 << 10)
+        queue.jobs.values.count(where: \.isDead) >= queue.settings.effective.maxJobs
+        || !leader.admits(records: 1 << 10)
       let commands: [ScheduleCommand] =
         hasFaults
         ? changes(of: queue)

@@ -131,8 +131,9 @@ class Queue:
         rest = {**fields, "position": part.position, "scope": part.scope}
         return part.count + (self.change(action, **rest) if part.more else 0)
 
-    def set_schedule(self, name="s", dry_run=False, **schedule):
-        return self.call("SetSchedule", pb.SetScheduleRequest, schedule={"name": name, **schedule}, dry_run=dry_run)
+    def set_schedule(self, name="s", dry_run=False, may_clear_value=False, **schedule):
+        return self.call("SetSchedule", pb.SetScheduleRequest, schedule={"name": name, **schedule}, dry_run=dry_run,
+                         may_clear_value=may_clear_value)
 
     def schedules(self):
         """The first page, by name."""

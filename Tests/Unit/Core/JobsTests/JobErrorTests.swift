@@ -34,11 +34,11 @@ import Testing
     #expect(JobError(error).line == line)
   }
 
-  @Test func `a text is searched in the whole error, and in its masked line`() {
+  @Test func `a text is searched in the whole error, but not in its masked line`() {
     let error = JobError("user 17 not found\n  at line 3")
     let texts = [
-      "user 17", "user # not found", "line 3", "", "user 18", "line #", "User", "line 34",
+      "user 17", "line 3", "", "user # not found", "user 18", "line #", "User", "line 34",
     ]
-    #expect(texts.filter { error.has(Array($0.utf8)) } == Array(texts.prefix(4)))
+    #expect(texts.filter { error.has(Array($0.utf8)) } == Array(texts.prefix(3)))
   }
 }

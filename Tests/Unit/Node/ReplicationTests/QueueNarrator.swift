@@ -52,6 +52,7 @@ final class QueueNarrator {
     case .found(let jobs)?:
       return jobs.first.map { "\($0.state)".prefix { $0 != "(" }.description } ?? "unknown"
     case .changed(let count)?: return "changed \(count)"
+    case .moment(let moment)?: return "\(moment)"
     case .schedules(let all)?: return "\(all.count) schedules"
     case nil:
       if let refusal = outcome.answer(as: JobRefusal.self) { return "\(refusal)" }

@@ -103,7 +103,7 @@ class QueueCalls:
 
     async def create_queue(self, name: str, *, if_not_exists: bool = False, content_type: str = "",
                            **options: Unpack[QueueOptions]) -> QueueInfo:
-        """Creates a queue. Fails with LOG_EXISTS unless `if_not_exists`; then an existing queue keeps its settings."""
+        """Creates a queue. Fails with LOG_EXISTS unless `if_not_exists` is set and the queue has the given settings."""
         return _info(await call(self._cluster, "CreateQueue", queue=name, if_not_exists=if_not_exists, repeats=if_not_exists,
                                 config={"content_type": content_type, **_config(options)}))
 
@@ -152,7 +152,8 @@ class QueueCalls:
                    limit: int | None = None, error: str | None = None) -> list[JobInfo]:
         """The jobs in a state, from the offset `start` on. "retrying" means those that wait for another attempt.
 
-        `error`: only those whose last error, or its line in `job_errors`, has this text. `consume` shows all unfinished jobs.
+        `error`: only those of this line of `job_errors`, or if it is no such line, those whose last error has this text.
+        `consume` shows all unfinished jobs.
         """
         if state not in _LISTS:
             raise ValueError(f'`state` is {state!r}, not "dead", "running" or "retrying"; `consume` shows all unfinished jobs')
@@ -208,6 +209,7 @@ class QueueCalls:
         """Removes the unfinished jobs for good, or those in one state, and frees their ids. Jobs that are added meanwhile stay.
 
         Returns their number, which may be too low if the leader changes. The outputs of running jobs are not stored.
+        "delayed" jobs have not run yet. Fails with TRANSACTION_OPEN while an open transaction may have some of the jobs.
         """
         if state is not None and state not in _UNFINISHED:
             raise ValueError(f"`state` is {state!r}, not None or one of {', '.join(_UNFINISHED)}")

@@ -45,24 +45,26 @@ class ScheduleCalls:
 
     _cluster: Cluster
 
-    async def set_schedule(self, queue: str, name: str, value: str | bytes = b"", *, cron: str | None = None,
+    async def set_schedule(self, queue: str, name: str, value: str | bytes | None = None, *, cron: str | None = None,
                            zone: str | None = None, every: Seconds | None = None, headers: Mapping[str, str] | None = None,
                            dry_run: bool = False) -> ScheduleInfo:
         """Creates or replaces a schedule. With the same arguments it changes nothing, so a process may call it at every start.
 
         `cron` has five fields, as in "0 3 * * mon-fri", or is "@daily" or the like; its `zone` is "UTC" by default.
         `every` has whole seconds, counted from 1970. A time is skipped while the last job is waiting or running.
+        It fails if the schedule has a zone, a value or headers that the call leaves out; "UTC", "" and {} remove them.
         `dry_run` only checks the schedule, and computes its next times.
         """
         if (cron is None) == (every is None) or (cron is None and zone is not None):
             raise TypeError("a schedule has either `cron`, with or without `zone`, or `every`")
-        if not isinstance(value, (str, bytes)):
+        if not isinstance(value, (str, bytes, type(None))):
             raise TypeError(f"`value` is a str or bytes, not {type(value).__name__}")
         if not isinstance(zone, (str, type(None))):
             raise TypeError(f'`zone` is a name such as "Europe/Berlin", not {type(zone).__name__}')
-        schedule: dict[str, Any] = {"name": name, "cron": cron, "zone": zone, "value": bytes_of(value),
+        schedule: dict[str, Any] = {"name": name, "cron": cron, "zone": zone, "value": bytes_of(value or b""),
                                     "headers": dict(headers or {}), "every_seconds": None if every is None else _interval(every)}
-        return _info(await self._call_schedules("SetSchedule", queue=queue, schedule=schedule, dry_run=dry_run))
+        return _info(await self._call_schedules("SetSchedule", queue=queue, schedule=schedule, dry_run=dry_run,
+                                                may_clear_value=value is not None, may_clear_headers=headers is not None))
 
     async def schedules(self, queue: str) -> list[ScheduleInfo]:
         """The schedules of a queue, by name."""
