@@ -193,6 +193,15 @@ groups:
           summary: "The queue {{ $labels.queue }} is still paused."
           runbook: docs/operations.md#jobs-wait
 
+      - alert: DistlogScheduleSkips
+        expr: max by (namespace, job, queue, schedule) (distlog_schedule_skipped_total)
+          > min by (namespace, job, queue, schedule) (min_over_time(distlog_schedule_skipped_total[1h]))
+          unless on (namespace, job, queue) distlog_queue_paused == 1
+        labels: {severity: warning}
+        annotations:
+          summary: "The schedule {{ $labels.schedule }} of the queue {{ $labels.queue }} has skipped a time, because its last job had not finished."
+          runbook: docs/operations.md#jobs-wait
+
       - alert: DistlogQueueFull
         expr: max by (namespace, job) (distlog_alarm{kind="QUEUE_FULL"}) == 1
         for: 1m

@@ -324,6 +324,17 @@ tests:
     promql_expr_test:
       - {expr: 'count by (alertname) (ALERTS{alertname!="DistlogServerDown", alertstate="firing"})', eval_time: 60m,
          exp_samples: [{labels: '{alertname="DistlogQueuePaused"}', value: 1}]}
+  # The leader changes after five minutes, and a time is skipped after ten.
+  - interval: 1m
+    input_series:
+      - {series: 'distlog_schedule_skipped_total{job="distlog", instance="a", queue="q", schedule="s"}', values: 3x4 stale}
+      - {series: 'distlog_schedule_skipped_total{job="distlog", instance="b", queue="q", schedule="s"}', values: _x5 3x4 4x65}
+    alert_rule_test:
+      - {alertname: DistlogScheduleSkips, eval_time: 9m, exp_alerts: []}
+      - {alertname: DistlogScheduleSkips, eval_time: 72m, exp_alerts: []}
+    promql_expr_test:
+      - {expr: 'count by (alertname) (ALERTS{alertname!="DistlogServerDown", alertstate="firing"})', eval_time: 10m,
+         exp_samples: [{labels: '{alertname="DistlogScheduleSkips"}', value: 1}]}
   - interval: 1m
     input_series:
       - {series: 'distlog_alarm{job="distlog", instance="a", kind="QUEUE_FULL"}', values: 1x3 stale}
