@@ -8,9 +8,10 @@ package struct RetentionCut: Equatable, Sendable {
   /// How many of those offsets have no record.
   private let gaps: UInt64
 
-  /// Whether these options set a limit or compaction, or end the protection by cursors.
+  /// Whether these options set a limit or compaction, or end the protection by cursors. Without compaction, a log inherits the
+  /// servers' limits.
   package static func mayRemove(_ options: LogOptions) -> Bool {
-    options.retainsForCursors == false || options.compacts == true || options.compactAfter != nil
+    options.retainsForCursors == false || options.compacts != nil || options.compactAfter != nil
       || options.tombstoneRetention != nil
       || [options.retentionBytes, options.retentionMilliseconds, options.retentionRecords]
         .contains { $0 ?? 0 > 0 }

@@ -118,17 +118,18 @@ final class Schedule<D: Disk> {
   private var isAudited: Bool { audit.checked?.owner == session.owner }
 
   /// The job whose step is next.
-  /// `time` and `lastOld` are for `Garbage.collect`. Without the first, an audit goes by `wallClock`.
+  /// `time`, less `extraKeep`, and `lastOld` are for `Garbage.collect`. Without the first, an audit goes by `wallClock`.
   func job(
     at now: Instant, time: @autoclosure () -> UInt64?, wallClock: @autoclosure () -> UInt64,
-    lastOld: ObjectName?
+    lastOld: ObjectName?, extraKeep: UInt64
   ) -> Job<D>? {
     awaitedSince = session.isAwaited ? awaitedSince ?? now : nil
     if uploads.step == nil, now >= roundDue { beginRound(at: now) }
     if collection.step == nil, now >= nextCollection {
       nextCollection = now + min(session.options.interval, session.options.garbageInterval)
       if let current = session.ownManifest, let time = time() {
-        collection.step = garbage.collect(before: current, at: time, lastOld: lastOld)
+        collection.step = garbage.collect(
+          before: current, at: time - min(time, extraKeep), lastOld: lastOld)
       }
     }
     if auditing.step == nil, now >= auditDue, let current = session.ownManifest {

@@ -29,6 +29,8 @@ package final class Uploader<D: Disk> {
   private var changed: Instant?
   private var lacksRecords: Bool = false
   private var ages: RestorePointAges
+  /// By how many nanoseconds another member keeps restore points longer than this one.
+  private var extraKeep: UInt64 = 0
   private var addresses: VoterAddresses
   private var nextNotes: Instant = .zero
 
@@ -50,12 +52,13 @@ package final class Uploader<D: Disk> {
     if replica.states.applied.bucket.restoreIndex != ages.index {
       ages.note(replica.states.applied.bucket, at: now)
     }
-    ages.advance(to: now, keep: options.keep)
     let isTimeForNotes: Bool = now >= nextNotes
     if isTimeForNotes {
       nextNotes = now + options.retryDelay
       addresses.follow(replica.latest)
+      extraKeep = replica.retention.bucketKeep - replica.settings.bucketKeep
     }
+    ages.advance(to: now, keep: options.keep + extraKeep)
     followRole(at: now)
     if schedule?.checks.isEmpty == false { actions += schedule?.answerChecks() ?? [] }
     guard actions.isEmpty else { return actions.removeFirst() }
@@ -209,7 +212,8 @@ package final class Uploader<D: Disk> {
     }
     guard
       let job = schedule.job(
-        at: now, time: replica.time(at: now), wallClock: replica.wallClock, lastOld: ages.lastOld)
+        at: now, time: replica.time(at: now), wallClock: replica.wallClock, lastOld: ages.lastOld,
+        extraKeep: extraKeep)
     else {
       return nil
     }

@@ -6,6 +6,7 @@ extension ReplicaSettings {
     groups: GroupLimits = GroupLimits(), queues: QueueLimits = QueueLimits(),
     zones: @escaping ZoneSource = { _ in nil }
   ) {
+    offsetRetention = groups.offsetRetention
     coordinators = { (settings: ReplicaSettings) -> [any Coordinator] in
       [
         GroupCoordinator(groups), KafkaCoordinator(groups, settings),

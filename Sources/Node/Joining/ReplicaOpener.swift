@@ -104,6 +104,7 @@ package struct ReplicaOpener: Sendable {
       UInt64.random(in: .min ... .max), UInt64.random(in: .min ... .max)
     )
     if configuration.retainsWhenFull { settings.holdsEndAfter = nil }
+    if let bucket = configuration.bucket { settings.bucketKeep = bucket.keep.nanoseconds }
     settings.maintenance.freeSpace = configuration.freeSpace
     settings.maintenance.localBytes = configuration.bucket?.localBytes
     settings.maintenance.checkedBytesPerDay = configuration.bucket?.checkedBytesPerDay ?? 0

@@ -1,4 +1,4 @@
-import ClusterProtocol
+package import ClusterProtocol
 package import CommitLog
 package import DiskPlanner
 package import LogState
@@ -18,6 +18,10 @@ package struct ReplicaFacts {
   /// The cluster time, if it is known, and this machine's clock, in nanoseconds since 1970.
   package var time: UInt64?
   package var wallClock: UInt64 = 0
+
+  /// The longest retention of all members, and whether one that has yet to report may have a longer one.
+  package var retention: RetentionDefaults = .standard
+  package var awaitsRetention: Bool = false
 
   // Raft.
   package var term: UInt64 = 0

@@ -17,6 +17,8 @@ package struct RaftStatus: Sendable, Equatable {
   /// Where the log starts. Earlier records are deleted soon.
   package var start = LogStart()
   package var settings = LogSettings()
+  /// The longest retention of all members.
+  package var retention: RetentionDefaults = .standard
   /// The feature level in force, which decides which new functions are on. All members support it.
   package var featureLevel: UInt32 = 0
   /// Index of the last entry in the log. The entry may not be on disk yet.

@@ -100,8 +100,9 @@ extension ReplicaRunner {
     guard !replica.otherDefaults.isEmpty else { return nil }
     return ServerAlarm(
       .retentionDiffers,
-      "the settings logs.retention* or logs.retain* of \(replica.otherDefaults.joined(separator: ", ")) differ from "
-        + "this leader's. Those of whichever server leads delete records on all servers: make them equal"
+      "the settings logs.retention*, logs.retain*, kafka.offsetRetention or bucket.keep of "
+        + "\(replica.otherDefaults.joined(separator: ", ")) differ from this leader's. The longest apply, also those of a server "
+        + "that is down: make them equal"
     )
   }
 

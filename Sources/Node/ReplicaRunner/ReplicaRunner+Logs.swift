@@ -50,11 +50,11 @@ extension ReplicaRunner {
     logs.named.wasUsed || log.engine.lastPacked > 0 ? log.engine.defaultBytes : log.sizeBytes
   }
 
-  /// The limits in force for a log with these settings: its own, or else those of this server's configuration.
+  /// The limits in force for a log with these settings: its own, or else the longest of all members.
   package func retention(_ settings: LogSettings) -> (limits: Retention, waitsForCursors: Bool) {
-    (
-      replica.disk.maintenance.starts.retention(settings),
-      settings.retainsForCursors(orElse: replica.settings.maintenance.retainsForCursors)
+    let defaults: RetentionDefaults = status.retention
+    return (
+      defaults.limits(of: settings), settings.retainsForCursors(orElse: defaults.retainsForCursors)
     )
   }
 

@@ -407,6 +407,7 @@ package final class ReplicaRunner: @unchecked Sendable {
     now.members = replica.states.latest.members
     now.start = replica.states.applied.start
     now.settings = replica.states.applied.settings
+    now.retention = replica.retention
     now.featureLevel = replica.states.applied.featureLevel
     now.lastIndex = replica.core.log.lastIndex
     now.commitIndex = replica.core.commit

@@ -31,7 +31,10 @@ extension Replica {
     (facts.isBlocked, facts.hasRoomForRecords) = (diskQueue.isBlocked, room.records > 0)
     facts.admitsNextWrite = admitsNextWrite
     (facts.pressure, facts.allowance) = (budget.pressure, budget.last?.plan.allowance)
-    facts.bytesToRelease = space.bytesToRelease(at: now)
+    facts.retention = retention
+    facts.awaitsRetention = sharedRetention.awaitsReport(
+      among: latest.members, level: latest.featureLevel, at: now)
+    facts.bytesToRelease = facts.retention.retainsWhenFull ? 0 : space.bytesToRelease(at: now)
     facts.recordsToCompact = space.recordsToCompact(
       atMost: settings.maintenance.compaction.stepRecords, own: room)
     return facts

@@ -56,6 +56,7 @@ package final class Replica<D: Disk> {
   let pace: PaceWatch?
   var promotion: Promotion
   var upgrade: Upgrade
+  var sharedRetention: SharedRetention
   var processes = ProcessWatch()
   var leaderSearch: LeaderSearch
 
@@ -133,6 +134,7 @@ package final class Replica<D: Disk> {
     promotion = Promotion(settings)
     pace = settings.pacePeriod.map { PaceWatch(of: id, period: $0) }
     upgrade = Upgrade(of: id, settings)
+    sharedRetention = SharedRetention(of: id, settings)
     leaderSearch = LeaderSearch(of: id, electionTimeout: settings.raft.electionTimeout.upperBound)
     maintain(.logOpened)
     packSoon()
@@ -200,6 +202,7 @@ package final class Replica<D: Disk> {
         updateClusterSpace()
         promoteLearners()
         finishUpgrade()
+        storeRetention()
       }
       if diskQueue.tick(at: self.now) { perform(core.handle(.diskStalled(true), at: self.now)) }
       if forwarder.deadline <= self.now { failForwarded(through: self.now) }
@@ -283,6 +286,7 @@ package final class Replica<D: Disk> {
     case .commit(let index): apply(through: index)
     case .roleChanged:
       upgrade.roleChanged()
+      sharedRetention.roleChanged(at: now)
       space.roleChanged(at: now)
       pace?.roleChanged()
       promotion.roleChanged()

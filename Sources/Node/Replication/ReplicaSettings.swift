@@ -1,3 +1,4 @@
+package import ClusterProtocol
 package import CommitLog
 package import Maintenance
 package import Raft
@@ -33,6 +34,11 @@ package struct ReplicaSettings: Sendable {
   package var promotionDelay: UInt64 = 30_000_000_000
   /// How long a majority must have been full before records that cursors hold are deleted, in nanoseconds; nil: they never are.
   package var holdsEndAfter: UInt64? = 60_000_000_000
+  /// As in `RetentionDefaults`.
+  package var offsetRetention: UInt64 = 0
+  package var bucketKeep: UInt64 = RetentionDefaults.standard.bucketKeep
+  /// The retention that is neither reported nor stored. Only the simulator changes it.
+  package var standardRetention: RetentionDefaults = .standard
   /// Makes the coordinators that take `Command.coordinated`.
   package var coordinators: @Sendable (ReplicaSettings) -> [any Coordinator] = { _ in [] }
   /// Whether a client, given by its subject, creates a log by appending to it; nil: none does.
@@ -50,8 +56,19 @@ package struct ReplicaSettings: Sendable {
   /// rules must apply to all requests.
   var longestElection: UInt64 { 8 * raft.electionTimeout.upperBound }
 
-  /// As in `SpaceReport`. The leader's defaults apply to all servers.
-  var retentionDefaults: UInt32 {
+  /// This server's share in `SharedRetention`.
+  package var retention: RetentionDefaults {
+    var own: RetentionDefaults = RetentionDefaults()
+    (own.bytes, own.age) = (log.retention.bytes, log.retention.age)
+    own.retainsForCursors = maintenance.retainsForCursors
+    own.maxBytesForCursors = maintenance.maxBytesForCursors
+    own.retainsWhenFull = holdsEndAfter == nil
+    (own.offsetRetention, own.bucketKeep) = (offsetRetention, bucketKeep)
+    return own
+  }
+
+  /// As `SpaceReport.defaults`.
+  var retentionDigest: UInt32 {
     var numbers = LittleEndianWriter()
     for number in [
       log.retention.bytes, log.retention.age, maintenance.retainsForCursors ? 1 : 0,

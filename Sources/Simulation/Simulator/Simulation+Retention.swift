@@ -51,8 +51,16 @@ extension Simulation {
     note(
       "n\(node + 1) requests \(start) of \(replica.committedEnd) records by \(replica.engine.options.retention)"
     )
-    checkAge(node, start)
+    // Below that level, a leader does not know the retention of a member that has been down since its election.
+    if !retentionsDiffer || replica.latest.featureLevel >= FeatureLevel.version2 {
+      checkAge(node, start)
+    }
     oracle.noteRequestedStart(start)
+  }
+
+  /// Whether only one server has the plan's retention age, and the others a shorter one (rule 62).
+  var retentionsDiffer: Bool {
+    verdict.profile == .clocks && options.seed >= 2_300_000_000 && options.seed % 2 == 1
   }
 
   /// Nanoseconds by which correct clocks may differ, including the time of a retention run.

@@ -49,6 +49,12 @@ extension Simulation {
     settings.maintenance.compaction = compactionSettings
     settings.maintenance.freeSpace = Self.spaceMarks
     settings.mayCreate = { _, log in log == NamedClients.names[0] }
+    if !retentionsDiffer {
+      // No entry has to store what all servers have, so lower seeds keep their runs.
+      settings.standardRetention = settings.retention
+    } else if node != Int(options.seed / 2 % UInt64(nodes.count)) {
+      settings.log.retention.age /= 4
+    }
     if nodes[node].isOldVersion { settings.featureLevel = oldLevel }
     return settings
   }

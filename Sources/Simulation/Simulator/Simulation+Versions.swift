@@ -45,7 +45,7 @@ extension Simulation {
 
   /// Whether all nodes know named logs from the start, as in most runs that have some.
   var startsUpgraded: Bool {
-    hasFiniteDisks || verdict.profile.addsClients || verdict.profile == .slow
+    hasFiniteDisks || verdict.profile.addsClients || verdict.profile == .slow || retentionsDiffer
       || hasNamedLogs && options.seed / 8 % 8 != 0
   }
 

@@ -112,6 +112,18 @@ def retention_acts_only_with_the_policy_delete(_, client, kafka):
 
 
 @check
+def a_compacted_topic_inherits_the_retention_only_if_it_asks_for_deletion(_, client, kafka):
+    def state(topic):
+        return describe(kafka, topic)["cleanup.policy"], client.describe_log(topic).retention_seconds
+    equal((error(kafka.create("both", 1, {"cleanup.policy": "compact,delete"})), state("both")), (None, ("compact,delete", DAY)))
+    client.create_log("native", compact=True)
+    equal(state("native"), ("compact", None))
+    client.update_log("native", retention_bytes=1 << 30)
+    equal((state("native"), describe(kafka, "native")["retention.ms"]), (("compact,delete", None), "-1"))
+    equal((edit(kafka, "native", "segment.bytes", SET, "9000000"), state("native")), (None, ("compact,delete", None)))
+
+
+@check
 def a_description_can_be_sent_back_with_changes(_, client, kafka):
     client.create_log("e", labels={"team": "x"})
     for topic in "e", "default":

@@ -88,6 +88,16 @@ package struct LogSettings: TableDrivenMessage, Equatable {
 
   /// Never for the default log.
   package var compacts: Bool { compact > 0 }
+  /// Whether the servers' limits apply where the log has none. They would delete the latest record of a compacted log's key, so
+  /// such a log inherits them only if a Kafka client has asked for "compact,delete".
+  package var inheritsRetention: Bool {
+    !compacts || cleanupPolicy.contains("compact") && cleanupPolicy.contains("delete")
+  }
+  /// The words of the `cleanup.policy` that a Kafka client has set.
+  package var cleanupPolicy: [String] {
+    let text: String = labels["kafka:cleanup.policy"] ?? labels["kafka.cleanup.policy"] ?? ""
+    return text.utf8.split { $0 <= UInt8(ascii: ",") }.map { String(decoding: $0, as: UTF8.self) }
+  }
   /// Whether these settings, as a change, turn compaction on or set one of its times.
   package var setsCompaction: Bool { compacts || compactAfterMs != 0 || tombstoneRetentionMs != 0 }
   package var effectiveCompactAfterMs: Int64 {

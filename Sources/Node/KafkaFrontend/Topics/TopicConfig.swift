@@ -67,16 +67,20 @@ struct TopicConfig: Sendable {
     if log != nil { readCompression() }
     readCompaction()
     formerPolicies = [policy]
+    // A log that inherits no limit must not begin to when its policy is stored as "compact,delete".
+    let unset: Int64 = stored.inheritsRetention ? 0 : -1
+    let ownBytes: Int64 = stored.retentionBytes == 0 ? unset : stored.retentionBytes
+    let ownAge: Int64 = stored.retentionMs == 0 ? unset : stored.retentionMs
     if ignoresRetention {
-      let bytes = stored.retentionBytes == 0 ? retention.bytes : stored.retentionBytes
-      let age = stored.retentionMs == 0 ? retention.milliseconds : stored.retentionMs
+      let bytes = ownBytes == 0 ? retention.bytes : ownBytes
+      let age = ownAge == 0 ? retention.milliseconds : ownAge
       guard max(bytes, age, stored.retentionRecords) > 0 else { return }
       // A limit was set through another port.
       own[TopicSetting.policy.name] = policy.isEmpty ? "delete" : "compact,delete"
       formerPolicies.append(policy)
     }
-    read(.retentionBytes, as: stored.retentionBytes)
-    read(.retentionMs, as: stored.retentionMs)
+    read(.retentionBytes, as: ownBytes)
+    read(.retentionMs, as: ownAge)
   }
 
   private var policy: Set<String> { Set(TopicSetting.words(self[.policy])) }

@@ -23,19 +23,6 @@ package final class LogStarts<D: Disk>: Sendable {
     (self.engine, self.meter) = (engine, meter)
   }
 
-  /// The retention limits in force: those set for the log, otherwise those of this server's configuration.
-  package func retention(_ settings: LogSettings) -> Retention {
-    var retention = engine.options.retention
-    if settings.retentionBytes != 0 { retention.bytes = UInt64(max(0, settings.retentionBytes)) }
-    if settings.retentionMs != 0 {
-      // Earlier versions accepted values that overflow 64 bits when converted to nanoseconds.
-      let (age, isTooLong) = UInt64(max(0, settings.retentionMs))
-        .multipliedReportingOverflow(by: 1_000_000)
-      retention.age = isTooLong ? .max : age
-    }
-    return retention
-  }
-
   /// The starts that the leader has to move. A run leaves out the logs that need the bucket; a `BucketJob` repeats it for those.
   func find(_ run: RetentionRun) throws(CommitLogError) -> RetentionResult {
     let search = StartSearch(run, self, reach: run.deferred == nil ? .disk : .bucket)

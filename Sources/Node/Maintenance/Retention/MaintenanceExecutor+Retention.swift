@@ -19,7 +19,7 @@ extension MaintenanceExecutor {
       // The checkpoint did not fit on the disk. Without it, the next start only has to read more entries.
       guard error.isRetryable else { throw error }
     }
-    try engine.rollIfOld(starts.retention(run.settings).age, now: run.now)
+    try engine.rollIfOld(run.defaults.limits(of: run.settings).age, now: run.now)
     try closeSegmentAfterStart(run)
     let removed = try checkpointer.removeSegment(applied: run.applied) {
       (mayRemove) throws(CommitLogError) in
@@ -37,7 +37,7 @@ extension MaintenanceExecutor {
     let closed = engine.lastClosedIndex
     guard run.ages.hasJustCaughtUp, closed < run.ages.lastAtStart,
       run.logs.all.contains(where: {
-        !$0.offsets.isEmpty && starts.retention($0.settings).age > 0
+        !$0.offsets.isEmpty && run.defaults.limits(of: $0.settings).age > 0
           && $0.parts.lastEntry ?? 0 > closed || $0.idleMs > 0 && $0.lastUse.index > closed
           || $0.awaitsCompaction
             && max($0.parts.lastEntry ?? 0, $0.compaction.tombstones.last?.index ?? 0) > closed

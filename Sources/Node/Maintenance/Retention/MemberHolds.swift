@@ -6,7 +6,7 @@ import Mutants
 struct MemberHolds: Sendable {
   private let groups: GroupTable
   private let kafkaGroups: KafkaGroupTable
-  private let cursors: CursorTable
+  let cursors: CursorTable
 
   init(_ state: ReplicatedState) {
     (groups, cursors) = (state.groups, state.cursors)

@@ -51,7 +51,8 @@ extension StartSearch {
     }
     run.settings = settings
     let end = try engine.endOfExpired(
-      starts.retention(settings), now: run.now, keeping: run.hold, isShared: run.logs.wasUsed,
+      run.defaults.limits(of: settings), now: run.now, keeping: run.hold,
+      isShared: run.logs.wasUsed,
       reach: reader.reach)
     return max(end, firstKeptRecord())
   }

@@ -20,9 +20,6 @@ package struct RetentionRun: Sendable {
   package var logs: LogTable
   /// The first record that a cursor has not passed, by the id of the log.
   var firstNeeded: [UInt64: UInt64]
-  /// As in `MaintenanceSettings`.
-  var retainsForCursors: Bool
-  var maxBytesForCursors: UInt64
   var basis: RetentionBasis
   var ages: EntryAges
   /// The applied state when the previous run began; nil without named logs.
@@ -42,6 +39,10 @@ package struct RetentionRun: Sendable {
   var defaultGrace: UInt64?
   /// In a `BucketJob`: the ids of the logs for which it repeats the run.
   var deferred: Set<UInt64>?
+
+  var defaults: RetentionDefaults { basis.defaults }
+  var retainsForCursors: Bool { defaults.retainsForCursors }
+  var maxBytesForCursors: UInt64 { defaults.maxBytesForCursors }
 
   /// What the default log keeps although its limits would remove it.
   var hold: RetentionHold? {
@@ -69,11 +70,14 @@ package struct RetentionBasis: Sendable {
   let firstNeeded: [UInt64: UInt64]
   var groups = GroupHolds(GroupTable())
   let members: MemberHolds
+  /// As `ReplicaFacts.retention`.
+  let defaults: RetentionDefaults
 
   /// What is left of a run's findings in the `latest` state. While it ran, clients may have protected or used a log.
-  func confirm(
-    _ start: LogStart?, _ trims: [LogTrim], in latest: ReplicatedState, retainsForCursors: Bool
-  ) -> (start: LogStart?, changes: [LogChange]) {
+  func confirm(_ start: LogStart?, _ trims: [LogTrim], in latest: ReplicatedState)
+    -> (start: LogStart?, changes: [LogChange])
+  {
+    let retainsForCursors: Bool = defaults.retainsForCursors
     let (needed, holds) = (latest.firstNeeded, GroupHolds(latest.groups, since: groups))
     let current: MemberHolds = MemberHolds(latest)
     let used: Set<UInt64> = current.used(

@@ -78,7 +78,7 @@ extension StartSearch {
     if isIdle { isIdle = try log.lastUse.index <= lastIndex(olderThan: log.idleTime) }
     change.deletes = isIdle || log.hasExpired(at: run.now)
     if !change.deletes, !log.offsets.isEmpty || !log.graces.all.isEmpty {
-      let old: UInt64 = try lastIndex(olderThan: starts.retention(log.settings).age)
+      let old: UInt64 = try lastIndex(olderThan: run.defaults.limits(of: log.settings).age)
       do throws(CommitLogError) {
         let graces: RetentionGraces = try graces(of: log, lastOld: old)
         if graces != log.graces { change.graces = graces }
@@ -111,7 +111,7 @@ extension StartSearch {
     if log.stableEnd < log.offsets.upperBound, log.graces.all.last?.stableEnd != log.stableEnd {
       isOverdue = try firstWithinLimits(of: log, lastOld: lastOld) > log.stableEnd
     }
-    let age: UInt64 = starts.retention(log.settings).age
+    let age: UInt64 = run.defaults.limits(of: log.settings).age
     return log.graces.next(
       for: log, isOverdue: isOverdue, length: age > 0 ? age : defaultGrace, at: run.now)
   }
@@ -128,7 +128,7 @@ extension StartSearch {
     {
       return false
     }
-    let (settings, limits) = (log.settings, starts.retention(log.settings))
+    let (settings, limits) = (log.settings, run.defaults.limits(of: log.settings))
     return limits.bytes > 0 && log.bytes >= limits.bytes + log.start.partBytes
       || log.start.time < limits.oldestTime(at: run.now)
       || settings.retentionRecords > 0 && log.records > settings.retentionRecords
@@ -160,7 +160,7 @@ extension StartSearch {
   /// Like `firstKept`, without regard to transactions and cursors.
   private func firstWithinLimits(of log: NamedLog, lastOld: UInt64) throws(CommitLogError) -> UInt64
   {
-    let limits: Retention = starts.retention(log.settings)
+    let limits: Retention = run.defaults.limits(of: log.settings)
     let oldestTime: UInt64 = limits.oldestTime(at: run.now)
     let kept: UInt64 = try first(of: log) { bytesAfter, time, index in
       (limits.bytes == 0 || bytesAfter < limits.bytes) && (time >= oldestTime || index > lastOld)

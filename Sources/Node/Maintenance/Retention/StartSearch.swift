@@ -17,8 +17,8 @@ final class StartSearch<D: Disk> {
   }
 
   var engine: LogEngine<D> { starts.engine }
-  /// Whether this server's configuration limits the logs that have no limits of their own.
-  var limitsAll: Bool { engine.options.retention != Retention() }
+  /// Whether the servers' settings limit the logs that have no limits of their own.
+  var limitsAll: Bool { run.defaults.bytes > 0 || run.defaults.age > 0 }
 
   func result() throws(CommitLogError) -> RetentionResult {
     addHolds()
@@ -82,7 +82,8 @@ final class StartSearch<D: Disk> {
   private func defaultStart() throws(CommitLogError) -> LogStart? {
     var start = run.start
     if let target = try engine.retentionTarget(
-      starts.retention(run.settings), now: run.now, keeping: run.hold, isShared: run.logs.wasUsed,
+      run.defaults.limits(of: run.settings), now: run.now, keeping: run.hold,
+      isShared: run.logs.wasUsed,
       reach: reader.reach), target.index <= run.applied
     {
       start = LogStart(

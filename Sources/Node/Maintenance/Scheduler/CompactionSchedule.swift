@@ -13,7 +13,6 @@ struct CompactionSchedule {
 
   private(set) var status: CompactionStatus = CompactionStatus()
   private let settings: CompactionSettings
-  private let retainsForCursors: Bool
   private let budget: KeyIndexBudget
   private var round: CompactionRound?
   private var delays: CompactionDelays = CompactionDelays()
@@ -25,9 +24,7 @@ struct CompactionSchedule {
   private var lastIndex: UInt64 = 0
 
   init(_ settings: MaintenanceSettings, _ budget: KeyIndexBudget) {
-    (self.settings, retainsForCursors, self.budget) = (
-      settings.compaction, settings.retainsForCursors, budget
-    )
+    (self.settings, self.budget) = (settings.compaction, budget)
   }
 
   func due(applied: UInt64) -> Instant { applied >= awaited ? timer.due : .never }
@@ -60,7 +57,9 @@ struct CompactionSchedule {
   }
 
   mutating func end(_ result: CompactionResult, _ facts: ReplicaFacts) -> [MaintenanceStep] {
-    if !facts.mayAppend { stop() }
+    if !facts.mayAppend || round?.retention.defaults ?? facts.retention != facts.retention {
+      stop()
+    }
     let reports: [MaintenanceStep] = report(result)
     let changes: [LogChange] = end(
       result, in: facts.latest, time: max(facts.time ?? 0, facts.latest.tail.lastLogTime),
@@ -133,7 +132,7 @@ struct CompactionSchedule {
       if latest.logs[id: finding.log]?.settings != finding.settings {
         ids.insert(finding.log)
       } else if finding.removedEnd > 0,
-        finding.settings.retainsForCursors(orElse: retainsForCursors)
+        finding.settings.retainsForCursors(orElse: basis.defaults.retainsForCursors)
       {
         // What would stop retention from deleting these records also stops their removal.
         var change: LogChange = LogChange(of: finding.log)
@@ -142,9 +141,7 @@ struct CompactionSchedule {
       }
     }
     guard !trims.isEmpty else { return ids }
-    let valid: [LogChange] = basis.confirm(
-      nil, trims, in: latest, retainsForCursors: retainsForCursors
-    ).changes
+    let valid: [LogChange] = basis.confirm(nil, trims, in: latest).changes
     return ids.union(trims.map(\.change.log)).subtracting(valid.map(\.log))
   }
 }

@@ -9,7 +9,7 @@ extension MaintenanceScheduler {
     let applied: ReplicatedState = facts.applied
     let basis = RetentionBasis(
       settings: applied.settings, firstNeeded: applied.firstNeeded,
-      groups: GroupHolds(applied.groups), members: MemberHolds(applied))
+      groups: GroupHolds(applied.groups), members: MemberHolds(applied), defaults: facts.retention)
     var start = applied.start
     if !facts.isLeader, let later = facts.ahead?.start {
       (start.offset, start.index, start.cause) = (
@@ -22,12 +22,12 @@ extension MaintenanceScheduler {
       && !Mutant.retentionPassesOpen.isOn
     return RetentionRun(
       start: start, applied: facts.appliedIndex,
-      mayPropose: facts.isLeader && facts.hasCommittedInTerm && !facts.isBlocked,
+      mayPropose: facts.isLeader && facts.hasCommittedInTerm && !facts.isBlocked
+        && !facts.awaitsRetention,
       // With eviction, only a bucket that fails keeps the disks full.
       bytesToRelease: evicts(at: applied.featureLevel) ? 0 : facts.bytesToRelease,
       now: facts.time, end: applied.tail.nextOffset, settings: applied.settings, logs: applied.logs,
-      firstNeeded: basis.firstNeeded, retainsForCursors: settings.retainsForCursors,
-      maxBytesForCursors: settings.maxBytesForCursors, basis: basis, ages: retention.ages,
+      firstNeeded: basis.firstNeeded, basis: basis, ages: retention.ages,
       earlier: retention.lastState,
       mayExpireIdleLogs: retention.mayExpireIdleLogs(at: facts.now),
       packs: mayPack(facts) && packing.failure?.isRetryable != false,
@@ -47,11 +47,13 @@ extension MaintenanceScheduler {
 
   /// Appends what a run has found, as far as it still applies.
   func entries(for result: RetentionResult, _ facts: ReplicaFacts) -> [MaintenanceStep] {
-    guard case .moveStarts(let start, let trims, let basis) = result, facts.mayAppend else {
+    guard case .moveStarts(let start, let trims, let basis) = result, facts.mayAppend,
+      basis.defaults == facts.retention
+    else {
       return []
     }
     let valid: (start: LogStart?, changes: [LogChange]) = basis.confirm(
-      start, trims, in: facts.latest, retainsForCursors: settings.retainsForCursors)
+      start, trims, in: facts.latest)
     var steps: [MaintenanceStep] = []
     if let start = valid.start { steps.append(.moveStart(start)) }
     if !valid.changes.isEmpty { steps.append(.trim(valid.changes)) }

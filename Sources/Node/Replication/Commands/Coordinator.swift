@@ -1,3 +1,4 @@
+package import ClusterProtocol
 package import CommitLog
 package import Jobs
 package import LogState
@@ -78,6 +79,7 @@ package protocol CoordinatorHost: AnyObject {
   var hasOpenTransactions: Bool { get }
   var hasQueues: Bool { get }
   var hasCommittedInTerm: Bool { get }
+  var retention: RetentionDefaults { get }
 
   var now: Instant { get }
   var logTime: UInt64 { get }

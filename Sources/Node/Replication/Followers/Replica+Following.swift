@@ -79,6 +79,9 @@ extension Replica {
     note(packet.space, from: node)
     guard packet.message.isHeartbeatResponse else { return }
     upgrade.heard(level: packet.featureLevel, from: node)
+    if core.role == .leader {
+      sharedRetention.heard(packet.space, level: packet.featureLevel, from: node)
+    }
   }
 
   /// Writes the received frames from entry `first` on, unchanged.

@@ -9,7 +9,7 @@ package import Raft
 extension Replica {
   /// Changes the membership by at most one voter (rule 19).
   func changeMembers(_ change: MembershipChange) throws(CommandRefusal) {
-    let entry: MembersEntry
+    var entry: MembersEntry
     do throws(MembershipRefusal) {
       entry = MembersEntry(
         try change.applied(
@@ -17,6 +17,9 @@ extension Replica {
           hasCaughtUp: mayVote, fitness: fitness(of:)))
     } catch {
       throw .membership(error)
+    }
+    if latest.featureLevel >= FeatureLevel.version2 {
+      entry.members = sharedRetention.storing(in: entry.members, after: latest.members)
     }
     do throws(RaftRefusal) {
       try core.check(change: entry.membership)
@@ -57,6 +60,24 @@ extension Replica {
   package func transferLeadership(to node: NodeID?, at now: Instant) -> [ReplicaEffect] {
     guard let successor = node ?? (core.isHandingOver ? nil : core.successor) else { return [] }
     return handle(.transfer(to: successor), at: now)
+  }
+
+  // MARK: Retention
+
+  /// The longest retention of all members.
+  package var retention: RetentionDefaults { sharedRetention.inForce(among: latest.members) }
+
+  /// On the leader: the names of the members with other settings for retention.
+  package var otherDefaults: [String] { sharedRetention.others }
+
+  func storeRetention() {
+    guard core.role == .leader, case let members = latest.members else { return }
+    sharedRetention.compare(members)
+    guard members.count > 1, latest.featureLevel >= FeatureLevel.version2,
+      sharedRetention.storing(in: members, after: members) != members
+    else { return }
+    // If the change is not possible now, a later tick retries it.
+    try? changeMembers(.set(members))
   }
 
   // MARK: Feature levels

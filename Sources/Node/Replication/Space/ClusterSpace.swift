@@ -8,10 +8,12 @@ package struct SpaceReport: Sendable, Equatable {
   var window: UInt64
   /// Whether the disk is full, and cleaning finds nothing more to free.
   var isExhausted: Bool
-  /// A digest of the configured defaults of retention.
+  /// A digest of the configured defaults of retention, by which version 1.5 compares them.
   var defaults: UInt32
   /// Whether not even a deletion fits.
   var isBlocked = false
+  /// The sender's, unless they are the standard ones. The array is a box, which keeps packets small.
+  var retention: [RetentionDefaults] = []
 }
 
 extension SpaceReport {
@@ -22,12 +24,12 @@ extension SpaceReport {
       room: Room(records: message.recordRoom, commands: message.commandRoom),
       window: message.spaceWindow,
       isExhausted: message.isExhausted, defaults: message.retentionDefaults,
-      isBlocked: message.isBlocked)
+      isBlocked: message.isBlocked, retention: message.retention.map { [$0] } ?? [])
   }
 
   package func write(to message: inout PeerMessage) {
     (message.recordRoom, message.commandRoom) = (room.records, room.commands)
-    message.isBlocked = isBlocked
+    (message.isBlocked, message.retention) = (isBlocked, retention.first)
     (message.spaceWindow, message.isExhausted, message.retentionDefaults) = (
       window, isExhausted, defaults
     )
@@ -148,9 +150,5 @@ struct ClusterSpace {
     return peer.isVoter
       && (isCommitSlow()
         || peers.count { $0.isVoter && $0.sent < $0.report.room.commands } + 1 < quorum)
-  }
-
-  func hasOtherDefaults(than own: UInt32, _ node: NodeID) -> Bool {
-    peers.contains { $0.node == node && $0.report.defaults != own }
   }
 }

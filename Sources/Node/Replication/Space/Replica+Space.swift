@@ -21,9 +21,6 @@ extension Replica {
   /// As in `budget`, which is slow to copy.
   package var spaceLevel: FreeSpace.Level { space.budget.level }
 
-  /// On the leader: the names of the members with other defaults for retention.
-  package var otherDefaults: [String] { space.otherDefaults }
-
   /// Whether the reserve may be sized for the leader's state, and not for this server's.
   package var plansAhead: Bool { space.plannedAhead != nil }
 
@@ -59,7 +56,6 @@ extension Replica {
     space.heard(report, from: node, uncommitted: appends.bytes(after: committedIndex), at: now)
     chargeSnapshot(to: node)
     updateClusterSpace()
-    space.compareDefaults(after: report, of: latest.members)
   }
 
   /// A follower's report does not include the snapshot that it is getting. The entries after that must leave its reserve alone.

@@ -15,8 +15,6 @@ final class SpaceControl {
   }
 
   var budget = SpaceBudget()
-  /// On the leader: the names of the members with other defaults for retention.
-  private(set) var otherDefaults: [String] = []
   /// The entry of the `StateAhead` for which the reserve is planned.
   var plannedAhead: UInt64?
   var cluster = ClusterSpace()
@@ -27,13 +25,16 @@ final class SpaceControl {
   /// Until then, this leader does not try again to hand over because its disk is full.
   private var nextHandOver = Instant.zero
   private let defaults: UInt32
+  /// As in `SpaceReport`.
+  private let retention: [RetentionDefaults]
   /// The longest election timeout, in nanoseconds.
   private let timeout: UInt64
   private let holdsEndAfter: UInt64?
   private let segmentBytes: UInt64
 
   init(_ settings: ReplicaSettings) {
-    defaults = settings.retentionDefaults
+    defaults = settings.retentionDigest
+    retention = settings.retention == settings.standardRetention ? [] : [settings.retention]
     timeout = settings.raft.electionTimeout.upperBound
     holdsEndAfter = settings.holdsEndAfter
     segmentBytes = UInt64(settings.log.segmentBytes)
@@ -59,7 +60,7 @@ final class SpaceControl {
   func report(isBlocked: Bool, isExhausted: Bool) -> SpaceReport {
     SpaceReport(
       room: isBlocked ? .nothing : budget.room, window: budget.window, isExhausted: isExhausted,
-      defaults: defaults, isBlocked: isBlocked)
+      defaults: defaults, isBlocked: isBlocked, retention: retention)
   }
 
   // MARK: The other servers
@@ -79,18 +80,10 @@ final class SpaceControl {
     cluster.update(membership, isExhausted: isExhausted, timeout: timeout, at: now)
   }
 
-  func compareDefaults(after report: SpaceReport?, of members: [Member]) {
-    guard report?.defaults ?? defaults != defaults || !otherDefaults.isEmpty else { return }
-    otherDefaults = members.filter { cluster.hasOtherDefaults(than: defaults, $0.id) }.map(\.name)
-  }
-
   /// Whether this disk or that of a follower is low on space, by this server's thresholds.
   var isLowAnywhere: Bool { min(budget.room.records, cluster.leastRoom) <= budget.lowRoom }
 
-  func roleChanged(at now: Instant) {
-    otherDefaults = []
-    cluster.roleChanged(at: now)
-  }
+  func roleChanged(at now: Instant) { cluster.roleChanged(at: now) }
 
   /// Whether an entry that may use the reserve of a full follower has waited long for a commit.
   func isCommitSlow(pending: @autoclosure () -> [PendingEntry], waited: UInt64) -> Bool {

@@ -9,9 +9,9 @@ import Testing
 @Suite struct CursorTests {
   /// A group whose feature level permits cursors, with three records in its log.
   private func group(
-    _ count: Int = 3, retention: Retention = Retention()
+    _ count: Int = 3, retention: Retention = Retention(), maxHeld: UInt64 = 1 << 30
   ) throws -> (Group, leader: Int) {
-    let group = try Group(count, retention: retention, upgradeDelay: 0)
+    let group = try Group(count, retention: retention, upgradeDelay: 0, maxBytesForCursors: maxHeld)
     group.run(milliseconds: 2_000) {
       group.leader.map { group[$0].applied.featureLevel == FeatureLevel.current } ?? false
     }
@@ -177,12 +177,11 @@ import Testing
   }
 
   @Test func `a cursor that moves back while retention runs holds no more than its limit`() throws {
-    let (group, leader) = try group(retention: Retention(bytes: 8_000))
+    let (group, leader) = try group(retention: Retention(bytes: 8_000), maxHeld: 1_000)
     group.configure(leader, LogSettings(retainForCursors: 1))
     for _ in 0..<40 { group.propose(leader, [UInt8](repeating: 7, count: 1_000)) }
     _ = group.request(change(3), of: leader)
-    var run = group[leader].retentionRun(at: group.now)
-    run.maxBytesForCursors = 1_000
+    let run = group[leader].retentionRun(at: group.now)
     let found = try group[leader].disk.maintenance.applyRetention(run)
     var rewind = CursorChange(name: "other", nextOffset: 2)
     rewind.allowsRewind = true

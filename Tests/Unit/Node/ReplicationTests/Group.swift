@@ -43,7 +43,9 @@ final class Group {
   var oldVersions: Set<Int>
   /// In nanoseconds.
   private let upgradeDelay: UInt64
-  private let retention: Retention
+  /// That of the nodes that are started from now on.
+  var retention: Retention
+  private var groupLimits: GroupLimits = GroupLimits()
   private let initialMembers: Int
   private var nodes: [Node?]
   /// Jobs that each disk has not performed yet.
@@ -69,6 +71,8 @@ final class Group {
   /// The same for the highest feature level that they support.
   var level: UInt32
   var sequenceLimits = SequenceLimits()
+  var keyIndexBytes: Int = 256 << 20
+  private let maxBytesForCursors: UInt64
   var holdsEndAfter: UInt64? = 60_000_000_000
   /// `storage.full`, for disks that have a `volume`.
   static let fullBytes = 128 << 10
@@ -92,11 +96,14 @@ final class Group {
     _ count: Int = 3, level: UInt32 = FeatureLevel.current, initialMembers: Int? = nil,
     retention: Retention = Retention(),
     seed: UInt64 = 5,
-    oldVersions: Set<Int> = [], upgradeDelay: UInt64 = 600_000_000_000
+    oldVersions: Set<Int> = [], upgradeDelay: UInt64 = 600_000_000_000, offsetRetention: UInt64 = 0,
+    maxBytesForCursors: UInt64 = 1 << 30
   ) throws(CommitLogError) {
     self.oldVersions = oldVersions
     self.upgradeDelay = upgradeDelay
     self.retention = retention
+    self.maxBytesForCursors = maxBytesForCursors
+    groupLimits.offsetRetention = offsetRetention
     self.initialMembers = initialMembers ?? count
     random = SeededRandom(seed: seed)
     self.level = level
@@ -124,7 +131,7 @@ final class Group {
 
   func start(_ number: Int, isNew: Bool = false) throws(CommitLogError) {
     var settings = Node.Settings()
-    settings.useCoordinators()
+    settings.useCoordinators(groups: groupLimits)
     settings.log.segmentBytes = 4096
     settings.log.indexBytes = 1200
     settings.log.reserveStep = 4096
@@ -136,8 +143,10 @@ final class Group {
     settings.ownWriteGrace = ownWriteGrace
     if packAfter != nil { settings.log.codec = ZstdBlockCodec() }
     settings.maintenance.compaction.stepRecords = 4
+    settings.maintenance.compaction.keyIndexBytes = keyIndexBytes
     settings.sequenceLimits = sequenceLimits
     settings.holdsEndAfter = holdsEndAfter
+    settings.maintenance.maxBytesForCursors = maxBytesForCursors
     settings.maintenance.freeSpace.full = DiskMark(share: 1, maxBytes: UInt64(Self.fullBytes))
     settings.featureLevel = level
     if oldVersions.contains(number) { settings.featureLevel = 0 }

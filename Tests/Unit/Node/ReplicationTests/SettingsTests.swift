@@ -31,12 +31,9 @@ import Testing
     }
   }
 
-  @Test func `a retention age that does not fit in nanoseconds becomes the maximum`() throws {
-    let group = try Group(1)
+  @Test func `a retention age that does not fit in nanoseconds becomes the maximum`() {
     func age(_ milliseconds: Int64) -> UInt64 {
-      group[1].disk.maintenance.starts.retention(
-        LogSettings(retentionBytes: 0, retentionMs: milliseconds)
-      ).age
+      RetentionDefaults().limits(of: LogSettings(retentionBytes: 0, retentionMs: milliseconds)).age
     }
     #expect(age(5) == 5_000_000)
     #expect(age(18_446_744_073_709) == 18_446_744_073_709_000_000)
