@@ -29,6 +29,8 @@ if [ "${2:-}" != long ]; then
   for profile in trims space bucket members; do simulate --seconds 10 --seed 1800000000 --seeds 2 --profile $profile; done
   simulate --seconds 15 --seeds 8 --profile slow
   simulate --seconds 15 --seed 1900000000 --seeds 4 --profile sick
+  # From this seed on, the servers' retentions differ, and a group holds only tombstones.
+  for profile in clocks compaction; do simulate --seconds 15 --seed 2300000001 --seeds 1 --profile $profile; done
   exit
 fi
 

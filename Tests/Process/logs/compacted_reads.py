@@ -126,7 +126,7 @@ def compare_http(node, model):
     records = Stream(node, name="s-topic").get("partitions=all&view=records").json()
     equal([(TOPIC[each["partition"]], each["offset"], each["value"].encode()) for each in records], model.kept(*TOPIC))
     metrics = web.ask(stream.port, path="/metrics", tls=stream.tls).body.decode()
-    true('distlog_cursor_lag_records{cursor="one",log="s-edges"} 4\n' in metrics, "the metric of a cursor's lag")
+    true('distlog_cursor_lag_records{cursor="one",log="s-edges"} 5\n' in metrics, "the metric of a cursor's lag")
 
 
 def compare(node, model):
@@ -156,7 +156,7 @@ def prepare(cluster):
     with cluster.raw() as connection:
         connection.ask("OffsetCommit", group_id="kafka", generation_id_or_member_epoch=-1,
                        topics=[{"name": "s-edges", "partitions": [{"partition_index": 0, "committed_offset": 1}]}])
-    model.failing = []
+    model.keeps_tombstones, model.failing = True, []
     for name, source, how in ("rejects", "jobs", {"never_retry": True}), ("waits", "jobs*", {"retry_after_ms": 86_400_000}):
         member = Group(client, name).join(source, slots=1)
         true(member.move(member.positions()[0], error="bad", **how).slots[0].paused, f"{name} is paused")
@@ -241,7 +241,7 @@ def a_snapshot_and_a_restart_bring_no_record_back(cluster, model, plain, late):
         cluster.await_followers().client("cluster", "health", "--wait", "--lag", "0", "--timeout", "50s")
         compare(late, model)
     true(cluster.verify()["same"], "the servers have the same records")
-    equal(json.loads(cluster.client("-o", "json", "cluster", "verify", "--log", "s-edges"))["records"], 4)
+    equal(json.loads(cluster.client("-o", "json", "cluster", "verify", "--log", "s-edges"))["records"], 5)
 
 
 def main():

@@ -7,6 +7,7 @@ from harness.checks import HANG, equal, true, within
 from harness.clients.logclient import Client
 from harness.clients.stubs import log_pb2 as pb
 from harness.storage.compactionmodel import alarm
+from harness.workers.groupcalls import Group
 
 check = checks.Checks()
 
@@ -15,6 +16,40 @@ def compacted(client, name, keys):
     client.create(name, compact=pb.TOGGLE_ON, compact_after_ms=-1)
     records = [pb.Record(key=b"%d" % key, value=b"%d" % offset) for offset, key in enumerate(keys)]
     client.log.Produce(pb.ProduceRequest(log=name, records=records), timeout=30)
+
+
+@check
+def a_tombstone_stays_until_cursors_and_groups_have_passed_it(workspace):
+    def write(log, **fields):
+        client.log.Produce(pb.ProduceRequest(log=log, records=[pb.Record(key=b"tea", **fields)]), timeout=HANG)
+
+    def commit(offset):
+        client.cursors.CommitCursor(pb.CommitCursorRequest(log="cursor", name="c", next_offset=offset), timeout=HANG)
+
+    def removed(*names):
+        return [client.describe(name).removed_records for name in names]
+
+    def delete_key(log):
+        write(log, has_null_value=True)
+        client.produce(log, b"the last record stays")
+    client = Client(workspace.server(data="tombstones").start())
+    held = "cursor", "group", "prefix"
+    for log in *held, "unread":
+        client.create(log, compact=pb.TOGGLE_ON, compact_after_ms=-1, tombstone_retention_ms=-1)
+        write(log, value=b"3")
+    commit(1)
+    groups = [Group(client, name).join(source, slots=1) for name, source in (("one", "group"), ("several", "pre*"))]
+    for log in held:
+        delete_key(log)
+    within(HANG, lambda: 0 not in removed(*held), "the values are removed")
+    delete_key("unread")
+    within(HANG, lambda: removed("unread") == [2], "a later tombstone is removed")
+    equal(removed(*held), [1, 1, 1])
+    equal(client.read("cursor", start=pb.START_CURSOR, cursor="c"), [b"", b"the last record stays"])
+    commit(2)
+    for group in groups:
+        group.call("DeleteGroup")
+    within(HANG, lambda: removed(*held) == [2, 2, 2], "the tombstones are removed")
 
 
 @check

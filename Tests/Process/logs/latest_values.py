@@ -100,6 +100,7 @@ def the_command_line_asks_before_it_compacts_and_counts_what_remains(node, clien
     printed(node, "get prices k1", code=11, says="has no value")
     printed(node, "log set prices --tombstone-retention 0", text=b"", code=64, says="can miss deletions")
     client.update_log("prices", tombstone_retention_seconds=0)
+    client.commit("c", 8, log="prices")
     client.produce("a log's last record stays", log="prices")
     within(60, lambda: client.describe_log("prices").records == 4, "the tombstone's removal")
     ask(node, "GET", "keys/prices?key=k1", status=404)  # this server's index has never seen the tombstone

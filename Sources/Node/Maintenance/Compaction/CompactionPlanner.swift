@@ -8,11 +8,16 @@ import Mutants
 struct CompactionPlanner {
   /// A quiet log up to this size gets a pass for any new record.
   private static let smallBytes: UInt64 = 256 << 10
+  /// A high estimate of a key's share of `CompactionSettings.keyIndexBytes`.
+  private static let bytesOfKey: Int = 64
 
   private var run: RetentionRun
   private let settings: CompactionSettings
   private let pressure: CleaningPressure
   let letters: WaitingLetters
+  private let groups: GroupTable
+  /// Made when the first tombstones are old enough to go.
+  private var readers: TombstoneReaders?
   /// The size of each log's topic, by the id of the log.
   private var topicBytes: [UInt64: UInt64] = [:]
   /// Results of `LogStarts.lastIndex`, by the age.
@@ -25,6 +30,7 @@ struct CompactionPlanner {
     self.run = run
     self.settings = settings
     self.pressure = pressure
+    self.groups = groups
     letters = WaitingLetters(groups, run.logs)
   }
 
@@ -48,7 +54,7 @@ struct CompactionPlanner {
   func mayBeDue(_ log: NamedLog) -> Bool {
     if hasReleasedLetters(log) { return true }
     if let first = log.compaction.tombstones.first,
-      isOld(first.time, log.tombstoneRetention, entry: first.index, of: log)
+      isOld(first.time, log.tombstoneRetention, entry: first.index, of: log), !keepsTombstones(log)
     {
       return true
     }
@@ -65,12 +71,13 @@ struct CompactionPlanner {
     let letter: UInt64 = sparesLetters ? .max : letters.first(in: log.id)
     let held: UInt64 = min(letter, try firstHeld(of: log, starts, reader))
     var expiredEnd: UInt64 = 0
-    for mark in log.compaction.tombstones {
+    for mark in log.compaction.tombstones where !keepsTombstones(log) {
       let (age, isTooLong): (UInt64, Bool) = log.tombstoneRetention.addingReportingOverflow(
         timeSinceExpiry(in: log, recheckPeriod))
       guard mark.end <= held, !isTooLong, isOld(mark.time, age, entry: mark.index, of: log),
         try mark.index <= lastIndex(olderThan: log.tombstoneRetention, starts),
-        try !hasYoungRecords(before: mark, of: log, starts, reader)
+        try !hasYoungRecords(before: mark, of: log, starts, reader),
+        mark.end <= firstUnread(of: log, starts, reader)
       else { break }
       expiredEnd = mark.end
     }
@@ -92,6 +99,24 @@ struct CompactionPlanner {
       return (start..<end, expiredEnd)
     }
     return expiredEnd == 0 ? nil : (start..<start, expiredEnd)
+  }
+
+  /// A reader that stores its own offset is unknown here, and cannot be told from a new one that has passed the same offset. So
+  /// unless a client has chosen their retention, or Kafka's policy, tombstones stay until space or memory runs short.
+  private func keepsTombstones(_ log: NamedLog) -> Bool {
+    log.settings.tombstoneRetentionMs == 0 && pressure == .none
+      && run.logs.reservedVectorBytes < settings.deletionVectorBytes / 4
+      && log.records
+        < UInt64(settings.keyIndexBytes / Self.bytesOfKey / Int(max(1, log.partitions)))
+      && !log.settings.cleanupPolicy.contains("compact")
+  }
+
+  private mutating func firstUnread<D: Disk>(
+    of log: NamedLog, _ starts: LogStarts<D>, _ reader: LogReader<D>
+  ) -> UInt64 {
+    let known: TombstoneReaders = readers ?? TombstoneReaders(run, groups)
+    readers = known
+    return known.firstUnread(of: log, starts, reader)
   }
 
   /// The start of the first part from `start` on that is younger than the lag; `.max` if none is.

@@ -27,9 +27,12 @@ struct KeyedClients {
   /// Each batch has an epoch of its own, by which the model recognizes it.
   private var epoch: UInt32 = 0
   private let hasTransactions: Bool
+  /// Otherwise the group holds only tombstones.
+  private let retainsForGroup: Bool
 
   init(seed: UInt64, hasTransactions: Bool) {
     self.hasTransactions = hasTransactions
+    retainsForGroup = seed < 2_300_000_000 || seed % 2 == 0
     random = SeededRandom(seed: seed ^ 0x6B_6579_6564)
     model = KeyedModel(seed: random.next())
   }
@@ -89,7 +92,9 @@ struct KeyedClients {
     var settings: LogSettings = LogSettings(
       retentionBytes: kind == .changing ? 6_000 : -1, retentionMs: -1)
     if kind == .limited { settings.retentionRecords = hasTransactions ? 15 : 40 }
-    if kind == .held { (settings.retainForCursors, settings.partitions) = (1, 1) }
+    if kind == .held {
+      (settings.retainForCursors, settings.partitions) = (retainsForGroup ? 1 : -1, 1)
+    }
     let compacts: Bool = isUpgraded && !(hasTransactions && kind == .limited)
     if compacts {
       settings.compact = 1

@@ -179,6 +179,9 @@ struct KeyedModel {
     }
     guard offsets.last == Int(record.record.offset) else { return nil }
     guard record.record.hasNullValue else { return "the latest record is lost" }
+    if log.name == KeyedClients.Log.held.rawValue, record.entry >= heldFrom {
+      return "the group misses a deletion"
+    }
     let earlier: [KeyedLog.Written] = offsets.dropLast().map { log.written[$0] }
     if earlier.contains(where: \.isKept) { return "a deleted key returns" }
     guard log[record.record.offset + 1..<stableEnd].contains(where: \.isKept) else {

@@ -18,6 +18,7 @@ class Model:
         for log in self.topics:
             client.create(log, partitions=2 if f"{log}@1" in logs else 0, content_type="text/plain")
         self.written, self.ends = [], dict.fromkeys(logs, 0)
+        self.keeps_tombstones = False  # set by a check whose readers have not passed them
         for turn in range(max(len(words.split()) for words in logs.values())):
             client.produce_all(*(pb.ProduceRequest(log=log, records=[self._record(log, key) for key in word])
                                  for log, words in logs.items() for word in words.split()[turn:turn + 1]))
@@ -36,7 +37,8 @@ class Model:
     def kept(self, *logs):
         """(log, offset, value) in the order of the commits."""
         def stays(keys):
-            return keys[0] == "." or len(keys) == 1 or keys[0].islower() and keys[0] not in keys[1:].lower()
+            return keys[0] == "." or len(keys) == 1 or (
+                (keys[0].islower() or self.keeps_tombstones) and keys[0].lower() not in keys[1:].lower())
         return [(log, at, value) for log, at, value in self.written if log in logs and stays(self.keys[log][at:])]
 
     def offsets(self, log, start=0):

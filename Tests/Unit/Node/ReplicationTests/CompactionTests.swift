@@ -3,6 +3,7 @@ import CommitLog
 import LogState
 import Protobuf
 import Raft
+import SimulatedDisk
 import TestSupport
 import Testing
 
@@ -117,6 +118,29 @@ import Testing
     group.maxRecordsOfStep = 1
     write("C -")
     #expect(try kept(after: 12) == [2, 4])
+  }
+
+  @Test(arguments: [("", false), ("compact", false), ("", true)])
+  func `tombstones outlast their default retention unless Kafka's policy or memory ends it`(
+    policy: String, isLarge: Bool
+  ) throws {
+    var settings = LogSettings()
+    (settings.compact, settings.compactAfterMs) = (1, -1)
+    (settings.labels["kafka:cleanup.policy"], settings.partitions) = (policy, 1)
+    if isLarge {
+      group.keyIndexBytes = 64 << 10
+      group.cutPower(1, .all)
+      try group.start(1)
+      group.run(milliseconds: 1_000)
+    }
+    group.changeLog("a", .delete)
+    group.changeLog("a", .create(settings, ifNotExists: false))
+    write("a A" + String(repeating: " -", count: isLarge ? 1_024 : 1))
+    try kept(after: 9) { self.group[1].maintenance.compactionStatus.passes > 0 }
+    #expect(try kept(after: 2).first == 1)
+    group.now = group.now + 2 * 86_400_000_000_000
+    for clock in group.clocks + group.steadyClocks { clock.now += 2 * 86_400_000_000_000 }
+    #expect(try kept(after: 9).first == (policy.isEmpty && !isLarge ? 1 : 2))
   }
 
   @Test func `a tombstone stays as the last record, without further passes`() throws {
