@@ -116,17 +116,18 @@ def a_scrape_and_a_deletion_cost_the_event_loop_nothing_for_each_offset(cluster)
     raw, partitions, scrapes, deletions = cluster.raw(), scaled(100, 1000), [], []
 
     def scrape():
-        true(b'lag_records{group="g0"}' in web.ask(cluster.nodes[0].http_port, path="/metrics", tls=cluster.tls()).body, "no lag")
+        true(b'lag_records{group="g1"}' in web.ask(cluster.nodes[0].http_port, path="/metrics", tls=cluster.tls()).body, "no lag")
     for groups in scaled((4, 40), (10, 100)):
         cluster.create("read", partitions)
         for number in range(groups):
             equal(commit(raw, f"g{number}", ["read"], partitions), [None] * partitions)
         if groups * partitions == 100_000:
-            equal(commit(raw, "g0", ["default"], 1), ["INVALID_COMMIT_OFFSET_SIZE"])
-            cluster.await_report("100000 Kafka offsets")
+            equal(commit(raw, "g99", ["default"], 1), [None])
+            equal([len(raw.ask("OffsetFetch", group_id=name, topics=None).topics) for name in ("g0", "g1")], [0, 1])
+            within(10, lambda: "deleting the longest idle Kafka groups" in cluster.nodes[0].log(), "the server logs it")
         scrapes.append(min(cluster.cost(scrape) for _ in range(2)))
         deletions.append(cluster.cost(delete, raw, "read"))
-        equal(raw.ask("OffsetFetch", group_id="g0", topics=None).topics, [])
+        equal(raw.ask("OffsetFetch", group_id="g1", topics=None).topics, [])
     grows("a scrape", scrapes, at_most=2)
     grows("a deletion", deletions, at_most=3)
 

@@ -148,7 +148,8 @@ final class KafkaCoordinator: Coordinator {
     let clock: UInt64 = Mutant.offsetsExpireByTimeOfDay.isOn ? settings.log.clock() : host.idleTime
     var writer: KafkaGroupWriter = KafkaGroupWriter(
       after: host.latest, settings, limits: limits, clock: clock)
-    let (answers, parked): ([KafkaStep.Answer], [UInt64]) = write(&writer, at: host.now)
+    let (answers, parked): ([KafkaStep.Answer], [UInt64]) = write(&writer, on: host)
+    host.emit(writer.evictionWarning)
     for fields in exchange(&warnings, with: []) {
       host.emit(.warning("a limit keeps new partitions from a Kafka group", fields: fields))
     }
@@ -165,24 +166,30 @@ final class KafkaCoordinator: Coordinator {
   /// Handles expired timers and the next requests.
   /// - Returns: the answers, which hold once the writer's entry is committed, and the requests that now wait for others.
   private func write(
-    _ writer: inout KafkaGroupWriter, at now: Instant
+    _ writer: inout KafkaGroupWriter, on host: any CoordinatorHost
   ) -> (answers: [KafkaStep.Answer], parked: [UInt64]) {
+    let now: Instant = host.now
     var answers = timersDue <= now ? checkTimers(&writer, at: now) : []
     if sweepDue <= now {
       sweepDue = now + sweepInterval
       promised = promised.filter { $0.value > now }
       arrivals = arrivals.filter { writer.groups[$0.value.group]?.members[$0.key] != nil }
-      writer.deleteAbandoned()
-      writer.storeTimeIfNeeded()
+      writer.deleteAbandoned(by: host.retention)
+      writer.deleteRested()
+      writer.storeTimeIfNeeded(by: host.retention)
     }
     var taken: [UInt64] = []
+    // A request for which the writer makes room stays in the queue, and is repeated in the next entry.
     for (id, request) in queue where !writer.isFull {
-      taken.append(id)
       do throws(KafkaGroupRefusal) {
-        answers += try handle(request, id: id, &writer, at: now)
+        let found: [KafkaStep.Answer] = try handle(request, id: id, &writer, at: now)
+        if case .commit = request.action, writer.makeRoom(writer.shortage, for: request) { break }
+        answers += found
       } catch {
+        if writer.makeRoom(writer.shortage, for: request) { break }
         answers.append((id, .failed(error)))
       }
+      taken.append(id)
     }
     queue.removeFirst(taken.count)
     let answered = Set(answers.map(\.id))
@@ -282,8 +289,9 @@ final class KafkaCoordinator: Coordinator {
     var group: KafkaGroup = old
     try writer.subscribe(&group, to: join.topics)
     var step: any KafkaStep = step(of: group, writer, at: now)
-    try step.join(join, request, id: id, isPromised: promised.removeValue(forKey: claim.id) != nil)
+    try step.join(join, request, id: id, isPromised: promised[claim.id] != nil)
     let answers: [KafkaStep.Answer] = try admit(step, &writer, at: now)
+    promised[claim.id] = nil
     if let arrival {
       if let replaced = old.members[instance: claim.instance] { arrivals[replaced.id] = nil }
       arrivals[join.member.id] = (group.name, arrival.number)

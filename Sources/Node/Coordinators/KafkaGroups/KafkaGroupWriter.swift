@@ -20,7 +20,6 @@ struct KafkaGroupWriter {
   private let state: ReplicatedState
   private let limits: GroupLimits
   private let cursorsPerSubject: Int
-  private let retainsForCursors: Bool
   /// `SequenceLimits.window`.
   private let producerWindow: UInt64
   /// From `IdleClock`.
@@ -31,6 +30,10 @@ struct KafkaGroupWriter {
   private var reserved: CursorTable?
   /// Deletions are applied last, so they would remove the offsets of a later request in the same entry.
   private var hasDeletion = false
+  /// The limit that the last request has run into, if idle groups count towards it.
+  private(set) var shortage: IdleGroups.Shortage?
+  /// The names of the groups that were deleted to make room.
+  private(set) var evicted: [String] = []
 
   init(
     after state: ReplicatedState, _ settings: ReplicaSettings, limits: GroupLimits = GroupLimits(),
@@ -39,7 +42,6 @@ struct KafkaGroupWriter {
     (self.state, groups, cursors) = (state, state.kafkaGroups, state.cursors)
     (self.limits, cursorsPerSubject) = (limits, settings.subjectLimits.cursors)
     (self.clock, producerWindow) = (clock, settings.sequenceLimits.window)
-    retainsForCursors = settings.maintenance.retainsForCursors
   }
 
   var logs: LogTable { state.logs }
@@ -48,6 +50,7 @@ struct KafkaGroupWriter {
 
   /// The request's group; an empty one if it does not exist.
   mutating func group(of request: KafkaGroupRequest) throws(KafkaGroupRefusal) -> KafkaGroup {
+    shortage = nil
     guard state.groups[request.name] == nil else { throw .nativeGroup }
     work += 1
     return groups[request.name] ?? KafkaGroup(request.name, creator: request.subject)
@@ -58,19 +61,19 @@ struct KafkaGroupWriter {
     guard let change = change(to: group) else { return }
     var next: KafkaGroupTable = groups
     next.apply(change)
-    try require(next.count, atMost: KafkaGroupTable.limit, "Kafka groups")
-    try require(next.bytes, atMost: KafkaGroupTable.maxBytes, "bytes of all Kafka groups")
+    try require(next.count, atMost: KafkaGroupTable.limit, "Kafka groups", .groups)
+    try require(next.bytes, atMost: KafkaGroupTable.maxBytes, "bytes of all Kafka groups", .bytes)
     if let limit = group.exceededLimit { throw .tooMany(limit) }
     let (old, new, creator) = (groups.usage, next.usage, group.creator)
     if limits.groupsPerSubject > 0, new.groups[creator] > old.groups[creator] {
       try require(
         new.groups[creator] + state.groups.count(of: creator), atMost: limits.groupsPerSubject,
-        "groups (limits.groupsPerSubject)")
+        "groups (limits.groupsPerSubject)", .quota(creator))
     }
     for subject in [creator] + change.members.map(\.subject) + change.matches.map(\.subject) {
       try require(
         new.bytes[subject], atMost: KafkaGroupTable.maxBytesPerSubject,
-        "bytes of a subject in Kafka groups")
+        "bytes of a subject in Kafka groups", .quota(subject))
       guard limits.membersPerSubject > 0, new.members[subject] > old.members[subject] else {
         continue
       }
@@ -88,8 +91,17 @@ struct KafkaGroupWriter {
     append(change)
   }
 
-  private func require(_ amount: Int, atMost limit: Int, _ unit: String) throws(KafkaGroupRefusal) {
-    guard amount <= limit else { throw .tooMany("\(limit) \(unit)") }
+  private mutating func require(
+    _ amount: Int, atMost limit: Int, _ unit: String, _ kind: IdleGroups.Shortage? = nil
+  ) throws(KafkaGroupRefusal) {
+    guard amount <= limit else { throw refuse(.tooMany("\(limit) \(unit)"), kind) }
+  }
+
+  private mutating func refuse(_ refusal: KafkaGroupRefusal, _ kind: IdleGroups.Shortage?)
+    -> KafkaGroupRefusal
+  {
+    shortage = kind
+    return refusal
   }
 
   /// Nil if the group is stored as it is.
@@ -300,23 +312,26 @@ struct KafkaGroupWriter {
   private mutating func requireRoom(for cursor: CursorState, isNew: Bool)
     throws(KafkaGroupRefusal)
   {
-    guard cursors.hasRoom(forOffset: cursor) else { throw Self.tooManyOffsets }
+    guard cursors.hasRoom(forOffset: cursor) else { throw refuse(Self.tooManyOffsets, .offsets) }
     guard isNew else { return }
     let transactions: TransactionTable = state.transactions
     let left: Int = CursorTable.maxOffsets - cursors.offsetUse.count
     let leftOfSubject: Int =
       cursorsPerSubject == 0 ? Int.max : cursorsPerSubject - cursors.creators[cursor.creator]
-    var tooManyOfSubject: KafkaGroupRefusal {
-      .tooMany("\(cursorsPerSubject) cursors (limits.cursorsPerSubject)")
+    let quota: Int = cursorsPerSubject
+    func tooManyOfSubject() -> KafkaGroupRefusal {
+      .tooMany("\(quota) cursors (limits.cursorsPerSubject)")
     }
-    guard leftOfSubject > 0 else { throw tooManyOfSubject }
+    guard leftOfSubject > 0 else { throw refuse(tooManyOfSubject(), .quota(cursor.creator)) }
     let pending: TransactionTable.Usage = transactions.pendingOffsets
     if pending.total < left, pending.subjects[cursor.creator] < leftOfSubject { return }
     let taken: CursorTable = reserved ?? newCursors(of: transactions)
     reserved = taken
     if taken[cursor.name, of: cursor.log]?.creator == cursor.creator { return }
-    guard taken.offsetUse.count < left else { throw Self.tooManyOffsets }
-    guard taken.creators[cursor.creator] < leftOfSubject else { throw tooManyOfSubject }
+    guard taken.offsetUse.count < left else { throw refuse(Self.tooManyOffsets, .offsets) }
+    guard taken.creators[cursor.creator] < leftOfSubject else {
+      throw refuse(tooManyOfSubject(), .quota(cursor.creator))
+    }
   }
 
   private func newCursors(of transactions: TransactionTable) -> CursorTable {
@@ -341,7 +356,7 @@ struct KafkaGroupWriter {
   }
 
   /// Deletes the groups without members that have no offsets, or whose offsets have expired. Their settings stay.
-  mutating func deleteAbandoned() {
+  mutating func deleteAbandoned(by defaults: RetentionDefaults) {
     let transactions: TransactionTable = state.transactions
     for var group in groups.all where group.phase == .empty && !isLarge {
       // The time of pending offsets begins with their commit.
@@ -350,31 +365,96 @@ struct KafkaGroupWriter {
         store(group)
         continue
       }
-      if let lifetime = lifetime(of: group), clock - min(clock, group.idleSince) >= lifetime {
-        delete(group.name)
-        var rest = KafkaGroup(group.name, creator: group.creator)
-        rest.settings = group.settings
-        if !rest.settings.areDefaults { store(rest) }
+      if let lifetime = lifetime(of: group, defaults),
+        clock - min(clock, group.idleSince) >= lifetime
+      {
+        deleteAllButSettings(of: group)
       }
     }
   }
 
-  /// Stores the time while a group or a producer waits to be forgotten. Otherwise each election would restart that wait.
-  mutating func storeTimeIfNeeded() {
-    guard
-      state.awaitsIdleTime(window: producerWindow)
-        || groups.all.contains(where: { $0.phase == .empty && lifetime(of: $0) != nil })
-    else { return }
+  /// Deletes rested groups while a count is above nine tenths of its limit. Cursors and native groups share some of these
+  /// limits, and their requests do not call `makeRoom`.
+  mutating func deleteRested() {
+    func isNear(_ amount: Int, _ limit: Int) -> Bool { limit > 0 && amount >= limit - limit / 10 }
+    for group in IdleGroups(groups, cursors, state.transactions, clock: clock).rested
+    where !isLarge {
+      let (use, creator): ((count: Int, bytes: Int), String) = (cursors.offsetUse, group.creator)
+      let ofCreator: Int = groups.usage.groups[creator] + state.groups.count(of: creator)
+      if isNear(groups.count, KafkaGroupTable.limit) || isNear(use.count, CursorTable.maxOffsets)
+        || isNear(use.bytes, CursorTable.maxOffsetBytes)
+        || isNear(ofCreator, limits.groupsPerSubject)
+        || isNear(cursors.creators[creator], cursorsPerSubject)
+      {
+        evict(group)
+      }
+    }
+  }
+
+  /// Deletes idle groups for a request that has run into a limit. Returns whether there were any. The request must then be
+  /// repeated with the next writer.
+  /// - Parameter transactions: with the changes of the entry, if it has any.
+  mutating func makeRoom(
+    _ shortage: IdleGroups.Shortage?, for request: KafkaGroupRequest,
+    _ transactions: TransactionTable? = nil
+  ) -> Bool {
+    guard let shortage else { return false }
+    var needed: Int = 1
+    if case .offsets = shortage, case .commit(let offsets) = request.action {
+      let name: String = KafkaGroupName.cursorPrefix + request.name
+      let new: Int = offsets.count { cursors[name, of: state.logs[$0.log]?.id ?? 0] == nil }
+      needed = max(1, cursors.offsetUse.count + new - CursorTable.maxOffsets)
+    }
+    let idle = IdleGroups(groups, cursors, transactions ?? state.transactions, clock: clock)
+    let before: Int = evicted.count
+    for group in idle.candidates(for: shortage) where group.name != request.name {
+      needed -= max(1, cursors.logs(ofGroup: group.name).count)
+      evict(group)
+      if needed <= 0 || isLarge { break }
+    }
+    return evicted.count > before
+  }
+
+  var evictionWarning: ReplicaEffect? {
+    evicted.first.map {
+      .warning(
+        "deleting the longest idle Kafka groups and their offsets, to stay within a limit",
+        fields: ["group": $0, "groups": String(evicted.count)])
+    }
+  }
+
+  private mutating func evict(_ group: KafkaGroup) {
+    evicted.append(group.name)
+    deleteAllButSettings(of: group)
+  }
+
+  private mutating func deleteAllButSettings(of group: KafkaGroup) {
+    delete(group.name)
+    var rest = KafkaGroup(group.name, creator: group.creator)
+    rest.settings = group.settings
+    if !rest.settings.areDefaults { store(rest) }
+  }
+
+  /// Stores the time while a group or a producer waits to be forgotten, or a group to have rested. Otherwise each election would restart that wait.
+  mutating func storeTimeIfNeeded(by defaults: RetentionDefaults) {
+    func waits(_ group: KafkaGroup) -> Bool {
+      group.phase == .empty
+        && (state.idleTime < group.idleSince &+ IdleGroups.restTime
+          || lifetime(of: group, defaults) != nil)
+    }
+    guard state.awaitsIdleTime(window: producerWindow) || groups.all.contains(where: waits) else {
+      return
+    }
     entry.idleTime = clock
   }
 
-  /// How long a group without members is kept, in nanoseconds; nil: for ever.
-  private func lifetime(of group: KafkaGroup) -> UInt64? {
-    let retention: UInt64? = limits.offsetRetention == 0 ? nil : limits.offsetRetention
+  /// How long a group without members is kept, in nanoseconds; nil: while there is room.
+  private func lifetime(of group: KafkaGroup, _ defaults: RetentionDefaults) -> UInt64? {
+    let retention: UInt64? = defaults.offsetRetention == 0 ? nil : defaults.offsetRetention
     let isNeeded: Bool =
       cursors.hasOffsets(ofGroup: group.name)
       || group.subscriptions.all.contains {
-        settings(of: $0.topic)?.retainsForCursors(orElse: retainsForCursors) == true
+        settings(of: $0.topic)?.retainsForCursors(orElse: defaults.retainsForCursors) == true
       }
     if !isNeeded, !group.settings.areDefaults, group.subscriptions.bytes == 0 { return nil }
     return isNeeded
@@ -390,6 +470,11 @@ struct KafkaGroupWriter {
     groups.apply(change)
     entry.kafkaGroups.append(change)
     bytes += 16 + name.utf8.count
-    work += cursors.logs(ofGroup: name).count
+    for log in cursors.logs(ofGroup: name) {
+      var removal: CursorState = CursorState()
+      (removal.name, removal.log) = (KafkaGroupName.cursorPrefix + name, log)
+      cursors.apply(removal)
+      work += 1
+    }
   }
 }

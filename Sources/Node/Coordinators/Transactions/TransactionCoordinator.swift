@@ -107,6 +107,10 @@ final class TransactionCoordinator: Coordinator {
     for (id, request) in queue {
       if writer.isFull { break }
       let outcome: TransactionOutcome = writer.handle(request)
+      if let warning = writer.evictionWarning {
+        host.emit(warning)
+        break
+      }
       answers.append((id, Self.answer(outcome)))
       if case .abort = request.action, outcome == .done {
         let fields: [String: String] = ["transaction": request.name, "subject": request.subject]

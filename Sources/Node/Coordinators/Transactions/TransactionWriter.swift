@@ -39,6 +39,9 @@ struct TransactionWriter {
     (self.limits, self.clock) = (TransactionLimits(times: settings.sequenceLimits), clock)
   }
 
+  /// Not nil if the last request has deleted idle groups to make room. It must then be repeated with the next writer.
+  var evictionWarning: ReplicaEffect? { groups.evictionWarning }
+
   var isFull: Bool { hasNewProducer || bytes >= Self.maxBytes }
 
   var entry: CursorsEntry {
@@ -174,8 +177,10 @@ struct TransactionWriter {
     do throws(KafkaGroupRefusal) {
       results = try next.reserve(offsets, commit, in: &change.offsets)
     } catch {
+      _ = groups.makeRoom(next.shortage, for: commit, table)
       throw .group(error)
     }
+    if groups.makeRoom(next.shortage, for: commit, table) { throw .group(.interrupted) }
     try admit(change)
     bytes += next.bytes - groups.bytes
     groups = next

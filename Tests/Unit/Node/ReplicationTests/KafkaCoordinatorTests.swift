@@ -8,13 +8,21 @@ import Testing
 @testable import Coordinators
 @testable import Replication
 
+extension RetentionDefaults {
+  static var weekOfOffsets: RetentionDefaults {
+    var defaults: RetentionDefaults = .standard
+    defaults.offsetRetention = IdleGroups.restTime
+    return defaults
+  }
+}
+
 /// The group "g" of Kafka clients on three replicas. The default log has ten records. Sessions last 1 s, rebalances 2 s.
 @Suite final class KafkaCoordinatorTests {
   private let cluster: Group
   private var lastID: UInt64 = 1_000_000
 
   init() throws {
-    let cluster = try Group(3, upgradeDelay: 0)
+    let cluster = try Group(3, upgradeDelay: 0, offsetRetention: IdleGroups.restTime)
     cluster.run(milliseconds: 2_000) {
       cluster.leader.map { cluster[$0].applied.featureLevel == FeatureLevel.current } ?? false
     }
@@ -162,16 +170,16 @@ import Testing
 
   private func expires(_ state: ReplicatedState, at clock: UInt64) -> Bool {
     var writer = KafkaGroupWriter(after: state, ReplicaSettings(), clock: clock)
-    writer.deleteAbandoned()
+    writer.deleteAbandoned(by: .weekOfOffsets)
     return writer.groups.isEmpty
   }
 
-  @Test func `offsets expire a week after the last member or commit`() throws {
+  @Test func `the retention of offsets begins with the last member or commit`() throws {
     formPair()
     ask(commit(5), "a", 2)
     #expect(!expires(state, at: .max))
     cluster.run(milliseconds: 1_500)
-    let end = try #require(group).idleSince + GroupLimits().offsetRetention
+    let end = try #require(group).idleSince + IdleGroups.restTime
     #expect(!expires(state, at: end - 1) && expires(state, at: end))
     ask(commit(5))
     #expect(!expires(state, at: end))

@@ -110,10 +110,10 @@ import Testing
     createTopic()
     join(["t"])
     ask(.leave([KafkaMemberClaim("a")]))
-    let end = try #require(state.kafkaGroups["g"]).idleSince + GroupLimits().offsetRetention
+    let end = try #require(state.kafkaGroups["g"]).idleSince + IdleGroups.restTime
     for clock in [end - 1, end] {
       var writer = KafkaGroupWriter(after: state, ReplicaSettings(), clock: clock)
-      writer.deleteAbandoned()
+      writer.deleteAbandoned(by: .weekOfOffsets)
       #expect(writer.groups.hasSubscriptions == (clock < end))
     }
   }

@@ -97,7 +97,7 @@ import Testing
     var settings = ReplicaSettings()
     settings.subjectLimits.cursors = 1
     var writer = KafkaGroupWriter(after: state, settings, clock: .max)
-    writer.deleteAbandoned()
+    writer.deleteAbandoned(by: .weekOfOffsets)
     try? writer.delete("g", withOffsetsIn: [])
     let results = try writer.commit(
       [KafkaOffset("default", next: 0)], KafkaGroupRequest("other", subject: "s", .heartbeat))
