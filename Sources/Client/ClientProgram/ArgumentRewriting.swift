@@ -18,6 +18,15 @@ package enum ArgumentRewriting {
     }
   }
 
+  /// Each flag with the text after its `=`, or else with the next word, which is its value if it takes one.
+  package static func options(in arguments: [String]) -> [(flag: String, value: String)] {
+    let words: [String] = Array(arguments.prefix { $0 != "--" })
+    return zip(words, words.dropFirst() + [""]).filter { $0.0.hasPrefix("-") }.map { word, next in
+      let flag: String = String(word.prefix { $0 != "=" })
+      return (flag, flag == word ? next : String(word.dropFirst(flag.count + 1)))
+    }
+  }
+
   /// The options whose values are counts or offsets, which ArgumentParser reads only as digits.
   private static let counts: Set = [
     "-n", "--max", "--lag", "--batch", "--rate", "--max-in-flight", "--in-flight", "--clients",

@@ -3,10 +3,10 @@ import LogAPI
 
 /// The settings in the file of a context: lines such as `SERVERS=host:8400`, also as a shell script would have them.
 package struct ContextFile {
-  private static let paths = ["CA", "CERT", "KEY", "TOKEN_FILE", "PASSWORD_FILE"]
+  /// The settings that name a file.
+  package static let paths: [String] = ["CA", "CERT", "KEY", "TOKEN_FILE", "PASSWORD_FILE"]
 
   package private(set) var settings: [String: String] = [:]
-  package private(set) var warnings: [String] = []
 
   package init(_ bytes: [UInt8], path: String) throws(ProgramFailure) {
     let text = TypedText.decoded(bytes) ?? String(decoding: bytes, as: UTF8.self)
@@ -30,8 +30,11 @@ package struct ContextFile {
       let written = String(line[equals...].dropFirst())
       // The name of a file may well have blanks, quotes or a #.
       let isFile = Self.paths.contains(key) && access(written, F_OK) == 0
-      if settings.updateValue(isFile ? written : Self.value(written), forKey: key) != nil {
-        warnings.append("\(place): \(key) is set twice; this line counts")
+      let value: String = isFile ? written : Self.value(written)
+      guard settings.updateValue(value, forKey: key) ?? value == value else {
+        throw ProgramFailure(
+          .configuration, code: .badContext, "\(place): \(key) is set twice",
+          hint: key == "SERVERS" ? "list the servers in one line, with commas" : "keep one line")
       }
     }
   }

@@ -10,8 +10,7 @@ enum JobJSON {
 
   /// - Parameter defaults: for the members that the line lacks.
   static func fields(
-    _ member: (String) throws(RecordJSON.Unreadable) -> JSONValue?, defaults: JobFields,
-    warn: (String) -> Void
+    _ member: (String) throws(RecordJSON.Unreadable) -> JSONValue?, defaults: JobFields
   ) throws(RecordJSON.Unreadable) -> JobFields {
     var fields: JobFields = defaults
     switch try member("id") {
@@ -20,10 +19,10 @@ enum JobJSON {
     default: throw RecordJSON.Unreadable(reason: "\"id\" must be a text that is not empty")
     }
     let delay: Duration? = try parse(member("delay")) { text, isNumber throws(Refusal) in
-      try JobTimeParser.json.delay(text, isSeconds: isNumber, warn: warn)
+      try JobTimeParser.json.delay(text, isSeconds: isNumber)
     }
     let time: UInt64? = try parse(member("at")) { text, _ throws(Refusal) in
-      try JobTimeParser.json.time(text, warn: warn)
+      try JobTimeParser.json.time(text)
     }
     guard delay == nil || time == nil else {
       throw RecordJSON.Unreadable(reason: "a job has \"delay\" or \"at\", not both", isUsage: true)

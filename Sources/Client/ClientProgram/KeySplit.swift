@@ -13,6 +13,32 @@ enum KeySplit {
     )
   }
 
+  /// A record of a text file without what its editor has added: a byte order mark, which files that were joined have in
+  /// later records, too, and the carriage return at the end of a line.
+  ///
+  /// - Parameter isFirst: whether the record begins its input, and so shows how that was saved.
+  static func text(
+    of record: UnsafeRawBufferPointer, _ framing: Framing, isFirst: Bool
+  ) throws(ProgramFailure) -> UnsafeRawBufferPointer {
+    guard framing != .length else { return record }
+    var (start, end): (Int, Int) = (0, record.count)
+    if end >= 3, record[0] == 0xEF, record[1] == 0xBB, record[2] == 0xBF { start = 3 }
+    if framing == .lines, end > start, record[end - 1] == 0x0D { end -= 1 }
+    let text = UnsafeRawBufferPointer(rebasing: record[start..<end])
+    guard isFirst else { return text }
+    if text.starts(with: [0xFF, 0xFE]) || text.starts(with: [0xFE, 0xFF]) {
+      throw ProgramFailure(
+        .localIO, code: .badInput, "the input is UTF-16",
+        hint: "convert it with `iconv -f UTF-16 -t UTF-8`")
+    }
+    if framing == .lines, text.contains(0x0D) {
+      throw ProgramFailure(
+        .localIO, code: .badInput, "a carriage return is inside the line",
+        hint: "if it ends the lines, use `tr '\\r' '\\n'`; if values have it, use --frame nul")
+    }
+    return text
+  }
+
   private static func position(
     of separator: [UInt8], in record: UnsafeRawBufferPointer
   ) -> Int? {
@@ -27,5 +53,15 @@ enum KeySplit {
       start = position + 1
     }
     return nil
+  }
+}
+
+extension RecordFormat {
+  /// The bytes of a text with the backslash escapes of a format, in which a percent sign is plain text.
+  package static func unescaped(_ text: String) throws(Unreadable) -> [UInt8] {
+    guard case .text(let bytes)? = try Self(text.replacing("%", with: "%%")).parts.first else {
+      return []
+    }
+    return bytes
   }
 }

@@ -20,10 +20,10 @@ package final class ProduceRun {
   /// When the first record was added to the batch.
   private var batchBegan = ContinuousClock.now
   private var nextNumber: UInt64 = 1
-  /// The members of JSON lines that have had a warning.
-  private var warnedMembers: Set<Substring> = []
-  private var base64Check: Base64InputCheck = .init()
-  private var keyCheck: KeyedInputCheck = KeyedInputCheck()
+  private let encoding: LineEncoding
+  private let defaultKey: [UInt8]
+  /// Whether blank lines were left out, so that records and lines have different numbers.
+  private var hasSkippedLines: Bool = false
   private var isOutputClosed = false
   /// Whether no batch is sent before the input's end, because a second record must fail the run.
   private var awaitsEnd: Bool
@@ -39,6 +39,8 @@ package final class ProduceRun {
     self.notes = notes
     self.interrupt = interrupt
     awaitsEnd = settings.job.id != nil
+    encoding = LineEncoding(settings.encoding)
+    defaultKey = settings.key ?? []
     bell = try Bell()
     tally = ProduceTally(keepsAcknowledgements: settings.ackOutput != .none)
     headers = ProduceBatch.encode(settings.headers + settings.job.headers)
@@ -60,6 +62,9 @@ package final class ProduceRun {
       } else if values.isEmpty {
         try await send(files: files, to: stream)
       } else {
+        for value in values where !settings.keySeparator.isEmpty {
+          _ = try Array(value.utf8).withUnsafeBytes { try split($0, at: "\"\(value)\"") }
+        }
         for value in values where !interrupt.isRaised { try await send(value: value, to: stream) }
       }
       awaitsEnd = false
@@ -145,11 +150,33 @@ package final class ProduceRun {
   private func next(
     _ splitter: inout RecordSplitter, _ input: borrowing InputSource
   ) throws(ProgramFailure) -> UnsafeRawBufferPointer? {
-    do {
-      return try splitter.next()
-    } catch {
-      throw unreadable(error, input.name)
+    while true {
+      let record: UnsafeRawBufferPointer?
+      do { record = try splitter.next() } catch { throw unreadable(error, input.name) }
+      guard let record, !settings.keySeparator.isEmpty else { return record }
+      do {
+        let text = try KeySplit.text(of: record, settings.framing, isFirst: splitter.count == 1)
+        if !text.isEmpty || settings.key != nil { return text }
+        hasSkippedLines = true
+      } catch var failure {
+        failure.message = "\(place(splitter.count, of: input.name)): \(failure.message)"
+        throw failure
+      }
     }
+  }
+
+  /// Throws if the record lacks the separator of `--key-sep`, unless there is a key for such records.
+  private func split(
+    _ record: UnsafeRawBufferPointer, at place: @autoclosure () -> String
+  ) throws(ProgramFailure) -> (key: UnsafeRawBufferPointer?, value: UnsafeRawBufferPointer) {
+    let parts = KeySplit.split(record, at: settings.keySeparator)
+    guard parts.key == nil, !settings.keySeparator.isEmpty, settings.key == nil else {
+      return parts
+    }
+    let separator: String = JSONText.quoted(String(decoding: settings.keySeparator, as: UTF8.self))
+    throw ProgramFailure(
+      .localIO, code: .badInput, "\(place()) lacks the key separator \(separator)",
+      hint: "check --key-sep; --key KEY gives such records a key, and --key '' none")
   }
 
   // MARK: - Batches
@@ -178,20 +205,11 @@ package final class ProduceRun {
     if settings.framing == .json, !name.isEmpty {
       try appendJSON(record, of: name, line)
     } else {
-      let (key, value) = KeySplit.split(record, at: settings.keySeparator)
-      if !settings.keySeparator.isEmpty,
-        let warning = keyCheck.warning(for: key, hasDefault: !settings.key.isEmpty)
-      {
-        let place: String = name.isEmpty ? "value \(nextNumber)" : "\(unit) \(line) of \(name)"
-        notes.warn("\(place): \(warning)")
-      }
-      if line == 1, key != nil, settings.framing == .lines, value.contains(0x0D) {
-        notes.warn("line 1 of \(name): carriage returns end no line, and stay in the values")
-      }
+      let (key, value) = try split(record, at: place(line, of: name))
       if let key {
         batch.append(value: value, key: key, timestamp: settings.timestamp, headers: headers)
       } else {
-        settings.key.withUnsafeBytes {
+        defaultKey.withUnsafeBytes {
           batch.append(value: value, key: $0, timestamp: settings.timestamp, headers: headers)
         }
       }
@@ -203,14 +221,9 @@ package final class ProduceRun {
     _ text: UnsafeRawBufferPointer, of name: String, _ line: Int
   ) throws(ProgramFailure) {
     do {
-      var record = try RecordJSON.read(text, job: settings.job) { warning in
-        guard warnedMembers.insert(warning.prefix { $0 != " " }).inserted else { return }
-        notes.warn("line \(line) of \(name): \(warning)")
-      } onBase64: { json in
-        guard let warning = base64Check.warning(for: json) else { return }
-        notes.warn("line \(line) of \(name): \(warning)")
-      }
-      if record.key.isEmpty, !record.hasEmptyKey { record.key = settings.key }
+      var record = try RecordJSON.read(
+        text, job: settings.job, log: settings.log, encoding: encoding)
+      if record.key.isEmpty, !record.hasEmptyKey { record.key = defaultKey }
       if record.timestamp == 0 { record.timestamp = settings.timestamp }
       record.headers += settings.headers
       batch.append(record)
@@ -219,7 +232,7 @@ package final class ProduceRun {
         error.isUsage ? .usage : .localIO, code: .badInput,
         "line \(line) of \(name): \(error.reason)",
         hint: error.hint
-          ?? "each line is an object like {\"key\":\"aw==\",\"value\":\"dg==\"}, bytes in base64, or one of HTTP's ?view=ndjson, like \(Base64InputCheck.textForm)"
+          ?? #"each line is an object like {"key":"aw==","value":"dg=="} in base64, like {"key":"ada","value":"paid"} with --encoding text, or like {"encoding":"json","value":{"id":7}}"#
       )
     }
   }
@@ -294,7 +307,7 @@ package final class ProduceRun {
 extension ProduceRun {
   /// Upper bound for the size of a request with one record, without the record's value.
   private var overhead: Int {
-    settings.key.count + headers.count + settings.log.utf8.count + 2 * ProduceBatch.overheadBytes
+    defaultKey.count + headers.count + settings.log.utf8.count + 2 * ProduceBatch.overheadBytes
   }
 
   private var recordLimit: Int {
@@ -302,14 +315,18 @@ extension ProduceRun {
     (settings.framing == .json ? 2 : 1) * ProduceSettings.maxRequestBytes - overhead
   }
 
-  private var unit: String { settings.framing == .lines ? "line" : "record" }
+  private var unit: String { settings.framing == .lines && !hasSkippedLines ? "line" : "record" }
+
+  private func place(_ number: Int, of name: String) -> String {
+    "\(settings.framing == .lines ? "line" : "record") \(number) of \(name)"
+  }
 
   private func unreadable(_ error: SplitError, _ name: String) -> ProgramFailure {
     switch error {
     case .tooLong(let number, let size, let limit):
       var failure = ProgramFailure(
         .failure, code: .messageTooLarge,
-        "\(unit) \(number) of \(name) has at least \(DecimalText.grouped(size)) bytes; the maximum in a"
+        "\(place(number, of: name)) has at least \(DecimalText.grouped(size)) bytes; the maximum in a"
           + " request is \(DecimalText.grouped(limit))",
         hint: "check that --frame \(settings.framing.rawValue) fits this input; servers accept"
           + " records up to logs.maxRecordBytes, by default 1 MiB")

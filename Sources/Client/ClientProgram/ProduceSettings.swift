@@ -12,7 +12,10 @@ package struct ProduceSettings: Sendable {
   package var log = ""
   package var partitioner: Partitioner?
   package var framing = Framing.lines
-  package var key: [UInt8] = []
+  /// What the strings of JSON lines are; nil if the lines must show that.
+  package var encoding: LineEncoding.Name?
+  /// The key of records without their own; nil if none is given.
+  package var key: [UInt8]?
   /// Whether to write one tombstone for `key`, instead of reading input.
   package var isTombstone: Bool = false
   /// The text between key and value in each input record; empty if the whole input record is the value.
@@ -44,7 +47,7 @@ package struct ProduceSettings: Sendable {
   package init() {}
 
   var tombstone: Record {
-    var record: Record = Record.tombstone(key: key)
+    var record: Record = Record.tombstone(key: key ?? [])
     (record.headers, record.timestamp) = (headers, timestamp)
     return job.isEmpty ? record : record.asJob(job)
   }

@@ -3,6 +3,7 @@ internal import GRPCWire
 internal import Glibc
 package import JSON
 
+internal import enum LogAPI.LogName
 internal import enum LogAPI.TimePoint
 
 /// Converts records from and to JSON, with bytes in base64. Also reads the protobuf JSON form of log.v1.Record,
@@ -18,15 +19,12 @@ package enum RecordJSON {
 
   /// Accepted names of the timestamp: two from the protobuf JSON form, and the one that `consume` prints.
   private static let timeNames = ["timestampUnixNano", "timestamp_unix_nano", "timestamp"]
-  /// All accepted member names. `log`, `offset` and `term`, which `consume` prints, are accepted and ignored.
+  /// All accepted member names. `log`, `offset` and `term`, which `consume` prints, say where a record was read.
   private static let recordNames =
     ["value", "key", "headers", "offset", "term", "type", "log"] + timeNames + emptyKeyNames
     + nullValueNames + JobJSON.names
   private static let emptyKeyNames = ["hasEmptyKey", "has_empty_key"]
   private static let nullValueNames = ["hasNullValue", "has_null_value"]
-
-  /// In 1973. A smaller number is more likely a count of seconds, milliseconds or microseconds.
-  private static let earliestPlausible: UInt64 = 100_000_000_000_000_000
 
   /// Whether records are printed in the deprecated form of version 0.3: with `timestampUnixNano`, and numbers as
   /// strings. One form cannot have both timestamps, because `produce` refuses such a line.
@@ -38,36 +36,62 @@ package enum RecordJSON {
   ///
   /// - Parameters:
   ///   - job: the id and the due time of a record without its own.
-  ///   - warn: called if the line is valid, but probably meant otherwise. The text begins with the member's name.
-  ///   - onBase64: gets a valid line that names no encoding.
+  ///   - log: the log that the command names; empty if it names none.
+  ///   - encoding: shared by the lines of a run.
   package static func read(
-    _ bytes: UnsafeRawBufferPointer, job: JobFields = JobFields(),
-    warn: (String) -> Void = { _ in },
-    onBase64: (JSONValue) -> Void = { _ in }
+    _ bytes: UnsafeRawBufferPointer, job: JobFields = JobFields(), log: String = "",
+    encoding: LineEncoding = LineEncoding()
   ) throws(Unreadable) -> Record {
-    do {
-      let (record, json) = try readBase64(bytes, warn: warn)
-      let fields: JobFields = try JobJSON.fields({ json[$0] }, defaults: job, warn: warn)
-      warnOfPlace(has: { json[$0] != nil }, warn)
-      onBase64(json)
-      return fields.isEmpty ? record : record.asJob(fields)
+    let record: Record
+    let member: (String) throws(Unreadable) -> JSONValue?
+    do throws(Unreadable) {
+      let (plain, json) = try readPlain(bytes, encoding)
+      record = plain
+      member = { name throws(Unreadable) in json[name] }
     } catch {
       guard let view = RecordsViewJSON(bytes) else { throw error }
-      warnOfPlace(has: { view.text($0) != nil }, warn)
-      let record: Record = try view.record()
-      let fields: JobFields = try JobJSON.fields(view.value, defaults: job, warn: warn)
-      return fields.isEmpty ? record : record.asJob(fields)
+      record = try view.record()
+      member = view.value
     }
+    try checkPlace(member, log: log)
+    try checkFlags(of: record)
+    let fields: JobFields = try JobJSON.fields(member, defaults: job)
+    return fields.isEmpty ? record : record.asJob(fields)
   }
 
-  /// A line with an offset is the output of a read. In any other, these members are meant to choose where it goes.
-  private static func warnOfPlace(has: (String) -> Bool, _ warn: (String) -> Void) {
-    guard !has("offset") else { return }
-    if has("log") { warn("\"log\" has no effect: use --log") }
-    if has("partition") { warn("\"partition\" has no effect: use --log NAME@N, or --partitioner") }
+  /// Throws if the line asks for another place than `log`. A line with an offset is the output of a read, and may be
+  /// copied to any log that the command names.
+  private static func checkPlace(
+    _ member: (String) throws(Unreadable) -> JSONValue?, log: String
+  ) throws(Unreadable) {
+    let isRead: Bool = try member("offset") != nil
+    if !isRead, try member("partition") != nil {
+      throw Unreadable(
+        reason: "a line cannot choose its \"partition\"", isUsage: true,
+        hint: "use --log NAME@N, or --partitioner")
+    }
+    guard let named = try member("log"), named != .null, !isRead || log.isEmpty else { return }
+    let target: String = LogName.meant(by: log)
+    if case .string(let name) = named, LogName.canonical(name) == target { return }
+    throw Unreadable(
+      reason: "\"log\" names another log than \"\(target)\", to which this command writes",
+      isUsage: true, hint: "run `produce --log NAME` for each log, with that log's lines")
   }
 
-  private static func readBase64(_ bytes: UnsafeRawBufferPointer, warn: (String) -> Void)
+  /// Throws if a flag says that a field has no bytes, but it has some.
+  private static func checkFlags(of record: Record) throws(Unreadable) {
+    let isNullWithBytes: Bool =
+      record.hasNullValue && !record.value.isEmpty
+      || record.headers.contains { $0.hasNullValue && !$0.value.isEmpty }
+    guard isNullWithBytes || record.hasEmptyKey && !record.key.isEmpty else { return }
+    throw Unreadable(
+      reason: isNullWithBytes
+        ? "\"hasNullValue\" stands beside a value" : "\"hasEmptyKey\" stands beside a key",
+      isUsage: true, hint: "leave one of them out")
+  }
+
+  /// Reads a line that names no encoding.
+  private static func readPlain(_ bytes: UnsafeRawBufferPointer, _ encoding: LineEncoding)
     throws(Unreadable) -> (Record, JSONValue)
   {
     guard bytes.first != UInt8(ascii: "[") else {
@@ -91,26 +115,25 @@ package enum RecordJSON {
     }
     try check(members.lazy.map(\.name), recordNames, in: "a record")
     try checkType(json["type"])
-    var record = Record(value: try base64(json["value"], "value"))
-    record.key = try base64(json["key"], "key")
+    let isPrinted: Bool = json["term"] != nil
+    func content(_ value: JSONValue?, _ field: String) throws(Unreadable) -> [UInt8] {
+      try encoding.bytes(of: value, in: field, isPrinted: isPrinted)
+    }
+    var record = Record(value: try content(json["value"], "value"))
+    record.key = try content(json["key"], "key")
     let times = timeNames.compactMap { json[$0] }
     guard times.count < 2 else {
       throw Unreadable(reason: "the timestamp appears more than once", isUsage: true)
     }
-    record.timestamp = try time(times.first)
-    if (1..<earliestPlausible).contains(record.timestamp) {
-      switch json["timestamp"] {
-      case .number(let text)?, .string(let text)?:
-        guard UInt64(text) != nil else { break }
-        warn(
-          "\"timestamp\" counts nanoseconds, so \(text) is \(CalendarTime.format(record.timestamp));"
-            + " write nanoseconds, or a time such as \"2026-01-31T12:00:00Z\"")
-      default: break
-      }
-    }
-    record.headers = try headers(json["headers"])
+    record.timestamp = try time(times.first, isNanoseconds: json["timestamp"] == nil)
+    record.headers = try headers(json["headers"], content)
     record.hasEmptyKey = try flag(emptyKeyNames, of: json)
     record.hasNullValue = try flag(nullValueNames, of: json)
+    guard json["value"] != .null || record.hasNullValue else {
+      throw Unreadable(
+        reason: "a \"value\" of null may mean an empty value, or the deletion of the key",
+        isUsage: true, hint: "write \"value\":\"\", or \"hasNullValue\":true for a tombstone")
+    }
     return (record, json)
   }
 
@@ -168,17 +191,19 @@ package enum RecordJSON {
         throw Unreadable(reason: "\"\(name)\" is not base64")
       }
       return bytes
-    default: throw Unreadable(reason: "\"\(name)\" is not a base64 string")
+    default: throw Unreadable(reason: "\"\(name)\" is not a string")
     }
   }
 
-  static func time(_ value: JSONValue?) throws(Unreadable) -> UInt64 {
+  /// - Parameter isNanoseconds: if false, a number's unit follows from its digits, as in `--timestamp`.
+  static func time(_ value: JSONValue?, isNanoseconds: Bool = false) throws(Unreadable) -> UInt64 {
     switch value {
     case nil, .null: return 0
-    case .number(let text):
-      if let nanoseconds = UInt64(text) { return nanoseconds }
-    case .string(let text):
-      if let nanoseconds = UInt64(text) { return nanoseconds }
+    case .number(let text), .string(let text):
+      if let count = UInt64(text) {
+        if isNanoseconds { return count }
+        if case .at(let nanoseconds)? = TimePoint.parse(text) { return nanoseconds }
+      }
       // Reject the date 1970-01-01T00:00:00Z: a timestamp of 0 in a request means "now".
       if let nanoseconds = CalendarTime.parse(text)
         ?? CalendarTime.parse(TimePoint.asRFC3339(text)), nanoseconds > 0
@@ -188,11 +213,13 @@ package enum RecordJSON {
     default: break
     }
     throw Unreadable(
-      reason: "the timestamp must be nanoseconds since 1970, or RFC 3339 and after 1970-01-01",
+      reason: "the timestamp must be a whole count since 1970, or RFC 3339 and after 1970-01-01",
       hint: "a time needs its zone, as in \"2026-01-31T12:00:00Z\"")
   }
 
-  private static func headers(_ value: JSONValue?) throws(Unreadable) -> [Record.Header] {
+  private static func headers(
+    _ value: JSONValue?, _ content: (JSONValue?, String) throws(Unreadable) -> [UInt8]
+  ) throws(Unreadable) -> [Record.Header] {
     switch value {
     case nil, .null: return []
     case .array(let values):
@@ -202,7 +229,7 @@ package enum RecordJSON {
           throw Unreadable(reason: "a header has no \"name\"")
         }
         try check(members.lazy.map(\.name), ["name", "value"] + nullValueNames, in: "a header")
-        headers.append(.init(name: name, value: try base64(value["value"], "headers.value")))
+        headers.append(.init(name: name, value: try content(value["value"], "headers.value")))
         headers[headers.count - 1].hasNullValue = try flag(nullValueNames, of: value)
       }
       return headers

@@ -40,7 +40,7 @@ struct RouteOutput {
         let value: JSONValue? = try output.value(member)
         if member == "id", case .number(let digits)? = value { return .string(digits) }
         return value
-      }, defaults: JobFields(), warn: { _ in })
+      }, defaults: JobFields())
     let plain: Record = try output.record(allowing: ["partitioner"])
     record = job.isEmpty ? plain : plain.asJob(job)
     let isString: Bool = output.text("value")?.first == UInt8(ascii: "\"")

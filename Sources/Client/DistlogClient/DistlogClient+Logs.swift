@@ -3,7 +3,7 @@ internal import Protobuf
 
 /// The records for one of the logs of `DistlogClient.produceAll`.
 public struct Append: Sendable, Equatable {
-  /// The log's name; empty for the default log.
+  /// The log's name.
   public var log: String
   /// At least one.
   public var records: [Record]
@@ -31,7 +31,7 @@ extension DistlogClient {
     var writer = WireWriter()
     var batches: [ProduceBatch] = []
     for append in appends {
-      let batch = ProduceBatch(log: append.log)
+      let batch = ProduceBatch(log: try Self.target(append.log))
       for record in append.records {
         batch.append(configuration.addsTraceHeaders ? record.withTraceContext() : record)
       }
@@ -67,7 +67,7 @@ extension DistlogClient {
   ///   - name: 1 to 249 characters of A-Z a-z 0-9 . _ -
   ///   - options: the log's settings.
   ///   - contentType: what the records' values are, for their readers. It cannot be changed later.
-  ///   - ifNotExists: whether an existing log counts as success. It keeps its settings.
+  ///   - ifNotExists: whether an existing log counts as success, if it has the given settings.
   @discardableResult
   public func createLog(
     _ name: String, _ options: LogOptions = LogOptions(), contentType: String = "",
@@ -78,24 +78,26 @@ extension DistlogClient {
     request.config = options.config
     request.config?.contentType = contentType
     request.ifNotExists = ifNotExists
-    options.ignored.forEach(warnings.once)
+    try options.refuseZeros()
     let log: LogDescription = try options.check(
       await callLeader(.createLog, request.serialized(), isRepeatable: ifNotExists),
       mayDiffer: ifNotExists)
     let kept: [String] = ifNotExists ? options.differences(from: log, contentType: contentType) : []
-    if !kept.isEmpty {
-      warnings.once(
-        "the log \"\(name)\" exists, and keeps its own settings: \(kept.joined(separator: ", "))")
+    guard kept.isEmpty else {
+      throw DistlogError(
+        .server, reason: .logExists,
+        "the log \"\(name)\" exists with other settings: \(kept.joined(separator: ", "))",
+        hint: "leave these settings out, or change the log with `log set` or updateLog")
     }
     return log
   }
 
-  /// Changes the settings of a log on every server; an empty name means the default log.
+  /// Changes the settings of a log on every server.
   @discardableResult
   public func updateLog(_ name: String, _ options: LogOptions) async throws(DistlogError)
     -> LogDescription
   {
-    options.ignored.forEach(warnings.once)
+    try options.refuseZeros()
     let request = UpdateLogRequest(name: name, config: options.config)
     return try options.check(await changeLog(name, .updateLog, request))
   }
@@ -128,11 +130,21 @@ extension DistlogClient {
     }
   }
 
+  /// The name that a write has in its request, where the default log needs none. Throws if `log` is empty, as a setting is
+  /// that nobody has set.
+  static func target(_ log: String) throws(DistlogError) -> String {
+    guard !log.isEmpty else {
+      throw .invalidArgument("the log's name is empty; the default log has the name \"default\"")
+    }
+    return log == LogName.default ? "" : log
+  }
+
   /// Makes a change that has no further effect if it is made twice. After an unknown outcome it is repeated, unless the
   /// name has come to mean another log. A caller without the right `describe` cannot know that, and gets the error.
   func changeLog(
     _ name: String, _ method: LogMethod, _ request: some ProtobufMessage
   ) async throws(DistlogError) -> LogInfo {
+    _ = try Self.target(name)
     let limit: ContinuousClock.Instant = .now + configuration.timeout
     func instance(waitsForServer: Bool) async throws(DistlogError) -> String? {
       do {

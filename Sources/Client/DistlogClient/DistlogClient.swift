@@ -59,9 +59,9 @@ public final class DistlogClient: Sendable {
   /// records may or may not be in the log; after any other error, none of them is.
   @discardableResult
   public func produce(
-    _ records: [Record], to log: String = ""
+    _ records: [Record], to log: String = "default"
   ) async throws(DistlogError) -> Acknowledgement {
-    try await produce(records, in: ProduceBatch(log: log))
+    try await produce(records, in: ProduceBatch(log: Self.target(log)))
   }
 
   func produce(_ records: [Record], in batch: ProduceBatch) async throws(DistlogError)
@@ -84,8 +84,13 @@ public final class DistlogClient: Sendable {
   /// Creates a producer for many records. It collects records into batches and sends several batches at a time.
   public func producer(_ options: ProducerOptions = .init()) async throws(DistlogError) -> Producer
   {
+    var options: ProducerOptions = options
+    options.log = try Self.target(options.log)
     if options.partitioner != nil { try Self.requireTopic(options.log) }
-    options.ignored.forEach(warnings.once)
+    guard options.isIdempotent || options.name.isEmpty else {
+      throw .invalidArgument(
+        "a producer with a name needs isIdempotent, to replace the previous one")
+    }
     do {
       return Producer(
         options, addsTraceHeaders: configuration.addsTraceHeaders, warnings: warnings,
@@ -99,8 +104,7 @@ public final class DistlogClient: Sendable {
   /// Reads records in order. Each iteration over the result starts a new read.
   /// If the client was created with several servers, reads are spread over the cluster. With one, that one is asked.
   public func consume(_ options: ConsumeOptions = .init()) -> RecordSequence {
-    options.ignored.forEach(warnings.once)
-    return RecordSequence(batches: RecordBatchSequence(client: self, options: options))
+    RecordSequence(batches: RecordBatchSequence(client: self, options: options))
   }
 
   /// Number of reads that were begun at each server, by address.
@@ -125,14 +129,14 @@ public final class DistlogClient: Sendable {
   /// Sets the retention of a log on every server. Parameters that are nil stay unchanged.
   ///
   /// - Parameters:
-  ///   - name: the log's name; empty for the default log.
+  ///   - name: the log's name.
   ///   - retentionBytes: removes the oldest segment if the newer ones alone have this size; -1 for no limit.
   ///   - retentionMilliseconds: removes a segment this long after the last append to it; -1 for no limit.
   ///   - retainsForCursors: whether to keep records that a cursor has not passed yet although they exceed these limits,
   ///     up to the size in the servers' setting `logs.retainForCursorsBytes`.
   @discardableResult
   public func updateLog(
-    _ name: String = "", retentionBytes: Int64? = nil, retentionMilliseconds: Int64? = nil,
+    _ name: String = "default", retentionBytes: Int64? = nil, retentionMilliseconds: Int64? = nil,
     retainsForCursors: Bool? = nil
   ) async throws(DistlogError) -> LogDescription {
     var options = LogOptions()
@@ -145,7 +149,7 @@ public final class DistlogClient: Sendable {
   /// Permanently deletes all records before `offset`, on every server.
   @discardableResult
   public func truncateLog(
-    _ name: String = "", before offset: UInt64
+    _ name: String, before offset: UInt64
   ) async throws(DistlogError) -> LogDescription {
     let request = TruncateLogRequest(name: name, beforeOffset: offset)
     let log: LogDescription = LogDescription(try await changeLog(name, .truncateLog, request))

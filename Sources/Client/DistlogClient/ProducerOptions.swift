@@ -1,7 +1,7 @@
 /// Options of a `Producer`.
 public struct ProducerOptions: Sendable, Equatable {
-  /// The log's name; empty for the default log.
-  public var log = ""
+  /// The log's name.
+  public var log: String = "default"
   /// Writes each record to the partition of its key; nil to write all to `log` itself.
   public var partitioner: Partitioner?
   /// Maximum number of records per batch, up to 10,000.
@@ -17,7 +17,7 @@ public struct ProducerOptions: Sendable, Equatable {
   /// written once. If false, the producer fails when it loses the connection while batches are unacknowledged.
   public var isIdempotent = true
   /// A name that stays the same when the program restarts; empty for none. A new producer replaces the previous one
-  /// with the same name.
+  /// with the same name. Needs `isIdempotent`.
   ///
   /// Servers remember the latest 1,000 producers of each subject, which is a client's name in the access rules. If
   /// they have forgotten this producer and it has no name, it gets a new id and continues. With a name, it fails with
@@ -26,4 +26,11 @@ public struct ProducerOptions: Sendable, Equatable {
 
   /// Creates options for the default log, with the default limits.
   public init() {}
+
+  /// `maxInFlight`, as far as servers recognize that many batches if they are sent again.
+  package var usableInFlight: Int {
+    let limit: Int =
+      partitioner == nil ? ProduceStream.maxRepeatable : ProduceStream.maxRepeatableKeyed
+    return isIdempotent ? min(maxInFlight, limit) : maxInFlight
+  }
 }

@@ -8,6 +8,7 @@ import enum LogAPI.TimePoint
 // Parsing of command-line values. An invalid value is rejected with a list of the accepted forms.
 
 extension Framing: ExpressibleByArgument {}
+extension LineEncoding.Name: ExpressibleByArgument {}
 extension ProduceSettings.AckOutput: ExpressibleByArgument {}
 
 /// A command-line value with several accepted forms, for use as an option's `transform: Value.read`.
@@ -48,6 +49,17 @@ struct HeaderValue: ArgumentValue {
     guard let equals = text.firstIndex(of: "="), equals > text.startIndex else { return nil }
     let value = Array(text[text.index(after: equals)...].utf8)
     return HeaderValue(header: Record.Header(name: String(text[..<equals]), value: value))
+  }
+}
+
+struct SeparatorValue: ArgumentValue {
+  static let forms: String = #"text that is not empty, with the escapes \t \0 \xHH and \\"#
+  let bytes: [UInt8]
+
+  static func parse(_ text: String) -> SeparatorValue? {
+    // A backslash by itself begins no escape.
+    let bytes: [UInt8] = text == "\\" ? [0x5C] : (try? RecordFormat.unescaped(text)) ?? []
+    return bytes.isEmpty ? nil : SeparatorValue(bytes: bytes)
   }
 }
 

@@ -43,11 +43,6 @@ struct BackupWriteCommand: Verb {
   @Flag(help: "Replace the file if it exists.")
   var force = false
 
-  @Option(
-    help: ArgumentHelp(
-      "Deprecated. A log that must exist; a backup has all logs.", valueName: "name"))
-  var log: String?
-
   func validate() throws {
     guard ["check", "list", "restore", "show", "verify"].contains(file) else { return }
     throw ValidationError(
@@ -56,10 +51,6 @@ struct BackupWriteCommand: Verb {
   }
 
   func run(_ context: VerbContext) async throws {
-    if let log {
-      context.notes.warn("--log is deprecated: a backup has all logs")
-      try await context.client().requireLog(log)
-    }
     if file == "-" { return try await stream(context) }
     if !force, access(file, F_OK) == 0 {
       throw ProgramFailure.io(

@@ -12,8 +12,8 @@ struct ContextCommand: ParsableCommand {
         distlog-client context save prod --servers a:8400,b:8400 --ca ca.pem --cert me.pem --key me-key.pem
         distlog-client context use prod
 
-      Flags and environment variables take precedence over the context in use. --context NAME or DISTLOG_CONTEXT selects \
-      one for a single command, whatever the other variables say.
+      Flags and environment variables take precedence over the context in use, so `save` and `use` fail while a variable \
+      contradicts it. --context NAME or DISTLOG_CONTEXT selects one for a single command, whatever the other variables say.
       """,
     subcommands: [
       ContextSaveCommand.self, ContextListCommand.self, ContextUseCommand.self,
@@ -33,10 +33,17 @@ struct ContextSaveCommand: Verb {
   @Argument(help: "The context's name.", completion: Completion.contexts)
   var name: String
 
+  func validate() throws {
+    guard connection.context == nil else {
+      throw ValidationError("`context save` saves flags and variables, not another --context.")
+    }
+  }
+
   func run(_ context: VerbContext) async throws {
     // Reports missing files and wrong values now, not at the first use.
     _ = try DistlogClient(connection.configuration(context.environment))
     let settings = try connection.settings(context.environment)
+    try context.environment.requireEffect(ofContext: name, settings)
     if settings["USER"] != nil, settings["PASSWORD_FILE"] == nil {
       context.notes.warn(
         "the password is not saved: keep DISTLOG_PASSWORD set, or save a --password-file")
@@ -44,7 +51,6 @@ struct ContextSaveCommand: Verb {
     let contexts = try Contexts()
     try contexts.save(name, settings)
     try contexts.use(name)
-    context.warnOfVariables()
     try context.show(context: name, settings, isCurrent: true)
   }
 }
@@ -58,7 +64,7 @@ struct ContextListCommand: Verb {
 
   func run(_ context: VerbContext) async throws {
     let contexts = try Contexts()
-    let current = contexts.current
+    let current: String? = context.environment.namedContext(connection.context) ?? contexts.current
     var object = JSONObject()
     object.set("current", current ?? "")
     let names = try contexts.names()
@@ -79,8 +85,9 @@ struct ContextUseCommand: Verb {
   var name: String?
 
   func run(_ context: VerbContext) async throws {
-    try Contexts().use(name)
-    context.warnOfVariables()
+    let contexts: Contexts = try Contexts()
+    try context.environment.requireEffect(ofContext: name, name.map(contexts.read) ?? [:])
+    try contexts.use(name)
     try context.show(
       json: ["current": name ?? ""], table: name.map { "using \($0)\n" } ?? "using no context\n")
   }
@@ -98,13 +105,17 @@ struct ContextShowCommand: Verb {
 
   func run(_ context: VerbContext) async throws {
     let contexts = try Contexts()
-    guard let name = name ?? contexts.current else {
+    let named: String? = context.environment.namedContext(connection.context)
+    guard let shown = name ?? named ?? contexts.current else {
       throw ProgramFailure(
         .configuration, code: .noContext, "no context is in use",
         hint: "`distlog-client context use NAME` chooses one")
     }
-    try context.show(
-      context: name, try contexts.read(name), isCurrent: name == contexts.current)
+    let settings: [String: String] = try contexts.read(shown)
+    if name == nil, named == nil {
+      try context.environment.requireEffect(ofContext: shown, settings)
+    }
+    try context.show(context: shown, settings, isCurrent: shown == named ?? contexts.current)
   }
 }
 
@@ -125,14 +136,6 @@ struct ContextDeleteCommand: Verb {
 }
 
 extension VerbContext {
-  fileprivate func warnOfVariables() {
-    let variables = environment.overriding
-    guard !variables.isEmpty else { return }
-    notes.warn(
-      "\(variables.joined(separator: ", ")) take precedence in this shell: unset them, or use --context"
-    )
-  }
-
   fileprivate func show(
     context name: String, _ settings: [String: String], isCurrent: Bool
   ) throws {

@@ -43,15 +43,13 @@ struct Contexts {
     try write((name ?? "") + "\n", to: currentFile)
   }
 
-  func read(_ name: String) throws(ProgramFailure) -> [String: String] { try open(name).settings }
-
-  func open(_ name: String) throws(ProgramFailure) -> ContextFile {
+  func read(_ name: String) throws(ProgramFailure) -> [String: String] {
     guard Self.isName(name), let content = try? Data(contentsOf: file(name)) else {
       throw ProgramFailure(
         .configuration, code: .noContext, "there is no context \"\(name)\"",
         hint: "`distlog-client context list` shows them")
     }
-    return try ContextFile(Array(content), path: file(name).path)
+    return try ContextFile(Array(content), path: file(name).path).settings
   }
 
   func save(_ name: String, _ settings: [String: String]) throws {

@@ -216,7 +216,12 @@ struct DoctorCommand: Verb {
     var allowed: [String] = []
     var refused: DistlogError?
     let questions: [(String, () async throws(DistlogError) -> Void)] = [
-      ("produce", { () async throws(DistlogError) in _ = try await client.produce([], to: log) }),
+      (
+        "produce",
+        { () async throws(DistlogError) in
+          _ = try await client.produce([], to: log.isEmpty ? "default" : log)
+        }
+      ),
       (
         "consume",
         { () async throws(DistlogError) in _ = try await client.findOffset(in: log, at: 0) }

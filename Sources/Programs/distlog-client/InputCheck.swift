@@ -1,43 +1,41 @@
 import ClientProgram
 import Foundation
 
-/// A command that can delete records, or make a consumer skip them.
-protocol DestructiveVerb {
+/// A command that changes a log or its cursors.
+protocol LogChangingVerb {
   /// The log's name on the command line; nil if there is none.
   var givenLog: String? { get }
 }
 
-extension LogSetCommand: DestructiveVerb { var givenLog: String? { target.given ?? target.log } }
-extension LogTruncateCommand: DestructiveVerb {
+extension ProduceCommand: LogChangingVerb { var givenLog: String? { log } }
+extension LogSetCommand: LogChangingVerb { var givenLog: String? { target.given ?? target.log } }
+extension LogTruncateCommand: LogChangingVerb {
   var givenLog: String? { target.given ?? target.log }
 }
-extension LogCloseCommand: DestructiveVerb { var givenLog: String? { log } }
-extension LogDeleteCommand: DestructiveVerb { var givenLog: String? { log } }
-extension CursorSetCommand: DestructiveVerb { var givenLog: String? { log.flag } }
-extension CursorDeleteCommand: DestructiveVerb { var givenLog: String? { log.flag } }
+extension LogCloseCommand: LogChangingVerb { var givenLog: String? { log } }
+extension LogDeleteCommand: LogChangingVerb { var givenLog: String? { log } }
+extension CursorSetCommand: LogChangingVerb { var givenLog: String? { log.flag } }
+extension CursorDeleteCommand: LogChangingVerb { var givenLog: String? { log.flag } }
 
 extension VerbContext {
-  /// Warns of arguments, variables and contexts that are probably meant otherwise. Throws if a destructive command has an
-  /// empty log name, which is what a shell makes of an unset variable, and a server takes for the default log.
+  /// Throws if an argument or a variable would be ignored, or has several meanings.
   func checkInput(of verb: some Verb) throws(ProgramFailure) {
     let arguments = Array(CommandLine.arguments.dropFirst())
+    let words: [String] = try ArgumentRewriting.rewritten(arguments)
     let variables = ProcessInfo.processInfo.environment
-    var warnings = InputWarnings.of(arguments: arguments)
-    warnings += InputWarnings.of(variables: Array(variables.keys))
-    // A context that cannot be read is reported by the commands that need it.
-    warnings += (try? settings)?.warnings ?? []
-    warnings += (verb as? any IgnoresArguments)?.ignoredArguments ?? []
-    warnings += RepeatedOptions.warnings(in: try ArgumentRewriting.rewritten(arguments), of: verb)
-    if let verb = verb as? any DestructiveVerb {
-      guard verb.givenLog != "" else {
-        throw ProgramFailure.usage(
-          "the log's name is empty; nothing was done",
-          hint: "is a shell variable unset? The default log has the name default")
-      }
-      if verb.givenLog == nil, variables["DISTLOG_LOG"] == "" {
-        warnings.append("DISTLOG_LOG is empty, which counts as unset")
-      }
+    try DoubtfulInput.refuse(arguments: arguments)
+    try DoubtfulInput.refuse(variables: variables)
+    try RepeatedOptions.refuse(in: words, of: verb)
+    try (verb as? any OfflineVerb)?.refuseUnusedFlags(in: words)
+    guard let verb = verb as? any LogChangingVerb else { return }
+    if verb.givenLog == "" { throw .emptyLogName() }
+    if verb.givenLog == nil, variables["DISTLOG_LOG"] == "" { throw .emptyLogName("DISTLOG_LOG") }
+    if verb is LogTruncateCommand, verb.givenLog == nil, let settings = try? settings,
+      settings["LOG"] == nil
+    {
+      throw .usage(
+        "no log is named; nothing was removed",
+        hint: "write `log truncate NAME`; the default log has the name default")
     }
-    for warning in warnings { notes.warn(warning) }
   }
 }

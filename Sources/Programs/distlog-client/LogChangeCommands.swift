@@ -33,13 +33,17 @@ struct LogSetCommand: Verb {
         hint: "`distlog-client log set --help` lists the flags")
     }
     let log = try target.name(context)
+    // The right to change a log does not include the right to describe it.
+    try await settings.requireCompaction {
+      (try? await context.client().describeLog(log))?.compacts ?? true
+    }
     let goesOn = try await confirmation.permits(context, on: log) {
       try LogName.refusePartition(log)
       return try await effect(context.client(), settings.options, on: log)
     }
     guard goesOn else { return }
     let description = try await context.client().updateLog(log, settings.options)
-    try settings.show(description, context)
+    try context.show(json: description.json, table: description.table)
   }
 
   /// Returns which records are past the new limits, unless the old limits remove them, too.
@@ -100,8 +104,8 @@ struct LogTruncateCommand: Verb {
   static let configuration = CommandConfiguration(
     commandName: "truncate", abstract: "Delete the records before an offset, on every server.",
     discussion: """
-        distlog-client log truncate --before 5000 --dry-run
-        distlog-client log truncate --before 5000 --yes
+        distlog-client log truncate orders --before 5000 --dry-run
+        distlog-client log truncate orders --before 5000 --yes
 
       The records are deleted permanently. Later records keep their offsets; deleted offsets are never reused.
       """)

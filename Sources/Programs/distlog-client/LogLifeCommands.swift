@@ -28,14 +28,15 @@ struct LogCreateCommand: Verb {
   )
   var contentType = ""
 
-  @Flag(help: "Succeed if the log exists. It keeps its settings.")
+  @Flag(help: "Succeed if the log exists, and has the given settings.")
   var ifNotExists = false
 
   func run(_ context: VerbContext) async throws {
     context.namedLog = log
+    try await settings.requireCompaction { false }
     let description = try await context.client().createLog(
       log, settings.options, contentType: contentType, ifNotExists: ifNotExists)
-    try settings.show(description, context)
+    try context.show(json: description.json, table: description.table)
   }
 }
 

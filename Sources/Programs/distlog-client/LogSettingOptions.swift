@@ -33,6 +33,22 @@ struct LogSettingOptions: ParsableArguments {
     guard label.allSatisfy({ $0.dropFirst().contains("=") }) else {
       throw ValidationError("--label must be name=value")
     }
+    let labels = Dictionary(grouping: Set(label)) { $0.prefix { $0 != "=" } }
+    if let name = labels.filter({ $0.value.count > 1 }).keys.min() {
+      throw ValidationError("--label \(name) is given with several values; a label has one")
+    }
+  }
+
+  /// Throws if the times of compaction are set for a log that is not to be compacted.
+  @MainActor
+  func requireCompaction(ifOn isOn: () async throws -> Bool) async throws {
+    let given: LogOptions = plain.options
+    guard given.compactAfter != nil || given.tombstoneRetention != nil, given.compacts == nil,
+      try await !isOn()
+    else { return }
+    throw ProgramFailure.usage(
+      "--compact-after and --tombstone-retention are for a compacted log; nothing was done",
+      hint: "add --compact on, or --compact off to keep them for later")
   }
 
   var options: LogOptions {
@@ -46,26 +62,6 @@ struct LogSettingOptions: ParsableArguments {
       options.labels[String(name)] = String(text.dropFirst(name.count + 1))
     }
     return options
-  }
-
-  /// Prints the log that has got these settings.
-  @MainActor
-  func show(_ log: LogDescription, _ context: VerbContext) throws {
-    let given: LogOptions = plain.options
-    if !log.compacts, given.compacts == nil,
-      given.compactAfter != nil || given.tombstoneRetention != nil
-    {
-      context.notes.warn(
-        "--compact-after and --tombstone-retention have no effect without --compact on")
-    }
-    if log.compacts, given.compacts != nil,
-      max(log.retentionBytes, log.retentionMilliseconds, log.retentionRecords) > 0
-    {
-      context.notes.warn(
-        "retention also deletes the latest record of a key; set the log's limits to none to keep it"
-      )
-    }
-    try context.show(json: log.json, table: log.table)
   }
 }
 

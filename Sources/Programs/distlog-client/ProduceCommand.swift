@@ -23,8 +23,8 @@ struct ProduceCommand: Verb {
 
       --frame sets the input format. lines: one record per line, including empty lines. nul: records end with a zero \
       byte. length: a 4-byte big-endian length before each record, for binary data. json: one object per line, as \
-      `consume --frame json` prints it (key, value and header values in base64), or as HTTP's ?view=ndjson does: \
-      {"encoding":"text","value":"paid"}. whole: one record per file.
+      `consume --frame json` or HTTP's ?view=ndjson prints it. Lines of your own, such as {"key":"ada","value":"paid"}, \
+      need --encoding. whole: one record per file.
 
       --id, --delay and --at need a queue; see `help queue`. A JSON line can have its own "id", "delay" (seconds, or as in \
       "10m") or "at".
@@ -55,6 +55,10 @@ struct ProduceCommand: Verb {
   var frame: Framing = .lines
 
   @Option(
+    help: "What the keys, values and header values of --frame json are, if a line does not say.")
+  var encoding: LineEncoding.Name?
+
+  @Option(
     name: .customLong("record-key"),
     help: ArgumentHelp(
       "The key of records that have none in the input. After `produce`, --key means the same; before it, the TLS key.",
@@ -65,8 +69,9 @@ struct ProduceCommand: Verb {
   var tombstone: Bool = false
 
   @Option(
-    help: ArgumentHelp("Separator between key and value.", valueName: "text"))
-  var keySep: String?
+    help: ArgumentHelp(#"Separator between key and value, such as : or '\t'."#, valueName: "text"),
+    transform: SeparatorValue.read)
+  var keySep: SeparatorValue?
 
   @Option(
     name: [.customShort("H"), .long],
@@ -133,11 +138,11 @@ struct ProduceCommand: Verb {
     return options.usableInFlight
   }
 
-  private func job(warn: (String) -> Void = { _ in }) throws -> JobFields {
+  private func job() throws -> JobFields {
     var job = JobFields(id: id)
     do throws(JobTimeParser.Refusal) {
-      if let delay { job.due = .after(try JobTimeParser.flags.delay(delay, warn: warn)) }
-      if let at { job.due = .at(try JobTimeParser.flags.time(at, warn: warn)) }
+      if let delay { job.due = .after(try JobTimeParser.flags.delay(delay)) }
+      if let at { job.due = .at(try JobTimeParser.flags.time(at)) }
     } catch {
       throw ValidationError(error.text)
     }
@@ -150,7 +155,7 @@ struct ProduceCommand: Verb {
     }
     try validateCount(maxInFlight, of: "--max-in-flight", upTo: 10_000)
     guard values.isEmpty || file.isEmpty else {
-      throw ValidationError("Give values or --file, not both.")
+      throw ValidationError("Give values or --file, not both. --log names the log.")
     }
     if let timestamp, timestamp.resolved(now: WallClock.now) == 0 {
       // A timestamp of 0 in a request means "now".
@@ -178,29 +183,59 @@ struct ProduceCommand: Verb {
         "--partitioner excludes --id, --delay and --at: a queue has one partition.")
     }
     if let rate, rate <= 0 { throw ValidationError("--rate must be above 0.") }
-    if let keySep, keySep.isEmpty { throw ValidationError("--key-sep must not be empty.") }
+    try validateFrame()
+  }
+
+  private func validateFrame() throws {
+    guard values.isEmpty || [.lines, .whole].contains(frame) else {
+      throw ValidationError(
+        "--frame \(frame.rawValue) is for standard input and --file; an argument is written as it is."
+      )
+    }
+    guard frame != .json || keySep == nil else {
+      throw ValidationError("--frame json excludes --key-sep: its lines have \"key\".")
+    }
+    guard frame == .json || encoding == nil else {
+      throw ValidationError("--encoding needs --frame json.")
+    }
+    guard frame != .lines || !values.isEmpty || keySep?.bytes.contains(0x0A) != true else {
+      throw ValidationError("A newline ends a line: this --key-sep needs --frame nul or whole.")
+    }
+  }
+
+  /// Throws if the first value is the name of a log, as which other commands take their argument.
+  @MainActor
+  private func refuseLogAsValue(_ client: DistlogClient, target: String) async throws {
+    guard log == nil, let first = values.first, LogName.isLog(first) else { return }
+    do {
+      _ = try await client.describeLog(first)
+    } catch {
+      guard error.isTransient else { return }
+      var failure: ProgramFailure = ProgramFailure(error)
+      failure.message += "; no record was written"
+      failure.metadata["acknowledged"] = "0"
+      throw failure
+    }
+    throw ProgramFailure.usage(
+      "\"\(first)\" is the name of a log, but the arguments of produce are records; nothing was written",
+      hint:
+        "write `produce --log \(first) VALUE...`; for a record with this text, add --log \(target)"
+    )
   }
 
   func run(_ context: VerbContext) async throws {
     var settings = ProduceSettings()
     settings.log =
       try partitioner == nil ? context.log(log) : context.topic(log, for: "--partitioner")
-    // Anywhere else it would hide the key from `get` only until it expires.
-    if tombstone, partitioner == nil, let log, LogName.isValid(log),
-      (try? await context.client().describeLog(log))?.partitions ?? 0 > 1
-    {
-      throw ProgramFailure.usage(
-        "a tombstone must go to the partition of its key: add --partitioner, or use the log that `get \(log) KEY --format %l` prints; partition 0 is \(log)@0"
-      )
-    }
     settings.partitioner = partitioner
     settings.framing = frame
-    settings.key = Array((recordKey ?? "").utf8)
+    settings.encoding = encoding
+    settings.key = recordKey.map { Array($0.utf8) }
     settings.isTombstone = tombstone
-    settings.keySeparator = Array((keySep ?? "").utf8)
+    settings.keySeparator = keySep?.bytes ?? []
     settings.headers = header.map(\.header)
     settings.timestamp = timestamp?.resolved(now: WallClock.now) ?? 0
-    settings.job = try job { context.notes.warn($0) }
+    settings.job = try job()
     settings.maxRecords = batch
     if let linger { settings.linger = linger.duration }
     settings.maxInFlight = usableInFlight
@@ -209,17 +244,10 @@ struct ProduceCommand: Verb {
     settings.ackOutput = ackOutput
     settings.printsResult = context.isJSON && ackOutput == .none
     settings.rate = rate
+    let client: DistlogClient = try context.client()
+    try await refuseLogAsValue(client, target: LogName.meant(by: settings.log))
     let run = try ProduceRun(
-      settings, client: try context.client(), output: context.output, notes: context.notes,
-      interrupt: .shared)
+      settings, client: client, output: context.output, notes: context.notes, interrupt: .shared)
     try await run.run(values: values, files: file)
-    // Other commands take the log as an argument.
-    if log == nil, values.count == 2, LogName.isValid(values[0]),
-      (try? await context.client().describeLog(values[0])) != nil
-    {
-      context.notes.warn(
-        "\"\(values[0])\" was written as a record to the log \"\(LogName.meant(by: settings.log))\"; to write to that log, use --log \(values[0])"
-      )
-    }
   }
 }

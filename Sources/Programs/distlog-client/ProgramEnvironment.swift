@@ -1,5 +1,6 @@
 import ClientProgram
 import Foundation
+import LogAPI
 
 /// Reads the environment variables `DISTLOG_*`, which replace flags that are not given. An empty one counts as unset.
 struct ProgramEnvironment: Sendable {
@@ -7,8 +8,6 @@ struct ProgramEnvironment: Sendable {
   private var named: [String: String] = [:]
   /// Settings of the context in use. They replace variables that are not set.
   private var current: [String: String] = [:]
-  /// What the context may have meant otherwise.
-  private(set) var warnings: [String] = []
 
   subscript(name: String) -> String? { named[name] ?? variable(name) ?? current[name] }
 
@@ -34,23 +33,50 @@ struct ProgramEnvironment: Sendable {
   /// The same environment with a context: that of the flag `--context`, of DISTLOG_CONTEXT, or the one in use.
   func using(context flag: String?) throws -> ProgramEnvironment {
     var environment = self
-    if let name = flag ?? variable("CONTEXT") {
-      let file = try Contexts().open(name)
-      (environment.named, environment.warnings) = (file.settings, file.warnings)
-      if file.settings["SERVERS"] == nil, variable("SERVERS") != nil {
-        environment.warnings.append(
-          "the context \(name) has no SERVERS, but DISTLOG_SERVERS is set")
+    if let name = namedContext(flag) {
+      environment.named = try Contexts().read(name)
+      guard environment.named["SERVERS"] != nil || variable("SERVERS") == nil else {
+        throw ProgramFailure(
+          .configuration, code: .badContext,
+          "the context \(name) has no SERVERS, so DISTLOG_SERVERS would choose its cluster",
+          hint: "unset DISTLOG_SERVERS, or save the context with --servers")
       }
     } else if let contexts = try? Contexts(), let name = contexts.current {
-      let file = try contexts.open(name)
-      (environment.current, environment.warnings) = (file.settings, file.warnings)
+      environment.current = try contexts.read(name)
     }
     return environment
   }
 
-  /// The variables that take precedence over the context in use.
-  var overriding: [String] {
-    (Contexts.keys + ["PASSWORD"]).filter { variable($0) != nil }.map { "DISTLOG_" + $0 }
+  /// The context that takes the place of the one in use.
+  func namedContext(_ flag: String?) -> String? { flag ?? variable("CONTEXT") }
+
+  /// Throws if variables would give later commands another cluster, identity or log than the context's.
+  ///
+  /// - Parameter name: nil for no context.
+  func requireEffect(ofContext name: String?, _ settings: [String: String]) throws(ProgramFailure) {
+    var keys: [String] = Contexts.keys.filter { key in
+      guard name != nil, key != "TIMEOUT", let value = variable(key) else { return false }
+      guard let own = settings[key] else {
+        return ["SERVERS", "CERT", "USER", "TOKEN_FILE"].contains(key)
+      }
+      return Self.comparable(own, of: key) != Self.comparable(value, of: key)
+    }
+    if settings["PASSWORD_FILE"] != nil, variable("PASSWORD") != nil { keys.append("PASSWORD") }
+    if let other = variable("CONTEXT") { keys = other == name ? [] : keys + ["CONTEXT"] }
+    guard !keys.isEmpty else { return }
+    let variables: [String] = keys.map { "DISTLOG_" + $0 }
+    throw ProgramFailure(
+      .configuration, code: .badContext,
+      "\(variables.joined(separator: ", ")) would override "
+        + (name.map { "the context \($0)" } ?? "this choice") + " in this shell",
+      hint: "run `unset \(variables.joined(separator: " "))` first"
+        + (name.map { ", or give each command --context \($0)" } ?? ""))
+  }
+
+  private static func comparable(_ value: String, of key: String) -> Set<String> {
+    if key == "SERVERS" { return Set(TypedText.words(value)) }
+    let isPath: Bool = ContextFile.paths.contains(key)
+    return [isPath ? URL(fileURLWithPath: HomePath.expanded(value)).standardized.path : value]
   }
 
   /// Whether NO_COLOR is set (https://no-color.org).

@@ -1,20 +1,23 @@
 import ArgumentParser
+import ClientProgram
 
-/// Finds options that take one value and were given several. ArgumentParser keeps the last without a word.
+/// Refuses options that take one value and were given several. ArgumentParser keeps the last without a word.
 enum RepeatedOptions {
   /// The options that are not named after their property.
   private static let customNames: [String: String] = ["_number": "-n", "_flag": "--log"]
 
   /// - Parameter arguments: those from which `command` was parsed.
-  static func warnings(in arguments: [String], of command: some ParsableArguments) -> [String] {
-    let words: [String] = Array(arguments.prefix { $0 != "--" })
-    var values: [String: Set<String>] = [:]
-    for (word, next) in zip(words, words.dropFirst() + [""]) where word.hasPrefix("-") {
-      let name = String(word.prefix { $0 != "=" })
-      values[name, default: []].insert(name == word ? next : String(word.dropFirst(name.count + 1)))
+  static func refuse(in arguments: [String], of command: some ParsableArguments)
+    throws(ProgramFailure)
+  {
+    var values: [String: String] = [:]
+    for (flag, value) in ArgumentRewriting.options(in: arguments) {
+      guard let earlier = values.updateValue(value, forKey: flag), earlier != value,
+        singleOptions(of: command).contains(flag)
+      else { continue }
+      throw .usage(
+        "\(flag) is given as both \"\(earlier)\" and \"\(value)\"", hint: "it takes one value")
     }
-    return values.filter { $0.value.count > 1 && singleOptions(of: command).contains($0.key) }
-      .map { "\($0.key) is repeated: only its last value counts" }.sorted()
   }
 
   fileprivate static func singleOptions(of arguments: some ParsableArguments) -> [String] {

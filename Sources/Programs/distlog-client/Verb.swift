@@ -67,6 +67,7 @@ final class VerbContext {
 
   /// The log's name from the flag or DISTLOG_LOG; empty for the default log.
   func log(_ flag: String?) throws -> String {
+    guard flag != "" else { throw ProgramFailure.emptyLogName() }
     let name = try flag ?? settings["LOG"] ?? ""
     namedLog = name.isEmpty ? nil : name
     return name

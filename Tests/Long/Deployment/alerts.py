@@ -100,7 +100,7 @@ def a_certificate_that_expires(cluster, prometheus):
 
 @check
 def a_consumer_that_is_too_slow(cluster, prometheus):
-    prometheus.prove("ConsumerLostRecords", lambda: cluster.client("log", "truncate", "--before", "5", "--yes"),
+    prometheus.prove("ConsumerLostRecords", lambda: cluster.client("log", "truncate", "default", "--before", "5", "--yes"),
                      lambda: cluster.client("cursor", "set", "billing", "--to", "earliest", "--yes"))
 
 

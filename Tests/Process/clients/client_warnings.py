@@ -1,4 +1,4 @@
-"""The command line says what it ignores, exchanges JSON with HTTP, and loads renewed certificates.
+"""The command line refuses what it would have to ignore or guess, exchanges JSON with HTTP, and loads renewed certificates.
 
     client_warnings.py [CHECK ...]
 """
@@ -22,67 +22,90 @@ from harness.security import authority
 check = checks.Checks()
 
 
-@check
-def a_byte_order_mark_in_a_key_is_reported(cluster):
-    for text, warning in [("a:1\n".encode("utf-8-sig"), "line 1 of standard input: a byte order mark"),
-                          ("a:1\n\ufeffb:2\n".encode(), "line 2 of standard input: a byte order mark"),
-                          ("a:1".encode("utf-16"), "iconv -f UTF-16"), (b"a;1\n", "have no key"),
-                          (b"a:1\rb:2\r", "carriage returns")]:
-        cluster.client("produce", "--key-sep", ":", text=text, says=warning)
+def records(cluster, log):
+    lines = map(json.loads, cluster.client("consume", log, "--frame", "json").splitlines())
+    return [tuple(base64.b64decode(line.get(name, "")) for name in ("key", "value")) for line in lines]
 
 
 @check
-def arguments_without_effect_are_reported(cluster):
-    cluster.client("produce", "--frame", "json", "{}", says="--frame has no effect")
-    cluster.client("produce", "--frame", "json", "--key-sep", ":", text=b"{}", says="--key-sep has no effect")
-    cluster.client("produce", "--max-in-flight", "65", "x", says="above 64 has no effect")
-    cluster.client("token", "mint", "--dev", "a", "--context", "prod", says="--context has no effect")
-    cluster.client("log", "create", "kept")
-    cluster.client("log", "create", "kept", "--if-not-exists", "--partitions", "3", says="keeps its own settings: partitions\n")
-    cluster.client("consume", "--cursor", "c")
-    cluster.client("consume", "--cursor", "c", "--from", "tail:1", says="only to a new cursor")
+def keys_are_read_from_files_as_editors_save_them(cluster):
+    def produce(separator, text, *words, **expected):
+        cluster.client("produce", "--log", "keyed", "--key-sep", separator, *words, text=text, **expected)
+    cluster.client("log", "create", "keyed")
+    for text, error in [("a:1".encode("utf-16"), "iconv -f UTF-16"), (b"a:1\rb:2\r", "carriage return"),
+                        (b"a:1\n\nb;2\n", 'line 3 of standard input lacks the key separator ":"')]:
+        produce(":", text, code=74, says=error)
+    produce(":", b"", "--batch", "1", "a:1", "b;2", code=74, says="lacks the key separator")
+    produce(r"\q", b"", code=64, says="escapes")
+    produce(r"\n", b"", code=64, says="--frame nul")
+    inputs = [(":", "a:1\r\n\r\n".encode("utf-8-sig") * 2), (r"\t", b"a\t1"), (r"%\x1f", b"a%\x1f1"), ("\\", b"a\\1")]
+    for separator, text in inputs:
+        produce(separator, text)
+    produce(":", b"2\n", "--key", "")
+    produce(":", b"\0\0\0\6\xef\xbb\xbf:3\r", "--frame", "length")
+    equal(records(cluster, "keyed"), [(b"a", b"1")] * 5 + [(b"", b"2"), (b"\xef\xbb\xbf", b"3\r")])
+
+
+@check
+def nothing_goes_to_the_default_log_that_is_meant_for_another(cluster):
+    cluster.client("log", "create", "orders")
+    before = records(cluster, "default")
+    for words in ["orders", "x"], ["orders"]:
+        cluster.client("produce", *words, text=b"x\n", code=64, says="produce --log orders")
+    for words in ["produce", "--log", "", "x"], ["consume", "--log", ""], ["log", "show", ""]:
+        cluster.client(*words, code=64, says="name is empty")
+    cluster.client("log", "truncate", "--before", "0", "--yes", code=64, says="log truncate NAME")
+    line, printed = b'{"log":"orders","value":"eA=="}', b'{"log":"source","offset":0,"term":1,"value":"eQ=="}'
+    for text, words in (line, []), (printed, []), (line, ["--log", "default"]):
+        cluster.client("produce", "--frame", "json", *words, text=text, code=64, says='"log" names another log')
+    cluster.client("produce", "--frame", "json", text=b'{"encoding":"text","value":"","partition":1}', code=64, says="NAME@N")
+    cluster.client("produce", "--log", "orders", "--frame", "json", text=line + b"\n" + printed)
+    cluster.client("produce", "--log", "default", "orders")
+    cluster.client("produce", "hello", "orders")
+    equal(records(cluster, "orders"), [(b"", b"x"), (b"", b"y")])
+    equal(records(cluster, "default"), [*before, (b"", b"orders"), (b"", b"hello"), (b"", b"orders")])
+
+
+@check
+def arguments_that_would_have_no_effect_are_refused(cluster):
+    for line, error in [
+            ("produce --frame json {}", "an argument is written as it is"), ("produce --frame json --key-sep :", "excludes"),
+            ("produce --encoding text x", "needs --frame json"), ("--context prod token mint --dev a", "--context does not apply"),
+            ("cert revoke --servers a:1 bob", "--servers does not apply"), ("context save a --context b", "not another --context"),
+            ("log create last --label a=1 --label a=2", "--label a"), ("log create last --compact-after 1h", "--compact on"),
+            ("log set --tombstone-retention 1h", "--compact on"), ("log create last --retention-age 6m", "6min, or days as in 180d"),
+            ("log create last --expires-in 6m", "6min"), ("consume -n2 -n 1", '-n is given as both "2" and "1"'),
+            ("produce --log first --log=last x", "--log is given as both"), ("cursor list --log a --log b", "--log is given as"),
+            ("produce --timestamp 20260131 x", "2026-01-31"), ("backup --log default a.backup", "--log")]:
+        cluster.client(*line.split(), text=b"", code=64, says=error)
+    cluster.client("log", "create", "last", "--retention-age", "6min")
+    cluster.client("log", "create", "last", "--if-not-exists", "--retention-age", "360s")
+    cluster.client("log", "create", "last", "--if-not-exists", "--partitions", "3", code=1, says="other settings: partitions\n")
+    cluster.client("produce", "--log", "last", "--log=last", "--max-in-flight", "65", "-H", "a=1", "-H", "b=2", "x")
+    cluster.client("cert", "show", cluster.root.certificate)
     with running(cluster, "produce", "--rate", "0.0001", "--ack-output", "json", "now", "in hours") as command:
         first = json.loads(command.stdout.readline())
         equal(first["lastOffset"], first["offset"], "--rate applies to values, too")
 
 
-def warnings_of(cluster, *words, text=b""):
-    with running(cluster, *words) as command:
-        errors = command.communicate(text, timeout=checks.HANG)[1].decode()
-        equal(command.returncode, 0, errors)
-    return [line for line in errors.splitlines() if "warning" in line]
-
-
 @check
-def overridden_and_inapplicable_flags_are_reported(cluster):
-    cluster.client("log", "create", "last", "--label", "a=1", "--label", "a=2", says="--label a is repeated")
-    [warning] = warnings_of(cluster, "produce", "--log", "first", "--log=last", "--header", "a=1", "--header", "b=2", "x", "y")
-    true("--log is repeated" in warning, warning)
-    equal(cluster.client("consume", "last", "-n2", "-n", "1", says="-n is repeated"), b"x\n")
-    cluster.client("cursor", "list", "--log", "first", "--log", "last", says="--log is repeated")
-    cluster.client("cert", "show", cluster.root.certificate, says="--ca has no effect")
-    cluster.client("backup", "-", "--force", says="--force has no effect")
-    cluster.client("produce", "--frame", "json", text=b'{"log":"last"}', says='"log" has no effect')
-
-
-@check
-def text_that_happens_to_be_base64_is_reported(cluster):
-    def produce(text):
-        return warnings_of(cluster, "produce", "--log", "words", "--frame", "json", text=text)
+def text_that_happens_to_be_base64_is_not_decoded(cluster):
+    def produce(text, *words, **expected):
+        cluster.client("produce", "--log", "words", "--frame", "json", *words, text=text, **expected)
     cluster.client("log", "create", "words")
-    [warning] = produce(b'{"key":"ada","value":"paid"}\n' * 2)
-    true('line 1 of standard input: what looks like text in "key" and "value"' in warning, warning)
-    equal(produce(warning[warning.index("{"):warning.rindex("}") + 1].encode()), [], "the advised input")
-    printed = cluster.client("consume", "words", "--frame", "json")
-    equal([[base64.b64decode(json.loads(line)[name]) for name in ("key", "value")] for line in printed.splitlines()],
-          [[b"i\xd6", b"\xa5\xa8\x9d"]] * 2 + [[b"ada", b"paid"]])
-    equal(produce(printed), [], "the output of consume")
-    for line in (b'{"value":"OPEN"}', b'{"value":"1234"}', b'{"value":"orderShipped"}', b'{"key":"user-123","value":"eA=="}',
-                 b'{"headers":[{"name":"from","value":"shop"}]}'):
-        equal(len(produce(line)), 1, line)
+    paid = b'{"key":"ada","value":"paid"}\n'
+    for line in (paid, b'{"value":"bill"}', b'{"value":"SENT"}', b'{"value":"1234"}', b'{"value":"orderShipped"}',
+                 b'{"key":"user-123","value":"eA=="}', b'{"headers":[{"name":"from","value":"shop"}]}'):
+        produce(line, code=64, says="add --encoding text, or --encoding base64")
+    produce(b'{"key":"aw==","value":null}', code=64, says='"hasNullValue":true for a tombstone')
+    produce(b'{"value":"eA==","hasNullValue":true}', code=64, says="beside a value")
+    produce(paid, "--encoding", "text")
+    produce(paid, "--encoding", "base64")
+    produce(cluster.client("consume", "words", "--from", "1", "--frame", "json"))
     chance = random.Random(1)
     values = [b"ada", b"\0\1\2", *(chance.randbytes(chance.randrange(9)) for _ in range(1000))]
-    equal(produce(b"".join(b'{"value":"%s"}\n' % base64.b64encode(value) for value in values)), [], "binary values")
+    produce(b"".join(b'{"value":"%s"}\n' % base64.b64encode(value) for value in values))
+    equal(records(cluster, "words"), [(b"ada", b"paid"), *[(b"i\xd6", b"\xa5\xa8\x9d")] * 2, *((b"", value) for value in values)])
 
 
 @check

@@ -143,22 +143,22 @@ def numbers_in_json_results_are_not_text(cli):
 @check
 def truncate_needs_a_confirmation_to_remove_records(cli):
     end = cli.json("log", "show")["endOffset"]
-    said = cli.json("log", "truncate", "--before", 4, "--dry-run")
+    said = cli.json("log", "truncate", "default", "--before", 4, "--dry-run")
     equal((said["removedRecords"], said["startOffset"], said["endOffset"]), (4, 4, end))
-    refused = cli.run("log", "truncate", "--before", 4, code=64, text=b"y\n").stderr.decode()
+    refused = cli.run("log", "truncate", "default", "--before", 4, code=64, text=b"y\n").stderr.decode()
     true("4 records, offsets 0-3" in refused and "--yes" in refused, refused)
     for answer in (b"\n", b"n\n", b"yesterday\n"):
-        code, shown = cli.run_in_terminal(answer, "log", "truncate", "--before", "4")
+        code, shown = cli.run_in_terminal(answer, "log", "truncate", "default", "--before", "4")
         true(code == 1 and "nothing was done" in shown, f"{answer}: {code} {shown}")
     equal(cli.json("log", "show")["startOffset"], 0, "the start after refusals")
-    code, shown = cli.run_in_terminal(b"y\n", "log", "truncate", "--before", "4")
+    code, shown = cli.run_in_terminal(b"y\n", "log", "truncate", "default", "--before", "4")
     equal((code, cli.json("log", "show")["startOffset"]), (0, 4), shown)
-    equal(cli.json("log", "truncate", "--before", 6, "--yes")["startOffset"], 6)
-    said = cli.run("log", "truncate", "--before", 6).stdout.decode()  # removes nothing
+    equal(cli.json("log", "truncate", "default", "--before", 6, "--yes")["startOffset"], 6)
+    said = cli.run("log", "truncate", "default", "--before", 6).stdout.decode()  # removes nothing
     true("now holds" in said and f"offsets 6-{end - 1}" in said, said)
     end = cli.json("log", "show")["endOffset"]
     for words in ([], ["--yes"], ["--dry-run"]):
-        said = cli.run("log", "truncate", "--before", end + 1, *words, code=11).stderr.decode()
+        said = cli.run("log", "truncate", "default", "--before", end + 1, *words, code=11).stderr.decode()
         true(f"end offset is {end}" in said, said)
 
 

@@ -95,7 +95,8 @@ def check_names_each_setting_that_is_ignored_or_ambiguous(user):
     lines = ["log.level: debug", "log: {level: error}", "node.id: null", "tls.peerNames: node1,a ,b", "logs.retentionAge: 6m",
              "bucket.localBytes: 1GiB", "plaintext.networks: 10.0.0.0/8", "http.hosts: a.test"]
     user.settings("\n".join(lines), code=78, LOGS_RETENSION_AGE="1d", DATA_DIR="x")
-    user.heard(*(f"c.yaml:{line}" for line in range(2, 9)), "6min", "180d", "DISTLOG_LOGS_RETENTION_AGE?", "DISTLOG_NODE_DATA_DIR?")
+    user.heard(*(f"c.yaml:{line}" for line in range(2, 9)), "6min", "180d", "DISTLOG_LOGS_RETENTION_AGE?",
+               "DISTLOG_NODE_DATA_DIR?")
     for name in "DATA_DIR", "DATADIR", "DATA_PATH", "HTTP_PORT":
         user.settings("", code=78, **{name: "x"})
         user.heard(f"DISTLOG_{name} is no setting")
@@ -105,7 +106,7 @@ def check_names_each_setting_that_is_ignored_or_ambiguous(user):
                      for name in ("SERVICE_HOST", "SERVICE_PORT_RPC", "PORT", "PORT_8400_TCP_ADDR")}
     user.settings("bucket: {url: off, localBytes: 1GiB}\nnode.id: 'null'", LOG="orders", **of_kubernetes)
     equal(user.said, "")
-    user.run("version", SERVER="x")
+    user.run("version", SERVER="x", code=78)
     user.heard("DISTLOG_SERVERS?")
 
 
@@ -139,6 +140,31 @@ def a_context_names_its_cluster_however_it_was_saved(user):
     (user.contexts / "staging").write_bytes(b"# a\r\nSERVER=a\r\n")
     user.run("--context", "staging", "servers", code=78)
     user.heard("staging:2")
+    (user.contexts / "staging").write_text(f"SERVERS={staging}\nSERVERS={user.server.address}\n")
+    user.run("--context", "staging", "servers", code=78)
+    user.heard("staging:2: SERVERS is set twice")
+    (user.contexts / "staging").write_text("TIMEOUT=5s\n")
+    user.run("--context", "staging", "servers", code=78)
+    user.heard("no SERVERS")
+
+
+@check
+def a_context_is_not_chosen_while_a_variable_overrides_it(user):
+    here = {"SERVERS": "staging:8400"}
+    user.run("context", "save", "chosen", "--servers", "staging:8400", code=78)
+    user.heard("unset DISTLOG_SERVERS")
+    true(not (user.contexts / "chosen").exists(), "nothing is saved")
+    user.run("context", "save", "chosen", **here)
+    user.run("context", "show", code=78)
+    user.run("context", "use")
+    for name, value in (("SERVERS", "production:8400"), ("CA", "other.pem"), ("USER", "root"), ("TOKEN_FILE", "token"),
+                        ("CONTEXT", "production")):
+        user.run("context", "use", "chosen", code=78, **{**here, name: value})
+        user.heard(f"`unset DISTLOG_{name}`")
+    equal(user.json("context", "list")["current"], "")
+    equal(user.json("context", "show", CONTEXT="chosen")["servers"], "staging:8400")
+    equal(user.run("context", "use", "chosen", TIMEOUT="1s", **here), "using chosen\n")
+    user.run("context", "delete", "chosen")
 
 
 @check
@@ -150,6 +176,9 @@ def an_empty_log_name_destroys_nothing(user):
                   ["cursor", "set", "kept", "--log", "", "--to", "0"], ["cursor", "delete", "kept", "--log", ""]):
         user.run(*words, "--yes", code=64)
         user.heard("name is empty")
+    for words in (["produce", "d"], ["log", "set", "--retention-age", "1ms", "--yes"]):
+        user.run(*words, LOG="", code=64)
+        user.heard("DISTLOG_LOG is empty")
     equal((user.json("log", "show")["startOffset"], user.json("cursor", "show", "kept")["nextOffset"]), (0, 1))
 
 
@@ -160,8 +189,9 @@ def a_cursor_moves_by_a_distance(user):
     move = ["cursor", "set", "c", "--log", "moved", "--yes"]
     user.run(*move, "--by", "1", code=1)
     for flag, value, offset in (("--to", "450", 450), ("--by", "1", 451), ("--by", "+49", 500), ("--by", "-100", 400),
-                                ("--to", "+1", 1)):
+                                ("--to", "1", 1)):
         equal(user.json(*move, flag, value)["nextOffset"], offset)
+    user.run(*move, "--to", "+1", code=64)
     user.heard("--to +1", "--by 1")
     user.run(*move, "--by", "-2", code=11)
     user.run(*move, "--by", "500", code=11)
@@ -183,8 +213,7 @@ def arguments_are_read_as_people_type_them(user):
         user.heard(f"Unknown option '{misspelled}'")
     user.run("acl", "grant", "typed", "--timeout=3s", code=64)
     user.heard("error: Name a rule")
-    user.run("produce", "--log", "typed", "--key-sep", r"\t", r"k\tv", "second")
-    user.heard("--key-sep", r"$'\t'")
+    user.run("produce", "--log", "typed", "--key-sep", r"\t", "k\tv", "second\t")
     for flags in (["--servers", f"{user.server.address}, {user.server.address} "], ["--server-name", "localhost."],
                   ["--servers", f"localhost.:{user.server.port}"], ["--ca=~/certs/ca.pem"]):
         equal(user.run("consume", "typed", "-n1", "--format", "%k=%v", *flags), "k=v\n")
@@ -195,9 +224,7 @@ def json_lines_may_have_a_byte_order_mark_and_values_keep_theirs(user):
     user.run("log", "create", "lines")
     line = '{"value":"YQ==","timestamp":1700000000000}\r\n'
     user.run("produce", "--frame", "json", stdin=line.encode("utf-8-sig") * 2, LOG="lines")
-    user.heard("line 1", "nanoseconds", "1970")
-    equal(user.said.count("warning:"), 1)
-    equal(user.run("cat", "lines", "--format", "%v %t{ns}"), "a 1700000000000\n" * 2)
+    equal(user.run("cat", "lines", "--format", "%v %t{ms}"), "a 1700000000000\n" * 2)
     user.run("produce", "--frame", "json", stdin=line.encode("utf-16"), code=74, LOG="lines")
     user.heard("UTF-16")
     user.run("produce", stdin="b\r\n".encode("utf-8-sig"), LOG="lines")
@@ -243,9 +270,6 @@ def deprecated_flags_and_json_members_work(user):
     record = {"offset": offset, "timestampUnixNano": time, "term": str(acknowledged["term"]), "value": "YQ=="}
     equal(user.json("cat", "--from", offset, RECORD_JSON="0.3"), record)
     equal(user.json("dump", user.server.data, "--from", offset, program="distlogd", RECORD_JSON="0.3"), record)
-    equal(user.json("backup", "--log", "default", "a.backup")["endOffset"], log["endOffset"])
-    user.heard("--log is deprecated")
-    user.run("backup", "--log", "missing", "b.backup", code=1)
     printed = user.run("random-read", "--folder", ".", "--records", "20", "--batch", "10", "--seconds", "0.01",
                        program="distlog-bench")
     true(printed.splitlines()[-1].startswith("10 "), printed)

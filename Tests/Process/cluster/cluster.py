@@ -210,7 +210,7 @@ def truncation_and_retention_apply_to_all_servers(cluster):
         leader_end = write(cluster, b"x" * 300_000).offset + 1
     before = log_info(leader)
     cut = leader_end - 3
-    shown = json.loads(cluster.client("-o", "json", "log", "truncate", "--yes", "--before", str(cut)))
+    shown = json.loads(cluster.client("-o", "json", "log", "truncate", "default", "--yes", "--before", str(cut)))
     equal((int(shown["startOffset"]), int(shown["endOffset"])), (cut, leader_end))
     within(5, lambda: all(log_info(node).start_offset == cut for node in cluster.nodes), "all logs start there")
     for node in cluster.nodes:
@@ -220,8 +220,8 @@ def truncation_and_retention_apply_to_all_servers(cluster):
                          grpc.StatusCode.OUT_OF_RANGE, "OFFSET_TRUNCATED", {"start": cut})
         equal(first_offset(node), cut)
     true(log_info(leader).bytes < before.bytes, "whole segments were removed")
-    cluster.client("log", "truncate", "--yes", "--before", str(cut - 1))  # nothing to do
-    cluster.client("log", "truncate", "--yes", "--before", str(leader_end + 1), code=11)
+    cluster.client("log", "truncate", "default", "--yes", "--before", str(cut - 1))  # nothing to do
+    cluster.client("log", "truncate", "default", "--yes", "--before", str(leader_end + 1), code=11)
     cluster.client("log", "set", "--yes", "--retention-bytes", "1MiB", "--retention-age", "none")
     for node in cluster.nodes:
         within(5, lambda: (log_info(node).config.retention_bytes, log_info(node).config.retention_ms)
@@ -264,7 +264,7 @@ def servers_that_need_removed_entries_catch_up(cluster):
     for _ in range(40):
         write(cluster, b"z" * 200_000)
     end = end_of(cluster.leader())
-    cluster.client("log", "truncate", "--yes", "--before", str(end - 5))
+    cluster.client("log", "truncate", "default", "--yes", "--before", str(end - 5))
     away.start()
     within(15, lambda: "a snapshot has replaced its log" in away.log(), "it gets a snapshot")
     within(10, lambda: log_info(away).end_offset == end_of(cluster.leader()), "it catches up")

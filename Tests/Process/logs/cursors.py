@@ -272,7 +272,7 @@ def cursors_pass_records_that_are_filtered_out_or_deleted(workspace, options):
         with subprocess.Popen([servers.program("distlog-client"), "consume", "--on-lost", "skip"], env=environment(cluster),
                               stdout=subprocess.PIPE, stderr=subprocess.PIPE, bufsize=0) as slow:
             equal((slow.stdout.read(1), next(records).offset), (b"w", 0), "the start of both reads")
-            cluster.client("log", "truncate", "--before", str(end), "--yes")
+            cluster.client("log", "truncate", "default", "--before", str(end), "--yes")
             printed, notes = slow.communicate(timeout=60)
         equal(slow.returncode, 0, "exit code")
         true(b"already deleted: %d\n" % (end - printed.count(b"\n")) in notes, notes)

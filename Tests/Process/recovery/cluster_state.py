@@ -20,7 +20,7 @@ check = checks.Checks()
 def remove_entries(cluster, node):
     """Removes all entries that can be removed."""
     end = clusters.read_all(node)[-1][0] + 1
-    cluster.client("log", "truncate", "--yes", "--before", str(end), servers_at=node.address)
+    cluster.client("log", "truncate", "default", "--yes", "--before", str(end), servers_at=node.address)
     return end
 
 
@@ -114,7 +114,7 @@ def a_server_starts_if_the_others_have_removed_its_damaged_entries(workspace):
         for _ in range(requests):
             producer.produce(10, size=10_000)
         start = clusters.read_all(leader, start)[-1][0] + 1 - 50
-        cluster.client("log", "truncate", "--yes", "--before", str(start), servers_at=leader.address)
+        cluster.client("log", "truncate", "default", "--yes", "--before", str(start), servers_at=leader.address)
         producer.produce(10)
         known = len(node.log())
         node.start()

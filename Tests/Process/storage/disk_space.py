@@ -197,7 +197,7 @@ def cursor_commits_leave_room_for_a_truncation(options):
                 commit(disks, "", 0, metadata=f"{number:256}")
             except grpc.RpcError as error:
                 equal(stubs.Failure(error).info.reason, "DISK_FULL", "refusal")
-        resumes_after(disks, "truncate", "--before", str(disks.client.offsets("")[1]))
+        resumes_after(disks, "truncate", "default", "--before", str(disks.client.offsets("")[1]))
         disks.expect_healthy()
 
 

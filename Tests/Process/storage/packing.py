@@ -188,7 +188,7 @@ def damaged_and_missing_packs_are_fetched_again(workspace):
     within(20, lambda: all(b"quiet" not in cluster.client("log", "list", servers_at=node.address) for node in cluster.nodes), "it is deleted")
     cluster.client("cluster", "verify", code=10, says=f'{robbed.id} lacks records of the log "default"')
     end = Client(robbed).offsets("default")[1]
-    cluster.client("log", "truncate", "--before", str(end), "--yes")
+    cluster.client("log", "truncate", "default", "--before", str(end), "--yes")
     within(20, lambda: all(Client(node).offsets("default")[0] == end for node in cluster.nodes), "it is truncated")
     cluster.client("cluster", "verify", code=10, says=f'{robbed.id} lacks records of the log "single"')
 

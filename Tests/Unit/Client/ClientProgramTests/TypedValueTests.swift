@@ -121,15 +121,14 @@ struct TypedValueTests {
     #expect(ArgumentRewriting.withPlainValues(typed) == plain)
   }
 
-  @Test func `only ambiguous arguments get a warning, which names their flag`() {
-    let values = [
-      "--before": ("+3", "3"), "--from": ("@20260131", "20260131"), "--key-sep": ("\\t", "\t"),
-      "--retention-age": ("6m", "6min"), "--log": ("", "a"), "-n": ("+2", "2"),
-    ]
-    for (flag, (ambiguous, clear)) in values {
-      #expect(InputWarnings.of(arguments: [flag, ambiguous]).first?.hasPrefix(flag) == true)
-      #expect(InputWarnings.of(arguments: ["\(flag)=\(ambiguous)"]).count == 1)
-      #expect(InputWarnings.of(arguments: [flag, clear, "--", flag, ambiguous]).isEmpty)
+  @Test(arguments: ["--before", "--from", "--to", "--expect-offset", "-n"])
+  func `an offset or a count with a sign is refused`(flag: String) throws {
+    for words in [[flag, "+3"], ["\(flag)=+3k"]] {
+      let failure = #expect(throws: ProgramFailure.self) {
+        try DoubtfulInput.refuse(arguments: words)
+      }
+      #expect(failure?.message.hasPrefix(flag) == true)
     }
+    try DoubtfulInput.refuse(arguments: [flag, "3", "--by", "+3", "--", flag, "+3"])
   }
 }

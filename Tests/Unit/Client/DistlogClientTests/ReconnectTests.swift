@@ -59,7 +59,7 @@ extension RealServerTests {
       let client = try server.client()
       try await client.produce((0..<7).map { ClientRecord("\($0)", key: $0 == 3 ? "wanted" : "") })
       try await client.commit(0, to: "c")
-      try await client.truncateLog(before: 2)
+      try await client.truncateLog("default", before: 2)
       var options = ConsumeOptions()
       options.key = Array("wanted".utf8)
       options.stop = .end
