@@ -54,7 +54,7 @@ package enum AlarmKind: CaseIterable, Sendable {
       "Turn on `storage.pack`, or [finish the upgrade](upgrade.md). Or give that log a retention.")
     case .compactionLimited: Row("COMPACTION_LIMITED", .warning,
       "The cluster has too many keys, so the named log keeps all records. Or dead letters of the named group hold compaction back.",
-      "Raise `limits.deletionVectorBytes` on all servers, and restart them one by one. Redrive or discard the letters.")
+      "Raise `limits.deletionVectorBytes` on all servers, and restart them one by one. Delete abandoned cursors and groups, which keep tombstones. Redrive or discard the letters.")
     case .deletionVectorsLarge: Row("DELETION_VECTORS_LARGE", .warning,
       "Aborts and compaction have used over half of `limits.deletionVectorBytes`.",
       "Raise it on all servers, and restart them one by one. Or give logs with many removed records a retention; `log show` counts those.")
@@ -137,7 +137,8 @@ package enum AlarmKind: CaseIterable, Sendable {
       "The file `acl.policy` has differed between servers for two minutes.", "Copy the right one to all servers.")
     case .rulesIneffective: Row("RULES_INEFFECTIVE", .problem, "A rule cannot do what it seems to.", "Correct the named line.")
     case .retentionDiffers: Row("RETENTION_DIFFERS", .warning,
-      "The servers' retention settings differ. The leader's apply to all.", "Make them equal.")
+      "The servers' retention settings differ. The longest apply, also those of a server that is down.",
+      "Make them equal, or remove a server that is gone for good.")
     case .reloadFailed: Row("RELOAD_FAILED", .problem,
       "New settings, certificates, rules or keys cannot be loaded. The old ones stay.", "Repair the file. For settings, send SIGHUP again.")
     }

@@ -103,7 +103,8 @@ extension LogSetting {
     header: "Distlog-Compact-After", kafka: "min.compaction.lag.ms", needs: (7, "compacted logs"))
   package static let tombstoneRetention = Self(
     "tombstone_retention_ms", .delay(\.tombstoneRetentionMs), flag: "--tombstone-retention",
-    title: "tombstone retention", help: "How long compaction keeps a tombstone. (default: 1d)",
+    title: "tombstone retention",
+    help: "How long compaction keeps a tombstone at least. (default: 1d, and while there is space)",
     header: "Distlog-Tombstone-Retention", kafka: "delete.retention.ms",
     needs: (7, "compacted logs"))
   package static let readOnly = Self(

@@ -70,7 +70,7 @@ extension Setting {
     kafka.clientAuth            |                |                     | Certificates of clients on listen.kafka: require or optional (default: tls.clientAuth).
     kafka.partitions            | 1              |                     | Partitions of a topic that a Kafka client creates without a count.
     kafka.readFrom              | leader         |                     | The servers that serve Kafka's consumers: leader, or any that is up to date; set it on all servers.
-    kafka.offsetRetention       | 7d             |                     | How long the offsets of a Kafka group without members are kept; 0s = for ever.
+    kafka.offsetRetention       | 0s             |                     | How long the offsets of a Kafka group without members are kept; 0s = until the groups or offsets near their limit.
     kafka.sessionTimeout        | 45s            |                     | How long a Kafka consumer with group.protocol=consumer keeps its partitions without a heartbeat.
     kafka.maxTransactionTimeout | 1h             |                     | The longest transaction.timeout.ms that a Kafka producer may ask for; an open transaction delays readers for up to so long.
     auth.subject                | cn             |                     | Certificate field that identifies a client: cn, san-dns, san-uri or dn.
@@ -97,8 +97,8 @@ extension Setting {
     bucket.interval             | 5min           |                     | Time between restore points.
     bucket.keep                 | 1d             |                     | How long a restore point stays after the next has replaced it.
     bucket.checkRate            | 1GiB           |                     | Bytes per day that the leader reads to check objects, and each server before it evicts; 0 = none.
-    logs.retentionBytes         | 0              |                     | Size that each log keeps, unless it has a limit of its own; 0 = keep all.
-    logs.retentionAge           | 0s             |                     | How long each log keeps its records, unless it has a limit of its own; 0s = for ever.
+    logs.retentionBytes         | 0              |                     | Size that each log keeps, unless it is compacted or has a limit of its own; 0 = keep all. The largest of all servers applies.
+    logs.retentionAge           | 0s             |                     | How long each log keeps its records, unless it is compacted or has a limit of its own; 0s = for ever. The longest of all servers applies.
     logs.retainForCursors       | off            |                     | Keep records that a cursor has not passed yet although they exceed these limits: on or off.
     logs.retainForCursorsBytes  | 1GiB           |                     | Maximum size of what is kept for cursors alone.
     logs.retainWhenFull         | off            |                     | Keep those records even if full disks have stopped writes for a minute: on or off.

@@ -73,7 +73,7 @@ import Testing
     #expect(ages == [Self.second, 0])
   }
 
-  @Test func `servers that get a retention while one is down delete nothing until it has one`()
+  @Test func `rule 62: a new retention deletes nothing while a member without it is down`()
     throws
   {
     let (group, _) = try Group.withLogs(3)
