@@ -95,14 +95,14 @@ let client: [Target] = [
 let node: [Target] = [
   layer(
     "Node", "LogState",
-    uses: "Protobuf", "Jobs", "Mutants", "Raft", "ClusterProtocol", "CommitLog"),
+    uses: "Protobuf", "TextFormats", "Jobs", "Mutants", "Raft", "ClusterProtocol", "CommitLog"),
   layer(
     "Node", "Maintenance",
     uses: "Protobuf", "Mutants", "Raft", "DiskPlanner", "ClusterProtocol", "CommitLog", "LogState"),
   layer(
     "Node", "Replication",
-    uses: "Protobuf", "GRPCWire", "Jobs", "Mutants", "Raft", "DiskPlanner", "ClusterProtocol",
-    "CommitLog", "LogState", "Maintenance"),
+    uses: "Protobuf", "GRPCWire", "JSON", "Jobs", "Mutants", "Raft", "DiskPlanner",
+    "ClusterProtocol", "CommitLog", "LogState", "Maintenance"),
   layer(
     "Node", "Coordinators",
     uses: "Protobuf", "JSON", "Jobs", "KafkaWire", "Mutants", "Raft", "ClusterProtocol",

@@ -185,7 +185,7 @@ def http() -> None:
     with started([]) as site:
         for shape in SINGLE, BATCHES:
             show_rate(f"{shape.title}, over HTTP", *medians(functools.partial(drain, shape)))
-        site.client.create("other", content_type="application/json")
+        site.client.create("other")
         times: list[float] = site.work_over_http(QUEUE, "delay", scaled(150, 10), "other")
     write, delivered = statistics.median(times[0::2]), statistics.median(times[1::2])
     show("from a write until a worker over HTTP has the job", f"{1000 * delivered:.2f} ms, {delivered / write:.2f} single writes")
@@ -213,7 +213,7 @@ def costs() -> None:
                 show(f"{title}, to 1.4.0's", f"{rounded(new)} and {rounded(old[0])} µs", new / old[0], most=target)
             else:
                 show(title, f"{rounded(new)} µs")
-        sites[0].client.create("other", content_type="application/json")
+        sites[0].client.create("other")
         posted, called, shared = medians(lambda _: tuple(map(write, (
             lambda records: sites[0].work_over_http("other", "write", SINGLE.workers, records),
             lambda records: sites[0].run("add", records, "other", batch=1, in_flight=SINGLE.workers, connections=SINGLE.workers),

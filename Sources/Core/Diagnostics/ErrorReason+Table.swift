@@ -105,7 +105,7 @@ extension ErrorReason {
       "The position is from another cluster or topic, or from before a [restore](backup.md).", "Choose a new start.")
     case .offsetMismatch: Row("OFFSET_MISMATCH", .failedPrecondition, isRefusal: true,
       "The log's `next` offset is not the expected one.",
-      hint: "another producer has written: read its records, then try again with the new end offset")
+      hint: "read the records from the expected offset on before you write again: they are another producer's, or those of your own earlier try")
     case .sequenceGap: Row("SEQUENCE_GAP", .failedPrecondition, isRefusal: true,
       "The sequence number is not the next one.", "Send the missing requests first.")
     // Not a refusal: an earlier attempt may have succeeded.

@@ -1,5 +1,4 @@
 import Gzip
-import Logging
 import NIOCore
 import RPC
 
@@ -13,8 +12,8 @@ extension HTTPExchange {
   }
 
   private static let supported = ["gzip", "x-gzip", "deflate"]
-  /// Other compressions. What is in neither list, such as a character set in the wrong header, is ignored.
-  private static let unsupported = ["br", "zstd", "compress", "x-compress", "dcb", "dcz"]
+  /// These leave the body as it is. Some clients put the character set in this header.
+  private static let plain: [String] = ["identity", "utf-8", "utf8"]
 
   /// Whether `decodeBody` has something to do.
   package var hasEncodedBody: Bool {
@@ -22,22 +21,11 @@ extension HTTPExchange {
   }
 
   /// Replaces the request's body by the decompressed one. Then calls `done`, unless the client has left.
-  /// - Parameter isStrict: refuses unknown codings, too, except for the name of UTF-8.
-  package func decodeBody(
-    for subject: String, isStrict: Bool, then done: @escaping (DecodingFailure?) -> Void
-  ) {
+  package func decodeBody(for subject: String, then done: @escaping (DecodingFailure?) -> Void) {
     let codings = request.values("content-encoding").joined(separator: ",").lowercased()
-      .split { $0 == "," || $0.isWhitespace }.map(String.init).filter { $0 != "identity" }
+      .split { $0 == "," || $0.isWhitespace }.map(String.init).filter { !Self.plain.contains($0) }
     let text = String(codings.joined(separator: ", ").prefix(100))
-    let isEncoded: Bool = codings.contains {
-      isStrict
-        ? $0 != "utf-8" && $0 != "utf8"
-        : Self.supported.contains($0) || Self.unsupported.contains($0)
-    }
-    guard isEncoded else {
-      if !codings.isEmpty { warn(ofIgnored: text) }
-      return done(nil)
-    }
+    guard !codings.isEmpty else { return done(nil) }
     guard Self.supported.contains(text) else { return done(.unsupported(codings: text)) }
     let (body, limit) = (request.body, HTTPLimits.bodyBytes)
     if let result = body.withUnsafeReadableBytes({ Inflation.inflateIfSmall($0, limit: limit) }) {
@@ -56,13 +44,5 @@ extension HTTPExchange {
     case .failure(.tooLarge): .tooLarge(limit: HTTPLimits.bodyBytes)
     case .failure(.malformed(let reason)): .malformed(reason)
     }
-  }
-
-  private func warn(ofIgnored codings: String) {
-    guard let loop = connection?.loop, loop.nextEncodingWarning <= .now() else { return }
-    loop.nextEncodingWarning = .now() + .minutes(1)
-    loop.configuration.logger.warning(
-      "an unknown Content-Encoding is ignored, and the body is used as it is",
-      metadata: ["peer": "\(client.address)", "encoding": "\(codings)"])
   }
 }

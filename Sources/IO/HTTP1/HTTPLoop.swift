@@ -20,8 +20,6 @@ final class HTTPLoop {
   private var whenEmpty: [EventLoopPromise<Void>] = []
   private var isTicking = false
   private var trimmer: MemoryTrimmer = .init()
-  /// Time before which no further unknown `Content-Encoding` is logged.
-  var nextEncodingWarning = NIODeadline.distantPast
   var date: HTTPDate = .init()
 
   init(

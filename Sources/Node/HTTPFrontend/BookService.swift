@@ -21,13 +21,11 @@ extension HTTPFrontend {
     reply.parse { [validator = service.core.validator] body throws(OperationError) in
       var record = CheckedRecords(validator)
       try record.add(BookText.record(body))
-      return (record, BookText.warnings(body))
+      return record
     } then: { [self] record in
       // The rules may have changed while the body was parsed.
       switch record.unless(gate.denial(of: .produce, to: caller)) {
-      case .success(let (record, warnings)):
-        reply.warnings = warnings
-        append(record, to: service, reply, caller)
+      case .success(let record): append(record, to: service, reply, caller)
       case .failure(let refusal): reply.fail(refusal)
       }
     }
@@ -56,18 +54,16 @@ extension HTTPFrontend {
       guard let offset = UInt64(text) else {
         throw .badRequest("offset: \"\(text)\" is not a number from 0 on")
       }
-      if reply.request.body.readableBytes > 0 {
-        reply.warnings = ["the body has no effect with offset="]
+      guard reply.request.body.readableBytes == 0 else {
+        throw .badRequest("name the offset in the query or in the body, not in both")
       }
       return read(offset, from: service, reply, caller)
     }
     reply.parse { body throws(OperationError) in
-      (try BookText.offset(body), BookText.warnings(body))
+      try BookText.offset(body)
     } then: { [self] offset in
       switch offset {
-      case .success(let (offset, warnings)):
-        reply.warnings = warnings
-        read(offset, from: service, reply, caller)
+      case .success(let offset): read(offset, from: service, reply, caller)
       case .failure(let refusal): reply.fail(refusal)
       }
     }

@@ -15,6 +15,14 @@ enum BookText {
     guard case .string(let text)? = members["value"], let value = Base64.decode(text) else {
       throw .badBody(expected, "\"value\" is missing or not base64")
     }
+    switch members["offset"] {
+    // The book's clients always send 0.
+    case nil, .null?, .number("0")?: break
+    default:
+      throw .badBody(
+        expected,
+        "it has an \"offset\": to append at an offset, use /v1/records/default?expectedOffset=")
+    }
     var record = LogAPI.Record()
     record.value = value
     return record
@@ -26,24 +34,6 @@ enum BookText {
     guard case .number(let text) = try member(body, "offset", expected), let offset = UInt64(text)
     else { throw .badBody(expected, "\"offset\" is not a number from 0 on") }
     return offset
-  }
-
-  /// Warnings about members without effect, in a body that `record` or `offset` has accepted.
-  static func warnings(_ body: Parsed) -> [String] {
-    guard case .success(.object(let outer)) = body, let last = outer.last else { return [] }
-    var names: [String] = outer.map(\.name)
-    var found: [String] = []
-    if case .object(let inner) = last.value {
-      names += inner.map(\.name)
-      switch inner.last(where: { $0.name == "offset" })?.value {
-      // The book's clients always send 0.
-      case nil, .null?, .number("0")?: break
-      default: found.append("the member offset has no effect: /v1/records has expectedOffset=")
-      }
-    }
-    return found
-      + ["record", "value", "offset"].filter { name in names.count { $0 == name } > 1 }
-      .map { "the member \($0) is repeated: the last counts" }
   }
 
   /// The response to `GET /`, with its names in the order of the book.
@@ -76,7 +66,9 @@ enum BookText {
       guard let name = known.first(where: { $0.utf8.elementsEqual(member.name.utf8) }) else {
         throw .badBody(expected, "it has an unknown name")
       }
-      found[name] = member.value
+      guard found.updateValue(member.value, forKey: name) == nil else {
+        throw .badBody(expected, "it has \"\(name)\" twice")
+      }
     }
     return found
   }

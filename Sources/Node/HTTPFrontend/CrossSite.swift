@@ -72,7 +72,7 @@ enum CORS {
         "access-control-expose-headers",
         "stream-next-offset, stream-cursor, stream-up-to-date, stream-closed, stream-ttl, stream-expires-at, "
           + "stream-sse-data-encoding, producer-epoch, producer-seq, producer-expected-seq, producer-received-seq, "
-          + "distlog-start-offset, distlog-partition, distlog-partitions, distlog-compact, distlog-lost-records, distlog-open-transaction, distlog-warning, etag, location, retry-after, x-request-id"
+          + "distlog-start-offset, distlog-partition, distlog-partitions, distlog-compact, distlog-lost-records, distlog-open-transaction, etag, location, retry-after, x-request-id"
       ),
     ]
   }

@@ -69,8 +69,7 @@ package final class HTTPFrontend: Sendable {
       if let redirect = StaticFile.redirect(exchange.request) { return reply.send(redirect) }
       identify(reply) { [self] caller in
         guard exchange.hasEncodedBody else { return serve(reply, caller) }
-        exchange.decodeBody(for: caller.subject, isStrict: exchange.request.isForMethod) {
-          [self] failure in
+        exchange.decodeBody(for: caller.subject) { [self] failure in
           if let failure { return reply.fail(OperationError(failure)) }
           // Keys and users may have changed meanwhile.
           if let refusal = gate.denial(to: caller) {
@@ -162,6 +161,7 @@ package final class HTTPFrontend: Sendable {
     {
       throw refusal
     }
+    try RequestInput(reply).check()
     if request.streamPath != nil { return try serveStream(reply, caller) }
     if let route = reply.logRoute { return try serve(route, reply, caller) }
     if request.isForMethod { return try methods.serve(reply, caller, gate) }

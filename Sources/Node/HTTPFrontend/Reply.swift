@@ -17,8 +17,6 @@ final class Reply {
   let logRoute: LogRoute?
   /// Headers that any response gets.
   var headers: Headers = []
-  /// Warnings about parts of the body that have no effect. They contain no text of the client.
-  var warnings: [String] = []
   /// Whether a gRPC handler has taken the request, and so logs its end.
   var isLogged: Bool = false
   /// Whether the response is delayed on purpose, and so not logged as slow.
@@ -79,10 +77,6 @@ final class Reply {
     }
     var response = response
     response.headers += headers
-    // A preflight has the query of another request, and these errors refuse the request as a whole.
-    if request.method != "OPTIONS", !(400...405).contains(response.status) {
-      response.headers += IgnoredInput(request: request).headers(adding: warnings)
-    }
     if response.status < 400, let (name, core) = plainName,
       let count = core.partitionCount(of: name), count > 1
     {

@@ -53,7 +53,7 @@ extension KafkaErrorCode {
       case .log(.partitions): .invalidPartitions
       // Clients retry this code. After `policyViolation`, kafka-python fails all later sends.
       case .log(.queue(_, .full)), .log(.queue(_, .clusterFull)): addressee.storage
-      case .log(.queue(_, .badJob)): .invalidRecord
+      case .log(.queue(_, .badJob)), .log(.notJSON): .invalidRecord
       case .log(.queue(_, .unconverted)): addressee.busy
       case .log(.tooMany), .log(.subjectLimit), .log(.readOnly), .log(.closed), .log(.stream),
         .log(.queue):

@@ -165,7 +165,8 @@ extension ErrorReport {
       self.init(
         reason: .offsetMismatch,
         (log.isEmpty ? "the log's next offset" : "the next offset of the log \"\(log)\"")
-          + " is \(next), not the expected one: nothing was written",
+          + " is \(next), not the expected one: this request wrote nothing. "
+          + "Read from the expected offset before you write again: an earlier try without a producer id may be there",
         metadata: [("next", "\(next)")] + (log.isEmpty ? [] : [("log", log)]))
     case .log(let why): self.init(why)
     case .producerTooFast:
@@ -209,6 +210,11 @@ extension ErrorReport {
       self = .offsetOutOfRange(offset: offset, available: offsets)
     case .partitions(let name, let why): self.init(why, of: name)
     case .queue(let name, let why): self.init(why, of: name)
+    case .notJSON(let name, let place):
+      self = .invalid(
+        "records[\(place)].value",
+        "the log \"\(LogName.topic(of: name))\" is for JSON, and this value is none: a string needs quotes"
+      )
     case .defaultNotCompacted:
       self = .invalid(
         "config.compact", "the log \"default\" cannot be compacted: create a named log")

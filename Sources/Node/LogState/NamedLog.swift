@@ -1,6 +1,7 @@
 package import ClusterProtocol
 package import CommitLog
 import Protobuf
+import TextFormats
 
 /// The replicated state of one named log.
 package struct NamedLog: Keyed, Equatable {
@@ -56,6 +57,7 @@ package struct NamedLog: Keyed, Equatable {
   private(set) var isWritable: Bool
   package private(set) var compacts: Bool = false
   package private(set) var isQueue: Bool = false
+  package private(set) var holdsJSON: Bool = false
   /// Whether it is a queue, or has the notes of one.
   package private(set) var belongsToQueue: Bool = false
   /// Whether compaction is on, and there are records that no pass has seen, tombstones, or spared dead letters.
@@ -165,6 +167,7 @@ package struct NamedLog: Keyed, Equatable {
     hasLimits = facts.settings.hasLimits || facts.graces != nil
     (compacts, partitions) = (facts.settings.compacts, facts.settings.partitions)
     isQueue = facts.settings.queue != nil
+    holdsJSON = facts.settings.holdsJSON
     belongsToQueue = isQueue || facts.settings.isNotes
     awaitsCompaction =
       compacts
@@ -260,7 +263,16 @@ package struct NamedLog: Keyed, Equatable {
 }
 
 extension LogSettings {
-  fileprivate var isWritable: Bool { !isClosed && readOnly <= 0 && expires == 0 && queue == nil }
+  /// Whether the content type says that each value is a JSON text.
+  package var holdsJSON: Bool {
+    guard !contentType.isEmpty else { return false }
+    let type: String = MediaType.essence(of: contentType)
+    return type == "application/json" || type.hasSuffix("+json")
+  }
+
+  fileprivate var isWritable: Bool {
+    !isClosed && readOnly <= 0 && expires == 0 && queue == nil && !holdsJSON
+  }
   fileprivate var hasLimits: Bool {
     retentionBytes > 0 || retentionMs > 0 || retentionRecords > 0 || expires > 0 || idleMs > 0
   }

@@ -20,8 +20,8 @@ from harness.storage import faults
 check = checks.Checks()
 FOR_GOOD = 1 << 60
 NOTICES_HANGS = ["--raft-election-timeout", "1500ms", "--raft-slow-disk-timeout", "4s"]
-PAGES = ["/v1/stream/orders", "/v1/logs", "/v1/logs?name=orders", "/v1/consumers", "/v1/group?name=billing", "/v1/cursors/orders",
-         "/v1/keys/orders?key=k", "/"]
+PAGES = ["/v1/stream/orders", "/v1/logs", "/v1/logs?prefix=orders", "/v1/consumers", "/v1/group?name=billing",
+         "/v1/cursors/orders", "/v1/keys/orders?key=k", "/"]
 
 
 def start(workspace, flags):

@@ -65,7 +65,6 @@ def the_http_port_knows_which_letters_wait_and_whose_log_is_deleted(workspace):
     wrong = {"group=g": 400, "log=dead": 400, "group=g&log=dead&from=2&to=1": 400, "group=h&log=dead": 404, "group=g&log=no": 404}
     equal({query: ask(f"/v1/letters?{query}").status for query in wrong}, wrong)
     equal(ask("/v1/letters?group=g&log=dead", who="nobody").status, 403)
-    equal(ask("/v1/stream/dead", "DELETE").headers["distlog-warning"], '"this was the dead-letter log of the group g"')
 
 
 @check

@@ -131,7 +131,8 @@ def each_worker_alone_finds_a_server_and_rejects_malformed_orders(shop: Shop) ->
         ports = clusters.free_ports(1) + [silent.getsockname()[1]] * IS_ALL + [node.http_port for node in shop.cluster.nodes]
         urls = [f"https://127.0.0.1:{port}" for port in ports]
         for number, words in enumerate(shop.commands.values(), 1):
-            shop.client.produce(*(distlog.Record(value, key=KEYS[-1]) for value in malformed), log="orders")
+            # Only Kafka's port takes a value that is no JSON.
+            shop.cluster.kcat("-P", "-t", "orders", "-k", KEYS[-1].decode(), text=b"\n".join(malformed))
             shop.order(3 * len(KEYS))
             # Under one name, each takes over from the one before.
             shop.workers["alone"] = Worker(shop.workspace, [*words, LANGUAGES[0], *urls])

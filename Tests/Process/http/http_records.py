@@ -11,7 +11,7 @@ import sys
 
 from harness import checks, servers
 from harness.checks import equal, true
-from harness.clients import streams, web
+from harness.clients import streams
 from harness.clients.httprecords import ask
 from harness.clients.logclient import Client
 from harness.clients.streams import JSON, Stream
@@ -38,7 +38,7 @@ def stored(node, log):
 
 @check
 def each_line_is_a_record_in_any_log(node):
-    source, copy = Stream(node, JSON).having(), Stream(node, JSON).having()
+    source, copy = Stream(node).having(), Stream(node).having()
     for log in "default", source.name:
         equal(ask(node, "POST", f"records/{log}", LINES), {"offset": 0, "nextOffset": 5})
         equal(stored(node, log), RECORDS)
@@ -68,17 +68,43 @@ def a_producer_writes_records_with_keys_once(node):
         write(node, path, 1, 4, 409)
         write(node, path, 0, 3, 403)
         equal(sorted(each["value"] for each in stream.get("partitions=all&view=records").json()), sorted(list(range(20)) * 3))
-    for path in "default", f"{stream.name}?expectedOffset=0":
-        write(node, path, 0, 0, 400)
+    write(node, "default", 0, 0, 400)
 
 
 @check
-def a_value_that_is_no_json_gets_a_warning_in_a_json_log(node):
-    for kind, value, warns in (JSON, "paid", True), (JSON, "7", False), (streams.TEXT, "paid", False):
-        stream, line = Stream(node, kind).having(), json.dumps({"value": value})
-        answer = web.ask(stream.port, "POST", f"/v1/records/{stream.name}", '{"value": 1}\n' + line, None, stream.tls)
-        equal((answer.status, "line 2: the log is for JSON" in str(answer.headers["distlog-warning"])), (200, warns))
-        equal(stored(node, stream.name)[1][0].decode(), value)
+def a_repeat_with_an_expected_offset_is_recognized(node):
+    stream = Stream(node).having()
+
+    def write(server, producer, seq, expected, status):
+        return ask(server, "POST", f"records/{stream.name}?expectedOffset={expected}", {"value": f"{producer}{seq}"}, status,
+                   headers={"producer-id": producer, "producer-epoch": "0", "producer-seq": str(seq)})
+
+    equal(write(node, "p", 0, 0, 200), {"offset": 0, "nextOffset": 1})
+    for server in node.cluster.nodes:
+        write(server, "p", 0, 0, 204)
+        refusal = write(server, "q", 0, 0, 409)
+        equal((refusal["reason"], refusal["metadata"]), ("OFFSET_MISMATCH", {"next": "1"}))
+    true("an earlier try" in refusal["detail"], refusal["detail"])
+    write(node, "q", 0, 1, 200)
+    stream.close()
+    write(node, "p", 0, 0, 204)
+    equal(write(node, "p", 1, 2, 409)["reason"], "LOG_CLOSED")
+    equal(stream.get().body, b"p0q0")
+
+
+@check
+def a_log_of_json_takes_only_json(node):
+    stream = Stream(node, JSON).having()
+    path, producer = f"records/{stream.name}", {"producer-id": "p", "producer-epoch": "0", "producer-seq": "0"}
+    for value, encoding, says in [("paid", None, 'line 2: in a log of JSON, a string needs "encoding"'), ("7", None, "encoding"),
+                                  ("paid", "text", "records[1].value"), ("{", None, "is for JSON")]:
+        for headers in None, producer:
+            found = ask(node, "POST", path, '{"value": 1}\n' + json.dumps({"value": value, "encoding": encoding}), 400,
+                        headers=headers)
+            true(says in found["detail"], f"{value} gives {found}")
+    for value, encoding in ("paid", "json"), ("7", "text"), ('{"a": 1}', None):
+        ask(node, "POST", path, {"value": value, "encoding": encoding})
+    equal(stream.get().json(), ["paid", 7, {"a": 1}])
 
 
 @check

@@ -260,24 +260,24 @@ def values_come_in_the_encoding_that_the_request_names(cluster):
 
 
 @check
-def members_without_effect_are_named(cluster):
-    job = Job(cluster, "abc")
-
-    def warning(*request, **more):
-        return job.ask(*request, **more).headers.get("distlog-warning", "")
-
+def members_are_obeyed_or_refused(cluster):
+    job = Job(cluster, "abc", "--max-attempts", "1")
     first = job.work()
-    equal(warning(first, extend=True), "")
-    for name, value in ("max", 5), ("wait", 1), ("encoding", "text"):
-        says(warning(first, extend=True, **{name: value}), f"{name} has no effect")
-    says(job.work(first, extend=True, logs=["other"])["notes"], f"the group reads {job.name}")
-    results = [{"id": "0", "retryAfter": 1e9}, {"id": "1"}]
-    says(warning(first, results), "at most 7 days")
-    says(job.work(first, results, lease=900)["notes"], '"lease" has no effect')
+    equal(job.work(first, extend=True, max=5, wait=1, encoding="text"), first | {"records": []})
+    says(job.work(first, extend=True, logs=["other"], status=400), f"the group reads {job.name}")
+    output = {"log": job.out.name, "value": 1}
+    says(job.work(first, [{"id": "0", "outputs": [output | {"jobId": "j"}]}], status=400), "describes a delivered record")
+    results = [{"id": "0", "outputs": [output | {"value": "paid", "encoding": "text"}]}, {"id": "1", "retryAfter": 1e9},
+               {"id": "2", "outputs": [output]}]
+    last = job.work(first, results, wait=0)
+    equal((refused(last), job.outputs()), (["0", "1"], [1]))
+    for words in "is for JSON", "more than 7 days":
+        says(last["notAccepted"], words)
+    says(job.work(first, results, lease=900, wait=0)["notes"], '"lease" has no effect')
     says(job.work(first, extend=True)["notes"], "newest receipt")
-    says(warning(first, [{"id": "0", "error": "x" * 70_000}], wait=5), "wait counts as 1")
-    says(warning(first, leave=True), "lease has no effect")
-    says(warning(leave=True), "logs has no effect")
+    job.add("d")
+    last = job.batch(last)
+    equal(job.work(last, [{"id": "3", "outputs": [output | {"id": "j"}]}], status=409)["reason"], "NOT_A_QUEUE")
 
 
 @check
@@ -374,7 +374,7 @@ def outputs_fit_their_logs_or_fail_their_record(cluster):
         {"id": "1", "outputs": [{"log": job.out.name, "value": 1}, {"log": job.out.name, "value": "x" * 2000}]}, plain])
     equal((refused(last), values(last), job.outputs(), text.get().body), (["1", "2"], [2], ["paid"], b"paid"))
     says(job.dead.get("view=records").json(), "invalid output")
-    says(job.work(last, [plain], wait=0)["notes"], "first partition")
+    equal(refused(job.work(last, [plain], wait=0)), [])
     stored = topic.get("partitions=all&view=records").json()
     true(len(stored) == 7 and len({each["partition"] for each in stored}) > 1, f"the keys choose the partitions: {stored}")
 
@@ -386,7 +386,7 @@ def the_data_of_one_record_does_not_refuse_the_batch(cluster):
     last = job.work(first, [{"id": "0", "error": "cut \ud83d"},
                             {"id": "1", "outputs": [{"log": job.out.name, "value": "\ud83d"}]},
                             {"id": "2", "retryAfter": -0.1}, *job.done(first["records"][3:4]),
-                            {"id": "4", "retryAfter": 1e9}, {"id": "5", "outputs": [{"log": job.out.name}]},
+                            {"id": "4", "retryAfter": 7 * 86400}, {"id": "5", "outputs": [{"log": job.out.name}]},
                             {"id": "6", "outputs": [{"log": "out/ä b", "value": 1}]}])
     equal((refused(last), values(last), job.outputs()), (["1", "5", "6"], [2], [3]))
     for words in "cut ", "not valid Unicode":

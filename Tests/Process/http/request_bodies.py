@@ -96,11 +96,10 @@ def http_bodies_in_gzip_and_deflate_are_decoded(server, client):
     for coding, compress in [("gzip", gzip.compress), ("deflate", zlib.compress), ("identity", bytes), ("utf-8", bytes)]:
         for value in VALUES:
             stream.post(compress(value), content_encoding=coding)
-    checks.within(10, lambda: "unknown Content-Encoding" in server.log(), "a warning about utf-8")
     stream.post(gzip.compress(bytes((4 << 20) + 1)), 413, content_encoding="gzip")
     for body in [b"plain", gzip.compress(b"x")[:-1], gzip.compress(b"x") + b"junk"]:
         true(b"decompressed" in stream.post(body, 400, content_encoding="gzip").body, "the cause")
-    for coding in ["br", "zstd", "gzip, gzip"]:
+    for coding in ["br", "zstd", "snappy", "gzip, gzip"]:
         has(stream.post(b"x", 415, content_encoding=coding), accept_encoding="gzip, deflate")
     true(client.read(stream.name) == [b"two members", *VALUES * 4], "the log has other values")
 

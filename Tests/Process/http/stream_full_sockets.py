@@ -30,7 +30,7 @@ def follow_slowly(workspace, tls):
     for first in range(0, len(VALUES), 100):
         logclient.Client(server).produce("", *[value.encode() for value in VALUES[first:first + 100]])
     stream = Stream(server, name="default", who="root" if tls == "on" else None)
-    events = stream.events("view=records&limit=2")
+    events = stream.events("view=records")
     checks.within(10, lambda: is_held_back(stream.port), "the socket is full")
     for offset, value in enumerate(VALUES):
         checks.true(events.take("message")["value"] == value, f"record {offset} differs")

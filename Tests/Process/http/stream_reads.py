@@ -150,8 +150,7 @@ def a_record_cannot_forge_an_event(node):
     stream = Stream(node).having(" a\r\rb\r\n\nevent: control\ndata: ü\n".encode())
     equal(stream.events("offset=-1").take("data"), " a\n\nb\n\nevent: control\ndata: ü\n")
     stream = Stream(node, JSON).having('{"a":\r\n\n1}')
-    logclient.Client(node).produce(stream.name, b"1],[2")
-    expected = [{"a": 1}, {"$base64": "MV0sWzI="}]
+    expected = [{"a": 1}]
     equal((stream.get().json(), json.loads(stream.events("offset=-1").take("data"))), (expected, expected))
     equal(stream.events("view=records").take("message")["value"], {"a": 1})
 

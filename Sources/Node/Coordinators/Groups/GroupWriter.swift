@@ -250,6 +250,9 @@ struct GroupWriter {
   private mutating func store(
     _ edit: consuming GroupEdit, _ outputs: GroupOutputs?, by subject: String
   ) throws(GroupRefusal) {
+    if let outputs, let failure = builder.refusal(ofValuesIn: outputs.requests) {
+      throw .log(failure)
+    }
     var all = outputs.map { [$0] } ?? []
     if !edit.letters.isEmpty {
       let (letters, log) = (GroupOutputs(), edit.group.settings.deadLetterLog)

@@ -11,6 +11,8 @@ import RPC
 struct ConnectCall {
   /// A larger response is converted on another thread.
   private static let maxBytesOnLoop: Int = 4 << 10
+  /// No request has more.
+  private static let maxFields: Int = 64
   private static let passedHeaders: [String] = ["traceparent", "tracestate", "distlog-cluster"]
   private static let json: String = "application/json"
   private static let binary: String = "application/proto"
@@ -39,12 +41,6 @@ struct ConnectCall {
     guard try request.header("Connect-Protocol-Version") ?? "1" == "1" else {
       throw .badRequest("Connect-Protocol-Version must be 1")
     }
-    // A client that relies on these would repeat records.
-    guard !request.headers.contains(where: { IgnoredInput.producerHeaders.contains($0.name) })
-    else {
-      throw .badRequest(
-        "Producer-Id works on /v1/records and /v1/stream; a method has producerId in its request")
-    }
     timeout = try Self.timeout(of: request)
     (self.method, self.call, self.reply, isJSON) = (method, call, reply, type == Self.json)
   }
@@ -56,8 +52,9 @@ struct ConnectCall {
       case .success(let bytes): start(bytes)
       case .failure(let error): reply.fail(error)
       }
-    } _: { [type = method.request] text, _ throws(OperationError) in
-      try Self.message(type, in: text)
+    } _: { [type = method.request, path = method.path] text, _ throws(OperationError) in
+      try Self.refuseEmptyName(in: text, of: path)
+      return try Self.message(type, in: text)
     }
   }
 
@@ -84,6 +81,20 @@ struct ConnectCall {
       throw OperationError(
         reason: .malformedMessage,
         "the request is not a valid \(schema.messages[type].name): \(error)")
+    }
+  }
+
+  /// Protobuf cannot tell an empty name from none, which means the log `default`. In JSON it comes from an unset variable.
+  private static func refuseEmptyName(in text: UnsafeRawBufferPointer, of path: String)
+    throws(OperationError)
+  {
+    let isForLogs: Bool = path.hasPrefix("/log.v1.Logs/")
+    guard isForLogs || path.hasPrefix("/log.v1.Log/") || path.hasPrefix("/log.v1.Cursors/"),
+      let members = try? JSONPart(bytes: text, name: "the body").members(limit: maxFields)
+    else { return }
+    for (name, value) in members where name == "log" || isForLogs && name == "name" {
+      guard value.bytes.elementsEqual("\"\"".utf8) else { continue }
+      throw value.wrong("is empty: name a log, such as \"default\"")
     }
   }
 

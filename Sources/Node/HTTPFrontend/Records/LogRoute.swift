@@ -65,7 +65,7 @@ enum LogRoute {
     }
   }
 
-  /// The names that the query can have. A condition with a misspelt one must not be ignored.
+  /// The names that the query can have.
   var parameters: [String] {
     switch self {
     case .records: ["expectedOffset", "partitioner"]

@@ -7,7 +7,7 @@ import Protobuf
 /// The members "id", "delay" and "at" of a record, which stand for the headers of a job.
 extension RecordLines {
   /// Removes those members. If there are any, the record's log must be a queue.
-  static func takeJobHeaders(from members: inout JSONMembers, warn: (String) -> Void)
+  static func takeJobHeaders(from members: inout JSONMembers)
     throws(OperationError) -> [Header]
   {
     var headers: [Header] = []
@@ -21,9 +21,9 @@ extension RecordLines {
       do throws(JobTimeParser.Refusal) {
         let parser: JobTimeParser = .json
         if member == "delay" {
-          text = JobTimeParser.header(for: try parser.delay(text, isSeconds: !isString, warn: warn))
+          text = JobTimeParser.header(for: try parser.delay(text, isSeconds: !isString))
         } else if member == "at" {
-          text = CalendarTime.format(try parser.time(text, warn: warn))
+          text = CalendarTime.format(try parser.time(text))
         }
       } catch {
         throw .badRequest(error.text)

@@ -6,23 +6,21 @@ import LogOperations
 /// Decodes NDJSON with one record on each line. What `?view=ndjson` returns is valid input, and so is the output of
 /// `distlog-client consume --frame json`.
 enum RecordLines {
-  /// `notJSON` is the number of the first line whose value is no JSON text.
-  typealias Parsed = (records: CheckedRecords, warnings: [String], notJSON: Int?)
+  /// `bareString` is the number of the first line for which `isBareString` holds.
+  typealias Parsed = (records: CheckedRecords, bareString: Int?)
+
+  static let ambiguousString: OperationError = .badRequest(
+    "in a log of JSON, a string needs \"encoding\": json keeps its quotes, and text stores the JSON inside it"
+  )
 
   private static let byteOrderMark: [UInt8] = [0xEF, 0xBB, 0xBF]
-  /// These say where a record was read, not where it goes.
-  private static let placeNames: [String] = [
-    "offset", "log", "partition", "position", "id", "attempt", "slot", "epoch", "jobId",
-  ]
 
-  static func records(in body: UnsafeRawBufferPointer, for core: LogServiceCore)
+  static func records(in body: UnsafeRawBufferPointer, for log: String, on core: LogServiceCore)
     throws(OperationError) -> Parsed
   {
     try refuseWideText(body)
-    var notJSON: Int?
+    var bareString: Int?
     var records = CheckedRecords(core.validator)
-    var ignored: Set<String> = []
-    var firstLines: [String: Int] = [:]  // of each warning about a job
     let lineEnd: UInt8 = body.contains(0x0A) ? 0x0A : 0x0D
     var (rest, number) = (body[...], 0)
     while !rest.isEmpty {
@@ -34,37 +32,54 @@ enum RecordLines {
       do {
         let text = JSONPart(bytes: UnsafeRawBufferPointer(rebasing: line), name: "the line")
         var members: JSONMembers = try members(of: text)
-        let ofJob: [Header] = try takeJobHeaders(from: &members) {
-          firstLines[$0] = firstLines[$0] ?? number
-        }
-        var record: Record = try record(
-          members, of: text, maxHeaders: core.limits.headers, ignored: &ignored)
+        if !isCopy(members) { try checkPlace(in: members, is: log) }
+        let ofJob: [Header] = try takeJobHeaders(from: &members)
+        var record: Record = try record(members, of: text, maxHeaders: core.limits.headers)
         if !ofJob.isEmpty {
           record.headers += ofJob
           records.needsQueue = true
           try checkJob(record.headers)
         }
         try records.add(record)
-        if notJSON == nil, !record.hasNullValue, !record.value.withUnsafeBytes(JSONSyntax.isValid) {
-          notJSON = number
-        }
+        if bareString == nil, isBareString(members, record) { bareString = number }
       } catch {
-        var report = error.report
-        report.message = "line \(number): \(report.message)"
-        report.metadata.append(("line", "\(number)"))
-        throw .reported(report)
+        throw error.at(line: number)
       }
     }
     guard records.count > 0 else {
       throw .badRequest(
         "the body is empty: send a line such as {\"value\": \"text\"} for each record")
     }
-    let ofJobs: [String] = firstLines.map { "line \($0.value): \($0.key)" }.sorted()
-    return (records, ofJobs + warnings(about: ignored), notJSON)
+    return (records, bareString)
   }
 
-  static func warnings(about ignored: Set<String>) -> [String] {
-    ignored.sorted().map { "the member \($0) has no effect on this request" }
+  /// Whether a reader has printed the record. Then its members "log", "partition" and "offset" say where it was read.
+  static func isCopy(_ members: JSONMembers) -> Bool {
+    members["offset"] != nil && (members["encoding"] ?? members["term"] ?? members["time"]) != nil
+  }
+
+  /// Throws if the members of a new record ask for another place than the end of `log`.
+  private static func checkPlace(in members: JSONMembers, is log: String) throws(OperationError) {
+    if let named = members["log"]?.unlessNull,
+      case let name = try named.string(),
+      name.isEmpty || LogName.canonical(name) != LogName.canonical(log)
+    {
+      throw named.wrong("is not the log in the path: send a request for each log")
+    }
+    if let partition = members["partition"]?.unlessNull {
+      throw partition.wrong("cannot choose one: write <log>@<partition> in the path")
+    }
+    if let offset = members["offset"]?.unlessNull ?? members["position"]?.unlessNull {
+      throw offset.wrong("cannot place a record: use ?expectedOffset=")
+    }
+  }
+
+  /// Whether a value may be meant as a JSON string, or as the text of a JSON value. That of an object or array is the latter.
+  private static func isBareString(_ members: JSONMembers, _ record: Record) -> Bool {
+    guard members["value"]?.isString == true, members["encoding"]?.unlessNull == nil,
+      members["term"] == nil, let first = record.value.first(where: { $0 > 0x20 })
+    else { return false }
+    return first != UInt8(ascii: "{") && first != UInt8(ascii: "[")
   }
 
   static func refuseWideText(_ body: UnsafeRawBufferPointer) throws(OperationError) {
@@ -75,10 +90,7 @@ enum RecordLines {
     }
   }
 
-  /// - Parameter ignored: gets the names of members that have no effect.
-  static func record(
-    _ members: JSONMembers, of line: JSONPart, maxHeaders: Int, ignored: inout Set<String>
-  )
+  static func record(_ members: JSONMembers, of line: JSONPart, maxHeaders: Int)
     throws(OperationError) -> Record
   {
     let isBase64: Bool = members["term"] != nil
@@ -98,15 +110,13 @@ enum RecordLines {
         throw time.wrong(
           "must be a time after 1970 with its zone, such as \"2026-12-26T06:00:00+01:00\"")
       }
+      guard [0, nanoseconds].contains(record.timestampUnixNano) else {
+        throw time.wrong("differs from \"timestampUnixNano\": remove one of them")
+      }
       record.timestampUnixNano = nanoseconds
-      if members["timestampUnixNano"] != nil { ignored.insert("timestampUnixNano") }
     }
-    for (name, _) in members.all where placeNames.contains(name) { ignored.insert(name) }
-    if record.hasEmptyKey, !record.key.isEmpty { ignored.insert("hasEmptyKey") }
-    if record.hasNullValue && !record.value.isEmpty
-      || record.headers.contains(where: { $0.hasNullValue && !$0.value.isEmpty })
-    {
-      ignored.insert("hasNullValue")
+    guard !record.hasEmptyKey || record.key.isEmpty else {
+      throw line.wrong("has both a key and \"hasEmptyKey\"")
     }
     return record
   }
@@ -162,7 +172,12 @@ enum RecordLines {
   private static func value(in members: JSONMembers, of object: JSONPart, _ isBase64: Bool)
     throws(OperationError) -> [UInt8]
   {
-    if members["value"]?.unlessNull == nil, try isSet(members["hasNullValue"]) { return [] }
+    if try isSet(members["hasNullValue"]) {
+      guard members["value"]?.unlessNull?.bytes.elementsEqual("\"\"".utf8) ?? true else {
+        throw object.wrong("has both a value and \"hasNullValue\"")
+      }
+      return []
+    }
     guard let value = members["value"] else { throw object.wrong("has no \"value\"") }
     let implied: String = isBase64 ? "base64" : value.isString ? "text" : "json"
     switch try members["encoding"]?.unlessNull?.string() ?? implied {
@@ -175,5 +190,15 @@ enum RecordLines {
       return bytes
     default: throw .badRequest("\"encoding\" must be json, text or base64")
     }
+  }
+}
+
+extension OperationError {
+  /// This error, for a line of the body.
+  func at(line number: Int) -> OperationError {
+    var report: ErrorReport = report
+    report.message = "line \(number): \(report.message)"
+    report.metadata.append(("line", "\(number)"))
+    return .reported(report)
   }
 }

@@ -7,7 +7,6 @@ import LogAPI
 import Replication
 import LogOperations
 import NIOCore
-import Protobuf
 
 /// Appends on /v1/records, look-ups on /v1/keys, and cursors on /v1/cursors (docs/http.md).
 extension HTTPFrontend {
@@ -32,7 +31,7 @@ extension HTTPFrontend {
     case (.records(let log), _): try append(to: log, service, reply, caller)
     case (.work(let source, let name), _): work(for: source, name, service, reply, caller)
     case (.keys(let log), _): try latest(in: log, service, reply, caller)
-    case (.cursors(let log), _): listCursors(of: log, core, reply, caller)
+    case (.cursors(let log), _): try listCursors(of: log, core, reply, caller)
     case (.cursor(let log, let name), .commitCursor):
       commit(name, of: log, isWhole: isWhole, service, reply, caller)
     case (.cursor(let log, let name), .deleteCursor):
@@ -77,10 +76,6 @@ extension HTTPFrontend {
     } else {
       try gate.check(method, on: route.log, caller)
     }
-    if let unknown = request.query.first(where: { !route.parameters.contains($0.name) }) {
-      let known = route.parameters.isEmpty ? "none" : route.parameters.joined(separator: ", ")
-      throw .badRequest("unknown parameter \"\(unknown.name)\"; \(route.pattern) has \(known)")
-    }
     return method
   }
 
@@ -98,24 +93,14 @@ extension HTTPFrontend {
     let producer: StreamProducer? = named.map {
       StreamProducer($0.id, epoch: $0.epoch, sequence: $0.sequence)
     }
-    guard producer == nil || expected == nil else {
-      throw .badRequest("use Producer-Id or expectedOffset: each makes a request safe to repeat")
-    }
-    // A client that relies on these would repeat records.
-    if let header = reply.request.headers.first(where: {
-      $0.name.hasPrefix("producer-") && !IgnoredInput.producerHeaders.contains($0.name)
-        || $0.name.hasPrefix("stream-")
-    }) {
-      throw .badRequest(
-        "the header \(header.name) has no meaning on /v1/records; Producer-Id or ?expectedOffset= makes a request safe to repeat"
-      )
-    }
     reply.examineBody { [gate] (parsed: Result<RecordLines.Parsed, OperationError>) in
       do throws(OperationError) {
         // The rules may have changed while the body was parsed.
         try gate.check(.produce, on: log, caller)
-        let (records, warnings, notJSON) = try parsed.get()
-        reply.warnings = warnings
+        let (records, bareString) = try parsed.get()
+        if let bareString, service.core.holdsJSON(log) {
+          throw RecordLines.ambiguousString.at(line: bareString)
+        }
         reply.failLater(
           .outcomeUnknown(after: Self.longestWait), after: Self.longestWait)
         func finish(_ result: Result<String, OperationError>) {
@@ -125,11 +110,6 @@ extension HTTPFrontend {
               reply.headers += [
                 ("producer-epoch", "\(named.epoch)"), ("producer-seq", "\(named.sequence)"),
               ]
-            }
-            if let notJSON, service.core.holdsJSON(log) {
-              reply.warnings.append(
-                "line \(notJSON): the log is for JSON, but the stored value is none; with encoding json, a string keeps its quotes"
-              )
             }
             reply.json(text)
           case .failure(let error):
@@ -152,14 +132,14 @@ extension HTTPFrontend {
         reply.fail(error)
       }
     } _: { bytes, _ throws(OperationError) in
-      try RecordLines.records(in: bytes, for: service.core)
+      try RecordLines.records(in: bytes, for: log, on: service.core)
     }
   }
 
   private func latest(in log: String, _ service: LogService, _ reply: Reply, _ caller: Caller)
     throws(OperationError)
   {
-    guard let key = try reply.request.key(isForm: true) else {
+    guard let key = try reply.request.key() else {
       throw .badRequest("the query needs key=")
     }
     let encoding: RecordText.Encoding? = try reply.request.choice(
@@ -190,11 +170,16 @@ extension HTTPFrontend {
   }
 
   private func listCursors(of log: String, _ core: LogServiceCore, _ reply: Reply, _ caller: Caller)
+    throws(OperationError)
   {
     let query = reply.request
     var request = ListCursorsRequest(
       log: log, prefix: query.parameter("prefix") ?? "", after: query.parameter("after") ?? "")
     request.afterLog = query.parameter("afterLog") ?? ""
+    guard request.logPrefix != nil || ["", log, LogName.canonical(log)].contains(request.afterLog)
+    else {
+      throw .badRequest("afterLog needs several logs in the path, such as shop-*")
+    }
     reply.json { [gate, request] () throws(OperationError) in
       let page = try await core.cursors.list(request) {
         gate.permits(caller.subject, .listCursors, on: $0)
@@ -275,10 +260,7 @@ extension AccessGate {
 
 extension RecordText {
   fileprivate func line(of record: LogAPI.Record, members: String) -> String {
-    record.serialized().withUnsafeBytes { (bytes: UnsafeRawBufferPointer) -> String in
-      guard let view = RecordView(stored: bytes) else {
-        preconditionFailure("the record at offset \(record.offset) does not decode again")
-      }
+    record.withView { (view: RecordView) -> String in
       var line: OutputBuffer = OutputBuffer(capacity: 1_024)
       write(view, at: record.offset, members: members, to: &line)
       return line.withUnsafeBytes { String(decoding: $0, as: UTF8.self) }

@@ -1,7 +1,9 @@
+import ClusterProtocol
 import GRPCWire
 import JSON
 import LogAPI
 import LogOperations
+import LogState
 
 /// Writes records as the body of a response, or as server-sent events.
 struct StreamFormat {
@@ -54,7 +56,8 @@ struct StreamFormat {
     switch kind {
     case .bytes: body.append(record.value)
     case .values where JSONSyntax.isValid(record.value): body.append(record.value)
-    // Only gRPC can append such a value. As it is, it could break the array, or pass for several.
+    case .values where record.value.isEmpty: body.append("null")
+    // Kafka's producers and dead letters can have such a value. As it is, it could break the array, or pass for several.
     case .values:
       body.append("{\"$base64\":\"")
       body.appendBase64(record.value)
@@ -98,8 +101,7 @@ extension LogServiceCore {
   /// Whether a log has a content type of JSON, as far as this server knows.
   func holdsJSON(_ name: String) -> Bool {
     guard let log = try? log(named: name) else { return false }
-    return RecordText(preferring: nil, in: MediaType.essence(of: log.contentType)).preferred
-      == .json
+    return log.settings.holdsJSON
   }
 }
 

@@ -39,11 +39,19 @@ struct StreamQuery {
       view =
         try request.choice("view", "records or ndjson", View.init)
         ?? View.allCases.first { accepted.contains($0.contentType) }
-      encoding =
-        view == nil
-        ? nil : try request.choice("encoding", "text, json or base64", RecordText.Encoding.init)
+      encoding = try request.choice("encoding", "text, json or base64", RecordText.Encoding.init)
       limit = try request.number("limit", 1...10_000).map(Int.init) ?? 10_000
       timeout = try request.waitSeconds()
+      func has(_ name: String) -> Bool { request.parameter(name) != nil }
+      guard encoding == nil || view != nil else {
+        throw .badRequest("encoding needs view=records or view=ndjson")
+      }
+      guard mode != .sse || !has("timeout") && !(has("limit") && view != nil) else {
+        throw .badRequest("neither timeout nor limit ends live=sse: use live=long-poll")
+      }
+      guard !has("key") || !has("tail") else {
+        throw .badRequest("tail counts the records of all keys: /v1/keys has the latest of one key")
+      }
     }
   }
 
@@ -62,12 +70,18 @@ struct StreamQuery {
   /// In seconds.
   let timeout: Int64
   let cursor: UInt64?
+  /// Only records with this key; empty for all.
+  let key: [UInt8]
 
   init(_ request: HTTPRequest) throws(OperationError) {
     let options = try Options(request)
     (mode, view, encoding) = (options.mode, options.view, options.encoding)
     (limit, timeout) = (options.limit, options.timeout)
     cursor = try request.number("cursor", 0...1 << 62)
+    key = try request.key() ?? []
+    guard request.parameter("onLost") == nil else {
+      throw .badRequest("onLost needs partitions=all")
+    }
     let offset = try request.choice("offset", "-1, now, or a Stream-Next-Offset") {
       text -> ReadRequest.Start? in
       text == "-1"
@@ -79,6 +93,12 @@ struct StreamQuery {
     let resumed = mode == .sse && view != nil ? try Self.resumption(request) : nil
     isResumed = resumed != nil
     let tail: ReadRequest.Start? = try request.number("tail", 0...UInt64.max).map { .tail($0) }
+    // A client may keep its first query, and add the Stream-Next-Offset.
+    let continues: Bool =
+      if case .issued(let place)? = offset { place.history != nil } else { false }
+    guard tail == nil || time == nil && (offset == nil || continues) else {
+      throw .badRequest("use only one of offset, time and tail")
+    }
     let start = resumed ?? offset ?? time.map { .time($0) } ?? tail
     guard start != nil || mode == .catchUp || view != nil else {
       throw .badRequest("live=\(mode.rawValue) needs an offset: -1, now, or a Stream-Next-Offset")
@@ -121,16 +141,10 @@ extension HTTPRequest {
     try number("timeout", 1...300).map(Int64.init) ?? 20
   }
 
-  /// The key of a record.
-  /// - Parameter isForm: whether `+` is a space, as HTTP libraries send it.
-  func key(isForm: Bool = false) throws(OperationError) -> [UInt8]? {
+  /// The key of a record. `+` is a space, as HTTP libraries send it.
+  func key() throws(OperationError) -> [UInt8]? {
     try choice(Self.binaryParameter, "at least one character") {
-      $0.isEmpty
-        ? nil
-        : Self.bytes(
-          percentEncoded: isForm
-            ? $0.split(separator: Character("+"), omittingEmptySubsequences: false).joined(
-              separator: "%20") : $0)
+      $0.isEmpty ? nil : Self.bytes(percentEncoded: $0.replacing("+", with: "%20"))
     }
   }
 

@@ -4,6 +4,7 @@ import JSON
 import LogAPI
 import LogOperations
 import NIOCore
+import Protobuf
 
 /// One GET of a stream: a single response, a long poll, or server-sent events (SSE).
 ///
@@ -103,7 +104,7 @@ final class StreamRead: HTTPFollower {
     var found: UInt64?
     defer { first = found ?? source.next }
     let progress: ReadProgress = try session.read { batch in
-      batch.forEachStored { offset, record in
+      batch.forEachRecord { offset, record in
         found = found ?? offset
         each(offset, record)
       }
@@ -123,6 +124,11 @@ final class StreamRead: HTTPFollower {
         count += 1
       }
       guard isRead else { return }
+    }
+    if count == 0, source.isFiltered, !onlyAsksForEnd, source.next < source.log.stableEnd {
+      // The search for a key ends with its client, or else when the time is over.
+      exchange.isLive = true
+      return .now() - began < .seconds(query.timeout) ? stepSoon() : timeOut()
     }
     if count == 0, let doubt = source.doubt { throw doubt }
     if count == 0, source.transactionWait != nil, !onlyAsksForEnd {
@@ -205,7 +211,7 @@ final class StreamRead: HTTPFollower {
     }
     var event = records
     if query.view == nil {
-      if count > 0 || isFirst || isFinal || source.hasPassedGap {
+      if count > 0 || isFirst || isFinal || source.hasPassedGap || source.isFiltered {
         event.writeString(control(isFinal: isFinal))
       }
     } else if isFirst || isFinal {
@@ -229,9 +235,9 @@ final class StreamRead: HTTPFollower {
   private func nextEvents(_ format: StreamFormat) throws(OperationError) -> (ByteBuffer, Int)? {
     guard try readUpToStart() else { return nil }
     first = source.next
-    let wasWhole = split?.bytes.isEmpty ?? true
+    let mayShare: Bool = !source.isFiltered && split?.bytes.isEmpty ?? true
     try session.refresh()
-    if wasWhole,
+    if mayShare,
       let events = loop.sharedRecords.take(for: source, as: format.number, maxRecords: query.limit)
     {
       return (events, Int(source.next - first))
@@ -244,7 +250,7 @@ final class StreamRead: HTTPFollower {
     }
     guard isRead else { return nil }
     if format.isPlainText {
-      return body.withUnsafeBytes { textEvent($0, count: count, format, mayShare: wasWhole) }
+      return body.withUnsafeBytes { textEvent($0, count: count, format, mayShare: mayShare) }
     }
     guard count > 0 else { return (ByteBuffer(), 0) }
     if query.view == nil {
@@ -254,7 +260,9 @@ final class StreamRead: HTTPFollower {
       body = event
     }
     let events = body.withUnsafeBytes { ByteBuffer(bytes: $0) }
-    loop.sharedRecords.add(events, count: count, from: first, of: source, as: format.number)
+    if mayShare {
+      loop.sharedRecords.add(events, count: count, from: first, of: source, as: format.number)
+    }
     return (events, count)
   }
 
@@ -368,6 +376,24 @@ final class StreamRead: HTTPFollower {
   private func end() {
     session.close()
     exchange.end()
+  }
+}
+
+extension LogSource.Batch {
+  fileprivate func forEachRecord(_ body: (_ offset: UInt64, RecordView) -> Void) {
+    guard case .filtered(let matches) = records else { return forEachStored(body) }
+    for match in matches { match.withView { body(match.offset, $0) } }
+  }
+}
+
+extension LogAPI.Record {
+  func withView<Value>(_ body: (RecordView) -> Value) -> Value {
+    serialized().withUnsafeBytes { (bytes: UnsafeRawBufferPointer) -> Value in
+      guard let view = RecordView(stored: bytes) else {
+        preconditionFailure("the record at offset \(offset) does not decode again")
+      }
+      return body(view)
+    }
   }
 }
 

@@ -61,7 +61,8 @@ extension HTTPFrontend {
   private func read(_ name: String, _ reply: Reply, _ caller: Caller) throws(OperationError) {
     if try reply.request.isForWholeTopic() { return try readTopic(name, reply, caller) }
     let query = try StreamQuery(reply.request)
-    var request = ReadRequest(name, from: query.start)
+    var request = ReadRequest(reply.request.streamPath ?? name, from: query.start)
+    request.key = query.key
     request.consistency = query.mode == .catchUp ? .linearizableIfPossible : .linearizable
     let session = try session(request, service(reply, caller, for: ["consume"], on: name), reply)
     StreamRead(query, session, reply, refusal: gate.laterDenial(ofReading: name, to: caller))
@@ -319,13 +320,11 @@ extension HTTPFrontend {
       throw .notImplemented("the log \"default\" cannot be deleted: truncate it")
     }
     let requester: Requester = gate.requester(caller, at: reply.exchange.client.address)
-    reply.run { () async throws(OperationError) -> [String] in
+    reply.run { () async throws(OperationError) -> Void in
       var request = DeleteLogRequest()
       request.name = name
       _ = try await service.core.commands.run(request, by: requester)
-      return service.core.groups.names(withLetterLog: name, for: requester)
-    } then: { groups in
-      reply.warnings += groups.map { "this was the dead-letter log of the group \($0)" }
+    } then: { _ in
       reply.send(HTTPResponse(204))
     }
   }

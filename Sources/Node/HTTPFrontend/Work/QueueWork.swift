@@ -38,10 +38,8 @@ struct QueueWork {
   var serialized: [UInt8] { request.serialized() }
 
   /// The body for the leader's response.
-  /// - Parameter notes: sentences to add to the leader's.
   func body(
-    for encoded: [UInt8], on core: LogServiceCore, preferring encoding: RecordText.Encoding?,
-    notes: [String]
+    for encoded: [UInt8], on core: LogServiceCore, preferring encoding: RecordText.Encoding?
   ) throws(OperationError) -> [UInt8] {
     let text = RecordText(
       preferring: encoding ?? (core.holdsJSON(request.queue) ? .json : .text), in: "")
@@ -59,7 +57,7 @@ struct QueueWork {
     response.notAccepted += rest.notAccepted.map {
       (String($0), "the result is stored already, or the job is no longer this worker's")
     }
-    response.notes += rest.notes + notes
+    response.notes += rest.notes
     return response.json(after: &body)
   }
 

@@ -8,30 +8,17 @@ struct WorkBody: Sendable {
   private static let maxLogs: Int = 100
   private static let maxIDBytes: Int = 64
   private static let maxRetryAfterMs: UInt32 = 7 * 86_400_000
-
-  /// What an output with headers says about a queue.
-  private enum JobHint {
-    case none
-    /// Its last header stands for "id". That member has no effect in other logs.
-    case id
-    case needsQueue
-  }
+  private static let deliveryNames: [String] = ["offset", "slot", "epoch", "jobId"]
 
   let source: WorkSource
   private var request: WorkRequest
   /// As it was sent; empty in the first request. `request` has that of a group.
   private(set) var receipt: [UInt8] = []
-  private var withHeaders: [(result: Int, output: Int, hint: JobHint)] = []
-  /// The outputs whose value is a string without an encoding, each with that string as JSON.
-  private var strings: [(result: Int, output: Int, quoted: [UInt8])] = []
-  /// The logs that outputs name without a partitioner.
-  private(set) var plainLogs: Set<String> = []
+  private var withHeaders: [(result: Int, output: Int, needsQueue: Bool)] = []
+  /// The outputs whose value is a string. One without an encoding has that string as JSON.
+  private var strings: [(result: Int, output: Int, quoted: [UInt8]?)] = []
   /// That of the records in the response; nil for that of their log.
   private(set) var encoding: RecordText.Encoding?
-  /// The names of members that have no effect.
-  private var ignored: Set<String> = []
-  /// Warnings about members that count with another value, or are probably meant otherwise.
-  private var adjustments: Set<String> = []
 
   var waitMs: UInt32 { request.waitMs }
   /// The request, if it is for a few jobs, and need not be `completed`.
@@ -88,15 +75,7 @@ struct WorkBody: Sendable {
     try readPurpose(members)
   }
 
-  func warnings(on core: LogServiceCore) -> [String] {
-    let ignoresID: Bool = withHeaders.contains {
-      $0.hint == .id && !core.isQueue(request.results[$0.result].outputs[$0.output].log)
-    }
-    return adjustments.sorted()
-      + RecordLines.warnings(about: ignored.union(ignoresID ? ["id"] : []))
-  }
-
-  /// The request, in which strings for a JSON log have their quotes, and outputs for queues are checked.
+  /// The request, in which strings for a JSON log have their quotes, and outputs for JSON logs and queues are checked.
   func completed(on core: LogServiceCore) async throws(OperationError) -> WorkRequest {
     guard !strings.isEmpty || !withHeaders.isEmpty else { return request }
     var request: WorkRequest = request
@@ -107,19 +86,25 @@ struct WorkBody: Sendable {
     let jsonLogs: Set<String> = logs.filter(core.holdsJSON)
     for (result, output, quoted) in strings
     where jsonLogs.contains(request.results[result].outputs[output].log) {
-      request.results[result].outputs[output].record.value = quoted
+      let given: WorkResult.Output = request.results[result].outputs[output]
+      if let quoted {
+        request.results[result].outputs[output].record.value = quoted
+      } else if !given.record.value.isEmpty, !given.record.value.withUnsafeBytes(JSONSyntax.isValid)
+      {
+        try fail(
+          &request.results[result],
+          by: .badRequest("the log \"\(given.log)\" is for JSON, and the value is none"))
+      }
     }
     let queues: Set<String> = logs.filter(core.isQueue)
-    for (result, place, hint) in withHeaders {
+    for (result, place, needsQueue) in withHeaders {
       var output: WorkResult.Output = request.results[result].outputs[place]
       if queues.contains(output.log) {
         do { try RecordLines.checkJob(output.record.headers) } catch {
           try fail(&request.results[result], by: error)
         }
-      } else if hint == .id {
-        output.record.headers.removeLast()
       }
-      if hint == .needsQueue { output.log += LogName.queueSuffix }
+      if needsQueue { output.log += LogName.queueSuffix }
       request.results[result].outputs[place] = output
     }
     return request
@@ -151,11 +136,7 @@ struct WorkBody: Sendable {
       guard encoding != nil else { throw name.wrong("must be json, text or base64") }
     }
     request.waitMs = try members["wait"]?.milliseconds(0...WorkRequest.maxWaitMs) ?? request.waitMs
-    guard isLarge, request.waitMs > WorkRequest.large.waitMs else { return }
-    request.waitMs = WorkRequest.large.waitMs
-    if members["wait"] != nil {
-      adjustments.insert("the member wait counts as 1 in a request of over 64 KiB")
-    }
+    if isLarge { request.waitMs = min(request.waitMs, WorkRequest.large.waitMs) }
   }
 
   private mutating func readPurpose(_ members: JSONMembers) throws(OperationError) {
@@ -167,12 +148,6 @@ struct WorkBody: Sendable {
       }
       request.purpose = .extend
     }
-    guard request.purpose != .next else { return }
-    var unused: [String] = ["max", "wait", "encoding"]
-    if request.purpose == .leave {
-      unused += request.receipt == nil ? ["lease", "logs"] : ["lease"]
-    }
-    ignored.formUnion(unused.filter { members[$0] != nil })
   }
 
   private mutating func result(_ part: JSONPart, _ limits: ServiceLimits) throws(OperationError)
@@ -204,10 +179,12 @@ struct WorkBody: Sendable {
       guard let seconds = retryAfter.decimal else {
         throw retryAfter.wrong("must be a number of seconds")
       }
-      let delay = UInt32(min(max(0, seconds * 1_000), Double(Self.maxRetryAfterMs)))
-      if seconds < 0 || seconds * 1_000 > Double(Self.maxRetryAfterMs) {
-        adjustments.insert("the member retryAfter counts as at least 0, and at most 7 days")
+      guard seconds * 1_000 <= Double(Self.maxRetryAfterMs) else {
+        try fail(&result, by: retryAfter.wrong("is more than 7 days: it counts seconds from now"))
+        return result
       }
+      // A time that has passed is due at once.
+      let delay: UInt32 = UInt32(max(0, seconds * 1_000))
       result.failure = .retryAfter(milliseconds: delay, try error?.cause() ?? "")
     } else if let error {
       result.failure = .error(try error.cause())
@@ -247,30 +224,29 @@ struct WorkBody: Sendable {
         throw name.wrong("needs a whole topic as \"log\", not a partition")
       }
       partitioner = known
-    } else {
-      plainLogs.insert(log)
     }
     // A worker may pass on a record as it got it, with the id for its result.
-    if members["attempt"] != nil, members.remove("id") != nil { ignored.insert("id") }
-    let needsQueue: Bool = (members["delay"]?.unlessNull ?? members["at"]?.unlessNull) != nil
+    if members["attempt"] != nil || RecordLines.isCopy(members) {
+      _ = members.remove("id")
+    } else if let place = members.all.first(where: { Self.deliveryNames.contains($0.name) }) {
+      throw place.value.wrong("describes a delivered record: remove it; a job's id is \"id\"")
+    }
     var record: Record
     let ofJob: [Header]
     do {
-      ofJob = try RecordLines.takeJobHeaders(from: &members) { adjustments.insert($0) }
-      record = try RecordLines.record(
-        members, of: output, maxHeaders: limits.headers, ignored: &ignored)
+      ofJob = try RecordLines.takeJobHeaders(from: &members)
+      record = try RecordLines.record(members, of: output, maxHeaders: limits.headers)
     } catch {
       return try fail(&result, by: error)
     }
     record.headers += ofJob
     if !record.headers.isEmpty {
-      let hint: JobHint = needsQueue ? .needsQueue : ofJob.isEmpty ? .none : .id
-      withHeaders.append((request.results.count, result.outputs.count, hint))
+      withHeaders.append((request.results.count, result.outputs.count, !ofJob.isEmpty))
     }
-    if let value = members["value"], value.isString, members["encoding"]?.unlessNull == nil,
-      !record.hasNullValue
-    {
-      strings.append((request.results.count, result.outputs.count, Array(value.bytes)))
+    if let value = members["value"], value.isString, !record.hasNullValue {
+      let isBare: Bool = members["encoding"]?.unlessNull == nil
+      strings.append(
+        (request.results.count, result.outputs.count, isBare ? Array(value.bytes) : nil))
     }
     result.outputs.append(WorkResult.Output(log: log, partitioner: partitioner, record))
   }

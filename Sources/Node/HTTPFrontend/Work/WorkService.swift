@@ -22,7 +22,6 @@ extension HTTPFrontend {
   }
 
   private func run(_ body: WorkBody, _ loop: ServiceLoop, _ reply: Reply, _ caller: Caller) {
-    reply.warnings = body.warnings(on: loop.core)
     reply.exchange.isLive = true
     guard reply.exchange.isOpen else { return }
     let limit: TimeAmount = .milliseconds(Int64(body.waitMs)) + Self.longestWait
@@ -44,8 +43,7 @@ extension HTTPFrontend {
       reply.exchange.runFairly(for: reply.subject) { [self] in
         do throws(OperationError) {
           let json: [UInt8] = try work.body(
-            for: outcome.get(), on: loop.core, preferring: body.encoding,
-            notes: notes(on: body, loop.core, for: caller))
+            for: outcome.get(), on: loop.core, preferring: body.encoding)
           reply.send(HTTPResponse(200, type: "application/json", json))
         } catch {
           reply.fail(explained(error, to: caller))
@@ -67,26 +65,16 @@ extension HTTPFrontend {
           let work = QueueWork(request, receipt: body.receipt)
           return try work.body(
             for: await core.queues.work(work.serialized, by: requester), on: core,
-            preferring: body.encoding, notes: notes(on: body, core, for: caller))
+            preferring: body.encoding)
         }
-        var response: WorkResponse = try await WorkTurn.run(
+        let response: WorkResponse = try await WorkTurn.run(
           request, by: requester, on: loop, address: address)
-        response.notes += notes(on: body, core, for: caller)
         return response.json(core, preferring: body.encoding)
       } catch {
         throw explained(error, to: caller)
       }
     } then: {
       reply.send(HTTPResponse(200, type: "application/json", $0))
-    }
-  }
-
-  private func notes(on body: WorkBody, _ core: LogServiceCore, for caller: Caller) -> [String] {
-    body.plainLogs.filter {
-      LogName.isValid($0) && core.partitionCount(of: $0) ?? 0 > 1
-        && gate.permits(caller.subject, action: "produce", on: $0)
-    }.sorted().map {
-      "outputs for \($0) go to its first partition: name a \"partitioner\", or write \($0)@0"
     }
   }
 

@@ -138,6 +138,12 @@ package final class Appender: @unchecked Sendable {
     span: Span? = nil, _ done: @escaping (Result<UInt64, OperationError>) -> Void
   ) {
     do throws(OperationError) {
+      // A leader of an earlier version would ignore the offset.
+      if producer != nil, expectedOffset != nil, case let level = FeatureLevel.version2,
+        runner.logs.featureLevel < level
+      {
+        throw refusal(below: level, core.needsLevel(level, for: "producers with expectedOffset"))
+      }
       let caller = SingleAppend(subject, isIdempotent: producer != nil, done)
       try add(records, to: name, as: producer, for: caller, span) { _ in
         AppendBatch.Condition(expectedOffset: expectedOffset)
@@ -182,7 +188,7 @@ package final class Appender: @unchecked Sendable {
       guard log != nil else {
         throw .invalid(
           "Producer-Id",
-          "the log \"default\" knows no producers: use a named log, or ?expectedOffset=")
+          "the log \"default\" knows no producers: use a named log")
       }
       guard runner.logs.featureLevel >= level else {
         throw refusal(below: level, core.needsLevel(level, for: "producers on /v1/records"))

@@ -4,12 +4,6 @@ import LogState
 
 /// Dead-letter logs, as this server knows them.
 extension GroupOperations {
-  /// The groups that the caller may see, and that have this dead-letter log.
-  package func names(withLetterLog log: String, for caller: Requester) -> [String] {
-    core.runner.logs.groups.all
-      .filter { $0.settings.deadLetterLog == log && caller.permits("group", $0.name) }.map(\.name)
-  }
-
   /// Which of these offsets of a log are letters that a group still has. The others were handled or discarded, or never were its letters.
   package func letters(
     of name: String, among offsets: Range<UInt64>, in log: String, by caller: Requester

@@ -13,10 +13,6 @@ enum WorkNotes {
   static let leaseKept: String =
     "\"lease\" has no effect, because the request may be a copy of an earlier one: name it again in the next"
 
-  static func otherSource(than logs: [String]) -> String {
-    "\"logs\" has no effect: the group reads \(logs.joined(separator: ", ")), which cannot change"
-  }
-
   static func givenUp(id: String) -> String {
     "the record with the id \(id) was given up: it is a dead letter"
   }

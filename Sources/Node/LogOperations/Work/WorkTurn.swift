@@ -65,7 +65,7 @@ package struct WorkTurn {
 
   private mutating func serve() async throws(OperationError) {
     guard let receipt = request.receipt else { return try await begin() }
-    compareSource()
+    try checkSource()
     guard request.purpose != .extend else { return try await extend(receipt) }
     let (committed, novelty): (GroupAssignment, Novelty) = try await commit(receipt)
     guard request.purpose != .leave else { return try await member.leave() }
@@ -82,12 +82,13 @@ package struct WorkTurn {
     _ = try await setLease(committed, isRepeat: response.receipt?.slots.isEmpty == false)
   }
 
-  private mutating func compareSource() {
+  private func checkSource() throws(OperationError) {
     guard !request.logs.isEmpty, let group, request.logs != group.source.origin.logs else { return }
     var config = GroupConfig()
     config.logs = request.logs
     if (try? GroupDefinition(config, existing: group))?.logs != group.source.origin.logs {
-      response.notes.append(WorkNotes.otherSource(than: group.source.origin.logs))
+      let logs: String = group.source.origin.logs.joined(separator: ", ")
+      throw .invalid("logs", "the group reads \(logs), which cannot change")
     }
   }
 

@@ -28,6 +28,18 @@ extension EntryBuilder {
     return isFlawed || limit(reachedBy: 1, in: target) != nil
   }
 
+  /// Why a log of JSON refuses one of a group's outputs; nil if none does.
+  package func refusal(ofValuesIn outputs: [AppendBatch.AtomicRequest]) -> LogFailure? {
+    for output in outputs {
+      guard let name = output.log, logs.id(ifWritable: name) == nil, let log = logs[name],
+        let failure = refusal(
+          ofValues: output.records, in: Target(log: log.id, holdsJSON: log.holdsJSON))
+      else { continue }
+      return failure
+    }
+    return nil
+  }
+
   /// Why a queue refuses so many more jobs; nil if it takes them.
   package mutating func refusal(ofJobs count: UInt64, in name: String) -> LogFailure? {
     let target: Target = target(name, for: "")

@@ -1,5 +1,6 @@
 import ClusterProtocol
 import CommitLog
+import JSON
 import Jobs
 import LogState
 import Maintenance
@@ -21,10 +22,11 @@ extension EntryBuilder {
     var isMissing = false
     /// The limit of unfinished jobs; 0 unless the log is a queue.
     var maxJobs: UInt64 = 0
+    var holdsJSON: Bool = false
   }
 
   /// Who writes to a queue.
-  enum Writer {
+  enum Writer: Equatable {
     case producer
     /// A worker cannot split its outputs, so they may exceed a limit that is not reached yet.
     case groupWorker
@@ -56,7 +58,20 @@ extension EntryBuilder {
     let settings: LogSettings = log.settings
     return Target(
       log: log.id, refusal: settings.appendRefusal(name),
-      maxJobs: settings.queue?.effective.maxJobs ?? 0)
+      maxJobs: settings.queue?.effective.maxJobs ?? 0, holdsJSON: log.holdsJSON)
+  }
+
+  /// Why a log of JSON refuses these records; nil if it does not, or if the log has another type. An empty value is a tombstone,
+  /// or a job without arguments. Kafka's producers and dead letters are not checked: neither knows of content types.
+  func refusal(ofValues records: BatchRecords, in target: Target) -> LogFailure? {
+    guard target.holdsJSON else { return nil }
+    var rest: BatchRecords = records
+    while let record = rest.next() {
+      if record.value.isEmpty || JSONSyntax.isValid(record.value) { continue }
+      let name: String = logs[id: target.log]?.name ?? ""
+      return .log(.notJSON(name, place: records.count - rest.count - 1))
+    }
+    return nil
   }
 
   /// Why a queue refuses these jobs; nil if it does not, or if the log is not a queue.
@@ -124,6 +139,7 @@ extension EntryBuilder {
   }
 
   /// Checks requests that are appended together. If none is refused, creates their missing logs.
+  /// A group's requests include its dead letters, so `refusal(ofValuesIn:)` checks its outputs.
   mutating func prepare(
     _ targets: inout [Target], for requests: [AppendBatch.AtomicRequest], by subject: String,
     as writer: Writer = .producer
@@ -131,6 +147,7 @@ extension EntryBuilder {
     var failures = zip(targets, requests).compactMap {
       failure(of: $0, expecting: $1.condition?.expectedOffset)?.naming($1.log)
         ?? refusal(ofJobs: $1.records, in: $0, from: writer)
+        ?? (writer == .groupWorker ? nil : refusal(ofValues: $1.records, in: $0))
     }
     let missing = Set(zip(targets, requests).compactMap { $0.isMissing ? $1.log : nil })
     if let refusal = limits.refusal(ofLogs: missing.count, in: logs, by: subject) {

@@ -135,7 +135,7 @@ package struct EntryBuilder {
       target = Target(log: lastTarget.log)
     } else {
       target = self.target(requests.log(of: request), for: subject)
-      if target.refusal == nil, !target.isMissing, target.maxJobs == 0 {
+      if target.refusal == nil, !target.isMissing, target.maxJobs == 0, !target.holdsJSON {
         lastTarget = (request.log, target.log)
       }
     }
@@ -147,6 +147,9 @@ package struct EntryBuilder {
       return .refused(failure)
     }
     if target.maxJobs > 0, let failure = refusal(ofJobs: records, in: target) {
+      return .refused(failure)
+    }
+    if target.holdsJSON, let failure = refusal(ofValues: records, in: target) {
       return .refused(failure)
     }
     if target.isMissing { target = create(requests.log(of: request) ?? "", by: subject) }
@@ -179,6 +182,7 @@ package struct EntryBuilder {
     }
     // A write that takes any content type creates its log as a plain append does.
     if write.contentType.isEmpty, write.producer?.sequence == 0,
+      condition?.expectedOffset ?? 0 == 0,
       case let found = target(name, for: subject), found.isMissing, found.refusal == nil
     {
       createLog(name, by: subject)
@@ -194,6 +198,18 @@ package struct EntryBuilder {
       // Clients do not repeat a refused request.
       ensureEntry()
       return .refused(.log(error))
+    }
+    // After the producer's check: a repeated request has an old offset.
+    if let expected = condition?.expectedOffset, expected != offset {
+      ensureEntry()
+      return .refused(.offsetMismatch(next: offset))
+    }
+    // A write with a content type was checked by that type's rules in the protocol.
+    if let log, log.holdsJSON, write.contentType.isEmpty,
+      let failure = refusal(ofValues: records, in: Target(log: log.id, holdsJSON: true))
+    {
+      ensureEntry()
+      return .refused(failure)
     }
     if log?.isQueue == true, let failure = refusal(ofJobs: records, in: target(name, for: subject))
     {

@@ -95,6 +95,8 @@ package enum LogRefusal: Error, Hashable, Sendable {
   case partitions(String, PartitionRefusal)
   case stream(StreamRefusal)
   case queue(String, QueueRefusal)
+  /// The log is for JSON, and the value of the record at this place in its request is none.
+  case notJSON(String, place: Int)
 }
 
 extension LogSettings {

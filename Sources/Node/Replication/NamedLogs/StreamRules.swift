@@ -84,6 +84,12 @@ extension StreamWrite {
         && (creates.idleMs, creates.expires) == (settings.idleMs, settings.expires)
       return (isSame ? .exists : .differs, 0)
     }
+    // The protocol demands `closed` even for a repeated request. One without a content type is not the protocol's.
+    if settings.isClosed, hasRecords, contentType.isEmpty,
+      case (.repeated, let last)? = producer.flatMap(state.refusal)
+    {
+      return (.repeated, last)
+    }
     if settings.isClosed {
       guard let producer, state.isClosedByProducer, producer == state.producers.last else {
         return (.closed, 0)

@@ -263,7 +263,7 @@ package final class AppendBatch: @unchecked Sendable {
 
   /// Completes the current request as one of the Durable Streams protocol, which may have no records. The cluster must
   /// have the feature level `FeatureLevel.streams`.
-  /// - Parameter condition: only its route and `needsQueue` count.
+  /// - Parameter condition: its producer does not count, and its offset only from `FeatureLevel.version2` on.
   package func keep(
     _ stream: StreamWrite, bytes: Int, log: String, condition: Condition = Condition(),
     for caller: any AppendCaller

@@ -40,6 +40,9 @@ extension LogFailure {
     case .log(.queue(let name, .clusterFull)): .init(35, [], [name])
     case .log(.queue(let name, .badJob(let place, let flaw))):
       .init(36, [UInt64(place)], [name, flaw])
+    // A server that does not know the second number still refuses that record.
+    case .log(.notJSON(let name, let place)):
+      .init(36, [UInt64(place), 1], [name, "its value is no JSON"])
     case .log(.queue(let name, .unconverted)): .init(37, [], [name])
     case .log(.queue(let name, .missing)): .init(38, [], [name])
     case .log(.exists), .log(.beyondEnd), .log(.tooManyLabels), .log(.defaultNotCompacted),
@@ -83,6 +86,7 @@ extension LogFailure {
     case 33: self = .log(.queue(text(0), .lacks(text(1))))
     case 34: self = .log(.queue(text(0), .full(limit: number(0))))
     case 35: self = .log(.queue(text(0), .clusterFull))
+    case 36 where number(1) == 1: self = .log(.notJSON(text(0), place: Int(clamping: number(0))))
     case 36: self = .log(.queue(text(0), .badJob(Int(clamping: number(0)), flaw: text(1))))
     case 37: self = .log(.queue(text(0), .unconverted))
     case 38: self = .log(.queue(text(0), .missing))
