@@ -81,7 +81,7 @@ schemas:
     type: object
     additionalProperties: false
     properties:
-      value: {description: "A string is stored as its text, other JSON as it is written. Required without hasNullValue."}
+      value: {description: "A string is stored as its text, and needs an encoding in a JSON log. Required without hasNullValue."}
       encoding: &anyEncoding {enum: [json, text, base64, null]}
       key: &key {description: "A string, a number, or an object with encoding and value."}
       headers: &headers {type: [object, array, "null"], items: {}, description: "Values like the key by name, or a list as in Record."}
@@ -91,7 +91,7 @@ schemas:
       id: {type: [string, number, "null"], description: Only for a queue. It drops a job whose id it knows.}
       delay: &delay {type: [number, string, "null"], description: "Only for a queue. Seconds until the job is due, or a text such as 10m."}
       at: &at {type: [string, integer, "null"], description: "Only for a queue. When the job is due; RFC 3339, or seconds since 1970."}
-      offset: &ignored {description: "Has no effect, so that a Record is valid input."}
+      offset: &ignored {description: "Only in a record that was read; says where it is from."}
       log: *ignored
       partition: *ignored
       position: *ignored
@@ -112,7 +112,7 @@ schemas:
         type: object
         required: [value]
         additionalProperties: false
-        properties: {value: *base64, offset: {description: A number. Has no effect in a request.}}
+        properties: {value: *base64, offset: {description: A number; 0 in a request.}}
 
   WorkRequest:
     type: object
@@ -149,7 +149,7 @@ schemas:
       id: *text
       outputs: {type: [array, "null"], items: {$ref: "#/components/schemas/WorkOutput"}}
       error: &optionalText {type: [string, "null"]}
-      retryAfter: {type: [number, "null"], description: Seconds until the next attempt. More than 7 days count as 7.}
+      retryAfter: {type: [number, "null"], description: Seconds until the next attempt; at most 7 days.}
       reject: {<<: *optionalText, description: Why the record becomes a dead letter at once.}
   WorkOutput:
     type: object
@@ -159,7 +159,7 @@ schemas:
       {log: *text, value: {description: "As in NewRecord, but in a JSON log a string keeps its quotes."}, encoding: *anyEncoding,
        key: *key, headers: *headers, time: *anyTime, hasEmptyKey: *optionalFlag, hasNullValue: *optionalFlag,
        partitioner: {<<: *optionalText, description: "Write by key: murmur2 or crc32."},
-       id: {description: "As in NewRecord. Has no effect beside attempt, or unless the log is a queue."}, delay: *delay, at: *at,
+       id: {description: "As in NewRecord, unless the output is a record that was delivered."}, delay: *delay, at: *at,
        jobId: *ignored, attempt: *ignored, offset: *ignored, slot: *ignored, epoch: *ignored}
   Work:
     type: object

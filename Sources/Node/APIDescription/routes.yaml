@@ -5,7 +5,7 @@ info:
   description: >-
     The port listen.http. Any server takes any request. Streams follow the Durable Streams protocol. The paths that begin with
     /log.v1. are the unary methods of log.proto by the Connect protocol; they also take application/proto, and the field names of
-    log.proto. A response may have Distlog-Warning, which names input without effect.
+    log.proto. A parameter, condition or member that a route cannot obey gets 400.
 servers: [{url: ..}]
 security: [{certificate: []}, {token: []}, {password: []}, {}]
 paths:
@@ -63,11 +63,11 @@ paths:
         - {name: live, in: query, schema: {type: string, enum: [long-poll, sse]}}
         - {name: cursor, in: query, description: "The last Stream-Cursor or, with `partitions`, a cursor's name.", schema: *text}
         - &timeout {name: timeout, in: query, description: In seconds., schema: {type: integer, minimum: 1, maximum: 300, default: 20}}
-        - {name: limit, in: query, description: Records in a response., schema: {type: integer, minimum: 1, maximum: 10000}}
+        - {name: limit, in: query, description: Most records in a response., schema: {type: integer, minimum: 1, maximum: 10000}}
         - {name: view, in: query, description: "Adds offset, time, key and headers.", schema: {type: string, enum: [records, ndjson]}}
         - {name: encoding, in: query, description: "With `view`: json, text or base64.", schema: *text}
         - &partitions {name: partitions, in: query, description: Means the whole topic., schema: {type: string, enum: [all]}}
-        - {name: key, in: query, description: "With `partitions`: only records with this key.", schema: *text}
+        - {name: key, in: query, description: Only records with this key., schema: *text}
         - {name: onLost, in: query, description: "With `partitions`: fail or skip at deleted records.", schema: *text}
         - {name: If-None-Match, in: header, schema: *text}
         - {name: Last-Event-ID, in: header, schema: *text}
@@ -200,7 +200,7 @@ paths:
         - *log
         - &prefix {name: prefix, in: query, schema: *text}
         - &after {name: after, in: query, description: The last name of the previous page., schema: *text}
-        - {name: afterLog, in: query, description: The last log of the previous page., schema: *text}
+        - {name: afterLog, in: query, description: "With several logs, the last one of the previous page.", schema: *text}
       responses:
         "200": {description: A page., content: {application/json: {schema: {$ref: "#/components/schemas/CursorPage"}}}}
         <<: *errors

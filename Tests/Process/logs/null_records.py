@@ -64,12 +64,12 @@ def outputs_and_dead_letters_keep_them(_, client):
 
 
 @check
-def a_flag_beside_bytes_never_removes_them(cluster, client):
+def a_flag_beside_bytes_is_refused(cluster, client):
     line = json.dumps({"value": "AAAA", "key": "AAAA", "hasNullValue": True, "hasEmptyKey": True,
                        "headers": [{"name": "h", "value": "AAAA", "hasNullValue": True}]}).encode()
     equal(web.ask(cluster.nodes[0].http_port, "POST", "/v1/records/both", line, tls=cluster.tls()).status, 400)
-    cluster.client("produce", "--log", "both", "--frame", "json", text=line)
-    equal(records(client, "both"), [(data, data, [("h", data)]) for data in [bytes(3)]])
+    cluster.client("produce", "--log", "both", "--frame", "json", "--encoding", "base64", text=line, code=64, says="beside a")
+    equal(records(client, "both"), [])
 
 
 @check
