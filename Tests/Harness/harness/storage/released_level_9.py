@@ -41,7 +41,7 @@ def fill(server: servers.Server, client: Client, copy: str) -> dict[str, Any]:
     client.create(f"{copy}-results")
     for name in "handled", "dead", "discarded", "running", "cancelled":
         add(client, queue, name, id=name)
-    add(client, queue, "later", id="later", delay=f"{50 * YEAR_MS}ms")
+    add(client, queue, "later", id="later", delay=f"{29 * YEAR_MS}ms")
     add(client, queue, "duplicate", id="handled")
     add(client, queue, "plain")
     queues.CancelJob(pb.JobRequest(queue=queue, id="cancelled"), timeout=HANG)
