@@ -126,14 +126,32 @@ enum CredentialHandlers {
       if let new = edit.new {
         change.verifiers.append(try verifier(new, hash))
       } else if verifiers(of: name, table).contains(where: { $0.hash == hash }) {
-        var removal = PasswordVerifier()
-        removal.hashBits = hash.rawValue
-        change.verifiers.append(removal)
+        change.verifiers.append(removal(hash))
       } else {
         throw TopicError(.resourceNotFound, "\(name) has no password for \(hash.mechanism)")
       }
     }
+    change.verifiers += outdated(by: change.verifiers, among: verifiers(of: name, table))
     return change
+  }
+
+  /// Removals of the verifiers that may still accept a password which `edits` replace. Requests have only salted passwords, so
+  /// nothing shows whether two mechanisms share one. A mechanism that the user lacks is added, and ends no other. So two
+  /// requests can set both, as they must for Kafka, which refuses to alter a user twice in one: the first ends the old password.
+  private static func outdated(by edits: [PasswordVerifier], among old: [PasswordVerifier])
+    -> [PasswordVerifier]
+  {
+    let replaces: Bool = edits.contains { new in
+      !new.storedKey.isEmpty && old.contains { $0.hash == new.hash && $0 != new }
+    }
+    guard replaces else { return [] }
+    return old.map(\.hash).filter { hash in !edits.contains { $0.hash == hash } }.map(removal)
+  }
+
+  private static func removal(_ hash: ScramHash) -> PasswordVerifier {
+    var removal = PasswordVerifier()
+    removal.hashBits = hash.rawValue
+    return removal
   }
 
   private static func verifier(_ new: Upsertion, _ hash: ScramHash) throws(TopicError)
