@@ -11,14 +11,13 @@ struct RevocationChoice {
   private var names: [String] = []
   /// The common names in the files among the arguments.
   private var holders: Set<String> = []
-  private let givenSerials: [String]
 
   init(
     _ words: [String], serials given: [String], _ authority: AuthorityFiles, _ revoker: Revoker
   ) throws {
     self.authority = authority
     self.revoker = revoker
-    givenSerials = given
+    try Self.check(given, authority.issued)
     var found: [String] = []
     for word in words {
       var files: [CertificateFile] = word.contains("/") ? [] : try certificates(named: word)
@@ -41,7 +40,7 @@ struct RevocationChoice {
   func warnings() -> [String] {
     let issued: IssuedCertificates = authority.issued
     let now: Int64 = Int64(time(nil))
-    var warnings: [String] = holders.sorted().compactMap { name in
+    let warnings: [String] = holders.sorted().compactMap { name in
       let valid: Int = ((try? certificates(named: name)) ?? []).filter {
         revoker.hasIssued($0) && !revoker.hasRevoked($0) && $0.details.identity.notAfter > now
       }.count
@@ -49,21 +48,27 @@ struct RevocationChoice {
         ? nil
         : "\(name.debugDescription) still has a valid certificate; give that name to revoke all"
     }
-    guard issued.isComplete else {
-      return warnings
-        + names.map {
-          "this CA has not always kept copies of what it has signed, so an earlier certificate of \($0.debugDescription) may still work; "
-            + "revoke it by its file or --serial, or take all rights from that name"
-        }
-    }
-    guard !givenSerials.isEmpty, let all = try? issued.all(named: nil) else { return warnings }
-    let known: Set<Substring> = Set(all.map { $0.details.identity.serialNumber.drop { $0 == "0" } })
-    for number in givenSerials where !known.contains(number.drop { $0 == "0" }) {
-      warnings.append(
-        "no certificate in \(issued.folder) has the serial number \(number); `cert show` prints that of a file"
-      )
-    }
+    guard !issued.isComplete else { return warnings }
     return warnings
+      + names.map {
+        "this CA has not always kept copies of what it has signed, so an earlier certificate of \($0.debugDescription) may still work; "
+          + "revoke it by its file or --serial, or take all rights from that name"
+      }
+  }
+
+  /// A mistyped serial number would leave the certificate valid.
+  private static func check(_ serials: [String], _ issued: IssuedCertificates) throws {
+    guard !serials.isEmpty, issued.isComplete else { return }
+    let known = Set(
+      try issued.all(named: nil).map { $0.details.identity.serialNumber.drop { $0 == "0" } })
+    guard let wrong = serials.first(where: { !known.contains($0.drop { $0 == "0" }) }) else {
+      return
+    }
+    throw ProgramFailure.usage(
+      "no certificate in \(issued.folder) has the serial number \(wrong)",
+      hint:
+        "check the number and --ca; for a certificate that another program has signed, give its file"
+    )
   }
 
   private func certificates(named name: String) throws -> [CertificateFile] {
