@@ -58,15 +58,30 @@ extension DistlogClient {
     return try await changeAccess(.changeRules, request)
   }
 
-  /// Removes rules that are stored exactly so. The result counts them.
+  /// Removes the stored rules with these subjects and objects that give no more than these actions. The result counts them.
+  ///
+  /// Afterwards, throws RIGHT_REMAINS if another rule has the same effect: a wider one, a role's, or one of the policy file.
   public func revoke(_ rules: [ACLRule]) async throws(DistlogError) -> AccessUpdate {
     var request = ChangeRulesRequest()
     request.revoke = rules.map(\.message)
     return try await changeAccess(.changeRules, request)
   }
 
+  /// Removes all stored rules of a subject. Afterwards, throws RIGHT_REMAINS if it is still allowed anything.
+  package func revokeAll(of subject: String, stored: [ACLRule]) async throws(DistlogError)
+    -> AccessUpdate
+  {
+    var request = ChangeRulesRequest()
+    request.revokeAll = subject
+    // A server of 1.5 knows only this field.
+    request.revoke = stored.map {
+      ACLRule(subject, $0.action, on: $0.object, denies: $0.denies).message
+    }
+    return try await changeAccess(.changeRules, request)
+  }
+
   /// Returns the stored rules of a subject, or of all. Those of the policy file are not among them.
-  /// `ClientConfiguration.onWarning` is told of rules that cannot match what they seem to.
+  /// `ClientConfiguration.onWarning` is told of rules that have no effect.
   public func rules(of subject: String? = nil) async throws(DistlogError) -> [ACLRule] {
     try await rules(of: subject, warns: true)
   }

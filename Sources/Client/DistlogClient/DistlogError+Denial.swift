@@ -17,7 +17,7 @@ extension DistlogError {
     let note: String = isOpen ? ", where NAME may end with a star" : ""
     guard let user = UserName.name(in: subject), UserName.isValid(user) else {
       return
-        "the server's policy needs the rule `p, \(Self.column(UserName.inFile(subject))), \(object), \(action.rawValue)`\(note)"
+        "the server's policy needs the rule `p, \(Self.column(subject)), \(object), \(action.rawValue)`\(note)"
     }
     let command: String =
       "distlog-client acl grant \(subject) --action \(action.rawValue) \(Self.option("--on", object))"

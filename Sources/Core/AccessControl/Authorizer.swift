@@ -1,4 +1,8 @@
 /// Applies a policy file and the stored rules: a subject may perform an action on a log only if a rule allows it and no rule denies it.
+///
+/// A permission applies to its exact subject, and to the members of that role. A denial must not miss its client, so it also
+/// applies to all that its subject means as a `LooseName`. Likewise, a client gets the denials of the roles of every member
+/// that means it, but not their permissions. The name of a role means only that role.
 package struct Authorizer: Sendable {
   /// Whether an action is allowed, and the rule that decides it. If no rule applies, `rule` is nil: the action is
   /// denied.
@@ -22,10 +26,18 @@ package struct Authorizer: Sendable {
   private var named: [(name: ExactName, rules: RuleSet)] = []
   /// The rules that the cluster stores, by subject.
   private var stored: [ExactName: RuleSet] = [:]
+  /// The names that have members.
+  private var roles: Set<ExactName> = []
+  private let fileHasDenials: Bool
+  /// The names in the file that have a denial or a role, except roles.
+  private var namesakesInFile: Namesakes = .init()
+  /// The subjects in `stored` that have a denial.
+  private var storedNamesakes: Namesakes = .init()
 
   package init(_ policy: Policy) {
     file = policy.file
     hash = policy.hash
+    fileHasDenials = policy.rules.contains { $0.effect == .deny }
     for rule in policy.rules {
       let subject = number(of: rule.subject)
       named[subject].rules.insert(rule)
@@ -33,6 +45,11 @@ package struct Authorizer: Sendable {
     for membership in policy.memberships {
       let member = number(of: membership.member)
       parents[member].append(number(of: membership.group))
+      roles.insert(ExactName(membership.group))
+    }
+    for (number, (name, rules)) in named.enumerated()
+    where (rules.hasDenials || !parents[number].isEmpty) && !roles.contains(name) {
+      namesakesInFile.insert(name.text)
     }
   }
 
@@ -52,6 +69,8 @@ package struct Authorizer: Sendable {
             effect: rule.denies ? .deny : .allow, line: .max, grant: rule.action), part: right.part)
       }
     }
+    if stored[ExactName(subject)]?.hasDenials == true { storedNamesakes.remove(subject) }
+    if set.hasDenials { storedNamesakes.insert(subject) }
     stored[ExactName(subject)] = rules.isEmpty ? nil : set
   }
 
@@ -59,18 +78,19 @@ package struct Authorizer: Sendable {
   package func withStoredRules(of other: Authorizer?) -> Authorizer {
     var rules: Authorizer = self
     rules.stored = other?.stored ?? [:]
+    rules.storedNamesakes = other?.storedNamesakes ?? Namesakes()
     return rules
   }
 
   package func isInFile(_ subject: String) -> Bool { !subjectAndGroups(of: subject).isEmpty }
 
-  /// The groups of the file.
-  var groupNames: [String] { Set(parents.joined()).sorted().map { named[$0].name.text } }
+  package func isRole(_ name: String) -> Bool { roles.contains(ExactName(name)) }
 
-  /// The names that the file or a stored rule allows something, or that belong to a group.
-  var entitledNames: [String] {
-    named.indices.filter { named[$0].rules.hasPermissions || !parents[$0].isEmpty }
-      .map { named[$0].name.text } + stored.filter(\.value.hasPermissions).map(\.key.text)
+  /// A role whose name differs from that of a certificate only in case or in a prefix such as `role:`.
+  package func role(like name: String) -> String? {
+    guard !UserName.isReserved(name) else { return nil }
+    let key: [UInt8] = LooseName.key(of: name)
+    return roles.map(\.text).filter { LooseName.key(of: $0) == key }.min()
   }
 
   /// The denial that a permission for this action and object could not overcome.
@@ -161,8 +181,10 @@ package struct Authorizer: Sendable {
   }
 
   /// The rules about an action that apply to a subject, in no particular order.
-  package func rules(of subject: String, _ action: Action) -> [PolicyRule] {
-    let tables: RuleTables = tables(of: subject, action, nil)
+  package func rules(of subject: String, _ action: Action, part: ActionPart? = nil)
+    -> [PolicyRule]
+  {
+    let tables: RuleTables = tables(of: subject, action, part)
     return (tables.allowed + tables.denied).flatMap(\.all)
   }
 
@@ -174,7 +196,7 @@ package struct Authorizer: Sendable {
   /// The subject and all groups that contain it, directly or through other groups, without duplicates. Empty if the file
   /// does not name it.
   private func subjectAndGroups(of name: String) -> [NameNumber] {
-    guard let subject = numbers[ExactName(UserName.inFile(name))] else { return [] }
+    guard let subject = numbers[ExactName(name)] else { return [] }
     guard !parents[subject].isEmpty else { return [subject] }
     var names = [subject]
     var seen: Set = [subject]
@@ -191,7 +213,41 @@ package struct Authorizer: Sendable {
     var found = RuleTables()
     for name in names { named[name].rules.collect(action, part, into: &found) }
     for rules in storedRules(of: subject, names) { rules.collect(action, part, into: &found) }
+    guard fileHasDenials || !storedNamesakes.isEmpty else { return found }
+    var loose = RuleTables()
+    for rules in rulesOfNamesakes(of: subject, names) { rules.collect(action, part, into: &loose) }
+    found.denied += loose.denied
     return found
+  }
+
+  /// The rules of the other names that mean a subject or one of its roles, and the rules of their roles.
+  private func rulesOfNamesakes(of subject: String, _ names: [NameNumber]) -> [RuleSet] {
+    var pending: [ExactName] = [ExactName(subject)] + names.dropFirst().map { named[$0].name }
+    var seen: [NameNumber] = names
+    var found: [RuleSet] = []
+    while let name = pending.popLast() {
+      for other in storedNamesakes.all(meaning: name, isClient: isEntitled)
+      where !roles.contains(other) {
+        if let rules = stored[other], rules.hasLooseDenials { found.append(rules) }
+      }
+      for other in namesakesInFile.all(meaning: name, isClient: isEntitled) {
+        for number in subjectAndGroups(of: other.text) where !seen.contains(number) {
+          seen.append(number)
+          let (next, rules): (ExactName, RuleSet) = named[number]
+          found.append(rules)
+          guard roles.contains(next) else { continue }
+          pending.append(next)
+          if let rules = stored[next] { found.append(rules) }
+        }
+      }
+    }
+    return found
+  }
+
+  /// Whether a name is allowed something, or has a role.
+  private func isEntitled(_ name: ExactName) -> Bool {
+    stored[name]?.hasPermissions == true
+      || numbers[name].map { named[$0].rules.hasPermissions || !parents[$0].isEmpty } == true
   }
 
   /// A user's stored rules are its own, even if the file has a group of its name.

@@ -11,7 +11,7 @@ import SavedText
 ///     g, alice, writers                 alice belongs to writers
 ///
 /// White space around columns is ignored. A column that contains a comma is enclosed in double quotes (RFC 4180). Names
-/// are compared byte by byte. The order of the lines does not matter.
+/// are compared as `Authorizer` says. The order of the lines does not matter.
 package struct Policy: Sendable {
   /// Maximum size of a policy file. A larger one is rejected before parsing.
   package static let maxBytes = 4 << 20

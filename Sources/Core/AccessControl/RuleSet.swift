@@ -5,12 +5,19 @@ struct RuleSet: Sendable {
   /// The denials of parts again, by their action.
   private var deniedParts: [Action: RuleTable] = [:]
 
+  /// Whether a denial can mean other clients than its exact subject. An ACL of Kafka names the kind of its client.
+  private(set) var hasLooseDenials: Bool = false
+
   var hasPermissions: Bool { !permissions.isEmpty }
+  var hasDenials: Bool { !denials.isEmpty }
 
   mutating func insert(_ rule: PolicyRule, part: ActionPart? = nil) {
     let right = Grant.Right(action: rule.action, part: part)
     guard rule.effect == .deny else { return permissions[right, default: RuleTable()].insert(rule) }
     denials[right, default: RuleTable()].insert(rule)
+    hasLooseDenials =
+      hasLooseDenials || rule.grant?.hasPrefix(Grant.kafkaPrefix) != true
+      || LooseName.flaw(of: rule.subject) != nil
     if part != nil { deniedParts[rule.action, default: RuleTable()].insert(rule) }
   }
 

@@ -55,6 +55,9 @@ extension ErrorReason {
       "The user does not exist.", hint: "`distlog-client user list` shows the users")
     case .accessLimit: Row("ACCESS_LIMIT", .failedPrecondition, isRefusal: true,
       "The users or stored rules have reached the `limit`.", "Delete some, or use prefixes in rules.")
+    case .rightRemains: Row("RIGHT_REMAINS", .failedPrecondition, isRefusal: true,
+      "The matching rules are revoked, but the `rule` has the same effect.",
+      hint: "remove that rule, too; `distlog-client acl grant --deny` overrides a permission that has to stay")
 
     // MARK: Invalid requests and limits
     case .invalidArgument: Row("INVALID_ARGUMENT", .invalidArgument, isRefusal: true,

@@ -4,7 +4,7 @@ package enum ErrorReason: CaseIterable, Sendable {
   case outcomeUnknown, deadlineExceeded, transactionOpen, stalled, consumerStalled, backupStalled
 
   case aclDenied, noCredentials, tokenInvalid, tokenExpired, passwordInvalid, userExists
-  case userNotFound, accessLimit
+  case userNotFound, accessLimit, rightRemains
 
   case invalidArgument, malformedMessage, checksumMismatch, recordTooLarge, messageTooLarge
   case tooManyLogs, tooManyCursors, tooManyGroups, tooManyMembers, subjectLimit, tooManyKeys

@@ -7,7 +7,6 @@ struct KeySet: Sendable {
   private let keys: [PublicKey]
   /// Names of the keys in the set that verify nothing.
   private var unused: [String] = []
-  private(set) var warnings: [String] = []
 
   /// Servers accept 16 KiB of headers in a call.
   private static let maxTokenBytes = 15 << 10
@@ -40,18 +39,14 @@ struct KeySet: Sendable {
       }
       let id = fields.string("kid")?.debugDescription ?? "\(index + 1)"
       let key = try PublicKey(fields, name: "key \(id) in key set \(file)")
-      if let key { keys.append(key) }
-      if key?.mayVerify != true, let id = fields.string("kid") { unused.append(id) }
-      if key?.mayVerify == false {
-        warnings.append("key \(id) in key set \(file) is not used: its key_ops lack \"verify\"")
-      }
+      if let key { keys.append(key) } else if let id = fields.string("kid") { unused.append(id) }
     }
     guard !keys.isEmpty else {
       throw TokenError(
         "key set \(file) has no key for signatures that is supported; "
           + "add a public key: RSA, EC with curve P-256, P-384 or P-521, or Ed25519")
     }
-    self.keys = keys.filter(\.mayVerify)
+    self.keys = keys
   }
 
   /// Returns the payload of a token in the compact form (RFC 7515 section 7.1). Throws unless one of the keys signed it.

@@ -7,8 +7,6 @@ struct PublicKey: Sendable {
   /// The key's name in tokens (`kid`).
   let id: String?
   let algorithm: SignatureAlgorithm
-  /// False if the key's operations (`key_ops`, RFC 7517 section 4.3) have nothing to do with signatures.
-  let mayVerify: Bool
   private let key: OpenSSLKey
 
   private static let minRSABits = 2048
@@ -51,6 +49,8 @@ struct PublicKey: Sendable {
           + "replace it by an RSA key of at least \(Self.minRSABits) bits")
     }
     id = fields.string("kid")
+    // RFC 7517 section 4.3.
+    let mayVerify: Bool
     if case .array(let operations)? = fields["key_ops"] {
       mayVerify = operations.contains { operation in
         if case .string(let name) = operation { name == "verify" || name == "sign" } else { false }
@@ -58,6 +58,7 @@ struct PublicKey: Sendable {
     } else {
       mayVerify = fields.string("key_ops").map { $0 == "verify" || $0 == "sign" } ?? true
     }
+    guard mayVerify else { return nil }
     self.algorithm = algorithm
     self.key = key
   }

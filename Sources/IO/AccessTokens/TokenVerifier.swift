@@ -38,7 +38,6 @@ package struct TokenVerifier: Sendable {
   }
 
   /// What an operator should know about the key set.
-  package var warnings: [String] { keys.warnings }
 
   /// Returns whom `token` identifies. Throws unless it is valid at the time `now`, in seconds since 1970.
   package func verify(_ token: String, at now: Int64) throws(TokenError) -> TokenIdentity {

@@ -60,8 +60,14 @@ package final class CertificateFile {
       chainLength: certificates.count - 1)
   }
 
-  /// The identities in all certificates of the file.
-  package var identities: [PeerIdentity] { certificates.map { PeerIdentity(x509: $0) } }
+  /// Those certificates of this file that have signed the first one of `other`. CAs may share a name.
+  package func signers(of other: CertificateFile) -> [PeerIdentity] {
+    defer { ERR_clear_error() }
+    return certificates.filter {
+      X509_NAME_cmp(X509_get_issuer_name(other.certificate), X509_get_subject_name($0)) == 0
+        && X509_verify(other.certificate, X509_get0_pubkey($0)) == 1
+    }.map { PeerIdentity(x509: $0) }
+  }
 
   private var fingerprint: String {
     var bytes = [UInt8](repeating: 0, count: 32)

@@ -3,6 +3,14 @@ internal import Glibc
 
 /// The revocation lists of a file, and the newer ones that a server has seen before.
 package final class RevocationLists: @unchecked Sendable {  // OpenSSL locks a list that it sorts
+  /// How long a CA has a valid list.
+  package struct Expiry: Sendable {
+    package let issuer: String
+    package let validity: Validity
+    /// When the CA's own certificate ends, in seconds since 1970; nil if the server's files lack it.
+    package let authorityEnd: Int64?
+  }
+
   /// A list, and what identifies its CA.
   private struct Entry {
     let list: RevocationList
@@ -36,6 +44,8 @@ package final class RevocationLists: @unchecked Sendable {  // OpenSSL locks a l
   package let outdated: [String]
   /// When the next of the lists that are dated ahead replaces earlier ones, in seconds since 1970.
   package let nextStart: Int64?
+  /// For each CA, its longest-lasting complete list. CAs of the same name have one each.
+  package let expiries: [Expiry]
   private let signers: [CertificateFile]
 
   /// - Parameters:
@@ -60,11 +70,20 @@ package final class RevocationLists: @unchecked Sendable {  // OpenSSL locks a l
     newest = (kept + given.filter { !$0.isReplaced(by: kept, at: now) }).map(\.list)
     outdated = Set(missed.filter { $0.isMissing(in: given) }.map(\.list.issuer)).sorted()
     nextStart = inForce.map(\.validity.start).filter { $0 > now }.min()
+    let complete: [Entry] = (given + missed).filter { !$0.list.isDelta }
+    expiries = Dictionary(grouping: complete, by: \.authority).values.compactMap { entries in
+      entries.map(\.list).max { $0.validity.end < $1.validity.end }.map { list in
+        let own: [OpaquePointer] = signers.flatMap(\.certificates).filter(list.isSigned)
+        return Expiry(
+          issuer: list.issuer, validity: list.validity,
+          authorityEnd: own.map { PeerIdentity(x509: $0).notAfter }.max())
+      }
+    }
   }
 
   private init(only lists: [RevocationList]) {
     (inForce, newest, outdated, signers) = (lists, lists, [], [])
-    nextStart = nil
+    (nextStart, expiries) = (nil, [])
   }
 
   /// Those of another server's lists that are newer than the ones in force from the same CAs; nil if there are none.
@@ -82,11 +101,6 @@ package final class RevocationLists: @unchecked Sendable {  // OpenSSL locks a l
 
   /// The newest lists in PEM form.
   package func text() throws(TLSError) -> String { try RevocationList.text(of: newest) }
-
-  /// The end of each CA's longest-lasting list, by the CA's name.
-  var validities: [String: Validity] {
-    Dictionary(inForce.map { ($0.issuer, $0.validity) }) { $0.end > $1.end ? $0 : $1 }
-  }
 
   /// Turns on revocation checks with these lists.
   func load(into context: OpaquePointer) {

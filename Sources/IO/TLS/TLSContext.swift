@@ -24,9 +24,6 @@ package final class TLSContext: @unchecked Sendable {  // SSL_CTX has a thread-s
   package let certificate: PeerIdentity?
   package private(set) var external: ExternalCertificate?
 
-  /// The validity of the revocation list of each CA, by the CA's name.
-  package let revocationLists: [String: Validity]
-
   /// The curves that a peer's certificate may have. TLS 1.2 takes them from the groups of the key exchange.
   static let certificateCurves = "X25519:P-256:P-384:P-521"
 
@@ -116,7 +113,6 @@ package final class TLSContext: @unchecked Sendable {  // SSL_CTX has a thread-s
       }
       self.certificate = try TLSFiles.loadCertificate(certificate, key: key, into: pointer)
       crl?.load(into: pointer)
-      revocationLists = crl?.validities ?? [:]
     } catch {
       SSL_CTX_free(pointer)
       throw error

@@ -49,11 +49,7 @@ extension AccessGate {
     // Once the call has started, its metadata is gone. If it had a token, `tokenAuthorization` has been set by then.
     guard !call.metadata.isEmpty, case let headers = call.metadata.values("authorization"),
       !headers.isEmpty
-    else {
-      // The call must end if the connection's subject changes.
-      if client.isNamedLikeUser { call.tokenAuthorization = client }
-      return client
-    }
+    else { return client }
     guard let own = client.others.rights(of: call, headers) else {
       return CallerRights(self) { .failure(.accessNotReady) }
     }

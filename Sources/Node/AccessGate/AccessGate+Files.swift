@@ -12,16 +12,7 @@ extension AccessGate {
     self.init(
       Authorizer(policy), tokens: try Self.tokens(configuration),
       certificateName: configuration.subject)
-    noteWarnings(of: policy)
     keyDemand.note(isRemote: configuration.tokenKeysURL != nil, loaded: nil)
-  }
-
-  /// The lines of the rules in force that cannot do what they seem to.
-  package var ruleWarnings: [String] { review.withLock { $0 }.map(\.description) }
-
-  /// Those of `ruleWarnings` that are hardly meant as they are.
-  package var mistakesInRules: [String] {
-    review.withLock { $0 }.filter(\.isMistake).map(\.description)
   }
 
   /// Rejects a changed file without a final line feed, which may be incomplete. A last rule that has lost its "deny" would
@@ -34,7 +25,6 @@ extension AccessGate {
           + "end that line, write the whole file under another name, then rename it")
     }
     replace(Authorizer(policy))
-    noteWarnings(of: policy)
   }
 
   package func reloadTokenKeys(_ configuration: AgentConfiguration) throws {
@@ -61,11 +51,6 @@ extension AccessGate {
     return isNew
   }
 
-  private func noteWarnings(of policy: Policy) {
-    let warnings = PolicyReview(policy, clusterLog: Self.log).warnings
-    review.withLock { $0 = warnings }
-  }
-
   private static func policy(_ configuration: AgentConfiguration) throws -> Policy {
     let file = configuration.policy
     let bytes: Data
@@ -75,7 +60,10 @@ extension AccessGate {
       let why = (error as NSError).userInfo[NSUnderlyingErrorKey].map { ": \($0)" } ?? ""
       throw ConfigurationError("\(file): cannot read the access rules (acl.policy)\(why)")
     }
-    return try Policy(parsing: Array(bytes), file: file)
+    let policy = try Policy(parsing: Array(bytes), file: file)
+    let mistakes: [String] = PolicyReview(policy, clusterLog: Self.log).mistakes
+    guard mistakes.isEmpty else { throw ConfigurationError(mistakes.joined(separator: "\n")) }
+    return policy
   }
 
   /// The keys for access tokens; nil if the server accepts no tokens, or has to fetch the keys.

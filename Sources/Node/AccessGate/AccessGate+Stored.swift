@@ -29,10 +29,6 @@ extension AccessGate {
     }
   }
 
-  func subject(ofCertificate name: String) -> String {
-    UserName.subject(ofCertificate: name, isStored: users.table[name] != nil)
-  }
-
   /// Why the stored state refuses a caller whatever it asks for; nil if it does not.
   func storedRefusal(of caller: Caller) -> Status? {
     switch caller.credential {
@@ -42,10 +38,6 @@ extension AccessGate {
         return .unauthenticated(
           "the user was deleted, or its password was replaced", reason: .passwordInvalid)
       }
-    case .certificate(let name) where !subject(ofCertificate: name).isExactly(caller.subject):
-      return Status(
-        reason: .notReady,
-        "a user with the name of this certificate was created or deleted: try again")
     case .certificate, .token, .none: break
     }
     return users.isConfirmed || !users.mayBeInUse || needsNoStoredRules(caller)

@@ -14,8 +14,6 @@ package final class AccessGate: Sendable {
 
   /// Certificate field that identifies a client.
   private let certificateName: PeerIdentity.SubjectSource
-  /// Precedes a token's subject in the access rules, so that no token can pass for a certificate.
-  private let tokenPrefix = "token:"
   private let rules: Mutex<Authorizer>
   /// Verifies access tokens; nil if the server accepts none.
   private let tokens: Mutex<TokenVerifier?>
@@ -24,8 +22,6 @@ package final class AccessGate: Sendable {
   private static let maxVerified = 1_024
   private let replaced = Atomic<Int>(0)
   private let postponesCertificates: Atomic<Bool> = .init(false)
-  /// The warnings about the rules in force.
-  let review = Mutex<[PolicyWarning]>([])
   /// What `tokens` was made from, if its keys came from a URL.
   let fetched = Mutex<[[UInt8]]>([])
   package let keyDemand = KeyDemand()
@@ -68,8 +64,6 @@ package final class AccessGate: Sendable {
     replaced.add(1, ordering: .acquiringAndReleasing)
   }
 
-  package var keyWarnings: [String] { tokens.withLock { $0?.warnings ?? [] } }
-
   /// Hash of the file of access rules that is in force.
   package var rulesHash: UInt64 { rules.withLock { $0.hash } }
 
@@ -100,15 +94,12 @@ package final class AccessGate: Sendable {
             "this server has yet to join a cluster and get its leader's revocation lists",
             retryAfter: .milliseconds(200)))
       }
-      var subject = identity.subject(from: certificateName) ?? ""
-      // The name in a certificate must not look like that of a token. No rule allows an empty subject anything.
-      if subject.utf8.starts(with: tokenPrefix.utf8) {
-        subject = ""
-      }
+      let name: String = identity.subject(from: certificateName) ?? ""
+      // No certificate may pass for a user or a token. No rule allows an empty subject anything.
       return .success(
         Caller(
-          subject: self.subject(ofCertificate: subject), issuer: identity.issuer,
-          notAfter: identity.notAfter, credential: .certificate(name: subject)))
+          subject: UserName.isReserved(name) ? "" : name, issuer: identity.issuer,
+          notAfter: identity.notAfter, credential: .certificate))
     }
     guard let anonymous else {
       return .failure(
@@ -172,7 +163,7 @@ package final class AccessGate: Sendable {
       let identity = try tokens.verify(token, at: now)
       return .success(
         Caller(
-          subject: tokenPrefix + identity.subject, issuer: identity.issuer,
+          subject: LooseName.tokenPrefix + identity.subject, issuer: identity.issuer,
           notAfter: identity.notAfter, credential: .token(token)))
     } catch {
       if error.isUnknownKey, keyDemand.mayBeNew(token, since: fetched) || mayBeStale {

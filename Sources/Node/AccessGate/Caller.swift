@@ -7,7 +7,7 @@ package struct Caller: Sendable {
   /// What is checked again when keys or users change.
   enum Credential {
     case none
-    case certificate(name: String)
+    case certificate
     case token(String)
     /// `scram` is the hash of a login by SCRAM; nil if the password was sent as it is.
     case password(user: String, storedKey: [UInt8], scram: ScramHash?)

@@ -23,8 +23,6 @@ final class CallerRights: CallAuthorization {
   private var identified: Int
   /// For the caller of a connection: the callers that its calls have named in headers.
   lazy var others: HeaderCallers = .init(gate)
-  /// Whether a stored user could change the caller's subject.
-  let isNamedLikeUser: Bool
 
   /// The last log for which an action was allowed, and the version of the rules then.
   private var lastAllowed: (log: String, bits: UInt32, generation: Int)?
@@ -54,7 +52,6 @@ final class CallerRights: CallAuthorization {
       isLasting = false
       refusal = status
     }
-    isNamedLikeUser = UserName.name(in: self.caller?.subject ?? "") != nil
   }
 
   /// For a caller that was identified earlier.

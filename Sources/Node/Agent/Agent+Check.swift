@@ -20,9 +20,8 @@ extension Agent {
     }
     let peers = PeerCheck(configuration, certificates, certificates.peerNames)
     let expiries = FileAlarms.ofCertificates(certificates).map(\.message)
-    for warning in gate.ruleWarnings + gate.keyWarnings + expiries + peers.doubts { warn(warning) }
+    for warning in expiries + peers.doubts { warn(warning) }
     for risk in peers.risks { warn(risk) }
-    if let warning = certificates.revocations.warning { warn(warning) }
     if case let taken = prepared.addresses.inUse, !taken.isEmpty {
       warn(
         "a program listens on \(taken.joined(separator: ", ")); unless that is this server, it will not start"

@@ -1,10 +1,9 @@
-import AccessGate
 import ClusterProtocol
 import Foundation
 import Ports
 import TLS
 
-/// The alarms about a server's certificates and access rules.
+/// The alarms about a server's certificates and revocation lists.
 enum FileAlarms {
   /// - Parameter awaitsLists: a newer `tls.crl` may still be on its way to this server.
   static func ofCertificates(_ certificates: Certificates, awaitsLists: Bool = false)
@@ -37,27 +36,22 @@ enum FileAlarms {
     if !expiring.isEmpty {
       alarms.append(ServerAlarm(.certificateExpires, expiring.joined(separator: "; ")))
     }
-    let lists = certificates.rpc.revocationLists.filter {
-      $0.value.endsSoon(at: now)
-        && ($0.key != authority?.subject || $0.value.end < authority?.notAfter ?? 0)
+    let lists: [RevocationLists.Expiry] = (certificates.revocations.lists?.expiries ?? []).filter {
+      let endsWithOwnCA: Bool =
+        $0.issuer == authority?.subject && $0.authorityEnd == authority?.notAfter
+        && $0.validity.end >= authority?.notAfter ?? 0
+      return $0.validity.endsSoon(at: now) && !endsWithOwnCA
     }
-    if let (issuer, list) = lists.min(by: { ($0.value.end, $0.key) < ($1.value.end, $1.key) }) {
+    if let list = lists.min(by: { ($0.validity.end, $0.issuer) < ($1.validity.end, $1.issuer) }) {
       alarms.append(
         ServerAlarm(
           .crlExpires,
-          "the revocation list of \(issuer) \(end(list)); without it, all clients and servers of that CA "
+          "the revocation list of \(list.issuer) \(end(list.validity)); without it, all clients and servers of that CA "
             + "are refused: put a new list into tls.crl"))
     }
     if let text = certificates.revocations.outdated, !awaitsLists {
       alarms.append(ServerAlarm(.crlOutdated, text))
     }
     return alarms
-  }
-
-  static func ofRules(_ gate: AccessGate) -> [ServerAlarm] {
-    let mistakes = gate.mistakesInRules
-    guard let first = mistakes.first else { return [] }
-    let more = mistakes.count > 1 ? " (`distlogd check` shows \(mistakes.count - 1) more)" : ""
-    return [ServerAlarm(.rulesIneffective, first + more)]
   }
 }

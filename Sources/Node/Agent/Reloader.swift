@@ -112,7 +112,6 @@ actor Reloader {
 
   /// Fetches the keys if they are at a URL, and checks the files periodically until `stop` is called.
   func start() async {
-    warn(gate.ruleWarnings + gate.keyWarnings)
     exchangeRevocations()
     await fetchKeys(always: true)
     raiseAlarms()
@@ -294,7 +293,6 @@ actor Reloader {
   private func keepRevocations() {
     let shared: SharedRevocations = .init(Array(certificates.revocations.text.utf8))
     runner.revocations.withLock { $0 = shared }
-    if let warning = certificates.revocations.warning { warn([warning]) }
     saveRevocations()
   }
 
@@ -307,7 +305,6 @@ actor Reloader {
   private func reloadRules() async throws -> Logger.Metadata {
     try gate.reloadRules(configuration)
     await ports.recheckRights()
-    warn(gate.ruleWarnings)
     return ["file": "\(configuration.policy)"]
   }
 
@@ -335,7 +332,6 @@ actor Reloader {
 
   private func keysChanged() async -> Logger.Metadata {
     await ports.recheckRights()
-    warn(gate.keyWarnings)
     return ["file": "\(configuration.tokenKeys ?? "")"]
   }
 
@@ -351,6 +347,6 @@ actor Reloader {
     }
     let ofCertificates: [ServerAlarm] = FileAlarms.ofCertificates(
       certificates, awaitsLists: .now < awaitsListsUntil)
-    alarms.replace(.files, with: ofCertificates + FileAlarms.ofRules(gate) + failed)
+    alarms.replace(.files, with: ofCertificates + failed)
   }
 }

@@ -47,9 +47,8 @@ package struct Certificates: Sendable {
       crl: lists, allowsPartialChain: configuration.allowsPartialChain)
     collector = configuration.collector?.usesTLS == true ? try Self.collector(configuration) : nil
     peerNames = PeerNames(configuration, own: rpc.certificate)
-    let issuer: String? = rpc.certificate?.issuer
-    authority = try? CertificateFile(configuration.authority).identities
-      .filter { $0.subject == issuer }.max { $0.notAfter < $1.notAfter }
+    authority = try? CertificateFile(configuration.authority)
+      .signers(of: CertificateFile(configuration.certificate)).max { $0.notAfter < $1.notAfter }
   }
 
   private static func checkExternal(_ configuration: AgentConfiguration, _ server: TLSContext)

@@ -9,8 +9,6 @@ package struct Revocations: Sendable {
   package private(set) var text: String = ""
   /// Why the lists in `tls.crl` are not the newest, and what to do; nil if they are.
   package private(set) var outdated: String?
-  /// Nil unless known revocations have no effect.
-  package private(set) var warning: String?
   /// Whether `tls.crl` is set, and the server knows no other lists: its data folder had no copy.
   package private(set) var hasOnlyFile: Bool = false
   /// The newest lists so far, also while `tls.crl` is not set.
@@ -30,9 +28,9 @@ package struct Revocations: Sendable {
     guard let path = configuration.revocations else {
       lists = nil
       if (try? seen.get())?.revokesAny == true {
-        warning =
-          "tls.crl is not set, so the certificates that \(file) lists as revoked work again: set it or, if that is intended, "
-          + "delete that file and restart"
+        throw ConfigurationError(
+          "tls.crl is not set, so the certificates that \(file) lists as revoked would work again: set it or, if that is "
+            + "intended, delete that file and restart")
       }
       return
     }

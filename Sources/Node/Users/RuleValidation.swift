@@ -10,7 +10,7 @@ extension StoredRule {
 
   /// Checks a client's rule with its subject, and gives its object the one spelling that is stored.
   package init(validating rule: AccessRule) throws(OperationError) {
-    try Self.check(subject: rule.subject)
+    try Self.check(subject: rule.subject, denies: rule.denies)
     guard let grant = Grant(rule.action) else {
       let nearest: String =
         Nearest.name(to: rule.action, among: Grant.names).map { "did you mean \($0)? It " } ?? ""
@@ -31,9 +31,11 @@ extension StoredRule {
     self.init(object: object, action: rule.action, denies: rule.denies)
   }
 
-  private static func check(subject: String) throws(OperationError) {
+  private static func check(subject: String, denies: Bool) throws(OperationError) {
     if let name = UserName.name(in: subject) {
-      _ = try UserOperations.subject(of: name, field: "subject")
+      // In a denial, a star stands for any characters.
+      let sample = String(name.unicodeScalars.map { denies && $0 == "*" ? "a" : Character($0) })
+      _ = try UserOperations.subject(of: sample, field: "subject")
     }
     guard (1...maxSubjectBytes).contains(subject.utf8.count), !subject.isExactly("*"),
       subject.unicodeScalars.allSatisfy({
@@ -44,7 +46,7 @@ extension StoredRule {
       throw .invalid(
         "subject",
         "must be user:NAME, token:NAME, or the name of a certificate or of a group in the file, with up to "
-          + "\(maxSubjectBytes) visible bytes; a star matches nobody")
+          + "\(maxSubjectBytes) visible bytes; a star alone matches nobody")
     }
   }
 }

@@ -65,6 +65,8 @@ package struct UserOperations: Sendable {
     guard bytes.count <= Self.maxBytes else {
       throw .invalid("rules", "one change may have up to \(Self.maxBytes >> 10) KiB: split it")
     }
+    try RuleReview(gate).check(
+      changes, isUpgraded: core.runner.logs.featureLevel >= FeatureLevel.version2)
     // A leader of an earlier version does not know the method.
     if core.runner.logs.featureLevel < FeatureLevel.users,
       await core.runner.linearizableEnd() != nil,
@@ -99,8 +101,7 @@ package struct UserOperations: Sendable {
       (response.granted, response.revoked) = (UInt32(granted), UInt32(revoked))
       response.unconfirmed =
         await gate.users.source?.servers(lacking: revision) ?? core.runner.members(nil).map(\.name)
-      var review = RuleReview(gate.currentRules, gate.users.table)
-      response.warnings = review.warnings(after: request.changes)
+      response.warnings = RuleReview(gate).warnings(after: request.changes)
       return response
     case .userExists(let subject)?:
       throw OperationError(reason: .userExists, "\(subject) exists already")

@@ -30,7 +30,7 @@ package struct UserRequests: Sendable {
       let request: CreateUserRequest = try core.commands.decode(bytes)
       changes =
         try await [setting(request.password, of: request.name, .create)]
-        + Array(granting: request.grant)
+        + Array(granting: request.grant.map(RuleReview(operations.gate).spelling))
     case .rotate:
       let request: RotatePasswordRequest = try core.commands.decode(bytes)
       var change: AccessChange = try await setting(request.password, of: request.name, .rotate)
@@ -39,14 +39,24 @@ package struct UserRequests: Sendable {
     case .delete:
       let request: DeleteUserRequest = try core.commands.decode(bytes)
       changes = [AccessChange(.delete, of: try UserOperations.subject(of: request.name))]
-    case .changeRules:
-      let request: ChangeRulesRequest = try core.commands.decode(bytes)
-      changes = try Array(granting: request.grant, revoking: request.revoke)
+    case .changeRules: return try await changeRules(core.commands.decode(bytes)).serialized()
     }
-    let isUnchanged: Bool = method != .changeRules && keepsUser(changes[0])
+    let isUnchanged: Bool = keepsUser(changes[0])
     var response: ChangeAccessResponse = try await operations.change(changes)
     response.userUnchanged = isUnchanged
     return response.serialized()
+  }
+
+  private func changeRules(_ request: ChangeRulesRequest) async throws(OperationError)
+    -> ChangeAccessResponse
+  {
+    let review = RuleReview(operations.gate)
+    let revocation = try Revocation(request, review)
+    let changes: [AccessChange] = try Array(
+      granting: request.grant.map(review.spelling), revoking: revocation.rules)
+    let response: ChangeAccessResponse = try await operations.change(changes)
+    try revocation.confirm(changes, response, RuleReview(operations.gate))
+    return response
   }
 
   /// Whether the user has this password already or, for a deletion, does not exist.
@@ -108,23 +118,18 @@ package struct UserRequests: Sendable {
   {
     var response = ListRulesResponse()
     let table: AccessTable = try await operations.current()
-    var review = RuleReview(operations.gate.currentRules, table)
-    if request.after.isEmpty {
-      response.warnings = Array(operations.gate.mistakesInRules.prefix(Self.itemsPerPage))
-    }
+    let review = RuleReview(operations.gate, table: table)
+    let meant: [String] = review.subjects(meantBy: request.subject).filter { table[$0] != nil }
+    let isCertificate: Bool = LooseName.certificate(in: request.subject) != nil
+    let wanted: ArraySlice<String> = meant.prefix(isCertificate ? 2 : 1)
     for access in table.subjects(after: request.after)
     where !access.rules.isEmpty
-      && (request.subject.isEmpty || request.subject.isExactly(access.subject))
+      && (request.subject.isEmpty || wanted.contains { $0.isExactly(access.subject) })
     {
       response.more = response.rules.count >= Self.itemsPerPage
       if response.more { break }
       response.warnings += review.warnings(about: access.rules, of: access.subject)
-      response.rules += access.rules.map { (stored: StoredRule) -> AccessRule in
-        var rule = AccessRule()
-        (rule.subject, rule.object) = (access.subject, stored.object)
-        (rule.action, rule.denies) = (stored.action, stored.denies)
-        return rule
-      }
+      response.rules += access.rules.map { AccessRule($0, of: access.subject) }
     }
     return response
   }

@@ -1,3 +1,4 @@
+import AccessControl
 import ArgumentParser
 import ClientProgram
 import DistlogClient
@@ -56,11 +57,24 @@ struct AclCheckCommand: Verb {
 
   func run(_ context: VerbContext) async throws {
     let question = try AccessQuestion(words)
-    let decision = try await context.client().checkAccess(
-      question.action, to: question.log, by: question.subject)
+    let client: DistlogClient = try context.client()
+    let decision = try await client.checkAccess(
+      question.action, to: question.log, by: Self.subject(meantBy: question.subject, client))
     try context.show(json: decision.json, table: decision.text + "\n")
-    if !decision.isAllowed { await context.warnOfUser(named: question.subject) }
     // Print no error: the decision printed above is the answer.
     if !decision.isAllowed { throw ProgramFailure.alreadyReported(.unhealthy) }
+  }
+
+  /// The exact subject. A plain name must not be taken for a certificate, and denied, while the user of that name is allowed.
+  private static func subject(meantBy name: String, _ client: DistlogClient) async throws -> String
+  {
+    if let certificate = LooseName.certificate(in: name) { return certificate }
+    let user: String = LooseName.respelt(name) ?? UserName.prefix + name
+    guard !name.isEmpty, !UserName.isReserved(name), UserName.name(in: user) != nil,
+      (try? await client.rules(of: user, warns: false))?.isEmpty == false
+    else { return name }
+    throw ProgramFailure.usage(
+      "\(name.debugDescription) is ambiguous",
+      hint: "write \(user) or \(LooseName.certificatePrefix)\(name)")
   }
 }

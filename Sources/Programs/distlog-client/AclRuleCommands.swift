@@ -21,7 +21,8 @@ struct AclGrantCommand: Verb {
         distlog-client acl grant user:billing --action truncate --on 'billing-*'
         distlog-client acl grant user:billing --deny --read salaries
 
-      Flags may be repeated, and a name that ends with a star is a prefix. Needs the action `access`. Exits 10 if the rules \
+      Flags may be repeated, and a name that ends with a star is a prefix. A denial for a plain name applies to the certificate, \
+      the user and the token of that name, and its subject may have stars. Needs the action `access`. Exits 10 if the rules \
       are stored, but a server has not confirmed them.
       """)
 
@@ -56,8 +57,8 @@ struct AclRevokeCommand: Verb {
         distlog-client acl revoke user:billing --write invoices
         distlog-client acl revoke user:billing --all
 
-      Name a rule as it was granted; one that is not stored gets a warning. The rules of the policy file stay. Exits 10 if the \
-      change is stored, but a server has not confirmed it.
+      Exits 12 if the right remains through a wider rule, a role or the policy file, and names that rule. Exits 10 if the change \
+      is stored, but a server has not confirmed it.
       """)
 
   @OptionGroup(visibility: ConnectionOptions.visibility) var connection: ConnectionOptions
@@ -88,18 +89,22 @@ struct AclRevokeCommand: Verb {
       if error.reason == .aclDenied { error.metadata["action"] = "access" }
       throw error
     }
-    let update: AccessUpdate = try await client.revoke(all ? stored : named)
-    let missing: [ACLRule] = named.filter { !stored.contains($0) }
+    let update: AccessUpdate =
+      all
+      ? try await client.revokeAll(of: subject.text, stored: stored)
+      : try await client.revoke(named)
+    let missing: [ACLRule] = named.filter { rule in
+      update.revoked < named.count && !stored.contains { $0.text == rule.text }
+    }
     let lacks: [String] = stored.isEmpty ? ["rules"] : missing.map { "rule \"\($0.text)\"" }
     for what in lacks {
       context.notes.warn(
         "\(subject.text) has no stored \(what); `distlog-client acl list` shows what is stored")
     }
-    if all, stored.isEmpty { await context.warnOfUser(named: subject.text) }
     var object: JSONObject = update.json
     object.set("notStored", missing.map(\.json))
-    try context.show(
-      json: object, table: "\(subject.text): \(ACLRule.counted(update.revoked)) removed\n")
+    let meant: String = stored.last?.subject ?? subject.text
+    try context.show(json: object, table: "\(meant): \(ACLRule.counted(update.revoked)) removed\n")
     try update.requireConfirmation()
   }
 }
@@ -123,23 +128,11 @@ struct AclListCommand: Verb {
 
   func run(_ context: VerbContext) async throws {
     let rules: [ACLRule] = try await context.client().rules(of: subject?.text)
-    if rules.isEmpty, let subject { await context.warnOfUser(named: subject.text) }
     let object: JSONObject = ["rules": rules.map(\.json)]
     var table = Table([("SUBJECT", .left), ("EFFECT", .left), ("ACTION", .left), ("OBJECT", .left)])
     for rule in rules {
       table.add([rule.subject, rule.denies ? "deny" : "allow", rule.action, rule.object])
     }
     try context.show(json: object, table: table.text)
-  }
-}
-
-extension VerbContext {
-  /// For a subject that has led to nothing, while a user of that name has rules.
-  @MainActor
-  func warnOfUser(named name: String) async {
-    guard !name.isEmpty, !name.contains(":"),
-      (try? await client().rules(of: "user:" + name, warns: false))?.isEmpty == false
-    else { return }
-    notes.warn("\(name) means a certificate; for the user, write user:\(name)")
   }
 }

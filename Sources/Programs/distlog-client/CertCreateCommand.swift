@@ -1,3 +1,4 @@
+import AccessControl
 import ArgumentParser
 import ClientProgram
 import Glibc
@@ -46,6 +47,13 @@ struct CertCreateCommand: Verb {
     }
     if let wrong { throw ValidationError("\"\(wrong)\" is not a host name or IP address.") }
     if client, !host.isEmpty { throw ValidationError("A client certificate has no --host.") }
+    if UserName.isReserved(name) {
+      throw ValidationError("Only users and tokens have names that begin with user: or token:.")
+    }
+    // Where tls.peerNames is node*, such a certificate has all rights.
+    if !client, host.isEmpty, name.hasPrefix("node"), name.last?.isNumber != true {
+      throw ValidationError("For a client, use --client. For a server, give its --host.")
+    }
   }
 
   func run(_ context: VerbContext) async throws {
@@ -91,7 +99,11 @@ struct CertCreateCommand: Verb {
         "replacing a certificate does not revoke it; to do so, run `cert revoke` with this CA and the file \(earlier)"
       )
     }
-    if let nameWarning { context.notes.warn(nameWarning) }
+    if client, name.hasPrefix("node") {
+      context.notes.warn(
+        "servers before 1.3 take this client for a server if tls.peerNames matches its name, as node* does"
+      )
+    }
     let object: JSONObject = ["certificate": certificate, "key": key]
     try context.show(json: object, table: "created \(certificate) and \(key)\n")
   }
@@ -105,22 +117,6 @@ struct CertCreateCommand: Verb {
     } catch {
       throw ProgramFailure.io("\(error)")
     }
-  }
-
-  /// What else the holder of a certificate with this name could pass for.
-  private var nameWarning: String? {
-    if let kind = ["user", "token"].first(where: { name.utf8.starts(with: "\($0):".utf8) }) {
-      return "this certificate gets what the file of access rules allows the \(kind) of that name; "
-        + "choose a name that does not begin with \"\(kind):\""
-    }
-    guard name.hasPrefix("node") else { return nil }
-    if client {
-      return
-        "servers before 1.3 take this client for a server if tls.peerNames matches its name, as node* does"
-    }
-    guard host.isEmpty, name.last?.isNumber != true else { return nil }
-    return
-      "this is a server certificate, which has all rights where tls.peerNames is node*; for a client, use --client"
   }
 
   /// Reads a certificate or a key in PEM form.

@@ -75,7 +75,7 @@ def connect(server, target, subject):
 def random_policy(rng):
     subjects, actions = ("root", "nobody", "Root", "roo", "root ", "team", "all"), ("produce", "consume", "describe", "cursor", "delete", "create")
     patterns = ("*", "default", "default*", "def*", "Default", "log:default", "log:*", "log:def*", "defaults", "d", "default.x")
-    lines = []
+    lines = [f"p, {role}, unused, work" for role in subjects[3:]]  # a role without rules may be refused as misspelt
     for _ in range(rng.randint(0, 10)):
         if rng.random() < 0.25:
             lines.append(f"g, {rng.choice(subjects)}, {rng.choice(subjects[3:])}")

@@ -25,6 +25,7 @@ from harness.kafka import kafkas
 
 check = checks.Checks()
 RULES = "g, member, team\ng, member, star-*\np, team, y, describe\np, star-*, y, describe\np, user:held, secret, produce, deny"
+RULES += "\ng, temp-bob, temps\np, temps, pay-secret, consume, deny\np, temps, canteen, produce"
 
 
 def start(line, **variables):
@@ -95,43 +96,75 @@ def rules_are_listed_and_revoked_as_they_were_granted(_):
     found = json.loads(run("acl list user:later -o json"))["rules"]
     equal({(rule["action"], rule["object"], rule["denies"]) for rule in found},
           {("read", "a*", False), ("transaction", "app%3A1", False), ("cluster.read", "*", False), ("consume", "ab", True)})
-    has(run("acl revoke user:later --transaction app:1 --read ab", says="no stored rule .read on ab"), "1 rule removed")
+    has(run("acl revoke user:later --transaction app:1 --read b", says="no stored rule .read on b"), "1 rule removed")
     for line in "revoke '' --all", "revoke x", "grant x --on a", "grant x --action consume", "grant x --read a,b":
         run(f"acl {line}", 64)
     has(run("acl revoke user:later --all"), "3 rules removed")
 
 
 @check
-def a_rule_that_cannot_match_what_it_seems_to_is_named_when_granted_and_when_listed(cluster):
+def a_rule_that_cannot_match_what_it_seems_to_is_refused(cluster):
     create(cluster, "real")
-    cases = [
-        ("temp-*", "read", True, "matches only itself"), ("token:*", "read", False, "matches only itself"),
-        ("token:", "read", True, "matches no token"), ("token: a", "read", True, "invisible"),
-        ("a\u00a0", "read", True, "invisible"), ("\u201ca\u201d", "read", True, "has quotes"),
-        ("a,b", "read", True, "not a list"), ("user:unreal", "read", True, "no user unreal"),
-        ("real", "read", True, "write user:real"), ("User:real", "read", False, "write user:real"),
-        ("Token:a", "read", True, 'did you mean "token:a"'), ("group:team", "read", False, 'did you mean "team"'),
-        ("Team", "read", False, 'do not apply to "team"'), ("CN=root", "read", True, 'do not apply to "root"'),
-        ("token:member", "read", True, 'do not apply to "member"'), ("a", "backup", False, r"grant it on \*"),
-        ("a", "kafka:Cluster:IdempotentWrite", True, "has no effect"), ("root", "access", True, "access is still allowed by"),
-        *((subject, "read", denies, None) for denies in (False, True)
-          for subject in ("team", "star-*", "user:real", "token:a", "CN=a,O=b", "spiffe://a/b", "member"))]
-    with connect(cluster) as client, warnings() as lines:
-        for subject, action, denies, warning in cases:
-            rule = distlog.Rule(subject, action, "x" if action in ("read", "backup") else "*", denies)
-            granted = client.grant(rule).warnings
-            lines.clear()
-            equal((client.rules(subject), lines), ([rule], granted), f"the list of {subject}")
-            equal(len(granted), int(bool(warning)), f"warnings of {rule}: {granted}")
-            has("".join(granted), warning or "")
-            client.revoke(rule)
-    run("acl grant 'temp-*' --deny --read x", says="matches only itself.*use a group")
-    for line in "acl list", "acl list 'temp-*' -o json":
-        run(line, says="matches only itself")
-    equal(start("acl revoke 'temp-*' --all").communicate(timeout=HANG), ("temp-*: 1 rule removed\n", ""))
-    run("acl grant team --deny --read x")
-    has(run("acl check member consume x", 10), "denied by stored")
-    run("acl revoke team --all")
+    with connect(cluster) as client:
+        before = client.rules()
+        for subject, action, denies, remedy in [
+                ("temp-*", "read", False, "matches only itself"), ("token:*", "read", False, "matches only itself"),
+                ("token:", "read", True, "names nobody"), ("token: a", "read", False, "invisible"),
+                ("a\u00a0", "read", False, "invisible"), ("\u201ca\u201d", "read", False, "has quotes"),
+                ("a,b", "read", False, "not a list"), ("real", "read", False, "write user:real or.*certificate:real"),
+                ("User:real", "read", False, "write user:real"), ("Token:a", "read", False, "write token:a"),
+                ("group:team", "read", False, "write team"), ("Team", "read", False, "write team"),
+                ("a", "backup", False, r"backup on \*"), ("root", "access", True, r"remove .*p, root, \*, access")]:
+            rule = distlog.Rule(subject, action, "*" if action == "access" else "x", denies)
+            has(raised(lambda rule=rule: client.grant(distlog.Rule("good", "read", "x"), rule)), remedy)
+        equal(client.rules(), before)
+        for subject in "team", "star-*", "user:real", "token:a", "CN=a,O=b", "spiffe://a/b", "member":
+            rule = distlog.Rule(subject, "write", "exact")
+            equal((client.grant(rule).warnings, client.rules(subject)), ([], [rule]))
+        equal(client.revoke(*(rule for rule in client.rules() if rule.object == "exact")).revoked, 7)
+    run("acl grant certificate:real --read x")
+    run("acl check certificate:real consume x")
+    run("acl check user:real consume x", 10)
+    run("acl revoke real --all", 1, "write certificate:real or user:real")
+    has(run("acl revoke certificate:real --all"), "1 rule removed")
+
+
+@check
+def a_denial_stops_whom_it_means(cluster):
+    _, me = create(cluster, "temp-bob", "--read 'pay*'")
+    run("log create payroll")
+    for subject in "User:temp-bob", "temp-*", "user:temp-*", "temp-bob", "Temp-Bob", "temps", "group:temps":
+        run(f"acl grant '{subject}' --deny --read payroll")
+        run(re.search(r"`distlog-client (acl revoke .*)`", run(f"{me} consume payroll", 77))[1])
+    run("acl grant certificate:temp-bob --deny --read payroll")
+    run(f"{me} consume payroll")
+    run("acl check temp-bob consume payroll", 64, "write user:temp-bob or certificate:temp-bob")
+    has(run("acl check user:temp-bob consume pay-secret", 10), "p, temps, pay-secret, consume, deny")
+    run("acl check user:temp-bob produce canteen", 10)
+    has(run("acl revoke certificate:temp-bob --deny --read payroll"), "1 rule removed")
+
+
+@check
+def a_revocation_removes_what_matches_and_fails_if_the_right_remains(cluster):
+    _, me = create(cluster, "carol", "--read ledger --action consume --on ledger")
+    run("log create ledger")
+    has(run("acl revoke carol --read ledger"), "user:carol: 2 rules removed")
+    run(f"{me} consume ledger", 77)
+    run("acl revoke carol --read ledger", says="no stored rules")
+    run("acl grant user:carol --read ledger --read 'led*' --read '*' --admin")
+    run("acl revoke user:carol --admin")
+    run("acl revoke user:carol --read ledger", 12, "1 rule removed, but user:carol is still allowed consume by stored")
+    run("acl revoke user:carol --read '*'")
+    for rule in "--read 'l*'", "--action consume --on 'led*'":
+        run(f"acl revoke user:carol {rule}", 12, r"0 rules removed.*p, user:carol, led\*, read")
+    run("acl grant user:carol --deny --read '*'")
+    run("acl revoke user:carol --deny --read ledger", 12, "still denied")
+    run("acl revoke 'car*' --read ledger", 1, "one client at a time")
+    has(run("acl revoke carol --all"), "2 rules removed")
+    for rule in "--action describe --on y", "--all":
+        run(f"acl revoke member {rule}", 12, "csv:.*p, team, y, describe")
+    with connect(cluster) as client:
+        has(raised(lambda: client.revoke(distlog.Rule("member", "describe", "y"))), "RIGHT_REMAINS")
 
 
 @check
@@ -141,9 +174,7 @@ def no_command_reports_a_change_that_has_not_happened(_):
     run(create, says="exists already with this password; 0 rules added", text="s3cret")
     run("user rotate same --new-password-file -", says="has this password already", text="s3cret")
     run("user rotate same --new-password-file -", says="has a new password, and the old one has ended", text="other")
-    for line in "acl list same", "acl revoke same --all", "acl revoke same --read a":
-        run(line, says="write user:same")
-    equal(start("acl list unknown").communicate(timeout=HANG)[1], "", "a hint at a user that does not exist")
+    has(run("acl list same"), "user:same +allow +read +a")
     has(run("user delete same"), "is deleted")
     run("acl grant user:same --read a")
     has(run("user delete same"), "there is no user same; 1 rule for its name removed")
@@ -172,8 +203,7 @@ def a_denial_by_a_rule_says_how_to_remove_that(cluster):
 def python_manages_users_and_rules(cluster):
     rules = [distlog.Rule(f"user:{name}", "read", f"log-{number}") for name in ("py", "pz") for number in range(501)]  # two pages
     with connect(cluster) as client, warnings() as lines:
-        equal(client.create_user("py", "s3cret", *rules[:501]), distlog.AccessUpdate([], lines, 501, 0))
-        has(lines.pop(), "only the first 20 rules were compared")
+        equal(client.create_user("py", "s3cret", *rules[:501]), distlog.AccessUpdate([], [], 501, 0))
         has(raised(lambda: client.create_user("py", distlog.random_password())), "USER_EXISTS")
         equal(client.grant(*rules[501:]).warnings, lines)
         true(set(rules) <= set(client.rules()), "all rules are listed")

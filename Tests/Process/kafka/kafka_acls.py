@@ -79,7 +79,23 @@ def what_cannot_be_expressed_is_refused_with_its_request(cluster: kafkas.Cluster
             results = root.ask("CreateAcls", creations=[good, good | {field: value}]).results
             equal([(error(one), cause in one.error_message) for one in results],
                   [("OPERATION_NOT_ATTEMPTED", True), ("INVALID_REQUEST", True)], f"{results}")
+        for principal in "Certificate:temp-*", "User:token:*":
+            results = root.ask("CreateAcls", creations=[good, good | {"principal": principal}]).results
+            equal([(error(one), "star" in one.error_message) for one in results], [("INVALID_REQUEST", True)] * 2)
         equal(listed(root, "User:ben"), [])
+
+
+@check
+def a_denial_for_a_certificate_spares_the_user_and_may_have_a_star(cluster: kafkas.Cluster) -> None:
+    with cluster.raw() as root, cluster.raw(who="kay") as certified, cluster.raw(who=None) as user:
+        create_user(root, "kay", (k.READ, TOPIC, "*"))
+        equal(log_in(user, "kay"), None)
+        grant(root, acl("", k.READ, TOPIC, "*", principal="Certificate:kay"),
+              acl("", k.READ, TOPIC, "orders", principal="Certificate:kay", permission_type=k.DENY),
+              acl("", k.READ, TOPIC, "default", principal="Certificate:ka*", permission_type=k.DENY))
+        equal(allowed({"user": user.fetch("orders"), "exact": certified.fetch("orders"), "star": certified.fetch("default")}),
+              {"user"})
+        equal((error(remove(root, "Certificate:ka*")), error(certified.fetch("default"))), (None, None))
 
 
 @check

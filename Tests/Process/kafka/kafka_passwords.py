@@ -128,7 +128,7 @@ def kafkas_requests_manage_one_password_for_each_mechanism(cluster: kafkas.Clust
 
 
 @check
-def a_password_that_kafka_replaces_ends_what_can_no_longer_log_in(cluster: kafkas.Cluster) -> None:
+def a_password_that_kafka_replaces_ends_for_every_login(cluster: kafkas.Cluster) -> None:
     node = next(node for node in cluster.nodes if node is not cluster.leader())
     cluster.create("live")
     change(cluster, "CreateUser", name="eva", password="old", grant=[passwords.rule("user:eva", "read", "live")])
@@ -142,17 +142,27 @@ def a_password_that_kafka_replaces_ends_what_can_no_longer_log_in(cluster: kafka
         web.request("GET", "/v1/stream/live?offset=-1&live=sse", headers={"authorization": user.header})
         events = web.getresponse()
         equal(events.status, 200)
-        plain, kept, replaced, root = (stack.enter_context(cluster.raw(node, who)) for who in (None, None, None, "root"))
-        equal([log_in(each, "eva", "old", how) for each, how in zip((plain, kept, replaced), MECHANISMS, strict=True)],
+        plain, other, replaced, root = (stack.enter_context(cluster.raw(node, who)) for who in (None, None, None, "root"))
+        equal([log_in(each, "eva", "old", how) for each, how in zip((plain, other, replaced), MECHANISMS, strict=True)],
               [None] * 3)
         equal(alter(root, upsertions=[credential("eva", 2, "new")]), [None])
-        equal(logins(cluster, "eva", "old"), [WRONG, None, WRONG])
+        equal(logins(cluster, "eva", "old"), [WRONG] * 3)
         with contextlib.suppress(http.client.IncompleteRead, ConnectionError):
             events.read()
         equal([passwords.reason(lambda: list(stream)), passwords.reason(user.whoami)], ["PASSWORD_INVALID"] * 2)
-        closes(plain.frame)
-        closes(replaced.frame)
-        equal(len(kept.ask("Metadata", topics=[]).brokers), 3)
+        for connection in plain, other, replaced:
+            closes(connection.frame)
+
+
+@check
+def two_requests_give_both_mechanisms_a_new_password(cluster: kafkas.Cluster) -> None:
+    with cluster.raw() as root:
+        for password, mechanisms in ("first", (1, 2)), ("second", (2, 1)), ("third", (1, 2)):
+            for one in (credential("two", mechanism, password) for mechanism in mechanisms):
+                equal([alter(root, upsertions=[one]) for _ in ("sent", "repeated")], [[None]] * 2)
+            equal(logins(cluster, "two", password), [None] * 3, password)
+        equal(alter(root, upsertions=[credential("two", 1, "fourth"), credential("two", 2, "fourth")]), [None])
+        equal(logins(cluster, "two", "fourth"), [None] * 3)
 
 
 @check
@@ -160,9 +170,7 @@ def a_certificate_does_not_become_the_user_of_its_name(cluster: kafkas.Cluster) 
     with cluster.raw() as root, cluster.raw(who="user:twin") as before:
         equal(error(before.list_offset("default")), "TOPIC_AUTHORIZATION_FAILED")
         create_user(root, "twin", (WRITE, TOPIC, "default"))
-        closes(before.frame)
-    with cluster.raw(who="user:twin") as after:
-        equal(error(after.list_offset("default")), "TOPIC_AUTHORIZATION_FAILED")
+        equal(error(before.list_offset("default")), "TOPIC_AUTHORIZATION_FAILED")
 
 
 if __name__ == "__main__":

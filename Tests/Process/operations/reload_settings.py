@@ -1,5 +1,7 @@
 """Settings that change while a server runs, revocation, and the alarms about files. Usage: reload_settings.py [check...]"""
 
+import re
+import shutil
 import sys
 
 from cryptography import x509
@@ -29,6 +31,7 @@ def revoke_keeps_earlier_entries_and_other_lists(workspace):
     site, folder, other = Site(workspace), workspace.certificates, Authority("other")
     foreign = other.revocations(7)
     file = site.write("lists.pem", foreign)
+    shutil.rmtree(folder / "issued", ignore_errors=True)  # with its copies, the CA refuses other serial numbers
     for words in (["--renew"], ["nobody"], [folder / "nobody.pem", "--serial", "0a:ff"], ["--renew", "--lifetime", "2d"]):
         site.client("cert", "revoke", "--crl", file, *words)
     content = file.read_bytes()
@@ -65,35 +68,23 @@ def a_changed_setting_is_applied_or_named(workspace):
 
 
 @check
-def rules_that_are_invalid_or_without_effect_raise_alarms(workspace):
-    site = Site(workspace, rules="g, nobody, root  # until March\np, temp-*, payroll, consume, deny\n" + RULES).start()
-    warnings = site.check()
-    true("policy.csv:1: " in warnings and "policy.csv:2: " in warnings, warnings)
-    true("policy.csv:1: " in site.await_alarms("RULES_INEFFECTIVE"), "the alarm names the line")
-    site.logs("policy.csv:2: ", "star")
+def a_file_with_lines_that_cannot_work_is_refused(workspace):
+    wrong = "g, user:bob, temps  # until March\np, User:alice, salaries, produce\np, temps, payroll, consume, deny\n"
+    site = Site(workspace, rules=wrong + RULES)
+    said = sites.run("distlogd", "check", "--config", site.file, code=78)
+    equal(re.findall(r"policy.csv:(\d+): .*(a comment|user:alice)", said), [("1", "a comment"), ("2", "user:alice")], said)
+    sites.run("distlogd", "serve", "--config", site.file, code=78)
+    site.write("policy.csv", "p, User:alice, salaries, consume, deny\np, temp-*, salaries, consume, deny\n" + RULES)
+    equal(site.check(), "", "warnings")
+    site.start().await_alarms()
+    for line, subject in enumerate(["user:alice", "temp-1"], 1):
+        site.client("acl", "grant", subject, "--read", "*")
+        true(f"policy.csv:{line}" in site.client("acl", "check", subject, "consume", "salaries", code=10), "another rule decides")
+    site.write("policy.csv", "g, nobody, root  # until March\n" + RULES)
+    true("policy.csv:1: " in site.await_alarms("RELOAD_FAILED"), "the alarm names the line")
     site.client("produce", "no new right", name="nobody", code=77)
-    site.write("policy.csv", "p, root, *, nonsense\n")
-    site.await_alarms("RULES_INEFFECTIVE", "RELOAD_FAILED")
     site.write("policy.csv", RULES)
     site.await_alarms()
-
-
-@check
-def a_subject_in_kafkas_spelling_gets_the_warning_of_acl_grant(workspace):
-    rules = "p, User:alice, salaries, consume, deny\n" + RULES
-    warning = 'matches only a certificate whose name has this prefix; did you mean "user:alice"?'
-    site = Site(workspace, rules=rules).start()
-    for said in site.check(), site.client("acl", "list"):
-        true(f'policy.csv:1: "User:alice" {warning}' in said, said)
-    site.logs("policy.csv:1: ", "User:alice", "did you mean")
-    site.await_alarms("RULES_INEFFECTIVE")
-    true(warning in site.client("acl", "grant", "User:alice", "--read", "other"), "acl grant has another warning")
-    site.client("acl", "grant", "user:alice", "--read", "salaries")
-    site.client("acl", "check", "user:alice", "consume", "salaries")
-    site.write("policy.csv", rules.replace("User:", "user:"))
-    site.await_alarms()
-    true("policy.csv:1" in site.client("acl", "check", "user:alice", "consume", "salaries", code=10), "another rule decides")
-    true("policy.csv" not in site.client("acl", "list") + site.check(), "the warning stays")
 
 
 @check
@@ -111,6 +102,22 @@ def expiry_is_judged_by_the_lifetime(workspace):
     sites.put(workspace, node1=sites.leaf(ca, "node1", begins=-DAY, lasts=DAY / 24))
     site.await_alarms("CERTIFICATE_EXPIRES")
     sites.run("distlog-client", "cert", "check", workspace.certificates / "node1.pem", code=10)
+
+
+@check
+def a_ca_of_the_same_name_hides_no_expiry(workspace):
+    ca, namesake = Authority("CA"), Authority("CA")
+    sites.put(workspace, node1=sites.leaf(ca, "node1"), root=sites.leaf(ca, "root"))
+    (workspace.certificates / "ca.pem").write_bytes(ca.pem + namesake.pem)
+    site = Site(workspace)
+    site.set({"tls.crl": site.write("crl.pem", ca.revocations() + namesake.revocations(lasts=DAY / 144))})
+    site.start().await_alarms("CRL_EXPIRES")
+    site.write("crl.pem", ca.revocations() + namesake.revocations())
+    site.await_alarms()
+    ending = Authority("CA", lasts=DAY / 144)
+    sites.put(workspace, node1=sites.leaf(ending, "node1"))
+    (workspace.certificates / "ca.pem").write_bytes(ending.pem + namesake.pem)
+    true("change the CA" in Site(workspace, {"node.dataDir": workspace.path / "other"}).check(), "the end of the server's own CA")
 
 
 if __name__ == "__main__":

@@ -290,11 +290,11 @@ def the_routine_calls_of_an_application_do_not_flood_the_log(cluster):
 def a_name_cannot_forge_a_field_or_a_line(cluster):
     node, names = follower(cluster), ["x subject=other", "a\u2028b", '"quoted"']
     with Lines(cluster) as lines:
-        Administrator(node).grant(*(rule(name, "read") for name in names))
+        Administrator(node).grant(*(rule(name, "read", denies=True) for name in names))
         lines.next(node, *(("ChangeRules", name) for name in sorted(names)))
     true("\u2028" not in node.log(), "a line separator is escaped")
     plain = cluster.workspace.server("--log-format", "text", data="text").start()
-    Administrator(plain).grant(*(rule(name, "read") for name in names))
+    Administrator(plain).grant(*(rule(name, "read", denies=True) for name in names))
     equal(plain.terminate(), 0)
     logged = [line for line in plain.log().splitlines() if changelines.MESSAGE in line]
     equal([line.partition(" object=")[2].partition(" outcome=")[0] for line in logged],

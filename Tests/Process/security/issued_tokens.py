@@ -64,11 +64,12 @@ def tokens_of_real_issuers_are_accepted(workspace):
 
 
 @check
-def a_key_for_encryption_verifies_nothing_and_stops_no_server(workspace):
+def a_key_for_encryption_verifies_nothing(workspace):
     key, site = Key("a", key_ops=["encrypt"]), Site(workspace, CLAIMS)
     site.set({"auth.jwt.jwks": site.write("keys", key_set(key))})
+    true("no key for signatures" in site.check(code=78), "check says why")
+    site.write("keys", key_set(key, Key("b")))
     equal(who(site.start(), key.token()), "UNAUTHENTICATED")
-    true("key_ops" in site.check(), "check says why")
 
 
 @check

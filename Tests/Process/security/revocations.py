@@ -92,8 +92,10 @@ def an_older_list_revives_no_certificate_even_after_a_restart(workspace: servers
         site.start()
     load(site, new)
     site.await_alarms()
-    site.reload({"tls.crl": None}, "tls.crl is not set", "work again", "delete that file and restart")
+    site.reload({"tls.crl": None}, "were not reloaded", "tls.crl is not set", "delete that file and restart")
+    true(not works(site, "alice"), "alice is back without tls.crl")
     equal(site.terminate(), 0)
+    true("tls.crl is not set" in site.check(code=78), "the server would start")
     sites.run("distlogd", "verify", site.data)
     site.set({"tls.crl": workspace.path / "copy.crl"})
     (site.data / "revocations.pem").write_text("damaged")
@@ -363,7 +365,7 @@ def a_name_is_revoked_with_all_its_certificates(workspace: servers.Workspace) ->
     equal([said.count(words) for words in ("revoked serial", "revoked before", "entries: 3", "warning")], [2, 1, 1, 0], said)
     load(site, revoke(workspace, "--renew"))
     equal([works(site, name) for name in ("first", "second", "alice")], [False, False, False])
-    true("no certificate in" in cert(workspace, "revoke", "--serial", "0a:ff"), "a mistyped serial number")
+    true("no certificate in" in cert(workspace, "revoke", "--serial", "0a:ff", code=64), "a mistyped serial number")
     true("check the name" in cert(workspace, "revoke", "alicia", code=74), "a mistyped name")
 
 

@@ -11,9 +11,10 @@ from harness import checks, clusters, testclock
 from harness.checks import HANG, equal, true
 from harness.clients import rawgrpc, web
 from harness.clients.logclient import Client, request
-from harness.clients.stubs import log_pb2 as pb
+from harness.clients.stubs import log_pb2 as pb, log_pb2_grpc as rpc
 from harness.security import passwords
 from harness.security.passwords import Administrator, User, reason, rule
+from harness.storage import releasedfolders
 
 check = checks.Checks()
 RULES = "p, user:twin, from-file, describe\np, operator, *, cluster.admin\n"
@@ -122,26 +123,39 @@ def only_the_action_access_changes_anything_and_the_file_keeps_it(cluster):
     admin, operator = Administrator(node), Administrator(node, "operator")
     equal(reason(lambda: operator.create("mine")), "ACL_DENIED")
     equal(reason(Administrator(node, "nobody").rules), "ACL_DENIED")
-    denial = rule("root", "admin", denies=True)
+    equal(reason(lambda: admin.grant(rule("root", "admin", denies=True))), "INVALID_ARGUMENT")
+    denial = rule("roo*", "admin", denies=True)
     admin.grant(denial)
-    equal(list(operator.rules(subject="root").rules), [denial])
+    equal(list(operator.rules(subject="roo*").rules), [denial])
     equal(reason(lambda: Client(node).produce("default", b"x")), "ACL_DENIED")
     equal(admin.revoke(denial).revoked, 1)
 
 
 @check
-def a_certificate_with_the_name_of_a_user_gets_no_stored_rule(cluster):
+def a_certificate_with_the_name_of_a_user_gets_none_of_its_rights(cluster):
     node = follower(cluster)
     clusters.issue(cluster.workspace, "user:twin")
     for log in ("from-file", "stored"):
         Client(node).create(log)
     certified = Client(node, "user:twin")
-    certified.describe("from-file")
+    equal(reason(lambda: certified.describe("from-file")), "ACL_DENIED")
     true("names user:twin" in Administrator(node).create("twin", write="stored").warnings[0], "the warning")
     User(node, "twin").produce("stored", b"x")
-    for client in (certified, Client(node, "user:twin")):
-        equal(reason(lambda client=client: client.produce("stored", b"x")), "ACL_DENIED")
-        client.describe("from-file")
+    User(node, "twin").describe("from-file")
+    equal(reason(lambda: certified.produce("stored", b"x")), "ACL_DENIED")
+
+
+@check
+def a_denial_needs_its_exact_subject_until_the_upgrade_is_finished(cluster):
+    releasedfolders.unpack("level-10", cluster.workspace.path / "released")
+    server, client = releasedfolders.start_at_level(cluster.workspace, "released/data", 10)
+    admin, denials = Administrator(server), [rule(name, "read", "default", True) for name in ("bob", "User:bob", "b*")]
+    admin.create("bob", read="*")
+    equal([reason(lambda one=one: admin.grant(one)) for one in denials], ["INVALID_ARGUMENT"] * 3)
+    rpc.ClusterStub(client.channel).FinishUpgrade(pb.FinishUpgradeRequest(), timeout=HANG)
+    equal(admin.grant(*denials).granted, 3)
+    equal(reason(lambda: User(server, "bob").read("default")), "ACL_DENIED")
+    server.kill()
 
 
 @check

@@ -14,6 +14,7 @@ enum PolicyFuzz {
         "an error has control characters")
       return
     }
+    _ = PolicyReview(policy, clusterLog: "default")
     try decide(policy)
     try printAgain(policy)
   }
@@ -45,8 +46,7 @@ enum PolicyFuzz {
     // A rule must affect the subject that it names.
     for rule in policy.rules.prefix(20) {
       guard case .exactly(let name) = rule.object else { continue }
-      let subject = UserName.subject(ofCertificate: rule.subject, isStored: false)
-      let decision = authorizer.decide(subject: subject, action: rule.action, object: name)
+      let decision = authorizer.decide(subject: rule.subject, action: rule.action, object: name)
       try require(decision.rule != nil, "\(rule.text) has no effect")
       if rule.effect == .deny { try require(!decision.allowed, "\(rule.text) does not deny") }
     }

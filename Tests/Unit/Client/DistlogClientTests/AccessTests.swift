@@ -90,7 +90,6 @@ import Testing
   @Test(arguments: [
     ("user:a", "orders@2", "--on orders`"), ("user:a", "-x", "--on=-x`"),
     ("user:a", "'$(x)", #"--on ''\''$(x)'`"#), ("CN=a,O=b", "x", #"`p, "CN=a,O=b", x, delete`"#),
-    ("user:a (certificate)", "x", "`p, user:a, x, delete`"),
   ])
   func `the advice for a denial can be pasted`(subject: String, object: String, end: String) {
     let error = DistlogError(

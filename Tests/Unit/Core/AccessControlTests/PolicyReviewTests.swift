@@ -10,38 +10,29 @@ import Testing
 
     """
 
-  private func warnings(after lines: String) throws -> [PolicyWarning] {
-    PolicyReview(try Policy(parsing: Self.clean + lines, file: "f"), clusterLog: "default").warnings
+  private func mistakes(after lines: String) throws -> [String] {
+    PolicyReview(try Policy(parsing: Self.clean + lines, file: "f"), clusterLog: "default").mistakes
   }
 
   @Test(arguments: [
-    ("g, bob, contractors  # until March", "a comment needs a line", true),
-    ("g, bob, contractors // until March", "a comment needs a line", true),
-    ("g, bob, contractor", "did you mean \"contractors\"", true),
-    ("g, bob, contractors\u{A0}", "invisible", true), ("g, temp-*, contractors", "star", true),
-    ("p, temp-*, payroll, consume, deny", "star", true),
-    ("p, 'bob', payroll, consume, deny", "quotes", true),
-    ("p, \u{201C}bob\u{201D}, payroll, consume, deny", "quotes", true),
-    ("p, Bob, payroll, consume, deny", "does not apply to \"bob\"", true),
-    ("p, eve, payroll, consume, deny", "does not apply to \"token:eve\"", true),
-    ("p, User:alice, salaries, consume, deny", "did you mean \"user:alice\"", true),
-    ("g, User:alice, contractors", "did you mean \"user:alice\"", true),
-    ("p, Token:eve, *, produce", "did you mean \"token:eve\"", true),
-    ("p, group:staff, payroll, consume, deny", "did you mean \"staff\"", true),
-    ("p, role:new, *, consume", "has this prefix", false),
-    ("p, bob, *, peer, deny", "tls.peerNames", true),
-    ("p, bob, payroll, metrics, deny", "counts only on", true),
-    ("# not bob\rp, bob, *, consume, deny", "CR alone", true),
-    ("g, bob, new-team", "no rule names", false), ("p, node1, *, peer", "no effect", false),
-    ("p, *.example.com, *, consume", "star", false),
+    ("g, bob, contractors  # until March", "a comment needs a line"),
+    ("g, bob, contractors // until March", "a comment needs a line"),
+    ("g, bob, contractor", "write \"contractors\""), ("g, bob, Staff", "write \"staff\""),
+    ("g, bob, contractors\u{A0}", "invisible"), ("g, temp-*, contractors", "star"),
+    ("p, temp-*, payroll, consume", "star"), ("p, 'bob', payroll, consume", "quotes"),
+    ("p, \u{201C}bob\u{201D}, payroll, consume", "quotes"),
+    ("p, token:, payroll, consume, deny", "names nobody"),
+    ("g, User:alice, contractors", "write \"user:alice\""),
+    ("p, Token:eve, *, produce", "write \"token:eve\""),
+    ("p, group:staff, payroll, produce", "write \"staff\""),
+    ("p, bob, *, peer, deny", "tls.peerNames"), ("p, node1, *, peer", "tls.peerNames"),
+    ("p, bob, payroll, metrics, deny", "whole cluster"),
+    ("# not bob\rp, bob, *, consume, deny", "CR alone"),
   ])
-  func `a line that cannot do what it seems to is named`(
-    line: String, problem: String, isMistake: Bool
-  ) throws {
-    let found = try warnings(after: line)
-    #expect(found.map(\.line) == [5])
-    #expect(found.first?.problem.contains(problem) == true)
-    #expect(found.first?.isMistake == isMistake)
+  func `a line that cannot do what it seems to is named`(line: String, problem: String) throws {
+    let found: [String] = try mistakes(after: line)
+    #expect(found.map { $0.prefix(5) } == ["f:5: "])
+    #expect(found.first?.contains(problem) == true)
   }
 
   @Test(arguments: [
@@ -49,10 +40,13 @@ import Testing
     "g, token:a#EXT#@b, staff", "p, gone, *, consume, deny", "p, bob, def*, metrics",
     "g, ann, inner\ng, inner, staff", "p, O'Neil, *, produce", "# a, b\r\n",
     "p, user:alice, salaries, consume, deny", "g, bob, role:admin\np, role:admin, *, produce",
-    "p, spiffe://example.org/billing, *, produce",
+    "p, spiffe://example.org/billing, *, produce", "g, bob, spiffe://example.org/team",
+    "p, User:alice, salaries, consume, deny", "p, temp-*, payroll, consume, deny",
+    "p, role:new, *, consume", "g, bob, new-team", "p, *.example.com, *, consume",
+    "g, user:shop, shop\np, user:shop, *, produce",
   ])
-  func `lines that do what they say get no warning`(lines: String) throws {
-    #expect(try warnings(after: lines).isEmpty)
+  func `lines that do what they say are accepted`(lines: String) throws {
+    #expect(try mistakes(after: lines).isEmpty)
   }
 
   @Test func `a file from a spreadsheet or PowerShell has the same rules`() throws {

@@ -48,15 +48,29 @@ private struct PlainReading {
   }
 
   func allows(_ subject: String, _ action: String, _ object: String) -> Bool {
-    var held = [Array(subject.utf8)]
+    let held: [[UInt8]] = withRoles([Array(subject.utf8)])
+    // "a" and "A" are the only names that differ in case alone.
+    let namesakes: [[UInt8]] = [("a", "A"), ("A", "a")].filter { own, other in
+      held.contains(Array(own.utf8)) && !edges.contains { $0.group == Array(other.utf8) }
+        && !edges.contains { $0.member == Array(other.utf8) }
+        && !rules.contains { $0[1] == other && $0.last != "deny" }
+    }.map { Array($1.utf8) }
+    func applies(denial: Bool, to names: [[UInt8]]) -> Bool {
+      rules.contains { rule in
+        (rule.last == "deny") == denial && names.contains(Array(rule[1].utf8)) && rule[3] == action
+          && matches(rule[2], object)
+      }
+    }
+    return !subject.isEmpty && applies(denial: false, to: held)
+      && !applies(denial: true, to: held + namesakes)
+  }
+
+  private func withRoles(_ names: [[UInt8]]) -> [[UInt8]] {
+    var held: [[UInt8]] = names
     for _ in edges.indices {
       for edge in edges where held.contains(edge.member) { held.append(edge.group) }
     }
-    let matching = rules.filter { rule in
-      held.contains(Array(rule[1].utf8)) && rule[3] == action && matches(rule[2], object)
-    }
-    let isDenied = matching.contains { $0.count == 5 && $0[4] == "deny" }
-    return !subject.isEmpty && !matching.isEmpty && !isDenied
+    return held
   }
 
   private func matches(_ pattern: String, _ object: String) -> Bool {

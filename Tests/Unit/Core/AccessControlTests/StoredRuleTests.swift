@@ -57,11 +57,8 @@ struct StoredRuleTests {
 
   @Test func `no certificate gets the stored rules of a user`() throws {
     let all = try rules("p, user:a, x, backup\ng, bob, user:a", ("x", "delete", false))
-    let twin = UserName.subject(ofCertificate: "user:a", isStored: true)
     #expect(actions(all) == [.delete, .backup])
-    #expect(actions(all, of: twin) == [.backup])
     #expect(actions(all, of: "bob") == [.backup])
-    #expect(actions(all, of: UserName.subject(ofCertificate: twin, isStored: false)) == [])
   }
 
   @Test func `any group can be named, and has one spelling`() throws {
