@@ -25,8 +25,6 @@ def advice(details: Mapping[str, str]) -> str:
         name = name.partition("@")[0]
     if re.fullmatch(f"user:{USER_NAME}", subject):
         return f"; an administrator can allow it with `distlog-client acl grant {shlex.join([subject, *_flags(action, name)])}`"
-    if subject.startswith("user:"):
-        subject = subject.removesuffix(" (certificate)")
     if re.search('[,"]', subject):  # RFC 4180
         subject = '"' + subject.replace('"', '""') + '"'
     return f"; the server's policy needs the rule `p, {subject}, {name}, {action}`"

@@ -95,7 +95,10 @@ class UserCalls:
         return await self._change_access("ChangeRules", grant=_messages(rules))
 
     async def revoke(self, *rules: Rule) -> AccessUpdate:
-        """Removes rules that are stored exactly so. The result counts them."""
+        """Removes the stored rules with these subjects and objects that give no more than these actions, and counts them.
+
+        Afterwards, it fails with RIGHT_REMAINS if another rule has the same effect.
+        """
         return await self._change_access("ChangeRules", revoke=_messages(rules))
 
     async def rules(self, subject: str | None = None) -> list[Rule]:
