@@ -50,8 +50,8 @@ def move_rows(database: psycopg.Connection, producer: distlog.Producer) -> int:
 
 
 def relay(client: distlog.Client, address: str) -> None:
-    queue = client.create_queue("emails", if_not_exists=True, id_window=ID_WINDOW_SECONDS)
-    if queue.options["id_window"] < ID_WINDOW_SECONDS:  # an existing queue has kept its settings
+    queue = client.create_queue("emails", if_not_exists=True)
+    if queue.options["id_window"] < ID_WINDOW_SECONDS:  # an operator may have set a longer one
         client.update_queue("emails", id_window=ID_WINDOW_SECONDS)
     with psycopg.connect(address, autocommit=True) as database, client.producer(log="emails") as producer:
         database.execute(TABLE)

@@ -298,7 +298,7 @@ def a_schedule_is_set_run_and_deleted(site, page):
     confirm(page, "is set")
     equal(stored(), pb.Schedule(name="leap", every_seconds=365 * 86400, value=ODD.encode(), headers={"note": ODD}))
     binary = pb.Schedule(name="leap", cron="@yearly", value=b"\xff")
-    site.queues.SetSchedule(pb.SetScheduleRequest(queue="-sales", schedule=binary), timeout=HANG)
+    site.queues.SetSchedule(pb.SetScheduleRequest(queue="-sales", schedule=binary, may_clear_headers=True), timeout=HANG)
     until(page, "#schedules tbody", "@yearly")
     press(page, "leap")
     confirm(page, "bytes that this form would change", "#action-problem")
