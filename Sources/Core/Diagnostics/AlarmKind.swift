@@ -5,7 +5,7 @@ package enum AlarmKind: CaseIterable, Sendable {
   case stopHeld, newDataFolder, otherCluster, clusterSplit, oldVersion, clock
   case bucketBehind, bucketNotOwned, bucketDamaged, groupBlocked, groupFailing
   case queueFull, queueUnreadable, idWindowShrunk, zoneMissing
-  case certificateExpires, crlExpires, crlOutdated, rulesDiffer, rulesIneffective
+  case certificateExpires, crlExpires, crlOutdated, rulesDiffer
   case retentionDiffers, reloadFailed
 
   /// How `cluster health` counts an alarm.
@@ -135,7 +135,6 @@ package enum AlarmKind: CaseIterable, Sendable {
       "Put the CA's newest list there. Servers keep a revocation, so give a client that was revoked by mistake a new certificate.")
     case .rulesDiffer: Row("RULES_DIFFER", .problem,
       "The file `acl.policy` has differed between servers for two minutes.", "Copy the right one to all servers.")
-    case .rulesIneffective: Row("RULES_INEFFECTIVE", .problem, "A rule cannot do what it seems to.", "Correct the named line.")
     case .retentionDiffers: Row("RETENTION_DIFFERS", .warning,
       "The servers' retention settings differ. The longest apply, also those of a server that is down.",
       "Make them equal, or remove a server that is gone for good.")

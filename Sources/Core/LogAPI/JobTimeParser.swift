@@ -28,7 +28,7 @@ package struct JobTimeParser: Sendable {
   }
 
   /// - Parameter isSeconds: whether `text` is a JSON number, which needs no unit.
-  package func delay(_ text: String, isSeconds: Bool = false, warn: (String) -> Void = { _ in })
+  package func delay(_ text: String, isSeconds: Bool = false)
     throws(Refusal) -> Duration
   {
     try checkLength(of: text, named: delayName)
@@ -45,7 +45,7 @@ package struct JobTimeParser: Sendable {
   }
 
   /// Takes the absolute forms of a `TimePoint`, and returns nanoseconds since 1970.
-  package func time(_ text: String, warn: (String) -> Void = { _ in }) throws(Refusal) -> UInt64 {
+  package func time(_ text: String) throws(Refusal) -> UInt64 {
     try checkLength(of: text, named: atName)
     let forms: String =
       "\(atName) must be a time in RFC 3339 (2030-01-31T12:00:00Z), or a number of seconds, ms, us or ns since 1970"
