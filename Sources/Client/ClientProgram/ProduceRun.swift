@@ -156,7 +156,11 @@ package final class ProduceRun {
       guard let record, !settings.keySeparator.isEmpty else { return record }
       do {
         let text = try KeySplit.text(of: record, settings.framing, isFirst: splitter.count == 1)
-        if !text.isEmpty || settings.key != nil { return text }
+        // The separator may be a blank, too.
+        let isBlank: Bool = text.allSatisfy {
+          ($0 == 0x20 || $0 == 0x09) && $0 != settings.keySeparator.first
+        }
+        if !isBlank || settings.key != nil { return text }
         hasSkippedLines = true
       } catch var failure {
         failure.message = "\(place(splitter.count, of: input.name)): \(failure.message)"

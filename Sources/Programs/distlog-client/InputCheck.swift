@@ -31,7 +31,7 @@ extension VerbContext {
     if verb.givenLog == "" { throw .emptyLogName() }
     if verb.givenLog == nil, variables["DISTLOG_LOG"] == "" { throw .emptyLogName("DISTLOG_LOG") }
     if verb is LogTruncateCommand, verb.givenLog == nil, let settings = try? settings,
-      settings["LOG"] == nil
+      settings["LOG"] ?? "" == ""
     {
       throw .usage(
         "no log is named; nothing was removed",

@@ -13,7 +13,7 @@ struct LogCreateCommand: Verb {
         distlog-client log create payments --partitions 12
         distlog-client log create prices --compact on
 
-      Without a retention of its own, the log has that of the servers' configuration.
+      Without a retention of its own, the log has that of the servers' configuration, unless it is compacted.
       """)
 
   @OptionGroup(visibility: ConnectionOptions.visibility) var connection: ConnectionOptions

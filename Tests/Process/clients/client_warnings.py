@@ -38,7 +38,7 @@ def keys_are_read_from_files_as_editors_save_them(cluster):
     produce(":", b"", "--batch", "1", "a:1", "b;2", code=74, says="lacks the key separator")
     produce(r"\q", b"", code=64, says="escapes")
     produce(r"\n", b"", code=64, says="--frame nul")
-    inputs = [(":", "a:1\r\n\r\n".encode("utf-8-sig") * 2), (r"\t", b"a\t1"), (r"%\x1f", b"a%\x1f1"), ("\\", b"a\\1")]
+    inputs = [(":", "a:1\r\n\r\n \n".encode("utf-8-sig") * 2), (r"\t", b"a\t1"), (r"%\x1f", b"a%\x1f1"), ("\\", b"a\\1")]
     for separator, text in inputs:
         produce(separator, text)
     produce(":", b"2\n", "--key", "")
@@ -70,10 +70,13 @@ def nothing_goes_to_the_default_log_that_is_meant_for_another(cluster):
 def arguments_that_would_have_no_effect_are_refused(cluster):
     for line, error in [
             ("produce --frame json {}", "an argument is written as it is"), ("produce --frame json --key-sep :", "excludes"),
-            ("produce --encoding text x", "needs --frame json"), ("--context prod token mint --dev a", "--context does not apply"),
-            ("cert revoke --servers a:1 bob", "--servers does not apply"), ("context save a --context b", "not another --context"),
+            ("produce --encoding text x", "needs --frame json"),
+            ("--context prod token mint --dev a", "--context does not apply"),
+            ("cert revoke --servers a:1 bob", "--servers does not apply"),
+            ("context save a --context b", "not another --context"),
             ("log create last --label a=1 --label a=2", "--label a"), ("log create last --compact-after 1h", "--compact on"),
-            ("log set --tombstone-retention 1h", "--compact on"), ("log create last --retention-age 6m", "6min, or days as in 180d"),
+            ("log set --tombstone-retention 1h", "--compact on"),
+            ("log create last --retention-age 6m", "6min, or days as in 180d"),
             ("log create last --expires-in 6m", "6min"), ("consume -n2 -n 1", '-n is given as both "2" and "1"'),
             ("produce --log first --log=last x", "--log is given as both"), ("cursor list --log a --log b", "--log is given as"),
             ("produce --timestamp 20260131 x", "2026-01-31"), ("backup --log default a.backup", "--log")]:

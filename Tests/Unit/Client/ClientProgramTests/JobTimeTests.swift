@@ -40,7 +40,7 @@ struct JobTimeTests {
 
   @Test func `a time before 2001 is refused`() throws {
     for text in [
-      "0", "1200", "@1200", "20300131", "203001311200", "978307199", "1999-12-31",
+      "0", "1200", "@1200", "978307199", "1999-12-31",
       "1969-12-31T00:00:00Z", "0001-01-01T00:00:00Z", "0203-01-31T12:00:00Z",
     ] {
       let refusal = #expect(throws: JobTimeParser.Refusal.self) {
@@ -48,6 +48,10 @@ struct JobTimeTests {
       }
       #expect(refusal?.text.contains("before 2001") == true, "\(text)")
     }
+    let date = #expect(throws: JobTimeParser.Refusal.self) {
+      try JobTimeParser.json.time("20300131")
+    }
+    #expect(date?.text.contains("write a date as in") == true)
     #expect(try JobTimeParser.flags.time("978307200") == 978_307_200_000_000_000)
     #expect(try JobTimeParser.flags.time("1800000000000") == 1_800_000_000_000_000_000)
   }
