@@ -124,8 +124,8 @@ let node: [Target] = [
     products: nio),
   layer(
     "Node", "LogOperations",
-    uses: "Protobuf", "TextFormats", "Jobs", "KafkaWire", "Raft", "ClusterProtocol", "LogAPI",
-    "CommitLog", "Serving", "LogState", "Maintenance", "Replication", "Coordinators",
+    uses: "Protobuf", "TextFormats", "JSON", "Jobs", "KafkaWire", "Raft", "ClusterProtocol",
+    "LogAPI", "CommitLog", "Serving", "LogState", "Maintenance", "Replication", "Coordinators",
     "ReplicaAccess",
     products: [nioCore]),
   layer(

@@ -148,6 +148,15 @@ def a_log_of_json_takes_other_values_only_from_kafka_and_as_dead_letters(cluster
     true(letter["value"] == "paid" and "is for JSON" in str(letter["headers"]), f"the output has failed its record: {letter}")
 
 
+@check
+def a_queue_of_json_takes_only_json(cluster: kafkas.Cluster) -> None:
+    cluster.client("queue", "create", "jobs", "--content-type", JSON)
+    cluster.client("produce", "--log", "jobs", "paid", code=1, says="is for JSON")
+    for value, status in ("cGFpZA==", 400), ("e30=", 200):
+        body = json.dumps({"queue": "jobs", "schedule": {"name": "daily", "cron": "@daily", "value": value}})
+        equal(ask(cluster, "POST /log.v1.Queues/SetSchedule", body, CALL).status, status)
+
+
 if __name__ == "__main__":
     checks.give_up_after(120)
     with servers.Workspace() as workspace:

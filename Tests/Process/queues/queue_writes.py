@@ -296,7 +296,7 @@ def an_http_worker_adds_jobs_as_outputs(cluster):
     first = queue.post("groups/http/work", {"worker": "w"}).json()
     good, bad = first["records"]
     outputs = [{"log": "outputs", "value": "v", "id": "a", "delay": 60}, {"log": "outputs", "value": "v", "id": "b"},
-               {**good, "log": "outputs"}, {"log": "copies", "value": "v", "id": "c"}]
+               {**good, "log": "outputs"}, {**good, "log": "copies"}]
     results = [{"id": good["id"], "outputs": outputs},
                {"id": bad["id"], "outputs": [{"log": "outputs", "value": "v", "headers": {"distlog-delay": "soon"}}]}]
     last = {"worker": "w", "receipt": first["receipt"], "results": results, "leave": True}

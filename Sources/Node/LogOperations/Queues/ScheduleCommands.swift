@@ -1,5 +1,6 @@
 import ClusterProtocol
 import Coordinators
+import JSON
 import Jobs
 import LogAPI
 import LogState
@@ -107,6 +108,13 @@ struct ScheduleCommands {
     }
     guard definition.serialized().count <= Self.maxBytes else {
       throw .invalid("schedule", "a schedule has at most \(Self.maxBytes) bytes")
+    }
+    guard
+      queue.core.log(id: queue.id)?.settings.holdsJSON != true || job.value.isEmpty
+        || job.value.withUnsafeBytes(JSONSyntax.isValid)
+    else {
+      throw .invalid(
+        "schedule.value", "the queue is for JSON, and this value is none: a string needs quotes")
     }
     var records: CheckedRecords = .init(queue.core.validator)
     try records.add(job)
