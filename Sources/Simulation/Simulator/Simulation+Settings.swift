@@ -52,7 +52,7 @@ extension Simulation {
     if !retentionsDiffer {
       // No entry has to store what all servers have, so lower seeds keep their runs.
       settings.standardRetention = settings.retention
-    } else if node != Int(options.seed / 2 % UInt64(nodes.count)) {
+    } else if node != Int(options.seed / 2 % UInt64(options.nodes)) {
       settings.log.retention.age /= 4
     }
     if nodes[node].isOldVersion { settings.featureLevel = oldLevel }
