@@ -57,6 +57,26 @@ def debians_pip_builds_the_same():
         print("NOT TRIED: Debian's pip, because the package python3-pip-whl is missing")
 
 
+@check
+def an_errors_code_needs_no_grpcio_and_compares_with_its_codes():
+    program = """if True:
+        import pickle, sys, distlog
+        errors = [distlog.DistlogError(code, "", "text") for code in distlog.codes.StatusCode]
+        early = [error.code for error in errors]
+        assert "grpc" not in sys.modules
+        import grpc
+        for error, code, twin in zip(errors, early, grpc.StatusCode, strict=True):
+            assert error.code is twin is pickle.loads(pickle.dumps(error)).code
+            assert (code.name, code.value) == (twin.name, twin.value)
+            assert [each for each in grpc.StatusCode if code == each or each == code or not code != each] == [twin]
+            assert code in {twin} and {code: 1}[twin] == 1
+            match code:
+                case grpc.StatusCode.NOT_FOUND:
+                    print(code.name)
+        """
+    equal(subprocess.check_output([sys.executable, "-c", program], text=True, timeout=HANG), "NOT_FOUND\n", "what has matched")
+
+
 def name_of(path):
     return ".".join(path.relative_to(SOURCE).with_suffix("").parts).removesuffix(".__init__")
 

@@ -7,9 +7,8 @@ from collections.abc import AsyncGenerator
 from contextlib import closing
 from typing import Any
 
-import grpc
-
 from .cluster import GET_SERVERS, Cluster, is_temporary
+from .codes import StatusCode
 from .messages import message
 from .status import AccessDecision, BucketVerification, Checksum, ClusterStatus, Identity, copy_of, status_of
 from .types import DistlogError, Server
@@ -114,7 +113,7 @@ class AdministrationCalls:
                         yield chunk.data
                 return
             except DistlogError as error:
-                if has_begun or not (is_temporary(error) or error.code == grpc.StatusCode.DATA_LOSS) or time.monotonic() > limit:
+                if has_begun or not (is_temporary(error) or error.code == StatusCode.DATA_LOSS) or time.monotonic() > limit:
                     raise
             await self._cluster.runtime.sleep(0.2)
 

@@ -10,9 +10,8 @@ import weakref
 from collections.abc import Awaitable, Callable, Sequence
 from typing import Any, Protocol
 
-import grpc
-
 from . import typed_text
+from .codes import StatusCode
 from .messages import method
 from .pace import Pace
 from .runtime import Condition, Runtime
@@ -25,8 +24,8 @@ GET_SERVERS = "/log.v1.Log/GetServers"
 SILENCE = 2.0  # seconds without a message after which a read goes to another server, on a fast network
 trace_metadata: contextvars.ContextVar[Sequence[tuple[str, str]]] = contextvars.ContextVar("trace_metadata", default=())
 # After these, the same request may succeed later, or at another server.
-_TEMPORARY = (grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.DEADLINE_EXCEEDED, grpc.StatusCode.ABORTED,
-              grpc.StatusCode.CANCELLED, grpc.StatusCode.UNKNOWN, grpc.StatusCode.INTERNAL)
+_TEMPORARY = (StatusCode.UNAVAILABLE, StatusCode.DEADLINE_EXCEEDED, StatusCode.ABORTED,
+              StatusCode.CANCELLED, StatusCode.UNKNOWN, StatusCode.INTERNAL)
 _TEMPORARY_REASONS = ("RATE_LIMITED", "DISK_FULL", "TOO_MANY_FILES", "TOKEN_EXPIRED", "CONSUMER_STALLED", "TRANSACTION_OPEN",
                       "PASSWORD_INVALID")
 _NOTHING_CHANGED = ("NOT_LEADER", "NO_LEADER", "NOT_READY", "NOT_MEMBER", "DRAINING", "UNREACHABLE", "CLUSTER_MISMATCH",
@@ -49,7 +48,7 @@ def leaves_doubt(error: DistlogError) -> bool:
 
 def in_doubt(error: Exception) -> DistlogError:
     """For an error of the client itself, such as a missing token file, after an attempt without a response."""
-    return DistlogError(grpc.StatusCode.ABORTED, "OUTCOME_UNKNOWN", f"a request without a response could not be repeated: {error}")
+    return DistlogError(StatusCode.ABORTED, "OUTCOME_UNKNOWN", f"a request without a response could not be repeated: {error}")
 
 
 def _check_one_cluster(answers: dict[str, Any]) -> None:
@@ -58,7 +57,7 @@ def _check_one_cluster(answers: dict[str, Any]) -> None:
     if has_copies or has_others:
         found = ", ".join(f"{server} to {answer.cluster_id if has_others else 'the copy ' + answer.instance_id}"
                           for server, answer in answers.items())
-        raise DistlogError(grpc.StatusCode.FAILED_PRECONDITION, "CLUSTER_MISMATCH",
+        raise DistlogError(StatusCode.FAILED_PRECONDITION, "CLUSTER_MISMATCH",
                            f"the servers belong to different clusters: {found}. Restore a backup on one server only")
 
 

@@ -10,10 +10,9 @@ import socket
 from collections import deque
 from typing import TYPE_CHECKING, Any
 
-import grpc
-
 from . import forks, topics
 from .cluster import Cluster, is_temporary
+from .codes import StatusCode
 from .reading import Read, locate_in_topic
 from .runtime import Semaphore
 from .sends import Sends
@@ -200,5 +199,5 @@ class TopicKeeper(CursorKeeper):
         found: dict[str, int] = {each.log: each.revision for each in self.cursor.partitions}
         if now and all(each.revision == found.get(each.log, 0) or each.metadata == self._owner for each in now.partitions):
             return now
-        raise DistlogError(grpc.StatusCode.FAILED_PRECONDITION, "REVISION_MISMATCH",
+        raise DistlogError(StatusCode.FAILED_PRECONDITION, "REVISION_MISMATCH",
                            f'the cursor "{self.cursor.name}" of "{self._log}" was moved or deleted by somebody else')

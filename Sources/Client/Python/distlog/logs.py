@@ -8,9 +8,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, TypedDict
 
-import grpc
-
 from .cluster import Cluster, is_temporary
+from .codes import StatusCode
 from .times import Seconds, seconds_of
 from .topics import check_one_log
 from .transactions import OpenTransaction, transaction_of
@@ -147,7 +146,7 @@ class LogCalls:
         except DistlogError as error:
             if error.reason == "KEY_NOT_FOUND":
                 return None
-            if error.code == grpc.StatusCode.UNIMPLEMENTED:
+            if error.code == StatusCode.UNIMPLEMENTED:
                 raise DistlogError(error.code, "UNIMPLEMENTED", "looking up a key needs servers of version 1.2") from error
             raise
         return record_of(answer.record, answer.log)
@@ -187,9 +186,9 @@ class LogCalls:
         elif not answer.config.compact and (config.get("compact") == _ON or config.keys() & _COMPACTION_TIMES.values()):
             ignored = "the log keeps all records: compaction needs servers of version 1.2"
         if ignored:
-            raise DistlogError(grpc.StatusCode.UNIMPLEMENTED, "UNIMPLEMENTED", ignored)
+            raise DistlogError(StatusCode.UNIMPLEMENTED, "UNIMPLEMENTED", ignored)
         if fields.get("if_not_exists") and (others := [each for each in config if _differs(each, config[each], answer.config)]):
-            raise DistlogError(grpc.StatusCode.ALREADY_EXISTS, "LOG_EXISTS", f'the log "{name}" exists with other settings '
+            raise DistlogError(StatusCode.ALREADY_EXISTS, "LOG_EXISTS", f'the log "{name}" exists with other settings '
                                f"({', '.join(others)}): pass the same, or change the log with `update_log`", {"log": name})
         return info
 

@@ -7,8 +7,7 @@ import logging
 from collections.abc import Callable
 from typing import Any
 
-import grpc
-
+from .codes import StatusCode
 from .runtime import Runtime
 from .types import DistlogError, Gap, OnLost
 
@@ -17,7 +16,7 @@ _log: logging.Logger = logging.getLogger("distlog")
 
 def loss_error(reader: str, gap: Gap) -> DistlogError:
     """For a loss that the application has not accepted."""
-    return DistlogError(grpc.StatusCode.OUT_OF_RANGE, "OFFSET_TRUNCATED",
+    return DistlogError(StatusCode.OUT_OF_RANGE, "OFFSET_TRUNCATED",
                         f"{reader} misses {gap.records or 'some'} records of {gap.log or 'its logs'} ({gap.reason}): "
                         'to go on without them, pass `on_lost="skip"` or `on_gap`', {"log": gap.log, "cause": gap.reason})
 

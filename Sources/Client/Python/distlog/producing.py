@@ -16,10 +16,9 @@ from collections.abc import Awaitable, Callable, Iterable
 from contextlib import closing
 from typing import Any, Protocol, TypeVar
 
-import grpc
-
 from . import denials, forks, jobs, sends, topics
 from .cluster import Cluster, in_doubt
+from .codes import StatusCode
 from .futures import AsyncOffsetFuture
 from .jobs import Delay
 from .messages import message
@@ -72,7 +71,7 @@ class Writer:
         while True:
             if self._identity is None:
                 if self._name:  # a new epoch could displace a later producer of this name
-                    raise DistlogError(grpc.StatusCode.FAILED_PRECONDITION, "PRODUCER_UNKNOWN",
+                    raise DistlogError(StatusCode.FAILED_PRECONDITION, "PRODUCER_UNKNOWN",
                                        f'the producer "{self._name}" has lost its id, and another may have replaced it')
                 await self.identify(appends[0].log)
             # The id is used again only if the outcome is known. Otherwise new records could be taken for a repetition.
@@ -87,7 +86,7 @@ class Writer:
                 if first.partitioner and str(error).startswith("INVALID_ARGUMENT: log") and not error.is_outcome_unknown:
                     raise topics.unsupported() from error
                 if _lacks_queues(error, appends):
-                    raise DistlogError(grpc.StatusCode.UNIMPLEMENTED, "UNIMPLEMENTED",
+                    raise DistlogError(StatusCode.UNIMPLEMENTED, "UNIMPLEMENTED",
                                        "`id`, `delay` and `at` are for queues, which need servers of version 1.4") from error
                 is_refused = _is_fault_of_a_record(error) or error.reason.startswith(_REFUSALS)
                 if is_refused and not error.is_outcome_unknown:
@@ -327,7 +326,7 @@ class Producer:
             raise
         except BaseException as error:  # of a signal or a callback, so the batches may be half changed
             self._batches = [Pending([record for record, _ in self._waiting], doubts=1)]
-            self._stop(DistlogError(grpc.StatusCode.ABORTED, "OUTCOME_UNKNOWN", f"the producer was interrupted by {error!r}"))
+            self._stop(DistlogError(StatusCode.ABORTED, "OUTCOME_UNKNOWN", f"the producer was interrupted by {error!r}"))
             raise
 
     def _work_ended(self, work: asyncio.Future[None]) -> None:
@@ -342,7 +341,7 @@ class Producer:
             logging.getLogger("distlog").error("a producer was cancelled, and %d records may not be written: "
                                                "close it before its event loop ends", len(self._waiting))
         reason = "OUTCOME_UNKNOWN" if self._in_doubt() else "CANCELLED"
-        self._stop(DistlogError(grpc.StatusCode.CANCELLED, reason, "the producer was cancelled"))
+        self._stop(DistlogError(StatusCode.CANCELLED, reason, "the producer was cancelled"))
 
     def _batch(self, place: int) -> Pending:
         """One of `_batches`, or a new one after the last."""
@@ -474,7 +473,7 @@ def _lacks_queues(error: DistlogError, appends: Any) -> bool:
 
 def _not_sent(cause: BaseException) -> DistlogError:
     """The error of the records that come after those which have stopped the producer."""
-    error = DistlogError(grpc.StatusCode.FAILED_PRECONDITION, "PRODUCER_FAILED",
+    error = DistlogError(StatusCode.FAILED_PRECONDITION, "PRODUCER_FAILED",
                          f"the record was not written, because an earlier one has failed: {cause}",
                          {"cause": cause.reason if isinstance(cause, DistlogError) else type(cause).__name__})
     error.__cause__ = cause

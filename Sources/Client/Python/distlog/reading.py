@@ -9,10 +9,9 @@ from contextlib import aclosing, closing
 from dataclasses import dataclass
 from typing import Any, TypedDict
 
-import grpc
-
 from . import topics
 from .cluster import SILENCE, Cluster, is_temporary
+from .codes import StatusCode
 from .losses import await_losses, loss_error, report_losses
 from .messages import message
 from .transactions import TransactionWait
@@ -170,7 +169,7 @@ class Read:
         elif self.stop is not None:
             end = (await locate(self.cluster, self.name, "latest")).end_offset if self.stop == "end" else self.stop
             if self.stop == "end" and request.offset > end:
-                raise DistlogError(grpc.StatusCode.OUT_OF_RANGE, "OFFSET_OUT_OF_RANGE",
+                raise DistlogError(StatusCode.OUT_OF_RANGE, "OFFSET_OUT_OF_RANGE",
                                    f"the log ends at offset {end}, before {request.offset}")
             request.MergeFrom(_ConsumeRequest(stop="STOP_OFFSET", stop_offset=end))
         return request
@@ -215,7 +214,7 @@ async def locate_in_topic(cluster: Cluster, topic: str, start: Start, cursor: st
     async with aclosing(follow(cluster, await read.request())) as responses:
         first: Any = await anext(responses)
     if first.records:
-        raise DistlogError(grpc.StatusCode.INTERNAL, "MALFORMED_ANSWER", "the server sent no position for the start of the read")
+        raise DistlogError(StatusCode.INTERNAL, "MALFORMED_ANSWER", "the server sent no position for the start of the read")
     return bytes(first.position)
 
 

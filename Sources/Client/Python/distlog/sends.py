@@ -15,8 +15,7 @@ from __future__ import annotations
 import contextvars
 from collections.abc import Callable
 
-import grpc
-
+from .codes import StatusCode
 from .runtime import Condition, Poller, Runtime
 from .types import DistlogError
 
@@ -87,7 +86,7 @@ class Sends:
         while waiting := self.waiting.copy():
             # A producer that runs ends a batch within its timeout. One in an event loop that has stopped never does.
             if not await ended.until(lambda: not self.waiting, 2 * max(waiting.values())) and len(self.waiting) == len(waiting):
-                return DistlogError(grpc.StatusCode.DEADLINE_EXCEEDED, "OUTCOME_UNKNOWN",
+                return DistlogError(StatusCode.DEADLINE_EXCEEDED, "OUTCOME_UNKNOWN",
                                     "records that the loop has sent are not acknowledged, so its position is not committed")
         if self._unseen():
             await runtime.sleep(0)  # asyncio runs a future's callbacks in its next pass

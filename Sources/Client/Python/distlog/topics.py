@@ -6,8 +6,7 @@ import re
 from collections.abc import Awaitable, Callable, Sequence
 from typing import Any, Literal, TypeVar, get_args
 
-import grpc
-
+from .codes import StatusCode
 from .types import DistlogError
 
 Partitioner = Literal["murmur2", "crc32"]
@@ -20,7 +19,7 @@ _Value = TypeVar("_Value")
 def check_one_log(log: str, partitions: int) -> None:
     """Refuses the plain name of a topic as the servers do. Those of version 1.5 answer for partition 0 instead."""
     if partitions > 1 and "@" not in log:
-        raise DistlogError(grpc.StatusCode.FAILED_PRECONDITION, "PARTITION_NEEDED",
+        raise DistlogError(StatusCode.FAILED_PRECONDITION, "PARTITION_NEEDED",
                            f'"{log}" has {partitions} partitions, each with its own offsets: name one, as in {log}@0',
                            {"log": log, "partitions": str(partitions)})
 
@@ -61,5 +60,5 @@ def destination(log: str, partitioner: Partitioner | None) -> dict[str, Any]:
 
 
 def unsupported() -> DistlogError:
-    return DistlogError(grpc.StatusCode.UNIMPLEMENTED, "UNIMPLEMENTED",
+    return DistlogError(StatusCode.UNIMPLEMENTED, "UNIMPLEMENTED",
                         "reading a whole topic and writing by key need servers of version 1.2")

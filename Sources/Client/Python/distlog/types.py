@@ -9,9 +9,8 @@ from contextlib import AbstractContextManager, suppress
 from dataclasses import KW_ONLY, dataclass, field
 from typing import Any, Literal, Union
 
-import grpc
-
 from . import denials
+from .codes import StatusCode
 from .jobs import Delay
 from .messages import DecodeError, message
 from .times import with_zone
@@ -180,7 +179,7 @@ class DistlogError(Exception):
 
     _is_final: bool = False  # for a refused password: the client waits for no new one
 
-    def __init__(self, code: grpc.StatusCode, reason: str, text: str, metadata: Mapping[str, str] = {}) -> None:
+    def __init__(self, code: StatusCode, reason: str, text: str, metadata: Mapping[str, str] = {}) -> None:
         super().__init__(f"{reason or code.name}: {text}")
         self.code = code
         self.reason = reason or code.name
@@ -191,22 +190,21 @@ class DistlogError(Exception):
         # Exception would call the class with `args`, which has only the message.
         return _error, (type(self), *self.args), self.__dict__
 
-    @classmethod
-    def of(cls, error: grpc.aio.AioRpcError, server: str) -> DistlogError:
-        """The error with which a call of grpcio has ended."""
-        details = next((value for key, value in error.trailing_metadata() or () if key == "grpc-status-details-bin"), b"")
-        text = error.details() or ""
-        if not details and "failed to connect" in text.lower():
-            return cls(error.code(), "UNREACHABLE", text)
-        return error_of(error.code(), text, base64.b64encode(details), server, cls)
+    @property
+    def code(self) -> StatusCode:
+        """gRPC's status, with its `name`. In a program that imports grpcio, it is a member of `grpc.StatusCode`."""
+        return self._code.for_application()
+
+    @code.setter
+    def code(self, code: StatusCode) -> None:
+        self._code: StatusCode = StatusCode[code.name]
 
 
 class QueueFull(DistlogError):
     """The queue has as many unfinished jobs as it takes, so nothing was written. It has room again once workers catch up."""
 
 
-def error_of(code: grpc.StatusCode, text: str, details: bytes, server: str,
-             kind: type[DistlogError] = DistlogError) -> DistlogError:
+def error_of(code: StatusCode, text: str, details: bytes, server: str) -> DistlogError:
     """The error of a status. `details`: its google.rpc.Status in Base64, with or without padding."""
     reason, metadata = "", {}
     with suppress(ValueError, DecodeError):
@@ -216,7 +214,7 @@ def error_of(code: grpc.StatusCode, text: str, details: bytes, server: str,
                 reason, metadata = info.reason, info.metadata
     if reason == "ACL_DENIED":
         text += denials.advice(metadata)
-    return (QueueFull if reason == "QUEUE_FULL" else kind)(code, reason, text if reason else f"{server}: {text}", metadata)
+    return (QueueFull if reason == "QUEUE_FULL" else DistlogError)(code, reason, text if reason else f"{server}: {text}", metadata)
 
 
 def _error(kind: type[DistlogError], *args: object) -> DistlogError:

@@ -9,9 +9,8 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any, Literal, TypedDict
 
-import grpc
-
 from ..cluster import Cluster
+from ..codes import StatusCode
 from ..reading import start_fields
 from ..status import copy_of
 from ..times import Seconds, seconds_of
@@ -177,7 +176,7 @@ class GroupCalls:
         try:
             return await self._cluster.call(f"/log.v1.Groups/{method}", **fields)
         except DistlogError as error:
-            if error.code != grpc.StatusCode.UNIMPLEMENTED:
+            if error.code != StatusCode.UNIMPLEMENTED:
                 raise
             raise DistlogError(error.code, error.reason, f"{method} needs servers of version 1.2", error.metadata) from error
 
@@ -234,7 +233,7 @@ def check_same(info: Any, config: Mapping[str, Any]) -> None:
         if key in config and (config[key] or None) != (getattr(info.config, key) or None):
             others.append(f"{name}={kept!r}")
     if others:
-        raise DistlogError(grpc.StatusCode.ALREADY_EXISTS, "GROUP_EXISTS", f'the group "{info.name}" exists with '
+        raise DistlogError(StatusCode.ALREADY_EXISTS, "GROUP_EXISTS", f'the group "{info.name}" exists with '
                            f"{', '.join(others)}: pass the same; `update_group` changes all but `slots` and `by`",
                            {"group": info.name})
 

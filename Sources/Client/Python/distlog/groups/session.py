@@ -11,9 +11,8 @@ from collections.abc import Callable, Collection, Coroutine
 from contextlib import suppress
 from typing import Any
 
-import grpc
-
 from ..cluster import Cluster, is_temporary
+from ..codes import StatusCode
 from ..losses import check_has_run, loss_error
 from ..runtime import Condition
 from ..transactions import TransactionWait
@@ -92,7 +91,7 @@ class Session(BaseSession):
             else:
                 continue
             work._has_ended = False
-            self.fail(naming(DistlogError(grpc.StatusCode.FAILED_PRECONDITION, "FEATURE_LEVEL", text), self.title, work))
+            self.fail(naming(DistlogError(StatusCode.FAILED_PRECONDITION, "FEATURE_LEVEL", text), self.title, work))
 
     def dismiss(self, taker: Taker) -> None:
         if taker in self._takers:

@@ -7,8 +7,7 @@ import math
 import time
 from typing import TYPE_CHECKING
 
-import grpc
-
+from ..codes import StatusCode
 from ..types import DistlogError
 from . import interrupts
 from .turn import Taker, Turn
@@ -93,7 +92,7 @@ class Watchdog:
         self._session.begin_close().add_done_callback(lambda _: taker.evict(turn))
 
     def _end(self, turn: Turn, text: str) -> None:
-        error: DistlogError = DistlogError(grpc.StatusCode.ABORTED, "HANDLER_STUCK", text)
+        error: DistlogError = DistlogError(StatusCode.ABORTED, "HANDLER_STUCK", text)
         _log.error("%s", naming(error, self._session.title, turn.works[0]))
         self._session.has_crashed = True
         self._session.fail(error)

@@ -7,9 +7,8 @@ from collections.abc import AsyncIterator, Callable, Iterable, Mapping
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Literal, TypedDict
 
-import grpc
-
 from ..cluster import Cluster
+from ..codes import StatusCode
 from ..jobs import checked_id
 from ..status import copy_of
 from ..times import Seconds, seconds_of
@@ -247,7 +246,7 @@ class QueueCalls:
         searches: bool = bool(fields.get("error") or fields.get("upcoming"))
         page: Any = await call(self._cluster, "ListJobs", wait=_STEP_WAIT if searches else 0, **fields)
         if searches and not page.filtered:
-            raise DistlogError(grpc.StatusCode.UNIMPLEMENTED, "UNIMPLEMENTED", _TOO_OLD)
+            raise DistlogError(StatusCode.UNIMPLEMENTED, "UNIMPLEMENTED", _TOO_OLD)
         return page
 
 
@@ -255,7 +254,7 @@ async def call(cluster: Cluster, method: str, **fields: Any) -> Any:
     try:
         return await cluster.call(f"/log.v1.Queues/{method}", **fields)
     except DistlogError as error:
-        if error.code != grpc.StatusCode.UNIMPLEMENTED:
+        if error.code != StatusCode.UNIMPLEMENTED:
             raise
         text: str = _TOO_OLD if method in ("ChangeJobs", "ListJobErrors") else "queues need servers of version 1.4"
         raise DistlogError(error.code, "UNIMPLEMENTED", text) from error

@@ -7,9 +7,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any
 
-import grpc
-
 from ..cluster import Cluster
+from ..codes import StatusCode
 from ..status import copy_of
 from ..times import Seconds, seconds_of
 from ..types import DistlogError, bytes_of
@@ -87,7 +86,7 @@ class ScheduleCalls:
         try:
             return await self._cluster.call(f"/log.v1.Queues/{method}", **fields)
         except DistlogError as error:
-            if error.code != grpc.StatusCode.UNIMPLEMENTED:
+            if error.code != StatusCode.UNIMPLEMENTED:
                 raise
             raise DistlogError(error.code, "UNIMPLEMENTED", "schedules need servers of version 1.5") from error
 

@@ -9,8 +9,7 @@ import time
 from collections.abc import Callable
 from typing import Any
 
-import grpc
-
+from ..codes import StatusCode
 from ..messages import DecodeError, method
 from ..runtime import Condition, Timer, resolve
 from ..types import DistlogError, error_of
@@ -18,7 +17,7 @@ from .channels import Channel
 from .connection import Connection
 from .streams import OK, Status, Stream
 
-_CANCELLED: Status = Status(grpc.StatusCode.CANCELLED, "the call was cancelled")
+_CANCELLED: Status = Status(StatusCode.CANCELLED, "the call was cancelled")
 _MAX_SILENCE: float = 10  # seconds; after a timeout, a connection that was silent for so long may have lost its network
 
 Metadata = tuple[tuple[str, str], ...]
@@ -70,7 +69,7 @@ class Call:
         try:
             return self._parse(message)
         except DecodeError as error:
-            raise self._error(Status(grpc.StatusCode.INTERNAL, f"a response is malformed: {error}")) from None
+            raise self._error(Status(StatusCode.INTERNAL, f"a response is malformed: {error}")) from None
 
     async def response(self, timeout: float) -> Any:
         """The only response."""
@@ -88,14 +87,14 @@ class Call:
                     if timer:
                         timer.cancel()
             if not (stream.status or await self._until(lambda: stream.status, 0)):
-                raise self._error(Status(grpc.StatusCode.DEADLINE_EXCEEDED, "Deadline Exceeded"))
+                raise self._error(Status(StatusCode.DEADLINE_EXCEEDED, "Deadline Exceeded"))
         except BaseException:
             self.close()
             raise
         if stream.status and stream.status is not OK:
             raise self._error(stream.status)
         if len(stream.messages) != 1:
-            raise self._error(Status(grpc.StatusCode.INTERNAL, f"the call has {len(stream.messages)} responses, not one"))
+            raise self._error(Status(StatusCode.INTERNAL, f"the call has {len(stream.messages)} responses, not one"))
         return self._parsed(stream.messages.pop())
 
     async def read(self, silence: float) -> Any:
@@ -104,7 +103,7 @@ class Call:
         if self._stream.messages:  # commits must get to run, also if the reader never waits
             await self._channel.runtime.sleep(0)
         elif not await self._until(lambda: self._stream.messages or self._stream.status, silence):
-            raise DistlogError(grpc.StatusCode.DEADLINE_EXCEEDED, "STREAM_STALLED", f"{self._channel.server} sent nothing")
+            raise DistlogError(StatusCode.DEADLINE_EXCEEDED, "STREAM_STALLED", f"{self._channel.server} sent nothing")
         if not self._stream.messages and self._stream.status and self._stream.status is not OK:
             raise self._error(self._stream.status)
         return self.take()

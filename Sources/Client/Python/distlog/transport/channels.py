@@ -5,9 +5,8 @@ from __future__ import annotations
 import time
 from typing import Any
 
-import grpc
-
 from .. import forks
+from ..codes import StatusCode
 from ..runtime import Condition, Poller, Runtime
 from ..settings import Settings
 from ..types import DistlogError
@@ -157,4 +156,4 @@ class Channels:
 
 
 def _unreachable(text: str) -> DistlogError:
-    return DistlogError(grpc.StatusCode.UNAVAILABLE, "UNREACHABLE", text)
+    return DistlogError(StatusCode.UNAVAILABLE, "UNREACHABLE", text)

@@ -10,9 +10,8 @@ import time
 from collections.abc import Callable
 from contextlib import suppress
 
-from grpc import StatusCode
-
 from .. import forks
+from ..codes import StatusCode
 from ..runtime import Poller
 from . import names
 from .http2 import ProtocolError, Session

@@ -8,7 +8,7 @@ from collections import deque
 from collections.abc import Callable
 from typing import NamedTuple
 
-from grpc import StatusCode
+from ..codes import StatusCode
 
 Headers = dict[bytes, bytes]
 CODES: dict[int, StatusCode] = {code.value[0]: code for code in StatusCode}
