@@ -104,6 +104,9 @@ extension ErrorReason {
     case .logClosed: Row("LOG_CLOSED", .failedPrecondition, "The log is closed for good.", "Write to another log.")
     case .logPartitions: Row("LOG_PARTITIONS", .failedPrecondition, isRefusal: true,
       "The request would change one partition alone, remove partitions, add some to a plain log, or let them expire.")
+    case .partitionNeeded: Row("PARTITION_NEEDED", .failedPrecondition, isRefusal: true, http: 400,
+      "The request has an offset or a key, but `log` has several `partitions`.",
+      "Name [one partition](logs.md#partitions), read the whole topic, or write with a partitioner.")
     case .positionMismatch: Row("POSITION_MISMATCH", .failedPrecondition, streamHTTP: 410,
       "The position is from another cluster or topic, or from before a [restore](backup.md).", "Choose a new start.")
     case .offsetMismatch: Row("OFFSET_MISMATCH", .failedPrecondition, isRefusal: true,

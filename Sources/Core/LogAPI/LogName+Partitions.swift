@@ -27,7 +27,15 @@ extension LogName {
     return (found.topic, found.index)
   }
 
-  /// The name that a log has in the cluster and in responses: "orders" for "orders@0". Any other text stays.
+  /// Whether the name of a log lacks a partition's number.
+  package static func isPlain(_ name: String) -> Bool { !name.utf8.contains(UInt8(ascii: "@")) }
+
+  /// The name by which a client can use a log's offsets: "orders@0" for the first of several partitions.
+  package static func explicit(_ log: String, among partitions: UInt32) -> String {
+    partitions > 1 && isPlain(log) ? log + "@0" : log
+  }
+
+  /// The name that a log has in the cluster: "orders" for "orders@0". Any other text stays.
   package static func canonical(_ name: String) -> String {
     name.utf8.last == UInt8(ascii: "0") ? TopicPartition(name)?.logName ?? name : name
   }

@@ -29,7 +29,7 @@ package struct TopicPartition: Hashable, Sendable {
   /// The longest topic, and "@999".
   package static let maxNameBytes: Int = LogName.maxBytes + 4
 
-  /// The name of its log in the cluster and in responses. That of partition 0 has no suffix.
+  /// The name of its log in the cluster. That of partition 0 has no suffix.
   package var logName: String { index == 0 ? topic : explicitName }
 
   /// A name that cannot be taken for that of the whole topic. Servers before 1.2 refuse "@0".

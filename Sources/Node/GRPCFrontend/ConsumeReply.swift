@@ -41,10 +41,7 @@ struct ConsumeReply: ReadReply {
   /// proglog, unless the request has a wait time, a stop position or a filter.
   func endsWithPosition(_ source: LogSource) throws(OperationError) -> Bool {
     if isStream {
-      // Partition 0 may have had no record to say that there are others.
-      return takesPositions
-        && (source.isFiltered || source.hasPassedGap || source.lost > 0
-          || source.log.partitions > 1)
+      return takesPositions && (source.isFiltered || source.hasPassedGap || source.lost > 0)
     }
     // An empty response would pass for the end of the log.
     if !hasWaitTime, let open = source.transactionWait { throw open.error }

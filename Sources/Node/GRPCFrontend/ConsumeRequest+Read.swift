@@ -83,8 +83,9 @@ extension ConsumeRequest: ReadMessage {
     let excluded: [(String, Bool)] =
       wholeTopic
       ? [
-        ("logs", !logs.isEmpty), ("log_id", logID != 0), ("history", history != nil),
-        ("offset", offset != 0 && start != .tail),
+        ("logs", !logs.isEmpty), ("log_id", logID != 0 && !continuesOneLog),
+        ("history", history != nil && !continuesOneLog),
+        ("offset", offset != 0 && start != .tail && !continuesOneLog),
       ]
       : [
         ("log", !log.isEmpty), ("log_id", logID != 0), ("offset", offset != 0),
@@ -119,11 +120,16 @@ extension ConsumeRequest: ReadMessage {
     return request
   }
 
+  /// Whether the request goes on with a read that has ended because its topic has grown.
+  private var continuesOneLog: Bool { wholeTopic && start == .offset && logID != 0 }
+
   private func orderStart() throws(OperationError) -> OrderRequest.Start {
     guard cursor.isEmpty || start == .cursor else {
       throw .invalid("cursor", "only with START_CURSOR")
     }
     switch start {
+    case .offset where continuesOneLog:
+      return .firstPartition(HistoryOffset(offset, history: history), log: logID)
     case .offset, .earliest: return .earliest
     case .next: return .end
     case .timestamp: return .time(startTimestampUnixNano)

@@ -30,7 +30,7 @@ package struct Cursors: Sendable {
       return try await TopicCursor.newest(request.name, of: request.log, core).info()
     }
     guard await core.runner.linearizableEnd() != nil else { throw .noLeaderToAsk }
-    let log = try core.log(named: request.log)
+    let log = try core.partition(named: request.log, or: ErrorReport.useWholeTopic)
     guard let cursor = await core.runner.cursor(named: request.name, of: log.id) else {
       throw .noSuchCursor(request.name)
     }
@@ -47,17 +47,35 @@ package struct Cursors: Sendable {
     }
     let log = try core.log(named: request.log)
     try checkNames(in: request)
+    if log.partitions > 1, LogName.isPlain(request.log) { return await list(request, ofTopic: log) }
     let limit = Self.perPage.one
     let found = await core.runner.cursors(
       request.prefix, after: request.after, of: log.id, limit: limit + 1)
     return page(found.map { (log, $0) }, limit: limit)
   }
 
+  /// By name and partition. A page has all partitions of its last name, so that `after` is enough to go on.
+  private func list(_ request: ListCursorsRequest, ofTopic first: LogHandle) async
+    -> ListCursorsResponse
+  {
+    let ids: [UInt64] = core.runner.logs.named.ids(ofTopic: first.name)
+    let places: [UInt64: Int] = Dictionary(uniqueKeysWithValues: zip(ids, ids.indices))
+    let found: [(LogHandle, CursorState)] = await core.runner.cursors()
+      .filter {
+        places[$0.log] != nil && $0.name.hasPrefix(request.prefix) && $0.name > request.after
+      }
+      .sorted { ($0.name, places[$0.log] ?? 0) < ($1.name, places[$1.log] ?? 0) }
+      .compactMap { cursor in core.log(id: cursor.log).map { ($0, cursor) } }
+    let last: String? = found.prefix(Self.perPage.several).last?.1.name
+    return page(found, limit: found.lastIndex { $0.1.name == last }.map { $0 + 1 } ?? 0)
+  }
+
   /// Takes time for each cursor of the cluster, and none for logs without cursors.
   private func list(
     _ request: ListCursorsRequest, ofLogs prefix: String, _ permits: (_ log: String) -> Bool
   ) async throws(OperationError) -> ListCursorsResponse {
-    for (field, name) in [("log", prefix), ("after_log", request.afterLog)]
+    let afterLog: String = LogName.canonical(request.afterLog)
+    for (field, name) in [("log", prefix), ("after_log", afterLog)]
     where !LogName.isLogPrefix(name) {
       throw .noSuchLog(name, field: field)
     }
@@ -68,12 +86,12 @@ package struct Cursors: Sendable {
     let matching = await core.runner.cursors().filter { $0.name.hasPrefix(request.prefix) }
     let byLog = Dictionary(grouping: matching, by: \.log)
     let logs = byLog.keys.compactMap { core.log(id: $0) }
-      .filter { $0.name.hasPrefix(prefix) && $0.name >= request.afterLog }
+      .filter { $0.name.hasPrefix(prefix) && $0.name >= afterLog }
     let limit = Self.perPage.several
     var found: [(LogHandle, CursorState)] = []
     for log in logs.sorted(by: { $0.name < $1.name })
     where found.count <= limit && permits(log.name) {
-      let after = log.name == request.afterLog ? request.after : ""
+      let after = log.name == afterLog ? request.after : ""
       found += byLog[log.id, default: []].filter { $0.name > after }.map { (log, $0) }
     }
     return page(found, limit: limit)
@@ -101,7 +119,7 @@ package struct Cursors: Sendable {
 
 extension CursorInfo {
   init(_ state: CursorState, of log: LogHandle) {
-    self.init(state, of: log.name)
+    self.init(state, of: log.explicitName)
     partitions = log.reportedPartitions
     lag = log.recordCount(from: state.nextOffset)
     lost = state.lost(before: log.offsets)

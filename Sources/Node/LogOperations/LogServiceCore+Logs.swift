@@ -13,7 +13,7 @@ extension LogServiceCore {
     throws(OperationError)
     -> FindOffsetResponse
   {
-    let log = try log(named: request.log)
+    let log = try partition(named: request.log)
     do throws(CommitLogError) {
       let found = try log.offset(at: request.timestampUnixNano, reach: attempt.reach)
       var response = FindOffsetResponse()
@@ -48,7 +48,10 @@ extension LogServiceCore {
     throws(OperationError)
     -> LogInfo
   {
-    let log = try log(named: request.name, field: "name")
+    let log =
+      request.preview == nil && request.previewBeforeOffset > 0
+      ? try partition(named: request.name, field: "name")
+      : try log(named: request.name, field: "name")
     var info = describe(log, attempt)
     let change: LogSettings? = try request.preview?.settings(isNew: false, now: clock())
     guard change != nil || request.previewBeforeOffset > 0 else { return info }

@@ -209,6 +209,9 @@ extension ErrorReport {
     case .beyondEnd(let offset, let offsets):
       self = .offsetOutOfRange(offset: offset, available: offsets)
     case .partitions(let name, let why): self.init(why, of: name)
+    case .partitionNeeded(let name, let count):
+      self = .partitionNeeded(
+        name, among: count, or: "write by key with a partitioner, murmur2 or crc32")
     case .queue(let name, let why): self.init(why, of: name)
     case .notJSON(let name, let place):
       self = .invalid(

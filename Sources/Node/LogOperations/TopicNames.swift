@@ -30,6 +30,19 @@ extension LogName {
       && log.suffix(6).elementsEqual(queueSuffix.utf8)
   }
 
+  /// `isPlain` for the field of a produce request. A partition's number has at most three digits.
+  @inline(__always)
+  static func isPlain(_ log: UnsafeRawBufferPointer) -> Bool {
+    !log.suffix(4).contains(UInt8(ascii: "@"))
+  }
+
+  /// Refuses a request that deletes something, if it lacks the log's name. Other requests then mean the default log.
+  static func requireForDeletion(_ name: String, field: String) throws(OperationError) {
+    guard name.isEmpty else { return }
+    throw .invalid(
+      field, "a request that deletes needs the log's name, also if that is \"default\"")
+  }
+
   /// The log that the field of a produce request means; with a partitioner, its topic.
   static func produced(
     to log: UnsafeRawBufferPointer, with partitioner: KeyPartitioner,

@@ -64,6 +64,8 @@ package struct ForwardedAppend: ProtobufMessage {
   package var keyHashes: [UInt64] = []
   /// With `keyHashes`: as many as the sender knows.
   package var partitions: UInt32 = 0
+  /// Whether the request is refused if its log has several partitions.
+  package var needsOnePartition: Bool = false
 
   package init() {}
 
@@ -76,7 +78,7 @@ package struct ForwardedAppend: ProtobufMessage {
     FieldDescription(9, "is_atomic", .bool),
     FieldDescription(10, "stream", .message, of: "raft.v1.StreamWrite"),
     FieldDescription(11, "key_hashes", .uint64, repeated: true),
-    FieldDescription(12, "partitions", .uint32),
+    FieldDescription(12, "partitions", .uint32), FieldDescription(13, "needs_one_partition", .bool),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -94,6 +96,7 @@ package struct ForwardedAppend: ProtobufMessage {
       case .length(10): try reader.message(into: &stream)
       case .varint(11), .length(11): try reader.varints(tag, appendingTo: &keyHashes)
       case .varint(12): partitions = try reader.uint32()
+      case .varint(13): needsOnePartition = try reader.bool()
       default: try reader.skip(tag)
       }
     }
@@ -112,6 +115,7 @@ package struct ForwardedAppend: ProtobufMessage {
     writer.message(10, stream)
     writer.packed(11, keyHashes) { $0.rawVarint($1) }
     writer.varint(12, partitions)
+    writer.bool(13, needsOnePartition)
   }
 }
 

@@ -24,6 +24,8 @@ package struct GroupChange: ProtobufMessage, Equatable {
   /// Each replaces that of its slot.
   package var suspects: [SuspectRecord] = []
   package var letters: LetterChange?
+  /// With `startedAsOf`: id and first offset of each log whose earlier records the group passes.
+  package var startOffsets: [UInt64] = []
 
   package init() {}
 
@@ -44,6 +46,7 @@ package struct GroupChange: ProtobufMessage, Equatable {
     FieldDescription(13, "positions", .uint64, repeated: true),
     FieldDescription(14, "suspects", .message, of: "raft.v1.SuspectRecord", repeated: true),
     FieldDescription(15, "letters", .message, of: "raft.v1.LetterChange"),
+    FieldDescription(16, "start_offsets", .uint64, repeated: true),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -64,6 +67,7 @@ package struct GroupChange: ProtobufMessage, Equatable {
       case .varint(13), .length(13): try reader.varints(tag, appendingTo: &positions)
       case .length(14): try reader.message(appendingTo: &suspects)
       case .length(15): try reader.message(into: &letters)
+      case .varint(16), .length(16): try reader.varints(tag, appendingTo: &startOffsets)
       default: try reader.skip(tag)
       }
     }
@@ -85,6 +89,7 @@ package struct GroupChange: ProtobufMessage, Equatable {
     writer.packed(13, positions) { $0.rawVarint($1) }
     writer.messages(14, suspects)
     writer.message(15, letters)
+    writer.packed(16, startOffsets) { $0.rawVarint($1) }
   }
 }
 

@@ -308,7 +308,9 @@ struct GroupEdit {
     }
   }
 
-  mutating func reset(to position: UInt64, asOf index: UInt64) throws(GroupRefusal) {
+  mutating func reset(to position: UInt64, asOf index: UInt64, offsets: [UInt64: UInt64])
+    throws(GroupRefusal)
+  {
     guard position <= end else { throw .beyondEnd(end) }
     let first = group.source.log == nil ? GroupPosition.of(index: 1) : 0
     group.slots = group.slots.map { old in
@@ -317,7 +319,7 @@ struct GroupEdit {
       slot.assign(to: old.owner, epoch: number)
       return slot
     }
-    group.startedAsOf = index
+    group.start(asOf: index, offsets: offsets)
     needsBalance = true
   }
 

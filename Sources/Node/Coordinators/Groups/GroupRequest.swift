@@ -16,8 +16,10 @@ package struct GroupRequest: Sendable {
     case hold(member: UInt64, records: [UInt32: UInt32], busyMs: UInt32)
     case commit(GroupCommit)
     case leave(member: UInt64)
-    /// - Parameter asOf: as in `GroupDefinition`.
-    case reset(position: UInt64, asOf: UInt64 = 0, replayed: ReplayedLetters? = nil)
+    /// `asOf` and `startOffsets` are as in `GroupDefinition`.
+    case reset(
+      position: UInt64, asOf: UInt64 = 0, startOffsets: [UInt64: UInt64] = [:],
+      replayed: ReplayedLetters? = nil)
     /// Moves a slot past one record.
     case skip(slot: UInt32, from: UInt64, to: UInt64, isRedriving: Bool = false)
     case update(GroupUpdate)
@@ -105,6 +107,8 @@ package struct GroupDefinition: Sendable {
   package var position: UInt64 = 0
   /// The entry as of which `position` was looked up; 0: the latest.
   package var asOf: UInt64 = 0
+  /// As in `GroupSource`.
+  package var startOffsets: [UInt64: UInt64] = [:]
   /// A log that the caller may create. That happens if it is missing and is the group's dead-letter log.
   package var creatableLog: String?
 

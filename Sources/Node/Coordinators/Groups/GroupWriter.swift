@@ -80,8 +80,8 @@ struct GroupWriter {
       guard isMember || Mutant.groupIgnoresEpoch.isOn else { throw .fenced(nil) }
       if try edit.commit(commit) { outputs = commit.outputs } else { outcome.isDuplicate = true }
     case .leave(let member): edit.remove(member)
-    case .reset(let position, let asOf, let replayed):
-      try edit.reset(to: position, asOf: entry(asOf))
+    case .reset(let position, let asOf, let startOffsets, let replayed):
+      try edit.reset(to: position, asOf: entry(asOf), offsets: startOffsets)
       if let replayed, supportsRedrive {
         let plan: LetterPlan = letterPlan(of: edit.group)
         try edit.forget(replayed, within: plan)
@@ -160,7 +160,8 @@ struct GroupWriter {
     try admitGroup(origin)
     var edit = try edit(ConsumerGroup(request.name, origin))
     edit.configure(definition.settings, by: request.subject)
-    try edit.reset(to: definition.position, asOf: entry(definition.asOf))
+    try edit.reset(
+      to: definition.position, asOf: entry(definition.asOf), offsets: definition.startOffsets)
     return edit
   }
 

@@ -76,7 +76,7 @@ async function follow(place, signal) {
     add(events.filter((event) => /^id: .*\ndata: /.test(event)).slice(-PAGE).map(data));
     if (events.at(-1)?.startsWith("event: closed")) return say(`The ${source.kind} is closed: no more records will come.`);
     const problem = events.at(-1)?.startsWith("event: problem") && data(events.at(-1));
-    if (problem) throw Object.assign(new Error(problem.detail), { isRefusal: problem.status < 500 });
+    if (problem) throw Object.assign(new Error(problem.detail), { isRefusal: problem.status < 500, reason: problem.reason });
   }
 }
 
@@ -195,6 +195,8 @@ async function show(position = "") {
       break;
     } catch (error) {
       if (signal.aborted) return;
+      // The topic had one partition, and has grown.
+      if (error.reason === "PARTITION_NEEDED") return void show();
       say(`Not ${read === search ? "searching" : "following"}: ${error.message}.${error.isRefusal ? "" : " Trying again."}`, "bad");
       if (error.isRefusal) break;
       await pause(500);

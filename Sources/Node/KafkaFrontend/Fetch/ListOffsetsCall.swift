@@ -106,7 +106,7 @@ final class ListOffsetsCall {
       guard time >= 0 else { return try core.findLatest(in: log, attempt) }
       var search = FindOffsetRequest()
       (search.log, search.timestampUnixNano) = (
-        log, min(UInt64(time), .max / 1_000_000) * 1_000_000
+        TopicPartition(log)?.explicitName ?? log, min(UInt64(time), .max / 1_000_000) * 1_000_000
       )
       return try core.findOffset(search, attempt)
     } then: { [self] result in

@@ -92,7 +92,9 @@ struct TopicAdministrator: Sendable {
   {
     let log = try log(topic, partition)
     let start = offset == -1 ? log.offsets.upperBound : UInt64(bitPattern: offset)
-    let info = try await run(TruncateLogRequest(name: log.name, beforeOffset: start))
+    let info = try await run(
+      TruncateLogRequest(
+        name: LogName.explicit(log.name, among: log.partitions), beforeOffset: start))
     return Int64(info?.startOffset ?? log.offsets.lowerBound)
   }
 

@@ -203,6 +203,9 @@ package final class Appender: @unchecked Sendable {
       for record in views { batch.add(view: record) }
       var condition: AppendBatch.Condition = condition(views)
       condition.needsQueue = records.needsQueue
+      condition.needsOnePartition =
+        condition.route == nil && LogName.isPlain(name)
+        && (condition.expectedOffset != nil || views.contains(where: \.hasKey))
       if let producer, let log {
         var write = StreamWrite()
         write.producer = producer

@@ -39,9 +39,14 @@ package final class RequestValidator: Sendable {
     if let refusal = parsed.prepared?.refusal { return refusal }
     if let refusal = refusal(of: parsed.view) { return refusal }
     batch.begin()
+    var hasKey: Bool = false
     if let prepared = parsed.prepared {
-      for record in prepared.records { _ = add(record, at: nil, to: batch, isChecked: true) }
+      for record in prepared.records {
+        _ = add(record, at: nil, to: batch, isChecked: true)
+        hasKey = hasKey || record.hasKey
+      }
     } else if parsed.view.hasRecord {
+      hasKey = parsed.view.record.hasKey
       if let refusal = add(parsed.view.record, at: nil, to: batch, isChecked: isAtomic) {
         return refusal
       }
@@ -50,6 +55,7 @@ package final class RequestValidator: Sendable {
       while let record = records.next() {
         if let refusal = add(record, at: index, to: batch, isChecked: isAtomic) { return refusal }
         index += 1
+        hasKey = hasKey || record.hasKey
       }
     }
     var condition = AppendBatch.Condition(expectedOffset: parsed.view.expectedOffset)
@@ -61,6 +67,8 @@ package final class RequestValidator: Sendable {
     }
     if parsed.view.partitioner != .unspecified {
       condition.route = .passRetained(route(of: parsed, among: partitions()))
+    } else if log != nil, hasKey || condition.expectedOffset != nil {
+      condition.needsOnePartition = LogName.isPlain(parsed.view.log)
     }
     defer { condition.route?.release() }
     batch.keep(
@@ -85,7 +93,9 @@ package final class RequestValidator: Sendable {
     else { return false }
     batch.add(
       single: RecordFields(parsed.view.record), bytes: parsed.bytes, log: log,
-      wantsInlineFailure: parsed.view.inlineFailures, for: caller)
+      wantsInlineFailure: parsed.view.inlineFailures,
+      needsOnePartition: log != nil && parsed.view.record.hasKey
+        && LogName.isPlain(parsed.view.log), for: caller)
     return true
   }
 
@@ -307,6 +317,11 @@ extension AppendBatch {
       add(fields)
     }
   }
+}
+
+extension RecordView {
+  @inline(__always)
+  var hasKey: Bool { !key.isEmpty || hasEmptyKey }
 }
 
 extension RecordFields {

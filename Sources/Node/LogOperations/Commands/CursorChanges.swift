@@ -21,6 +21,8 @@ extension CommitCursorRequest: LogCommand {
       throw .invalid("metadata", "\(bytes) bytes, the limit is \(CursorChange.maxMetadataBytes)")
     }
     guard position.isEmpty else { return try await commitPosition(on: core, by: rights) }
+    try await core.requirePartition(
+      named: log, or: "commit the position of a read of all (HTTP: partitions=all)")
     var change = CursorChange(name: name, nextOffset: nextOffset)
     change.log = LogName.stored(log)
     change.expectedRevision = expectedRevision
@@ -46,10 +48,12 @@ extension DeleteCursorRequest: LogCommand {
     -> DeleteCursorResponse
   {
     try Cursors.check(log, name)
+    try LogName.requireForDeletion(log, field: "log")
     if wholeTopic {
       try await deleteInAllPartitions(on: core, by: rights)
       return DeleteCursorResponse()
     }
+    try await core.requirePartition(named: log, or: ErrorReport.useWholeTopic)
     var change = CursorChange(name: name)
     change.log = LogName.stored(log)
     let outcome = await core.change(change, by: rights)

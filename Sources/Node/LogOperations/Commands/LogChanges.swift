@@ -50,6 +50,9 @@ extension UpdateLogRequest: LogCommand {
     -> LogInfo
   {
     let settings = try (config ?? LogConfig()).settings(isNew: false, now: core.clock())
+    if let config, max(config.retentionBytes, config.retentionMs, config.retentionRecords) > 0 {
+      try LogName.requireForDeletion(name, field: "name")
+    }
     if LogName.isPermanent(name), settings.expires != 0 || settings.idleMs > 0 {
       let field = settings.expires != 0 ? "config.expires_unix_nano" : "config.expire_idle_ms"
       throw .permanentLog(field: field, cannot: "expire")
@@ -102,7 +105,9 @@ extension TruncateLogRequest: LogCommand {
   package func run(on core: LogServiceCore, by rights: CallRights) async throws(OperationError)
     -> LogInfo
   {
-    try await core.describe(name, after: .truncate(before: beforeOffset), by: rights)
+    try LogName.requireForDeletion(name, field: "name")
+    try await core.requirePartition(named: name)
+    return try await core.describe(name, after: .truncate(before: beforeOffset), by: rights)
   }
 }
 

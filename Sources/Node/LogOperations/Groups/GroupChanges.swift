@@ -171,37 +171,11 @@ package struct GroupChanges {
       if let log = source.names.sorted().first(where: isMissing) {
         throw .noSuchLog(log, field: "config.logs")
       }
-      (definition.position, definition.asOf) = try await position(of: start, in: source)
+      let found: SourceStart = try await SourceStart(start, in: source, self)
+      (definition.position, definition.asOf) = (found.position, found.asOf)
+      definition.startOffsets = found.offsets
     }
     return try await submit(action(definition), to: existing, by: caller.require(needed, in: name))
-  }
-
-  private func position(
-    of start: GroupStart?, in source: GroupSource
-  ) async throws(OperationError) -> (UInt64, asOf: UInt64) {
-    let start = start ?? GroupStart()
-    guard [.offset, .earliest, .next, .timestamp].contains(start.start) else {
-      throw .invalid(
-        "start.start", "must be START_OFFSET, START_EARLIEST, START_NEXT or START_TIMESTAMP")
-    }
-    guard start.offset == 0 || start.start == .offset && source.log != nil else {
-      throw .invalid("start.offset", "needs START_OFFSET, and a source of one log")
-    }
-    guard start.timestampUnixNano == 0 || start.start == .timestamp else {
-      throw .invalid("start.timestamp_unix_nano", "needs START_TIMESTAMP")
-    }
-    let (position, index) = try await core.lookUp(in: source, for: caller.subject) {
-      (lookup) throws(CommitLogError) -> (UInt64, UInt64) in
-      let index = lookup.state.index
-      if start.start == .timestamp {
-        return (try lookup.position(at: start.timestampUnixNano), index)
-      }
-      return (start.start == .next ? lookup.stableEnd(from: 0) : try lookup.start(), index)
-    }
-    guard start.offset == 0 || start.offset >= position else {
-      throw .offsetTruncated(offset: start.offset, start: position)
-    }
-    return (max(position, start.offset), index)
   }
 
   // MARK: Commits
@@ -334,15 +308,17 @@ package struct GroupChanges {
   func reset(_ request: ResetGroupRequest) async throws(OperationError) -> GroupInfo {
     let group = try await existing()
     let rights = try caller.require(needs(toMove: group.source), in: name)
-    let (position, asOf) = try await position(of: request.start, in: group.source)
-    var search: ReplaySearch = ReplaySearch(from: position, self)
+    let start: SourceStart = try await SourceStart(request.start, in: group.source, self)
+    var search: ReplaySearch = ReplaySearch(from: start, self)
     let outdated: OperationError = OperationError(GroupRefusal.newLetters, of: name)
     for _ in 0..<Self.maxResetTries {
       let replayed: ReplayedLetters = try await search.letters(
         of: core.runner.logs.groups[name] ?? group)
       do throws(OperationError) {
-        return try await info(
-          submit(.reset(position: position, asOf: asOf, replayed: replayed), to: group, by: rights))
+        let action: GroupRequest.Action = .reset(
+          position: start.position, asOf: start.asOf, startOffsets: start.offsets,
+          replayed: replayed)
+        return try await info(submit(action, to: group, by: rights))
       } catch {
         guard error.reason == outdated.reason else { throw error }
       }
@@ -354,13 +330,15 @@ package struct GroupChanges {
   func previewReset(to start: GroupStart) async throws(OperationError) -> ResetPreview {
     let group: ConsumerGroup = try await existing()
     try caller.require(needs(toMove: group.source), in: name)
-    let (target, _): (UInt64, UInt64) = try await position(of: start, in: group.source)
+    let target: SourceStart = try await SourceStart(start, in: group.source, self)
     let (preview, end): (ResetPreview, UInt64) = try await core.lookUp(
       in: group.source, for: caller.subject
     ) { (lookup) throws(CommitLogError) -> (ResetPreview, UInt64) in
-      (try ResetPreview(moving: group, to: min(target, lookup.end), in: lookup), lookup.end)
+      (try ResetPreview(moving: group, to: target, in: lookup), lookup.end)
     }
-    guard target <= end else { throw OperationError(GroupRefusal.beyondEnd(end), of: name) }
+    guard target.position <= end else {
+      throw OperationError(GroupRefusal.beyondEnd(end), of: name)
+    }
     return preview
   }
 

@@ -80,7 +80,9 @@ struct GroupLag {
     return try logs.map { (log: LogHandle) throws(CommitLogError) -> UInt64 in
       let entry: UInt64 = GroupPosition.index(position) + 1
       let next: UInt64? = try log.first(fromEntry: entry, reach: lookup.reach)?.offset
-      return inEntry[log.name, default: 0] + log.recordCount(from: next ?? log.offsets.upperBound)
+      let start: UInt64 = lookup.source.startOffsets[log.id] ?? 0
+      return inEntry[log.name, default: 0]
+        + log.recordCount(from: max(start, next ?? log.offsets.upperBound))
     }
   }
 

@@ -210,14 +210,16 @@ package struct GroupOperations: Sendable {
       guard state.attempts > 0 || slot.retryAtUnixNano != 0,
         let suspect = group.suspects[state.slot]
       else { return slot }
-      (slot.log, slot.offset) = (suspect.log, suspect.offset)
+      (slot.log, slot.offset) = (core.explicitName(of: suspect.log), suspect.offset)
       // Errors often quote their record.
       if caller.permits("consume", suspect.log) { slot.error = suspect.error }
       return slot
     }
     if let found = await oldestSuspect(of: group, for: caller.subject, until: deadline) {
       let number: Int = Int(found.slot)
-      (info.slots[number].log, info.slots[number].offset) = (found.log, found.record.offset)
+      (info.slots[number].log, info.slots[number].offset) = (
+        core.explicitName(of: found.log), found.record.offset
+      )
       info.slots[number].suspect = true
     }
     let table: LogTable = core.runner.logs.named

@@ -12,12 +12,12 @@ struct ReplaySearch {
   private static let lettersPerRead: Int = 1_000
 
   private let changes: GroupChanges
-  private let position: UInt64
+  private let start: SourceStart
   private var examined: [LetterRun] = []
   private var replayed: [LetterRun] = []
 
-  init(from position: UInt64, _ changes: GroupChanges) {
-    self.position = position
+  init(from start: SourceStart, _ changes: GroupChanges) {
+    self.start = start
     self.changes = changes
   }
 
@@ -30,8 +30,8 @@ struct ReplaySearch {
         let page: Page = try await changes.core.lookUp(
           in: group.source, for: changes.caller.subject
         ) {
-          [run, position] (lookup) throws(CommitLogError) -> Page in
-          try Self.read(run, from: position, lookup)
+          [run, start] (lookup) throws(CommitLogError) -> Page in
+          try Self.read(run, from: start.position, lookup.starting(at: start.offsets))
         }
         guard page.next > run.offsets.lowerBound else { throw .notReady }
         for offset in page.offsets {
@@ -66,7 +66,7 @@ struct ReplaySearch {
     else { return false }
     guard lookup.source.log == nil else { return offset >= position }
     guard let first = try log.first(fromEntry: GroupPosition.index(position), reach: lookup.reach),
-      offset >= first.offset
+      offset >= max(first.offset, lookup.source.startOffsets[id] ?? 0)
     else { return false }
     // The letter may be from a deleted log of the same name.
     let records: [Record] = try lookup.reader().records(

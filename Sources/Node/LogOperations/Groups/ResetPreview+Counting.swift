@@ -7,11 +7,12 @@ extension ResetPreview {
   /// An operator asks once, and acts on the answer, so the sample is larger than that of a lag.
   private static let effort: Int = 16
 
-  /// Counts what a move of all slots to `target` does. Those behind it skip records, and those ahead of it repeat some.
-  init(moving group: ConsumerGroup, to target: UInt64, in lookup: SourceLookup)
+  /// Counts what a move of all slots to `start` does. Those behind it skip records, and those ahead of it repeat some.
+  init(moving group: ConsumerGroup, to start: SourceStart, in lookup: SourceLookup)
     throws(CommitLogError)
   {
     self.init()
+    let target: UInt64 = min(start.position, lookup.end)
     let positions: [UInt64] = group.slots.map(\.position)
     let afterwards: UInt64 = try lookup.backlog(from: target).records
     // The lags if only the slots ahead of `target` moved, and if only those behind it did.
@@ -22,6 +23,17 @@ extension ResetPreview {
     skipped = behind.records - min(behind.records, afterwards)
     repeated = afterwards - min(afterwards, ahead.records)
     estimated = behind.isEstimate || ahead.isEstimate
+    if start.offsets != group.source.startOffsets {
+      // The reset also changes which records after `target` belong to the source. Those in `kept` are unhandled both ways.
+      let both: SourceLookup = lookup.starting(
+        at: start.offsets.merging(group.source.startOffsets, uniquingKeysWith: max))
+      let kept: UInt64 = try GroupLag(
+        of: positions.map { max($0, target) }, in: both, effort: Self.effort
+      ).records
+      let all: UInt64 = try lookup.starting(at: start.offsets).backlog(from: target).records
+      skipped += ahead.records - min(ahead.records, kept)
+      repeated = all - min(all, kept)
+    }
     let oldest: UInt64 = try lookup.start()
     let blockers: Int = group.slots.count {
       $0.hasSuspect && !$0.isRedriving && oldest <= $0.position && $0.position < target

@@ -51,15 +51,21 @@ struct SourceLookup {
     return try rest(fromEntry: 0).start
   }
 
-  /// The position of the first record at or after a time. For several logs, the time of the append counts.
-  func position(at time: UInt64) throws(CommitLogError) -> UInt64 {
-    guard let log = onlyLog else {
-      let found = try engine.index(atLogTime: time, reach: reach).map {
-        GroupPosition.of(index: $0)
-      }
-      return max(try start(), min(end, found ?? .max))
+  /// The start at each log's first record with this timestamp or a later one. `offsets` are for `GroupSource.startOffsets`.
+  func position(at time: UInt64) throws(CommitLogError) -> (UInt64, offsets: [UInt64: UInt64]) {
+    if let log = onlyLog { return (try log.offset(at: time, reach: reach).offset, [:]) }
+    var place: OrderPosition = OrderPosition(index: GroupPosition.index(try start()))
+    try OrderReader(engine, reach: reach).seek(&place, toTime: time, runner.readable(state)) {
+      source.contains($0)
     }
-    return try log.offset(at: time, reach: reach).offset
+    return (GroupPosition.of(index: place.index), place.cursors)
+  }
+
+  /// The same source with other start offsets.
+  func starting(at offsets: [UInt64: UInt64]) -> SourceLookup {
+    SourceLookup(
+      source: GroupSource(source.origin, startOffsets: offsets), runner: runner, state: state,
+      reach: reach, searches: searches)
   }
 
   /// Nil if no record of the source is there, or if it is deleted or open.
@@ -103,6 +109,7 @@ struct SourceLookup {
       count = onlyLog?.recordCount(from: first) ?? 0
     } else {
       (count, first) = try rest(fromEntry: GroupPosition.index(position) + 1)
+      count -= min(count, try passed(fromEntry: GroupPosition.index(position) + 1))
       try forEachRun(from: position) { _, run, start in
         (count, first) = (count + UInt64(run.count), min(first, start))
       }
@@ -152,6 +159,19 @@ struct SourceLookup {
     }
     let found = try search(divided, fromEntry: index, kept: kept)
     return (count - found.recordsBefore, GroupPosition.of(index: min(first, found.firstEntry)))
+  }
+
+  /// How many records from the entry `index` on lie before `GroupSource.startOffsets`.
+  private func passed(fromEntry index: UInt64) throws(CommitLogError) -> UInt64 {
+    var count: UInt64 = 0
+    for (id, start) in source.startOffsets {
+      guard let log = log(id: id),
+        let first = try log.first(fromEntry: index, reach: reach)?.offset,
+        first < start
+      else { continue }
+      count += log.removed.keptCount(in: first..<start)
+    }
+    return count
   }
 
   private func search(
@@ -217,7 +237,8 @@ struct SourceLookup {
     } _: { (run) throws(CommitLogError) in
       guard let log = log(id: run.log) else { return }
       let start = GroupPosition.of(index: index, record: run.recordsBefore)
-      let deleted = UInt64(run.count(before: log.offsets.lowerBound))
+      let deleted = UInt64(
+        run.count(before: max(log.offsets.lowerBound, source.startOffsets[log.id] ?? 0)))
       let passed = max(deleted, max(position, start) - start)
       guard passed < run.count else { return }
       let first: UInt64 = run.offsets.lowerBound

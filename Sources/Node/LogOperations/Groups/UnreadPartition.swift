@@ -15,8 +15,7 @@ package struct UnreadPartition: Sendable {
   package let lacksOffset: Bool
 
   fileprivate init(_ handle: LogHandle, unread: UInt64, lacksOffset: Bool = false) {
-    let isFirst: Bool = handle.partitions > 1 && LogName.split(handle.name).partition == 0
-    log = handle.name + (isFirst ? "@0" : "")
+    log = handle.explicitName
     (endOffset, records) = (handle.offsets.upperBound, handle.recordCount())
     (self.unread, self.lacksOffset) = (unread, lacksOffset)
   }

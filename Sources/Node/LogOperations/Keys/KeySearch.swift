@@ -179,7 +179,9 @@ final class KeySearch: @unchecked Sendable {
     }
     guard let record = response.record else { throw incomplete }
     guard !record.hasNullValue else { throw notFound }
-    response.log = LogTable.name(ofPartition: UInt32(latest.partition), of: name)
+    response.log = LogName.explicit(
+      LogTable.name(ofPartition: UInt32(latest.partition), of: name),
+      among: core.log(id: scope.log)?.partitions ?? 0)
     if let lossy { throw unknown(found: response.log, lostIn: lossy) }
     return response
   }

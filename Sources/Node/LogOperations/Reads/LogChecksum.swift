@@ -18,7 +18,7 @@ package struct LogChecksum: Sendable {
 
   /// The caller checks the access rules.
   package init(_ request: ChecksumRequest, _ core: LogServiceCore) throws(OperationError) {
-    let log = try core.log(named: request.log)
+    let log = try core.partition(named: request.log)
     let (start, available) = (request.fromOffset, log.offsets)
     let end = request.toOffset == 0 ? available.upperBound : request.toOffset
     guard start >= available.lowerBound else {

@@ -16,7 +16,7 @@ package struct LogSelection: Sendable {
     (self.topic, names, prefixes) = (topic, [topic], [LogTable.partitionPrefix(of: topic)])
   }
 
-  /// For a read. It may also name up to 1,000 partitions, and partition 0 as "orders@0".
+  /// For a read. A topic's plain name means all its partitions, also later ones. It may also name up to 1,000 single ones.
   package init(reading patterns: [String]) throws(OperationError) {
     let most = Self.limit + Int(LogName.maxPartitions)
     guard patterns.count <= most else {
@@ -24,6 +24,7 @@ package struct LogSelection: Sendable {
     }
     let partitions = patterns.map { LogName.isValid($0) ? nil : TopicPartition($0) }
     try self.init(zip(patterns, partitions).compactMap { $1 == nil ? $0 : nil })
+    prefixes += names.sorted().filter { !LogName.isPermanent($0) }.map(LogTable.partitionPrefix)
     names.formUnion(partitions.compactMap { $0?.logName })
   }
 
@@ -54,9 +55,10 @@ package struct LogSelection: Sendable {
   /// The ids of the logs that it has by their full names.
   func ids(in logs: LogTable) -> [UInt64] { names.compactMap { logs[$0]?.id } }
 
-  /// Whether its logs can get no further records.
+  /// Whether its logs can get no further records. Partitions are closed together.
   func areAllClosed(in logs: LogTable) -> Bool {
-    (prefixes.isEmpty || topic != nil) && names.allSatisfy { logs[$0]?.isClosed == true }
+    prefixes.allSatisfy { $0.hasSuffix("@") && names.contains(String($0.dropLast())) }
+      && names.allSatisfy { logs[$0]?.isClosed == true }
   }
 
   func contains(_ name: String) -> Bool {

@@ -191,6 +191,7 @@ package final class LogSource: ReadSource {
     }
     log = try core.log(named: request.log)
     guard request.logID == 0 || request.logID == log.id else { throw .logDeleted(request.log) }
+    try requireOnePartition()
     histories = core.runner.histories
     guard let named = core.runner.log(id: log.id), core.runner.mayLackOldest(of: named) else {
       return try begin(at: request.start)
@@ -201,6 +202,16 @@ package final class LogSource: ReadSource {
       log = try found.get()
       return try begin(at: request.start)
     }
+  }
+
+  /// Whether the read would lack records if its topic got a second partition. One with a stop offset would not.
+  private var endsAtGrowth: Bool {
+    request.hasPlainName && request.extent != .nothing && stopOffset == nil
+  }
+
+  private func requireOnePartition() throws(OperationError) {
+    guard log.partitions > 1, endsAtGrowth else { return }
+    throw log.partitionNeeded(or: ErrorReport.useWholeTopic)
   }
 
   private func begin(at start: ReadRequest.Start) throws(OperationError) -> ReadStep {
@@ -286,6 +297,7 @@ package final class LogSource: ReadSource {
   package func refresh() throws(OperationError) -> Bool {
     let before: (UInt64, UInt64) = (log.stableEnd, end)
     try log.refresh()
+    try requireOnePartition()
     // A new history changes nothing for the offsets up to the log's end, unless it aborts open records.
     if (log.stableEnd, end) != before || next > end { histories = core.runner.histories }
     try checkHistory()
@@ -367,7 +379,9 @@ package final class LogSource: ReadSource {
 
   package func wait(_ waiter: any TailWaiter) {
     followsRetention = false
-    context.loop.logWaiters.wait(waiter, for: log.id, past: max(next, emptyUpTo))
+    context.loop.logWaiters.wait(
+      waiter, for: log.id, past: max(next, emptyUpTo),
+      orGrowth: log.partitions == 1 && endsAtGrowth)
   }
 
   package func stopWaiting(_ waiter: any TailWaiter) {

@@ -22,7 +22,10 @@ package final class LogWaiters: @unchecked Sendable {
     /// The consumers that also read open records.
     var uncommitted: DueQueue<any TailWaiter> = DueQueue()
     /// The log's ends when it was last watched. `wake` runs for each commit after that.
-    var end: (stable: UInt64, real: UInt64) = (0, 0)
+    var end: (stable: UInt64, real: UInt64, partitions: UInt32) = (0, 0, 0)
+    /// Whether a consumer in `queue` has to learn that the log's topic has got a second partition. Then all are woken.
+    var awaitsGrowth: Bool = false
+    var hasGrown: Bool { awaitsGrowth && end.partitions > 1 }
   }
 
   private let eventLoop: any EventLoop
@@ -41,17 +44,20 @@ package final class LogWaiters: @unchecked Sendable {
   /// Calls `waiter.recordsCommitted()` once, when a log's stable end has passed `offset` or will never move again.
   /// - Parameter log: the log's id.
   /// - Parameter includesOpen: whether the real end counts instead.
+  /// - Parameter orGrowth: whether the wait also ends when the log's topic has several partitions.
   package func wait(
-    _ waiter: any TailWaiter, for log: UInt64, past offset: UInt64, includesOpen: Bool = false
+    _ waiter: any TailWaiter, for log: UInt64, past offset: UInt64, includesOpen: Bool = false,
+    orGrowth: Bool = false
   ) {
     let waiting = waiters[log] ?? watch(log)
+    if orGrowth { waiting.awaitsGrowth = true }
     if includesOpen {
       waiting.uncommitted.set(waiter, due: offset, id: ObjectIdentifier(waiter))
     } else {
       waiting.queue.set(waiter, due: offset, id: ObjectIdentifier(waiter))
     }
     // A commit just before that did not wake this event loop. Wakes later: a consumer must not continue inside this call.
-    if (includesOpen ? waiting.end.real : waiting.end.stable) > offset {
+    if (includesOpen ? waiting.end.real : waiting.end.stable) > offset || waiting.hasGrown {
       eventLoop.execute { self.wake([log]) }
     }
   }
@@ -94,20 +100,22 @@ package final class LogWaiters: @unchecked Sendable {
   }
 
   /// Consumers that wait for something below the result have to go on; all of them if it is `.max`.
-  private func end(of id: UInt64) -> (stable: UInt64, real: UInt64) {
+  private func end(of id: UInt64) -> (stable: UInt64, real: UInt64, partitions: UInt32) {
     guard id != 0, id != Self.anyLog else {
       let end: UInt64 = id == 0 ? runner.committedEnd : runner.logs.index + 1
-      return (end, end)
+      return (end, end, 0)
     }
-    guard let log = runner.log(id: id) else { return (.max, .max) }
+    guard let log = runner.log(id: id) else { return (.max, .max, 0) }
     let real: UInt64 = log.isClosed ? .max : log.offsets.upperBound
-    return (log.stableEnd < log.offsets.upperBound ? log.stableEnd : real, real)
+    return (log.stableEnd < log.offsets.upperBound ? log.stableEnd : real, real, log.partitions)
   }
 
   private func wake(_ ids: [UInt64]) {
     for id in ids where waiters[id] != nil {
       let waiting = watch(id)
-      let due: [any TailWaiter] = waiting.queue.pop(before: waiting.end.stable)
+      let due: [any TailWaiter] = waiting.queue.pop(
+        before: waiting.hasGrown ? .max : waiting.end.stable)
+      if waiting.hasGrown { waiting.awaitsGrowth = false }
       let uncommitted: [any TailWaiter] = waiting.uncommitted.pop(before: waiting.end.real)
       forgetIfUnused(id)
       for waiter in due { waiter.recordsCommitted() }

@@ -5,7 +5,7 @@ import Replication
 import LogState
 
 /// Positions as clients get them: a format number, `LogIdentity.history`, the numbers, and a checksum.
-/// Format 2 adds `part`, and format 3 also `reportedAsOf` and `rights`. After a cluster's first history (`Histories`),
+/// Format 2 adds `part`, format 3 also `reportedAsOf` and `rights`, and format 4 also `timeStart`. After a cluster's first history (`Histories`),
 /// `historyMark` and the history of `lastSeen` come before all that.
 extension OrderPosition {
   /// In format 1, without `starts`, which take 16 bytes each.
@@ -30,7 +30,8 @@ extension OrderPosition {
     let knowsPacks = runner.log.engine.featureLevel >= FeatureLevel.packs
     let part = knowsPacks ? part : 0
     let knowsGaps = runner.log.engine.featureLevel >= FeatureLevel.deletions
-    let format: UInt8 = knowsGaps ? 3 : part == 0 ? 1 : 2
+    let timeStart: TimeStart? = self.timeStart.flatMap { index <= $0.lastEntry ? $0 : nil }
+    let format: UInt8 = timeStart != nil ? 4 : knowsGaps ? 3 : part == 0 ? 1 : 2
     var writer = LittleEndianWriter()
     writer.bytes.reserveCapacity(Self.tokenBytes + 20)
     writer.add(format)
@@ -41,9 +42,13 @@ extension OrderPosition {
     writer.add(index > excusedThrough ? 0 : excusedThrough)
     writer.add(deletedAsOf)
     if format >= 2 { writer.add(part) }
-    if format == 3 {
+    if format >= 3 {
       writer.add(reportedAsOf)
       writer.add(rights ?? 0)
+    }
+    if let timeStart {
+      writer.add(timeStart.time)
+      writer.add(timeStart.lastEntry)
     }
     for start in starts {
       writer.add(start.log)
@@ -75,16 +80,18 @@ extension OrderPosition {
     if format >= 2 { part = reader.number() }
     // Each report raises `deletedAsOf`. Later entries are checked again, because a restore may have replaced them.
     reportedAsOf = max(max(index, 1) - 1, deletedAsOf)
-    if format == 3 {
+    if format >= 3 {
       reportedAsOf = min(reportedAsOf, reader.number())
       rights = reader.number() as UInt64
     }
-    let fixedBytes = Self.tokenBytes + (format >= 2 ? 4 : 0) + (format == 3 ? 16 : 0)
+    if format == 4 { timeStart = TimeStart(time: reader.number(), lastEntry: reader.number()) }
+    let fixedBytes: Int =
+      Self.tokenBytes + (format >= 2 ? 4 : 0) + (format >= 3 ? 16 : 0) + (format == 4 ? 16 : 0)
     for _ in 0..<min(Self.maxStarts, max(0, token.count - fixedBytes) / 16) {
       starts.append(Start(log: reader.number(), offset: reader.number()))
     }
     guard token.count == fixedBytes + 16 * starts.count,
-      format == 3 || format == (part == 0 ? 1 : 2),
+      format == 3 || format == 4 || format == (part == 0 ? 1 : 2),
       (1..<1 << 62).contains(neededIndex), index > 0,
       record < 1 << 30,
       reader.number() == CRC32C.checksum(Array(token.dropLast(4)))

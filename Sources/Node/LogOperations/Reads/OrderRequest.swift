@@ -8,13 +8,16 @@ package struct OrderRequest: Sendable {
     case earliest
     /// The first entry with an open record, or else the next entry.
     case end
-    /// The first entry of this log time or later, in nanoseconds since 1970.
+    /// In each log, the first record with this timestamp or a later one, in nanoseconds since 1970.
     case time(UInt64)
     /// So many records before the end. Only for a topic.
     case tail(UInt64)
     /// In each partition, at the cursor of this name. Only for a topic. Records before the cursors are left out also with a
     /// `position`.
     case cursor(String)
+    /// Continues the read of a topic that had one partition: that one at this offset, the others at their start. Only for a
+    /// topic, whose first partition must have the id `log`.
+    case firstPartition(HistoryOffset, log: UInt64)
   }
 
   package let selection: LogSelection

@@ -45,13 +45,14 @@ struct OrderScan: Sendable {
     -> Step
   {
     let (logs, index, _) = committed()
-    if var resumed {
-      resumed.rights = resumed.rights ?? permitted.fingerprint
-      if selection.hasExactName { resumed.deletedAsOf = max(resumed.deletedAsOf, index) }
-      resumed.cursors = cursors
-      return Step(position: resumed)
-    }
     do throws(CommitLogError) {
+      if var resumed {
+        resumed.rights = resumed.rights ?? permitted.fingerprint
+        if selection.hasExactName { resumed.deletedAsOf = max(resumed.deletedAsOf, index) }
+        resumed.cursors = try reader.startOffsets(at: resumed, logs, wanted(permitted))
+          .merging(cursors, uniquingKeysWith: max)
+        return Step(position: resumed)
+      }
       var position: OrderPosition
       switch request.start {
       case .end, .tail(0): position = try reader.stableEnd(logs, wanted(permitted))
@@ -60,8 +61,7 @@ struct OrderScan: Sendable {
       position.reportedAsOf = index
       position.rights = permitted.fingerprint
       if case .time(let time) = request.start {
-        let found = try core.runner.log.engine.index(atLogTime: time, reach: reader.reader.reach)
-        position.index = max(position.index, min(found ?? .max, index + 1))
+        try reader.seek(&position, toTime: time, logs, wanted(permitted))
       }
       let ids = selection.topic.map(logs.named.ids) ?? []
       if case .tail(let count) = request.start, count > 0 {
@@ -85,7 +85,7 @@ struct OrderScan: Sendable {
       first = min(first, try reader.entry(of: id, from: cursors[id] ?? 0, logs) ?? .max)
       let offsets = logs.offsets(of: id)
       guard let cursor = cursors[id], cursor < offsets.lowerBound else { continue }
-      let (name, start) = (logs.named.name(of: id) ?? "", offsets.lowerBound)
+      let (name, start) = (core.log(id: id)?.explicitName ?? "", offsets.lowerBound)
       guard request.skipsLoss else {
         step.failure = .offsetTruncated(offset: cursor, start: start, of: name)
         return step
@@ -160,7 +160,7 @@ struct OrderScan: Sendable {
         guard found.lost == 0 || request.skipsLoss else {
           step.failure = .offsetTruncated(
             offset: found.lostOffsets.lowerBound, start: found.offsets.lowerBound,
-            of: found.log.name)
+            of: LogName.explicit(found.log.name, among: found.partitions))
           return nil
         }
         var taken = 0
@@ -204,7 +204,8 @@ struct OrderScan: Sendable {
         core.runner, topic: selection.topic)
       step.batches.append(
         OrderBatch(
-          log: gap.log, logID: gap.logID, lost: gap.isLoss ? 1 : 0, gap: gap.cause,
+          log: LogName.explicit(gap.log, among: core.log(id: gap.logID)?.partitions ?? 0),
+          logID: gap.logID, lost: gap.isLoss ? 1 : 0, gap: gap.cause,
           position: position))
     }
     return step
@@ -228,7 +229,8 @@ struct OrderScan: Sendable {
       records = [UInt8](run.bytes)
     }
     return OrderBatch(
-      records: records, log: name, logID: found.log.id, offsets: found.offsets,
+      records: records, log: LogName.explicit(name, among: found.partitions), logID: found.log.id,
+      offsets: found.offsets,
       nextOffset: run.endOffset,
       partitions: found.partitions > 1 ? found.partitions : 0, lost: lost,
       position: found.position(before: run.endOffset).token(core.runner, topic: selection.topic)

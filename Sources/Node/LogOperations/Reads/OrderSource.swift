@@ -73,9 +73,11 @@ package final class OrderSource: ReadSource {
   package var catchUp: CatchUp {
     // A cursor must not be older than the last commit of its consumer.
     if case .cursor = scan.request.start { return .required }
+    if case .firstPartition = scan.request.start, scan.resumed == nil { return .required }
     let hasUnknownLog = scan.selection.names.contains(where: core.mayBeNew)
     // A server that is behind would find the wrong end, or a log that has been created again since.
-    let mustReachPosition = scan.request.stopsAtEnd || scan.selection.hasExactName
+    let mustReachPosition =
+      scan.request.stopsAtEnd || scan.selection.hasExactName || scan.resumed?.timeStart != nil
     let isBehind = scan.resumed?.lastSeen ?? 0 > core.runner.logs.index
     if scan.request.isLinearizable || mustReachPosition && isBehind || hasUnknownLog && !skips {
       return .required
@@ -103,6 +105,14 @@ package final class OrderSource: ReadSource {
     } else {
       subscription = .init(
         names: scan.selection.names, prefixes: scan.selection.prefixes, on: context.loop)
+    }
+    if case .firstPartition(let start, let id) = scan.request.start {
+      guard let log = topic, log.id == id else { throw .logDeleted(scan.selection.topic ?? "") }
+      if scan.resumed == nil {
+        try start.check(in: logs.histories, of: id, end: log.offsets.upperBound)
+      }
+      let ids: [UInt64] = logs.named.ids(ofTopic: log.name)
+      scan.cursors = Dictionary(uniqueKeysWithValues: ids.map { ($0, $0 == id ? start.offset : 0) })
     }
     guard case .cursor(let name) = scan.request.start, let topic = scan.selection.topic else {
       return findStart()

@@ -1,3 +1,5 @@
+import LogAPI
+
 /// What a client wants to read of one log.
 package struct ReadRequest {
   package enum Start: Equatable {
@@ -55,6 +57,8 @@ package struct ReadRequest {
   }
 
   package let log: String
+  /// Whether the client has named no partition, so that the log must not have several.
+  let hasPlainName: Bool
   /// If not 0, the read fails unless the log has this id.
   package var logID: UInt64 = 0
   package var start: Start
@@ -71,7 +75,8 @@ package struct ReadRequest {
   package var enforcesExpiry = false
 
   package init(_ log: String, from start: Start) {
-    self.log = log
+    self.log = LogName.canonical(log)
+    hasPlainName = LogName.isPlain(log)
     self.start = start
   }
 }

@@ -48,6 +48,10 @@ struct WorkOutputs {
   private var load: Load = .init()
   /// Each is an encoded `ProduceRequest`.
   private(set) var appends: [[UInt8]] = []
+  /// The name of the log, by the place in `appends`.
+  private var names: [Int: String] = [:]
+  /// The places in `appends` that have a record with a key under a plain name.
+  private var keyedByPlainName: Set<Int> = []
 
   init(_ validator: RequestValidator) { self.validator = validator }
 
@@ -72,11 +76,18 @@ struct WorkOutputs {
     var start: Int = 0
     for (output, end) in zip(outputs, ends) {
       let place: Int = load.places[LogName.canonical(output.log)] ?? appends.count
-      if place == appends.count {
+      if place == appends.count { appends.append([]) }
+      // "orders" and "orders@0" share a request, whose last name counts. It must be the one that a key was sent to.
+      let hasKey: Bool = !output.record.key.isEmpty || output.record.hasEmptyKey
+      if appends[place].isEmpty
+        || hasKey && names[place] != output.log && !keyedByPlainName.contains(place)
+      {
         var head = ProduceRequest()
         (head.log, head.partitioner) = (output.log, output.partitioner)
-        appends.append(head.serialized())
+        appends[place] += head.serialized()
+        names[place] = output.log
       }
+      if hasKey, LogName.isPlain(output.log) { keyedByPlainName.insert(place) }
       writer.withUnsafeBytes { appends[place] += $0[start..<end] }
       start = end
     }

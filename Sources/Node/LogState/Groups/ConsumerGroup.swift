@@ -7,7 +7,7 @@ package struct ConsumerGroup: Keyed, Equatable, Sendable {
   package static let maxMembers = 1_024
 
   package let name: String
-  package let source: GroupSource
+  package private(set) var source: GroupSource
   package var settings = GroupSettings()
   /// Grows with each change that members must learn of. Like ids and epochs, it is a `Histories.number`.
   package var generation: UInt64 = 0
@@ -42,6 +42,12 @@ package struct ConsumerGroup: Keyed, Equatable, Sendable {
 
   package func member(_ id: UInt64) -> GroupMemberState? { members.first { $0.id == id } }
 
+  /// - Parameter offsets: as in `GroupSource.startOffsets`.
+  package mutating func start(asOf index: UInt64, offsets: [UInt64: UInt64]) {
+    startedAsOf = index
+    if offsets != source.startOffsets { source = GroupSource(source.origin, startOffsets: offsets) }
+  }
+
   /// The change that makes this state out of `earlier`; nil stands for a group that does not exist.
   /// Includes `letters` only then: whoever changes them knows how.
   package func change(since earlier: ConsumerGroup?) -> GroupChange {
@@ -51,7 +57,10 @@ package struct ConsumerGroup: Keyed, Equatable, Sendable {
     if earlier == nil { (change.origin, change.letters) = (source.origin, letters.state) }
     if settings != old.settings { change.settings = settings }
     if generation != old.generation { change.generation = generation }
-    if startedAsOf != old.startedAsOf { change.startedAsOf = startedAsOf }
+    if startedAsOf != old.startedAsOf || source != old.source {
+      change.startedAsOf = startedAsOf
+      change.startOffsets = source.startOffsets.sorted(by: <).flatMap { [$0.key, $0.value] }
+    }
     if deadLetters != old.deadLetters { change.deadLetters = deadLetters }
     if skipped != old.skipped { change.skipped = skipped }
     if updated != old.updated { change.updated = updated }
@@ -77,7 +86,11 @@ package struct ConsumerGroup: Keyed, Equatable, Sendable {
   mutating func apply(_ change: GroupChange) {
     if let new = change.settings { settings = new }
     if change.generation != 0 { generation = change.generation }
-    if change.startedAsOf != 0 { startedAsOf = change.startedAsOf }
+    if change.startedAsOf != 0 {
+      let numbers: [UInt64] = change.startOffsets
+      let pairs = stride(from: 1, to: numbers.count, by: 2).map { (numbers[$0 - 1], numbers[$0]) }
+      start(asOf: change.startedAsOf, offsets: Dictionary(pairs) { $1 })
+    }
     if change.deadLetters != 0 { deadLetters = change.deadLetters }
     if change.skipped != 0 { skipped = change.skipped }
     if change.updated != 0 { updated = change.updated }

@@ -13,11 +13,17 @@ package final class GroupSource: Sendable, Equatable {
   package let log: UInt64?
   package let slotCount: UInt32
   private let isByLog: Bool
+  /// By the id of a log: its first record in the source. Only after a start at a time in several logs, for which one position
+  /// is not enough: see `TimeStart`.
+  package let startOffsets: [UInt64: UInt64]
+
+  package static let maxStartOffsets: Int = 10_000
 
   package static var defaultLog: String { LogLabel.default.name }
 
-  package init(_ origin: GroupOrigin) {
+  package init(_ origin: GroupOrigin, startOffsets: [UInt64: UInt64] = [:]) {
     self.origin = origin
+    self.startOffsets = startOffsets
     names = Set(origin.logs.filter { !$0.hasSuffix("*") })
     givenPrefixes = origin.logs.filter { $0.hasSuffix("*") }.map { String($0.dropLast()) }
     log = names.count == 1 && givenPrefixes.isEmpty && !origin.isPartitioned ? origin.log : nil
@@ -27,7 +33,7 @@ package final class GroupSource: Sendable, Equatable {
   }
 
   package static func == (left: GroupSource, right: GroupSource) -> Bool {
-    left.origin == right.origin
+    left === right || left.origin == right.origin && left.startOffsets == right.startOffsets
   }
 
   package var patterns: [String] { origin.logs }

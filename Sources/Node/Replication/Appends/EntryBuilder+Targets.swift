@@ -126,6 +126,22 @@ extension EntryBuilder {
 
   private func log(_ id: UInt64) -> NamedLog? { changed.log(id, in: logs) }
 
+  /// The number of partitions of a log's topic; 0 for a plain log. `mutating`, so that the builder is never copied for it.
+  @inline(__always)
+  mutating func partitions(of id: UInt64) -> UInt32 {
+    if id == partLog { return changed.partitions }
+    var count: UInt32 = 0
+    _ = logs.visit(id) { count = $0.pointee.partitions }
+    return count
+  }
+
+  /// Why a request with `needsOnePartition` is refused. The leader decides this: other servers may not know the partitions yet.
+  @inline(__always)
+  mutating func refusal(ofPlainName id: UInt64) -> LogFailure? {
+    let count: UInt32 = partitions(of: id)
+    return count > 1 ? .log(.partitionNeeded(logs.name(of: id) ?? "", among: count)) : nil
+  }
+
   func failure(of target: Target, expecting expected: UInt64?) -> LogFailure? {
     if let refusal = target.refusal { return .log(refusal) }
     guard let expected else { return nil }
@@ -144,6 +160,9 @@ extension EntryBuilder {
     _ targets: inout [Target], for requests: [AppendBatch.AtomicRequest], by subject: String,
     as writer: Writer = .producer
   ) -> LogFailure? {
+    for (target, request) in zip(targets, requests) where request.needsOnePartition {
+      if let failure = refusal(ofPlainName: target.log) { return failure }
+    }
     var failures = zip(targets, requests).compactMap {
       failure(of: $0, expecting: $1.condition?.expectedOffset)?.naming($1.log)
         ?? refusal(ofJobs: $1.records, in: $0, from: writer)

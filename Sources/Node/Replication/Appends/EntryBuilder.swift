@@ -109,7 +109,8 @@ package struct EntryBuilder {
     // The usual case: a plain request continues the open entry.
     if condition == nil, let lastTarget, lastTarget.place == request.log, let open,
       case nil = open.stamp, open.log == 0, open.isNamed == (lastTarget.log != 0),
-      batch.openBodyBytes + request.bytes <= Self.maxBytes
+      batch.openBodyBytes + request.bytes <= Self.maxBytes,
+      !request.needsOnePartition || partitions(of: lastTarget.log) <= 1
     {
       let first: (firstOffset: UInt64, timestamp: UInt64) = append(records, to: lastTarget.log)
       return placement(first, in: lastTarget.log)
@@ -142,6 +143,9 @@ package struct EntryBuilder {
     let stamp = condition?.producer
     if let stamp, let known = producers.validate(stamp, request.count, subject, log: target.log) {
       return known
+    }
+    if request.needsOnePartition, let failure = refusal(ofPlainName: target.log) {
+      return .refused(failure)
     }
     if let failure = failure(of: target, expecting: condition?.expectedOffset) {
       return .refused(failure)
@@ -198,6 +202,10 @@ package struct EntryBuilder {
       // Clients do not repeat a refused request.
       ensureEntry()
       return .refused(.log(error))
+    }
+    if request.needsOnePartition, let log, let failure = refusal(ofPlainName: log.id) {
+      ensureEntry()
+      return .refused(failure)
     }
     // After the producer's check: a repeated request has an old offset.
     if let expected = condition?.expectedOffset, expected != offset {

@@ -12,7 +12,8 @@ extension AppendBatch {
     requests[range].map { request in
       AtomicRequest(
         log: log(of: request), condition: request.condition.map { conditions[$0] },
-        records: BatchRecords(at: memory + request.start, count: request.count))
+        records: BatchRecords(at: memory + request.start, count: request.count),
+        needsOnePartition: request.needsOnePartition)
     }
   }
 }

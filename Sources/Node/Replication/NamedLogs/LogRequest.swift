@@ -93,6 +93,8 @@ package enum LogRefusal: Error, Hashable, Sendable {
   case tooManyLabels
   case defaultNotCompacted
   case partitions(String, PartitionRefusal)
+  /// A write with keys or an expected offset has neither named one of these partitions nor a partitioner.
+  case partitionNeeded(String, among: UInt32)
   case stream(StreamRefusal)
   case queue(String, QueueRefusal)
   /// The log is for JSON, and the value of the record at this place in its request is none.

@@ -15,6 +15,8 @@ extension OrderReader {
         inEntry[run.log] = run.offset(after: Int(position.record - run.recordsBefore))
       }
     }
+    let wanted: Set<UInt64> = Set(ids)
+    let atTime: [UInt64: UInt64] = try startOffsets(at: position, logs) { wanted.contains($0.id) }
     return try ids.map { (id) throws(CommitLogError) in
       let start: UInt64 = position.starts.first { $0.log == id }?.offset ?? 0
       let passed: UInt64 = try reader.offset(
@@ -23,7 +25,8 @@ extension OrderReader {
         logs.named[id: id]?.lastDeleted.map { $0 < (position.index, position.part) } ?? false
       return logs.parts(of: id).removed.firstKept(
         from: max(
-          start, inEntry[id] ?? 0, passed, hasPassedDeleted ? logs.offsets(of: id).lowerBound : 0))
+          start, inEntry[id] ?? 0, atTime[id] ?? 0, passed,
+          hasPassedDeleted ? logs.offsets(of: id).lowerBound : 0))
     }
   }
 

@@ -27,6 +27,8 @@ package struct OrderPosition: Sendable, Equatable {
   /// By the id of a log: the offset of a cursor. The records before it count as passed, also after the place. Clients do not
   /// get these with a position.
   package var cursors: [UInt64: UInt64] = [:]
+  /// Set if the read has begun at a time, and records after the place lie before that start.
+  package var timeStart: TimeStart?
 
   /// The entry that a server must have applied to read from here.
   package var neededIndex: UInt64 { max(index, deletedAsOf) }

@@ -70,6 +70,7 @@ extension AppendBatch {
     forwarded.inlineFailures = request.wantsInlineFailure
     forwarded.log = log(of: request) ?? ""
     forwarded.isAtomic = request.isAtomic
+    forwarded.needsOnePartition = request.needsOnePartition
     if let stream = request.stream { forwarded.stream = streams[Int(stream)] }
     guard let condition = request.condition.map({ conditions[$0] }) else { return forwarded }
     if condition.needsQueue { forwarded.log += Self.queueMark }
@@ -171,6 +172,7 @@ extension AppendBatch {
     }
     var condition = Condition(expectedOffset: request.expectedOffset)
     condition.needsQueue = needsQueue
+    condition.needsOnePartition = request.needsOnePartition
     let route =
       request.keyHashes.isEmpty
       ? nil : KeyRoute(hashes: request.keyHashes, among: request.partitions)

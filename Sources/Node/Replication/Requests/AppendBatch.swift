@@ -29,6 +29,8 @@ package final class AppendBatch: @unchecked Sendable {
     let isAtomic: Bool
     /// Whether an idempotent producer has sent the request, so that it may be repeated if its outcome is unknown.
     package let isIdempotent: Bool
+    /// As in `Condition`.
+    let needsOnePartition: Bool
     /// Whether the records were already in the log, at `firstOffset`.
     package fileprivate(set) var isDuplicate = false
     /// The number of partitions of its log's topic, set when the request is appended; 0 unless there are several.
@@ -62,6 +64,9 @@ package final class AppendBatch: @unchecked Sendable {
     package var transaction: Int32?
     /// Whether the log must exist, and be a queue.
     package var needsQueue: Bool = false
+    /// Whether the request names no partition, although it has keys or an expected offset. Many requests have only this
+    /// condition, so it does not count for `isNone`: `Request` and `AtomicRequest` keep it.
+    package var needsOnePartition: Bool = false
 
     package init(producer: ProducerStamp? = nil, expectedOffset: UInt64? = nil) {
       self.producer = producer
@@ -79,6 +84,7 @@ package final class AppendBatch: @unchecked Sendable {
     package let log: String?
     package let condition: Condition?
     package let records: BatchRecords
+    var needsOnePartition: Bool = false
   }
 
   /// The result of appending one request.
@@ -212,13 +218,15 @@ package final class AppendBatch: @unchecked Sendable {
   /// Adds a complete request with one record and no condition. Takes half the time of `begin`, `add` and `keep`.
   package func add(
     single record: RecordFields, bytes: Int, log: String?, wantsInlineFailure: Bool,
-    for caller: any AppendCaller
+    needsOnePartition: Bool = false, for caller: any AppendCaller
   ) {
     precondition(open == nil, "the previous request was neither kept nor dropped")
     let start: Int = used
     store(record)
     open = (start, 1)
-    complete(bytes, log, false, wantsInlineFailure, Condition(), caller)
+    var condition: Condition = Condition()
+    condition.needsOnePartition = needsOnePartition
+    complete(bytes, log, false, wantsInlineFailure, condition, caller)
   }
 
   @inline(__always)
@@ -290,7 +298,8 @@ package final class AppendBatch: @unchecked Sendable {
         condition: condition.isNone ? nil : conditions.count,
         log: log == nil ? nil : Int32(logs.count - 1), wantsInlineFailure: wantsInlineFailure,
         isAtomic: isAtomic,
-        isIdempotent: condition.producer != nil, route: condition.route))
+        isIdempotent: condition.producer != nil, needsOnePartition: condition.needsOnePartition,
+        route: condition.route))
     if !condition.isNone { conditions.append(condition) }
     if let route = condition.route?.takeUnretainedValue() {
       routes.append(route)

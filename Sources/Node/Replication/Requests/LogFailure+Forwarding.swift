@@ -45,6 +45,7 @@ extension LogFailure {
       .init(36, [UInt64(place), 1], [name, "its value is no JSON"])
     case .log(.queue(let name, .unconverted)): .init(37, [], [name])
     case .log(.queue(let name, .missing)): .init(38, [], [name])
+    case .log(.partitionNeeded(let name, let count)): .init(24, [UInt64(count)], [name])
     case .log(.exists), .log(.beyondEnd), .log(.tooManyLabels), .log(.defaultNotCompacted),
       .log(.queue(_, .tooManyQueues)):
       preconditionFailure("an append cannot fail with \(self)")
@@ -79,6 +80,7 @@ extension LogFailure {
     case 20: self = .log(.readOnly(text(0)))
     case 21: self = .log(.closed(text(0)))
     case 23: self = .log(.subjectLimit(text(0), limit: Int(clamping: number(0))))
+    case 24: self = .log(.partitionNeeded(text(0), among: UInt32(clamping: number(0))))
     case 30: self = .log(.partitions(text(0), PartitionRefusal(rawValue: number(0)) ?? .alone))
     case 31:
       self = .producer(.transaction(TransactionalBatchRefusal(rawValue: number(0)) ?? .unknownID))

@@ -60,7 +60,7 @@ struct LogCommandsTests {
     #expect(try await follower.run(commit("c", of: "orders")).name == "c")
     try await leader.append(["a", "b"])
     var truncate = TruncateLogRequest()
-    truncate.beforeOffset = 1
+    (truncate.name, truncate.beforeOffset) = ("default", 1)
     #expect(try await follower.run(truncate).startOffset == 1, "the follower's own end is stale")
     #expect(await reason { try await follower.create("secret") } == "ACL_DENIED")
     #expect(await reason { try leader.core.log(named: "secret") } == "LOG_NOT_FOUND")

@@ -73,6 +73,7 @@ struct SlotScan: Sendable {
     let first = max(1, GroupPosition.index(position))
     let start = min(position, Self.position(first))
     var place = OrderPosition(index: first)
+    place.cursors = source.startOffsets
     var chunk = SlotChunk(start..<start)
     var passed: [(log: UInt64, positions: Range<UInt64>)] = []
     func pass(_ count: UInt64, of log: UInt64, before end: UInt64) {
