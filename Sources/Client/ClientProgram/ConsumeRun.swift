@@ -56,7 +56,7 @@ package final class ConsumeRun {
 
   package func run(_ options: ConsumeOptions) async throws {
     var failure: (any Error)?
-    log = LogName.canonical(LogName.meant(by: options.log))
+    if !options.log.isEmpty { log = options.log }
     do {
       let check = Task { await warnBeyondEnd(options) }
       let watch = Task { if options.stop == .never { await watchForLeader() } }

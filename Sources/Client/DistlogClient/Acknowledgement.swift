@@ -21,8 +21,7 @@ public struct Acknowledgement: Sendable, Equatable {
   ///
   /// - Parameter last: the last offset acknowledged before on this stream. The new offsets must be higher.
   init(
-    _ response: ProduceResponse, to batch: ProduceBatch, after last: UInt64? = nil,
-    warnings: Warnings
+    _ response: ProduceResponse, to batch: ProduceBatch, after last: UInt64? = nil
   ) throws(DistlogError) {
     let (first, end) = (response.offset, batch.isKeyed ? response.offset : response.lastOffset)
     let count: Int = batch.count
@@ -49,6 +48,5 @@ public struct Acknowledgement: Sendable, Equatable {
     term = response.term
     isDuplicate = response.duplicate
     isQuorumSynced = response.durability == .quorumSynced
-    if !batch.isKeyed { warnings.ofPlainName(batch.log, partitions: response.partitions) }
   }
 }

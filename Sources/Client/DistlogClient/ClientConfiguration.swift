@@ -44,11 +44,9 @@ public struct ClientConfiguration: Sendable {
   /// Whether records get the trace context of the task that writes them as the headers `traceparent` and `tracestate`, so that the
   /// trace includes their consumers. Has no effect unless the application has a tracer (swift-distributed-tracing).
   public var addsTraceHeaders = true
-  /// Called, on any thread, when a call succeeds but may not do what was meant: an option has no effect, records are
-  /// skipped, or a name means only one partition. By default, the text goes to standard error.
+  /// Called, on any thread, when a call succeeds but may not do what was meant: an option has no effect, or records are
+  /// skipped. By default, the text goes to standard error.
   public var onWarning: @Sendable (String) -> Void = { Warnings.toStandardError($0) }
-  /// What warnings call the options for whole topics.
-  package var topicOptions: (read: String, write: String) = ("readsAllPartitions", "partitioner")
   /// Whether the client also uses servers that it learns from those in `servers`.
   package var asksOthers = true
   /// Called when a request has waited 2 s, and when a read has lost its connection because the access token has expired

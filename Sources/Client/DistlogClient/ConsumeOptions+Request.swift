@@ -8,9 +8,6 @@ extension ConsumeOptions {
   var asksLeaderForEnd: Bool { stop == .end && !takesLocalEnd }
 
   func check() throws(DistlogError) {
-    guard readsSeveral || position.isEmpty else {
-      throw .badOptions("position needs logs or readsAllPartitions; one log resumes at an offset")
-    }
     guard logs.isEmpty || logID == 0 else { throw .badOptions("logs excludes logID") }
     try checkForTopic()
   }
@@ -22,16 +19,6 @@ extension ConsumeOptions {
     if case .cursor = start, !ownsCursor {
       throw .badOptions("only a Consumer can read all partitions from a cursor")
     }
-  }
-
-  /// The name that has selected the batch's log, unless the read names other partitions of that topic, too.
-  func soleName(of batch: RecordBatch) -> String? {
-    guard readsSeveral else { return log }
-    let others: String = batch.log + "@"
-    let hasOthers: Bool = logs.contains {
-      $0.hasPrefix(others) || $0.hasSuffix("*") && others.hasPrefix($0.dropLast())
-    }
-    return logs.contains(batch.log) && !hasOthers ? batch.log : nil
   }
 
   func request(heartbeat: Duration) -> ConsumeRequest {
@@ -115,7 +102,7 @@ extension ConsumeOptions {
   /// at the time of the first batch.
   mutating func resume(after batch: RecordBatch) {
     guard !readsSeveral else { return position = batch.position }
-    logID = batch.logID
+    (logID, hadOnePartition) = (batch.logID, true)
     history = batch.history
     start = .offset(batch.nextOffset)
     if stop == .end { stop = .offset(batch.endOffset) }

@@ -39,20 +39,20 @@ public struct ConsumeOptions: Sendable, Equatable {
     case skip
   }
 
-  /// The log's name; empty for the default log.
+  /// The log's name; empty for the default log. A topic's name means all its partitions, and `orders@0` one. Offsets and a
+  /// stop time need one.
   public var log = ""
   /// The `RecordBatch.logID` that belongs to a saved offset; 0 for any. The read then fails if that log was deleted, also if
   /// there is a new one of the same name.
   public var logID: UInt64 = 0
   /// Instead of `log`: several logs, whose records come in the order of their commits. Names, or prefixes such as
   /// `orders-*` and `*`, which mean the logs that the client may consume, also future ones. `RecordBatch.log` tells a
-  /// record's log. `start` can be `earliest`, `next` or `time`, which goes by the time of the append; `stop` can be `never` or
-  /// `end`.
+  /// record's log. `start` can be `earliest`, `next` or `time`; `stop` can be `never` or `end`.
   public var logs: [String] = []
-  /// Whether to read all partitions of `log`, also later ones. This works like `logs`, and also takes `key`, the starts
-  /// `latest` and `tail`, and the cursor of a `Consumer`. `Record.partition` tells a record's partition.
+  /// Whether to read `log` as a whole topic even if it has only one partition. Such a read works like `logs`, and also takes
+  /// `key`, the starts `latest` and `tail`, and the cursor of a `Consumer`. `Record.partition` tells a record's partition.
   public var readsAllPartitions: Bool = false
-  /// With `logs` or `readsAllPartitions`: the `RecordBatch.position` after which the read goes on; empty to begin at `start`.
+  /// With `logs` or a whole topic: the `RecordBatch.position` after which the read goes on; empty to begin at `start`.
   public var position: [UInt8] = []
   /// Where the read starts.
   public var start = Start.earliest
@@ -74,6 +74,8 @@ public struct ConsumeOptions: Sendable, Equatable {
   var history: UInt64?
   /// Whether `start` is a cursor that only this read moves. Servers apply a topic's cursor again when the read resumes.
   var ownsCursor: Bool = false
+  /// Whether a server has answered for `log` while it had at most one partition. The offsets are then those of partition 0.
+  var hadOnePartition: Bool = false
   /// Whether the stop `end` means the end of whichever server answers.
   var takesLocalEnd: Bool = false
 

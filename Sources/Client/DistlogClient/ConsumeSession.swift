@@ -48,6 +48,7 @@ package final class ConsumeSession {
 
   init(_ options: ConsumeOptions, seeds: Seeds, timeout: Duration) {
     self.options = options
+    if options.logs.isEmpty, !options.position.isEmpty { self.options.readsAllPartitions = true }
     self.seeds = seeds
     self.timeout = timeout
   }
@@ -65,7 +66,13 @@ package final class ConsumeSession {
   package func begin(
     isolation actor: isolated (any Actor)? = #isolation
   ) async throws(DistlogError) {
-    _ = try await open(before: .now + timeout, isolation: actor)
+    do {
+      _ = try await open(before: .now + timeout, isolation: actor)
+    } catch {
+      guard error.reason == .partitionNeeded else { throw error }
+      try options.widen(after: error)
+      _ = try await open(before: .now + timeout, isolation: actor)
+    }
   }
 
   /// Returns the next batch; nil at the stop position. A batch without records reports its `lostRecords`, or how far a
@@ -86,9 +93,7 @@ package final class ConsumeSession {
           break
         }
         try checkGap(of: batch)
-        if batch.partitions > 1, let name = options.soleName(of: batch) {
-          warnings.ofPlainName(name, partitions: batch.partitions)
-        }
+        try options.requireAllPartitions(in: batch)
         options.resume(after: batch)
         if batch.count > 0 { unreadable = nil }
         if awaitsPosition, !batch.position.isEmpty { stream.take()?.cancel() }
@@ -162,6 +167,7 @@ package final class ConsumeSession {
       }
     }
     stream = nil
+    if error.reason == .partitionNeeded { return try options.widen(after: error) }
     // Retention has overtaken the read. The next request skips and counts what is lost.
     let skips = error.reason == .offsetTruncated && options.lost == .skip
     // A failure of the very first connection attempt is an error, not an outage.
@@ -225,8 +231,7 @@ package final class ConsumeSession {
     hasConnected = true
     // Replace a start such as "next" with its offset now. After an outage, it would mean a later offset.
     if options.reconnects, options.startMoves {
-      let request = options.positionRequest().serialized()
-      let position = try await Self.position(request, on: channel, timeout: maxSilence)
+      let position = try await Self.position(of: options, on: channel, timeout: maxSilence)
       options.resume(after: position)
       // The read itself counts the records that are already deleted.
       options.start = .offset(position.nextOffset - position.lostRecords)
@@ -234,8 +239,8 @@ package final class ConsumeSession {
     }
     if resolvesNames, !awaitsPosition {
       if options.logID == 0 {
-        let request = options.positionRequest().serialized()
-        options.logID = try await Self.position(request, on: channel, timeout: maxSilence).logID
+        options.logID = try await Self.position(of: options, on: channel, timeout: maxSilence).logID
+        options.hadOnePartition = true
       }
       channel = try await seeds.reader(before: limit)
       self.channel = channel
@@ -250,21 +255,25 @@ package final class ConsumeSession {
 
   /// Asks a server for the offset of the start position, without reading records.
   private static func position(
-    _ request: [UInt8], on channel: RPCChannel, timeout: Duration
+    of options: ConsumeOptions, on channel: RPCChannel, timeout: Duration
   ) async throws(DistlogError) -> RecordBatch {
+    let request: [UInt8] = options.positionRequest().serialized()
     let answer: [UInt8]
     do {
       answer = try await channel.unary(LogMethod.consume.path, request, timeout: timeout)
     } catch {
       throw DistlogError(error)
     }
+    let position: RecordBatch
     do {
-      return try answer.span.bytes.withUnsafeBytes { bytes throws(ProtobufError) in
+      position = try answer.span.bytes.withUnsafeBytes { bytes throws(ProtobufError) in
         try RecordBatch(copying: bytes)
       }
     } catch {
       throw .malformedResponse("log.v1.ConsumeResponse", error)
     }
+    try DistlogError.requireOnePartition(options.log, among: position.partitions)
+    return position
   }
 }
 

@@ -31,6 +31,8 @@ final class ConsumeStream: @unchecked Sendable {
   /// How long the server may send nothing, not even a heartbeat, before the call fails.
   private let maxSilence: Duration
   private let isForTopic: Bool
+  /// The name in a request for one log, if it lacks a partition.
+  private let plainName: String?
 
   // The properties below are used only on the event loop.
   private var call: ClientCall?
@@ -49,6 +51,8 @@ final class ConsumeStream: @unchecked Sendable {
     self.maxSilence = maxSilence
     orderPosition = request.logs.isEmpty && !request.wholeTopic ? nil : []
     isForTopic = request.wholeTopic
+    let isOneLog: Bool = request.logs.isEmpty && !request.wholeTopic
+    plainName = isOneLog && LogName.isPlain(request.log) ? request.log : nil
     let message = request.serialized()
     channel.eventLoop.execute { self.open(message) }
   }
@@ -151,10 +155,15 @@ final class ConsumeStream: @unchecked Sendable {
 
 extension ConsumeStream: ClientCallHandler {
   func receive(_ message: UnsafeRawBufferPointer, on call: ClientCall) {
+    guard ownFailure == nil else { return }
     do {
       checkedBytes = call.receivedBytes
       let batch = try RecordBatch(copying: message)
       guard !isForTopic || batch.partitions > 0 else { return giveUp(.withoutTopics) }
+      // Servers before 2.0 do not refuse the name.
+      if batch.partitions > 1, let plainName {
+        return giveUp(.partitionNeeded(plainName, among: batch.partitions))
+      }
       transactionWait.note(batch.openTransaction)
       var isForReader = batch.count > 0 || batch.lostRecords > 0 || batch.isStalled
       if let before = orderPosition {
@@ -169,8 +178,6 @@ extension ConsumeStream: ClientCallHandler {
       }
       let waiter = shared.withLock { shared in
         if batch.nextOffset > shared.position { isForReader = true }
-        // The warning about a plain name is also due if partition 0 is empty.
-        if batch.partitions > 1, shared.lastServed == nil { isForReader = true }
         shared.lastHeard = .now()
         shared.lastServed = shared.lastHeard
         shared.position = max(shared.position, batch.nextOffset)

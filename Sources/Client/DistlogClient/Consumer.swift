@@ -1,3 +1,5 @@
+internal import Diagnostics
+
 /// Reads a log and remembers in a cursor which records are processed, so that it continues there after a restart.
 ///
 /// ```swift
@@ -82,24 +84,28 @@ extension DistlogClient {
   package func resume(
     _ name: String, _ options: ConsumeOptions, every interval: CursorKeeper.Interval
   ) async throws(DistlogError) -> (ConsumeOptions, CursorKeeper) {
-    guard options.logs.isEmpty, options.position.isEmpty || !options.readsAllPartitions else {
+    guard options.logs.isEmpty, options.position.isEmpty else {
       throw .badOptions("a cursor excludes logs and position; a group can read several logs")
     }
     let limit = ContinuousClock.now + configuration.timeout
+    var options = options
     while true {
       do {
         let (cursor, owesCommit) = try await existingOrNewCursor(name, options)
-        var options = options
         if options.readsAllPartitions {
           (options.start, options.ownsCursor) = (.cursor(name), true)
         } else {
-          options.start = .offset(cursor.nextOffset)
+          (options.start, options.hadOnePartition) = (.offset(cursor.nextOffset), true)
           if options.logID == 0 { options.logID = cursor.logID }
         }
         let keeper: CursorKeeper = CursorKeeper(
           self, name, in: options.log, at: cursor, every: interval, owesCommit: owesCommit)
         return (options, keeper)
       } catch {
+        if error.reason == .partitionNeeded {
+          try options.widen(after: error)
+          continue
+        }
         // If the cursor was created although the response was lost, the next attempt finds it.
         guard error.isTransient, .now < limit else { throw error }
         guard (try? await Task.sleep(for: .milliseconds(100))) != nil else { throw .cancelled }
@@ -112,7 +118,7 @@ extension DistlogClient {
   ) async throws(DistlogError) -> (cursor: Cursor, owesCommit: Bool) {
     let isTopic: Bool = options.readsAllPartitions
     if let cursor = try await isTopic
-      ? cursor(name, inTopic: options.log) : cursor(name, in: options.log)
+      ? cursor(name, inTopic: options.log) : cursor(name, inPartition: options.log)
     {
       if ![.earliest, .offset(cursor.nextOffset), .cursor(name)].contains(options.start) {
         warnings.once("the start applies only to a new cursor: \"\(name)\" goes on where it was")

@@ -43,14 +43,39 @@ public struct Cursor: Sendable, Equatable {
 
 // MARK: - Cursors
 extension DistlogClient {
-  /// Returns the newest committed state of a cursor; nil if there is no such cursor.
+  /// Returns the newest committed state of a cursor; nil if there is no such cursor. For the name of a topic with several
+  /// partitions, this is `cursor(_:inTopic:)`.
   public func cursor(
     _ name: String, in log: String = ""
   ) async throws(DistlogError) -> Cursor? {
     do {
+      return try await cursor(name, inPartition: log)
+    } catch {
+      guard error.reason == .partitionNeeded else { throw error }
+      return try await cursor(name, inTopic: log)
+    }
+  }
+
+  /// Whether a cursor's log is a topic with several partitions, named as a whole. Needs only the right to use the cursor.
+  package func spansPartitions(cursor name: String, in log: String) async throws(DistlogError)
+    -> Bool
+  {
+    guard LogName.isPlain(log), !LogName.isDefault(log) else { return false }
+    do {
+      _ = try await cursor(name, inPartition: log)
+      return false
+    } catch {
+      guard error.reason == .partitionNeeded else { throw error }
+      return true
+    }
+  }
+
+  /// Throws PARTITION_NEEDED for the name of a topic with several partitions.
+  func cursor(_ name: String, inPartition log: String) async throws(DistlogError) -> Cursor? {
+    do {
       let cursor: CursorInfo = try await call(
         .getCursor, GetCursorRequest(log: log, name: name).serialized())
-      warnings.ofPlainName(log, partitions: cursor.partitions)
+      try DistlogError.requireOnePartition(log, among: cursor.partitions)
       return Cursor(cursor)
     } catch {
       guard error.reason == .cursorNotFound else { throw error }
@@ -58,7 +83,8 @@ extension DistlogClient {
     }
   }
 
-  /// Returns the cursors whose names start with `prefix`, sorted by log and name.
+  /// Returns the cursors whose names start with `prefix`, sorted by log and name. For the name of a topic with several
+  /// partitions, this is `cursors(inTopic:prefix:)`.
   ///
   /// A `log` that ends with "*" stands for all logs whose names begin with the text before it, as far as the access rules
   /// let this client see their cursors.
@@ -68,10 +94,9 @@ extension DistlogClient {
     let request = ListCursorsRequest(log: log, prefix: prefix, after: "")
     do {
       let found: [Cursor] = try await cursors(request)
-      if request.logPrefix == nil {
-        warnings.ofPlainName(log, partitions: found.first?.partitionCount ?? 0)
-      }
-      return found
+      guard request.logPrefix == nil, LogName.isPlain(log), found.first?.partitionCount ?? 0 > 1
+      else { return found }
+      return try await cursors(inTopic: log, prefix: prefix)
     } catch {
       // A server of version 1.0 takes the pattern for the name of one log.
       guard let logs = request.logPrefix,
@@ -113,7 +138,7 @@ extension DistlogClient {
   /// - Parameters:
   ///   - offset: the offset of the next record to read.
   ///   - name: the cursor's name: 1 to 128 letters, digits, dots, dashes and underscores.
-  ///   - log: the log's name; empty for the default log.
+  ///   - log: the log's name; empty for the default log. Of several partitions, one, such as `orders@0`.
   ///   - expectedRevision: throws REVISION_MISMATCH if the cursor has another revision; 0: if it exists; nil: never.
   ///   - allowsRewind: whether the cursor may move back. If not, that throws CURSOR_REWIND.
   ///   - metadata: any text of up to 256 bytes.
@@ -142,14 +167,16 @@ extension DistlogClient {
     request.metadata = metadata
     let cursor: CursorInfo = try await callLeader(
       .commitCursor, request.serialized(), isRepeatable: request.isIdempotent)
-    warnings.ofPlainName(log, partitions: cursor.partitions)
     return Cursor(cursor)
   }
 
-  /// Deletes a cursor. A consumer with its name then starts again at the oldest record.
+  /// Deletes a cursor; with a topic's name, in all partitions. A consumer with its name then starts again at the oldest record.
   public func deleteCursor(_ name: String, in log: String = "") async throws(DistlogError) {
-    let _: DeleteCursorResponse = try await callLeader(
-      .deleteCursor, DeleteCursorRequest(log: log, name: name).serialized())
+    if try await spansPartitions(cursor: name, in: log) {
+      return try await deleteCursor(name, inTopic: log)
+    }
+    let request = DeleteCursorRequest(log: log.isEmpty ? LogName.default : log, name: name)
+    let _: DeleteCursorResponse = try await callLeader(.deleteCursor, request.serialized())
   }
 
   /// The offset that a start position means now.
@@ -173,6 +200,8 @@ extension DistlogClient {
     // A server that is cut off from the others knows an old end of the log.
     options.isLinearizable = true
     let request = options.positionRequest().serialized()
-    return try await call(.consume, request)
+    let response: ConsumeResponse = try await call(.consume, request)
+    try DistlogError.requireOnePartition(log, among: response.partitions)
+    return response
   }
 }

@@ -42,7 +42,8 @@ package final class CursorKeeper: Sendable {
   private let name: String
   private let log: String
   private let interval: Interval
-  private let isForTopic: Bool
+  /// The cursor as the consumer has found it.
+  private let opened: Cursor
   /// Says who has committed. The random part makes it unique.
   private let owner =
     "\(hostName) process \(getpid()) \(String(UInt64.random(in: .min ... .max), radix: 16))"
@@ -56,7 +57,7 @@ package final class CursorKeeper: Sendable {
     self.name = name
     self.log = log
     self.interval = interval
-    isForTopic = !cursor.partitions.isEmpty
+    opened = cursor
     state = Monitor(
       State(
         processed: cursor.nextOffset, committed: cursor.nextOffset, revision: cursor.revision,
@@ -79,8 +80,12 @@ package final class CursorKeeper: Sendable {
   ///
   /// - Parameter next: the offset at which to go on inside the batch; nil if all of it is processed.
   package func passed(_ count: Int, of batch: RecordBatch, next: UInt64?) throws(DistlogError) {
-    guard isForTopic else { return try passed(next ?? batch.nextOffset, history: batch.history) }
-    let processed: UInt64 = state.read { state in
+    guard !batch.position.isEmpty || !opened.partitions.isEmpty else {
+      return try passed(next ?? batch.nextOffset, history: batch.history)
+    }
+    let processed: UInt64 = state.read { [opened] state in
+      // The topic has grown, and the read goes on in all its partitions.
+      if state.topic == nil { state.topic = TopicProgress(opened: opened, owesCommit: true) }
       state.topic?.inBatch = next.map { (batch.log, $0, batch.history) }
       if next == nil { state.topic?.position = batch.position }
       return state.processed + UInt64(next == nil ? max(count, 1) : count)
@@ -123,6 +128,7 @@ package final class CursorKeeper: Sendable {
       state.isDue = false
       return (state.processed, state.history, state.revision, state.topic)
     }
+    var log: String = log
     while true {
       do throws(DistlogError) {
         if let topic {
@@ -138,6 +144,11 @@ package final class CursorKeeper: Sendable {
           offset, history: history, to: name, in: log, expectedRevision: revision, metadata: owner)
         return committed(cursor.nextOffset, revision: cursor.revision)
       } catch {
+        // The offset is from before the topic has grown.
+        if error.reason == .partitionNeeded, topic == nil, !log.hasSuffix("@0") {
+          log += "@0"
+          continue
+        }
         guard error.mayRepeatCommit else { return end(error) }
         state.change { state in
           state.outage = (error, state.outage?.since ?? .now)

@@ -56,7 +56,7 @@ extension DistlogClient {
     }
     var acknowledgements: [Acknowledgement] = []
     for (response, batch) in zip(answer.responses, batches) {
-      acknowledgements.append(try Acknowledgement(response, to: batch, warnings: warnings))
+      acknowledgements.append(try Acknowledgement(response, to: batch))
     }
     return acknowledgements
   }
@@ -98,7 +98,8 @@ extension DistlogClient {
     -> LogDescription
   {
     try options.refuseZeros()
-    let request = UpdateLogRequest(name: name, config: options.config)
+    let request = UpdateLogRequest(
+      name: name.isEmpty ? LogName.default : name, config: options.config)
     return try options.check(await changeLog(name, .updateLog, request))
   }
 

@@ -74,7 +74,7 @@ public final class DistlogClient: Sendable {
       let request = batch.withUnsafeBytes { [UInt8]($0) }
       do throws(DistlogError) {
         return try Acknowledgement(
-          await callLeader(.produce, request), to: batch, warnings: warnings)
+          await callLeader(.produce, request), to: batch)
       } catch {
         throw error.concerning(batch)
       }
@@ -152,9 +152,7 @@ public final class DistlogClient: Sendable {
     _ name: String, before offset: UInt64
   ) async throws(DistlogError) -> LogDescription {
     let request = TruncateLogRequest(name: name, beforeOffset: offset)
-    let log: LogDescription = LogDescription(try await changeLog(name, .truncateLog, request))
-    warnings.ofPlainName(name, partitions: log.partitions)
-    return log
+    return LogDescription(try await changeLog(name, .truncateLog, request))
   }
 
   /// Finds the first record whose timestamp is `timestamp` (nanoseconds since 1970) or later.

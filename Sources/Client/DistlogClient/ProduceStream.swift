@@ -315,8 +315,7 @@ extension ProduceStream: ClientCallHandler {
     }
     do {
       let acknowledgement = try Acknowledgement(
-        ProduceResponse(reading: message), to: next.batch, after: lastOffset,
-        warnings: seeds.warnings)
+        ProduceResponse(reading: message), to: next.batch, after: lastOffset)
       let isOrdered: Bool = next.batch.isForDefaultLog && acknowledgement.places.first != .unknown
       lastOffset = isOrdered ? acknowledgement.offsets.upperBound : nil
       dueSince = .now()

@@ -30,7 +30,7 @@ public struct Record: Sendable, Equatable {
   public var hasNullValue = false
   /// The record's position in its log. Set by the server; ignored when producing.
   public internal(set) var offset: UInt64 = 0
-  /// The record's partition, in a read with `ConsumeOptions.readsAllPartitions`, and from `latest`. Ignored when producing.
+  /// The record's partition, in a read of a whole topic, and from `latest`. Ignored when producing.
   public internal(set) var partition: UInt32?
   /// The Raft term of the leader that appended the record. Set by the server; ignored when producing.
   public internal(set) var term: UInt64 = 0

@@ -7,19 +7,9 @@ final class Warnings: Sendable {
 
   let say: @Sendable (String) -> Void
   private let said: Monitor<Set<String>> = Monitor([])
-  private let topicOptions: (read: String, write: String)
 
   init(_ configuration: ClientConfiguration) {
     say = configuration.onWarning
-    topicOptions = configuration.topicOptions
-  }
-
-  /// Warns if `log` is the plain name of a topic, which means only partition 0.
-  func ofPlainName(_ log: String, partitions: UInt32) {
-    guard partitions > 1, !log.utf8.contains(UInt8(ascii: "@")) else { return }
-    once(
-      "\"\(log)\" means only partition 0 of \(partitions): name \(log)@0 if that is intended;"
-        + " \(topicOptions.read) reads the whole topic, and \(topicOptions.write) writes by key")
   }
 
   /// For readers of single records, which do not see the batch.

@@ -20,7 +20,8 @@ struct ClusterVerifyCommand: Verb {
 
   @Option(
     help: ArgumentHelp(
-      "Compare only this log. (default: all that you may describe)", valueName: "log"))
+      "Compare only this log, or all partitions of this topic. (default: all that you may describe)",
+      valueName: "log"))
   var log: String?
 
   func run(_ context: VerbContext) async throws {
@@ -44,8 +45,7 @@ struct ClusterVerifyCommand: Verb {
     if clients.isEmpty, let alarm = incomplete.first {
       throw failure(incomplete: alarm.server, alarm.message)
     }
-    let only = LogName.canonical(try context.log(log))
-    try await context.client().warnIfPartitioned(context.log(log))
+    let only = try context.log(log)
     var named = try await describeLogs(clients, only: only)
     // A server's own report says more than the start of its default log.
     let isReported = replicas.contains(where: \.mayBeIncomplete)
@@ -60,9 +60,11 @@ struct ClusterVerifyCommand: Verb {
         "\(replica.id) is \(DecimalText.grouped(replica.lagRecords)) records behind the leader; these are not compared"
       )
     }
-    let result = try await compare(first, held, clients, &starts)
-    var summary = VerifySummary(first, result)
-    for (name, copies) in named.sorted(by: { $0.key < $1.key }) {
+    let firstName: String = copies?.values.first?.explicitName ?? first
+    let result = try await compare(firstName, held, clients, &starts)
+    var summary = VerifySummary(firstName, result)
+    for (stored, copies) in named.sorted(by: { $0.key < $1.key }) {
+      let name: String = copies.values.first?.explicitName ?? stored
       do {
         summary.add(name, try await compare(name, offsets(copies), clients, &starts))
       } catch let failure as ProgramFailure
@@ -108,15 +110,18 @@ struct ClusterVerifyCommand: Verb {
     }
   }
 
-  /// The logs, by name and server: the log `only`, or all if that is empty.
+  /// The logs, by name and server: the log or topic `only`, or all if that is empty.
   private func describeLogs(
     _ clients: [String: DistlogClient], only: String
   ) async throws -> [String: [String: LogDescription]] {
     var held: [String: [String: LogDescription]] = [:]
     for (id, client) in clients {
-      let logs: [LogDescription]
+      var logs: [LogDescription]
       do {
         logs = only.isEmpty ? try await client.logs() : [try await client.describeLog(only)]
+        if !only.isEmpty, LogName.isPlain(only), logs[0].partitions > 1 {
+          logs += try await client.logs(prefix: only + "@")
+        }
       } catch {
         guard LogName.isDefault(only), error.reason == .aclDenied else { throw error }
         return [:]
@@ -173,7 +178,7 @@ struct ClusterVerifyCommand: Verb {
       } catch let moved as StartMoved {
         // Retention removed records during the comparison. Start again further on: skip the removed records and as many
         // more, so that retention does not catch up with the second attempt.
-        starts.note(moved.offset, of: log, on: moved.server)
+        starts.note(moved.offset, of: LogName.canonical(log), on: moved.server)
         start = min(end, moved.offset + (moved.offset - start))
         (next, parts) = (start, clients.mapValues { _ in [] })
         guard start < end else {

@@ -12,7 +12,7 @@ struct ConsumeCommand: Verb {
         distlog-client consume --from 100 --to 200
         distlog-client consume --from @-1h --format '%o %t %k %v'
         distlog-client consume --cursor billing --follow | ./billing
-        distlog-client consume payments --all-partitions
+        distlog-client consume payments@2 --from 100
         distlog-client consume orders --group billing --follow --exec ./bill
 
       Stops at the end of the log, unless you give --follow or --from latest. With --to OFFSET or --to @TIME, waits for \

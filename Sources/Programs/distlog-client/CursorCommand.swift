@@ -38,7 +38,6 @@ struct CursorListCommand: Verb {
     let cursors =
       try await log.allPartitions
       ? client.cursors(inTopic: name, prefix: prefix) : client.cursors(in: name, prefix: prefix)
-    if cursors.isEmpty, !isSeveral, !log.allPartitions { await client.warnIfPartitioned(name) }
     var table = Table(
       (isSeveral ? [("LOG", .left)] : []) + [
         ("NAME", .left), ("NEXT", .right), ("LAG", .right), ("LOST", .right), ("COMMITTED", .left),
@@ -152,7 +151,11 @@ struct CursorSetCommand: Verb {
         "\(name) holds the offsets of a group of Kafka clients",
         hint: "move them with a Kafka client, such as `kafka-consumer-groups --reset-offsets`")
     }
-    if self.log.allPartitions, let to {
+    if try await self.log.allPartitions ? true : client.spansPartitions(cursor: name, in: log) {
+      guard let to else {
+        throw ProgramFailure.usage(
+          "--by moves the cursor of one partition: name it, as in --log \(log)@0")
+      }
       return try await move(to: to, inTopic: log, client, context)
     }
     let (offset, revision) = try await target(client, in: log)
@@ -262,8 +265,8 @@ struct CursorDeleteCommand: Verb {
       var effect = Confirmation.Effect()
       effect.text =
         "delete the cursor \(name)"
-        + (self.log.allPartitions
-          ? " in all partitions" : ", which is at offset \(cursor.nextOffset)")
+        + (cursor.partitions.isEmpty
+          ? ", which is at offset \(cursor.nextOffset)" : " in all partitions")
       effect.json.set("nextOffset", cursor.nextOffset)
       return effect
     }
@@ -272,17 +275,20 @@ struct CursorDeleteCommand: Verb {
       try await client.deleteCursor(name, inTopic: log)
     } else {
       try await client.deleteCursor(name, in: log)
-      await client.warnIfPartitioned(log)
     }
     try context.show(json: ["deleted": name], table: "the cursor \(name) is deleted\n")
   }
 }
 
 struct LogOption: ParsableArguments {
-  @Option(name: .customLong("log"), help: ArgumentHelp("The log. (DISTLOG_LOG)", valueName: "name"))
+  @Option(
+    name: .customLong("log"),
+    help: ArgumentHelp(
+      "The log. For a topic with several partitions, offsets and lag are sums. (DISTLOG_LOG)",
+      valueName: "name"))
   var flag: String?
 
-  @Flag(help: "Take all partitions of the log together; offsets and lag are sums.")
+  @Flag(help: "Take the log as a whole topic even if it has only one partition.")
   var allPartitions: Bool = false
 
   @MainActor

@@ -99,7 +99,14 @@ struct SourceLogs {
       }
       let start = try await position.resolved(by: client, in: single)
       if case .offset(let offset) = start { return .offset(offset) }
-      return .offset(try await client.offset(of: start, in: single))
+      do {
+        return .offset(try await client.offset(of: start, in: single))
+      } catch {
+        guard error.reason == .partitionNeeded else { throw error }
+        throw ProgramFailure.usage(
+          "in a topic, a group starts at earliest, latest or a time: each partition has offsets of its own"
+        )
+      }
     }
   }
 }

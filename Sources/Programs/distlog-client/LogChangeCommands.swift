@@ -128,7 +128,7 @@ struct LogTruncateCommand: Verb {
       let description = try await context.client().truncateLog(target.name(context), before: before)
       let left = RecordsText.format(description.offsets, gaps: description.removedRecords)
       try context.show(
-        json: description.json, table: "log \"\(description.name)\" now holds \(left)\n")
+        json: description.json, table: "log \"\(description.explicitName)\" now holds \(left)\n")
     } catch let error as DistlogError where error.reason == .offsetOutOfRange {
       throw Self.beyondEnd(before, end: error.metadata["end"].flatMap(UInt64.init))
     }
@@ -148,8 +148,7 @@ struct LogTruncateCommand: Verb {
     let records: Int = removed.count - Int(clamping: preview.gaps)
     if records > 0 {
       effect.text =
-        "permanently remove records from log \"\(there.name)\" on every server: \(RecordsText.format(removed, gaps: preview.gaps))"
-        + (there.otherPartitions.isEmpty ? "" : ", only in partition 0 of \(there.partitions)")
+        "permanently remove records from log \"\(there.explicitName)\" on every server: \(RecordsText.format(removed, gaps: preview.gaps))"
     }
     effect.json.set("removedRecords", records)
     effect.json.set("startOffset", removed.upperBound)

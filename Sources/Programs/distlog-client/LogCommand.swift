@@ -109,7 +109,6 @@ struct LogOffsetCommand: Verb {
     let time = at.resolved(now: WallClock.now)
     let (client, log) = (try context.client(), try target.name(context))
     let found = try await client.findOffset(in: log, at: time)
-    await client.warnIfPartitioned(log)
     var object = JSONObject()
     object.set("offset", found.offset)
     object.set("timestamp", timeAndUnixNano: found.timestamp)

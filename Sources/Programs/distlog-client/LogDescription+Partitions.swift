@@ -14,6 +14,9 @@ extension LogName {
 }
 
 extension LogDescription {
+  /// The name by which its offsets can be used.
+  var explicitName: String { LogName.explicit(name, among: partitions) }
+
   /// The names of the partitions that change together with this log, if it is the first.
   var otherPartitions: [String] {
     (1..<max(1, Int32(clamping: partitions))).compactMap { LogName.partition($0, of: name) }

@@ -25,10 +25,8 @@ extension MovePreview {
       skipped = cursor.lag - min(cursor.lag, unread)
       return
     }
-    // In a topic, the time of the append counts, and in one partition a record's own.
-    if case .time = start { isEstimate = partitions.count > 1 }
     for (place, partition) in partitions.enumerated() {
-      let log: String = place == 0 ? topic : "\(topic)@\(place)"
+      let log: String = "\(topic)@\(place)"
       let target: UInt64 = try await client.offset(of: start, in: log)
       if target < partition.nextOffset {
         repeated += await client.recordCount(target..<partition.nextOffset, in: log)

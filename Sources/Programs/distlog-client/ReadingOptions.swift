@@ -18,7 +18,7 @@ struct ReadingOptions: ParsableArguments {
       "Instead of --log: names of logs, or prefixes that end in *.", valueName: "log"))
   var logs: [String] = []
 
-  @Flag(help: "Read all partitions of the log, in the order of their commits.")
+  @Flag(help: "Read the log as a whole topic even if it has only one partition.")
   var allPartitions: Bool = false
 
   var named: String? { logs.isEmpty ? log : logs.joined(separator: ",") }
@@ -184,7 +184,7 @@ extension StartPosition {
     case .earliest, .next, .tail, .time: return
     case .offset, .cursor:
       throw ProgramFailure.usage(
-        "with --all-partitions, a position is earliest, latest, tail:N or a time",
+        "in all partitions, a position is earliest, latest, tail:N or a time",
         hint: "each partition has offsets of its own; name one, as in NAME@2")
     }
   }

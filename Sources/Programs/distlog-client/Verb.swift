@@ -36,7 +36,6 @@ final class VerbContext {
 
   func client() throws -> DistlogClient {
     var configuration = try connection.configuration(settings)
-    configuration.topicOptions = ("--all-partitions", "--partitioner")
     configuration.onWarning = { [notes] in notes.warnNow($0) }
     configuration.onWaiting = { [notes] what, longest in
       notes.warnNow(WaitText.format(what, upTo: longest))

@@ -45,8 +45,6 @@ struct GroupOutputs: Sendable {
   private(set) var logs: [Target] = []
   /// For each of `logs`, the first record that has produced to it.
   private(set) var causes: [RecordName?] = []
-  /// The logs that were named without a partition or a partitioner.
-  private(set) var plainNames: [String] = []
 
   var size: Size {
     Size(records: outputs.count, logs: logs.count, bytes: outputs.last?.bytes.upperBound ?? 0)
@@ -61,7 +59,6 @@ struct GroupOutputs: Sendable {
     if place == logs.count {
       logs.append(target)
       causes.append(cause())
-      if partitioner == nil, LogName.isValid(log) { plainNames.append(log) }
     }
     let start = encoded.bytes
     encoded.appendFields(of: record)
@@ -95,7 +92,6 @@ struct GroupOutputs: Sendable {
         record, to: logs[output.log].name, partitioner: logs[output.log].partitioner,
         slot: output.slot, number: Int(output.number), cause: causes[output.log])
     }
-    rest.plainNames = plainNames
     truncate(to: size)
     return rest
   }

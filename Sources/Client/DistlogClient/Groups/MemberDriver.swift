@@ -31,14 +31,10 @@ final class MemberDriver: Sendable {
     var deadLetters: UInt64 = 0
     /// Number of tasks that are passing events to the application.
     var reporters: Int = 0
-    /// The logs of outputs whose partitions were looked up.
-    var checkedLogs: Set<String> = []
   }
 
   /// After this time a worker reports its progress, so that it can be committed.
   private static let maxTurn = TimeAmount.milliseconds(20)
-  /// A handler with a log for each customer must not cause look-ups for ever.
-  private static let maxCheckedLogs: Int = 1000
   private static let longWaitMs: UInt32 = 10_000
 
   let client: DistlogClient
@@ -161,23 +157,6 @@ final class MemberDriver: Sendable {
     }
   }
 
-  /// Looks new logs up beside the commits. Only the member's end waits for that.
-  private func warnOfPlainNames(in outputs: [GroupOutputs]) {
-    for log in outputs.flatMap(\.plainNames) {
-      let isNew: Bool = state.read { state in
-        guard state.checkedLogs.count < Self.maxCheckedLogs, state.checkedLogs.insert(log).inserted
-        else { return false }
-        state.reporters += 1
-        return true
-      }
-      guard isNew else { continue }
-      Task.detached { [self] in
-        await client.warnIfPartitioned(log)
-        state.change { $0.reporters -= 1 }
-      }
-    }
-  }
-
   /// Says why a member that should end does not.
   private func warnOfLongWait(after commit: CommitGroupRequest) {
     guard !options.follows, commit.progress.contains(where: { $0.retryAfterMs >= Self.longWaitMs })
@@ -213,7 +192,6 @@ final class MemberDriver: Sendable {
         let bytes = request.serialized(appending: outputs)
         let assignment: GroupAssignment = try await client.callLeader(
           path: GroupMethod.commit.path, bytes, isRepeatable: true)
-        self.warnOfPlainNames(in: outputs)
         self.warnOfLongWait(after: request)
         return .assigned(assignment, .commit)
       }

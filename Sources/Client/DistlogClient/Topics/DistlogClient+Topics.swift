@@ -59,7 +59,8 @@ extension DistlogClient {
   public func deleteCursor(_ name: String, inTopic topic: String) async throws(DistlogError) {
     // Fails with a server that would delete it only in partition 0.
     _ = try await cursor(name, inTopic: topic)
-    var request: DeleteCursorRequest = DeleteCursorRequest(log: topic, name: name)
+    var request: DeleteCursorRequest = DeleteCursorRequest(
+      log: LogName.meant(by: topic), name: name)
     request.wholeTopic = true
     let _: DeleteCursorResponse = try await callLeader(.deleteCursor, request.serialized())
   }
@@ -123,12 +124,6 @@ extension DistlogClient {
     let cursor: CursorInfo = try await callLeader(
       .commitCursor, request.serialized(), isRepeatable: !allowsRewind)
     return Cursor(cursor)
-  }
-
-  /// For calls whose responses have no partition count. Says nothing if the client may not describe the log.
-  package func warnIfPartitioned(_ log: String) async {
-    guard !LogName.isDefault(log), let there = try? await describeLog(log) else { return }
-    warnings.ofPlainName(log, partitions: there.partitions)
   }
 
   package static func requireTopic(_ name: String) throws(DistlogError) {

@@ -36,8 +36,9 @@ struct TopicProgress: Sendable {
   }
 
   private func isOwn(_ now: Cursor, _ owner: String) -> Bool {
-    now.partitions.enumerated().allSatisfy { index, cursor in
-      let found: UInt64 = index < opened.partitions.count ? opened.partitions[index].revision : 0
+    let before: [Cursor] = opened.partitions.isEmpty ? [opened] : opened.partitions
+    return now.partitions.enumerated().allSatisfy { index, cursor in
+      let found: UInt64 = index < before.count ? before[index].revision : 0
       return cursor.revision == found || cursor.metadata == owner
     }
   }

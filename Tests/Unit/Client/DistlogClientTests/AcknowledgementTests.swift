@@ -10,8 +10,7 @@ import Testing
     batch.append(value: empty, key: empty, timestamp: 0, headers: [])
     var response = ProduceResponse()
     response.duplicate = true
-    let warnings = Warnings(ClientConfiguration(servers: [], tls: .init(ca: "ca.pem")))
-    let found = try Acknowledgement(response, to: batch, after: 7, warnings: warnings)
+    let found = try Acknowledgement(response, to: batch, after: 7)
     #expect(found.places == [.unknown])
   }
 }

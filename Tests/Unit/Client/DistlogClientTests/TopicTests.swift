@@ -15,18 +15,40 @@ extension RealServerTests {
     }
   }
 
-  @Test func `outputs of a group to the plain name of a topic warn once`() async throws {
-    let (server, heard) = (try await RealServer(), Heard())
-    let (_, options) = try await Self.prepare(server, records: 20)
-    let client = try heard.client(of: server)
-    var log = LogOptions()
-    log.partitions = 3
-    for name in ["t", "u"] { try await client.createLog(name, log) }
-    try await client.group("copy", logs: ["in"], options).run { work in
-      for name in ["t", "u@0", "out"] { work.produce(work.record, to: name) }
+  @Test func `the plain name of a topic means all its partitions`() async throws {
+    let server = try await RealServer()
+    let client = try server.client()
+    var (log, reading) = (LogOptions(), ConsumeOptions())
+    log.partitions = 1
+    try await client.createLog("t", log)
+    try await client.produce([Record("a", key: "k"), Record("b")], to: "t")
+    reading.log = "t"
+    let consumer = try await client.consumer("c", reading)
+    var seen: [String] = []
+    for try await record in consumer {
+      seen.append(String(decoding: record.value, as: UTF8.self))
+      if seen.count == 4 { break }
+      guard seen.count == 1 else { continue }
+      log.partitions = 2
+      try await client.updateLog("t", log)
+      try await client.produce([Record("c")], to: "t@1")
+      try await client.produce([Record("d")], to: "t@0")
     }
-    let warnings = heard.take().map { $0.hasPrefix("\"t\" means only partition 0 of 3") }
-    #expect(warnings == [true])
+    try await consumer.commit()
+    #expect(seen == ["a", "b", "c", "d"])
+    #expect(try await client.cursor("c", in: "t")?.partitions.map(\.nextOffset) == [2, 1])
+    reading.stop = .end
+    var batches: [RecordBatch] = []
+    for try await batch in client.consume(reading).batches where batch.count > 0 {
+      batches.append(batch)
+    }
+    #expect(batches.map(\.log) == ["t@0", "t@1", "t@0"])
+    reading.position = batches[1].position
+    seen = []
+    for try await record in client.consume(reading) {
+      seen.append(String(decoding: record.value, as: UTF8.self))
+    }
+    #expect(seen == ["d"])
     withExtendedLifetime(server) {}
   }
 
@@ -65,8 +87,10 @@ extension RealServerTests {
     #expect(seen.sorted() == Array(0..<40))
     try await client.produce(records, to: "t@0")
     #expect(heard.take() == [])
-    for _ in 0..<2 { try await client.produce(records, to: "t") }
-    #expect(heard.take().map { $0.contains("only partition 0 of 3") } == [true])
+    let refusal = await #expect(throws: DistlogError.self) {
+      try await client.produce(records, to: "t")
+    }
+    #expect(refusal?.reason == "PARTITION_NEEDED")
   }
 
   @Test func `skipped records and a dropped producer are reported`() async throws {
