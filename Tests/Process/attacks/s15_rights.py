@@ -60,8 +60,8 @@ def requests_that_end_after_their_rights_were_revoked_are_refused(target):
             equal(call(connection, PRODUCE, request(PRODUCE)).status, 0, "status")
         before = log_of(connection)
         requests = {path: request(path) for path, action in RULES.items() if action}
-        requests[TRUNCATE] = log_pb2.TruncateLogRequest(before_offset=2).SerializeToString()
-        requests[UPDATE] = log_pb2.UpdateLogRequest(config=log_pb2.LogConfig(retention_bytes=1 << 40)).SerializeToString()
+        requests[TRUNCATE] = log_pb2.TruncateLogRequest(name="default", before_offset=2).SerializeToString()
+        requests[UPDATE] = log_pb2.UpdateLogRequest(name="default", config={"retention_bytes": 1 << 40}).SerializeToString()
         open_calls = []
         for path, payload in requests.items():
             body = rawgrpc.message(payload)

@@ -63,8 +63,8 @@ def a_unary_request_with_a_second_message_has_no_effect(target):
 
     requests = {
         PRODUCE: log_pb2.ProduceRequest(record=log_pb2.Record(value=b"twice")), "/log.v1.Producers/InitProducer": None,
-        "/log.v1.Logs/UpdateLog": log_pb2.UpdateLogRequest(config=log_pb2.LogConfig(retention_bytes=1 << 40)),
-        "/log.v1.Logs/TruncateLog": log_pb2.TruncateLogRequest(before_offset=1)}
+        "/log.v1.Logs/UpdateLog": log_pb2.UpdateLogRequest(name="default", config=log_pb2.LogConfig(retention_bytes=1 << 40)),
+        "/log.v1.Logs/TruncateLog": log_pb2.TruncateLogRequest(name="default", before_offset=1)}
     with target.connect() as connection:
         equal(connection.reply(connection.start(PRODUCE, GOOD[5:])).status, 0, "status of a good request")
         known = last_index(connection)

@@ -65,25 +65,11 @@ def read(python, *start, limit=None, **options):
 
 
 @check
-def a_plain_name_warns_once_and_partition_0_by_number_does_not(cluster):
+def partition_0_is_not_changed_alone(cluster):
     cluster.create("plain", 3)
-    commands = [["consume"], ["produce", "--batch", "1", "a", "b"], ["consume", "--cursor", "c"], ["cursor", "lag", "c"],
-                ["cursor", "list"], ["log", "truncate", "--before", "0", "--yes"], ["log", "offset", "--at", "-1h"]]
-    for words in commands:
-        equal(["only partition 0 of 3" in each for each in run(cluster, *words, "--log", "plain")[1]], [True], words)
-        equal(run(cluster, *words, "--log", "plain@0")[1], [], words)
-    equal(run(cluster, "consume", "plain@0", "-n", "1", "--format", "%l"), (["plain"], []))
-    equal([len(run(cluster, "consume", logs)[1]) for logs in ("plain,default", "plain,plain@*")], [1, 0])
     for flag in "--dry-run", "--yes":
         for words in ["delete"], ["close"], ["set", "--retention-age", "1h"]:
             run(cluster, "log", *words, "plain@0", flag, code=12)
-    calls = [lambda python: python.produce("x"), lambda python: list(python.consume(cursor="c", stop="end")),
-             lambda python: python.cursor("c"), lambda python: python.cursors()]
-    for (name, expected), call in itertools.product([("plain", 1), ("plain@0", 0)], calls):
-        with library(cluster, name) as (python, warnings):
-            call(python)
-            call(python)
-        equal(len(warnings), expected, f"warnings of call {calls.index(call)} for {name}")
 
 
 @check
@@ -97,16 +83,6 @@ def one_partition_is_not_taken_for_its_topic(cluster):
         true(command.returncode and not output and text in errors.decode(), f"{line}: {errors}")
     for name, counts in ("pay", ["10", "30"]), ("pay@0", ["10"]):
         equal([line.split()[-1] for line in run(cluster, "log", "show", name)[0] if line.startswith("records")], counts)
-
-
-@check
-def outputs_of_a_group_to_a_plain_name_warn_once(cluster):
-    filled(cluster, "causes")
-    cluster.create("effects", 3)
-    for target, expected in ("effects", [True]), ("effects@0", []):
-        with library(cluster, "causes") as (python, warnings):
-            python.group(target.replace("@", "-"), "causes", stop="end").run(lambda work, log=target: work.produce(log, "x"))
-        equal(["only partition 0 of 3" in each.getMessage() for each in warnings], expected, target)
 
 
 @check

@@ -308,12 +308,11 @@ def outputs_go_to_the_partition_of_their_key_or_to_the_first(job):
     keys = [f"k{number}" for number in range(12)]
     job.create([*keys, "plain"], max_attempts=1)
     topic = job.client.create_log(f"topic-{job.name}", partitions=3).name
-    worker = job.start()
+    job.start()
     job.finish(lambda record: {"outputs": [
-        {"log": topic, "key": record.key, "value": record.key} | ({"partitioner": "crc32"} if record.key in keys else {})]})
+        {"log": topic, "value": record.key} | ({"key": record.key, "partitioner": "crc32"} if record.key in keys else {})]})
     equal([values(job.client, f"{topic}@{part}") for part in range(3)],
           [[key for key in keys if zlib.crc32(key.encode()) % 3 == part] + ["plain"] * (part == 0) for part in range(3)])
-    worker.says("partition")
 
 
 @check

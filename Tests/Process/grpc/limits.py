@@ -112,7 +112,9 @@ def valid_request(path, end, member):
     elif method == "Consume":
         found.start, found.wait_ms = log_pb2.START_EARLIEST, 1
     elif method == "TruncateLog":
-        found.before_offset = end // 2
+        found.name, found.before_offset = "default", end // 2
+    elif method == "UpdateLog":
+        found.name = "default"
     elif method == "GetLatest":
         found.key = b"limits"
     elif method == "Checksum":
@@ -308,7 +310,7 @@ def a_server_with_the_longest_name_can_be_added_and_removed(cluster):
 def all_servers_restart_with_the_largest_retention_settings(cluster):
     def configure(channel):
         config = log_pb2.LogConfig(retention_bytes=1 << 53, retention_ms=MOST_MILLISECONDS)
-        return log_pb2_grpc.LogsStub(channel).UpdateLog(log_pb2.UpdateLogRequest(config=config), timeout=clusters.LONG)
+        return log_pb2_grpc.LogsStub(channel).UpdateLog(log_pb2.UpdateLogRequest(name="default", config=config), timeout=clusters.LONG)
     found = cluster.leader().call(configure).config
     equal((found.retention_bytes, found.retention_ms), (1 << 53, MOST_MILLISECONDS), "retention")
     for node in cluster.nodes:

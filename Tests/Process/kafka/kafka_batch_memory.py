@@ -31,7 +31,7 @@ TOGETHER = 12
 
 
 def log(number):
-    return f"dense@{number}" if number else "dense"
+    return f"dense@{number}"
 
 
 def mark(number):

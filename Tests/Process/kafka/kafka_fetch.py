@@ -50,7 +50,7 @@ def each_partition_has_its_own_error(cluster, client, kafka):
     client.create_log("bad", partitions=5)
     for log in "bad", "bad@1":
         client.produce("a", "b", log=log)
-    client.truncate_log("bad", before=1)
+    client.truncate_log("bad@0", before=1)
     send(kafka, "bad", [0, 1, 1, -1, 0, 0], min_bytes=1000)
     out = "OFFSET_OUT_OF_RANGE"
     equal(receive(kafka), [out, [b"b"], out, out, [], "UNKNOWN_TOPIC_OR_PARTITION"])

@@ -22,7 +22,7 @@ check = checks.Checks()
 (raft,) = stubs.generate("raft_pb2")
 # The logs that end with two aborted records.
 ABORTED = ["s-edges", "s-gone", "s-topic@1", "ended"]
-TOPIC = ["s-topic", "s-topic@1"]
+TOPIC = ["s-topic@0", "s-topic@1"]
 # Reads start at every so many records.
 STEP = checks.scaled(4, 1)
 
@@ -92,7 +92,7 @@ def group_records(group, **fields):
         equal(list(page.losses), [], f"losses of {group.name}")
         true(page.positions[0] > position and (page.should_commit or group.name == "all"), f"{group.name} moves on")
         position = page.positions[0]
-        found |= {(batch.log, record.offset, record.value): at for batch in page.batches
+        found |= {(TOPIC[0] if batch.log == "s-topic" else batch.log, record.offset, record.value): at for batch in page.batches
                   for at, record in zip(batch.positions, batch.records, strict=True)}
     return found
 

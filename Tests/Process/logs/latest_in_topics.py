@@ -74,9 +74,9 @@ def only_an_open_record_of_its_own_key_makes_a_look_up_wait(cluster, client):
     for log, partitions in ("plain", 0), ("topic", 2):
         client.create(log, partitions=partitions)
         older, own = (Producer(cluster.raw(), f"{log}-{name}", log) for name in ("older", "own"))
-        put(client, log, before=b"1", behind=b"1", gone=b"1")
+        put(client, f"{log}@0", before=b"1", behind=b"1", gone=b"1")
         older.write(Record(b"open", b"held"))
-        put(client, log, behind=b"2", gone=None)
+        put(client, f"{log}@0", behind=b"2", gone=None)
         equal([get(client, log, key) for key in ("before", "behind")], [b"1", b"2"])
         for key in "gone", "never":
             refused(begin(client, log, key, wait_ms=1).result, "KEY_NOT_FOUND", Code.NOT_FOUND)

@@ -69,7 +69,7 @@ def a_topic_answers_from_whichever_partition_got_the_key_last(node, client):
         equal((client.latest("k", log="topic").partition, ask(node, "GET", "keys/topic?key=k")["partition"]), (partition,) * 2)
     client.produce_all(*(distlog.Append(f"topic@{n}", [Record(str(n), key="k")]) for n in (7, 9, 8)))
     equal(client.latest("k", log="topic").value, list(client.consume(log="topic", all_partitions=True, stop="end"))[-1].value)
-    printed(node, "produce --log topic --key k --tombstone", code=64, says="partition of its key")
+    printed(node, "produce --log topic --key k --tombstone", code=12, says="partitioner")
     client.produce(Record.tombstone("k"), log="topic@2")
     equal((client.latest("k", log="topic"), client.latest("k", log="topic@0").value), (None, b"0"))
 

@@ -61,7 +61,7 @@ def every_way_to_create_counts_until_deletion_and_across_restarts(workspace):
     commit(root, "b", "other").result()
 
     root.delete("a")
-    root.cursors.DeleteCursor(pb.DeleteCursorRequest(name="first"), timeout=30)
+    root.cursors.DeleteCursor(pb.DeleteCursorRequest(log="default", name="first"), timeout=30)
     client.create("e")
     refused("logs", lambda: client.create("f"))
     equal([commit(client, "e", name).exception() is None for name in "wxyz"], [True, True, True, False])

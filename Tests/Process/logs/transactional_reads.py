@@ -32,7 +32,7 @@ class Topic:
         self.client.create(name, partitions=2, content_type="text/plain")
         connection = node.cluster.raw()
         self.first, self.second = Producer(connection, f"{name}-1", name), Producer(connection, f"{name}-2", name)
-        self.http = Stream(node, name=name)
+        self.http, self.http_all = Stream(node, name=f"{name}@0"), Stream(node, name=name)
         self.plain(b"a")
 
     def plain(self, value, partition=0):
@@ -48,11 +48,14 @@ class Topic:
         self.http.head()  # the follower catches up
         return self
 
+    def stream(self, query):
+        return self.http_all if "partitions" in query else self.http
+
     def close(self):
         self.client.logs.CloseLog(pb.CloseLogRequest(name=self.name), timeout=checks.HANG)
 
     def consume(self, **fields):
-        request = pb.ConsumeRequest(log=self.name, max_records=9, consistency=pb.READ_LINEARIZABLE, **fields)
+        request = pb.ConsumeRequest(log=f"{self.name}@0", max_records=9, consistency=pb.READ_LINEARIZABLE, **fields)
         return self.client.log.Consume(request, timeout=checks.HANG)
 
     def get(self):
@@ -66,14 +69,14 @@ class Topic:
     def paged(self, query):
         place = "-1"
         while True:
-            answer = self.http.get(f"view=records&timeout=300&{query}&offset={place}", status=None)
+            answer = self.stream(query).get(f"view=records&timeout=300&{query}&offset={place}", status=None)
             yield from (record["value"] for record in json.loads(answer.body or "[]"))
             place = answer.headers["stream-next-offset"]
             if answer.headers["stream-closed" if "live" in query else "stream-up-to-date"]:
                 return
 
     def events(self, query):
-        return (json.loads(data)["value"] for kind, data in iter(self.http.events(f"view=records&{query}").next, None)
+        return (json.loads(data)["value"] for kind, data in iter(self.stream(query).events(f"view=records&{query}").next, None)
                 if kind != "closed")
 
     def worked(self, name):
@@ -106,15 +109,15 @@ def follow(topic, steps):
             running.append(pool.submit(got.setdefault(name, []).extend, reader))
         await_text("a")
 
-    log, whole = topic.name, "partitions=all"
+    log, whole = f"{topic.name}@0", "partitions=all"
     start(stream=topic.streamed(log=log), key=topic.streamed(log=log, key_filter=b"k"), poll=topic.paged("live=long-poll"),
-          sse=topic.events(""), all_stream=topic.streamed(log=log, whole_topic=True), all_sse=topic.events(whole),
+          sse=topic.events(""), all_stream=topic.streamed(log=topic.name, whole_topic=True), all_sse=topic.events(whole),
           all_poll=topic.paged(f"{whole}&live=long-poll"), all_group=topic.worked("early"))
     topic.fill()
     start(to_end=topic.streamed(log=log, stop=pb.STOP_END), tail=topic.streamed(log=log, start=pb.START_TAIL, offset=5),
           time=topic.streamed(log=log, start=pb.START_TIMESTAMP, start_timestamp_unix_nano=1), plain=topic.paged("limit=9"),
           late_sse=topic.events(""), all_plain=topic.paged(whole), all_late_group=topic.worked("late"),
-          all_prefix=topic.streamed(logs=[f"{log}*"], stop=pb.STOP_END))
+          all_prefix=topic.streamed(logs=[f"{topic.name}*"], stop=pb.STOP_END))
     latest = topic.get()
     topic.close()
     for end, expected in steps:
@@ -149,7 +152,7 @@ def a_committed_transaction_waits_for_an_older_one(node):
 @check
 def a_read_that_cannot_wait_names_the_transaction(node):
     topic = Topic(node, "held").fill()
-    waits = [(topic.http.begin(f"view=records&timeout=1&{query}"), status) for query, status in (
+    waits = [(topic.stream(query).begin(f"view=records&timeout=1&{query}"), status) for query, status in (
         ("offset=1", 200), ("offset=3&live=long-poll", 204), ("partitions=all&tail=2", 200))]
     answer = topic.consume()
     equal((text(answer), answer.next_offset, answer.end_offset), ("a", 1, 5))
@@ -166,7 +169,7 @@ def a_read_that_cannot_wait_names_the_transaction(node):
         answer = has(connection.getresponse(), stream_up_to_date=None, distlog_open_transaction="held-1")
         equal((answer.status, answer.read()), (status, b"[]" if status == 200 else b""))
     equal(topic.client.in_order("held@1")[0], [("held@1", 0, b"c")], "a reader of another partition")
-    equal(rpc.ClusterStub(topic.client.channel).Checksum(pb.ChecksumRequest(log="held"), timeout=checks.HANG).records, 5)
+    equal(rpc.ClusterStub(topic.client.channel).Checksum(pb.ChecksumRequest(log="held@0"), timeout=checks.HANG).records, 5)
 
 
 @check
@@ -195,7 +198,7 @@ def next_is_the_stable_end(node):
         equal(topic.consume(stop=pb.STOP_OFFSET, **fields).next_offset, 1)
     equal(topic.consume(start=pb.START_NEXT, stop=pb.STOP_OFFSET).next_offset, 5, "the end, as clients of 1.2 ask for it")
     has(topic.http.get("offset=now&timeout=300"), stream_next_offset=offset(1), stream_up_to_date=None)
-    place = topic.http.get("partitions=all&view=records&offset=now&timeout=300").headers["stream-next-offset"]
+    place = topic.http_all.get("partitions=all&view=records&offset=now&timeout=300").headers["stream-next-offset"]
     positions = [(source, next(client.stream(**source, start=pb.START_NEXT, heartbeat_ms=60_000)).position)
                  for source in (whole, {"logs": ["next*"]})]
     beside = next(client.stream(logs=["next@1"], start=pb.START_NEXT, heartbeat_ms=60_000)).position
@@ -213,7 +216,7 @@ def next_is_the_stable_end(node):
     equal([text(*client.in_order(*source.pop("logs", []), **source, position=position)[1]) for source, position in positions],
           ["xcybz"] * 2)
     equal(client.in_order("next@1", position=beside)[0], [], "a partition without open records")
-    records = json.loads(topic.http.get(f"partitions=all&view=records&offset={place}").body)
+    records = json.loads(topic.http_all.get(f"partitions=all&view=records&offset={place}").body)
     equal("".join(record["value"] for record in records), "xcybz")
     equal([text(*group.read().batches) for group in groups], ["s", "xcybz", "xcybz"])
     equal(b"".join(client.read("next@0", start=pb.START_CURSOR, cursor="one")), b"xybz")

@@ -103,17 +103,18 @@ def an_atomic_append_reports_the_partitions_of_each_topic(cluster, client):
 
 
 @check
-def the_plain_name_says_that_it_means_partition_0(cluster, client):
+def responses_report_the_partitions(cluster, client):
     for topic, count, reported in ("three", 3, 3), ("one", 1, 0), ("plain", 0, 0):
         client.create(topic, partitions=count)
+        first = f"{topic}@0"
         answers = [client.produce(topic, b"x"), Client(cluster.leader()).produce(topic, b"y"),
                    *client.produce_all(request(topic, b"z")),
-                   next(client.stream(log=topic)), next(client.stream(logs=[topic])), commit(client, topic, b""),
-                   cursor(client, topic, False)]
+                   next(client.stream(log=first)), next(client.stream(logs=[topic])), commit(client, first, b""),
+                   cursor(client, first, False)]
         equal([answer.partitions for answer in answers], [reported] * 7, topic)
-        for method, path, body in [("GET", "stream/{}", None), ("HEAD", "stream/{}", None), ("POST", "stream/{}", b"x"),
-                                   ("POST", "records/{}", b'{"value": 1}'), ("GET", "cursors/{}/c", None)]:
-            plain, explicit = (http(cluster, method, "/v1/" + path.format(name), body) for name in (topic, f"{topic}@0"))
+        for method, path, body in [("HEAD", "stream/{}", None), ("POST", "stream/{}", b"x"),
+                                   ("POST", "records/{}", b'{"value": 1}')]:
+            plain, explicit = (http(cluster, method, "/v1/" + path.format(name), body) for name in (topic, first))
             true(plain.status == explicit.status < 300, f"{method} {path}: {explicit.body}")
             has(plain, **({"distlog_partition": "0", "distlog_partitions": "3"} if reported else {"distlog_partition": None}))
             has(explicit, distlog_partition=None)
@@ -125,8 +126,8 @@ def partition_0_has_an_explicit_name(cluster, client):
     client.produce("zero@0", b"a", b"b")
     equal((client.read("zero@0"), client.describe("zero@0").name, client.truncate("zero@0", 1).start_offset),
           ([b"a", b"b"], "zero", 1))
-    equal((client.in_order("zero@0", "zero@1")[0], client.in_order("zero@*")[0]), ([("zero", 1, b"b")], []))
-    equal((commit(client, "zero@0", b"", next_offset=2).log, cursor(client, "zero", False).next_offset), ("zero", 2))
+    equal((client.in_order("zero@0", "zero@1")[0], client.in_order("zero@*")[0]), ([("zero@0", 1, b"b")], []))
+    equal((commit(client, "zero@0", b"", next_offset=2).log, cursor(client, "zero@0", False).next_offset), ("zero@0", 2))
     equal(client.read("zero@0", start=pb.START_CURSOR, cursor="c"), [])
     equal(client.read("default@0", start=pb.START_OFFSET, offset=client.produce("default@0", b"d").offset), [b"d"])
     invalid(lambda: client.produce_all(request("zero", b"x"), request("zero@0", b"y")), "the same log")
@@ -135,7 +136,8 @@ def partition_0_has_an_explicit_name(cluster, client):
         for call in client.create, client.update, client.delete, lambda name: client.logs.CloseLog(pb.CloseLogRequest(name=name)):
             refused(lambda call=call, name=name: call(name), "LOG_PARTITIONS", Code.FAILED_PRECONDITION)
         for method in "PUT", "POST", "DELETE":
-            equal(http(cluster, method, f"/v1/stream/{name}", headers={"Stream-Closed": "true"}).reason(), "LOG_PARTITIONS")
+            answer = http(cluster, method, f"/v1/stream/{name}", headers={"Stream-Closed": str(method == "POST")})
+            equal(answer.reason(), "LOG_PARTITIONS")
 
 
 @check
@@ -275,7 +277,7 @@ def each_partition_starts_at_its_cursor_and_reports_its_loss(cluster, client):
     first = responses(client, "apart", **at_cursor)[1]
     client.truncate("apart@1", 2)
     equal(read(client, "apart", position=first.position, **at_cursor), [b"2", b"4", b"5"])
-    client.truncate("apart", 2)
+    client.truncate("apart@0", 2)
     equal(commit(client, "apart", start).lost, 2)
     client.update("apart", partitions=3)
     client.produce("apart@2", b"6", b"7")
@@ -283,7 +285,7 @@ def each_partition_starts_at_its_cursor_and_reports_its_loss(cluster, client):
     equal([(one.lag, one.lost) for one in cursor(client, "apart").partition_cursors], [(1, 2), (1, 0), (1, 1)])
     refused(lambda: read(client, "apart", **at_cursor), "OFFSET_TRUNCATED", Code.OUT_OF_RANGE)
     answers = responses(client, "apart", on_truncated=pb.ON_TRUNCATED_EARLIEST, **at_cursor)
-    equal([(one.log, one.lost_records) for one in answers if one.lost_records], [("apart", 2), ("apart@2", 1)])
+    equal([(one.log, one.lost_records) for one in answers if one.lost_records], [("apart@0", 2), ("apart@2", 1)])
     equal([record.value for one in answers for record in one.records], [b"4", b"5", b"7"])
     stream = Stream(follower(cluster), name="apart")
     stream.get(f"{ALL}&cursor=c", 410)
@@ -322,7 +324,8 @@ def only_a_topics_cursor_holds_a_partition_that_is_added_during_its_commit(clust
     for topic in topics:
         client.create(topic, partitions=1, retention_records=1, retain_for_cursors=pb.TOGGLE_ON)
         position = b"" if topic == "single" else responses(client, topic)[-1].position
-        pending = leader.cursors.CommitCursor.future(pb.CommitCursorRequest(log=topic, name="c", position=position))
+        log = topic if position else f"{topic}@0"
+        pending = leader.cursors.CommitCursor.future(pb.CommitCursorRequest(log=log, name="c", position=position))
         leader.update(topic, partitions=2)
         pending.result(checks.HANG)
     commit(client, "race0@0", b"")

@@ -81,7 +81,7 @@ def fill(server, client, level):
     if level >= CURSORS:
         for name, offset in ("billing", 3), ("deleted", 4), ("billing", 5):
             client.cursors.CommitCursor(pb.CommitCursorRequest(name=name, next_offset=offset, metadata="by me"), timeout=30)
-        client.cursors.DeleteCursor(pb.DeleteCursorRequest(name="deleted"), timeout=30)
+        client.cursors.DeleteCursor(pb.DeleteCursorRequest(log="default", name="deleted"), timeout=30)
     if level >= NAMED_LOGS:
         for name in "orders", "closed", "again", "deleted":
             client.create(name, retention_records=1000, content_type="text/plain", labels={"team": name})

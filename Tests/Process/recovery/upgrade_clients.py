@@ -40,6 +40,11 @@ def released_library(folder):
     return library
 
 
+def in_groups(model):
+    """The remaining records. Groups call partition 0 by the name of its topic."""
+    return sorted((log.removesuffix("@0"), offset, value) for log, offset, value in model.kept(*LOGS))
+
+
 def have_finished(model, name):
     for log in PLAIN:
         cursor = model.client.cursors.GetCursor(pb.GetCursorRequest(log=log, name=name), timeout=checks.HANG)
@@ -60,7 +65,7 @@ def the_python_library(cluster, model, old):
             equal(sorted(work.offset for work in client.group(f"python{log}", log, stop="end")), kept, log)
         kept = model.kept(*LOGS)
         equal([(record.log, record.offset, record.value) for record in client.consume(logs=["s-*"], stop="end")], kept)
-        equal(sorted((work.log, work.offset, work.value) for work in client.group("python", "s-*", stop="end")), sorted(kept))
+        equal(sorted((work.log, work.offset, work.value) for work in client.group("python", "s-*", stop="end")), in_groups(model))
     have_finished(model, "python")
 
 
@@ -75,8 +80,9 @@ def the_command_line(cluster, model, old):
             equal(consume(log, "--cursor", "swift"), model.kept(log), log)
             equal(sorted(consume(log, "--group", f"swift{log}")), model.kept(log), log)
         equal(consume("s-*"), model.kept(*LOGS))
-        equal(sorted(consume("s-*", "--group", "swift")), sorted(model.kept(*LOGS)))
-        true(json.loads(cluster.client("-o", "json", "cluster", "verify"))["same"], "the checksums are accepted")
+        equal(sorted(consume("s-*", "--group", "swift")), in_groups(model))
+        for log in PLAIN[:2]:
+            true(json.loads(cluster.client("-o", "json", "cluster", "verify", "--log", log))["same"], f"the checksums of {log}")
     have_finished(model, "swift")
 
 

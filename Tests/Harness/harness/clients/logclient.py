@@ -18,16 +18,20 @@ class Client:
         return self.logs.CreateLog(pb.CreateLogRequest(name=name, config=pb.LogConfig(**config)), timeout=30)
 
     def update(self, name, **config):
-        return self.logs.UpdateLog(pb.UpdateLogRequest(name=name, config=pb.LogConfig(**config)), timeout=30)
+        return self.logs.UpdateLog(pb.UpdateLogRequest(name=name or "default", config=pb.LogConfig(**config)), timeout=30)
 
     def delete(self, name):
         self.logs.DeleteLog(pb.DeleteLogRequest(name=name), timeout=30)
 
     def truncate(self, name, before):
-        return self.logs.TruncateLog(pb.TruncateLogRequest(name=name, before_offset=before), timeout=30)
+        return self.logs.TruncateLog(pb.TruncateLogRequest(name=name or "default", before_offset=before), timeout=30)
 
     def describe(self, name):
         return self.logs.DescribeLog(pb.DescribeLogRequest(name=name), timeout=30)
+
+    def explicit(self, name):
+        """The name for a log's offsets: `orders@0` for the first of several partitions."""
+        return f"{name}@0" if "@" not in name and self.describe(name).config.partitions > 1 else name
 
     def offsets(self, name):
         info = self.describe(name)

@@ -51,7 +51,7 @@ def stored(node, topic, partition=0):
     """A partition's records, read over gRPC."""
     client = Client(node)
     with client.channel:
-        answers = client.stream(log=f"{topic}@{partition}" if partition else topic, start=pb.START_EARLIEST, stop=pb.STOP_END,
+        answers = client.stream(log=f"{topic}@{partition}", start=pb.START_EARLIEST, stop=pb.STOP_END,
                                 consistency=pb.READ_LINEARIZABLE)
         return [record for answer in answers for record in answer.records]
 

@@ -6,7 +6,7 @@ from harness.kafka.rawtransactions import Producer
 from harness.storage.packedlogs import noise
 
 # A word is a request, and a letter a record with that key. Capitals are tombstones, and a dot has no key.
-LOGS = {"s-inner": "a.bc bb dbe c.e", "s-edges": "xy yab xZ YY", "s-gone": "", "s-topic": "pq rpqp", "s-topic@1": "uv u wV"}
+LOGS = {"s-inner": "a.bc bb dbe c.e", "s-edges": "xy yab xZ YY", "s-gone": "", "s-topic@0": "pq rpqp", "s-topic@1": "uv u wV"}
 
 
 class Model:
@@ -14,7 +14,7 @@ class Model:
 
     def __init__(self, client, logs):
         self.client, self.keys = client, {log: words.replace(" ", "") for log, words in logs.items()}
-        self.topics = [log for log in logs if "@" not in log]
+        self.topics = [log.removesuffix("@0") for log in logs if not log.endswith("@1")]
         for log in self.topics:
             client.create(log, partitions=2 if f"{log}@1" in logs else 0, content_type="text/plain")
         self.written, self.ends = [], dict.fromkeys(logs, 0)
@@ -51,7 +51,7 @@ class Model:
 
     def is_compacted(self, client):
         removed = {info.name: info.removed_records for info in client.logs.ListLogs(pb.ListLogsRequest()).logs}
-        return all(removed.get(log) == end - len(self.kept(log)) for log, end in self.ends.items())
+        return all(removed.get(log.removesuffix("@0")) == end - len(self.kept(log)) for log, end in self.ends.items())
 
 
 def alarm(client):

@@ -50,16 +50,16 @@ def content(server, client, level):
         if info.HasField("open_transaction"):  # a read would wait for it
             stop = {"stop": pb.STOP_OFFSET, "stop_offset": info.stable_offset}
             unstable.add(name)
-        answers = client.stream(log=name, start=pb.START_EARLIEST, consistency=pb.READ_LINEARIZABLE, **stop)
+        answers = client.stream(log=client.explicit(name), start=pb.START_EARLIEST, consistency=pb.READ_LINEARIZABLE, **stop)
         records = [MessageToDict(record) for answer in answers for record in answer.records]
         found[name] = {"records": records, "offsets": [info.start_offset, info.end_offset], "closed": info.closed,
                        "config": MessageToDict(info.config)}
         if level >= CURSORS:
-            cursors = client.cursors.ListCursors(pb.ListCursorsRequest(log=name), timeout=30).cursors
+            cursors = client.cursors.ListCursors(pb.ListCursorsRequest(log=client.explicit(name)), timeout=30).cursors
             found[name]["cursors"] = [[each.name, each.next_offset, each.revision, each.metadata, each.updated_unix_nano]
                                       for each in cursors]
-    logs = [name for name in found if name not in unstable] if unstable else ["*"]
-    order = [[log, offset] for log, offset, _ in client.in_order(*logs)[0]] if level >= NAMED_LOGS else []
+    logs = [client.explicit(name) for name in found if name not in unstable] if unstable else ["*"]
+    order = [[log.removesuffix("@0"), offset] for log, offset, _ in client.in_order(*logs)[0]] if level >= NAMED_LOGS else []
     state = level_6.content(server, client) if level >= GROUPS else {}
     for since, addition in ADDITIONS.items():
         state |= addition.content(server, client) if level >= since else {}
