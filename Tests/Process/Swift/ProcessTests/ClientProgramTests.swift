@@ -54,11 +54,12 @@ extension RealProcesses {
         }
       }
       try input.write(to: URL(fileURLWithPath: folder.file("in")))
+      let encoding: String = framing == "json" ? "--encoding base64" : ""
       let run = try await ClientRun.script(
         """
         set -e
-        "$@" produce --frame \(framing) --file in
-        "$@" produce --frame \(framing) < in
+        "$@" produce --frame \(framing) \(encoding) --file in
+        "$@" produce --frame \(framing) \(encoding) < in
         "$@" consume --frame \(framing) > out
         """, server, in: folder)
       #expect(run.status == 0, "\(run.errorOutput)")
