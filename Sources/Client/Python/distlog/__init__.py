@@ -2,11 +2,11 @@
 
 from . import aio
 from .client import Client, Producer
-from .groups.blocking_member import Member
 from .groups.calls import GroupInfo
-from .groups.interrupts import HandlerTimeout
-from .groups.work import NeverRetry, RetryAfter, Work
 from .logs import LogInfo
+from .members.blocking_member import Member
+from .members.interrupts import HandlerTimeout
+from .members.work import NeverRetry, RetryAfter, Work
 from .queues.calls import JobErrorSummary, JobInfo, QueueInfo
 from .queues.job import Job
 from .queues.schedules import ScheduleInfo

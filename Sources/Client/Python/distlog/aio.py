@@ -23,10 +23,10 @@ from .administration import AdministrationCalls
 from .cluster import Cluster, is_temporary, trace_metadata
 from .consumer import Consumer
 from .groups.calls import GroupCalls, GroupOptions, config_of, start_of
-from .groups.member import Member as Member
 from .groups.session import Session
 from .jobs import Delay
 from .logs import LogCalls
+from .members.member import Member as Member
 from .messages import method
 from .producing import Producer as Producer, Writer, Writers
 from .queues import termination

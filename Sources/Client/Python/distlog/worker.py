@@ -16,10 +16,10 @@ from . import aio
 from .blocking import ClientOptions
 from .client import Client
 from .cluster import is_temporary
-from .groups.blocking_member import Member
-from .groups.member import check_handler
-from .groups.turn import check_result
-from .groups.watchdog import MAX_ABANDONED
+from .members.blocking_member import Member
+from .members.member import check_handler
+from .members.turn import check_result
+from .members.watchdog import MAX_ABANDONED
 from .queues import termination
 from .queues.job import Handler, Job
 from .queues.shared_session import SharedSession

@@ -9,9 +9,9 @@ from collections.abc import Callable
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
+from ..members.turn import Turn
+from ..members.work import Outputs, Work, output_destination
 from ..types import Record
-from .turn import Turn
-from .work import Outputs, Work, output_destination
 
 # Of one commit. Its request may have 4 MiB, with the progress of 1,024 slots.
 MAX_LOGS, MAX_RECORDS, MAX_BYTES = 100, 10_000, 7 << 19

@@ -14,14 +14,14 @@ from typing import Any
 from ..cluster import Cluster, is_temporary
 from ..codes import StatusCode
 from ..losses import check_has_run, loss_error
+from ..members.base_session import BaseSession, process_name
+from ..members.turn import Taker, Turn
+from ..members.work import name_of, naming, text_of
 from ..runtime import Condition
 from ..transactions import TransactionWait
 from ..types import DistlogError, Gap, Record, record_of
-from .base_session import BaseSession, process_name
 from .calls import check_same, warn_of_unused_start
 from .ledger import MAX_UNCOMMITTED, Commit, Ledger, Slot
-from .turn import Taker, Turn
-from .work import name_of, naming, text_of
 
 _READ_WAIT, _POLL = 2.0, 0.1  # seconds
 _REFUSED_OUTPUT = ("RECORD_TOO_LARGE", "MESSAGE_TOO_LARGE", "INVALID_ARGUMENT")

@@ -17,8 +17,8 @@ from dataclasses import dataclass
 from typing import Any
 
 from .. import forks
-from ..groups.tracebacks import Tracebacks
-from ..groups.turn import Turn, check_result
+from ..members.tracebacks import Tracebacks
+from ..members.turn import Turn, check_result
 from ..runtime import AsyncioRuntime
 from ..types import Record
 from . import termination

@@ -9,8 +9,8 @@ import traceback
 from collections.abc import Callable
 from typing import Any
 
-from ..groups.work import NeverRetry, RetryAfter, Work, name_of, output_destination, text_of
 from ..jobs import ID_HEADER, add_headers
+from ..members.work import NeverRetry, RetryAfter, Work, name_of, output_destination, text_of
 from ..messages import message
 from ..runtime import Runtime
 from ..types import Record, message_of, record_of

@@ -11,9 +11,9 @@ from typing import TYPE_CHECKING, Any, cast
 
 from ..cluster import is_temporary
 from ..groups.ledger import MAX_BYTES, MAX_RECORDS
-from ..groups.member import MAX_BATCH
-from ..groups.turn import Turn
-from ..groups.work import name_of, text_of
+from ..members.member import MAX_BATCH
+from ..members.turn import Turn
+from ..members.work import name_of, text_of
 from ..types import DistlogError
 from .job import Job
 

@@ -11,8 +11,8 @@ from contextlib import AbstractContextManager, suppress
 from typing import Any
 
 from ..cluster import Cluster, is_temporary
-from ..groups.base_session import BaseSession, process_name
-from ..groups.turn import Taker, Turn
+from ..members.base_session import BaseSession, process_name
+from ..members.turn import Taker, Turn
 from ..types import DistlogError, Record
 from . import termination
 from .calls import call

@@ -9,7 +9,7 @@ from contextlib import AbstractContextManager, suppress
 from typing import Any
 
 from ..cluster import Cluster
-from ..groups.turn import Taker
+from ..members.turn import Taker
 from ..types import Record
 from . import termination
 from .job import Job
