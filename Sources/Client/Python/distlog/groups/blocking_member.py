@@ -1,0 +1,3 @@
+"""Moved to members/."""
+
+from ..members.blocking_member import Member as Member

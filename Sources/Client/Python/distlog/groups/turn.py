@@ -1,0 +1,3 @@
+"""Moved to members/."""
+
+from ..members.turn import Turn as Turn
