@@ -11,6 +11,8 @@ packages="$packages confluent-kafka==2.16.2 kafka-python==3.0.13 aiokafka==0.15.
 packages="$packages connectrpc==0.13.0 schemathesis==4.32.5"
 # Web servers in which the Python client runs, and the builder of its wheel.
 packages="$packages django==5.2.20 gunicorn==27.0.1 gevent==26.9.0 uvicorn==0.59.0 setuptools==84.2.1"
+# Another event loop, and a package that replaces the TLS contexts of Python.
+packages="$packages uvloop==0.24.0 truststore==0.10.5"
 # Celery, which runs on the Python client, and a second implementation of cron's rules.
 packages="$packages celery==5.7.0 kombu==5.7.0 cronsim==2.9"
 venv=.tools/venv

@@ -86,7 +86,7 @@ def an_interrupted_consumer_ends_with_keyboard_interrupt(cluster):
 
         def interrupt():
             try:
-                checks.within(30, lambda: seen == end and sys._current_frames()[threading.main_thread().ident].f_back.f_code.co_name == "_unlocked",
+                checks.within(30, lambda: seen == end and sys._current_frames()[threading.main_thread().ident].f_back.f_code.co_name == "released",
                               "the consumer waits for the next record")
             finally:
                 os.kill(os.getpid(), signal.SIGINT)

@@ -3,26 +3,50 @@
     python_http2.py [CHECK ...]
 """
 
+import asyncio
 import concurrent.futures
 import contextlib
 import functools
+import socket
 import struct
 import sys
+import threading
 import unittest.mock
 
+import distlog
 import grpc
+import uvloop
 from h2.errors import ErrorCodes
 from h2.events import ConnectionTerminated, PingAckReceived, SettingsAcknowledged, StreamReset
 from h2.settings import SettingCodes
-
 from harness import checks, servers
 from harness.checks import HANG, equal, true, within
 from harness.clients import bothclients
 from harness.clients.bothclients import refusal
+from harness.clients.pythonlibrary import patient
 from harness.clients.stubs import log_pb2 as pb
 from harness.links.scriptedhttp2 import (
-    CONTINUATION, DATA, END_HEADERS, END_STREAM, GOAWAY, HAS_PRIORITY, HEADERS, OK, PADDED, PING, PRIORITY, PUSH_PROMISE,
-    RESPONSE, RST_STREAM, SETTINGS, WINDOW_UPDATE, ScriptedServer, frame, framed, goaway)
+    CONTINUATION,
+    DATA,
+    END_HEADERS,
+    END_STREAM,
+    GOAWAY,
+    HAS_PRIORITY,
+    HEADERS,
+    OK,
+    PADDED,
+    PING,
+    PRIORITY,
+    PUSH_PROMISE,
+    RESPONSE,
+    RST_STREAM,
+    SETTINGS,
+    WINDOW_UPDATE,
+    ScriptedServer,
+    frame,
+    framed,
+    goaway,
+)
 
 check = checks.Checks()
 Code = grpc.StatusCode
@@ -337,6 +361,27 @@ def endless_headers_and_huge_messages_are_refused(connect):
         server.scripts += huge, endless
         equal(refusal(lambda: change(client)).code, Code.RESOURCE_EXHAUSTED, "the code for a message of 4 GiB")
         true(refusal(lambda: change(client)).code != Code.DEADLINE_EXCEEDED, "endless headers end the call at once")
+
+
+@check
+def a_reset_that_arrives_with_a_response_ends_only_its_connection(workspace):
+    """uvloop reports a socket that has an error only once."""
+    async def use(server):
+        loop, is_held, is_reset = asyncio.get_running_loop(), threading.Event(), threading.Event()
+
+        def answer_and_reset(call):
+            loop.call_soon_threadsafe(lambda: (is_held.set(), is_reset.wait(HANG)))
+            is_held.wait(HANG)
+            call.answer()
+            call.connection.socket.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+            call.connection.socket.close()
+            is_reset.set()
+        async with bothclients.client(workspace, server.address, distlog.aio.Client) as client:
+            server.scripts.append(answer_and_reset)
+            return [(await client.check_access("produce", text)).rule for text in ("reset", "next")]
+    for run in asyncio.run, uvloop.run:
+        with ScriptedServer(workspace) as server, patient():
+            equal((run(use(server)), len(server.calls)), (["reset", "next"], 2), "the responses, and the number of calls")
 
 
 if __name__ == "__main__":

@@ -12,7 +12,7 @@ import sys
 
 import distlog
 from harness import checks, servers
-from harness.checks import equal, within
+from harness.checks import equal, true, within
 from harness.clients.logclient import Client
 from harness.clients.pythonlibrary import library, patient, raises, run
 from harness.links.slowlink import SlowLink
@@ -34,9 +34,7 @@ def a_dropped_consumer_is_collected_in_any_thread(server):
                 if name == "library":
                     client._reactor.post(gc.collect)
                 else:
-                    with producer._changed:  # as in `send`, while the library's thread needs the lock
-                        client._reactor.post(producer._hand_over)
-                        gc.collect()
+                    client._reactor._lock.holding(lambda: (producer.send("d"), gc.collect()))  # which its thread needs
                 while not client.cursor(name).next_offset:
                     time.sleep(0.01)
                 print(client.cursor(name).next_offset)
@@ -148,13 +146,40 @@ def an_inherited_producer_loses_nothing_in_children_that_are_terminated(server):
 def a_callback_that_exits_stops_its_producer_and_repeats_no_record(server):
     with library(server, "exited") as client:
         producer = client.producer(max_records=3, linger=0)
-        with client._reactor._lock:  # all three are in one batch, and have no outcome yet
+
+        def send():
             futures = [producer.send(value) for value in "abc"]
             futures[0].add_done_callback(sys.exit)
+            return futures
+        futures = client._reactor._lock.holding(send)  # all three are in one batch, and have no outcome yet
         equal([future.exception().is_outcome_unknown for future in futures[1:]], [True, True], "the doubts")
         raises(distlog.DistlogError, lambda: producer.send("d"), "PRODUCER_FAILED")
         raises(distlog.DistlogError, producer.close)
     equal(Client(server).read("exited"), [b"a", b"b", b"c"], "the log")
+
+
+@check
+def a_producers_futures_work_with_pythons_functions_for_futures(server):
+    async def wrapped(future):
+        return await asyncio.wrap_future(future)
+
+    def send():
+        futures = [producer.send(value) for value in ("a", bytes(5 << 20), "b")]
+        raises(concurrent.futures.TimeoutError, lambda: futures[0].result(0))
+        equal(concurrent.futures.wait(futures, 0).not_done, set(futures), "what is not done")
+        for name in "first", "second":
+            futures[0].add_done_callback(lambda future, name=name: called.append((name, future.result())))
+        return futures
+    with library(server, "futures") as client:
+        producer, called = client.producer(), []
+        futures = client._reactor._lock.holding(send)  # none has an outcome yet
+        true(futures[1] in concurrent.futures.wait(futures, return_when="FIRST_EXCEPTION").done, "the refusal ends the wait")
+        equal(set(concurrent.futures.as_completed(futures)), set(futures), "what has completed")
+        raises(distlog.DistlogError, producer.flush, "TOO_LARGE")
+        futures[0].add_done_callback(lambda future: called.append(("late", future.result())))
+        equal(called, [("first", 0), ("second", 0), ("late", 0)], "the callbacks")
+        equal((futures[2].cancel(), futures[2].done(), "finished" in repr(futures[2])), (False, True, True), "the state")
+        equal(asyncio.run(wrapped(producer.send("c"))), 2, "the offset")
 
 
 @check

@@ -69,7 +69,6 @@ class Client:
         if reactor.is_closed:
             return
         reactor.check_may_wait()
-        _clients.discard(self)
         with ExitStack() as steps:  # runs all of them, the last one first
             steps.callback(reactor.join)
             steps.callback(self._client._disconnect)
@@ -273,14 +272,16 @@ class Producer:
     A record that the servers refuse, for example for its size, fails alone. Any other failure stops the producer.
     """
 
+    # `send` takes no lock, which an interrupt could leave held. It puts the record into `_queued` in one step, and whoever pops
+    # it from there decides its fate: the client's thread sends it, and a `send` that has raced with `close` takes it back.
+
     def __init__(self, client: Client, producer: aio.Producer, max_queued: int) -> None:
         self._client, self._producer, self._process = client, producer, producer._process
         self._reactor: Reactor = client._reactor
-        self._queued: list[tuple[Any, concurrent.futures.Future[int]]] = []
-        # Number of records without an outcome, and the maximum. The lock protects it and `_queued`.
-        self._open, self._max_open = 0, max_queued
-        self._changed = threading.Condition(threading.Lock())
-        producer.on_end = self._ended
+        self._queued: dict[OffsetFuture, Any] = {}
+        self._max_open: int = max_queued  # records without an outcome
+        self._is_announced: bool = False  # the client's thread is going to look at `_queued`
+        self._is_handing_over: bool = False  # records have left `_queued`, and have not arrived in the inner producer
         self._is_closed = producer._is_closed
         self._heirs: dict[int, Producer] = {}  # by process
         client._producers.add(self)
@@ -303,31 +304,36 @@ class Producer:
             if not self._client._reactor.is_in_background:
                 sent.result()  # nobody has promised to close it, and many children end without `atexit`
             return sent
-        future = OffsetFuture(self._process)
-        message = self._producer._message(record, id, delay, at)
-        with self._changed:
-            # A future's callback may send, too. It would wait for its own thread.
-            while self._open >= self._max_open and not self._reactor.is_in_background:
-                self._changed.wait()
-            if self._is_closed:
-                raise ValueError("the producer is closed")
-            self._producer._check_running()
+        producer: aio.Producer = self._producer
+        future: OffsetFuture = OffsetFuture(self._process)
+        message: Any = producer._message(record, id, delay, at)
+        # A future's callback may send, too. It would wait for its own thread.
+        while len(self._queued) + len(producer._waiting) >= self._max_open and not (
+                self._is_closed or self._reactor.is_in_background):
+            self._reactor.run_in_background(self._await_room())
+        if producer.failure and not self._is_closed:
+            producer._check_running()
+        try:
             if loops := sends.current.get():
-                future._join(loops, self._producer._cluster.settings.timeout)
-            self._open += 1
-            is_first = not self._queued
-            self._queued.append((message, future))
-        # Once for many records: each wake-up of the other thread takes longer than a record.
-        if is_first:
-            self._reactor.post(self._hand_over)
-            self._reactor.stand_in(future.done)
+                future._join(loops, producer._cluster.settings.timeout)
+            self._queued[future] = message
+            if (self._is_closed or producer._is_closed) and self._queued.pop(future, None) is not None:
+                future._note_end()
+                raise ValueError("the producer is closed")
+            if not self._is_announced:  # once for many records: each wake-up of the other thread takes longer than a record
+                self._is_announced = True
+                self._reactor.post(self._hand_over)
+                self._reactor.stand_in(future.done)
+        except BaseException:
+            self._reactor.post(self._recover, future)
+            raise
         return future
 
     def flush(self) -> None:
         """Waits until all records sent so far are acknowledged. Raises the error if one is not."""
         if self._process != os.getpid():
             return self._heir().flush()
-        if self._open:
+        if self._queued or self._is_handing_over or self._producer._waiting:  # in the order in which a record passes them
             self._reactor.run_in_background(self._flush())
         self._producer._report()
 
@@ -339,30 +345,37 @@ class Producer:
         self._hand_over()
         await self._producer._drain()
 
-    def _hand_over(self) -> None:
-        with self._changed:
-            queued, self._queued = self._queued, []
-        if queued:
-            self._producer._add(queued)
+    async def _await_room(self) -> None:
+        self._hand_over()
+        await self._producer._wait(lambda: len(self._producer._waiting) < self._max_open)
 
-    def _ended(self, count: int) -> None:
-        with self._changed:
-            self._open -= count
-            self._changed.notify_all()
+    def _hand_over(self) -> None:
+        self._is_announced = False
+        if self._producer._is_closed:
+            return
+        self._is_handing_over = True
+        try:
+            if records := [(message, future) for future in list(self._queued)
+                           if (message := self._queued.pop(future, None)) is not None]:
+                self._producer._add(records)
+        finally:
+            self._is_handing_over = False
+
+    def _recover(self, future: OffsetFuture) -> None:
+        self._hand_over()
+        self._producer._recover(future)
 
     def close(self) -> None:
         """Waits until all records are acknowledged. Raises the error if one is not."""
         if self._process != os.getpid():
             return self._heir().close()
-        if not self._is_closed:
+        if self in self._client._producers and not self._producer._is_closed:  # also if an earlier call was interrupted
             self._reactor.check_may_wait()
-        with self._changed:
-            was_closed, self._is_closed = self._is_closed, True
-        if not was_closed:
-            self._client._producers.discard(self)
+            self._is_closed = True
             self._reactor.run_in_background(self._close())
             self._producer._report()
 
     async def _close(self) -> None:
+        self._client._producers.discard(self)
         self._hand_over()
         await self._producer._finish()

@@ -49,12 +49,19 @@ class Certificates:
         return [path.read_bytes() for path in self._paths]
 
     def _context(self, ca: bytes) -> ssl.SSLContext:
-        context: ssl.SSLContext = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+        # truststore replaces `ssl.SSLContext` by a subclass that adds the system's CAs. Python's own class is among its bases,
+        # but its setters then call themselves, so the flags go to the native class below it.
+        plain, native = ssl.SSLContext.__mro__[-3:-1]
+        context: ssl.SSLContext = plain(ssl.PROTOCOL_TLS_CLIENT)
         context.set_alpn_protocols(["h2"])
         context.check_hostname = False  # each connection does it, with `names.is_for`
-        context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN  # `ca` may have only the issuing CA
+        # `ca` may have only the issuing CA.
+        vars(native)["verify_flags"].__set__(context, context.verify_flags | ssl.VERIFY_X509_PARTIAL_CHAIN)
         try:
-            context.load_verify_locations(cadata=ca.decode("ascii", errors="ignore"))
+            if b"-----BEGIN TRUSTED CERTIFICATE-----" in ca:  # OpenSSL reads these only from a file, which a pipe is not
+                context.load_verify_locations(cafile=self._paths[0])
+            else:
+                context.load_verify_locations(cadata=ca.decode("ascii", errors="ignore"))
         except (ssl.SSLError, ValueError) as error:
             raise ValueError(f"{self._paths[0]} is not a file of CA certificates: {error}") from None
         if self._paths[1:]:

@@ -131,16 +131,18 @@ class CursorKeeper:
                 self._failure = error
 
     async def _commit(self) -> None:
-        async with self._lock:
-            if self._failure:
-                raise self._failure
-            progress: Any = self._reached  # read first: `_held` then has all sends before it
-            for sends, before in self._held.copy():
-                if error := await sends.error(self._cluster.runtime):
-                    await self._store(before)
-                    self._failure = error
-                    raise error
-            await self._store(progress)
+        await self._lock.run(self._commit_in_turn)
+
+    async def _commit_in_turn(self) -> None:
+        if self._failure:
+            raise self._failure
+        progress: Any = self._reached  # read first: `_held` then has all sends before it
+        for sends, before in self._held.copy():
+            if error := await sends.error(self._cluster.runtime):
+                await self._store(before)
+                self._failure = error
+                raise error
+        await self._store(progress)
 
     def _unread(self) -> Any:
         return self.cursor.next_offset, None

@@ -4,43 +4,138 @@ from __future__ import annotations
 
 import asyncio
 import concurrent.futures
-import os
-from collections.abc import Generator
+import logging
+import threading
+from collections.abc import Callable, Generator
 from typing import Any
 
 from . import forks
 from .sends import Sent
 from .times import Seconds, seconds_of
 
+_Event = tuple[Callable[["OffsetFuture"], object], bool]
+"""What to call when a future is done, and whether that is a callback of the application."""
+
+_END: Any = object()
+
+
+class _Waited:
+    """What `concurrent.futures.wait` and `as_completed` use of a future. They have no public way to learn its outcome."""
+
+    def __init__(self) -> None:
+        self.condition: threading.Condition = threading.Condition()
+        self.state: str = "PENDING"
+        self.waiters: list[Any] = []
+
+    def finish(self, future: OffsetFuture) -> None:
+        with self.condition:
+            self.state = "FINISHED"
+            for waiter in self.waiters:
+                (waiter.add_exception if future._exception else waiter.add_result)(future)
+
 
 class OffsetFuture(concurrent.futures.Future[int], Sent):
-    """The offset of a record of the blocking producer."""
+    """The offset of a record of the blocking producer.
+
+    It has no lock, which would cost more than the record, and which an interrupted caller could keep. All that want to learn
+    the outcome append an action to `_events`. The producer stores the outcome, appends `_END`, and runs the actions before
+    that. Whoever finds its action after `_END` runs it itself.
+    """
+
+    _result: Any = None
+    _exception: BaseException | None = None
 
     def __init__(self, process: int) -> None:
-        super().__init__()
-        self._process = process
+        self._process: int = process
+        self._events: list[_Event] = []
 
     def cancel(self) -> bool:
         return False
 
+    def cancelled(self) -> bool:
+        return False
+
+    def running(self) -> bool:
+        return False
+
+    def done(self) -> bool:
+        return _END in self._events
+
     def result(self, timeout: Seconds | None = None) -> int:
-        self._check_process()
-        if self._sends:
-            self.exception(timeout)
-        return super().result(None if timeout is None else seconds_of(timeout))
+        if error := self.exception(timeout):
+            raise error
+        offset: int = self._result
+        return offset
 
     def exception(self, timeout: Seconds | None = None) -> BaseException | None:
-        self._check_process()
-        if error := super().exception(None if timeout is None else seconds_of(timeout)):
+        seconds: float = -1 if timeout is None else max(seconds_of(timeout), 0)
+        if not self.done():
+            self._wait(seconds)
+        if self._exception:
             self._note_seen()
-        return error
+        return self._exception
+
+    def add_done_callback(self, fn: Callable[[concurrent.futures.Future[int]], object]) -> None:
+        self._add((fn, True))
+
+    def set_result(self, result: int) -> None:
+        self._result = result
+        self._events.append(_END)
+        if self._events[0] is not _END:
+            self._announce()
+
+    def set_exception(self, exception: BaseException | None) -> None:
+        self._exception = exception
+        self.set_result(self._result)
+
+    def _wait(self, seconds: float) -> None:
+        forks.check_owner(self._process)
+        gate: threading.Lock = threading.Lock()
+        gate.acquire()
+        event: _Event = (lambda _: gate.release(), False)
+        self._add(event)
+        if not gate.acquire(timeout=seconds):
+            self._events.remove(event)
+            raise concurrent.futures.TimeoutError
+
+    def _add(self, event: _Event) -> None:
+        if not self.done():
+            self._events.append(event)
+            if not self.done() or any(each is event for each in self._early_events()):
+                return
+        self._run(*event)
+
+    def _early_events(self) -> list[_Event]:
+        events: list[_Event] = self._events.copy()
+        return events[:events.index(_END)]
+
+    def _announce(self) -> None:
+        """Threads that wait come first: a callback may take long."""
+        for event in sorted(self._early_events(), key=lambda event: event[1]):
+            self._run(*event)
+
+    def _run(self, action: Callable[[OffsetFuture], object], is_callback: bool) -> None:
+        try:
+            action(self)
+        except Exception:
+            if not is_callback:  # it comes from a signal handler
+                raise
+            logging.getLogger("concurrent.futures").exception("exception calling callback for %r", self)
+
+    @property
+    def _waited(self) -> _Waited:
+        if "_wait_state" not in vars(self):
+            self._add(((waited := _Waited()).finish, False))
+            vars(self).setdefault("_wait_state", waited)
+        found: _Waited = vars(self)["_wait_state"]
+        return found
+
+    _condition: Any = property(lambda self: self._waited.condition)
+    _state: Any = property(lambda self: self._waited.state)
+    _waiters: Any = property(lambda self: self._waited.waiters)
 
     def _fail(self, error: Exception) -> None:
         self.set_exception(error)
-
-    def _check_process(self) -> None:
-        if self._process != os.getpid() and not self.done():
-            forks.check_owner(self._process)
 
 
 class AsyncOffsetFuture(asyncio.Future[int], Sent):

@@ -13,7 +13,7 @@ import re
 import threading
 import time
 from collections.abc import Awaitable, Callable, Iterable
-from contextlib import closing
+from contextlib import closing, suppress
 from typing import Any, Protocol, TypeVar
 
 from . import denials, forks, jobs, sends, topics
@@ -102,7 +102,7 @@ class Writer:
 
     async def identify(self, log: str) -> None:
         try:
-            self._identity, self._sequence = await self._cluster.call("/log.v1.Producers/InitProducer", name=self._name), 0
+            self._sequence, self._identity = 0, await self._cluster.call("/log.v1.Producers/InitProducer", name=self._name)
         except DistlogError as error:
             error.is_outcome_unknown = False  # no record was sent
             if error.reason == "ACL_DENIED" and "subject" in error.metadata:  # the request has named no log
@@ -122,16 +122,14 @@ class Writers:
 
     async def lend(self, write: Callable[..., Awaitable[_Value]], *arguments: object) -> _Value:
         """`write` is a method of `Writer`."""
-        if not self._turns.try_acquire():
-            await self._turns.acquire()
+        return await self._turns.run(self._lend, write, arguments)
+
+    async def _lend(self, write: Callable[..., Awaitable[_Value]], arguments: tuple[object, ...]) -> _Value:
+        writer: Writer = self._idle.pop() if self._idle else Writer(self._cluster)
         try:
-            writer: Writer = self._idle.pop() if self._idle else Writer(self._cluster)
-            try:
-                return await write(writer, *arguments)
-            finally:
-                self._idle.append(writer)
+            return await write(writer, *arguments)
         finally:
-            self._turns.release()
+            self._idle.append(writer)
 
 
 class _Client(Protocol):
@@ -157,7 +155,6 @@ class Producer:
         self._client, self._max_records, self._linger = client, max_records, seconds_of(linger)
         self._cluster: Cluster = client._cluster
         self._to, self._awaits_name = topics.destination(self._cluster.log(log), partitioner), bool(name)
-        self.on_end: Callable[[int], None] = lambda count: None  # called with the number of records that have an outcome
         self._waiting: list[tuple[Any, Any]] = []  # records without an outcome, each with the future for its offset
         self._settled = 0  # number of records with an outcome
         self._batches: list[Pending] = []  # the first records of `_waiting`, divided as they are sent and repeated
@@ -177,6 +174,7 @@ class Producer:
         self._may_stream: bool = False
         self._pipeline: Pipeline | None = None  # the latest
         self._work: asyncio.Future[None] | None = None  # runs only while there is something to do
+        self._starts: int = 0
         if name:
             self._start()
         self._cluster.parts.add(self)
@@ -198,14 +196,21 @@ class Producer:
         if len(self._waiting) >= self._max_waiting and not self._is_elsewhere:
             await self._wait(lambda: len(self._waiting) < self._max_waiting)
         if self._process == os.getpid():
-            with self._claiming:
-                if not self._is_elsewhere:
-                    self._check_running()
-                    message, future = self._message(record, id, delay, at), AsyncOffsetFuture()
-                    if (loops := sends.current.get()) and not self._is_closed:
-                        future._join(loops, self._cluster.settings.timeout)
-                    self._add([(message, future)])
-                    return future
+            future: AsyncOffsetFuture = AsyncOffsetFuture()
+            try:
+                with self._claiming:
+                    if not self._is_elsewhere:
+                        self._check_running()
+                        message: Any = self._message(record, id, delay, at)
+                        if (loops := sends.current.get()) and not self._is_closed:
+                            future._join(loops, self._cluster.settings.timeout)
+                        self._add([(message, future)])
+                        return future
+            except BaseException:
+                self._recover(future)
+                with suppress(RuntimeError):  # `with` has released it, unless a signal handler has raised at its edge
+                    self._claiming.release()
+                raise
         if self._is_closed:
             raise ValueError("the producer is closed")
         poller: Poller = self._client._cluster.runtime.poller()
@@ -293,15 +298,25 @@ class Producer:
         else:
             self._start()
 
+    def _recover(self, future: sends.Sent) -> None:
+        """After a `send` has raised. If its record was added, it is sent. Otherwise no commit waits for it."""
+        if all(each is not future for _, each in self._waiting):
+            future._note_end()
+        elif not self._is_closed:
+            self._add([])
+
     async def _wait(self, holds: Callable[[], bool]) -> None:
         while not self.failure and not holds():
             await self._ended.wait()
 
     def _start(self) -> None:
-        self._work = self._cluster.runtime.spawn(self._run())
+        self._starts += 1
+        self._work = self._cluster.runtime.spawn(self._run(self._starts))
         self._work.add_done_callback(self._work_ended)
 
-    async def _run(self) -> None:
+    async def _run(self, start: int) -> None:
+        if start != self._starts:  # `_start` was interrupted before it had noted this task
+            return
         try:
             if self._awaits_name and not self.failure:
                 await self._writer.identify(self._to["log"])
@@ -450,7 +465,6 @@ class Producer:
     def _end(self, count: int) -> None:
         del self._waiting[:count]
         self._settled += count
-        self.on_end(count)
         self._ended.notify()
 
 

@@ -8,7 +8,7 @@ sockets for all. Locks, threads and `select` are looked up at each use, so geven
 from __future__ import annotations
 
 import asyncio
-import itertools
+import functools
 import logging
 import math
 import os
@@ -24,6 +24,7 @@ from typing import Any, TypeVar, cast
 from . import forks
 from .runtime import Poller, Runtime, Timer, has_greenlets
 from .selection import Selection
+from .shielding import ThreadLock, start_thread, with_cleanup
 
 _Value = TypeVar("_Value")
 _MAX_WAIT: float = 1.0  # seconds; makes up for a wake-up that a signal has interrupted
@@ -118,7 +119,7 @@ class _Task(asyncio.Future[Any]):
                 self.exception()  # marks it as seen
                 raise
         else:
-            awaited._asyncio_future_blocking = False
+            awaited._asyncio_future_blocking = False  # asyncio asks this of every task, and has no public way
             awaited.add_done_callback(self.step)
             self._awaited = awaited
             if self._is_cancel_due and awaited.cancel():
@@ -134,12 +135,12 @@ class Reactor(Runtime, Poller):
     def __init__(self) -> None:
         Runtime.__init__(self)
         Poller.__init__(self)
-        self._lock: Any = threading.RLock()  # a signal handler may call the client while its thread is in a call
+        self._lock: ThreadLock = ThreadLock()
         self._background: _Agenda = _Agenda()
         self._current: _Agenda = self._background  # of the thread that has the lock
         self._thread: threading.Thread | None = None
-        self._vacancy: list[bool] = [True]  # whoever pops this starts the background thread
-        self.lacks_thread: bool = False  # that has failed
+        self._claim: dict[None, list[bool]] = {}  # has a ticket while the background thread starts or runs
+        self.lacks_thread: bool = False  # it could not be started
         self._polling: tuple[_Agenda, int, float] | None = None  # who polls, in which thread, and since when
         self._sleeping: dict[_Agenda, None] = {}
         self._bell: tuple[socket.socket, ...] = ()  # a pair of sockets that ends a poll
@@ -156,7 +157,7 @@ class Reactor(Runtime, Poller):
 
     @property
     def needs_this_thread(self) -> bool:
-        return bool(self._lock._is_owned())
+        return self._lock.is_mine
 
     def check_may_wait(self) -> None:
         forks.check_owner(self.process)
@@ -169,8 +170,8 @@ class Reactor(Runtime, Poller):
         """Runs a coroutine in the calling thread. An exception such as that of Ctrl-C cancels it."""
         try:
             self.check_may_wait()
-            with self._lock:
-                return self._drive(work)
+            result: _Value = self._lock.holding(self._drive, work)
+            return result
         finally:
             work.close()
 
@@ -181,29 +182,30 @@ class Reactor(Runtime, Poller):
         except Exception:
             work.close()
             raise
-        with self._lock:
-            task: asyncio.Future[_Value] = self.spawn(work)
-            try:
-                self.stand_in(task.done)
-                self._drive(self.wait([task]))
-            except BaseException:
-                task.cancel()
-                raise
+        task: asyncio.Future[_Value] = self._lock.holding(self._await_task, work)
         if task.cancelled() and self.is_closed:
             raise ValueError("the client is closed")
         return task.result()
 
+    def _await_task(self, work: Coroutine[Any, Any, _Value]) -> asyncio.Future[_Value]:
+        task: asyncio.Future[_Value] = self.spawn(work)
+        try:
+            self.stand_in(task.done)
+            self._drive(self.wait([task]))
+        except BaseException:
+            task.cancel()
+            raise
+        return task
+
     def stand_in(self, is_done: Callable[[], object]) -> None:
         """Does the background thread's work if there can be none, as while Python 3.12 exits."""
         while self.lacks_thread and not (self.is_closed or is_done()):
-            with self._lock:
-                self._turn(self._background)
-                self._pass_on()
+            self._lock.holding(with_cleanup, self._pass_on, self._turn, self._background)
 
     def join(self) -> None:
         """After `close`: waits for the end of the background thread."""
         if thread := self._thread:
-            with suppress(RuntimeError):  # it has not started yet
+            with suppress(RuntimeError):  # it is this thread
                 thread.join(None if not self.needs_this_thread else 0)
 
     def poller(self) -> Poller:
@@ -236,15 +238,8 @@ class Reactor(Runtime, Poller):
         if self.process != os.getpid():
             return
         self._deferred.append(action)
-        if self.needs_this_thread:
-            return
-        if self._lock.acquire(blocking=False):
-            try:
-                self._run_deferred()
-            finally:
-                self._lock.release()
-        else:
-            self._end_poll()
+        if not self.needs_this_thread:
+            with_cleanup(self._lock.drop, lambda: self._run_deferred() if self._lock.try_take() else self._end_poll())
 
     async def call_back(self, callback: Awaitable[object]) -> None:
         async def main() -> None:
@@ -276,15 +271,18 @@ class Reactor(Runtime, Poller):
         self.defer(end)
 
     def _drive(self, work: Coroutine[Any, Any, _Value]) -> _Value:
-        outer: _Agenda = self._current
         agenda: _Agenda = _Agenda()
+        result: _Value = with_cleanup(functools.partial(self._leave, agenda, self._current), self._follow, agenda, work)
+        return result
+
+    def _follow(self, agenda: _Agenda, work: Coroutine[Any, Any, _Value]) -> _Value:
         try:
             self._current = agenda
             while True:
                 awaited: asyncio.Future[Any] = work.send(None)
                 awaited.add_done_callback(id)  # any callback wakes the thread
                 while not awaited.done():
-                    if self.is_closed and not self._thread and self._background.tasks:  # nobody will end them
+                    if self.is_closed and not self._claim and self._background.tasks:  # nobody will end them
                         raise ValueError("the client is closed")
                     self._turn(agenda)
         except StopIteration as end:
@@ -295,13 +293,17 @@ class Reactor(Runtime, Poller):
                 with suppress(asyncio.CancelledError):
                     work.throw(asyncio.CancelledError())  # `close` would not reach an asynchronous generator
             raise
-        finally:
-            for task in agenda.tasks:
-                task.work.close()
-            agenda.tasks.clear()
-            agenda.ready.clear()
-            self._current = outer
-            self._pass_on()
+
+    def _leave(self, agenda: _Agenda, outer: _Agenda) -> None:
+        for task in agenda.tasks:
+            task.work.close()
+        agenda.tasks.clear()
+        agenda.ready.clear()
+        self._sleeping.pop(agenda, None)
+        if self._polling and self._polling[0] is agenda:
+            self._polling = None
+        self._current = outer
+        self._pass_on()
 
     def _pass_on(self) -> None:
         """Before a thread leaves: another one has to poll."""
@@ -319,7 +321,7 @@ class Reactor(Runtime, Poller):
         if self._polling:  # a signal handler may hold that thread up
             polls: bool = self._polling[1] == threading.get_ident() or now - self._polling[2] > 2 * _MAX_WAIT
         else:
-            polls = agenda is self._background or not self._thread
+            polls = agenda is self._background or not self._claim
         try:
             if polls and not self.is_closed:
                 self._poll(agenda, timeout, now)
@@ -370,25 +372,15 @@ class Reactor(Runtime, Poller):
         return self._selection
 
     def _unlocked(self, agenda: _Agenda, wait: Callable[..., _Value], *arguments: object) -> _Value:
-        saved: list[object] = []
-        try:
-            # As in `threading.Condition`, but in one native step: no signal comes between releasing and noting that.
-            saved.extend(itertools.starmap(self._lock._release_save, [()]))
+        def released() -> _Value:
+            self._lock.drop()
             return wait(*arguments)
-        finally:
-            if saved:
-                self._relock(saved[0], agenda)
-            forks.check_owner(self.process)  # greenlets survive a fork
 
-    def _relock(self, state: object, agenda: _Agenda) -> None:
-        try:
-            self._lock._acquire_restore(state)
-        except BaseException:  # gevent's timeouts interrupt this, too
-            if not self.needs_this_thread:
-                self._relock(state, agenda)
-            raise
-        finally:
+        def resume() -> None:
+            self._lock.take_back()
             self._current = agenda
+            forks.check_owner(self.process)  # greenlets survive a fork
+        return with_cleanup(resume, released)
 
     def _end_poll(self) -> None:
         if polling := self._polling:
@@ -404,49 +396,50 @@ class Reactor(Runtime, Poller):
             return
 
     def _ensure_thread(self) -> None:
-        if self._vacancy and self._claim_vacancy():
-            try:
-                self._thread = threading.Thread(target=self._serve, name="distlog", daemon=True)
-                self._thread.start()
-                self.lacks_thread = False
-            except BaseException as error:
-                self._thread = None
-                self._vacancy.append(True)
-                if not isinstance(error, RuntimeError):
-                    raise
-                self.lacks_thread = True
-
-    def _claim_vacancy(self) -> bool:
+        """The caller whose ticket gets into `_claim` starts the thread. If it is interrupted, it cannot know whether it has,
+        and starts another. Only the thread that empties the ticket serves."""
+        if self._claim:
+            return
+        ticket: list[bool] = [True]
         try:
-            return self._vacancy.pop()
-        except IndexError:
-            return False
+            self._start_for(ticket)
+        except BaseException:
+            self._start_for(ticket)
+            raise
 
-    def _serve(self) -> None:
+    def _start_for(self, ticket: list[bool]) -> None:
+        if ticket and self._claim.setdefault(None, ticket) is ticket:
+            self.lacks_thread = not start_thread("distlog", lambda: self._lock.holding(self._serve, ticket))
+            if self.lacks_thread:
+                self._claim.clear()
+
+    def _serve(self, ticket: list[bool]) -> None:
+        if not ticket or self._claim.get(None) is not ticket:
+            return
+        ticket.clear()
+        self._thread = threading.current_thread()
         agenda: _Agenda = self._background
         busy_at: float = time.monotonic()
         checked_at: float = busy_at
-        with self._lock:
-            while self.process == os.getpid() and self.is_in_background:
-                if not agenda.ready and time.monotonic() - checked_at > _MAX_WAIT:
-                    checked_at = time.monotonic()  # a signal may have interrupted a caller that was waking a task
-                    agenda.ready.extend((task.step, ()) for task in agenda.tasks)
-                if agenda.tasks or agenda.ready or agenda.timers and not self.is_closed:
-                    busy_at = time.monotonic()
-                elif self.is_closed or time.monotonic() - busy_at >= _LINGER:
+        while self.process == os.getpid():
+            if not agenda.ready and time.monotonic() - checked_at > _MAX_WAIT:
+                checked_at = time.monotonic()  # a signal may have interrupted a caller that was waking a task
+                agenda.ready.extend((task.step, ()) for task in agenda.tasks)
+            if agenda.tasks or agenda.ready or agenda.timers and not self.is_closed:
+                busy_at = time.monotonic()
+            elif self.is_closed or time.monotonic() - busy_at >= _LINGER:
+                self._claim.clear()
+                if not (agenda.ready and self._claim.setdefault(None, ticket) is ticket):  # `post` takes no lock
                     self._thread = None
-                    self._vacancy.append(True)
-                    if not (agenda.ready and self._claim_vacancy()):  # `post` takes no lock
-                        return self._pass_on()
-                    self._thread = threading.current_thread()
-                for task in list(agenda.tasks) if self.is_closed else ():
-                    task.cancel()
-                try:
-                    self._current = agenda
-                    self._turn(agenda)
-                except BaseException as error:
-                    if has_greenlets() and isinstance(error, (KeyboardInterrupt, SystemExit)):  # meant for the main greenlet
-                        hub: Any = sys.modules["gevent"].get_hub()
-                        hub.loop.run_callback(hub.handle_system_error, type(error), error)
-                    elif self.process == os.getpid():
-                        _log.exception("a callback in the client's thread has failed")
+                    return self._pass_on()
+            for task in list(agenda.tasks) if self.is_closed else ():
+                task.cancel()
+            try:
+                self._current = agenda
+                self._turn(agenda)
+            except BaseException as error:
+                if has_greenlets() and isinstance(error, (KeyboardInterrupt, SystemExit)):  # meant for the main greenlet
+                    hub: Any = sys.modules["gevent"].get_hub()
+                    hub.loop.run_callback(hub.handle_system_error, type(error), error)
+                elif self.process == os.getpid():
+                    _log.exception("a callback in the client's thread has failed")

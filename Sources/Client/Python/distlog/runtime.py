@@ -8,13 +8,14 @@ import math
 import os
 import socket
 import sys
-import threading
 import time
 import weakref
-from collections import deque
+from collections import OrderedDict, deque
 from collections.abc import Awaitable, Callable, Collection, Coroutine
 from contextlib import suppress
 from typing import Any, Protocol, TypeVar
+
+from .shielding import ThreadLock, start_thread, with_cleanup
 
 _Value = TypeVar("_Value")
 _BLIND_POLL: float = 0.002  # seconds
@@ -35,6 +36,8 @@ class Poller(abc.ABC):
     def __init__(self) -> None:
         self._watched: dict[socket.socket, tuple[Callable[[], None], bool]] = {}
         self._deferred: deque[Callable[[], None]] = deque()
+        self._repeated: Callable[[], None] | None = None  # the latest deferred action that has raised an exception
+        self.repeats_errors: bool = True  # whether a socket with an error is reported again, until it is closed
 
     @abc.abstractmethod
     def watch(self, sock: socket.socket, on_ready: Callable[[], None], writes: bool) -> None:
@@ -45,7 +48,10 @@ class Poller(abc.ABC):
 
     @abc.abstractmethod
     def defer(self, action: Callable[[], None]) -> None:
-        """Runs a short action soon, and never after a fork. It does not wait, so it is for any thread and any moment."""
+        """Runs a short action soon, and never after a fork. It does not wait, so it is for any thread and any moment.
+
+        An action that is interrupted runs once more.
+        """
 
     @abc.abstractmethod
     def post(self, action: Callable[..., object], *arguments: object) -> None:
@@ -64,14 +70,22 @@ class Poller(abc.ABC):
             except BaseException as error:
                 outcome = (None, error)
             self.defer(lambda: then(*outcome))
-        try:
-            threading.Thread(target=run, name="distlog wait", daemon=True).start()
-        except RuntimeError:  # Python 3.12 starts no thread during its exit
+        if not start_thread("distlog wait", run):
             run()
 
     def _run_deferred(self) -> None:
         while self._deferred:
-            self._deferred.popleft()()
+            action: Callable[[], None] | None = None
+            try:
+                for action in self._deferred.copy():
+                    if action in self._deferred:  # a signal handler may have run it
+                        self._deferred.remove(action)
+                        action()
+            except BaseException:
+                if action and action is not self._repeated:
+                    self._repeated = action
+                    self._deferred.append(action)
+                raise
 
 
 class Runtime(abc.ABC):
@@ -165,42 +179,46 @@ class Condition:
 
 
 class Semaphore:
-    """Admits so many coroutines at a time, in the order of their arrival."""
+    """Admits so many coroutines at a time, in the order of their arrival.
+
+    Each names its turn by an object of its own. So it can release the turn without knowing how far it has come.
+    """
 
     def __init__(self, runtime: Runtime, count: int) -> None:
         self._runtime: Runtime = runtime
-        self._free: int = count
-        self._waiters: deque[asyncio.Future[None]] = deque()
+        self._count: int = count
+        self._admitted: set[object] = set()
+        self._waiters: OrderedDict[object, asyncio.Future[None]] = OrderedDict()
 
-    def try_acquire(self) -> bool:
-        if not self._free:
-            return False
-        self._free -= 1
-        return True
+    async def _acquire(self, turn: object) -> None:
+        if len(self._admitted) < self._count:
+            self._admitted.add(turn)
+        else:
+            await self._waiters.setdefault(turn, self._runtime.future())
 
-    async def acquire(self) -> None:
-        if self.try_acquire():
-            return
-        self._waiters.append(waiter := self._runtime.future())
+    def _release(self, turn: object) -> None:
+        """Can be repeated."""
+        self._waiters.pop(turn, None)
+        self._admitted.discard(turn)
+        while self._waiters and len(self._admitted) < self._count:
+            first, waiter = next(iter(self._waiters.items()))
+            if not waiter.get_loop().is_closed():
+                resolve(waiter)
+                self._admitted.add(first)
+            self._waiters.pop(first, None)
+
+    async def run(self, work: Callable[..., Awaitable[_Value]], *arguments: object) -> _Value:
+        """Awaits `work` in its turn. The cleanup is that of `with_cleanup`."""
+        turn: object = object()
         try:
-            await waiter
+            try:
+                await self._acquire(turn)
+                return await work(*arguments)
+            finally:
+                self._release(turn)
         except BaseException:
-            if waiter.done() and not waiter.cancelled():
-                self.release()
-            waiter.cancel()
+            self._release(turn)
             raise
-
-    def release(self) -> None:
-        while self._waiters:
-            if resolve(self._waiters.popleft()):
-                return
-        self._free += 1
-
-    async def __aenter__(self) -> None:
-        await self.acquire()
-
-    async def __aexit__(self, *_: object) -> None:
-        self.release()
 
 
 def resolve(waiter: asyncio.Future[None]) -> bool:
@@ -217,7 +235,7 @@ class _LoopPoller(Poller):
     def __init__(self, runtime: AsyncioRuntime) -> None:
         super().__init__()
         self._process: int = runtime.process
-        self._handover: threading.RLock = runtime.handover
+        self._handover: ThreadLock = runtime.handover
         self._loop: Callable[[], asyncio.AbstractEventLoop | None] = lambda: None
 
     @property
@@ -227,10 +245,14 @@ class _LoopPoller(Poller):
 
     @property
     def needs_this_thread(self) -> bool:
-        return asyncio._get_running_loop() is self._loop()
+        try:
+            return asyncio.get_running_loop() is self._loop()
+        except RuntimeError:
+            return self._loop() is None
 
     def attach(self, loop: asyncio.AbstractEventLoop) -> None:
         self._loop = weakref.ref(loop)
+        self.repeats_errors = isinstance(loop, asyncio.BaseEventLoop)  # uvloop calls once, and then cannot watch the socket
         for sock in list(self._watched):
             self.watch(sock, *self._watched.pop(sock))
         self._run_deferred()
@@ -272,12 +294,14 @@ class _LoopPoller(Poller):
             loop.call_soon(self._run_deferred)  # saves a system call
         else:
             self.post(self._run_deferred)
-        if not self.loop and self._handover.acquire(blocking=False):
-            try:
-                if not self.loop:
-                    self._run_deferred()
-            finally:
-                self._handover.release()
+        if not self.loop and self._handover.is_mine:
+            self._run_deferred()
+        elif not self.loop:
+            with_cleanup(self._handover.drop, self._run_without_loop)
+
+    def _run_without_loop(self) -> None:
+        if self._handover.try_take() and not self.loop:
+            self._run_deferred()
 
     def post(self, action: Callable[..., object], *arguments: object) -> None:
         if loop := self.loop:
@@ -290,7 +314,7 @@ class AsyncioRuntime(Runtime):
 
     def __init__(self) -> None:
         super().__init__()
-        self.handover: threading.RLock = threading.RLock()
+        self.handover: ThreadLock = ThreadLock()
         self._pollers: list[_LoopPoller] = []
 
     def poller(self) -> Poller:
@@ -298,11 +322,13 @@ class AsyncioRuntime(Runtime):
         for each in self._pollers:
             if each.loop is loop:
                 return each
-        with self.handover:
-            poller: _LoopPoller | None = next((each for each in self._pollers if not each.loop), None)
-            if not poller:
-                self._pollers.append(poller := _LoopPoller(self))
-            poller.attach(loop)
+        return self.handover.holding(self._poller_for, loop)
+
+    def _poller_for(self, loop: asyncio.AbstractEventLoop) -> Poller:
+        poller: _LoopPoller | None = next((each for each in self._pollers if not each.loop), None)
+        if not poller:
+            self._pollers.append(poller := _LoopPoller(self))
+        poller.attach(loop)
         return poller
 
     def future(self) -> asyncio.Future[Any]:
@@ -312,7 +338,8 @@ class AsyncioRuntime(Runtime):
         return asyncio.get_running_loop().call_later(seconds, action)
 
     def spawn(self, work: Coroutine[Any, Any, _Value], *, ends_with_call: bool = False) -> asyncio.Future[_Value]:
-        return asyncio.create_task(work)
+        # The loop's factory may be an eager one, whose tasks begin before their creator has noted them.
+        return asyncio.Task(work, loop=asyncio.get_running_loop())
 
     async def call_back(self, callback: Awaitable[object]) -> None:
         await callback

@@ -69,7 +69,7 @@ class Connection:
         except BaseException:
             self._socket.close()
             raise
-        poller.watch(self._socket, self.poll, writes=True)
+        poller.watch(self._socket, self._on_ready, writes=True)
 
     def __enter__(self) -> Session:
         if self._is_in_use:
@@ -134,6 +134,10 @@ class Connection:
     def _flush_now(self) -> None:
         with self:
             self._write()
+
+    def _on_ready(self) -> None:
+        """A reset comes after the data that has arrived before it. If this may be the last call, it has to read that far."""
+        self.poll(1 if self._poller.repeats_errors else _MAX_PENDING_READS)
 
     def poll(self, max_reads: int = 1) -> None:
         """Reads and writes what it can."""
@@ -214,7 +218,7 @@ class Connection:
     def _watch(self, writes: bool) -> None:
         if writes != self._awaits_room:
             self._awaits_room = writes
-            self._poller.watch(self._socket, self.poll, writes)
+            self._poller.watch(self._socket, self._on_ready, writes)
 
     def _explain(self, error: BaseException) -> str:
         server: str = self._route.server

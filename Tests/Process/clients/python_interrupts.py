@@ -1,0 +1,204 @@
+"""The Python client after an exception from a signal handler, which can come between any two bytecodes.
+
+    python_interrupts.py [--stride N] [CHECK ...]
+
+Each check repeats a call, and lets a trace function raise KeyboardInterrupt one step later each time. A step is a bytecode on the
+path of `send`. In calls with thousands of them, it is every N-th line.
+"""
+
+# ci: --stride 3
+# long:
+
+import argparse
+import sys
+
+from harness import checks, servers
+from harness.checks import equal, true
+from harness.clients import pythonprograms
+
+check = checks.Checks()
+SWEEP = """
+    import concurrent.futures, itertools, logging, warnings
+    warnings.filterwarnings("ignore", "coroutine .* was never awaited")
+    logging.getLogger("asyncio").addFilter(lambda record: "Task was destroyed" not in record.msg)  # one that was half made
+    # Python only reports an exception in a finalizer.
+    arrived = []
+    sys.unraisablehook = lambda event: arrived.append(1) if event.exc_type is KeyboardInterrupt else sys.__unraisablehook__(event)
+    distlog.reactor._MAX_WAIT = 0.02  # for which an interrupt can delay another thread
+    other_thread = concurrent.futures.ThreadPoolExecutor(1)
+
+    def interrupts(call, step, unit):
+        "Whether the call has come as far as this step."
+        steps, raised = itertools.count(), []
+        arrived.clear()
+        def trace(frame, event, _):
+            if frame.f_code.co_filename == "<string>":
+                return None
+            frame.f_trace = trace
+            frame.f_trace_opcodes = unit == "opcode"
+            if event == unit and next(steps) == step:
+                raised.append(step)
+                raise KeyboardInterrupt
+            return trace
+        sys._getframe().f_trace_opcodes = True  # Python 3.12 needs one such frame before the tracing begins
+        sys.settrace(trace)
+        try:
+            call()
+        except KeyboardInterrupt:
+            arrived.append(1)
+        finally:
+            sys.settrace(None)
+        assert len(arrived) == len(raised), f"the interrupt at step {step} was swallowed"
+        return bool(raised)
+
+    def sweep(unit, attempt, stride=1):
+        "`attempt` is a generator: it prepares, yields the call, and then checks what is left."
+        for step in itertools.count(0, stride):
+            run = attempt(str(step))
+            was_interrupted = interrupts(next(run), step, unit)
+            next(run, None)
+            if not was_interrupted:
+                return print(step)
+
+    def elsewhere(call, *arguments):
+        return other_thread.submit(call, *arguments).result()
+    """
+
+
+def sweep(server, log, program, stride=1):
+    """Returns the log's values, and the names of the steps."""
+    pythonprograms.create_log(server, log)
+    last = int(*pythonprograms.run(server, log, SWEEP, f"STRIDE = {stride}", program))
+    true(last > 20, f"the call has only {last} steps")
+    return pythonprograms.values(server, log), [str(step) for step in range(0, last + 1, stride)]
+
+
+def check_order(stored, steps, *names):
+    """The interrupted record, which is named by its step alone, is there once at most. The others are there exactly once."""
+    expected = [f"{step}{name}" for step in steps for name in names if name or step in stored]
+    equal(stored, expected, "the log")
+    true(steps[-1] in stored and steps[0] not in stored, "the steps go from before the record is taken to after it")
+
+
+@check
+def an_interrupted_send_holds_up_no_record_and_no_commit(server, _):
+    stored, steps = sweep(server, "send", """
+        def attempt(step):
+            loop = distlog.sends.Sends({}).enter()
+            yield lambda: producer.send(step)
+            elsewhere(producer.send, f"{step} after").result()
+            elsewhere(producer.flush)
+            assert loop.is_settled, step
+            loop.is_open = False
+        with distlog.Client() as client, client.producer(linger=0) as producer:
+            sweep("opcode", attempt)
+        """)
+    check_order(stored, steps, "", " after")
+
+
+@check
+def a_send_that_is_interrupted_while_it_starts_the_thread_leaves_one(server, _):
+    stored, steps = sweep(server, "start", """
+        distlog.reactor._LINGER = 0
+        def attempt(step):
+            client._reactor.join()
+            yield lambda: producer.send(step)
+            producer.send(f"{step} after").result()
+        with distlog.Client() as client, client.producer(linger=0) as producer:
+            sweep("opcode", attempt)
+        """)
+    check_order(stored, steps, "", " after")
+
+
+@check
+def an_interrupted_send_of_asyncio_holds_up_no_record_and_no_commit(server, _):
+    stored, steps = sweep(server, "async", """
+        async def main():
+            async with distlog.aio.Client() as client, client.producer(linger=0) as producer:
+                for step in itertools.count():
+                    loop = distlog.sends.Sends({}).enter()
+                    was_interrupted = interrupts(lambda: next(producer.send(str(step)).__await__(), None), step, "opcode")
+                    await producer.flush()
+                    assert loop.is_settled, step
+                    loop.is_open = False
+                    elsewhere(lambda: (producer._claiming.acquire(), producer._claiming.release()))
+                    await producer.send(f"{step} after")
+                    await producer.flush()
+                    if not was_interrupted:
+                        return print(step)
+        asyncio.run(main())
+        """)
+    check_order(stored, steps, "", " after")
+
+
+@check
+def an_interrupted_wait_for_an_offset_holds_up_no_other(server, _):
+    stored, steps = sweep(server, "result", """
+        def attempt(step):
+            future = producer.send(step)
+            yield future.result
+            assert elsewhere(future.result) == int(step) and concurrent.futures.wait([future]).done == {future}
+        with distlog.Client() as client, client.producer(linger=0) as producer:
+            sweep("opcode", attempt)
+        """)
+    equal(stored, steps, "the log")
+
+
+@check
+def a_send_that_is_interrupted_while_it_waits_for_room_forgets_no_record(server, stride):
+    stored, steps = sweep(server, "full", """
+        def attempt(step):
+            before = [producer.send(f"{step} before") for _ in range(4)]
+            yield lambda: producer.send(step)
+            elsewhere(producer.send, f"{step} after").result()
+            assert all(future.done() for future in before)
+        with distlog.Client() as client, client.producer(linger=0, max_records=1, max_in_flight=1) as producer:
+            sweep("line", attempt, STRIDE)
+        """, stride)
+    check_order(stored, steps, *[" before"] * 4, "", " after")
+
+
+@check
+def an_interrupted_call_stops_no_other_thread(server, stride):
+    stored, steps = sweep(server, "call", """
+        distlog.producing._MAX_PRODUCE_CALLS = 1
+        def attempt(step):
+            yield lambda: client.produce(step)
+            elsewhere(client.produce, f"{step} after")
+        with distlog.Client() as client:
+            client.who_am_i()
+            sweep("line", attempt, STRIDE)
+        """, stride)
+    # An interrupted request may arrive later than the next one.
+    check_order(sorted(stored, key=lambda value: (int(value.split()[0]), value)), steps, "", " after")
+
+
+@check
+def after_an_interrupted_close_each_record_has_its_outcome(server, stride):
+    stored, steps = sweep(server, "close", """
+        def attempt(step):
+            producer = client.producer(linger=0)
+            future = producer.send(step)
+            yield producer.close
+            elsewhere(producer.close)
+            if error := future.exception():
+                assert error.code.name == "CANCELLED", error
+                client.produce(f"{step} failed")
+        with distlog.Client() as client:
+            sweep("line", attempt, STRIDE)
+        """, stride)
+    equal(({value.split()[0] for value in stored}, len(set(stored))), (set(steps), len(stored)), "the log")
+
+
+def main():
+    parser = argparse.ArgumentParser()
+    parser.add_argument("--stride", type=int, default=1)
+    parser.add_argument("checks", nargs="*")
+    arguments = parser.parse_args()
+    checks.give_up_after(600)
+    with servers.Workspace() as workspace:
+        return check.run(workspace.server().start(), arguments.stride, only=arguments.checks)
+
+
+if __name__ == "__main__":
+    sys.exit(main())
