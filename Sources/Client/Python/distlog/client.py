@@ -24,9 +24,9 @@ from . import aio, blocking, sends
 from .consumer import Consumer
 from .cursor_keeper import CursorKeeper
 from .futures import OffsetFuture
-from .groups.blocking_member import Member
 from .groups.calls import GroupOptions
 from .jobs import Delay
+from .members.blocking_member import Member
 from .queues.job import Job
 from .reactor import Reactor
 from .reading import Batch, Read, ReadOptions
