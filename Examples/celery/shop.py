@@ -11,8 +11,7 @@ from celery import Celery
 
 app = Celery("shop")
 app.conf.update(
-    broker_transport="distlog.celery:Transport",
-    broker_url=os.environ.get("BROKER_URL", "distlog://"),
+    broker_url="distlog://",  # the variable CELERY_BROKER_URL replaces it
     # With these three, no task is lost with its worker, and one that fails becomes a dead job.
     task_acks_late=True,
     task_acks_on_failure_or_timeout=False,

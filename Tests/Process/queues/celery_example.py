@@ -12,8 +12,17 @@ from harness.workers.celeryworkers import celery
 
 TASKS = 1000
 QUEUE = "celery-celery"
-WORKER = ("--app", "shop", "worker", "--concurrency", 2)
+NAME = "shop@test"
+WORKER = ("--app", "shop", "worker", "--hostname", NAME, "--concurrency", 2)
 check = checks.Checks()
+
+
+def installed(folder):
+    """A folder with the library as pip installs it. Its entry point is how Celery knows the URL."""
+    source = shutil.copytree(pythonprograms.LIBRARY, folder / "source", ignore=shutil.ignore_patterns("build", "__pycache__"))
+    subprocess.run([sys.executable, "-m", "pip", "install", "--quiet", "--disable-pip-version-check", "--no-index", "--no-deps",
+                    "--no-build-isolation", "--no-compile", "--target", folder / "site", source], check=True, timeout=10 * HANG)
+    return folder / "site"
 
 
 @check
@@ -21,7 +30,8 @@ def no_task_is_lost_with_the_leader_or_the_worker(cluster, client):
     folder = shutil.copytree(servers.REPOSITORY / "Examples/celery", cluster.workspace.path / "shop")
     receipts = folder / "receipts"
     receipts.mkdir()
-    variables = pythonprograms.environment(cluster.nodes[0], QUEUE, BROKER_URL=f"distlog://{cluster.addresses()}?lease=5s")
+    variables = pythonprograms.environment(cluster.nodes[0], QUEUE, CELERY_BROKER_URL=f"distlog://{cluster.addresses()}?lease=5s")
+    variables["PYTHONPATH"] = str(installed(cluster.workspace.path))
     subprocess.run([sys.executable, "shop.py", str(TASKS)], cwd=folder, env=variables, check=True, timeout=10 * HANG)
     # A task blocks when it opens a named pipe. So each fault meets running tasks, on a machine of any speed.
     first, second = receipts / "300.txt", receipts / "600.txt"
@@ -33,6 +43,8 @@ def no_task_is_lost_with_the_leader_or_the_worker(cluster, client):
         cluster.leader().kill()
         within(60, (receipts / "599.txt").exists, "the worker goes on with a new leader")
         within(60, lambda: {300, 600} <= {job.offset for job in client.jobs(QUEUE, "running")}, "both children are blocked")
+        with celery(folder, variables, "--app", "shop", "inspect", "ping", "--destination", NAME, "--timeout", HANG) as probe:
+            true("pong" in probe.finish(), probe.output())
         true("ERROR" not in worker.output(), "the worker has logged an error")
     first.unlink()
     second.unlink()

@@ -3,118 +3,33 @@
     celery_transport.py [CHECK ...]
 """
 
+import base64
 import contextlib
 import datetime
 import json
+import random
 import sys
+import textwrap
 import time
 import urllib.parse
+from concurrent.futures import ThreadPoolExecutor
 from unittest import mock
 
 import kombu
-from celery import Celery
-from kombu.common import Broadcast
 from kombu.exceptions import ChannelError, OperationalError
 
 import distlog
 from distlog import adapters
+from distlog.celery import transport
+from distlog.celery.broker import Broker
 from harness import checks, clusters, servers
 from harness.checks import HANG, equal, true, within
-from harness.clients import logclient, pythonprograms
+from harness.clients import logclient
 from harness.clients.pythonlibrary import connect, raises
 from harness.clients.stubs import log_pb2 as pb, log_pb2_grpc as rpc
-from harness.workers.celeryworkers import celery
+from harness.workers.celeryprojects import HOUR, TRANSPORT, Project, application, url
 
-TRANSPORT = "distlog.celery:Transport"
-HOUR = 3600
 check = checks.Checks()
-
-# Each run of a task adds a line to the file `runs`.
-TASKS = f"""
-import os, signal, sys, time
-from celery import Celery
-from celery.exceptions import Reject
-from kombu import Exchange, Queue
-
-app = Celery(broker=os.environ["URL"])
-app.conf.update(broker_transport="{TRANSPORT}", worker_prefetch_multiplier=100, worker_lost_wait=0.1,
-                broker_connection_retry_on_startup=True,
-                task_queues=[Queue("celery"), Queue("videos", Exchange("media", "topic"), "video.#")],
-                beat_schedule={{"tick": {{"task": "early", "schedule": 0.1, "args": ["tick"]}}}})
-if "gevent" in sys.argv:  # as Celery 5.4, which miscounts this pool, and drops the acknowledgements that it has put off
-    from celery.concurrency.gevent import TaskPool
-    from celery.worker.consumer import Consumer
-    Consumer.call_soon_ack = Consumer.call_soon
-    Consumer.perform_pending_operations = lambda _: None
-    TaskPool.num_processes = property(lambda pool: len(pool._pool))
-STRICT = dict(acks_late=True, acks_on_failure_or_timeout=False, reject_on_worker_lost=True)
-
-def run(task, name, action=""):
-    with open("runs", "a") as runs:
-        runs.write(f"{{name}} {{task.request.delivery_info['redelivered']}}\\n")
-    while action == "hold" and not os.path.exists(name):
-        time.sleep(0.02)
-    if action == "raise":
-        raise ValueError(name)
-    if action == "crash":
-        os.kill(os.getpid(), signal.SIGKILL)
-    if action == "requeue":
-        raise Reject(requeue=True)
-    if action == "retry":
-        raise task.retry(countdown={HOUR})
-
-for name, options in dict(early={{}}, late=dict(acks_late=True), strict=STRICT).items():
-    app.task(run, name=name, bind=True, **options)
-"""
-
-
-class Project:
-    """A folder with the tasks, and queues with a prefix of its own."""
-
-    def __init__(self, server, client, name, lease="3000s"):
-        root = server.workspace.certificate("root")
-        self.client = client
-        self.queue = f"{name}-celery"
-        self.url = url(server, prefix=f"{name}-", lease=lease, cert=root.certificate, key=root.key)
-        self.app = application(self.url)
-        self.folder = server.workspace.path / name
-        self.folder.mkdir()
-        (self.folder / "tasks.py").write_text(TASKS)
-        (self.folder / "runs").touch()
-        self._variables = pythonprograms.environment(server, "default", URL=self.url)
-
-    def command(self, *words):
-        return celery(self.folder, self._variables, "--app", "tasks", *words)
-
-    def send(self, task, name, action="", **options):
-        self.app.send_task(task, [name, action], **options)
-
-    def release(self, *names):
-        for name in names:
-            (self.folder / name).touch()
-
-    def runs(self):
-        return (self.folder / "runs").read_text().splitlines()
-
-    def await_runs(self, *names):
-        within(30, lambda: set(names) <= {line.split()[0] for line in self.runs()}, f"{names} have begun")
-
-    def await_counts(self, queue=None, **counts):
-        def has_them():
-            info = self.client.describe_queue(queue or self.queue)
-            return all(getattr(info, name) == count for name, count in counts.items())
-        within(30, has_them, f"{queue or self.queue} has {counts}")
-
-
-def url(server, login="", **options):
-    query = urllib.parse.urlencode({"ca": server.workspace.certificate("root").ca, **options})
-    return f"distlog://{login}{server.address}?{query}"
-
-
-def application(broker_url):
-    app = Celery(broker=broker_url)
-    app.conf.broker_transport = TRANSPORT
-    return app
 
 
 def takes_tasks_only_for_free_places(project, pool, during_shutdown=lambda: None):
@@ -169,7 +84,7 @@ def celery_decides_what_is_acknowledged_and_retries_wait_in_the_queue(server, cl
     client.create_queue(project.queue, max_attempts=2, retry=0.01)
     for task, action in [("early", "raise"), ("late", "raise"), ("late", "crash"), ("strict", "raise"), ("strict", "crash"),
                          ("late", "requeue"), ("unknown", ""), ("late", "retry")]:
-        project.send(task, f"{task}-{action}", action)
+        project.send(task, f"{task}-{action}", action, task_id=f"{task}-{action}")
     client.produce("not a message", log=project.queue)
     project.send("late", "video", "retry", queue=kombu.Queue("videos", kombu.Exchange("media", "topic"), "video.#"),
                  exchange="media", routing_key="video.cut")
@@ -179,6 +94,10 @@ def celery_decides_what_is_acknowledged_and_retries_wait_in_the_queue(server, cl
         worker.stop()
     dead = client.jobs(project.queue)
     equal([(job.offset, job.attempts) for job in dead], [(3, 1), (4, 2), (5, 2), (6, 1), (8, 1)], "the dead jobs")
+    equal([job.error.partition(": Worker exited")[0] for job in dead[:2]],
+          ["strict: ValueError: strict-raise", "strict: WorkerLostError"], "the errors")
+    true(dead[3].error.startswith("unknown: ") and "does not know the task" in dead[3].error, dead[3].error)
+    equal([job.id.partition(".")[0] for job in dead[:2]], ["strict-raise", "strict-crash"], "the tasks in the jobs' ids")
     true("not a message of kombu" in dead[-1].error, dead[-1].error)
     equal(sorted(project.runs()), [
         "early-raise False", "late-crash False", "late-raise False", "late-requeue False", "late-requeue True",
@@ -194,7 +113,10 @@ def tasks_with_a_countdown_or_eta_wait_in_the_queue(server, client):
     before = time.time()
     project.send("early", "countdown", countdown=HOUR, priority=9)
     project.send("early", "past", countdown=-HOUR)
-    project.await_counts(delayed=3, ready=1)
+    old = application(project.url)
+    old.conf.task_protocol = 1
+    old.send_task("early", countdown=HOUR)
+    project.await_counts(delayed=4, ready=1)
     due = [client.job(project.queue, offset).due_unix_nano / 1e9 for offset in range(3)]
     equal(due[:2], [eta.timestamp()] * 2, "the due times")
     true(before - 0.001 <= due[2] - HOUR <= time.time() + 0.001, f"the countdown ends at {due[2]}")
@@ -216,6 +138,10 @@ def a_send_that_celery_repeats_adds_one_task(server, client):
         message = connection.default_channel.basic_get("celery", no_ack=True)
         connection.Producer().publish("a copy", routing_key="celery", **message.properties)
     project.await_counts(handled=1, ready=2)
+    if retry_publish := getattr(project.app.amqp, "_retry_publish", None):  # as Celery 5.7 sends a chain's next step
+        with mock.patch.object(adapters, "add_job", side_effect=lose_first_response) as sends:
+            retry_publish(project.send, "early", "next step")
+        equal((sends.call_count, client.describe_queue(project.queue).ready), (2, 3), "the sends and the tasks of a chain")
 
 
 @check
@@ -244,17 +170,92 @@ def beat_adds_tasks(server, client):
 
 
 @check
-def broadcasts_are_refused_and_events_dropped_without_a_queue(server, client):
-    app = Project(server, client, "control").app
-    app.conf.task_queues = [kombu.Queue("celery"), Broadcast("everyone")]
-    with app.connection() as connection:
-        for broadcast in (lambda: app.control.revoke("id"), app.control.inspect().active, app.control.ping,
-                          lambda: app.events.Receiver(connection).capture(limit=1),
-                          lambda: app.send_task("early", queue="everyone")):
-            raises(NotImplementedError, broadcast, "distlog has no broadcasts")
-        app.events.Dispatcher(connection).send("task-made-up")
-    raises(ValueError, lambda: app.send_task("early", exchange="media", routing_key="lost"), "no queue of `task_queues`")
-    equal(client.queues("control"), [], "the queues")
+def messages_follow_the_bindings_that_any_process_has_declared(server, client):
+    def publish(key, **options):
+        with project.app.connection() as connection:
+            connection.Producer().publish("plain", exchange="media", routing_key=key, **options)
+
+    def lengths():
+        with project.app.connection() as connection:
+            return [connection.default_channel.queue_declare(name).message_count for name in ("videos", "all", "cuts")]
+    project = Project(server, client, "routes")
+    with project.command("call", "early", "--queue", "videos") as other:  # declares that queue, and adds a task
+        other.finish()
+    publish("video.cut")
+    equal(lengths(), [2, 0, 0], "the lengths")
+    media = kombu.Exchange("media", "topic")
+    project.app.amqp.queues.add(kombu.Queue("all", media, "#"))
+    project.send("early", "two", queue=kombu.Queue("cuts", media, "*.cut"), routing_key="video.cut")
+    equal(lengths(), [3, 1, 1], "the lengths after a key that matches three queues")
+    with ThreadPoolExecutor() as other:
+        other.submit(project.send, "early", "thread", exchange="media", routing_key="audio.mix").result()
+    with project.app.connection() as connection:
+        equal(connection.default_channel.queue_declare("all", passive=True).message_count, 2, "a passive declaration")
+        cuts = kombu.Queue("cuts", media, "*.cut")(connection)
+        cuts.declare()
+        cuts.delete()
+    publish("audio.cut")
+    equal(lengths(), [3, 3, 0], "the lengths after a queue was deleted")
+    raises(ValueError, lambda: project.send("early", "lost", exchange="none", routing_key="lost"), "no queue is bound")
+
+
+@check
+def large_messages_are_compressed_and_any_name_is_a_queue(server, client):
+    project = Project(server, client, "large")
+    results = [base64.b64encode(random.Random(seed).randbytes(7680)).decode() for seed in range(100)]
+    project.send("early", results, queue="w1@höst.dq2")
+    with project.app.connection() as connection:
+        equal(connection.default_channel.basic_get("w1_h_st.dq2"), None, "the message in a queue of a similar name")
+        equal(connection.default_channel.basic_get("w1@höst.dq2", no_ack=True).payload[0][0], results, "the arguments")
+    for size in (2 << 20, 6 << 20):
+        noise = random.Random(0).randbytes(size).hex()
+        raises(distlog.DistlogError, lambda noise=noise: project.send("early", noise), "`logs.maxRecordBytes` (1 MiB")
+
+
+@check
+def a_task_without_acks_late_is_acknowledged_before_it_can_freeze_its_worker(server, client):
+    for pool in ("solo", "threads", "gevent"):
+        project = Project(server, client, f"frozen{pool}")
+        project.send("early", "frozen", "freeze")
+        with project.command("worker", "--pool", pool, "--concurrency", 1):
+            project.await_runs("frozen")
+            equal(client.describe_queue(project.queue).handled, 1, f"the acknowledgements with {pool}")
+
+
+@check
+def messages_for_a_batch_share_one_place(server, client):
+    """The task has the interface of celery-batches, which collects requests with a strategy of its own."""
+    project = Project(server, client, "batches", more=textwrap.dedent("""
+        from celery import Task, signals
+        from celery.worker.request import Request
+
+        @app.register_task
+        class Batch(Task):
+            name, flush_every, collected = "batch", 20, []
+
+            def Strategy(self, task, app, consumer):
+                def collect(message, body, ack, reject, callbacks):
+                    self.collected.append(Request(message, on_ack=ack, app=app, task=task))
+                    signals.task_received.send(sender=consumer, request=self.collected[-1])
+                    if len(self.collected) == self.flush_every:
+                        while self.collected:
+                            self.collected.pop().acknowledge()
+                return collect
+    """))
+    for _ in range(45):
+        project.send("batch", "")
+    with project.command("worker", "--concurrency", 1):
+        project.await_counts(handled=40, running=5)
+
+
+@check
+def several_urls_name_one_cluster(server, client):
+    project = Project(server, client, "urls")
+    closed = project.url.replace(server.address, f"127.0.0.1:{clusters.free_ports(1)[0]}")
+    application(f"{closed};{project.url}").send_task("early")
+    application([closed, f"distlog://{server.address}"]).send_task("early")
+    project.await_counts(ready=2)
+    raises(ValueError, lambda: application(f"{project.url};distlog://?prefix=x").send_task("early"), "differ in `prefix`")
 
 
 @check
@@ -268,7 +269,9 @@ def bad_names_urls_and_missing_rights_are_explained(server, client):
     send(url(server, login))()
     equal(client.describe_queue("celery-celery").ready, 1, "the number of tasks")
     equal(application(url(server, login)).connection().as_uri(), url(server, "shop:**@"), "the URL in the worker's log")
-    raises(ValueError, send(url(server, login), queue="two words"), "cannot name a queue 'two words'")
+    raises(NotImplementedError, send(url(server, login), queue=kombu.Queue("a", kombu.Exchange("b", "headers"))), "'headers'")
+    connection = kombu.Connection(url(server, login), transport=TRANSPORT, transport_options={"global_keyprefix": "shop"})
+    raises(ValueError, connection.connect, "`?prefix=`")
     raises(ValueError, send(url(server, login, prefix=""), queue="default"), "needs a prefix")
     raises(ValueError, send(url(server, login, leese="1s")), "'leese'")
     raises(ValueError, send(url(server, login, lease="soon")), "'soon'")
@@ -294,11 +297,21 @@ def kombu_gets_requeues_and_gives_up_messages(server, client):
 
 
 @check
-def an_unreachable_cluster_is_an_operational_error(server, _client):
+def in_an_outage_a_send_waits_for_one_timeout_only(server, _client):
+    other = server.workspace.server(data="outage").start()
     root = server.workspace.certificate("root")
-    broker_url = url(server, cert=root.certificate, key=root.key, timeout="0.1s")
-    closed = broker_url.replace(server.address, f"127.0.0.1:{clusters.free_ports(1)[0]}")
-    raises(OperationalError, lambda: application(closed).connection().ensure_connection(max_retries=0))
+    app = application(url(other, cert=root.certificate, key=root.key))
+    app.send_task("early")
+    other.kill()
+    with app.connection() as connection:
+        broker = Broker(connection.hostname)
+    broker.client._client._settings.timeout = 0.5
+    with mock.patch.object(transport, "_RETRIES", HOUR), \
+            mock.patch.object(broker.client, "produce", wraps=broker.client.produce) as writes, \
+            mock.patch.object(broker.client, "servers", wraps=broker.client.servers) as questions:
+        raises(OperationalError, lambda: app.send_task("early"))
+    equal(writes.call_count + questions.call_count, 1, "the calls that may take the whole timeout")
+    equal(Broker(f"distlog://?ca={root.ca}").client._client._settings.timeout, 10, "the default timeout")
 
 
 def main():

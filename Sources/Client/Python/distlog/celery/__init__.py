@@ -1,4 +1,4 @@
-"""A transport for kombu, and so a broker for Celery: `broker_transport = "distlog.celery:Transport"`."""
+"""A transport for kombu, and so a broker for Celery: `broker_url = "distlog://..."`."""
 
 from .transport import Transport
 

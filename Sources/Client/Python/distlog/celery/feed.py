@@ -2,15 +2,16 @@
 
 from __future__ import annotations
 
+import math
 import secrets
-import sys
 from collections import deque
 from collections.abc import Callable
 from dataclasses import dataclass
+from typing import Any
 
 from .. import aio
-from ..groups.base_session import BaseSession
-from ..groups.turn import Turn
+from ..members.turn import Turn
+from ..queues.session import QueueSession
 
 _MAX_REQUESTS: int = 16  # that wait at one queue
 
@@ -33,6 +34,26 @@ class _Request:
     evict = lose = abandon
 
 
+class _Session(QueueSession):
+    """Leases that the queue's processing limit does not end: only Celery's time limits end a task."""
+
+    async def call(self, method: str, **fields: Any) -> Any:
+        return await super().call(method, **fields)
+
+    async def store(self, turn: Turn) -> None:
+        """Like `finish`, but returns when the servers have the result."""
+        lease = self._running.get(turn)
+        self.finish(turn)
+        if lease:
+            await self.runtime.wait([self._leaving[lease]])
+
+    async def _read_settings(self) -> None:
+        await super()._read_settings()
+        # The first renewal must come before the limit.
+        self.lease_seconds = min(self.lease_seconds, self.watchdog.limits[self.name])
+        self.watchdog.limits[self.name] = math.inf
+
+
 class Feed:
     """The jobs of one channel. Its methods run in the client's thread, which renews the leases whatever Celery does.
 
@@ -48,13 +69,12 @@ class Feed:
         self._lease: float = lease
         self._free_places: Callable[[], int] = free_places
         self._notify: Callable[[], None] = notify
-        self._sessions: dict[str, BaseSession] = {}
+        self._sessions: dict[str, _Session] = {}
         self._requests: dict[str, set[_Request]] = {}  # by subscribed queue; the one that was served last comes last
 
     async def subscribe(self, queue: str) -> None:
         if queue not in self._sessions:
-            session: BaseSession = self._client.queue(queue, lease=self._lease)._session
-            session.watchdog.max_abandoned = sys.maxsize  # the pool's size bounds them
+            session: _Session = _Session(self._client._cluster, self._client._message, queue, self._lease, "", stop_timeout=0)
             await session.open()
             self._sessions[queue] = session
         self._requests.setdefault(queue, set())
@@ -71,16 +91,23 @@ class Feed:
     async def close(self) -> None:
         # Failing them bounds the runs of a task that ends its worker, and makes them `redelivered`.
         for tag in list(self.held):
-            self.settle(tag, RuntimeError("the worker has ended without acknowledging the message"))
+            self.settle(tag, "the worker has ended without acknowledging the message", retries=True)
         for session in self._sessions.values():
             await session.close()
 
-    def settle(self, tag: str, error: Exception | None = None) -> None:
+    def settle(self, tag: str, error: str = "", retries: bool = False) -> None:
         if turn := self.held.pop(tag, None):
             if error:
-                turn.fail(error)
+                (turn.works[0].fail if retries else turn.works[0].reject)(error)
             turn.done()
             self.plan(turn)
+
+    async def store(self, tag: str) -> None:
+        """Acknowledges a job, and returns when the servers have that."""
+        if turn := self.held.pop(tag, None):
+            turn.done()
+            await self._sessions[turn.works[0].log].store(turn)
+            self.plan()
 
     def plan(self, ended: Turn | None = None) -> None:
         """Sends the requests for which there are places. One of them carries the result of `ended`."""
@@ -97,7 +124,7 @@ class Feed:
             self._sessions[ended.works[0].log].finish(ended)
 
     def _received(self, request: _Request, turn: Turn | None) -> None:
-        session: BaseSession = self._sessions[request.queue]
+        session: _Session = self._sessions[request.queue]
         self._requests.get(request.queue, set()).discard(request)
         if not turn:
             self.failure = self.failure or session._failure

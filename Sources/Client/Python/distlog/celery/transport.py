@@ -3,22 +3,30 @@
 # mypy: allow-untyped-calls
 from __future__ import annotations
 
+import asyncio
 import math
 import re
 import socket
 import time
-from contextlib import suppress
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 from typing import Any
 
+from celery import _state  # type: ignore[import-untyped]
 from kombu.transport import TRANSPORT_ALIASES, virtual
 
 from .. import forks
-from .broker import Broker, as_kombu_errors
+from ..client import Client
+from .broker import as_kombu_errors
 from .channel import Channel
+from .router import Router
 
 _MAX_WAIT: float = 1  # seconds; a place can also become free without an event, as when a task expires
+_RETRIES: float = 4  # seconds within which Celery, by default, ends its retries of a send
+_BRIEF: float = 0.4  # seconds for each of them
+_MAX_MAIL: int = 100  # messages of temporary queues in one turn of the event loop
 
-TRANSPORT_ALIASES.setdefault("distlog", "distlog.celery:Transport")  # `celery report` knows only the URL
+TRANSPORT_ALIASES.setdefault("distlog", "distlog.celery:Transport")  # for a library that is on the path, but not installed
 
 
 class Transport(virtual.Transport):
@@ -28,23 +36,51 @@ class Transport(virtual.Transport):
     can_parse_url: bool = True
     driver_type: str = "distlog"
     driver_name: str = "distlog"
-    implements: Any = virtual.Transport.implements.extend(asynchronous=True)
+    implements: Any = virtual.Transport.implements.extend(asynchronous=True, exchange_type=frozenset(Channel.exchange_types))
     connection_errors: tuple[type[Exception]] = (ConnectionError,)
 
     def __init__(self, client: Any, **options: Any) -> None:
         super().__init__(client, **options)
-        self._url: str = client.hostname or "distlog://"
+        self._urls: list[str] = list(dict.fromkeys([client.hostname or "distlog://", *client.alt]))
+        self._has_key_prefix: bool = bool(client.transport_options.get("global_keyprefix"))
+        client.cycle = None  # the client goes from server to server itself, and kombu cannot parse these URLs
         self._bell: tuple[socket.socket, ...] = ()  # a pair of sockets; only consumers need it
         self._hub: Any = None
 
     def as_uri(self, uri: str | None, include_password: bool = False, mask: str = "**") -> str:
-        return self._url if include_password else re.sub(r"(?<=://)([^:@]*):.*@", rf"\1:{mask}@", self._url)
+        return self._urls[0] if include_password else re.sub(r"(?<=://)([^:@]*):.*@", rf"\1:{mask}@", self._urls[0])
 
     def establish_connection(self) -> Any:
-        self.broker: Broker = Broker(self._url)
-        with as_kombu_errors():
-            self.broker.client.servers()
+        self.router: Router = Router.of(";".join(self._urls))
+        if self._has_key_prefix and self.router.broker.prefix == "celery-":
+            raise ValueError("distlog has no `global_keyprefix`: keep applications apart with `?prefix=` in the URL")
+        if (outage := self.router.outage) and time.monotonic() < outage[0] + _RETRIES and not _state.get_current_worker_task():
+            self._probe(self.router.broker.client, outage[1])
+        else:
+            with self.requests():
+                self.router.broker.client.servers()
         return super().establish_connection()
+
+    @contextmanager
+    def requests(self) -> Iterator[None]:
+        """Encloses calls of the cluster."""
+        try:
+            with as_kombu_errors():
+                yield
+        except ConnectionError as error:
+            self.router.outage = time.monotonic(), error
+            raise
+
+    def _probe(self, client: Client, failure: ConnectionError) -> None:
+        """Right after a request has used up its timeout, Celery's retries only look for a leader: each would wait as long again.
+
+        Those of a running task take their time, since no user waits for it.
+        """
+        with suppress(asyncio.TimeoutError), as_kombu_errors():
+            if any(each.is_leader for each in client._reactor.run_in_background(
+                    client._reactor.within(_BRIEF, client._client.servers()))):
+                return
+        raise ConnectionError(str(failure)) from failure.__cause__
 
     def close_connection(self, connection: Any) -> None:
         super().close_connection(connection)
@@ -64,7 +100,7 @@ class Transport(virtual.Transport):
     def drain_events(self, connection: Any, timeout: float | None = None, **_: object) -> None:
         deadline: float = time.monotonic() + (math.inf if timeout is None else timeout)
         bell: socket.socket = self._listen()
-        while not any(channel.deliver() for channel in self.channels):
+        while not (self._deliver_mail() or any(channel.deliver_job() for channel in self.channels)):
             self._fill_places()
             if (rest := deadline - time.monotonic()) <= 0:
                 raise TimeoutError("no message has arrived")
@@ -87,9 +123,15 @@ class Transport(virtual.Transport):
     def _deliver_all(self) -> None:
         with suppress(BlockingIOError, TimeoutError):
             self._bell[0].recv(4096)
+        # Commands go first, since they may revoke a job. What arrives meanwhile waits for the event loop's next turn.
+        if all(self._deliver_mail() for _ in range(_MAX_MAIL)):
+            self.ring()
         for channel in list(self.channels):
-            while channel.deliver():
-                pass
+            for _ in range(max(len(channel.feed.inbox), 1)):
+                channel.deliver_job()
+
+    def _deliver_mail(self) -> bool:
+        return any(channel.deliver_mail() for channel in self.channels)
 
     def _fill_places(self) -> None:
         for channel in self.channels:

@@ -1,0 +1,72 @@
+"""Keeps a revoked task from beginning, also in a worker that has started later."""
+
+# mypy: allow-untyped-calls
+from __future__ import annotations
+
+import logging
+from typing import Any
+
+from celery.utils.functional import maybe_list  # type: ignore[import-untyped]
+from celery.worker import state  # type: ignore[import-untyped]
+from kombu.serialization import prepare_accept_content
+
+from ..types import DistlogError
+from . import envelopes
+from .mailbox import Mailbox
+
+_log: logging.Logger = logging.getLogger("distlog")
+
+
+class Revocations:
+    """A worker's copy of the log `revoked`, which it reads whole before its first task, and then follows.
+
+    A revocation applies to each task that was waiting then, however long it waits on. Like Celery's own, it also applies to
+    those that are sent within the next `CELERY_WORKER_REVOKE_EXPIRES` seconds. After that, an id can be used again.
+    """
+
+    def __init__(self, channel: Any, app: Any) -> None:
+        self.mailbox: Mailbox = Mailbox(channel.broker, "revoked", app.control.mailbox.exchange.name)
+        self._channel: Any = channel
+        self._accept: Any = prepare_accept_content(app.conf.accept_content)
+        self._times: dict[tuple[str, str], int] = {}  # in nanoseconds, by a stamp's name and value; an id has no name
+
+    async def open(self) -> None:
+        try:
+            await self.mailbox.open("earliest")
+        except DistlogError as error:
+            if error.reason != "ACL_DENIED":
+                raise
+            return  # the warning about remote control says so
+        await self.mailbox.fetch()
+        while self.mailbox.inbox:
+            self._take()
+            await self.mailbox.fetch()
+        await self.mailbox.follow(self._take)
+
+    def apply(self, request: Any, sent: int) -> None:
+        """Tells Celery if this task is revoked. `sent`: when it was added to its queue."""
+        stamps: dict[str, Any] = request.request_dict.get("stamps") or {}
+        for name, value in _pairs({**stamps, "": request.id}) if self._times else ():
+            if self._times.get((name, value), 0) > sent - state.REVOKE_EXPIRES * 1e9:
+                state.revoked.add(request.id)
+
+    def _take(self) -> None:
+        while self.mailbox.inbox:
+            record = self.mailbox.inbox.popleft()
+            try:
+                message: Any = self._channel.Message(envelopes.decode(record.value), channel=self._channel, accept=self._accept)
+                arguments: dict[str, Any] = message.decode()["arguments"]
+                revoked: Any = arguments.get("headers") or {"": arguments["task_id"]}
+                if isinstance(revoked, list):  # from the command line
+                    revoked = dict(each.split("=")[:2] for each in revoked)
+                for pair in _pairs(revoked):
+                    self._times.pop(pair, None)
+                    self._times[pair] = record.timestamp
+            except Exception as error:
+                _log.warning('offset %d of the log "%s" is no revocation: %r', record.offset, record.log, error)
+        while len(self._times) > state.REVOKES_MAX:
+            del self._times[next(iter(self._times))]
+
+
+def _pairs(stamps: dict[str, Any]) -> list[tuple[str, str]]:
+    return [(name, str(value)) for name, values in stamps.items() for value in maybe_list(values) or ()]
