@@ -77,6 +77,7 @@ check 'no key, certificate or build product is tracked' nothing_private_is_track
 check 'scripts parse and are executable' scripts_parse
 check 'Python files pass ruff' scripts/check/lint.sh ruff
 check 'scripts import the harness, and no other script' python3 scripts/check/script-imports.py
+check 'the Python library has no circle of imports' python3 scripts/check/python-circles.py
 check 'shell files pass shellcheck' scripts/check/lint.sh shellcheck
 check 'the Python library passes mypy' scripts/check/lint.sh mypy
 check 'links, paths, examples and tests named in the documents exist' python3 scripts/check/docs.py

@@ -4,15 +4,25 @@ from __future__ import annotations
 
 import functools
 from collections.abc import AsyncGenerator, Callable, Coroutine, Generator
-from typing import TYPE_CHECKING, Any, Concatenate, ParamSpec, TypedDict, TypeVar
+from typing import Any, Concatenate, ParamSpec, Protocol, TypedDict, TypeVar
 
+from .reactor import Reactor
 from .times import Seconds
-
-if TYPE_CHECKING:
-    from .client import Client
 
 _Arguments = ParamSpec("_Arguments")
 _Value = TypeVar("_Value")
+
+
+class _Client(Protocol):
+    """The blocking client, as its derived methods use it."""
+
+    @property
+    def _reactor(self) -> Reactor: ...
+
+    @property
+    def _client(self) -> object: ...
+
+    def _iterate(self, responses: AsyncGenerator[_Value, None]) -> Generator[_Value, None, None]: ...
 
 
 class ClientOptions(TypedDict, total=False):
@@ -43,16 +53,16 @@ class CommitOptions(TypedDict, total=False):
 
 
 def call(method: Callable[Concatenate[Any, _Arguments], Coroutine[Any, Any, _Value]],
-         ) -> Callable[Concatenate[Client, _Arguments], _Value]:
+         ) -> Callable[Concatenate[_Client, _Arguments], _Value]:
     @functools.wraps(method)
-    def blocking(self: Client, /, *arguments: _Arguments.args, **options: _Arguments.kwargs) -> _Value:
+    def blocking(self: _Client, /, *arguments: _Arguments.args, **options: _Arguments.kwargs) -> _Value:
         return self._reactor.run(method(self._client, *arguments, **options))
     return blocking
 
 
 def stream(method: Callable[Concatenate[Any, _Arguments], AsyncGenerator[_Value, None]],
-           ) -> Callable[Concatenate[Client, _Arguments], Generator[_Value, None, None]]:
+           ) -> Callable[Concatenate[_Client, _Arguments], Generator[_Value, None, None]]:
     @functools.wraps(method)
-    def blocking(self: Client, /, *arguments: _Arguments.args, **options: _Arguments.kwargs) -> Generator[_Value, None, None]:
+    def blocking(self: _Client, /, *arguments: _Arguments.args, **options: _Arguments.kwargs) -> Generator[_Value, None, None]:
         return self._iterate(method(self._client, *arguments, **options))
     return blocking

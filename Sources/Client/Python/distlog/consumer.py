@@ -5,15 +5,13 @@ from __future__ import annotations
 import asyncio
 from collections.abc import AsyncGenerator, Iterator
 from contextlib import aclosing
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
+from .cursor_client import CursorClient
 from .cursor_keeper import CursorKeeper
 from .reading import Read
 from .times import Seconds, seconds_of
 from .types import DistlogError, Record
-
-if TYPE_CHECKING:
-    from .aio import Client
 
 
 class Consumer:
@@ -23,8 +21,8 @@ class Consumer:
     at the start or because the topic has grown, it goes on with all of them, by positions and with a new keeper.
     """
 
-    def __init__(self, client: Client, read: Read, commit_every: Seconds = 1.0) -> None:
-        self._client: Client = client
+    def __init__(self, client: CursorClient, read: Read, commit_every: Seconds = 1.0) -> None:
+        self._client: CursorClient = client
         self._read: Read = read
         self._interval: float = seconds_of(commit_every)
         self.keeper: CursorKeeper | None = None

@@ -8,18 +8,16 @@ import os
 import secrets
 import socket
 from collections import deque
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from . import forks, topics
 from .cluster import Cluster, is_temporary
 from .codes import StatusCode
+from .cursor_client import CursorClient
 from .reading import Read, locate_in_topic
 from .runtime import Semaphore
 from .sends import Sends
 from .types import Cursor, DistlogError
-
-if TYPE_CHECKING:
-    from .aio import Client
 
 _log: logging.Logger = logging.getLogger("distlog")
 
@@ -30,7 +28,7 @@ class CursorKeeper:
     A commit stops before the first record for which the loop has sent something that is not stored; see `sends`.
     """
 
-    def __init__(self, client: Client, cursor: Cursor, owner: str, interval: float, log: str) -> None:
+    def __init__(self, client: CursorClient, cursor: Cursor, owner: str, interval: float, log: str) -> None:
         self._client, self.cursor, self._owner, self._log = client, cursor, owner, log
         # What the loop has processed: one value, because another thread sets it. Here it is an offset and its history.
         self._reached: Any = self._unread()
@@ -44,7 +42,7 @@ class CursorKeeper:
         self._cluster.parts.add(self)
 
     @classmethod
-    async def open(cls, client: Client, read: Read, interval: float) -> CursorKeeper:
+    async def open(cls, client: CursorClient, read: Read, interval: float) -> CursorKeeper:
         try:
             return await cls._open(client, read, interval)
         except DistlogError as error:
@@ -52,7 +50,7 @@ class CursorKeeper:
         return await cls._open(client, read, interval)
 
     @classmethod
-    async def _open(cls, client: Client, read: Read, interval: float) -> CursorKeeper:
+    async def _open(cls, client: CursorClient, read: Read, interval: float) -> CursorKeeper:
         name, start, log = read.cursor, read.start, read.name
         # A loop that was left with `break` closes its keeper only when Python finalizes the generator.
         for earlier in list(client._cluster.parts):

@@ -2,15 +2,13 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from contextlib import AbstractContextManager
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from opentelemetry import trace
 from opentelemetry.context import Context
 from opentelemetry.trace.propagation.tracecontext import TraceContextTextMapPropagator
-
-if TYPE_CHECKING:
-    from .types import Record
 
 # Not the application's propagator: its baggage may have data of users, which every consumer could then read.
 _propagator = TraceContextTextMapPropagator()
@@ -35,11 +33,12 @@ def send_span(log: str, count: int) -> AbstractContextManager[object]:
     return _span("send", log, {"messaging.batch.message_count": count}, kind=trace.SpanKind.PRODUCER)
 
 
-def process_span(record: Record, group: str) -> AbstractContextManager[object]:
-    origin = _propagator.extract({name: value.decode(errors="replace") for name, value in reversed(record.headers)}, Context())
+def process_span(log: str, offset: int, record_headers: Sequence[tuple[str, bytes]],
+                 group: str) -> AbstractContextManager[object]:
+    origin = _propagator.extract({name: value.decode(errors="replace") for name, value in reversed(record_headers)}, Context())
     producer = trace.get_current_span(origin).get_span_context()
-    attributes = {"distlog.offset": record.offset, **({"messaging.consumer.group.name": group} if group else {})}
-    return _span("process", record.log, attributes, kind=trace.SpanKind.CONSUMER,
+    attributes = {"distlog.offset": offset, **({"messaging.consumer.group.name": group} if group else {})}
+    return _span("process", log, attributes, kind=trace.SpanKind.CONSUMER,
                  context=None if trace.get_current_span().get_span_context().is_valid else origin,
                  links=[trace.Link(producer)] if producer.is_valid else [])
 

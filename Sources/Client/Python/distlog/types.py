@@ -89,7 +89,7 @@ class Record:
     def span(self, group: str = "") -> AbstractContextManager[object]:
         """For `with`: the OpenTelemetry span `process`, which continues the trace of the record's producer."""
         from . import tracing
-        return tracing.process_span(self, group)
+        return tracing.process_span(self.log, self.offset, self.headers, group)
 
 
 @dataclass(frozen=True)

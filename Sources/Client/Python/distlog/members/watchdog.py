@@ -2,19 +2,19 @@
 
 from __future__ import annotations
 
+import asyncio
 import logging
 import math
 import time
-from typing import TYPE_CHECKING
+from collections.abc import Collection
+from typing import Protocol
 
 from ..codes import StatusCode
+from ..runtime import Runtime
 from ..types import DistlogError
 from . import interrupts
 from .turn import Taker, Turn
 from .work import naming
-
-if TYPE_CHECKING:
-    from .base_session import BaseSession
 
 MAX_ABANDONED: int = 16
 _TICK: float = 0.1  # seconds, as are the next two
@@ -23,11 +23,29 @@ _TIME_TO_END: float = 1.0  # a cancelled handler counts towards the bound after 
 _log: logging.Logger = logging.getLogger("distlog")
 
 
+class _Session(Protocol):
+    """What a watchdog needs from its `BaseSession`."""
+
+    runtime: Runtime
+    title: str
+    is_stopping: bool
+    has_crashed: bool
+
+    @property
+    def turns(self) -> Collection[Turn]: ...
+
+    def finish(self, turn: Turn | None) -> None: ...
+
+    def fail(self, error: BaseException) -> None: ...
+
+    def begin_close(self) -> asyncio.Future[None]: ...
+
+
 class Watchdog:
     """A timer in the session's runtime, which runs while handlers do. It outlasts the session's tasks."""
 
-    def __init__(self, session: BaseSession) -> None:
-        self._session: BaseSession = session
+    def __init__(self, session: _Session) -> None:
+        self._session: _Session = session
         self.limit: float = math.inf
         self.limits: dict[str, float] = {}  # of the queues that have their own
         self.max_abandoned: int = MAX_ABANDONED

@@ -6,22 +6,41 @@ import asyncio
 import logging
 import secrets
 import time
-from collections.abc import Coroutine
-from typing import TYPE_CHECKING, Any, cast
+from collections.abc import Callable, Coroutine, Iterable
+from typing import Any, Protocol, cast
 
 from ..cluster import is_temporary
 from ..groups.ledger import MAX_BYTES, MAX_RECORDS
 from ..members.member import MAX_BATCH
 from ..members.turn import Turn
+from ..members.watchdog import Watchdog
 from ..members.work import name_of, text_of
-from ..types import DistlogError
+from ..runtime import Runtime
+from ..types import DistlogError, Record
 from .job import Job
-
-if TYPE_CHECKING:
-    from .session import QueueSession
 
 _MAX_WAIT: float = 10  # seconds; a leader that hangs is noticed after the wait
 _log: logging.Logger = logging.getLogger("distlog")
+
+
+class _Session(Protocol):
+    """What a lease needs from its `QueueSession`."""
+
+    runtime: Runtime
+    watchdog: Watchdog
+    title: str
+    worker: str
+    lease_seconds: float
+    has_crashed: bool
+    encode: Callable[[Record | str | bytes], Any]
+
+    async def call(self, method: str, **fields: Any) -> Any: ...
+
+    def report(self, queue: str, notes: Iterable[str], ended: Iterable[Job]) -> None: ...
+
+    def lose(self, lease: Lease) -> None: ...
+
+    def fail(self, error: BaseException) -> None: ...
 
 
 class Lease:
@@ -30,8 +49,8 @@ class Lease:
     Invariant: the receipt and the results change only with a response, so a request can be cancelled and repeated at any time.
     """
 
-    def __init__(self, session: QueueSession, queue: str) -> None:
-        self._session: QueueSession = session
+    def __init__(self, session: _Session, queue: str) -> None:
+        self._session: _Session = session
         self.queue: str = queue
         self.opened: float = time.monotonic()
         self._taken_at: float = self.opened
@@ -178,7 +197,7 @@ class Lease:
         self._ended, self._max_jobs = self._ended[:count], count
 
     def _call(self, wait: float = 0, **fields: Any) -> Coroutine[Any, Any, Any]:
-        session: QueueSession = self._session
+        session: _Session = self._session
         return session.call("WorkQueue", queue=self.queue, wait=wait, worker=session.worker, instance=self._instance,
                             receipt=self._receipt, wait_ms=int(wait * 1000), lease_ms=round(session.lease_seconds * 1000),
                             **fields)

@@ -16,14 +16,12 @@ import sys
 import threading
 import time
 import traceback
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Collection, Iterator
 from contextlib import contextmanager, suppress
-from typing import TYPE_CHECKING, Any
+from typing import Any, Protocol
 
-from ..runtime import AsyncioRuntime, Poller, has_greenlets
-
-if TYPE_CHECKING:
-    from .session import QueueSession
+from ..members.turn import Turn
+from ..runtime import AsyncioRuntime, Poller, Runtime, has_greenlets
 
 SIGNALS: tuple[int, int] = (signal.SIGINT, signal.SIGTERM)
 _POLL: float = 0.05  # seconds, as are the next three
@@ -32,7 +30,27 @@ _BLOCKED: float = 1  # a thread that has not answered in this time is in native 
 _MAX_WAIT: float = 4  # for giving jobs back, and again for the program's end
 _log: logging.Logger = logging.getLogger("distlog")
 
-sessions: dict[QueueSession, Poller] = {}
+
+class _Session(Protocol):
+    """What a signal needs from a `QueueSession`."""
+
+    runtime: Runtime
+    title: str
+    stop_timeout: float
+    is_stopping: bool
+    lent: Turn | None
+
+    @property
+    def turns(self) -> Collection[Turn]: ...
+
+    def stop(self, timeout: float | None = None) -> None: ...
+
+    def begin_close(self) -> asyncio.Future[None]: ...
+
+    async def give_back(self) -> None: ...
+
+
+sessions: dict[_Session, Poller] = {}
 """The open workers of queues."""
 
 
@@ -43,7 +61,7 @@ class _Listener:
         self.process: int = os.getpid()
         self.ear, self.bell = socket.socketpair()
         self.bell.setblocking(False)
-        self.runs: list[QueueSession] = []  # the calls of `run` in the main thread
+        self.runs: list[_Session] = []  # the calls of `run` in the main thread
         self.on_interrupt: Any = signal.default_int_handler  # the handler of SIGINT outside of those
         self.is_deferring: bool = False  # from a signal until the main thread has acted on it
         self.is_due: bool = False  # the workers have ended, and the main thread has not acted yet
@@ -70,7 +88,7 @@ class _Listener:
         while self.process == os.getpid():  # greenlets survive a fork
             if number := self._next_signal(None):
                 self.is_deferring = bool(sessions)
-                runs: set[QueueSession] = set(self.runs)
+                runs: set[_Session] = set(self.runs)
                 if self.is_deferring:
                     number = self._end_workers(number)
                     self.is_due = True
@@ -99,7 +117,7 @@ class _Listener:
         self._wait(_MAX_WAIT, lambda: any(each.is_alive() for each in helpers) or len(sessions) > len(helpers))
         return number
 
-    def _await_end(self, number: int, runs: set[QueueSession]) -> None:
+    def _await_end(self, number: int, runs: set[_Session]) -> None:
         """Ends the process if the main thread does not act on the signal, or takes too long after that."""
         def lasts() -> bool:
             return number == signal.SIGTERM or any(session in runs for session in self.runs)
@@ -129,7 +147,7 @@ def prepare() -> None:
 
 
 @contextmanager
-def running(session: QueueSession, *, only_stops: bool = False) -> Iterator[None]:
+def running(session: _Session, *, only_stops: bool = False) -> Iterator[None]:
     """Defers Ctrl-C, too, unless the application handles it. With `only_stops`, a signal ends only the workers."""
     global _has_warned
     prepare()
@@ -212,7 +230,7 @@ def _handle(number: int, frame: object) -> None:
             _die()
 
 
-def _wind_down(session: QueueSession, deadline: float) -> None:
+def _wind_down(session: _Session, deadline: float) -> None:
     seconds: float = max(deadline - time.monotonic(), 0)
     was_stopping: bool = session.is_stopping
     session.stop(seconds)
