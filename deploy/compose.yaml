@@ -2,10 +2,17 @@
 #
 #   make dist && docker compose --file deploy/compose.yaml up --wait
 #
-# Other containers connect to distlog:9092. For clients on the host instead, set ADVERTISED_HOST=localhost.
+# A Python application in another container needs:
+#
+#   volumes: [distlog-dev:/distlog:ro]
+#   environment: {DISTLOG_SERVERS: "distlog:8401", DISTLOG_CA: /distlog/certs}
+#
+# Kafka's clients connect to distlog:9092. For those on the host instead, set ADVERTISED_HOST=localhost.
 services:
   distlog:
     build: {context: ../dist/image, dockerfile: ../../deploy/Dockerfile}
+    user: "0:0" # the owner of a new volume
+    cap_drop: [ALL]
     command:
       - dev
       - --nodes=1
@@ -20,13 +27,12 @@ services:
       - 127.0.0.1:8501:8501 # HTTP
       - 127.0.0.1:8401:8401 # gRPC, with the certificates in /data/certs
     volumes:
-      - distlog-data:/data
+      - distlog-dev:/data
     healthcheck:
       test: [CMD, distlogd, healthcheck, "127.0.0.1:8601"]
       interval: 1s
       retries: 60
 
 volumes:
-  # In memory, so each run begins without records. It belongs to the image's user.
-  distlog-data:
-    driver_opts: {type: tmpfs, device: tmpfs, o: "uid=65532,gid=65532"}
+  # Certificates and records, until `docker compose down --volumes`.
+  distlog-dev:

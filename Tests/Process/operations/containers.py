@@ -3,6 +3,7 @@
 import contextlib
 import os
 import re
+import shutil
 import subprocess
 import sys
 
@@ -44,10 +45,20 @@ def paste(workspace, printed):
     return subprocess.check_output(["bash", "-ec", "\n".join(lines)], text=True, timeout=checks.HANG)
 
 
+def count_as_application(wrapper, address, certificates):
+    """Writes a record from Python, with only two variables. Returns its offset."""
+    program = "import distlog; c = distlog.Client(); c.create_log('app', if_not_exists=True); print(c.produce('a', log='app'))"
+    variables = {name: value for name, value in os.environ.items() if not name.startswith("DISTLOG_")}
+    return subprocess.check_output([*wrapper, sys.executable, "-c", program], text=True, timeout=checks.HANG,
+                                   env=variables | {"DISTLOG_SERVERS": address, "DISTLOG_CA": str(certificates)}).strip()
+
+
 @check
-def the_compose_file_serves_a_kafka_client_with_default_settings(workspace):
-    service = yaml.safe_load((servers.REPOSITORY / "deploy/compose.yaml").read_text())["services"]["distlog"]
-    volume, container = service["volumes"][0].split(":")[1], network.Place(1)
+def the_compose_file_serves_kafka_and_python_clients_with_default_settings(workspace):
+    file = yaml.safe_load((servers.REPOSITORY / "deploy/compose.yaml").read_text())
+    service, container = file["services"]["distlog"], network.Place(1)
+    name, volume = service["volumes"][0].split(":")
+    equal(file["volumes"][name], None, "the options of the volume, which must outlast its container")
     words = [re.sub(r"\$\{\w+:-(.*)}", r"\1", word).replace(f"={volume}", f"={workspace.path}/dev")
              for word in service["command"]]
     with running(workspace, container, words, service["environment"]) as printed:
@@ -65,8 +76,18 @@ def the_compose_file_serves_a_kafka_client_with_default_settings(workspace):
         consumer.subscribe(["orders"])
         equal(consumer.poll(checks.HANG).value(), b"tea")
         consumer.close()
+        producer.close()
         true("first\nLet's Go #1\n" in paste(workspace, printed), "the examples work")
         equal(web.ask(8501, path="/v1/logs", host="distlog", headers={"host": "other.test"}).status, 403)
+        equal(count_as_application([], "distlog:8401", workspace.path / "dev/certs"), "0", "the offset in another container")
+        copy = shutil.copytree(workspace.path / "dev/certs", workspace.path / "copy")
+
+    with running(workspace, container, words, service["environment"]):
+        # As on the host: the port is on loopback, and the name that the server advertises is unknown.
+        unnamed = workspace.path / "hosts"
+        unnamed.write_text("127.0.0.1 localhost\n")
+        host = [*container.wrapper, "unshare", "--mount", "sh", "-c", 'mount --bind "$0" /etc/hosts && exec "$@"', unnamed]
+        equal(count_as_application(host, "localhost:8401", copy), "1", "the offset on the host, after a restart")
 
 
 @check

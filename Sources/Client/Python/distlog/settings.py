@@ -40,7 +40,7 @@ class Settings:
             context.pop("PASSWORD_FILE", None)
         variables.pop("TOKEN", None)  # only an argument
         self.login: Login | None = chosen_login(sources)
-        self.certificates = Certificates(ca, setting("CERT"), setting("KEY"))
+        self.certificates = _certificates(ca, setting("CERT"), setting("KEY"))
         self.servers = [_address(text) for text in typed_text.addresses(setting("SERVERS") or "localhost:8400")]
         self.token_file, self.server_name, self.log = setting("TOKEN_FILE"), setting("SERVER_NAME"), setting("LOG")
         self.token = arguments.get("TOKEN", "").strip()
@@ -49,6 +49,15 @@ class Settings:
         if not re.fullmatch(r"[\w.~+/=-]*", self.token, re.ASCII):  # RFC 6750 section 2.1
             raise ValueError("`token` has characters that no access token has")
         self.timeout = _seconds(setting("TIMEOUT") or "30s")
+
+
+def _certificates(ca: str, cert: str, key: str) -> Certificates:
+    """`ca` may be the folder `certs` of `distlogd dev`, which also has the client's certificate."""
+    if not os.path.isdir(ca):
+        return Certificates(ca, cert, key)
+    if not (cert or key):
+        cert, key = os.path.join(ca, "root.pem"), os.path.join(ca, "root-key.pem")
+    return Certificates(os.path.join(ca, "ca.pem"), cert, key)
 
 
 def _check_spelling(variables: dict[str, str], arguments: dict[str, str]) -> None:
