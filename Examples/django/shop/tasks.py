@@ -1,7 +1,5 @@
 """The shop's task, and the code that enqueues it."""
 
-import functools
-
 from django.db import transaction
 from django.tasks import task
 
@@ -18,5 +16,4 @@ def send_receipt(order_id: int) -> None:
 @transaction.atomic
 def place_order() -> None:
     order: Order = Order.objects.create()
-    # Before the commit, a worker would not find the order.
-    transaction.on_commit(functools.partial(send_receipt.enqueue, order.id))
+    send_receipt.enqueue(order.id)  # at the commit, so the worker finds the order

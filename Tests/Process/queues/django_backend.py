@@ -4,13 +4,17 @@
 """
 
 # ci:
+# ci: --django 5.2.20 tasks_get_their_arguments_queue_and_time_and_send_signals results_follow_their_tasks
 # long: --django 6.0.11
+# long: --django 5.2.20
 
 import argparse
 import contextlib
 import datetime
 import json
 import pathlib
+import re
+import shlex
 import shutil
 import sqlite3
 import subprocess
@@ -29,13 +33,14 @@ import asyncio, datetime, threading
 import django
 django.setup()
 from django.core.management import call_command
-from django_tasks import *
+from django.db.transaction import atomic, on_commit, set_rollback
+from django_app import *
 
 def refusal(function):
     try:
         function()
     except Exception as error:
-        report("refused", f"{type(error).__name__}: {error}")
+        report("refused", f"{type(error).__name__.replace('TaskError', 'Task')}: {error}")
 """
 
 
@@ -47,24 +52,29 @@ class Project:
         self.client = pythonlibrary.client(cluster, timeout=HANG)
         self.folder = cluster.workspace.path / "project"
         self.variables = {}
+        self.has_backport = django.startswith("5.")
         shutil.copytree(REPOSITORY / "Examples/django", self.folder, ignore=shutil.ignore_patterns("*.sqlite3*"))
-        shutil.copy(REPOSITORY / "Tests/Harness/harness/programs/django_tasks.py", self.folder)
+        self.api = "django_tasks" if self.has_backport else "django.tasks"
+        tasks = self.folder / "shop/tasks.py"
+        tasks.write_text(tasks.read_text().replace("django.tasks", self.api))
+        shutil.copy(REPOSITORY / "Tests/Harness/harness/programs/django_app.py", self.folder)
         source = shutil.copytree(pythonprograms.LIBRARY, cluster.workspace.path / "source")
         self.python = subprocess.check_output(
             [REPOSITORY / "scripts/test/conda-program.sh", "python3", "python=3.12", "python-3.12"], text=True).strip()
         subprocess.run([self.python, "-m", "pip", "install", "--quiet", "--no-compile", "--disable-pip-version-check",
                         "--root-user-action", "ignore", "--target", self.folder / "packages", f"{source}[django]",
-                        f"django=={django}"], check=True)
+                        f"django=={django}", *["django-tasks==0.12.0"] * self.has_backport], check=True)
 
     def configure(self, name, queues=("default",), max_age=0, use_tz=True, **options):
         """New settings, whose queues have the prefix `name` and a dot."""
         backend = {"BACKEND": BACKEND, "QUEUES": list(queues), "OPTIONS": {"prefix": f"{name}.", **options}}
-        settings = {"INSTALLED_APPS": ["distlog.django", "django_tasks"], "DEBUG": True, "USE_TZ": use_tz,
-                    "TIME_ZONE": "Asia/Tokyo", "CACHES": {"default": {"BACKEND": "django_tasks.Cache"}},
+        settings = {"INSTALLED_APPS": ["distlog.django", "django_app"], "DEBUG": True, "USE_TZ": use_tz,
+                    "TIME_ZONE": "Asia/Tokyo", "CACHES": {"default": {"BACKEND": "django_app.Cache"}},
                     "DATABASES": {"default": {"ENGINE": "django.db.backends.sqlite3", "NAME": "tasks.sqlite3",
-                                              "CONN_MAX_AGE": max_age}},
+                                              "CONN_MAX_AGE": max_age},
+                                  "second": {"ENGINE": "django.db.backends.sqlite3", "NAME": "second.sqlite3"}},
                     "TASKS": {"default": backend, "other": backend | {"OPTIONS": {"prefix": f"{name}.other."}},
-                              "dummy": {"BACKEND": "django.tasks.backends.dummy.DummyBackend"}}}
+                              "dummy": {"BACKEND": f"{self.api}.backends.dummy.DummyBackend"}}}
         (self.folder / f"{name}.py").write_text(f"from pathlib import PosixPath\nglobals().update({settings!r})")
         self.variables = {"DJANGO_SETTINGS_MODULE": name}
 
@@ -80,7 +90,7 @@ class Project:
                 process.kill()
 
     def run(self, *words, code=0, says=""):
-        """Returns the events that django_tasks has printed."""
+        """Returns the events that django_app has printed."""
         with self.started(*words, stderr=subprocess.PIPE) as process:
             output, errors = process.communicate(timeout=2 * HANG)
         true(process.returncode == code and says in errors, f"exit code {process.returncode} after {errors[-500:]}")
@@ -99,6 +109,21 @@ def named(name, events):
 
 def outcomes(events):
     return [event[-1] for event in named("finished", events)]
+
+
+def results(project, ids):
+    """The status, attempts, return value and errors of each task, as another process sees them."""
+    return named("result", project.script(f"""
+        for id in {ids!r}:
+            result = default_task_backend.get_result(id)
+            report("result", result.status, result.attempts, result.return_value if result.status == "SUCCESSFUL" else None,
+                   [error.exception_class.__name__ for error in result.errors])
+        """))
+
+
+def waiting(project, queue):
+    """The first argument of each unfinished job."""
+    return [json.loads(record.value)["args"][0] for record in project.client.consume(log=queue, stop="end")]
 
 
 def check_refusals(events, *expected):
@@ -138,8 +163,8 @@ def a_time_without_a_zone_is_in_the_projects_zone(project):
 
 
 @check
-def failures_are_retried_and_only_tasks_are_run(project):
-    project.configure("failures")
+def with_the_option_failures_are_retried_and_only_tasks_are_run(project):
+    project.configure("failures", retry=True)
     client, queue = project.client, "failures.default"
     client.create_queue(queue, retry=0.001, max_attempts=3)
     ids = [event[0] for event in named("enqueued", project.script("""
@@ -151,9 +176,9 @@ def failures_are_retried_and_only_tasks_are_run(project):
         echo.enqueue("break the receiver")
         """))]
     fields = {"args": [], "kwargs": {}, "backend": "default", "queue_name": "default"}
-    foreign = {"function": json.dumps(fields | {"task": "django_tasks.plain"}),
+    foreign = {"function": json.dumps(fields | {"task": "django_app.plain"}),
                "program": json.dumps(fields | {"task": "venv.__main__.main"}),
-               "missing": json.dumps(fields | {"task": "django_tasks.next_deploy"}), "text": "hello", "list": "[]"}
+               "missing": json.dumps(fields | {"task": "django_app.next_deploy"}), "text": "hello", "list": "[]"}
     for id, value in foreign.items():
         client.produce(value, log=queue, id=id)
     events = []
@@ -164,18 +189,182 @@ def failures_are_retried_and_only_tasks_are_run(project):
         return state.handled + state.dead == len(ids) + len(foreign) - 1
     within(60, has_ended, "all jobs but one have ended")
 
-    failed = ["FAILED", ["builtins.KeyError"]]
+    failed, exited = ([["FAILED", [f"builtins.{name}"] * count] for count in (1, 2, 3)] for name in ("KeyError", "SystemExit"))
     equal([[event[2:] for event in named("finished", events) if event[0] == id] for id in ids], [
-        [failed, failed, ["SUCCESSFUL", 3]], [failed] * 3, [["FAILED", ["distlog.groups.work.NeverRetry"]]], [["READY", []]],
-        [["FAILED", ["builtins.SystemExit"]]] * 3, [["SUCCESSFUL", "{1}"]], [["SUCCESSFUL", "break the receiver"]]], "signals")
+        [*failed[:2], ["SUCCESSFUL", 3]], failed, [["FAILED", ["distlog.members.work.NeverRetry"]]], [["READY", []]],
+        exited, [["SUCCESSFUL", "{1}"]], [["SUCCESSFUL", "break the receiver"]]], "signals")
     equal({event[0] for event in events}, {"started", "finished"}, "the kinds of events")
     dead = {job.id: job for job in client.jobs(queue)}
     expected = {ids[1]: (3, "KeyError: 3"), ids[2]: (1, "no such user"), ids[4]: (3, "SystemExit"),
-                "function": (1, "django_tasks.plain is not a Task"), "program": (1, "is not a Task"),
+                "function": (1, "django_app.plain is not a Task"), "program": (1, "is not a Task"),
                 "missing": (3, "next_deploy"), "text": (1, "not from Django"), "list": (1, 'no str "task"')}
     equal(dead.keys(), expected.keys(), "the dead jobs")
     for id, (attempts, error) in expected.items():
         true(dead[id].attempts == attempts and error in dead[id].error, f"{dead[id]} lacks {attempts} attempts or {error!r}")
+    equal(results(project, ids[:2]), [["SUCCESSFUL", 3, 3, ["KeyError"] * 2], ["FAILED", 3, None, ["KeyError"] * 3]], "results")
+
+
+@check
+def a_task_that_raises_runs_once_and_stays_as_a_dead_job(project):
+    project.configure("once")
+    client, queue = project.client, "once.default"
+    client.create_queue(queue, retry=0.001)
+    client.produce('{"task": "django_app.echo", "args": ["stored by 1.5.0"], "kwargs": {}, "backend": "default", '
+                   '"queue_name": "default", "run_after": null}', log=queue, id="old")
+    ids = [event[0] for event in named("enqueued", project.script(
+        'succeed_at.enqueue(2); end_with.enqueue("exit"); end_with.enqueue("later")'))]
+    equal(outcomes(project.work()), ["stored by 1.5.0", ["builtins.KeyError"], ["builtins.SystemExit"], []], "the outcomes")
+    jobs = [client.job(queue, id) for id in ids]
+    equal([(job.state, job.attempts) for job in jobs[:2]], [("dead", 1)] * 2, "the failed jobs")
+    true(jobs[0].error.startswith("KeyError: 1") and "in succeed_at" in jobs[0].error, jobs[0].error)
+    equal(results(project, ids), [["FAILED", 1, None, ["KeyError"]], ["FAILED", 1, None, ["SystemExit"]], ["READY", 0, None, []]])
+    client.redrive_jobs(queue, ids[:1])
+    equal(results(project, ids[:1])[0][0], "READY", "the status after a redrive")
+
+
+@check
+def inside_atomic_a_task_is_enqueued_at_the_commit(project):
+    project.configure("commits")
+    events = project.script("""
+        from asgiref.sync import async_to_sync
+        from django.test import TestCase
+        with atomic():
+            words = ["committed"]
+            result = echo.enqueue(words)
+            words.clear()
+            with atomic():
+                echo.enqueue("in a savepoint that is rolled back")
+                set_rollback(True)
+            with atomic():
+                async_to_sync(echo.aenqueue)("async")
+            report("before", result.enqueued_at)
+        report("after", bool(result.enqueued_at))
+        with atomic():
+            echo.enqueue("rolled back")
+            async_to_sync(echo.aenqueue)("async, and rolled back")
+            set_rollback(True)
+        for failing in "default", "second", None:
+            with atomic():
+                with atomic("second"):
+                    echo.enqueue(f"{failing} fails")
+                    set_rollback(failing == "second", "second")
+                report("before", None)
+                set_rollback(failing == "default")
+
+        class Test(TestCase):
+            databases = {"default", "second"}
+
+            def runTest(self):
+                echo.enqueue("in a test")
+                with self.captureOnCommitCallbacks(execute=True), atomic():
+                    echo.enqueue("captured")
+                    report("before", None)
+        import unittest
+        assert unittest.TextTestRunner().run(unittest.TestSuite([Test()])).wasSuccessful()
+        """)
+    equal([event[0] for event in events if event[0] != "connected"],
+          ["before", "enqueued", "enqueued", "after", *["before"] * 3, "enqueued", "enqueued", "before", "enqueued"], "the order")
+    equal((named("before", events)[0], named("after", events)), ([None], [[True]]), "enqueued_at")
+    equal(waiting(project, "commits.default"), [["committed"], "async", "None fails", "in a test", "captured"], "the jobs")
+
+
+@check
+def a_failure_after_the_commit_is_raised_and_spares_the_other_tasks(project):
+    project.configure("late")
+    events = project.script("""
+        @atomic
+        def view():
+            echo.enqueue("x" * (2 << 20))
+            on_commit(lambda: report("hook"))
+            echo.enqueue("spared")
+            with atomic():
+                echo.enqueue("rolled back")
+                set_rollback(True)
+        refusal(view)
+        with atomic():
+            echo.enqueue("next")
+        """)
+    check_refusals(events, "RECORD_TOO_LARGE")
+    equal((named("hook", events), waiting(project, "late.default")), ([[]], ["spared", "next"]), "the hooks and the jobs")
+    project.configure("outage", servers=[f"127.0.0.1:{clusters.free_ports(1)[0]}"], timeout=1)
+    project.run("-c", PRELUDE + "with atomic(): echo.enqueue(1), describe.enqueue()", code=1,
+                says="the transaction is committed, but enqueuing django_app.describe")
+
+
+@check
+def results_follow_their_tasks(project):
+    project.configure("results", queues=["default", "unused"])
+    project.client.create_queue("results.default", max_attempts=1)
+    events = project.script("""
+        result = echo.enqueue("caf\\xe9", key=1)
+        own_status.enqueue(), return_no_json.enqueue(), return_random.enqueue(2 << 20), crash.enqueue()
+        result.refresh()
+        report("state", result.status, result.started_at)
+        for id in "unknown", "", "caf\\xe9\\n", "x" * 2000:
+            refusal(lambda: echo.get_result(id))
+        refusal(lambda: crash.get_result(result.id))
+        call_command("distlog_work", "--until-empty", "--processes", "1")
+        asyncio.run(result.arefresh())
+        report("state", result.status, result.started_at <= result.finished_at, echo.get_result(result.id).kwargs)
+        """)
+    check_refusals(events, *["TaskResultDoesNotExist"] * 4, "TaskResultMismatch")
+    equal(named("state", events), [["READY", None], ["SUCCESSFUL", True, {"key": 1}]], "the states")
+    equal(results(project, [event[0] for event in named("enqueued", events)]), [
+        ["SUCCESSFUL", 1, ["caf\xe9", {"key": 1}], []], ["SUCCESSFUL", 1, ["RUNNING", 1, True], []],
+        ["FAILED", 1, None, ["TypeError"]], ["FAILED", 1, None, ["ResultTooLarge"]], ["FAILED", 0, None, ["NeverRetry"]]])
+    equal(project.client.describe_log("results.task-results").retention_seconds, 86_400, "the retention")
+
+
+@check
+def recurring_tasks_become_schedules(project):
+    client = project.client
+
+    def deploy(queues=("default", "mail"), **schedules):
+        project.configure("cron", queues=queues, schedules=schedules)
+
+    def stored():
+        return [(queue.name, each.name, each.cron, each.zone, each.every) for queue in client.queues("cron.")
+                for each in client.schedules(queue.name)]
+    nightly = {"task": "django_app.echo", "cron": "0 3 29 2 *", "args": ["sales"], "kwargs": {"days": 1}}
+    rare = {"task": "django_app.describe", "every": 4 * 10**9, "queue_name": "mail"}
+    deploy(nightly=nightly, rare=rare)
+    project.work()
+    client.set_schedule("cron.default", "operators", every=4 * 10**9)
+    foreign = ("cron.default", "operators", None, None, 4 * 10**9)
+    first = [("cron.default", "cron.default.nightly", "0 3 29 2 *", "Asia/Tokyo", None), foreign,
+             ("cron.mail", "cron.default.rare", None, None, 4 * 10**9)]
+    equal(stored(), first, "the schedules")
+    client.run_schedule("cron.default", "cron.default.nightly")
+    ((id, _, _, value),) = named("finished", project.work())
+    equal((value, results(project, [id])[0][0]), (["sales", {"days": 1}], "SUCCESSFUL"), "the scheduled task")
+
+    deploy(nightly=nightly | {"cron": "0 4 29 2 *"}, typo=nightly | {"cron": "0 25 * * *"})
+    project.work(code=1, says="'cron.default.typo' cannot be set")
+    check_refusals(project.script("""
+        for entry in "django_app.echo", {"task": "django_app.gone"}, {"task": "django_app.echo", "crontab": "@daily"}:
+            default_task_backend.options["schedules"] = {"bad": entry}
+            refusal(lambda: call_command("distlog_work", "--until-empty"))
+        """), "must be a dict", '"gone"', "unknown key 'crontab'")
+    equal(stored(), first, "the schedules after mistakes")
+    deploy(queues=["default"], nightly={"task": "django_app.describe", "every": 4 * 10**9})
+    project.work()
+    equal(stored(), [("cron.default", "cron.default.nightly", None, None, 4 * 10**9), foreign], "the changed schedules")
+
+
+@check
+def the_manuals_command_grants_all_that_an_application_needs(project):
+    (command,) = re.findall(r"(?m)^distlog-client (user create .*) >", (REPOSITORY / "docs/django.md").read_text())
+    words = shlex.split(command.replace("shop", "all").replace("django-", "all."))
+    (project.folder / "password").write_text("a long password of the shop")
+    project.cluster.client(*words, "--new-password-file", str(project.folder / "password"))
+    login = {"user": "all", "password_file": "password"}
+    project.configure("all", schedules={"rare": {"task": "django_app.describe", "every": 4 * 10**9}}, **login)
+    ((id, *_),) = named("enqueued", project.script("echo.enqueue(1)"))
+    project.work()
+    equal((results(project, [id]), len(project.client.schedules("all.default"))), ([["SUCCESSFUL", 1, 1, []]], 1))
+    project.configure("all", **login)
+    project.work()
+    equal(project.client.schedules("all.default"), [], "the schedules")
 
 
 @check
@@ -210,10 +399,11 @@ def what_cannot_work_is_refused_with_its_cause(project):
     project.configure("refusals", queues=[])
     project.client.create_log("refusals.log")
     events = project.script("""
-        for name in "two words", "caf\\xe9", "x" * 249, "", "a@0":
+        for name in "two words", "caf\\xe9", "x" * 249, "", "a@0", "task-results":
             refusal(lambda: echo.using(queue_name=name))
         refusal(lambda: echo.using(priority=1))
-        refusal(lambda: echo.get_result("id"))
+        refusal(lambda: distlog.django.Backend("off", {"OPTIONS": {"result_expires": 0}}).get_result("id"))
+        refusal(lambda: distlog.django.Backend("text", {"OPTIONS": {"retry": "no"}}))
         refusal(lambda: echo.enqueue({1}))
         refusal(renamed.enqueue)
         refusal(lambda: echo.using(queue_name="log").enqueue(1))
@@ -222,11 +412,12 @@ def what_cannot_work_is_refused_with_its_cause(project):
         refusal(lambda: distlog.django.Backend("typo", {"OPTIONS": {"server": "localhost:1"}}))
         refusal(lambda: call_command("distlog_work"))
         refusal(lambda: call_command("distlog_work", "--backend", "dummy"))
-        django.tasks.default_task_backend.queues = {"default"}
+        default_task_backend.queues = {"default"}
         refusal(lambda: call_command("distlog_work", "mail"))
         """)
-    check_refusals(events, *["InvalidTask: distlog cannot name a queue"] * 5, "priority", "NotImplementedError", "TypeError",
-                   "no Task at django_tasks.plain", "NOT_A_QUEUE", "RECORD_TOO_LARGE", "needs a prefix", "option 'server'",
+    check_refusals(events, *["InvalidTask: distlog cannot name a queue"] * 6, "priority", "NotImplementedError",
+                   "not True or False", "TypeError",
+                   "no Task at django_app.plain", "NOT_A_QUEUE", "RECORD_TOO_LARGE", "needs a prefix", "option 'server'",
                    "CommandError: the backend's QUEUES are empty", f'is not "{BACKEND}"', "'mail' is not among")
     equal(named("enqueued", events), [], "the signals")
 
@@ -250,7 +441,8 @@ def a_service_that_may_not_create_its_queue_is_told_the_command(project):
     project.work(code=1, says=advice)
     project.cluster.client(*advice.strip("`").split()[1:])
     project.script("echo.enqueue(2)")
-    equal(outcomes(project.work()), [2], "the results")
+    equal(outcomes(project.work(says="stores no results")), [2], "the results")
+    equal(project.client.describe_queue("rights.default").handled, 1, "the handled jobs")
 
 
 @check
@@ -287,7 +479,7 @@ def main():
     parser.add_argument("--django", default="6.1.4")
     parser.add_argument("checks", nargs="*")
     arguments = parser.parse_args()
-    checks.give_up_after(400)
+    checks.give_up_after(600)
     with servers.Workspace() as workspace:
         cluster = passwords.cluster_of(workspace, 3, flags=clusters.CALM)
         project = Project(cluster, arguments.django)

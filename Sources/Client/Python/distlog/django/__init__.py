@@ -1,4 +1,4 @@
-"""Runs the tasks of Django 6 on queues. `Backend` is for TASKS, and this package for INSTALLED_APPS."""
+"""Runs the tasks of Django on queues. `Backend` is for TASKS, and this package for INSTALLED_APPS."""
 
 from .backend import Backend
 

@@ -2,22 +2,22 @@
 
 from __future__ import annotations
 
+import functools
 from typing import Any
 
 from django import db
 from django.core.cache import close_caches
 from django.core.management.base import BaseCommand, CommandError, CommandParser
-from django.tasks import DEFAULT_TASK_BACKEND_ALIAS, task_backends
-from django.tasks.exceptions import InvalidTask, InvalidTaskBackend
 
 from .... import DistlogError, adapters, work
 from ....command import add_options, options_of
 from ....worker import await_servers
-from ... import Backend, handler
+from ... import Backend, handler, schedules
+from ...framework import DEFAULT_TASK_BACKEND_ALIAS, InvalidTask, InvalidTaskBackend, task_backends
 
 
 class Command(BaseCommand):
-    help: str = "Runs the tasks in distlog's queues."
+    help: str = "Runs the tasks in distlog's queues, and sets the backend's schedules."
 
     def add_arguments(self, parser: CommandParser) -> None:
         parser.add_argument("queues", nargs="*", metavar="QUEUE", help="a queue_name; by default, all QUEUES of the backend")
@@ -33,9 +33,11 @@ class Command(BaseCommand):
             if not options["until_empty"]:
                 await_servers(backend.client_arguments, queues[0])
             for queue in queues:
-                adapters.ensure_queue(adapters.shared_client(**backend.client_arguments), queue)
+                adapters.ensure_queue(backend.client, queue)
+            schedules.synchronize(backend)
             _close_connections()
-            work(dict.fromkeys(queues, handler.handle), client=backend.client_arguments, **options_of(options))
+            work(dict.fromkeys(queues, functools.partial(handler.handle, backend)), client=backend.client_arguments,
+                 **options_of(options))
         except (DistlogError, InvalidTask, InvalidTaskBackend, OSError, ValueError) as error:
             raise CommandError(str(error)) from error
 

@@ -1,17 +1,22 @@
-"""Tasks for Django 6 that print what happens to them, as lines of JSON. It runs outside the harness, as an installed app."""
+"""Tasks for Django that print what happens to them, as lines of JSON. It runs outside the harness, as an installed app."""
 
 import json
 import os
 import sys
 
+import django
 from django import db
 from django.core.cache import cache
 from django.core.cache.backends.dummy import DummyCache
 from django.db.backends.signals import connection_created
 from django.dispatch import receiver
-from django.tasks import signals, task
 
 import distlog
+
+if django.VERSION >= (6,):
+    from django.tasks import default_task_backend, signals, task
+else:
+    from django_tasks import default_task_backend, signals, task
 
 
 def report(*event):
@@ -77,6 +82,22 @@ def end_with(name):
 @task
 def return_no_json():
     return {1}
+
+
+@task
+def return_random(size):
+    return os.urandom(size).hex()
+
+
+@task(takes_context=True)
+def own_status(context):
+    result = default_task_backend.get_result(context.task_result.id)
+    return [result.status, result.attempts, bool(result.started_at)]
+
+
+@task
+def crash():
+    os._exit(1)
 
 
 @task
