@@ -326,6 +326,37 @@ def a_cancelled_run_and_a_program_that_ends_hand_over(server, client):
     equal(state(client, "exit"), ("a", 1, 1))
 
 
+@check
+def a_quick_handler_ends_at_the_record_at_which_it_stops_or_is_interrupted(_, client):
+    for name in ("stops", "interrupted"):
+        prepare(client, name, ["a"] * 90)
+        member, seen = client.group(name, name), []
+
+        def handle(work, member=member, seen=seen):
+            seen.append(work.offset)
+            if work.offset == 30:
+                copy(work)
+            elif work.offset == 45 and work.attempt == 1:
+                work.fail("once")
+            elif work.offset == 80 and work.log == "stops":
+                member.stop()
+            elif work.offset == 80:
+                raise KeyboardInterrupt
+        with contextlib.suppress(KeyboardInterrupt):
+            member.run(handle)
+        equal((seen, state(client, name)), ([*range(46), *range(45, 81)], ("a", 80 + (name == "stops"), 0)), name)
+
+
+@check
+def the_records_before_a_slow_one_are_committed_while_it_runs(_, client):
+    def handle(work):
+        if work.offset == 40:
+            within(checks.HANG, lambda: client.describe_group("quick").slots[0].position == 40, "the commit")
+    prepare(client, "quick", ["a"] * 45)
+    client.group("quick", "quick", stop="end").run(handle)
+    equal(state(client, "quick"), ("", 45, 0))
+
+
 def main():
     checks.give_up_after(600)
     with servers.Workspace() as workspace:

@@ -4,6 +4,7 @@
 
 import asyncio
 import functools
+import math
 import random
 import sys
 import types
@@ -89,7 +90,7 @@ class World:
     def commit(self):
         commit, self.committing = self.committing, None
         if not (commit and commit.progress):
-            self.committing = self.ledger.is_commit_due and self.ledger.next_commit()
+            self.committing = (self.ledger.is_commit_due or self.ledger.has_progress) and self.ledger.next_commit()
             return
         outputs = [int(record.value) for append in commit.appends for record in append["records"]]
         steps = [(self.slots[step["slot"]], step) for step in commit.progress.values()]
@@ -215,12 +216,82 @@ def gained_slots_are_not_read_beyond_the_memory_limit():
     equal(sum(len(slot.queue) for slot in ledger.slots.values()), 32)
 
 
+def looking_ahead():
+    """A ledger with a backlog that has passed the offsets below 20, and the turn at 20 with its lookahead."""
+    ledger = Ledger(message_of)
+    ledger.assign([GroupSlot(slot=number, epoch=1) for number in range(SLOTS)])
+    read_backlog(ledger)
+    for _ in range(20):
+        turn = ledger.take(0)
+        turn.done()
+        ledger.finish(turn)
+    turn = ledger.take(0)
+    ledger.look_ahead(turn, math.inf)
+    return ledger, turn
+
+
+def claim(turn, count):
+    for _ in range(count):
+        turn.done()
+        turn = turn.ahead.claim()
+    return turn
+
+
+def positions(commit):
+    return [each["to_position"] for each in commit.progress.values()]
+
+
+@check
+def a_commit_passes_the_records_before_the_one_that_a_thread_has_claimed():
+    ledger, turn = looking_ahead()
+    turn = claim(turn, 6)
+    equal((turn.works[0].offset, ledger.is_commit_due), (26, False))
+    equal(positions(ledger.next_commit()), [28, 29, 26, 27])
+    equal((list(ledger.running), ledger.has_progress), ([turn], True), "the running turn, and whether a commit follows")
+
+
+@check
+def a_slot_that_is_taken_away_ends_the_lookahead():
+    for change in ({"release": True}, {"paused": True}, {"epoch": 2}):
+        ledger, turn = looking_ahead()
+        ahead, turn = turn.ahead, claim(turn, 2)
+        ledger.assign([GroupSlot(**{"slot": number, "epoch": 1, **(change if number == 3 else {})}) for number in range(SLOTS)])
+        equal((ahead.claim(), list(ledger.running)), (None, [turn]), str(change))
+        turn.done()
+        ledger.finish(turn)
+        equal(ledger.take(0).works[0].offset, 24, str(change))
+
+
+@check
+def a_second_handler_gets_the_records_that_were_prepared_for_the_first():
+    ledger, turn = looking_ahead()
+    ahead, turn = turn.ahead, claim(turn, 3)
+    equal((ledger.take(0).works[0].offset, ahead.claim()), (24, None))
+
+
+@check
+def a_lookahead_keeps_the_limit_of_uncommitted_records():
+    ledger, turn = looking_ahead()
+    offsets = list(range(20))
+    while turn:
+        offsets.append(turn.works[0].offset)
+        turn.done()
+        if following := turn.ahead and turn.ahead.claim():
+            turn = following
+            continue
+        ledger.finish(turn)
+        if turn := ledger.take(0):
+            ledger.look_ahead(turn, math.inf)
+    equal((offsets, ledger.is_commit_due), (list(range(100 * SLOTS)), True))
+
+
 class Scripted(Session):
     """A session with one handler, whose calls wait for `answer`. The source has three records, all in slot 0."""
 
     def __init__(self):
         join = {"config": {"logs": ["in"]}, "start": {"start": "START_EARLIEST"}}
-        super().__init__(types.SimpleNamespace(runtime=AsyncioRuntime(), parts=set()), message_of, "g", join, False, None)
+        cluster = types.SimpleNamespace(runtime=AsyncioRuntime(), parts=set())
+        super().__init__(cluster, message_of, "g", join, False, None, False)
         self.loop, self.calls, self.started = asyncio.new_event_loop(), [], []
         self.handler = types.SimpleNamespace(max_records=None, give=self.note_start)
 
@@ -249,8 +320,10 @@ class Scripted(Session):
         (waiting[0].set_exception if isinstance(outcome, Exception) else waiting[0].set_result)(outcome)
         self.settle()
 
-    def end_turn(self, fails=False):
+    def end_turn(self, fails=False, has_output=True):
         (turn,) = self.turns
+        if has_output:
+            turn.works[0].produce("out", "a")
         if fails:
             turn.fail(ValueError())
         turn.done()
@@ -329,6 +402,24 @@ def a_heartbeat_from_before_a_refusal_does_not_bring_back_committed_records(memb
     member.answer("HeartbeatGroup", assigned(2, (1, 0), (1, 0)))
     member.answer("HeartbeatGroup", assigned(3, (1, 1), (2, 0)))
     equal(member.started, [0, 1, 2, 1])
+
+
+@check
+@scripted
+def progress_waits_for_the_interval_and_outputs_do_not(member):
+    member._commit_at = math.inf
+    member.end_turn(has_output=False)
+    equal([name for name, _ in member.calls if name == "CommitGroup"], [])
+    member.end_turn()
+    member.answer("CommitGroup", assigned(2, (1, 2)))
+
+
+@check
+@scripted
+def a_failure_does_not_wait_for_the_interval(member):
+    member._commit_at = math.inf
+    member.end_turn(fails=True, has_output=False)
+    member.answer("CommitGroup", assigned(2, (2, 0)))
 
 
 if __name__ == "__main__":

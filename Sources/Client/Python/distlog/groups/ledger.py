@@ -5,10 +5,11 @@ from __future__ import annotations
 import collections
 import heapq
 import itertools
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
+from ..members.lookahead import Lookahead
 from ..members.turn import Turn
 from ..members.work import Outputs, Work, output_destination
 from ..types import Record
@@ -17,6 +18,7 @@ from ..types import Record
 MAX_LOGS, MAX_RECORDS, MAX_BYTES = 100, 10_000, 7 << 19
 MAX_UNCOMMITTED = 100  # records of one slot; after two crashes, at most so many are handled one at a time
 _MAX_STEPS = 2000
+_MIN_AHEAD, _MAX_AHEAD = 8, 250  # turns of a lookahead
 _LOW_RECORDS, _LOW_BYTES = 500, 2 << 20  # below these, all slots are read ahead
 _MAX_QUEUED_RECORDS, _MAX_QUEUED_BYTES = 100_000, 64 << 20
 _SMALL_READ: dict[str, Any] = {"max_records": 64, "max_bytes": 64 << 10}
@@ -27,6 +29,12 @@ class _Queued(NamedTuple):
     log: str
     message: Any
     size: int
+
+
+def _is_routine(state: Any) -> bool:
+    """Whether the servers wait for nothing from a slot, such as the end of a retry or of a redrive."""
+    return not (state.paused or state.release or state.attempts or state.put_off or state.lost_owner or state.isolated
+                or state.redrive_end)
 
 
 @dataclass(eq=False)
@@ -92,7 +100,10 @@ class Ledger:
         self._unread: list[Slot] = []
         self._inherited: list[Slot] = []  # the active slots with `lost_owner`
         self.is_report_due: bool = False  # no record starts until the servers have `held_slots`
-        self.is_commit_due = False
+        self.is_commit_due = False  # at once
+        self.has_progress: bool = False  # there may be positions to commit, for which nobody waits
+        self._leading: Turn | None = None  # the running turn that has a lookahead
+        self._streak: int = 0  # plain turns in a row; a lookahead is no longer, so few turns are prepared in vain
         self._steps: list[Step] = []  # handled and not committed, in that order
         self._step_limit = _MAX_STEPS  # of one commit; lower during the search for refused outputs
         self._ready: list[tuple[int, int]] = []  # a heap of (position, slot) that may start
@@ -102,6 +113,8 @@ class Ledger:
 
     def assign(self, states: Any) -> None:
         """Takes the slots of an assignment, and drops all that belongs to other epochs."""
+        if len(states) != len(self.slots) or not all(map(self._stays_routine, states)):
+            self.recall()
         former, self.slots = self.slots, {}
         for state in states:
             slot = former.get(state.slot)
@@ -111,6 +124,10 @@ class Ledger:
             self.is_commit_due |= state.release
         self._steps = [step for step in self._steps if self._owns(step.slot)]
         self._refresh()
+
+    def _stays_routine(self, state: Any) -> bool:
+        slot: Slot | None = self.slots.get(state.slot)
+        return slot is not None and slot.state.epoch == state.epoch and _is_routine(state)
 
     def has_all_slots(self, commit: Commit) -> bool:
         return all(map(self._owns, commit.progress))
@@ -174,13 +191,14 @@ class Ledger:
             # Commits move the end of a source of several logs, so a new position alone must not cause another.
             self.is_commit_due |= slot.state.isolated and position > slot.read
             slot.read = position
-        self.is_commit_due |= response.should_commit
+        self.has_progress |= response.should_commit
         self._refresh()
 
     # Handling
 
     def take(self, now: float, limit: int = 1) -> Turn | None:
         """Starts the oldest record that may start, and more up to `limit`."""
+        self.recall()
         if trial := self._trial:
             may_start = trial.is_announced and not self.running and trial.slot.is_active and trial.slot.handled == trial.position
             return self._start([self._step(trial.slot, trial.slot.queue[0])], now) if may_start else None
@@ -207,6 +225,7 @@ class Ledger:
 
     def held_slots(self) -> list[int]:
         """The slot of each record that may have started, and is not committed."""
+        self.collect()
         return [number for number, slot in self.slots.items()
                 for _ in range(slot.held if slot.state.lost_owner else slot.uncommitted + (number in self._busy))]
 
@@ -226,9 +245,12 @@ class Ledger:
         return sorted(steps, key=lambda step: step.position) if len(steps) > 1 else steps
 
     def _step(self, slot: Slot, queued: _Queued) -> Step:
+        return Step(slot, queued.position, self._work(slot, queued))
+
+    def _work(self, slot: Slot, queued: _Queued) -> Work:
         state = slot.state
         attempt = state.attempts + 1 if queued.position == state.position else 1
-        return Step(slot, queued.position, Work(queued.message, queued.log, state.slot, state.epoch, attempt, self._encode))
+        return Work(queued.message, queued.log, state.slot, state.epoch, attempt, self._encode)
 
     def _start(self, steps: list[Step], now: float) -> Turn:
         turn = Turn([step.work for step in steps], now)
@@ -239,10 +261,16 @@ class Ledger:
 
     def finish(self, turn: Turn) -> None:
         """Takes the outcomes of a turn. In each slot, the records from the first that is not handled come again."""
+        self.recall()
         steps = self.running.pop(turn, [])
+        is_batch: bool = bool(turn.taker and turn.taker.max_records)
+        is_plain: bool = turn.is_plain and not is_batch and all(
+            _is_routine(step.slot.state) and self._owns(step.slot) for step in steps)
+        self._streak = self._streak + 1 if is_plain else 0
+        self.is_commit_due |= not is_plain
         halted: set[Slot] = set()
         for step in steps:
-            slot, self.is_commit_due = step.slot, True
+            slot = step.slot
             self._busy.discard(slot.state.slot)
             if slot in halted or slot.failed or not self._owns(slot) or not step.work._has_ended:
                 halted.add(slot)
@@ -267,6 +295,9 @@ class Ledger:
         slot.batch_limits.pop(step.position, None)
         self._steps.append(step)
         self._output_bytes += step.work._bytes
+        self.has_progress = True
+        # At half of each limit, so that handlers go on during the commit.
+        self.is_commit_due |= 2 * slot.uncommitted >= MAX_UNCOMMITTED or 2 * len(self._steps) >= _MAX_STEPS
         if slot.is_active:
             self._queued, self._queued_bytes = self._queued - 1, self._queued_bytes - size
 
@@ -275,10 +306,60 @@ class Ledger:
         """Whether a batch has failed, and the record at fault is not known yet."""
         return any(slot.batch_limits and not slot.failed for slot in self.slots.values())
 
+    # Looking ahead
+
+    def look_ahead(self, turn: Turn, deadline: float) -> None:
+        """Prepares the turns that `take` would give next, if `turn` is the only one, and each of them is plain."""
+        if self._streak < _MIN_AHEAD or len(self.running) > 1 or self._inherited or self._trial:
+            return
+        current: Slot = self.running[turn][0].slot
+        if not _is_routine(current.state):
+            return
+        count: int = min(self._streak, _MAX_AHEAD, _MAX_STEPS - len(self._steps) - 1)
+        turns: list[Turn] = []
+        others: set[int] = {number for number, slot in self.slots.items() if not _is_routine(slot.state)}
+        for _, number, queued in itertools.islice(heapq.merge(*[self._upcoming(slot, current) for slot in self.active]), count):
+            if number in others:
+                break
+            turns.append(Turn([self._work(self.slots[number], queued)], turn.began, turn.taker))
+        if turns:
+            self._leading, self.has_progress = turn, True
+            turn.ahead = Lookahead(turns, deadline)
+            for each in turns:
+                each.ahead = turn.ahead
+
+    def _upcoming(self, slot: Slot, current: Slot) -> Iterator[tuple[int, int, _Queued]]:
+        number: int = slot.state.slot
+        for queued in itertools.islice(slot.queue, int(slot is current), MAX_UNCOMMITTED - slot.uncommitted):
+            yield queued.position, number, queued
+
+    def collect(self) -> None:
+        """Brings `running` up to date: each turn that a thread has claimed ends the one before it."""
+        if not ((turn := self._leading) and turn.ahead and (claimed := turn.ahead.collect())):
+            return
+        (step,) = self.running.pop(turn)
+        for turn in claimed:
+            self._pass(step)
+            slot: Slot = self.slots[turn.works[0].slot]
+            step = Step(slot, slot.queue[0].position, turn.works[0])
+        self._leading, self.running[turn], self._busy = turn, [step], {step.work.slot}
+        self._streak += len(claimed)
+        self._refresh()
+
+    def recall(self) -> None:
+        """Ends the lookahead. Each later turn begins with `take`."""
+        if self._leading and self._leading.ahead:
+            self._leading.ahead.recall()
+            self.collect()
+            self._leading.ahead = None
+            self._leading = None
+
     # Committing
 
     def next_commit(self) -> Commit:
         """As many of the oldest steps as fit in one request, with exactly their outputs. Its progress may be empty."""
+        self.collect()
+        self.has_progress = self._leading is not None
         if self._is_on_trial():  # to the servers, any commit ends the attempt
             self.is_commit_due = False
             return Commit([], {}, [])
@@ -339,6 +420,7 @@ class Ledger:
 
     def refused(self, commit: Commit, error: str) -> None:
         """The servers refuse an output. Commits are halved until its record is alone, and then that record has failed."""
+        self.recall()
         self.is_commit_due, self._step_limit = True, len(commit.steps) // 2 or _MAX_STEPS
         if len(commit.steps) == 1:
             slot = commit.steps[0].slot

@@ -15,6 +15,7 @@ from ..cluster import Cluster, is_temporary
 from ..codes import StatusCode
 from ..losses import check_has_run, loss_error
 from ..members.base_session import BaseSession, process_name
+from ..members.threads import ThreadTaker
 from ..members.turn import Taker, Turn
 from ..members.work import name_of, naming, text_of
 from ..runtime import Condition
@@ -24,6 +25,9 @@ from .calls import check_same, warn_of_unused_start
 from .ledger import MAX_UNCOMMITTED, Commit, Ledger, Slot
 
 _READ_WAIT, _POLL = 2.0, 0.1  # seconds
+_COMMIT_INTERVAL: float = 0.1  # seconds, for progress that nobody waits for, as in the Swift library
+_QUICK_TURN: float = 0.001  # seconds, as is the next; a longer turn gains too little from a lookahead
+_LOOKAHEAD_TIME: float = 0.02
 _REFUSED_OUTPUT = ("RECORD_TOO_LARGE", "MESSAGE_TOO_LARGE", "INVALID_ARGUMENT")
 _LEVEL = 7  # below this feature level, servers would count `retry_after`, `reject` and a `partitioner` as plain failures
 _QUEUE_LEVEL: int = 9
@@ -53,6 +57,8 @@ class Session(BaseSession):
         self._is_sent_outdated: bool = False  # a slot of that commit is lost or has a new epoch
         self._drops: int = 0  # how often a refused commit has made the member forget its positions
         self._has_warned_of_wait: bool = False
+        self._commit_at: float = 0  # the earliest time for a commit that is not due
+        self._is_quick: bool = False  # the latest turn
 
     async def open(self) -> None:
         if self._closing:
@@ -69,6 +75,7 @@ class Session(BaseSession):
 
     @property
     def turns(self) -> Collection[Turn]:
+        self._ledger.collect()
         return self._ledger.running
 
     def exchange(self, ended: Turn | None, taker: Taker) -> None:
@@ -76,7 +83,8 @@ class Session(BaseSession):
         self.finish(ended)
 
     def finish(self, turn: Turn | None) -> None:
-        if turn and turn in self._ledger.running:
+        if turn and turn in self.turns:
+            self._is_quick = time.monotonic() - turn.began < _QUICK_TURN
             if self._level < _QUEUE_LEVEL:
                 self._refuse_unsupported(turn)
             self._ledger.finish(turn)
@@ -123,7 +131,14 @@ class Session(BaseSession):
             self._cluster.parts.discard(self)
 
     async def _await_commits(self) -> None:
-        await self._condition.until(lambda: self._tasks[0].done() or not (self._ledger.is_commit_due or self._sent))
+        await self._condition.until(lambda: self._tasks[0].done() or not self._needs_commit())
+
+    def _needs_commit(self) -> bool:
+        return bool(self._sent) or self._ledger.is_commit_due or self._ledger.has_progress
+
+    def _needs_commit_now(self) -> bool:
+        is_ending: bool = self.is_stopping or self._stops_at_end and self._ledger.is_drained
+        return bool(self._sent) or self._ledger.is_commit_due or is_ending
 
     async def _hand_over(self) -> None:
         """Tells the servers at once that the member stops, so that its idle slots do not wait for the busy ones."""
@@ -144,6 +159,8 @@ class Session(BaseSession):
 
     def _changed(self) -> None:
         now = time.monotonic()
+        if self.is_stopping:
+            self._ledger.recall()
         while self._takers:
             if self.is_stopping:
                 self._takers.pop(0).give(None)
@@ -152,6 +169,8 @@ class Session(BaseSession):
             elif now < self._expiry and (turn := self._ledger.take(now, self._takers[0].max_records or 1)):
                 turn.taker = self._takers.pop(0)
                 self.watchdog.watch(now)
+                if self._is_quick and isinstance(turn.taker, ThreadTaker) and not (turn.taker.max_records or self._takers):
+                    self._ledger.look_ahead(turn, min(now + _LOOKAHEAD_TIME, self._expiry))
                 turn.taker.give(turn)
             else:
                 break
@@ -256,7 +275,9 @@ class Session(BaseSession):
     async def _commit(self) -> None:
         while True:
             self._changed()
-            await self._condition.until(lambda: self._sent or self._ledger.is_commit_due)
+            await self._condition.until(self._needs_commit)
+            await self._condition.until(self._needs_commit_now, self._commit_at - time.monotonic())
+            self._commit_at = time.monotonic() + _COMMIT_INTERVAL
             commit, member = self._sent or (self._ledger.next_commit(), self._member)
             if not commit.progress:
                 continue

@@ -38,6 +38,7 @@ class BaseSession(abc.ABC):
         self.lent: Turn | None = None  # what the body of a loop has
         self.has_crashed: bool = False  # a handler ends the member
         self.is_stopping: bool = False
+        self.is_stop_posted: bool = False  # another thread has asked for `stop`, which may not have run yet
         self.dead_letters: int = 0
         self._closing: asyncio.Future[None] | None = None
         self._failure: BaseException | None = None

@@ -98,6 +98,7 @@ class Member(Generic[AnyWork]):
         """See `aio.Member.stop`. For any thread, and for signal handlers."""
         seconds: float | None = prepare_stop(self._session, timeout)
         self._reactor.post(self._session.stop, seconds)
+        self._session.is_stop_posted = True
 
     def close(self) -> None:
         """Commits what is handled, and hands the slots or the other jobs over."""

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import queue
 import threading
+import time
 from collections.abc import Callable
 from typing import Any
 
@@ -33,6 +34,10 @@ class ThreadTaker:
         # Not `run_in_background`: a task and two futures for each record would cost more than all the rest.
         self._reactor.check_may_wait()
         try:
+            if ended and (turn := self._claim_after(ended)):
+                turn.began = time.monotonic()
+                turn.open_sends(self._failures)
+                return turn
             self._reactor.post(self._exchange, ended)
             self._reactor.stand_in(self._answers.qsize)
             while True:
@@ -45,6 +50,11 @@ class ThreadTaker:
         except BaseException:
             self._reactor.post(self._session.desert, self)
             raise
+
+    def _claim_after(self, ended: Turn) -> Turn | None:
+        if (ahead := ended.ahead) and ended.taker is self and ended.is_plain and not self._session.is_stop_posted:
+            return ahead.claim()
+        return None
 
     def _exchange(self, ended: Turn | None) -> None:
         self._session.exchange(ended, self)

@@ -10,6 +10,7 @@ from typing import Protocol
 from ..losses import check_has_run
 from ..sends import Failures, Sends
 from .interrupts import HandlerTimeout
+from .lookahead import Lookahead
 from .tracebacks import Tracebacks
 from .work import NeverRetry, RetryAfter, Work, name_of
 
@@ -46,10 +47,17 @@ class Turn:
     has_returned: bool = False
     is_left: bool = False  # its loop has ended, and its member goes on
     is_abandoned: bool = False
+    ahead: Lookahead[Turn] | None = None  # the turns that may follow it
 
     def __str__(self) -> str:
         first: str = name_of(self.works[0])
         return first if len(self.works) == 1 else f"a batch of {len(self.works)} records from {first}"
+
+    @property
+    def is_plain(self) -> bool:
+        """Whether it is a single record that has succeeded without outputs."""
+        work: Work = self.works[0]
+        return work._has_ended and not (work._failure or work._outputs) and len(self.works) == 1
 
     def open_sends(self, failures: Failures) -> None:
         """From here on, the outcomes of the records depend on what the calling thread or task sends."""

@@ -79,8 +79,9 @@ class Watchdog:
         stall: float = now - self.ticked if now - self.ticked > _STALL else 0
         self.ticked = math.inf
         self._abandoned = {turn: since + stall for turn, since in self._abandoned.items() if not turn.has_returned}
-        turns: list[Turn] = [turn for turn in self._session.turns if not turn.has_returned]
-        if turns or self._abandoned:
+        given: list[Turn] = list(self._session.turns)
+        turns: list[Turn] = [turn for turn in given if not turn.has_returned]
+        if turns or self._abandoned or any(turn.ahead for turn in given):
             self.watch(now)
         for turn in turns:
             turn.began = min(turn.began + stall, now)
