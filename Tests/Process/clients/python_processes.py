@@ -259,12 +259,29 @@ def the_exit_stores_what_open_producers_have(server):
         "unconnected": 'producer = distlog.Client().producer()\nproducer.send("last")',
         "connected": 'producer = distlog.Client().producer()\nproducer.send("first").result()\nproducer.send("last")\nsys.exit()',
         "dropped": 'distlog.Client().producer().send("last")\ngc.collect()',
+        "lingering": 'producer = distlog.Client().producer(linger=0.5)\nproducer.send("last")\n'
+                     'producer._reactor.run_in_background(producer._reactor.sleep(0))\ndel producer\ngc.collect()',
         "child": 'import multiprocessing\nproducer = distlog.Client().producer()\n'
                  'multiprocessing.get_context("fork").Process(target=producer.send, args=["last"]).start()',
     }
     for name, program in programs.items():
         run(server, f"exit-{name}", program)
         equal(values(server, f"exit-{name}"), ["first"] * (name == "connected") + ["last"], f"the log of a {name} producer")
+
+
+@check
+def the_import_loads_nothing_and_an_exit_handler_after_it_can_send(server):
+    create_log(server, "lazy")
+    subprocess.run([interpreter.get("python", sys.executable), "-c", """if True:
+        import atexit, sys, distlog
+        assert not {"asyncio", "ssl", "google.protobuf"} & sys.modules.keys()
+        atexit.register(lambda: producer.send("last"))
+        assert not hasattr(distlog, "missing") and "Record" in dir(distlog)
+        from distlog import *
+        assert aio.Client is distlog.aio.Client
+        producer = Client().producer()
+        """], env=pythonprograms.environment(server, "lazy") | interpreter, check=True, timeout=HANG)
+    equal(values(server, "lazy"), ["last"], "the log")
 
 
 @check

@@ -1,24 +1,25 @@
 """Client of distlog, a replicated commit log. `Client` blocks; `aio.Client` is for asyncio. Both have the same methods."""
 
-from . import aio
-from .client import Client, Producer
-from .groups.calls import GroupInfo
-from .logs import LogInfo
-from .members.blocking_member import Member
-from .members.interrupts import HandlerTimeout
-from .members.work import NeverRetry, RetryAfter, Work
-from .queues.calls import JobErrorSummary, JobInfo, QueueInfo
-from .queues.job import Job
-from .queues.schedules import ScheduleInfo
-from .reading import Batch
-from .status import AccessDecision, BucketStatus, BucketVerification, Checksum, ClusterStatus, Identity
-from .transactions import OpenTransaction
-from .types import NULL, Acknowledgement, Append, Cursor, DistlogError, Gap, PartitionOffset, QueueFull, Record, Server, Tail
-from .users import AccessUpdate, Rule, UserInfo, random_password
-from .worker import work
+# The library is loaded when one of its names is first used, so a process that only imports the package pays nothing for it.
 
-__all__ = ["NULL", "AccessDecision", "AccessUpdate", "Acknowledgement", "Append", "Batch", "BucketStatus", "BucketVerification",
-           "Checksum", "Client", "ClusterStatus", "Cursor", "DistlogError", "Gap", "GroupInfo", "HandlerTimeout", "Identity",
-           "Job", "JobErrorSummary", "JobInfo", "LogInfo", "Member", "NeverRetry", "OpenTransaction", "PartitionOffset",
-           "Producer", "QueueFull", "QueueInfo", "Record", "RetryAfter", "Rule", "ScheduleInfo", "Server", "Tail", "UserInfo",
-           "Work", "aio", "random_password", "work"]
+import importlib.util
+
+from . import exiting as exiting
+
+TYPE_CHECKING = False  # type checkers take it for that of `typing`, which is slow to import
+
+if TYPE_CHECKING:
+    from .exports import *  # noqa: F403
+else:
+    def __getattr__(name: str) -> object:
+        if name.isidentifier() and not name.startswith("_") and importlib.util.find_spec(f"{__name__}.{name}"):
+            return importlib.import_module(f"{__name__}.{name}")
+        if name == "__all__" or not name.startswith("_"):
+            exports = importlib.import_module(f"{__name__}.exports")
+            globals().update({each: getattr(exports, each) for each in (*exports.__all__, "__all__")})
+        if name not in globals():
+            raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+        return globals()[name]
+
+    def __dir__() -> list[str]:
+        return sorted({*__getattr__("__all__"), *globals()})

@@ -8,7 +8,6 @@
 
 from __future__ import annotations
 
-import atexit
 import concurrent.futures
 import datetime
 import logging
@@ -20,7 +19,7 @@ from collections.abc import AsyncGenerator, AsyncIterator, Callable, Generator, 
 from contextlib import ExitStack, closing, suppress
 from typing import TYPE_CHECKING, Any, Literal, TypeVar, cast
 
-from . import aio, blocking, sends
+from . import aio, blocking, exiting, sends
 from .consumer import Consumer
 from .cursor_keeper import CursorKeeper
 from .futures import OffsetFuture
@@ -233,7 +232,7 @@ class Client:
     check_access = blocking.call(aio.Client.check_access)
 
 
-@atexit.register
+@exiting.register
 def _close_all() -> None:
     """What a producer has collected must not end with the program."""
     with ExitStack() as steps:
@@ -282,6 +281,7 @@ class Producer:
         self._max_open: int = max_queued  # records without an outcome
         self._is_announced: bool = False  # the client's thread is going to look at `_queued`
         self._is_handing_over: bool = False  # records have left `_queued`, and have not arrived in the inner producer
+        producer._owner = self
         self._is_closed = producer._is_closed
         self._heirs: dict[int, Producer] = {}  # by process
         client._producers.add(self)

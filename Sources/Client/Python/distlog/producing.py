@@ -175,6 +175,7 @@ class Producer:
         self._pipeline: Pipeline | None = None  # the latest
         self._work: asyncio.Future[None] | None = None  # runs only while there is something to do
         self._starts: int = 0
+        self._owner: object = None  # a blocking producer, which the exit must find while this one has work
         if name:
             self._start()
         self._cluster.parts.add(self)

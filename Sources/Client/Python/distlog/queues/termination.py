@@ -7,7 +7,6 @@ Python runs a signal's handler only in the main thread, and not during native co
 from __future__ import annotations
 
 import asyncio
-import atexit
 import logging
 import os
 import signal
@@ -20,6 +19,7 @@ from collections.abc import Callable, Collection, Iterator
 from contextlib import contextmanager, suppress
 from typing import Any, Protocol
 
+from .. import exiting
 from ..members.turn import Turn
 from ..runtime import AsyncioRuntime, Poller, Runtime, has_greenlets
 
@@ -247,7 +247,7 @@ def _die() -> None:
     os._exit(128 + signal.SIGTERM)  # the first process of a container gets no signal that it does not handle
 
 
-@atexit.register
+@exiting.register
 def _at_exit() -> None:
     """To systemd, the exit code 143 is a failure, and death by SIGTERM is not."""
     if _listener and _listener.must_die:

@@ -1,0 +1,24 @@
+"""The public names of the package."""
+
+from . import aio
+from .client import Client, Producer
+from .groups.calls import GroupInfo
+from .logs import LogInfo
+from .members.blocking_member import Member
+from .members.interrupts import HandlerTimeout
+from .members.work import NeverRetry, RetryAfter, Work
+from .queues.calls import JobErrorSummary, JobInfo, QueueInfo
+from .queues.job import Job
+from .queues.schedules import ScheduleInfo
+from .reading import Batch
+from .status import AccessDecision, BucketStatus, BucketVerification, Checksum, ClusterStatus, Identity
+from .transactions import OpenTransaction
+from .types import NULL, Acknowledgement, Append, Cursor, DistlogError, Gap, PartitionOffset, QueueFull, Record, Server, Tail
+from .users import AccessUpdate, Rule, UserInfo, random_password
+from .worker import work
+
+__all__ = ["NULL", "AccessDecision", "AccessUpdate", "Acknowledgement", "Append", "Batch", "BucketStatus", "BucketVerification",
+           "Checksum", "Client", "ClusterStatus", "Cursor", "DistlogError", "Gap", "GroupInfo", "HandlerTimeout", "Identity",
+           "Job", "JobErrorSummary", "JobInfo", "LogInfo", "Member", "NeverRetry", "OpenTransaction", "PartitionOffset",
+           "Producer", "QueueFull", "QueueInfo", "Record", "RetryAfter", "Rule", "ScheduleInfo", "Server", "Tail", "UserInfo",
+           "Work", "aio", "random_password", "work"]
