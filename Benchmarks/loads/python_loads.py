@@ -8,6 +8,7 @@ So neither its start nor its end counts. A worker runs until it is killed. Clien
 
 import asyncio
 import itertools
+import json
 import os
 import pathlib
 import sys
@@ -87,6 +88,31 @@ def processes_load(step: str) -> None:
         distlog.work({os.environ["DISTLOG_LOG"]: lambda job: reached(job.offset)}, processes=CONCURRENCY)
 
 
+def kafka_load(step: str) -> None:
+    import confluent_kafka
+
+    settings: dict[str, Any] = json.loads(os.environ["KAFKA"])
+    topic: str = os.environ["DISTLOG_LOG"]
+    if step == "producer":
+        producer: Any = confluent_kafka.Producer({**settings, "enable.idempotence": True})
+
+        def delivered(error: object, _: object) -> None:
+            if error:
+                raise RuntimeError(error)
+        producer.list_topics(topic)
+        for number in range(COUNT):
+            producer.produce(topic, VALUE, on_delivery=delivered)
+            reached(number)
+            while number % 1000 == 0 and len(producer) >= 8000:  # as many as distlog's producer holds
+                producer.poll(1)
+        producer.flush()
+    else:
+        consumer: Any = confluent_kafka.Consumer({**settings, "group.id": topic, "auto.offset.reset": "earliest"})
+        consumer.subscribe([topic])
+        repeat(lambda _: consumer.poll().value())
+        consumer.close()
+
+
 def dramatiq_load(step: str) -> None:
     import dramatiq
     from dramatiq.brokers.redis import RedisBroker
@@ -122,4 +148,5 @@ if __name__ == "__main__":
     if library == "asyncio":
         asyncio.run(asyncio_load(step))
     else:
-        {"distlog": distlog_load, "processes": processes_load, "dramatiq": dramatiq_load, "celery": celery_load}[library](step)
+        {"distlog": distlog_load, "processes": processes_load, "kafka": kafka_load, "dramatiq": dramatiq_load,
+         "celery": celery_load}[library](step)

@@ -1,9 +1,12 @@
-"""Measures the CPU time of Python processes that use one server: this library, that of a release, and Dramatiq and Celery on a
-Valkey that syncs each write. Each round runs all loads in turn, and a figure is the median of the rounds.
+"""Measures the CPU time of Python processes that use one server: this library, that of a release, and confluent-kafka; and
+Dramatiq and Celery on a Valkey that syncs each write. Each round runs all loads in turn,
+and a figure is the median of the rounds.
 """
 
 import argparse
 import collections
+import json
+import os
 import pathlib
 import re
 import statistics
@@ -12,6 +15,7 @@ import sys
 
 from harness import servers
 from harness.clients import pythonprograms
+from harness.kafka import kafkas
 from harness.measuring.pythonloads import measure, peers_python, valkey
 
 # A writer, and the readers of what it has written.
@@ -20,6 +24,10 @@ JOBS: Series = Series(("add a job", "run an empty job, concurrency 8"), ("add", 
 RECORDS: list[Series] = [
     Series((f"a producer, {name}", f"a consumer, {name}", f"a group, {name}"), ("producer", "consumer", "group"), count, size)
     for name, count, size in (("128 B", 100_000, 128), ("100 KiB", 2000, 100 << 10))]
+# The statement for this library, and that for confluent-kafka.
+IMPORTS: dict[str, tuple[str, str]] = {
+    "the import": ("import distlog", "import confluent_kafka"),
+    "the import, and the first use of a name": ("from distlog import Client", "from confluent_kafka import Producer")}
 
 
 def released_library(version: str, folder: pathlib.Path) -> str:
@@ -30,6 +38,13 @@ def released_library(version: str, folder: pathlib.Path) -> str:
     folder.mkdir()
     subprocess.run(["tar", "-x", "-C", folder], input=archive, check=True)
     return str(folder)
+
+
+def import_time(statement: str, variables: dict[str, str], cache: pathlib.Path) -> float:
+    """In µs, without Python's own start. The first run compiles the modules, as pip does."""
+    program: str = f"import time; began = time.process_time(); {statement}; print(time.process_time() - began)"
+    cached: dict[str, str] = {**variables, "PYTHONDONTWRITEBYTECODE": "", "PYTHONPYCACHEPREFIX": os.fspath(cache)}
+    return min(float(subprocess.check_output([sys.executable, "-c", program], env=cached)) for _ in range(3)) * 1e6
 
 
 def show(figures: dict[str, dict[str, list[float]]], columns: list[str]) -> None:
@@ -48,7 +63,8 @@ def main() -> None:
     options: argparse.Namespace = parser.parse_args()
     figures: dict[str, dict[str, list[float]]] = collections.defaultdict(lambda: collections.defaultdict(list))
     with servers.Workspace() as workspace, valkey(workspace.path) as url:
-        server: servers.Server = workspace.server().start()
+        cluster: kafkas.Cluster = kafkas.cluster(workspace, count=1)
+        server: servers.Server = cluster.nodes[0]
         peers: str = peers_python()
         released: str = released_library(options.release, workspace.path / "released")
         # The Python, the library and the further variables of each.
@@ -56,17 +72,27 @@ def main() -> None:
             "distlog": (sys.executable, "distlog", {}),
             "with asyncio": (sys.executable, "asyncio", {}),
             f"distlog {options.release}": (sys.executable, "distlog", {"PYTHONPATH": released}),
+            "confluent-kafka": (sys.executable, "kafka", {"KAFKA": json.dumps(cluster.librdkafka())}),
             "Dramatiq": (peers, "dramatiq", {"VALKEY": url}),
             "Celery": (peers, "celery", {"VALKEY": url, "C_FORCE_ROOT": "1", "PYTHONWARNINGS": "ignore"})}
         runs = [(series, column) for series in (JOBS, *RECORDS) for column, (_, library, _) in columns.items()
-                if series is JOBS or library == "distlog"]
+                if (library != "kafka" if series is JOBS else library in ("distlog", "kafka"))]
         for number, (series, column) in enumerate(runs * options.rounds):
             python, library, further = columns[column]
             variables: dict[str, str] = pythonprograms.environment(server, f"load-{number}", **further)
             count: int = max(round(series.count * options.scale), 40)
+            if library == "kafka":
+                cluster.create(variables["DISTLOG_LOG"])
             for title, step in zip(series.titles, series.steps, strict=True):
+                if (library, step) == ("kafka", "group"):  # its consumer is a member of a group
+                    continue
                 figures[title][column].append(measure(python, f"{library}.{step}", count, series.size, variables))
                 print(f"{title}, {column}: {figures[title][column][-1]:.1f} µs", file=sys.stderr, flush=True)
+        for column, (_, library, further) in columns.items():
+            for title, statements in IMPORTS.items() if library in ("distlog", "kafka") else ():
+                variables = pythonprograms.environment(server, "default", **further)
+                figures[title][column] = [import_time(statements[library == "kafka"], variables, workspace.path / "compiled")
+                                          for _ in range(options.rounds)]
         show(figures, list(columns))
 
 
