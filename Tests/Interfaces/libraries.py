@@ -113,7 +113,10 @@ def _with_named_types(exported: dict[str, Any]) -> dict[str, Any]:
 
 
 def _arguments(function: Any) -> Iterator[str]:
-    yield "async" if inspect.iscoroutinefunction(function) or inspect.isasyncgenfunction(function) else "def"
+    returns: str = str(inspect.signature(function).return_annotation)
+    is_async_generator: bool = inspect.isasyncgenfunction(function) or (
+        returns.startswith("AsyncGenerator") and not hasattr(function, "__wrapped__"))
+    yield "async" if inspect.iscoroutinefunction(function) or is_async_generator else "def"
     for place, each in enumerate(each for each in inspect.signature(function).parameters.values() if each.name != "self"):
         if each.kind in (each.VAR_POSITIONAL, each.VAR_KEYWORD):
             yield "*" if each.kind == each.VAR_POSITIONAL else "**"

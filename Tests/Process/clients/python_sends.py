@@ -78,6 +78,54 @@ def an_error_that_the_loop_has_seen_or_not_caused_holds_no_cursor(_, client):
 
 
 @check
+def an_error_that_ends_the_loop_at_a_later_record_holds_the_cursor(server, client):
+    def copy(name, look):
+        sent = []
+        with copier(client, name) as producer, contextlib.closing(
+                client.consume(log=name, cursor="c", stop="end", commit_every=3600)) as records:
+            for record in records:
+                sent.append(producer.send(copy_of(record)))
+                if record.value == b"d":
+                    look(producer, sent)
+
+    async def leave(name):
+        """The producer's `with` ends before the loop's generator does."""
+        async with (connect(server, kind=distlog.aio.Client) as other,
+                    contextlib.aclosing(other.consume(log=name, cursor="c", commit_every=3600)) as records,
+                    other.producer(log=f"out-{name}") as producer):
+            async for record in records:
+                await producer.send(copy_of(record))
+                if record.value == b"d":
+                    break
+    ways = {"flushes": lambda name: copy(name, lambda producer, _: producer.flush()),
+            "asks": lambda name: copy(name, lambda _, sent: sent[1].result()),
+            "leaves": lambda name: asyncio.run(leave(name))}
+    for name, run in ways.items():
+        prepare(client, name, "abcde")
+        raises(DistlogError, functools.partial(run, name), REFUSED)
+        equal(position(client, name), 1, name)
+
+
+@check
+def sends_count_if_another_task_fetches_the_records(server, client):
+    async def copy(name, records_of):
+        """As with `asyncio.wait_for(anext(records), ...)` before Python 3.12."""
+        async with connect(server, kind=distlog.aio.Client) as other:
+            producer, records = other.producer(log=f"out-{name}"), aiter(records_of(other))
+            try:
+                while record := await asyncio.ensure_future(anext(records, None)):
+                    await producer.send(copy_of(record))
+            finally:
+                with contextlib.suppress(DistlogError):
+                    await producer.close()
+    prepare(client, name := "fetched", "abc")
+    for records_of in (lambda other: other.consume(log=name, cursor="c", stop="end"),
+                       lambda other: other.group(name, name, stop="end")):
+        raises(DistlogError, lambda records_of=records_of: asyncio.run(copy(name, records_of)), REFUSED)
+    equal((position(client, name), client.describe_group(name).slots[0].position), (1, 1))
+
+
+@check
 def a_commit_waits_for_the_producer_of_another_client(server, client):
     prepare(client, "slow", "a")
     link = SlowLink(server, round_trip=0.2)

@@ -36,6 +36,7 @@ from .queues.schedules import ScheduleCalls
 from .queues.session import QueueSession
 from .reading import Batch, Read, ReadOptions, locate, locate_in_topic
 from .runtime import AsyncioRuntime, Poller, Runtime
+from .sends import Relay
 from .settings import Settings
 from .times import Seconds, seconds_of
 from .transactions import TransactionCalls
@@ -197,9 +198,9 @@ class Client(LogCalls, GroupCalls, QueueCalls, ScheduleCalls, TransactionCalls, 
         """
         return Producer(self, max_records, linger, log, name, max_in_flight, partitioner)
 
-    async def consume(self, start: Start = "earliest", *, cursor: str = "", stop: Stop = None,
-                      key: bytes = b"", on_lost: OnLost = "fail", commit_every: Seconds = 1.0,
-                      **options: Unpack[ReadOptions]) -> AsyncGenerator[Record, None]:
+    def consume(self, start: Start = "earliest", *, cursor: str = "", stop: Stop = None,
+                key: bytes = b"", on_lost: OnLost = "fail", commit_every: Seconds = 1.0,
+                **options: Unpack[ReadOptions]) -> AsyncGenerator[Record, None]:
         """Reads records in order, then waits for new ones.
 
         With `cursor`, the cluster remembers which records are processed: those for which the loop has asked for the next
@@ -210,6 +211,11 @@ class Client(LogCalls, GroupCalls, QueueCalls, ScheduleCalls, TransactionCalls, 
         `ReadOptions` has the other arguments, such as `log` and `logs`.
         """
         consumer = Consumer(self, Read(self._cluster, start, stop, key, on_lost, cursor, **options), commit_every)
+        if cursor:
+            Relay(consumer)
+        return self._consume(consumer, cursor)
+
+    async def _consume(self, consumer: Consumer, cursor: str) -> AsyncGenerator[Record, None]:
         if cursor:
             await consumer.open_cursor()
         try:

@@ -10,6 +10,7 @@ from typing import Any
 from .cursor_client import CursorClient
 from .cursor_keeper import CursorKeeper
 from .reading import Read
+from .sends import Sends
 from .times import Seconds, seconds_of
 from .types import DistlogError, Record
 
@@ -28,6 +29,10 @@ class Consumer:
         self.keeper: CursorKeeper | None = None
         if self._interval != 1.0 and not read.cursor:
             raise ValueError("`commit_every` needs a `cursor`: without one, a read stores no position")
+
+    @property
+    def _sends(self) -> Sends | None:
+        return self.keeper._sends if self.keeper else None
 
     async def open_cursor(self) -> None:
         if self.keeper:

@@ -95,7 +95,7 @@ class CursorKeeper:
         if self._failure:
             raise self._failure
         if self._sends.is_used:
-            self._sends.is_open = False
+            self._sends.go_on()
             while self._held and self._held[0][0].is_settled:
                 self._held.popleft()
             self._held.append((self._sends, self._reached))

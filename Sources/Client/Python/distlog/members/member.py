@@ -7,6 +7,7 @@ from collections.abc import AsyncGenerator, Awaitable, Callable
 from typing import Any, Generic, cast
 
 from .. import forks
+from ..sends import Relay, Sends
 from ..times import Seconds, seconds_of
 from .base_session import BaseSession
 from .tasks import TaskPool, TaskTaker, guard_event_loop
@@ -37,7 +38,15 @@ class Member(Generic[AnyWork]):
         self._session.settle_loop(error)
         await self.close()
 
-    async def __aiter__(self) -> AsyncGenerator[AnyWork, None]:
+    def __aiter__(self) -> AsyncGenerator[AnyWork, None]:
+        Relay(self)
+        return self._works()
+
+    @property
+    def _sends(self) -> Sends | None:
+        return turn.works[0]._sends if (turn := self._session.lent) else None
+
+    async def _works(self) -> AsyncGenerator[AnyWork, None]:
         await self._open()
         taker, turn = TaskTaker(self._session), self._session.take_back()
         try:
