@@ -1,3 +1,0 @@
-"""Moved to members/."""
-
-from ..members.blocking_member import Member as Member

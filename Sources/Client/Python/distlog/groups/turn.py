@@ -1,3 +1,0 @@
-"""Moved to members/."""
-
-from ..members.turn import Turn as Turn
