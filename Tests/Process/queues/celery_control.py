@@ -63,6 +63,9 @@ def workers_answer_commands_send_events_and_results_and_get_broadcasts(server, c
                 listening.drain_events(timeout=HANG)
         equal([[event["type"] for event in events if event["uuid"] == task.id] for task in (held, done)],
               [["task-received", "task-started", "task-revoked"], ["task-received", "task-started", "task-succeeded"]], "events")
+        for command in ("stats", "conf", "report"):
+            answer = str(ask(project, command))
+            true("distlog://shop" in answer and PASSWORD not in answer, f"the answer to {command}: {answer}")
         ask(project, "pool_grow", n=1)
         for name in ("one", "two"):
             project.send("late", name, "hold")

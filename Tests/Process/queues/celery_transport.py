@@ -249,6 +249,26 @@ def messages_for_a_batch_share_one_place(server, client):
 
 
 @check
+def a_forked_child_sends_through_the_connection_of_its_parent(server, client):
+    project = Project(server, client, "fork")
+    (project.folder / "fork.py").write_text(textwrap.dedent("""
+        import os
+        from tasks import app
+
+        app.conf.task_send_sent_event = True
+        app.send_task("early")
+        if child := os.fork():
+            raise SystemExit(os.waitstatus_to_exitcode(os.waitpid(child, 0)[1]))
+        app.send_task("early", queue="videos")
+        raise SystemExit
+    """))
+    with project.command("--app", "fork", "report") as program:
+        program.finish()
+    project.await_counts("fork-videos", ready=1)
+    equal(client.describe_log("fork-_events").records, 2, "the events")
+
+
+@check
 def several_urls_name_one_cluster(server, client):
     project = Project(server, client, "urls")
     closed = project.url.replace(server.address, f"127.0.0.1:{clusters.free_ports(1)[0]}")

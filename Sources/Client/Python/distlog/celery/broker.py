@@ -8,7 +8,7 @@ import re
 from collections.abc import Awaitable, Callable, Iterator
 from contextlib import contextmanager
 from typing import Any, TypeVar
-from urllib.parse import SplitResult, parse_qsl, unquote, urlsplit
+from urllib.parse import SplitResult, parse_qsl, quote, unquote, urlsplit
 
 from kombu.exceptions import ChannelError
 
@@ -22,6 +22,7 @@ _Value = TypeVar("_Value")
 _OPTIONS: tuple[str, ...] = ("prefix", "lease", "timeout", "ca", "cert", "key", "password_file", "token_file", "server_name")
 _TIMEOUT: float = 10  # seconds; outlasts a failover, and ends before a web server gives up on its request
 _MAX_NAME: int = 249
+_LOGIN: re.Pattern[str] = re.compile(r"(?<=://)([^:@/?;]*)(:[^/?;]*)?@")
 _LOGS: dict[str, LogOptions] = {
     "bindings": {"compact": True},
     "control": {"retention_seconds": 3600, "retention_bytes": 256 << 20},  # commands, their replies, and other broadcasts
@@ -73,6 +74,15 @@ class Broker:
                 raise
         await self.client._client.create_log(self.log(purpose), if_not_exists=True, **_LOGS[purpose])
         return await work(self.log(purpose))
+
+
+def without_passwords(urls: str) -> str:
+    return _LOGIN.sub(r"\1@", urls)
+
+
+def with_password(urls: str, password: str) -> str:
+    """Gives the password to each user in the URLs who has none."""
+    return _LOGIN.sub(lambda login: login[0] if login[2] else f"{login[1]}:{quote(password, safe='')}@", urls)
 
 
 def _parse(url: str) -> tuple[str, dict[str, Any]]:

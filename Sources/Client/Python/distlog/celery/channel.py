@@ -69,7 +69,6 @@ class Channel(virtual.Channel):
         self.pool: Pool | None = None  # known once this channel has delivered a task
         self.is_awaited: bool = False  # without a pool: whether the application waits for a message
         self.causes: dict[str, str] = {}  # of rejections, by delivery tag
-        self._router: Router = connection.router
         self.broker: Broker = self._router.broker
         self._client: Client = self.broker.client
         self._reactor: Reactor = self._client._reactor
@@ -79,6 +78,11 @@ class Channel(virtual.Channel):
         self._borrowed: dict[str, tuple[Mailbox, Record]] = {}  # from mailboxes and not acknowledged, by delivery tag
         self._has_consumed: bool = False
         self._has_requeued: bool = False  # since the last `basic_get`
+
+    @property
+    def _router(self) -> Router:
+        router: Router = self.connection.router
+        return router
 
     # Declarations
 
@@ -110,14 +114,14 @@ class Channel(virtual.Channel):
         if not self.state.has_binding(queue, exchange, routing_key):
             if binding := self._stored_binding(queue, exchange, routing_key):
                 with self.connection.requests():
-                    self._reactor.run(self._router.bindings.add(binding))
+                    self._client._reactor.run(self._router.bindings.add(binding))
             self.state.binding_declare(queue, exchange, routing_key, arguments)
 
     def queue_unbind(self, queue: str, exchange: str | None = None, routing_key: str = "", *_: object, **__: object) -> None:
         exchange, routing_key = exchange or "amq.direct", routing_key or ""
         if (binding := self._stored_binding(queue, exchange, routing_key)) and binding.queue:
             with self.connection.requests():
-                self._reactor.run(self._router.bindings.remove(binding))
+                self._client._reactor.run(self._router.bindings.remove(binding))
         self.state.binding_delete(queue, exchange, routing_key)
 
     def _stored_binding(self, queue: str, exchange: str, key: str) -> Binding | None:
@@ -139,7 +143,8 @@ class Channel(virtual.Channel):
 
     def get_table(self, exchange: str) -> list[tuple[str, None, str]]:
         with self.connection.requests():
-            return [(each.key, None, each.queue) for each in self._reactor.run(self._router.bindings.of(exchange)) if each.queue]
+            bindings: list[Binding] = self._client._reactor.run(self._router.bindings.of(exchange))
+        return [(each.key, None, each.queue) for each in bindings if each.queue]
 
     def _broadcasts(self, queue: str) -> list[tuple[str, str]]:
         """The exchanges and keys of the bindings that make a queue a reader of a log."""
@@ -214,7 +219,7 @@ class Channel(virtual.Channel):
         if mailbox := self._router.mailboxes.get(queue):
             if not mailbox.inbox:
                 with self.connection.requests():
-                    self._reactor.run(mailbox.fetch())
+                    self._client._reactor.run(mailbox.fetch())
             return self._take(mailbox, no_ack)
         if self._broadcasts(queue):
             raise NotImplementedError(f"the queue {queue!r} gets broadcasts only while it has a consumer, so `get` does not work")

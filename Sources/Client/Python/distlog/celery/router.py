@@ -22,7 +22,7 @@ from ..client import Client
 from ..types import DistlogError, Record
 from . import envelopes
 from .bindings import Binding, Bindings
-from .broker import Broker
+from .broker import Broker, without_passwords
 from .events import EventWriter
 from .mailbox import Mailbox
 
@@ -57,7 +57,7 @@ class Router:
         self.events: EventWriter = EventWriter(self.broker)
         self.mailboxes: dict[str, Mailbox] = {}  # for replies, by queue; one connection may declare it, and another consume
         self.outage: tuple[float, ConnectionError] | None = None  # when a request has last used up its timeout
-        self._first_url: str = url.partition(";")[0]
+        self._first_url: str = without_passwords(url.partition(";")[0])
 
     @staticmethod
     def of(url: str) -> Router:
@@ -67,7 +67,7 @@ class Router:
     def applications(self) -> list[Any]:
         """Those of Celery in this process that have this broker, whichever thread has made them."""
         return [app for app in list(_state._get_active_apps())
-                if app.configured and self._first_url in str(app.conf.broker_write_url)]
+                if app.configured and self._first_url in without_passwords(str(app.conf.broker_write_url))]
 
     def is_for_events(self, exchange: str) -> bool:
         return exchange == "celeryev" or any(exchange == app.conf.event_exchange for app in self.applications())

@@ -11,13 +11,14 @@ import time
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from typing import Any
+from urllib.parse import unquote, urlsplit
 
 from celery import _state  # type: ignore[import-untyped]
 from kombu.transport import TRANSPORT_ALIASES, virtual
 
 from .. import forks
 from ..client import Client
-from .broker import as_kombu_errors
+from .broker import as_kombu_errors, with_password, without_passwords
 from .channel import Channel
 from .router import Router
 
@@ -41,17 +42,26 @@ class Transport(virtual.Transport):
 
     def __init__(self, client: Any, **options: Any) -> None:
         super().__init__(client, **options)
-        self._urls: list[str] = list(dict.fromkeys([client.hostname or "distlog://", *client.alt]))
+        urls: list[str] = list(dict.fromkeys([client.hostname or "distlog://", *client.alt]))
+        self._url: str = with_password(";".join(urls), client.password) if client.password else ";".join(urls)
+        # `inspect stats` and Flower show all fields of a connection but `password`, and its clones get the same fields.
+        client.password = next((unquote(text) for url in urls if (text := urlsplit(url).password)), client.password)
+        client.hostname, client.alt = without_passwords(urls[0]), list(map(without_passwords, client.alt))
         self._has_key_prefix: bool = bool(client.transport_options.get("global_keyprefix"))
         client.cycle = None  # the client goes from server to server itself, and kombu cannot parse these URLs
         self._bell: tuple[socket.socket, ...] = ()  # a pair of sockets; only consumers need it
         self._hub: Any = None
 
     def as_uri(self, uri: str | None, include_password: bool = False, mask: str = "**") -> str:
-        return self._urls[0] if include_password else re.sub(r"(?<=://)([^:@]*):.*@", rf"\1:{mask}@", self._urls[0])
+        first: str = self._url.partition(";distlog://")[0]
+        return first if include_password else re.sub(r"(?<=://)([^:@]*):.*@", rf"\1:{mask}@", first)
+
+    @property
+    def router(self) -> Router:
+        """That of this process: a web server's children go on sending through the connections of their parent."""
+        return Router.of(self._url)
 
     def establish_connection(self) -> Any:
-        self.router: Router = Router.of(";".join(self._urls))
         if self._has_key_prefix and self.router.broker.prefix == "celery-":
             raise ValueError("distlog has no `global_keyprefix`: keep applications apart with `?prefix=` in the URL")
         if (outage := self.router.outage) and time.monotonic() < outage[0] + _RETRIES and not _state.get_current_worker_task():
