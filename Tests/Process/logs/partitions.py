@@ -71,7 +71,8 @@ def no_request_changes_a_partition_alone(cluster, client):
     for name in "b@01", "b@+1", "b@", "@1", "b@1@1", "b@1000":
         raises(DistlogError, lambda name=name: client.describe_log(name), "a log name has")
     for method, name in ("PUT", "b@2"), ("DELETE", "b@1"), ("POST", "b"), ("POST", "b@1"):
-        equal(http(cluster, method, f"/v1/stream/{name}", headers={"Stream-Closed": "true"}).reason(), "LOG_PARTITIONS")
+        answer = http(cluster, method, f"/v1/stream/{name}", headers={"Stream-Closed": str(method == "POST")})
+        equal(answer.reason(), "LOG_PARTITIONS")
     equal(client.logs("b"), before)
 
 
