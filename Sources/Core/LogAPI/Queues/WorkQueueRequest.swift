@@ -12,6 +12,7 @@ package struct WorkQueueRequest: APIMessage {
   package var leaseMs: UInt32 = 0
   package var extend: Bool = false
   package var leave: Bool = false
+  package var restartLimit: Bool = false
 
   package init() {}
 
@@ -26,6 +27,7 @@ package struct WorkQueueRequest: APIMessage {
     .uint32(8, "lease_ms", \.leaseMs),
     .bool(9, "extend", \.extend),
     .bool(10, "leave", \.leave),
+    .bool(11, "restart_limit", \.restartLimit),
   ]
 }
 

@@ -55,7 +55,8 @@ final class QueueCoordinator: Coordinator {
       throw host.hasCommittedInTerm ? .queue(.notFound) : .raft(.notReady)
     }
     if case .work(let work) = request.action {
-      let limit: UInt32? = work.results.isEmpty ? queue.settings.processingLimitMs : nil
+      let isTimed: Bool = work.results.isEmpty && !work.restartsLimit
+      let limit: UInt32? = isTimed ? queue.settings.processingLimitMs : nil
       queue.leases.renew(queue.workerID(of: work), at: host.now, limitMs: limit)
       if let offset = work.unreadableJob { queue.index.probe(offset) }
     }

@@ -56,6 +56,8 @@ package struct WorkerRequest: Sendable {
   /// `QueueGrant.receipt` of the last response; 0 in the first request.
   package var receipt: UInt64 = 0
   package var purpose: Purpose = .next
+  /// For `extend`: whether the processing limit counts from this request.
+  package var restartsLimit: Bool = false
   /// Each for another job.
   package var results: [JobVerdict] = []
   /// The records to which the results refer.

@@ -37,6 +37,7 @@ struct SerializedWork: Sendable {
     work = WorkerRequest(subject: subject, name: request.worker, instance: receipt.instance)
     work.receipt = receipt.number
     work.purpose = request.extend ? .extend : request.leave ? .leave : .next
+    work.restartsLimit = request.restartLimit
     work.maxJobs = max(1, Int(request.max))
     let isLarge: Bool = bytes.count > WorkRequest.large.bytes
     work.waitMs = min(request.waitMs, isLarge ? WorkRequest.large.waitMs : Self.longestWaitMs)
@@ -59,6 +60,9 @@ struct SerializedWork: Sendable {
     guard !request.extend || results == 0 && !request.leave && !request.receipt.isEmpty else {
       throw .invalid("extend", "needs the receipt of the jobs, and neither results nor `leave`")
     }
+    guard request.extend || !request.restartLimit else {
+      throw .invalid("restart_limit", "needs `extend`")
+    }
   }
 
   /// Decodes all fields but the results, and counts those.
@@ -79,6 +83,7 @@ struct SerializedWork: Sendable {
         case .varint(8): request.leaseMs = try reader.uint32()
         case .varint(9): request.extend = try reader.bool()
         case .varint(10): request.leave = try reader.bool()
+        case .varint(11): request.restartLimit = try reader.bool()
         default: try reader.skip(tag)
         }
       }
