@@ -31,7 +31,7 @@ The deletion vectors count towards [`limits.deletionVectorBytes`](../limits.md#k
 - In `distlog_group_missed_records_total`, a loss of unknown size counts as 1. Several servers may report the same loss.
 - `distlog_transaction_open_seconds` names the ten oldest [open transactions](../operations.md#a-transaction-stays-open),
   from an age of 60 s on."""),
-    "Queues": ("queue_", "Only the leader reports these, for the first 1,000 [queues](../queues.md) by name. "
+    "Queues": ("queue_ schedule_", "Only the leader reports these, for the first 1,000 [queues](../queues.md) by name. "
                "The `state` of a job is `ready`, `delayed`, `running` or `dead`."),
     "Replication": ("raft_ slow_", "The `cause` of a slow server is `disk` or `link`."),
     "The bucket": ("bucket_", "These exist only with a [bucket](../bucket.md). An idle cluster makes no new restore point. "

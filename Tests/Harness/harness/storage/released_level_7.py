@@ -182,7 +182,8 @@ def clients_go_on(server, client, copy, held, is_restored):
         topic = f"{copy}-open"
         outcome = Producer(connection, topic).but(**held["open"]).commit()
         if is_restored:
-            equal((outcome, client.read(f"{topic}@0")), ("PRODUCER_FENCED", [b"before", b"between"]), "a transaction after a restore")
+            equal((outcome, client.read(f"{topic}@0")), ("PRODUCER_FENCED", [b"before", b"between"]),
+                  "a transaction after a restore")
         else:
             equal((outcome, len(client.read(f"{topic}@0")), client.read(f"{topic}@1")), (None, 5, [b"elsewhere"]), "the open one")
             equal(connection.committed(topic, topic).committed_offset, 1, "its offset")
