@@ -6,6 +6,7 @@
 import functools
 import json
 import sys
+import tarfile
 
 from grpc import StatusCode as Code
 from harness import checks, servers
@@ -16,6 +17,7 @@ from harness.clients.readerprograms import running
 from harness.clients.stubs import expect, log_pb2 as pb, log_pb2_grpc as rpc
 from harness.clients.wholetopics import numbers, read
 from harness.kafka import kafkas
+from harness.storage import releasedfolders
 from harness.workers.groupcalls import Group, invalid
 
 check = checks.Checks()
@@ -103,7 +105,7 @@ def a_key_needs_a_partitioner_or_a_partition(cluster, client):
     queues = rpc.QueuesStub(client.channel)
     queues.CreateQueue(pb.CreateQueueRequest(queue="keys-jobs"), timeout=HANG)
     client.produce("keys-jobs", b"job")
-    work = queues.WorkQueue(pb.WorkQueueRequest(queue="keys-jobs", max=1, wait_ms=30_000), timeout=HANG)
+    work = queues.WorkQueue(pb.WorkQueueRequest(queue="keys-jobs", worker="w", max=1, wait_ms=30_000), timeout=HANG)
     producer = rpc.ProducersStub(client.channel).InitProducer(pb.InitProducerRequest())
     client.create("keys", partitions=3)
     records = pb.Record(key=b"k", value=b"v"), pb.Record(key=b"k", has_null_value=True), pb.Record(has_empty_key=True)
@@ -114,8 +116,8 @@ def a_key_needs_a_partitioner_or_a_partition(cluster, client):
         needs_partition(functools.partial(through.produce_all, request("keys-in", b"y"), keyed("keys")), "keys")
     needs_partition(lambda: member.move(1, keyed("keys")), "keys")
     result = pb.JobResult(offset=0, outputs=[pb.JobOutput(log="keys", record=records[0])])
-    needs_partition(lambda: queues.WorkQueue(pb.WorkQueueRequest(queue="keys-jobs", receipt=work.receipt, results=[result]),
-                                             timeout=HANG), "keys")
+    needs_partition(lambda: queues.WorkQueue(
+        pb.WorkQueueRequest(queue="keys-jobs", worker="w", receipt=work.receipt, results=[result]), timeout=HANG), "keys")
     for words in ["--key-sep", ":", "k:v"], ["--record-key", "k", "--tombstone"]:
         true("partitioner" in run(cluster, "produce", "--log", "keys", *words, code=12), f"the advice of {words}")
     equal((read(client, "keys"), client.read("keys-in")), ([], [b"x"]))
@@ -236,6 +238,43 @@ def a_time_means_the_timestamps_of_each_partition(cluster, client):
     equal(sorted(run(cluster, "consume", "--group", "times", "--format", "%v")), sorted(expected))
     run(cluster, "group", "reset", "times", "--to", "earliest", "--yes")
     equal(member.show().lag, 9)
+
+
+def overlapping(client, topic):
+    """Makes a topic whose second record is older than its first, and returns the start at the first."""
+    client.create(topic, partitions=2)
+    for number in range(2):
+        client.produce_all(pb.ProduceRequest(log=f"{topic}@{number}", record={"timestamp_unix_nano": MIDNIGHT - number}))
+    return {"start": pb.START_TIMESTAMP, "timestamp_unix_nano": MIDNIGHT}
+
+
+@check
+def positions_at_level_10_have_the_format_that_1_5_reads(*_):
+    with servers.Workspace() as workspace:
+        with tarfile.open(releasedfolders.FIXTURES / "level-10.tar.gz") as archive:
+            archive.extractall(workspace.path)
+        client = releasedfolders.start_at_level(workspace, workspace.path / "data", 10)[1]
+        overlapping(client, "mixed")
+        client.produce("mixed@1", b"later")
+        records, answers = client.in_order("mixed", max_records=1, start=pb.START_TIMESTAMP, start_timestamp_unix_nano=MIDNIGHT)
+        # The folder was restored, so the format follows a mark and the history.
+        equal((len(records), {answer.position[9] for answer in answers}), (2, {3}))
+
+
+@check
+def a_server_that_lacks_a_reset_passes_no_records_for_a_group(cluster, _):
+    """The last check, because it leaves the cluster stopped."""
+    late, leader = follower(cluster), Client(cluster.leader())
+    member = Group(leader, "reset").join("reset", slots=1, start=overlapping(leader, "reset"))
+    cluster.await_followers()
+    equal(late.terminate(), 0)
+    member.call("ResetGroup", start={"start": pb.START_EARLIEST})
+    member.beat()
+    equal(len(member.positions()), 2)
+    for node in cluster.up():
+        node.kill()
+    member.stub = rpc.GroupsStub(Client(late.start()).channel)
+    expect(lambda: member.read(group_id=member.own.group_id), Code.UNAVAILABLE)
 
 
 def main():

@@ -15,11 +15,14 @@ import sys
 import time
 
 from aiokafka.record.util import calc_crc32c
+from grpc import StatusCode as Code
 
 from harness import checks, clusters, servers
 from harness.checks import equal, true, within
 from harness.clients import stubs
 from harness.clients.logclient import Client
+from harness.clients.stubs import log_pb2 as pb
+from harness.workers.groupcalls import Group, refused
 
 check = checks.Checks()
 (raft,) = stubs.generate("raft_pb2")
@@ -80,6 +83,23 @@ def tables(divisor):
         "suspects": [{"log": name(1), "error": name(0, 1024)}]})
 
 
+def all_start_offsets():
+    """A change of the first group, which is stored after it."""
+    offsets = [number for log in range(100_000) for number in (LARGE + log, LARGE)]
+    return raft.Checkpoint(groups=[{"name": name(1), "started_as_of": 1, "start_offsets": offsets}]).SerializeToString()
+
+
+def check_start_offsets_are_limited(client):
+    logs = [name(2, 249), name(3, 249)]
+    client.produce_all(*(pb.ProduceRequest(log=log, record={"timestamp_unix_nano": stamp})
+                         for log, stamp in zip(logs, (LARGE, 1), strict=True)))
+    group, start = Group(client, name(2)), {"start": pb.START_TIMESTAMP, "timestamp_unix_nano": LARGE}
+    group.call("DeleteGroup")
+    refused(lambda: group.call("CreateGroup", config={"logs": logs}, start=start), "TOO_MANY_GROUPS", Code.RESOURCE_EXHAUSTED)
+    group.call("CreateGroup", config={"logs": logs})
+    refused(lambda: group.call("ResetGroup", start=start), "TOO_MANY_GROUPS", Code.RESOURCE_EXHAUSTED)
+
+
 def body_of(path):
     with open(path, "rb") as file:
         return file.read(struct.unpack("<12xI", file.read(16))[0])
@@ -118,7 +138,7 @@ def a_follower_catches_up_with_the_largest_state(workspace, divisor):
     true(len(more) * divisor + MAX_VECTOR_BYTES < MAX_STATE_BYTES / 2, f"the state takes {len(more) * divisor // MIB} MiB")
     for node in other, leader:
         equal(node.terminate(), 0, "exit code")
-        add_to_checkpoint(node, more)
+        add_to_checkpoint(node, more + all_start_offsets())
     for node in leader, other:
         node.begin()
     for node in leader, other:
@@ -130,9 +150,11 @@ def a_follower_catches_up_with_the_largest_state(workspace, divisor):
     cluster.client("cluster", "health", "--wait", "--timeout", "200s", timeout=PATIENCE)
     within(PATIENCE, lambda: Client(late).read(name(1, 249)) == [b"after"], "the follower has caught up")
     print(f"  {len(more) // MIB} MiB of state; caught up after {time.monotonic() - begun:.0f} s", file=sys.stderr)
+    check_start_offsets_are_limited(Client(cluster.leader()))
     for node in cluster.nodes:
         node.kill()
     sent, got = (raft.Checkpoint.FromString(body) for body in (more, body_of(oldest_checkpoint(late))))
+    equal(sum(len(group.start_offsets) for group in got.groups), 200_000, "numbers in start offsets")
     for field, items in sent.ListFields():
         equal(len(getattr(got, field.name)), len(items), field.name)
 

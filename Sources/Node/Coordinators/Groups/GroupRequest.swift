@@ -238,6 +238,7 @@ package struct GroupOutcome: Equatable, Sendable {
 package enum GroupRefusal: Error, Equatable, Sendable {
   package enum Resource: String, Sendable {
     case groups, slots, members
+    case startOffsets = "logs that groups start at a time: delete or reset other groups"
   }
 
   case notFound

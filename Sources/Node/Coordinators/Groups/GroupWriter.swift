@@ -81,6 +81,7 @@ struct GroupWriter {
       if try edit.commit(commit) { outputs = commit.outputs } else { outcome.isDuplicate = true }
     case .leave(let member): edit.remove(member)
     case .reset(let position, let asOf, let startOffsets, let replayed):
+      try admit(startOffsets, of: request.name)
       try edit.reset(to: position, asOf: entry(asOf), offsets: startOffsets)
       if let replayed, supportsRedrive {
         let plan: LetterPlan = letterPlan(of: edit.group)
@@ -158,6 +159,7 @@ struct GroupWriter {
       origin.log = log.id
     }
     try admitGroup(origin)
+    try admit(definition.startOffsets, of: request.name)
     var edit = try edit(ConsumerGroup(request.name, origin))
     edit.configure(definition.settings, by: request.subject)
     try edit.reset(
@@ -183,6 +185,16 @@ struct GroupWriter {
     guard limit > 0 else { return }
     let own = groups.count(of: origin.subject) + kafkaGroups.usage.groups[origin.subject]
     guard own < limit else { throw .subjectLimit(origin.subject, .groups, limit: limit) }
+  }
+
+  /// Like the limits of `GroupTable`, this one keeps a checkpoint below its maximum size.
+  private func admit(_ startOffsets: [UInt64: UInt64], of name: String) throws(GroupRefusal) {
+    guard !startOffsets.isEmpty else { return }
+    let limit: Int = 100_000
+    let total: Int = groups.all.reduce(startOffsets.count) {
+      $1.name == name ? $0 : $0 + $1.source.startOffsets.count
+    }
+    guard total <= limit else { throw .tooMany(.startOffsets, limit: limit) }
   }
 
   /// - Parameter group: with the new member.

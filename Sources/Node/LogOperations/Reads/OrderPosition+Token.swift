@@ -30,7 +30,10 @@ extension OrderPosition {
     let knowsPacks = runner.log.engine.featureLevel >= FeatureLevel.packs
     let part = knowsPacks ? part : 0
     let knowsGaps = runner.log.engine.featureLevel >= FeatureLevel.deletions
-    let timeStart: TimeStart? = self.timeStart.flatMap { index <= $0.lastEntry ? $0 : nil }
+    // A server of 1.5 refuses format 4. Without it, a resumed read also gets the records from before its time.
+    let timeStart: TimeStart? = self.timeStart.flatMap {
+      index <= $0.lastEntry && runner.log.engine.featureLevel >= FeatureLevel.version2 ? $0 : nil
+    }
     let format: UInt8 = timeStart != nil ? 4 : knowsGaps ? 3 : part == 0 ? 1 : 2
     var writer = LittleEndianWriter()
     writer.bytes.reserveCapacity(Self.tokenBytes + 20)

@@ -87,6 +87,12 @@ package final class SlotSource: ReadSource {
     else {
       return .required
     }
+    // A reset that this server has not applied yet may have given back the records that `startOffsets` pass.
+    if !known.source.startOffsets.isEmpty,
+      request.positions.contains(where: { GroupPosition.index($0) <= known.startedAsOf })
+    {
+      return .required
+    }
     return core.runner.lacksAcknowledged ? .preferred : .needless
   }
 
