@@ -108,6 +108,7 @@ def a_user_who_may_read_write_and_work_gets_results_groups_and_chords(server, cl
         equal(chord(nested)(collect.clone()).get(HANG), ["f", "g", ["h"]], "a nested chord's results")
         equal(chord([app.signature("grow")])(collect.clone()).get(HANG), ["grown", "added"], "a grown chord's results")
         failing = chord([early(project, "i", "raise"), early(project, "j")])(collect.clone())
+        raises(ValueError, lambda: failing.get(HANG), "i")
         raises(exceptions.ChordError, lambda: failing.get(HANG, follow_parents=False), "ValueError('i')")
 
 
@@ -132,6 +133,10 @@ def results_expire_and_a_success_is_final(server, client):
     app.backend.mark_as_done("a", 1)
     app.backend.mark_as_failure("a", ValueError())
     equal(app.backend.get_task_meta("a", cache=False)["result"], 1, "the result")
+    first, again = (Context(id="b", delivery_info={"redelivered": each}) for each in (False, True))
+    for value, request in enumerate([first, first, again]):
+        app.backend.mark_as_done("b", value, request)
+    equal(app.AsyncResult("b").result, 0, "the result of several successes")
     equal(client.describe_log("expiry-_results").retention_seconds, HOUR, "the retention")
     with mock.patch("time.time", return_value=time.time() + 2 * HOUR):
         equal(app.AsyncResult("a").state, "PENDING", "the state")

@@ -84,9 +84,18 @@ class Backend(KeyValueStoreBackend):  # type: ignore[misc]
         with as_kombu_errors():
             self._results.set(key.decode(), bytes_of(value), self._failure_expires if state == states.FAILURE else self._expires)
 
-    def _store_result(self, *arguments: Any, **options: Any) -> Any:
-        store: Callable[..., Any] = super()._store_result
-        return _persist(lambda: store(*arguments, **options))
+    def _store_result(self, task_id: str, result: Any, state: str, traceback: str | None = None, request: Any = None,
+                      **_: object) -> Any:
+        """Nothing replaces a success. That takes a look-up, except for the first success of a message's first delivery."""
+        meta: _Meta = self._get_result_meta(result=result, state=state, traceback=traceback, request=request)
+        value: str | bytes = self.encode(meta | {"task_id": task_id})
+        is_first: bool = state == states.SUCCESS and _note_first_success(request, task_id)
+
+        def store() -> None:
+            if is_first or self._get_task_meta_for(task_id)["status"] != states.SUCCESS:
+                self._set_with_state(self.get_key_for_task(task_id), value, state)
+        _persist(store)
+        return result
 
     # Waiting
 
@@ -95,6 +104,8 @@ class Backend(KeyValueStoreBackend):  # type: ignore[misc]
                          callback: Callable[..., object] | None = None, propagate: bool = True, **_: object) -> Any:
         self._ensure_not_eager()
         for _id, meta in self.get_many([result.id], timeout, interval, on_message=on_message, on_interval=on_interval):
+            if on_interval and meta["status"] in states.PROPAGATE_STATES:
+                on_interval()  # raises the error of a parent, which is the cause of this one
             result._maybe_set_cache(meta)
         return result.maybe_throw(propagate=propagate, callback=callback)
 
@@ -212,6 +223,15 @@ def _store(url: str, purpose: str, expires: float) -> ResultStore:
     """Celery makes a backend for each thread or greenlet."""
     broker: Broker = Broker(url)
     return ResultStore(broker.client, broker.log(purpose), expires if expires < math.inf else None, compact=purpose == "results")
+
+
+def _note_first_success(request: Any, task_id: str) -> bool:
+    """A task may store a success with `update_state`, and then return."""
+    delivery: dict[str, Any] = getattr(request, "delivery_info", None) or {}
+    if delivery.get("redelivered") is not False or request.id != task_id or hasattr(request, "_has_succeeded"):
+        return False
+    request._has_succeeded = True
+    return True
 
 
 def _persist(work: Callable[[], _Value], attempts: int = _ATTEMPTS) -> _Value:

@@ -9,6 +9,7 @@ from typing import Any, Literal, NamedTuple
 
 from celery.exceptions import ChordError  # type: ignore[import-untyped]
 
+from ..client import Client
 from ..results import ResultStore
 from ..types import Record
 
@@ -142,8 +143,12 @@ class Chord:
         return tally
 
     def _marks(self, start: int, stop: int) -> Iterator[tuple[int, _Kind, Any]]:
-        if start < stop:
-            for record in self._store.client.consume(start, stop=stop, key=self._id.encode(), log=self._store.log,
-                                                     linearizable=True, on_lost="skip"):
+        client: Client = self._store.client
+        while start < stop:  # one call to the leader, where `consume` would take two and a stream
+            response: Any = client._reactor.run(client._client._cluster.call(
+                "/log.v1.Log/Consume", log=self._store.log, offset=start, stop="STOP_OFFSET", stop_offset=stop,
+                key_filter=self._id.encode(), max_records=1000, consistency=1, on_truncated=1))
+            for record in response.records:
                 kind, argument, _ = json.loads(record.value)
                 yield record.offset, kind, argument
+            start = response.next_offset
