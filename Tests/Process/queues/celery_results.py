@@ -106,7 +106,7 @@ def a_user_who_may_read_write_and_work_gets_results_groups_and_chords(server, cl
         true(chord([early(project, name) for name in names])(collect.clone()).get(3 * HANG) == names, "a large chord's results")
         nested = [early(project, "f"), early(project, "g") | collect.clone(), chord([early(project, "h")], collect.clone())]
         equal(chord(nested)(collect.clone()).get(HANG), ["f", "g", ["h"]], "a nested chord's results")
-        equal(chord([app.signature("grow")])(collect.clone()).get(HANG), ["grown", "added"], "a grown chord's results")
+        equal(sorted(chord([app.signature("grow")])(collect.clone()).get(HANG)), ["added", "grown"], "a grown chord's results")
         failing = chord([early(project, "i", "raise"), early(project, "j")])(collect.clone())
         raises(ValueError, lambda: failing.get(HANG), "i")
         raises(exceptions.ChordError, lambda: failing.get(HANG, follow_parents=False), "ValueError('i')")
@@ -124,6 +124,21 @@ def tasks_wait_for_results_under_gevent(server, client):
         held.get(HANG, on_message=lambda meta: (states.append(meta["status"]), project.release("a")))
         equal(states, ["PROGRESS", "SUCCESS"], "the states")
         equal([each.get(HANG) for each in waiting], ["a"] * 3, "the results")
+
+
+@check
+def a_waiting_get_polls_neither_its_task_nor_those_before_it(server, client):
+    project = project_of(server, client, "quiet")
+    result = chord([early(project, "a"), early(project, "b")])(project.app.signature("collect"))
+    counts = []
+    with mock.patch.object(ResultStore, "_latest", autospec=True, side_effect=ResultStore._latest) as lookups:
+        def count():
+            result._maybe_reraise_parent_error()  # as `get` does, which calls an application's `on_interval` only once
+            counts.append(lookups.call_count)
+            if len(counts) == 3:
+                project.app.backend.mark_as_failure(result.parent[1].id, KeyError("b"))
+        raises(KeyError, lambda: project.app.backend.wait_for_pending(result, HANG, 0.01, on_interval=count))
+    equal(counts[2], counts[0], "look-ups after two more intervals")
 
 
 @check

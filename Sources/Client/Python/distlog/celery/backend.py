@@ -7,15 +7,16 @@ import itertools
 import logging
 import math
 import re
-from collections.abc import Callable, Collection, Iterable, Iterator
+from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import closing
+from contextvars import ContextVar, Token
 from functools import cache, cached_property
 from typing import Any, TypeVar
 
 from celery import exceptions, states  # type: ignore[import-untyped]
 from celery.backends.base import KeyValueStoreBackend  # type: ignore[import-untyped]
 from celery.canvas import maybe_signature  # type: ignore[import-untyped]
-from celery.result import GroupResult, allow_join_result  # type: ignore[import-untyped]
+from celery.result import GroupResult, ResultSet, allow_join_result  # type: ignore[import-untyped]
 from celery.utils.functional import _regen  # type: ignore[import-untyped]
 from kombu.exceptions import EncodeError
 
@@ -29,6 +30,7 @@ _Value = TypeVar("_Value")
 _Meta = dict[str, Any]
 _ATTEMPTS: int = 6  # to store the outcome of a task, each for the client's timeout
 _CHORD_SECONDS: float = 7 * 86_400  # for which a chord's first part waits for its last one, at least
+_followed: ContextVar[Mapping[str, _Meta] | None] = ContextVar("followed", default=None)  # what a waiting `get` has seen
 _log: logging.Logger = logging.getLogger("distlog")
 
 
@@ -97,16 +99,37 @@ class Backend(KeyValueStoreBackend):  # type: ignore[misc]
         _persist(store)
         return result
 
+    def _get_task_meta_for(self, task_id: str) -> Any:
+        return (_followed.get() or {}).get(task_id) or super()._get_task_meta_for(task_id)
+
     # Waiting
 
     def wait_for_pending(self, result: Any, timeout: float | None = None, interval: float | None = 0.5,
                          on_message: Callable[[_Meta], object] | None = None, on_interval: Callable[[], object] | None = None,
                          callback: Callable[..., object] | None = None, propagate: bool = True, **_: object) -> Any:
+        """Also follows the tasks before this one, among which Celery's `on_interval` looks for a failure."""
         self._ensure_not_eager()
-        for _id, meta in self.get_many([result.id], timeout, interval, on_message=on_message, on_interval=on_interval):
-            if on_interval and meta["status"] in states.PROPAGATE_STATES:
-                on_interval()  # raises the error of a parent, which is the cause of this one
-            result._maybe_set_cache(meta)
+        tasks: dict[str, Any] = {each.id: each for each in _unready(result._parents())} | {result.id: result}
+        known: dict[str, _Meta] = {task_id: {"status": states.PENDING, "result": None} for task_id in tasks}
+
+        def note(meta: _Meta) -> None:
+            known[meta["task_id"]] = meta
+            if on_message:
+                on_message(meta)
+
+        def look() -> None:
+            token: Token[Mapping[str, _Meta] | None] = _followed.set(known)
+            try:
+                if on_interval:
+                    on_interval()
+            finally:
+                _followed.reset(token)
+        for task_id, meta in self.get_many(tasks, timeout, interval, on_message=note, on_interval=look):
+            if meta["status"] in states.PROPAGATE_STATES:
+                look()  # raises the error of a parent, which is the cause
+            tasks[task_id]._maybe_set_cache(meta)
+            if task_id == result.id:
+                break
         return result.maybe_throw(propagate=propagate, callback=callback)
 
     def wait_for(self, task_id: str, timeout: float | None = None, interval: float | None = 0.5, no_ack: bool = True,
@@ -223,6 +246,14 @@ def _store(url: str, purpose: str, expires: float) -> ResultStore:
     """Celery makes a backend for each thread or greenlet."""
     broker: Broker = Broker(url)
     return ResultStore(broker.client, broker.log(purpose), expires if expires < math.inf else None, compact=purpose == "results")
+
+
+def _unready(results: Iterable[Any]) -> Iterator[Any]:
+    for each in results:
+        if isinstance(each, ResultSet):
+            yield from _unready(each.results)
+        elif not each._cache:
+            yield each
 
 
 def _note_first_success(request: Any, task_id: str) -> bool:
