@@ -116,8 +116,9 @@ def a_key_needs_a_partitioner_or_a_partition(cluster, client):
         needs_partition(functools.partial(through.produce_all, request("keys-in", b"y"), keyed("keys")), "keys")
     needs_partition(lambda: member.move(1, keyed("keys")), "keys")
     result = pb.JobResult(offset=0, outputs=[pb.JobOutput(log="keys", record=records[0])])
-    needs_partition(lambda: queues.WorkQueue(
-        pb.WorkQueueRequest(queue="keys-jobs", worker="w", receipt=work.receipt, results=[result]), timeout=HANG), "keys")
+    (note,) = queues.WorkQueue(
+        pb.WorkQueueRequest(queue="keys-jobs", worker="w", receipt=work.receipt, results=[result]), timeout=HANG).notes
+    true("has failed" in note and "from keys@0 to keys@2" in note, note)
     for words in ["--key-sep", ":", "k:v"], ["--record-key", "k", "--tombstone"]:
         true("partitioner" in run(cluster, "produce", "--log", "keys", *words, code=12), f"the advice of {words}")
     equal((read(client, "keys"), client.read("keys-in")), ([], [b"x"]))
