@@ -1,6 +1,12 @@
 internal import LogAPI
 
 extension ConsumeOptions {
+  /// For a name as a request has it, where an empty one means the default log.
+  package init(log: String) {
+    self.init()
+    if !log.isEmpty { self.log = log }
+  }
+
   /// Whether the read goes by positions, not by offsets.
   package var readsSeveral: Bool { readsAllPartitions || !logs.isEmpty }
 
@@ -8,6 +14,7 @@ extension ConsumeOptions {
   var asksLeaderForEnd: Bool { stop == .end && !takesLocalEnd }
 
   func check() throws(DistlogError) {
+    if logs.isEmpty { _ = try DistlogClient.target(log) }
     guard logs.isEmpty || logID == 0 else { throw .badOptions("logs excludes logID") }
     try checkForTopic()
   }
@@ -23,7 +30,7 @@ extension ConsumeOptions {
 
   func request(heartbeat: Duration) -> ConsumeRequest {
     var request = ConsumeRequest()
-    request.log = log
+    request.log = LogName.isDefault(log) ? "" : log
     request.logID = logID
     request.history = history
     request.logs = logs

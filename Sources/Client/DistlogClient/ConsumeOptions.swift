@@ -39,9 +39,8 @@ public struct ConsumeOptions: Sendable, Equatable {
     case skip
   }
 
-  /// The log's name; empty for the default log. A topic's name means all its partitions, and `orders@0` one. Offsets and a
-  /// stop time need one.
-  public var log = ""
+  /// The log's name. A topic's name means all its partitions, and `orders@0` one. Offsets and a stop time need one.
+  public var log = "default"
   /// The `RecordBatch.logID` that belongs to a saved offset; 0 for any. The read then fails if that log was deleted, also if
   /// there is a new one of the same name.
   public var logID: UInt64 = 0

@@ -131,12 +131,12 @@ extension DistlogClient {
     }
   }
 
+  static let emptyName: String = "the log's name is empty; the default log has the name \"default\""
+
   /// The name that a write has in its request, where the default log needs none. Throws if `log` is empty, as a setting is
   /// that nobody has set.
   static func target(_ log: String) throws(DistlogError) -> String {
-    guard !log.isEmpty else {
-      throw .invalidArgument("the log's name is empty; the default log has the name \"default\"")
-    }
+    guard !log.isEmpty else { throw .invalidArgument(emptyName) }
     return log == LogName.default ? "" : log
   }
 

@@ -96,8 +96,8 @@ extension ProduceBench.Load {
 extension DistlogClient {
   /// Throws if the log cannot be read.
   func checkReading(_ log: String) async throws(DistlogError) {
-    var options = ConsumeOptions()
-    (options.log, options.start, options.stop) = (log, .next, .offset(0))
+    var options = ConsumeOptions(log: log)
+    (options.start, options.stop) = (.next, .offset(0))
     for try await _ in consume(options).batches {}
   }
 }

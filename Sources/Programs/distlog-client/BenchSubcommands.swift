@@ -138,8 +138,7 @@ struct BenchConsumeCommand: Verb {
   }
 
   func run(_ context: VerbContext) async throws {
-    var options = ConsumeOptions()
-    options.log = try context.log(log)
+    var options = ConsumeOptions(log: try context.log(log))
     let clients = try context.clients(clients)
     options.start = try await (from ?? (follow ? .next : .earliest)).resolved(
       by: clients[0], in: options.log)

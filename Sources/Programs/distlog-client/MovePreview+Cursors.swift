@@ -12,8 +12,8 @@ extension MovePreview {
     let partitions: [Cursor] = cursor.partitions.isEmpty ? [cursor] : cursor.partitions
     if case .tail = start {
       // The last records of a topic are not those of each partition.
-      var options: ConsumeOptions = .init()
-      (options.log, options.start, options.stop) = (topic, start, .end)
+      var options: ConsumeOptions = .init(log: topic)
+      (options.start, options.stop) = (start, .end)
       (options.readsAllPartitions, options.isLinearizable) = (true, true)
       var unread: UInt64 = 0
       for try await record in client.consume(options) {

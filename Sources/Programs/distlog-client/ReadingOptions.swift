@@ -78,14 +78,14 @@ struct ReadingOptions: ParsableArguments {
     var options = ConsumeOptions()
     options.logs = try several(context)
     if allPartitions {
-      options.log = try context.topic(named, for: "--all-partitions")
+      options = ConsumeOptions(log: try context.topic(named, for: "--all-partitions"))
       options.readsAllPartitions = true
       try start.checkForTopic()
       guard stop == nil || stop == .end else {
         throw ProgramFailure.usage("with --all-partitions, --to can only be end")
       }
     } else if options.logs.isEmpty {
-      options.log = try context.log(named)
+      options = ConsumeOptions(log: try context.log(named))
     } else {
       try checkForSeveral(start, stop, hasCursor: cursor != nil)
     }

@@ -221,8 +221,7 @@ package final class ProduceBench: Sendable {
     let (acknowledged, first) = state.withLock { ($0.acknowledged, $0.firstOffset) }
     var verifier = LogVerifier(run: load.value.run, acknowledged: acknowledged)
     guard first != .max else { return verifier.result }
-    var options = ConsumeOptions()
-    options.log = load.log
+    var options = ConsumeOptions(log: load.log)
     options.start = .offset(first)
     options.stop = .end
     options.lost = .skip

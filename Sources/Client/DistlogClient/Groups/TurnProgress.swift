@@ -73,6 +73,7 @@ struct TurnProgress: Sendable {
     _ record: Record, to log: String, partitioner: Partitioner?, for work: GroupWork
   ) {
     guard !hasTooManyOutputs, report.passes(work.number, in: UInt32(work.slot)) else { return }
+    guard !log.isEmpty else { return stop(at: work.number, RecordFailure(DistlogClient.emptyName)) }
     report.outputs.append(
       record, to: log, partitioner: partitioner, slot: UInt32(work.slot), number: work.number,
       cause: RecordName(log: work.log, offset: work.record.offset))

@@ -24,6 +24,7 @@ struct JobOutcome: Sendable {
 
   mutating func produce(_ record: Record, to log: String, partitioner: Partitioner?) {
     guard failure == nil else { return }
+    guard !log.isEmpty else { return fail(RecordFailure(DistlogClient.emptyName)) }
     var output = JobOutput()
     output.log = LogName.inRequest(log, isKeyed: partitioner != nil, needsQueue: record.needsQueue)
     (output.record, output.partitioner) = (record.message, partitioner?.message ?? .unspecified)

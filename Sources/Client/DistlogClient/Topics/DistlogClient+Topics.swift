@@ -99,8 +99,8 @@ extension DistlogClient {
     _ name: String, inTopic topic: String, at start: ConsumeOptions.Start, allowsRewind: Bool,
     takingOver found: Cursor? = nil
   ) async throws(DistlogError) -> Cursor {
-    var options: ConsumeOptions = ConsumeOptions()
-    (options.log, options.start, options.stop) = (topic, start, .end)
+    var options: ConsumeOptions = ConsumeOptions(log: topic)
+    (options.start, options.stop) = (start, .end)
     (options.readsAllPartitions, options.isLinearizable) = (true, true)
     options.ownsCursor = found != nil
     guard let first = try await session(options).next(), first.count == 0 else {

@@ -1,5 +1,6 @@
-import DistlogClient
 import Testing
+
+@testable import DistlogClient
 
 extension RealServerTests {
   private func expectRefusal(_ text: String, _ call: () async throws -> Void) async {
@@ -20,6 +21,31 @@ extension RealServerTests {
     await expectRefusal("empty") { try await client.updateLog("", retentionBytes: 1) }
     #expect(try await client.describeLog().offsets == 0..<2)
     withExtendedLifetime(server) {}
+  }
+
+  @Test func `an empty name does not read the default log, or take a worker's outputs`()
+    async throws
+  {
+    let server = try await RealServer()
+    var (client, options) = try await Self.prepare(server, records: 1)
+    var reading = ConsumeOptions()
+    (reading.log, reading.stop) = ("", .end)
+    await expectRefusal("empty") { for try await _ in client.consume(reading) {} }
+    await expectRefusal("empty") { _ = try await client.consumer("c", reading) }
+    #expect(try await client.cursors().isEmpty)
+
+    (options.group.deadLetterLog, options.group.maxAttempts) = ("dead", 1)
+    try await client.group("g", logs: ["in"], options).run { $0.produce($0.record, to: "") }
+    #expect(try await Self.values(client, in: "dead") == [0])
+    #expect(try await client.describeLog().offsets.isEmpty)
+    withExtendedLifetime(server) {}
+  }
+
+  @Test func `a job fails if an output has an empty name`() {
+    var outcome = JobOutcome()
+    outcome.produce(Record("a"), to: "out", partitioner: nil)
+    outcome.produce(Record("b"), to: "", partitioner: nil)
+    #expect(outcome.outputs.isEmpty && outcome.failure?.text.contains("empty") == true)
   }
 
   @Test func `options that would have no effect are refused`() async throws {
