@@ -41,6 +41,11 @@ def repeat(add: Callable[[int], object]) -> None:
         reached(number)
 
 
+def handle_slowly(number: int) -> None:
+    time.sleep(0.003)
+    reached(number)
+
+
 def distlog_load(step: str) -> None:
     import distlog
 
@@ -58,9 +63,13 @@ def distlog_load(step: str) -> None:
         elif step == "consumer":
             for record in client.consume(stop="end"):
                 reached(record.offset)
+        elif step == "slow_cursor":
+            for record in client.consume(cursor=log, stop="end"):
+                handle_slowly(record.offset)
         else:
             numbers: Iterator[int] = itertools.count()  # slots take turns, so offsets do not rise
-            client.group(log, log, stop="end").run(lambda _: reached(next(numbers)))
+            handle: Callable[[int], None] = handle_slowly if step == "slow_group" else reached
+            client.group(log, log, stop="end").run(lambda _: handle(next(numbers)))
 
 
 async def asyncio_load(step: str) -> None:

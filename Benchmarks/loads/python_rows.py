@@ -13,7 +13,7 @@ import statistics
 import subprocess
 import sys
 
-from harness import servers
+from harness import clusters, servers
 from harness.clients import pythonprograms
 from harness.kafka import kafkas
 from harness.measuring.pythonloads import measure, peers_python, valkey
@@ -45,6 +45,21 @@ def import_time(statement: str, variables: dict[str, str], cache: pathlib.Path) 
     program: str = f"import time; began = time.process_time(); {statement}; print(time.process_time() - began)"
     cached: dict[str, str] = {**variables, "PYTHONDONTWRITEBYTECODE": "", "PYTHONPYCACHEPREFIX": os.fspath(cache)}
     return min(float(subprocess.check_output([sys.executable, "-c", program], env=cached)) for _ in range(3)) * 1e6
+
+
+def server_figures(server: servers.Server, count: int, variables: dict[str, str]) -> dict[str, float]:
+    """What it costs the server that a cursor's loop or a group's handler takes 3 ms for each record."""
+    def note(number: int) -> None:
+        marks.append((number, server.cpu_seconds(), clusters.applied_index(server)))
+    marks: list[tuple[int, float, int]] = []
+    figures: dict[str, float] = {}
+    measure(sys.executable, "distlog.producer", count, 128, variables)
+    for reader in ("cursor", "group"):
+        measure(sys.executable, f"distlog.slow_{reader}", count, 128, variables, note)
+        records, seconds, commits = (last - first for first, last in zip(*marks[-2:], strict=True))
+        figures[f"the server's CPU, a {reader} at 3 ms"] = seconds / records * 1e6
+        figures[f"its commits for 1,000 records, a {reader} at 3 ms"] = commits / records * 1000
+    return figures
 
 
 def show(figures: dict[str, dict[str, list[float]]], columns: list[str]) -> None:
@@ -88,6 +103,10 @@ def main() -> None:
                     continue
                 figures[title][column].append(measure(python, f"{library}.{step}", count, series.size, variables))
                 print(f"{title}, {column}: {figures[title][column][-1]:.1f} µs", file=sys.stderr, flush=True)
+        for number, column in enumerate(("distlog", f"distlog {options.release}") * options.rounds):
+            variables = pythonprograms.environment(server, f"slow-{number}", **columns[column][2])
+            for title, figure in server_figures(server, max(round(1500 * options.scale), 40), variables).items():
+                figures[title][column].append(figure)
         for column, (_, library, further) in columns.items():
             for title, statements in IMPORTS.items() if library in ("distlog", "kafka") else ():
                 variables = pythonprograms.environment(server, "default", **further)

@@ -7,7 +7,7 @@ import signal
 import socket
 import subprocess
 import sys
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 
 from harness import checks, clusters, servers
 
@@ -42,13 +42,17 @@ def valkey(folder: pathlib.Path) -> Iterator[str]:
             process.kill()
 
 
-def measure(python: str, load: str, count: int, size: int, variables: dict[str, str]) -> float:
-    """The CPU time for one record or job, in µs."""
+def measure(python: str, load: str, count: int, size: int, variables: dict[str, str],
+            at_mark: Callable[[int], object] = id) -> float:
+    """The CPU time for one record or job, in µs. `at_mark` gets the numbers of the first and the last one that count."""
     with subprocess.Popen([python, LOADS, load, str(count), str(size)], env=variables, stdout=subprocess.PIPE, text=True,
                           start_new_session=True) as process:
         try:
-            marks: list[list[str]] = [process.stdout.readline().split() for _ in range(2)]
-            checks.true(all(mark[:1] == ["mark"] for mark in marks), f"{load} has printed {marks}")
+            marks: list[list[str]] = []
+            for _ in range(2):
+                marks.append(process.stdout.readline().split())
+                checks.true(marks[-1][:1] == ["mark"], f"{load} has printed {marks}")
+                at_mark(int(marks[-1][1]))
             if not load.endswith(".work"):
                 checks.equal(process.wait(), 0, f"the exit code of {load}")
         finally:
