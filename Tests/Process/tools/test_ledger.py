@@ -270,6 +270,17 @@ def a_second_handler_gets_the_records_that_were_prepared_for_the_first():
 
 
 @check
+def a_lookahead_that_was_too_long_shortens_the_next():
+    ledger, turn = looking_ahead()
+    turn = claim(turn, 9)
+    turn.done()
+    ledger.finish(turn)
+    turn = ledger.take(0)
+    ledger.look_ahead(turn, math.inf)
+    equal((turn.works[0].offset, turn.ahead.size), (30, 10))
+
+
+@check
 def a_lookahead_keeps_the_limit_of_uncommitted_records():
     ledger, turn = looking_ahead()
     offsets = list(range(20))

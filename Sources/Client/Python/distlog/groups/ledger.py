@@ -103,7 +103,7 @@ class Ledger:
         self.is_commit_due = False  # at once
         self.has_progress: bool = False  # there may be positions to commit, for which nobody waits
         self._leading: Turn | None = None  # the running turn that has a lookahead
-        self._streak: int = 0  # plain turns in a row; a lookahead is no longer, so few turns are prepared in vain
+        self._streak: int = 0  # plain turns since a lookahead began that was too long; the next has at most so many
         self._steps: list[Step] = []  # handled and not committed, in that order
         self._step_limit = _MAX_STEPS  # of one commit; lower during the search for refused outputs
         self._ready: list[tuple[int, int]] = []  # a heap of (position, slot) that may start
@@ -348,9 +348,11 @@ class Ledger:
 
     def recall(self) -> None:
         """Ends the lookahead. Each later turn begins with `take`."""
-        if self._leading and self._leading.ahead:
-            self._leading.ahead.recall()
+        if self._leading and (ahead := self._leading.ahead):
+            unused: int = ahead.recall()
             self.collect()
+            if unused:
+                self._streak = ahead.size - unused
             self._leading.ahead = None
             self._leading = None
 

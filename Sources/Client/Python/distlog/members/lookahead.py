@@ -28,6 +28,7 @@ class Lookahead(Generic[_Turn]):
         self._unclaimed: deque[_Turn] = deque(turns)
         self._uncollected: deque[_Turn] = self._unclaimed.copy()
         self._deadline: float = deadline
+        self.size: int = len(self._unclaimed)
 
     def claim(self) -> _Turn | None:
         """For the handler's thread."""
@@ -40,10 +41,13 @@ class Lookahead(Generic[_Turn]):
         """The turns that were claimed since the last call."""
         return [self._uncollected.popleft() for _ in range(len(self._uncollected) - len(self._unclaimed))]
 
-    def recall(self) -> None:
+    def recall(self) -> int:
+        """Returns how many turns were prepared in vain."""
+        count: int = 0
         try:
             while True:
                 self._unclaimed.pop()
                 self._uncollected.pop()
+                count += 1
         except IndexError:
-            return
+            return count
