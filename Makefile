@@ -17,7 +17,7 @@ OPTIMIZED := DISTLOG_BIN_DIR="$(CURDIR)/.build/release"
 # AREA and ONLY select tests.
 RUN_TESTS = $(PYTHON) -m harness.runner $(if $(AREA),--area '$(AREA)') $(if $(ONLY),'$(ONLY)')
 
-.PHONY: help deps deps-run deps-test deps-bucket test-bucket build release run up down test test-release test-long test-go test-kafka test-kafka-java check fix ci simulator simulations test-sim release-check certs protos docs bench old dist install \
+.PHONY: help deps deps-run deps-test deps-bucket deps-pythons test-bucket build release run up down test test-release test-long test-go test-kafka test-kafka-java check fix ci simulator simulations test-sim release-check certs protos docs bench old dist install \
 	uninstall test-dist test-deploy test-kubernetes soak chaos test-upgrade fuzz sim test-tsan test-asan clean
 
 # Where the simulator is built.
@@ -53,6 +53,10 @@ deps-test:
 
 deps-bucket:
 	@scripts/test/conda-program.sh minio minio-server=2025.01.20.14.49.07 >/dev/null
+
+deps-pythons:
+	@scripts/test/python-version.sh 3.10
+	@scripts/test/python-version.sh 3.14
 
 build: deps-run ## the quick build of all programs, in .build/debug: not optimized
 	@$(QUICK_BUILD) distlogd distlog-client distlog-bench distlog-sim

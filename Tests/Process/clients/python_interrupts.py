@@ -18,13 +18,15 @@ from harness.clients import pythonprograms
 
 check = checks.Checks()
 SWEEP = """
-    import concurrent.futures, itertools, logging, warnings
+    import concurrent.futures, dis, itertools, logging, warnings
     warnings.filterwarnings("ignore", "coroutine .* was never awaited")
     logging.getLogger("asyncio").addFilter(lambda record: "Task was destroyed" not in record.msg)  # one that was half made
     # Python only reports an exception in a finalizer.
     arrived = []
     sys.unraisablehook = lambda event: arrived.append(1) if event.exc_type is KeyboardInterrupt else sys.__unraisablehook__(event)
     distlog.reactor._MAX_WAIT = 0.02  # for which an interrupt can delay another thread
+    # No handler runs at these, and the compiler leaves them outside all `try` blocks.
+    MARKS = {dis.opmap.get(name) for name in ("NOP", "NOT_TAKEN", "JUMP_BACKWARD_NO_INTERRUPT")}
     other_thread = concurrent.futures.ThreadPoolExecutor(1)
 
     def interrupts(call, step, unit):
@@ -36,7 +38,7 @@ SWEEP = """
                 return None
             frame.f_trace = trace
             frame.f_trace_opcodes = unit == "opcode"
-            if event == unit and next(steps) == step:
+            if event == unit and frame.f_code.co_code[frame.f_lasti] not in MARKS and next(steps) == step:
                 raised.append(step)
                 raise KeyboardInterrupt
             return trace

@@ -102,8 +102,9 @@ def a_handler_that_exits_with_an_error_or_panics_has_failed(_, client):
 @check
 def a_record_that_ends_an_event_loop_has_failed(server, client):
     loop = "async for work in member: handle(work)"
-    cases = [(loop, "KeyError"), ("await member.run(handle)", "SystemExit(1)"),
-             ("await member.run(handle)", "asyncio.CancelledError")]
+    cases = [(loop, "KeyError"), ("await member.run(handle)", "SystemExit(1)")]
+    if sys.version_info >= (3, 11):  # before, a task cannot tell whether it is being cancelled
+        cases.append(("await member.run(handle)", "asyncio.CancelledError"))
     for number, (body, error) in enumerate(cases):
         name = f"event-loop-{number}"
         prepare(client, name, "abc")
