@@ -12,6 +12,7 @@ import sys
 import textwrap
 import time
 import urllib.parse
+import warnings
 from concurrent.futures import ThreadPoolExecutor
 from unittest import mock
 
@@ -249,6 +250,23 @@ def messages_for_a_batch_share_one_place(server, client):
 
 
 @check
+def a_task_with_acks_late_outlasts_the_processing_limit(server, client):
+    project = Project(server, client, "limit")
+    for queue in (project.queue, "limit-clock"):
+        client.create_queue(queue, processing_limit=3, max_attempts=1)
+    project.send("late", "long", "hold")
+    with project.command("worker", "--concurrency", 1):
+        project.await_runs("long")
+        client.produce("a job that begins later, and has the same limit", log="limit-clock")
+        request = pb.WorkQueueRequest(queue="limit-clock", worker="slow", instance=b"slow", lease_ms=60_000, wait_ms=10_000)
+        rpc.QueuesStub(logclient.Client(server).channel).WorkQueue(request, timeout=HANG)
+        project.await_counts("limit-clock", dead=1)
+        project.release("long")
+        project.await_counts(handled=1, failures=0)
+    equal(project.runs(), ["long False"], "the runs")
+
+
+@check
 def a_forked_child_sends_through_the_connection_of_its_parent(server, client):
     project = Project(server, client, "fork")
     (project.folder / "fork.py").write_text(textwrap.dedent("""
@@ -314,6 +332,25 @@ def kombu_gets_requeues_and_gives_up_messages(server, client):
             queue.put("never acknowledged")
             equal(queue.get(timeout=HANG).payload, "never acknowledged")
     project.await_counts(handled=1, failures=2, ready=1)
+
+
+@check
+def kombu_has_queues_without_a_name_recovers_messages_and_keeps_unroutable_ones(server, client):
+    project = Project(server, client, "plain")
+    exchange = kombu.Exchange("answers")
+    with kombu.Connection(project.url, transport=TRANSPORT, transport_options={"deadletter_queue": "rest"}) as connection:
+        nameless = kombu.Queue("", exchange, "mine", exclusive=True)(connection)
+        nameless.declare()
+        connection.Producer().publish("by name", routing_key=nameless.name)
+        connection.Producer().publish("by key", exchange=exchange, routing_key="mine")
+        equal([nameless.get().payload for _ in range(2)], ["by name", "by key"], "the messages")
+        connection.default_channel.basic_recover(requeue=True)
+        equal([nameless.get(no_ack=True).payload for _ in range(2)], ["by name", "by key"], "the recovered messages")
+        nameless.delete()
+        with warnings.catch_warnings(record=True) as noted:
+            connection.Producer().publish("unroutable", exchange=exchange, routing_key="mine")
+    true("no queue is bound" in str(noted[0].message), noted)
+    equal([(each.name, each.ready) for each in client.queues("plain")], [("plain-rest", 1)], "the queues")
 
 
 @check

@@ -38,6 +38,8 @@ class _Session(QueueSession):
     """Leases that the queue's processing limit does not end: only Celery's time limits end a task."""
 
     async def call(self, method: str, **fields: Any) -> Any:
+        if fields.get("extend"):
+            fields["restart_limit"] = True
         return await super().call(method, **fields)
 
     async def store(self, turn: Turn) -> None:
