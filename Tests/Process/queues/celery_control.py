@@ -15,7 +15,7 @@ from distlog.celery import mailbox
 from harness import checks, servers
 from harness.checks import HANG, equal, true, within
 from harness.clients.pythonlibrary import connect, raises
-from harness.workers.celeryprojects import Project
+from harness.workers.celeryprojects import HOUR, Project
 
 PASSWORD = "a-password-of-twenty-bytes"
 check = checks.Checks()
@@ -63,6 +63,9 @@ def workers_answer_commands_send_events_and_results_and_get_broadcasts(server, c
                 listening.drain_events(timeout=HANG)
         equal([[event["type"] for event in events if event["uuid"] == task.id] for task in (held, done)],
               [["task-received", "task-started", "task-revoked"], ["task-received", "task-started", "task-succeeded"]], "events")
+        later = project.send("late", "later" * 20_000, countdown=HOUR)
+        equal([(each["request"]["id"], each["request"]["args"]) for each in ask(project, "scheduled")["a@test"]],
+              [(later.id, ["later" * 20_000, ""])], "the scheduled tasks")
         for command in ("stats", "conf", "report"):
             answer = str(ask(project, command))
             true("distlog://shop" in answer and PASSWORD not in answer, f"the answer to {command}: {answer}")

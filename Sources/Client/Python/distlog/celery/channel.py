@@ -7,6 +7,7 @@ import fnmatch
 import logging
 import secrets
 import uuid
+import zlib
 from collections.abc import Callable
 from contextlib import suppress
 from typing import Any, NamedTuple
@@ -296,6 +297,15 @@ class Channel(virtual.Channel):
             self.basic_ack(tag)
         subscriber.callback(message)
         return True
+
+    def upcoming_messages(self) -> list[virtual.Message]:
+        """The next delayed messages of each queue that has a consumer here. They stay in their queues."""
+        messages: list[virtual.Message] = []
+        for queue in dict.fromkeys(each.queue for each in self._subscribers.values()):
+            for job in self._client.upcoming_jobs(queue):
+                with suppress(ValueError, LookupError, zlib.error):  # it is not a message of kombu
+                    messages += [self._message(job.record, "", job.attempts > 0)] if job.record else []
+        return messages
 
     def fill_places(self) -> None:
         """Asks for jobs if places have become free."""

@@ -18,6 +18,7 @@ from kombu.transport import TRANSPORT_ALIASES, virtual
 
 from .. import forks
 from ..client import Client
+from . import scheduled
 from .broker import as_kombu_errors, with_password, without_passwords
 from .channel import Channel
 from .router import Router
@@ -28,6 +29,7 @@ _BRIEF: float = 0.4  # seconds for each of them
 _MAX_MAIL: int = 100  # messages of temporary queues in one turn of the event loop
 
 TRANSPORT_ALIASES.setdefault("distlog", "distlog.celery:Transport")  # for a library that is on the path, but not installed
+scheduled.register()
 
 
 class Transport(virtual.Transport):
