@@ -93,9 +93,11 @@ def a_task_that_is_revoked_while_no_worker_runs_never_begins(server, client):
     project.app.control.revoke(project.send("early", "by-id").id)
     project.app.signature("early", ["by-stamp"]).stamp(order="17").apply_async()
     project.app.control.revoke_by_stamped_headers({"order": "17"})
+    project.app.control.revoke("in-advance")
+    project.send("early", "sent-later", task_id="in-advance")
     project.app.control.revoke(project.send("early", "elsewhere").id, destination=["other@test"])
     with worker(project, "a", "--pool", "solo"):
-        project.await_counts(handled=3)
+        project.await_counts(handled=4)
         project.await_runs("elsewhere")
     equal(project.runs(), ["elsewhere False"], "the runs")
 

@@ -4,6 +4,8 @@
 from __future__ import annotations
 
 import logging
+import math
+import time
 from typing import Any
 
 from celery.utils.functional import maybe_list  # type: ignore[import-untyped]
@@ -20,8 +22,9 @@ _log: logging.Logger = logging.getLogger("distlog")
 class Revocations:
     """A worker's copy of the log `revoked`, which it reads whole before its first task, and then follows.
 
-    A revocation applies to each task that was waiting then, however long it waits on. Like Celery's own, it also applies to
-    those that are sent within the next `CELERY_WORKER_REVOKE_EXPIRES` seconds. After that, an id can be used again.
+    A revocation applies to each task that was waiting then, however long it waits on. Tasks that are sent later are left to
+    Celery's own list. At the start, that gets the revocations of the last `CELERY_WORKER_REVOKE_EXPIRES` seconds, as it would
+    from other workers on Redis.
     """
 
     def __init__(self, channel: Any, app: Any) -> None:
@@ -39,7 +42,7 @@ class Revocations:
             return  # the warning about remote control says so
         await self.mailbox.fetch()
         while self.mailbox.inbox:
-            self._take()
+            self._take(tells_celery_after=time.time() - state.REVOKE_EXPIRES)
             await self.mailbox.fetch()
         await self.mailbox.follow(self._take)
 
@@ -47,10 +50,10 @@ class Revocations:
         """Tells Celery if this task is revoked. `sent`: when it was added to its queue."""
         stamps: dict[str, Any] = request.request_dict.get("stamps") or {}
         for name, value in _pairs({**stamps, "": request.id}) if self._times else ():
-            if self._times.get((name, value), 0) > sent - state.REVOKE_EXPIRES * 1e9:
+            if self._times.get((name, str(value)), 0) >= sent:
                 state.revoked.add(request.id)
 
-    def _take(self) -> None:
+    def _take(self, tells_celery_after: float = math.inf) -> None:
         while self.mailbox.inbox:
             record = self.mailbox.inbox.popleft()
             try:
@@ -59,14 +62,23 @@ class Revocations:
                 revoked: Any = arguments.get("headers") or {"": arguments["task_id"]}
                 if isinstance(revoked, list):  # from the command line
                     revoked = dict(each.split("=")[:2] for each in revoked)
-                for pair in _pairs(revoked):
-                    self._times.pop(pair, None)
-                    self._times[pair] = record.timestamp
+                for name, value in _pairs(revoked):
+                    self._times.pop((name, str(value)), None)
+                    self._times[name, str(value)] = record.timestamp
+                    if record.timestamp / 1e9 > tells_celery_after:
+                        _tell_celery(name, value)
             except Exception as error:
                 _log.warning('offset %d of the log "%s" is no revocation: %r', record.offset, record.log, error)
         while len(self._times) > state.REVOKES_MAX:
             del self._times[next(iter(self._times))]
 
 
-def _pairs(stamps: dict[str, Any]) -> list[tuple[str, str]]:
-    return [(name, str(value)) for name, values in stamps.items() for value in maybe_list(values) or ()]
+def _tell_celery(name: str, value: Any) -> None:
+    if name:
+        state.revoked_stamps.setdefault(name, []).append(value)
+    else:
+        state.revoked.add(value)
+
+
+def _pairs(stamps: dict[str, Any]) -> list[tuple[str, Any]]:
+    return [(name, value) for name, values in stamps.items() for value in maybe_list(values) or ()]
