@@ -75,7 +75,7 @@ class Mailbox:
                 if reason != reported:
                     reported = reason
                     _log.warning('reading the log "%s" has failed, and is repeated: %s', self._broker.log(self._purpose), error)
-                if reason in ("LOG_NOT_FOUND", "LOG_DELETED"):
+                if reason == "LOG_NOT_FOUND":
                     restart = "earliest"
                 elif reason in ("POSITION_MISMATCH", "OFFSET_OUT_OF_RANGE"):  # a restore; old commands must not run again
                     restart = "latest"
