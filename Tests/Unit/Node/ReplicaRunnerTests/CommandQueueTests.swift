@@ -6,6 +6,7 @@ import LogAPI
 import Replication
 import LogOperations
 import NIOCore
+import Protobuf
 import RPC
 import Serving
 import Synchronization
@@ -26,8 +27,11 @@ import Testing
       .finishUpgrade,
     ]
     let answers = try await whileBusy(runner) {
+      var truncation = TruncateLogRequest()
+      truncation.name = "default"
       let answers = changes.map { method in
-        Task { try await channel.unary(method.path, [], timeout: .seconds(60)) }
+        let request = method == .truncateLog ? truncation.serialized() : []
+        return Task { try await channel.unary(method.path, request, timeout: .seconds(60)) }
       }
       try await untilQueued(changes.count, of: "tester", runner)
       leader.tester.isAllowed.store(false, ordering: .relaxed)
