@@ -20,12 +20,13 @@ class Settings:
 
     def __init__(self, **arguments: str) -> None:
         variables = {name.removeprefix("DISTLOG_"): value for name, value in os.environ.items() if name.startswith("DISTLOG_")}
-        context = _context(variables.get("CONTEXT", ""))
+        chosen = variables.get("CONTEXT", "")
+        context = _context(chosen)
         _check_spelling(variables, arguments)
-        if variables.get("CONTEXT") and variables.get("SERVERS") and not (arguments.get("SERVERS") or context.get("SERVERS")):
-            raise ValueError(f'the context "{variables["CONTEXT"]}" has no SERVERS, so DISTLOG_SERVERS would choose its cluster: '
+        if chosen and variables.get("SERVERS") and not (arguments.get("SERVERS") or context.get("SERVERS")):
+            raise ValueError(f'the context "{chosen}" has no SERVERS, so DISTLOG_SERVERS would choose its cluster: '
                              "unset that, or save the context with --servers")
-        sources = [arguments, context, variables] if variables.get("CONTEXT") else [arguments, variables, context]
+        sources = [arguments, context, variables] if chosen else [arguments, variables, context]
 
         def setting(name: str) -> str:
             text = next((source[name] for source in sources if source.get(name)), "")

@@ -18,7 +18,7 @@ from . import calls
 from .framework import TaskError, TaskResult, TaskResultDoesNotExist, TaskResultStatus, normalize_json
 
 _TIMES: tuple[str, ...] = ("enqueued_at", "started_at", "last_attempted_at", "finished_at")
-_UNFINISHED: dict[str, str] = {"ready": "READY", "delayed": "READY", "running": "RUNNING", "dead": "FAILED"}
+_UNFINISHED: dict[str, str] = {"ready": "ready", "delayed": "ready", "running": "running", "dead": "failed"}  # by the job's state
 _MAX_ID_LENGTH: int = 64  # Django's limit
 _log: logging.Logger = logging.getLogger("distlog")
 
@@ -94,7 +94,7 @@ def _follow(result: TaskResult[..., Any], job: JobInfo) -> None:
         result.worker_ids.append(job.worker)
     elif job.state == "dead" and result.status != "FAILED":
         result.errors.append(TaskError(exception_class_path="distlog.NeverRetry", traceback=job.error))
-    calls.update(result, status=TaskResultStatus(_UNFINISHED[job.state]),
+    calls.update(result, status=TaskResultStatus(_UNFINISHED[job.state].upper()),
                  finished_at=(result.finished_at or changed) if job.state == "dead" else None)
 
 
