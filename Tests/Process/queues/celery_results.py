@@ -4,10 +4,8 @@
 """
 
 import concurrent.futures
-import os
 import sys
 import time
-import tomllib
 from unittest import mock
 
 from celery import chord, exceptions, group, uuid
@@ -19,9 +17,8 @@ from distlog.celery.chords import Chord
 from distlog.results import ResultStore
 from harness import checks, servers
 from harness.checks import HANG, equal, true
-from harness.clients import pythonprograms
 from harness.clients.pythonlibrary import connect, raises
-from harness.workers.celeryprojects import HOUR, Project, url
+from harness.workers.celeryprojects import HOUR, Project, install_entry_point, url
 
 check = checks.Checks()
 MORE = """
@@ -210,17 +207,6 @@ def a_chord_whose_first_parts_have_expired_fails(server, client):
     client.truncate_log("old-_chords", before=end)
     parts.end(2)
     raises(exceptions.ChordError, lambda: project.app.AsyncResult(parts._callback.id).get(0), "have expired")
-
-
-def install_entry_point(folder):
-    """As pip would, for this process and its workers."""
-    declared = tomllib.loads((pythonprograms.LIBRARY / "pyproject.toml").read_text())["project"]["entry-points"]
-    target = declared["celery.result_backends"]["distlog"]
-    (info := folder / "distlog-0.dist-info").mkdir(parents=True)
-    (info / "METADATA").write_text("Name: distlog\n")
-    (info / "entry_points.txt").write_text(f"[celery.result_backends]\ndistlog = {target}\n")
-    sys.path.append(str(folder))
-    os.environ["PYTHONPATH"] = os.pathsep.join(filter(None, [os.environ.get("PYTHONPATH"), str(folder)]))
 
 
 def main():

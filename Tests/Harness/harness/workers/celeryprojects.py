@@ -1,6 +1,8 @@
 """A small Celery project, whose tasks do what their arguments say."""
 
 import os
+import sys
+import tomllib
 import urllib.parse
 
 from celery import Celery
@@ -105,3 +107,14 @@ def application(broker_url, backend=""):
     app = Celery(broker=broker_url, backend=backend, set_as_current=False)
     app.conf.broker_transport = TRANSPORT
     return app
+
+
+def install_entry_point(folder):
+    """Registers the result backend as pip would, for this process and its workers."""
+    declared = tomllib.loads((pythonprograms.LIBRARY / "pyproject.toml").read_text())["project"]["entry-points"]
+    target = declared["celery.result_backends"]["distlog"]
+    (info := folder / "distlog-0.dist-info").mkdir(parents=True)
+    (info / "METADATA").write_text("Name: distlog\n")
+    (info / "entry_points.txt").write_text(f"[celery.result_backends]\ndistlog = {target}\n")
+    sys.path.append(str(folder))
+    os.environ["PYTHONPATH"] = os.pathsep.join(filter(None, [os.environ.get("PYTHONPATH"), str(folder)]))
