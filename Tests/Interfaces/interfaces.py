@@ -3,7 +3,7 @@
     interfaces.py                                 compares with each list in the folder `released`
     interfaces.py --list [TREE] > VERSION.txt     lists what a checkout has; it must be built
 
-A list of a release never changes. `comparison.py` explains its lines.
+A list of a release never changes. `comparison.py` explains its lines. removed.txt has what was taken away on purpose.
 """
 
 import argparse
@@ -40,9 +40,9 @@ def main() -> int:
     if tree:
         print(*present, sep="\n")
         return 0
-    status = 0
+    status, removed = 0, pathlib.Path(__file__).with_name("removed.txt").read_text().splitlines()
     for release in sorted(pathlib.Path(__file__).with_name("released").iterdir()):
-        faults = comparison.missing(release.read_text().splitlines(), present)
+        faults = [each for each in comparison.missing(release.read_text().splitlines(), present) if each not in removed]
         verdict = "FAULT" if faults else "ok   "
         print(f"{verdict} all that {release.stem} has released is still there", *faults, sep="\n      gone: ")
         status |= bool(faults)
