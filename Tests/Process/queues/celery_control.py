@@ -5,6 +5,7 @@
 
 import contextlib
 import sys
+import textwrap
 from unittest import mock
 
 import kombu
@@ -15,7 +16,7 @@ from distlog.celery import mailbox
 from harness import checks, servers
 from harness.checks import HANG, equal, true, within
 from harness.clients.pythonlibrary import connect, raises
-from harness.workers.celeryprojects import HOUR, Project
+from harness.workers.celeryprojects import HOUR, Project, application
 
 PASSWORD = "a-password-of-twenty-bytes"
 check = checks.Checks()
@@ -89,7 +90,17 @@ def workers_answer_commands_send_events_and_results_and_get_broadcasts(server, c
 
 @check
 def a_task_that_is_revoked_while_no_worker_runs_never_begins(server, client):
-    project = Project(server, client, "revoked")
+    """The worker's first read of the revocations meets an outage."""
+    project = Project(server, client, "revoked", more=textwrap.dedent("""
+        import distlog
+        from distlog.celery.mailbox import Mailbox
+        from distlog.codes import StatusCode
+
+        async def fail_once(mailbox, fetch=Mailbox.fetch):
+            Mailbox.fetch = fetch
+            raise distlog.DistlogError(StatusCode.UNAVAILABLE, "", "no server answers")
+        Mailbox.fetch = fail_once
+    """))
     project.app.control.revoke(project.send("early", "by-id").id)
     project.app.signature("early", ["by-stamp"]).stamp(order="17").apply_async()
     project.app.control.revoke_by_stamped_headers({"order": "17"})
@@ -140,10 +151,26 @@ def a_reader_outlasts_a_slow_consumer_retention_and_the_deletion_of_its_log(serv
     equal(received, [1, 3, 4], "the messages")
 
 
+@check
+def the_logs_get_their_limits_although_the_servers_create_missing_ones(server, client):
+    project = Project(server, client, "limits")
+    project.app.control.revoke("any")
+    equal([(each.name, each.retention_bytes) for each in client.logs("limits")],
+          [("limits-_control", 256 << 20), ("limits-_revoked", 64 << 20)], "the logs")
+
+
+@check
+def settings_and_reports_show_no_password_of_a_result_backend(_server, _client):
+    for rest in "a:8400,b:8400?ca=ca.pem", f"a;distlog://shop:{PASSWORD}@b":
+        app = application("distlog://", f"distlog://shop:{PASSWORD}@{rest}")
+        for shown in app.bugreport(), app.conf.table()["result_backend"]:
+            true("distlog://shop:**" in shown and PASSWORD not in shown, shown)
+
+
 def main():
     checks.give_up_after(400)
     with servers.Workspace() as workspace:
-        server = workspace.server("--tls-client-auth", "optional").start()
+        server = workspace.server("--tls-client-auth", "optional", "--logs-auto-create", "on").start()
         with connect(server, timeout=HANG) as client:
             return check.run(server, client, only=sys.argv[1:])
 

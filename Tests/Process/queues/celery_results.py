@@ -155,6 +155,29 @@ def results_expire_and_a_success_is_final(server, client):
 
 
 @check
+def a_task_with_more_children_than_a_record_holds_fails(server, client):
+    app = project_of(server, client, "children").app
+    request = Context(id="parent", _children=[app.AsyncResult(uuid()) for _ in range(60_000)])
+    raises(EncodeError, lambda: app.backend.mark_as_done("parent", 1, request))
+    app.backend.mark_as_failure("parent", EncodeError("too large"), request=request)  # as Celery does then
+    raises(EncodeError, lambda: app.AsyncResult("parent").get(0), "too large")
+
+
+@check
+def a_nested_chord_keeps_its_shape_for_longer_than_its_results(server, client):
+    project = project_of(server, client, "shape")
+    app, parts = project.app, Parts(project, 2)
+    nested = app.GroupResult(uuid(), [app.AsyncResult(f"task-{number}") for number in range(2)])
+    app.backend.apply_chord((parts._id, [nested]), parts._callback)
+    client.truncate_log("shape-_results", before=app.backend._results.end())
+    for number in range(2):
+        app.backend.mark_as_done(f"task-{number}", number)
+        parts.end(number)
+    with app.connection() as connection:
+        equal(connection.default_channel.basic_get("celery", no_ack=True).payload[0], [[[0, 1]]], "the callback's arguments")
+
+
+@check
 def racing_copies_of_all_parts_send_one_callback(server, client):
     parts = Parts(project_of(server, client, "race"), 20)
     with concurrent.futures.ThreadPoolExecutor(6) as threads:

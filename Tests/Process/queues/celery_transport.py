@@ -201,6 +201,37 @@ def messages_follow_the_bindings_that_any_process_has_declared(server, client):
 
 
 @check
+def an_exchange_that_was_once_a_fanout_delivers_to_its_queues(server, client):
+    project = Project(server, client, "retyped")
+    with project.app.connection() as connection:
+        kombu.Queue("everyone", kombu.Exchange("news", "fanout"))(connection).declare()
+    later = application(project.url)
+    later.send_task("early", queue=kombu.Queue("one", kombu.Exchange("news", "topic"), "#"), routing_key="declared")
+    with later.connection() as connection:
+        connection.Producer().publish("not declared", exchange="news", routing_key="any")
+    equal([(each.name, each.ready) for each in client.queues("retyped")], [("retyped-one", 2)], "the queues")
+
+
+@check
+def queues_are_served_in_order_if_the_application_asks_for_it(server, client):
+    for strategy, expected in ("priority", "bbbcccaaa"), ("sorted", "aaabbbccc"):
+        project, received = Project(server, client, strategy), []
+        options = {"queue_order_strategy": strategy}
+        with kombu.Connection(project.url, transport=TRANSPORT, transport_options=options) as connection:
+            for name in "abc" * 3:
+                connection.Producer().publish(name, routing_key=name)
+            with connection.Consumer([kombu.Queue(name) for name in "bca"], no_ack=True,
+                                     callbacks=[lambda body, _, received=received: received.append(body)]):
+                while len(received) < 9:
+                    connection.drain_events(timeout=HANG)
+                connection.Producer().publish("late", routing_key=expected[0])
+                connection.drain_events(timeout=HANG)
+        equal("".join(received), expected + "late", f"the order with {strategy}")
+    connection = kombu.Connection(project.url, transport=TRANSPORT, transport_options={"queue_order_strategy": "mine:Cycle"})
+    raises(ValueError, connection.connect, "'mine:Cycle'")
+
+
+@check
 def large_messages_are_compressed_and_any_name_is_a_queue(server, client):
     project = Project(server, client, "large")
     results = [base64.b64encode(random.Random(seed).randbytes(7680)).decode() for seed in range(100)]

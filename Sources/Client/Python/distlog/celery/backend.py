@@ -6,7 +6,6 @@ import hashlib
 import itertools
 import logging
 import math
-import re
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping
 from contextlib import closing
 from contextvars import ContextVar, Token
@@ -16,13 +15,13 @@ from typing import Any, TypeVar
 from celery import exceptions, states  # type: ignore[import-untyped]
 from celery.backends.base import KeyValueStoreBackend  # type: ignore[import-untyped]
 from celery.canvas import maybe_signature  # type: ignore[import-untyped]
-from celery.result import GroupResult, ResultSet, allow_join_result  # type: ignore[import-untyped]
+from celery.result import GroupResult, ResultSet, allow_join_result, result_from_tuple  # type: ignore[import-untyped]
 from celery.utils.functional import _regen  # type: ignore[import-untyped]
 from kombu.exceptions import EncodeError
 
 from ..results import ResultStore, ResultTooLarge
 from ..types import bytes_of
-from .broker import Broker, as_kombu_errors
+from .broker import Broker, as_kombu_errors, masked
 from .chords import Chord, Part
 from .router import job_suffixes
 
@@ -51,7 +50,7 @@ class Backend(KeyValueStoreBackend):  # type: ignore[misc]
         return super().__reduce__(args, {**(kwargs or {}), "url": self.url, "expires": self.expires})
 
     def as_uri(self, include_password: bool = False) -> str:
-        return str(self.url) if include_password else re.sub(r"(?<=://)([^:@;]*):[^;]*@", r"\1:**@", self.url)
+        return str(self.url) if include_password else masked(self.url)
 
     def exception_safe_to_retry(self, exc: BaseException) -> bool:
         return isinstance(exc, ConnectionError)
@@ -90,13 +89,20 @@ class Backend(KeyValueStoreBackend):  # type: ignore[misc]
                       **_: object) -> Any:
         """Nothing replaces a success. That takes a look-up, except for the first success of a message's first delivery."""
         meta: _Meta = self._get_result_meta(result=result, state=state, traceback=traceback, request=request)
-        value: str | bytes = self.encode(meta | {"task_id": task_id})
+        meta["task_id"] = task_id
         is_first: bool = state == states.SUCCESS and _note_first_success(request, task_id)
 
         def store() -> None:
             if is_first or self._get_task_meta_for(task_id)["status"] != states.SUCCESS:
-                self._set_with_state(self.get_key_for_task(task_id), value, state)
-        _persist(store)
+                self._set_with_state(self.get_key_for_task(task_id), self.encode(meta), state)
+        try:
+            _persist(store)
+        except EncodeError:
+            if state not in states.EXCEPTION_STATES:
+                raise
+            # What has made a success too large must not keep the failure from those who wait for it.
+            meta.update(children=[], args=None, kwargs=None)
+            _persist(store)
         return result
 
     def _get_task_meta_for(self, task_id: str) -> Any:
@@ -177,11 +183,11 @@ class Backend(KeyValueStoreBackend):  # type: ignore[misc]
     def apply_chord(self, header_result_args: tuple[Any, ...], body: Any, **_: object) -> None:
         with as_kombu_errors():
             Chord(self._chords, header_result_args[0]).begin()
-        # The parts are a flat list, so the shape of a header with groups is saved. A generator must stay unread.
-        if not isinstance(header_result_args[1], _regen):
-            header: Any = self.app.GroupResult(*header_result_args)
-            if any(isinstance(each, GroupResult) for each in header.results):
-                header.save(backend=self)
+            # The parts are a flat list, so the shape of a header with groups is kept with them. A generator must stay unread.
+            if not isinstance(header_result_args[1], _regen):
+                header: Any = self.app.GroupResult(*header_result_args)
+                if any(isinstance(each, GroupResult) for each in header.results):
+                    self._chords.set(f"{header.id}/header", bytes_of(self.encode(header.as_tuple())))
 
     def set_chord_size(self, group_id: str, chord_size: int) -> None:
         with as_kombu_errors():
@@ -222,7 +228,8 @@ class Backend(KeyValueStoreBackend):  # type: ignore[misc]
         _persist(chord.end)
 
     def _call_back(self, callback: Any, group_id: str, parts: list[bytes]) -> None:
-        if (header := _persist(lambda: self.restore_group(group_id, cache=False))) is not None:
+        if shape := _persist(lambda: self._chords.get(f"{group_id}/header")):
+            header: Any = result_from_tuple(self.decode(shape), self.app)
             with allow_join_result():
                 values: list[Any] = header.join_native(timeout=self.app.conf.result_chord_join_timeout, propagate=True)
         else:

@@ -52,6 +52,7 @@ class Broker:
         self.prefix: str = options.pop("prefix", "celery-")
         self.lease_seconds: float = options.pop("lease", 30)
         self.client: Client = adapters.shared_client(servers=",".join(servers), **options)
+        self._seen: set[str] = set()  # the purposes whose logs were looked for
 
     def queue(self, name: str) -> str:
         """The name in distlog of a queue. One that distlog cannot spell, such as `w1@host.dq2`, gets underscores and a hash."""
@@ -68,12 +69,26 @@ class Broker:
     async def in_log(self, purpose: str, work: Callable[[str], Awaitable[_Value]]) -> _Value:
         """Calls `work` with the name of a log, which is created if it is missing."""
         try:
+            if purpose not in self._seen:  # with `logs.autoCreate`, a write would create it without its limits
+                await self._look_for(purpose)
             return await work(self.log(purpose))
         except DistlogError as error:
             if error.reason != "LOG_NOT_FOUND":
                 raise
         await self.client._client.create_log(self.log(purpose), if_not_exists=True, **_LOGS[purpose])
         return await work(self.log(purpose))
+
+    async def _look_for(self, purpose: str) -> None:
+        try:
+            await self.client._client.describe_log(self.log(purpose))
+        except DistlogError as error:
+            if error.reason != "ACL_DENIED":
+                raise
+        self._seen.add(purpose)
+
+
+def masked(urls: str, mask: str = "**") -> str:
+    return re.sub(r"(?<=://)([^:@;]*):[^;]*@", rf"\1:{mask}@", urls)
 
 
 def without_passwords(urls: str) -> str:

@@ -10,9 +10,12 @@ from dataclasses import dataclass
 from typing import Any
 
 from .. import aio
-from ..members.turn import Turn
+from ..members.turn import Taker, Turn
+from ..queues.job import Job
+from ..queues.lease import Lease
 from ..queues.session import QueueSession
 
+ORDERS: tuple[str, ...] = ("round_robin", "priority", "sorted")  # kombu's values of `queue_order_strategy`
 _MAX_REQUESTS: int = 16  # that wait at one queue
 
 
@@ -22,6 +25,8 @@ class _Request:
 
     queue: str
     on_end: Callable[[_Request, Turn | None], None]
+    on_empty: Callable[[], None] | None = None  # called before it begins to wait, if the queue has no job
+    is_idle: bool = False  # from then on
     is_replaceable: bool = True
     max_records: int | None = None
 
@@ -49,6 +54,19 @@ class _Session(QueueSession):
         if lease:
             await self.runtime.wait([self._leaving[lease]])
 
+    async def _serve(self, taker: Taker, lease: Lease) -> None:
+        if isinstance(taker, _Request) and taker.on_empty:
+            try:
+                jobs: list[Job] = await lease.take(1, waits=False)
+            except Exception as error:
+                return self.fail(error)
+            if jobs:
+                del self._waiting[taker]
+                return self._give(taker, lease, jobs)
+            taker.is_idle = True
+            taker.on_empty()
+        await super()._serve(taker, lease)
+
     async def _read_settings(self) -> None:
         await super()._read_settings()
         # The first renewal must come before the limit.
@@ -60,9 +78,11 @@ class Feed:
     """The jobs of one channel. Its methods run in the client's thread, which renews the leases whatever Celery does.
 
     Each queue is asked for all free places. A job that comes when another has taken its place goes back, and uses no attempt.
+    With the order `priority` (that of the subscriptions) or `sorted`, a queue is asked only while all before it are empty.
     """
 
-    def __init__(self, client: aio.Client, lease: float, free_places: Callable[[], int], notify: Callable[[], None]) -> None:
+    def __init__(self, client: aio.Client, lease: float, free_places: Callable[[], int], notify: Callable[[], None],
+                 order: str) -> None:
         self.held: dict[str, Turn] = {}  # the jobs without a result, by delivery tag
         self.inbox: deque[str] = deque()  # the tags that the channel has to deliver
         self.failure: BaseException | None = None
@@ -71,8 +91,9 @@ class Feed:
         self._lease: float = lease
         self._free_places: Callable[[], int] = free_places
         self._notify: Callable[[], None] = notify
+        self._order: str = order
         self._sessions: dict[str, _Session] = {}
-        self._requests: dict[str, set[_Request]] = {}  # by subscribed queue; the one that was served last comes last
+        self._requests: dict[str, set[_Request]] = {}  # by subscribed queue; in a round robin, the one served last comes last
 
     async def subscribe(self, queue: str) -> None:
         if queue not in self._sessions:
@@ -89,6 +110,8 @@ class Feed:
         for tag in [tag for tag in self.inbox if self.held[tag].works[0].log == queue]:
             self.inbox.remove(tag)
             self._sessions[queue].finish(self.held.pop(tag))
+        if self._order != "round_robin":  # later queues may have waited for this one
+            self.plan()
 
     async def close(self) -> None:
         # Failing them bounds the runs of a task that ends its worker, and makes them `redelivered`.
@@ -114,14 +137,18 @@ class Feed:
     def plan(self, ended: Turn | None = None) -> None:
         """Sends the requests for which there are places. One of them carries the result of `ended`."""
         self.planned_places = self._free_places()
-        for queue, requests in self._requests.items():
+        is_strict: bool = self._order != "round_robin"
+        for queue in sorted(self._requests) if self._order == "sorted" else self._requests:
+            requests: set[_Request] = self._requests[queue]
             for _ in range(min(self.planned_places, _MAX_REQUESTS) - len(requests)):
-                requests.add(request := _Request(queue, self._received))
+                requests.add(request := _Request(queue, self._received, self.plan if is_strict else None))
                 if ended and ended.works[0].log == queue:
                     self._sessions[queue].exchange(ended, request)
                     ended = None
                 else:
                     self._sessions[queue].exchange(None, request)
+            if is_strict and not any(request.is_idle for request in requests):
+                break
         if ended:
             self._sessions[ended.works[0].log].finish(ended)
 
@@ -135,7 +162,8 @@ class Feed:
         else:
             self.held[tag := secrets.token_hex(8)] = turn
             self.inbox.append(tag)
-            self._requests[request.queue] = self._requests.pop(request.queue)
+            if self._order == "round_robin":
+                self._requests[request.queue] = self._requests.pop(request.queue)
         if turn:
             self.plan()
         self._notify()

@@ -12,10 +12,12 @@ from celery.utils.functional import maybe_list  # type: ignore[import-untyped]
 from celery.worker import state  # type: ignore[import-untyped]
 from kombu.serialization import prepare_accept_content
 
+from ..cluster import is_temporary
 from ..types import DistlogError
 from . import envelopes
 from .mailbox import Mailbox
 
+_PAUSE: float = 0.1  # seconds
 _log: logging.Logger = logging.getLogger("distlog")
 
 
@@ -34,12 +36,20 @@ class Revocations:
         self._times: dict[tuple[str, str], int] = {}  # in nanoseconds, by a stamp's name and value; an id has no name
 
     async def open(self) -> None:
-        try:
-            await self.mailbox.open("earliest")
-        except DistlogError as error:
-            if error.reason != "ACL_DENIED":
-                raise
-            return  # the warning about remote control says so
+        """Waits out an outage: Celery only logs an error of this call, and then begins the task."""
+        while True:
+            try:
+                return await self._read_all()
+            except DistlogError as error:
+                if error.reason == "ACL_DENIED":
+                    return None  # the warning about remote control says so
+                if not is_temporary(error) or state.should_stop is not None:
+                    raise
+                _log.warning("reading the revocations has failed, and is repeated: %s", error)
+            await self._channel.broker.client._reactor.sleep(_PAUSE)
+
+    async def _read_all(self) -> None:
+        await self.mailbox.open("earliest")
         await self.mailbox.fetch()
         while self.mailbox.inbox:
             self._take(tells_celery_after=time.time() - state.REVOKE_EXPIRES)

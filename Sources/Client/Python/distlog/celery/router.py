@@ -93,11 +93,13 @@ class Router:
         if is_for_replies(exchange):
             return self._append("control", key, message)
         found: list[Binding] = [Binding(exchange, kind)] if kind == "fanout" else self._matching(exchange, key)
+        if kind not in (None, "fanout"):  # bindings outlast a deploy that changes the type of their exchange
+            found = [binding for binding in found if binding.kind != "fanout"]
         if any(binding.kind == "fanout" for binding in found):
             if exchange.endswith(".pidbox") and _revokes_everywhere(message):
                 self._append("revoked", exchange, message)
-            return self._append("control", exchange, message)
-        for queue in sorted({binding.queue for binding in found}):
+            self._append("control", exchange, message)
+        for queue in sorted({binding.queue for binding in found if binding.kind != "fanout"}):
             if queue.startswith("amq.gen-"):
                 self._append("replies", queue, message)
             else:

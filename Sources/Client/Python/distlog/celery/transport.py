@@ -5,7 +5,6 @@ from __future__ import annotations
 
 import asyncio
 import math
-import re
 import socket
 import time
 from collections.abc import Iterator
@@ -14,13 +13,16 @@ from typing import Any
 from urllib.parse import unquote, urlsplit
 
 from celery import _state  # type: ignore[import-untyped]
+from celery.app import utils as app_utils  # type: ignore[import-untyped]
 from kombu.transport import TRANSPORT_ALIASES, virtual
+from kombu.utils.url import maybe_sanitize_url
 
 from .. import forks
 from ..client import Client
 from . import scheduled
-from .broker import as_kombu_errors, with_password, without_passwords
+from .broker import as_kombu_errors, masked, with_password, without_passwords
 from .channel import Channel
+from .feed import ORDERS
 from .router import Router
 
 _MAX_WAIT: float = 1  # seconds; a place can also become free without an event, as when a task expires
@@ -30,6 +32,15 @@ _MAX_MAIL: int = 100  # messages of temporary queues in one turn of the event lo
 
 TRANSPORT_ALIASES.setdefault("distlog", "distlog.celery:Transport")  # for a library that is on the path, but not installed
 scheduled.register()
+
+
+def _sanitize_url(url: Any, mask: str = "**") -> Any:
+    """kombu's function fails at a list of servers, and shows the passwords of all URLs but the first."""
+    return masked(url, mask) if isinstance(url, str) and url.startswith("distlog://") else maybe_sanitize_url(url, mask)
+
+
+if hasattr(app_utils, "maybe_sanitize_url"):  # for `report` and `inspect conf`, up to Celery 5.6
+    app_utils.maybe_sanitize_url = _sanitize_url
 
 
 class Transport(virtual.Transport):
@@ -50,13 +61,14 @@ class Transport(virtual.Transport):
         client.password = next((unquote(text) for url in urls if (text := urlsplit(url).password)), client.password)
         client.hostname, client.alt = without_passwords(urls[0]), list(map(without_passwords, client.alt))
         self._has_key_prefix: bool = bool(client.transport_options.get("global_keyprefix"))
+        self.order: str = client.transport_options.get("queue_order_strategy") or ORDERS[0]
         client.cycle = None  # the client goes from server to server itself, and kombu cannot parse these URLs
         self._bell: tuple[socket.socket, ...] = ()  # a pair of sockets; only consumers need it
         self._hub: Any = None
 
     def as_uri(self, uri: str | None, include_password: bool = False, mask: str = "**") -> str:
         first: str = self._url.partition(";distlog://")[0]
-        return first if include_password else re.sub(r"(?<=://)([^:@]*):.*@", rf"\1:{mask}@", first)
+        return first if include_password else masked(first, mask)
 
     @property
     def router(self) -> Router:
@@ -66,6 +78,8 @@ class Transport(virtual.Transport):
     def establish_connection(self) -> Any:
         if self._has_key_prefix and self.router.broker.prefix == "celery-":
             raise ValueError("distlog has no `global_keyprefix`: keep applications apart with `?prefix=` in the URL")
+        if self.order not in ORDERS:
+            raise ValueError(f"`queue_order_strategy` is {self.order!r}, and distlog has only {', '.join(ORDERS)}")
         if (outage := self.router.outage) and time.monotonic() < outage[0] + _RETRIES and not _state.get_current_worker_task():
             self._probe(self.router.broker.client, outage[1])
         else:
