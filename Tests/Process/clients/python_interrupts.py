@@ -3,7 +3,7 @@
     python_interrupts.py [--stride N] [CHECK ...]
 
 Each check repeats a call, and lets a trace function raise KeyboardInterrupt one step later each time. A step is a bytecode on the
-path of `send`. In calls with thousands of them, it is every N-th line.
+path of `send`. In calls with thousands of them, it is every N-th line. In some checks the handler first uses the client.
 """
 
 # ci: --stride 3
@@ -29,7 +29,7 @@ SWEEP = """
     MARKS = {dis.opmap.get(name) for name in ("NOP", "NOT_TAKEN", "JUMP_BACKWARD_NO_INTERRUPT")}
     other_thread = concurrent.futures.ThreadPoolExecutor(1)
 
-    def interrupts(call, step, unit):
+    def interrupts(call, step, unit, handler=lambda: None):
         "Whether the call has come as far as this step."
         steps, raised = itertools.count(), []
         arrived.clear()
@@ -40,6 +40,7 @@ SWEEP = """
             frame.f_trace_opcodes = unit == "opcode"
             if event == unit and frame.f_code.co_code[frame.f_lasti] not in MARKS and next(steps) == step:
                 raised.append(step)
+                handler()
                 raise KeyboardInterrupt
             return trace
         sys._getframe().f_trace_opcodes = True  # Python 3.12 needs one such frame before the tracing begins
@@ -53,11 +54,11 @@ SWEEP = """
         assert len(arrived) == len(raised), f"the interrupt at step {step} was swallowed"
         return bool(raised)
 
-    def sweep(unit, attempt, stride=1):
+    def sweep(unit, attempt, stride=1, **options):
         "`attempt` is a generator: it prepares, yields the call, and then checks what is left."
         for step in itertools.count(0, stride):
             run = attempt(str(step))
-            was_interrupted = interrupts(next(run), step, unit)
+            was_interrupted = interrupts(next(run), step, unit, **options)
             next(run, None)
             if not was_interrupted:
                 return print(step)
@@ -176,20 +177,45 @@ def an_interrupted_call_stops_no_other_thread(server, stride):
 
 
 @check
-def after_an_interrupted_close_each_record_has_its_outcome(server, stride):
+def an_interrupted_close_leaves_its_records_to_the_next_one(server, stride):
     stored, steps = sweep(server, "close", """
         def attempt(step):
-            producer = client.producer(linger=0)
+            producer = client.producer()
             future = producer.send(step)
             yield producer.close
             elsewhere(producer.close)
-            if error := future.exception():
-                assert error.code.name == "CANCELLED", error
-                client.produce(f"{step} failed")
+            assert future.result(0) >= 0
         with distlog.Client() as client:
             sweep("line", attempt, STRIDE)
         """, stride)
-    equal(({value.split()[0] for value in stored}, len(set(stored))), (set(steps), len(stored)), "the log")
+    equal(stored, steps, "the log")
+
+
+@check
+def a_handler_inside_a_send_can_wait_for_its_own_record(server, _):
+    stored, steps = sweep(server, "send-handler", """
+        distlog.reactor._LINGER = 0
+        def attempt(step):
+            client._reactor.join()
+            yield lambda: producer.send(step)
+            producer.flush()
+        with distlog.Client() as client, client.producer(linger=0) as producer:
+            sweep("opcode", attempt, handler=lambda: producer.send("handler").result())
+        """)
+    equal(stored.count("handler"), len(steps) - 1, "the handler's records")
+    check_order([value for value in stored if value != "handler"], steps, "")
+
+
+@check
+def a_handler_inside_a_call_can_wait_for_its_own_record(server, stride):
+    stored, steps = sweep(server, "call-handler", """
+        def attempt(step):
+            producer.send(step).result()
+            yield client.who_am_i
+        with distlog.Client() as client, client.producer(linger=0) as producer:
+            sweep("line", attempt, STRIDE, handler=lambda: producer.send("handler").result())
+        """, stride)
+    equal(stored, [value for step in steps for value in (step, "handler")][:-1], "the log")
 
 
 def main():

@@ -279,7 +279,8 @@ class Producer:
         self._reactor: Reactor = client._reactor
         self._queued: dict[OffsetFuture, Any] = {}
         self._max_open: int = max_queued  # records without an outcome
-        self._is_announced: bool = False  # the client's thread is going to look at `_queued`
+        # Not empty if the client's thread is going to look at `_queued`. That replaces the list, so a late note does no harm.
+        self._announced: list[None] = []
         self._is_handing_over: bool = False  # records have left `_queued`, and have not arrived in the inner producer
         producer._owner = self
         self._is_closed = producer._is_closed
@@ -305,7 +306,7 @@ class Producer:
                 sent.result()  # nobody has promised to close it, and many children end without `atexit`
             return sent
         producer: aio.Producer = self._producer
-        future: OffsetFuture = OffsetFuture(self._process)
+        future: OffsetFuture = OffsetFuture(self._reactor)
         message: Any = producer._message(record, id, delay, at)
         # A future's callback may send, too. It would wait for its own thread.
         while len(self._queued) + len(producer._waiting) >= self._max_open and not (
@@ -320,9 +321,9 @@ class Producer:
             if (self._is_closed or producer._is_closed) and self._queued.pop(future, None) is not None:
                 future._note_end()
                 raise ValueError("the producer is closed")
-            if not self._is_announced:  # once for many records: each wake-up of the other thread takes longer than a record
-                self._is_announced = True
+            if not (announced := self._announced):  # once for many records: a wake-up takes longer than a record
                 self._reactor.post(self._hand_over)
+                announced.append(None)  # not earlier: a signal handler may send in between, and wait for its record
                 self._reactor.stand_in(future.done)
         except BaseException:
             self._reactor.post(self._recover, future)
@@ -350,7 +351,7 @@ class Producer:
         await self._producer._wait(lambda: len(self._producer._waiting) < self._max_open)
 
     def _hand_over(self) -> None:
-        self._is_announced = False
+        self._announced = []
         if self._producer._is_closed:
             return
         self._is_handing_over = True
@@ -371,11 +372,15 @@ class Producer:
             return self._heir().close()
         if self in self._client._producers and not self._producer._is_closed:  # also if an earlier call was interrupted
             self._reactor.check_may_wait()
-            self._is_closed = True
-            self._reactor.run_in_background(self._close())
+            is_first, self._is_closed = not self._is_closed, True
+            self._reactor.run_in_background(self._close(is_first))
             self._producer._report()
 
-    async def _close(self) -> None:
+    async def _close(self, is_first: bool) -> None:
+        """An interrupt of the first call leaves the records to the next, such as the exit's. A second one gives them up."""
+        if is_first:
+            self._producer._linger = 0
+            await self._flush()
         self._client._producers.discard(self)
         self._hand_over()
         await self._producer._finish()

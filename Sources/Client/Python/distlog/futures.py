@@ -10,6 +10,7 @@ from collections.abc import Callable, Generator
 from typing import Any
 
 from . import forks
+from .reactor import Reactor
 from .sends import Sent
 from .times import Seconds, seconds_of
 
@@ -45,8 +46,8 @@ class OffsetFuture(concurrent.futures.Future[int], Sent):
     _result: Any = None
     _exception: BaseException | None = None
 
-    def __init__(self, process: int) -> None:
-        self._process: int = process
+    def __init__(self, reactor: Reactor) -> None:
+        self._reactor: Reactor = reactor
         self._events: list[_Event] = []
 
     def cancel(self) -> bool:
@@ -89,12 +90,12 @@ class OffsetFuture(concurrent.futures.Future[int], Sent):
         self.set_result(self._result)
 
     def _wait(self, seconds: float) -> None:
-        forks.check_owner(self._process)
+        forks.check_owner(self._reactor.process)
         gate: threading.Lock = threading.Lock()
         gate.acquire()
         event: _Event = (lambda _: gate.release(), False)
         self._add(event)
-        if not gate.acquire(timeout=seconds):
+        if not self._reactor.aside(gate.acquire, True, seconds):
             self._events.remove(event)
             raise concurrent.futures.TimeoutError
 

@@ -24,7 +24,7 @@ from typing import Any, TypeVar, cast
 from . import forks
 from .runtime import Poller, Runtime, Timer, has_greenlets
 from .selection import Selection
-from .shielding import ThreadLock, start_thread, with_cleanup
+from .shielding import Claim, ThreadLock, start_thread, take, with_cleanup
 
 _Value = TypeVar("_Value")
 _MAX_WAIT: float = 1.0  # seconds; makes up for a wake-up that a signal has interrupted
@@ -139,7 +139,7 @@ class Reactor(Runtime, Poller):
         self._background: _Agenda = _Agenda()
         self._current: _Agenda = self._background  # of the thread that has the lock
         self._thread: threading.Thread | None = None
-        self._claim: dict[None, list[bool]] = {}  # has a ticket while the background thread starts or runs
+        self._claim: Claim = {}  # taken while the background thread starts or runs
         self.lacks_thread: bool = False  # it could not be started
         self._polling: tuple[_Agenda, int, float] | None = None  # who polls, in which thread, and since when
         self._sleeping: dict[_Agenda, None] = {}
@@ -201,6 +201,12 @@ class Reactor(Runtime, Poller):
         """Does the background thread's work if there can be none, as while Python 3.12 exits."""
         while self.lacks_thread and not (self.is_closed or is_done()):
             self._lock.holding(with_cleanup, self._pass_on, self._turn, self._background)
+
+    def aside(self, wait: Callable[..., _Value], *arguments: object) -> _Value:
+        """Waits for something that the tasks bring about. A signal handler may do so while its thread has the lock."""
+        if self.needs_this_thread and not self.is_in_background:
+            return self._unlocked(self._current, wait, *arguments)
+        return wait(*arguments)
 
     def join(self) -> None:
         """After `close`: waits for the end of the background thread."""
@@ -396,27 +402,19 @@ class Reactor(Runtime, Poller):
             return
 
     def _ensure_thread(self) -> None:
-        """The caller whose ticket gets into `_claim` starts the thread. If it is interrupted, it cannot know whether it has,
-        and starts another. Only the thread that empties the ticket serves."""
+        """A caller that is interrupted cannot know whether it has started the thread, and tries again."""
         if self._claim:
             return
-        ticket: list[bool] = [True]
         try:
-            self._start_for(ticket)
+            self._start_thread()
         except BaseException:
-            self._start_for(ticket)
+            self._start_thread()
             raise
 
-    def _start_for(self, ticket: list[bool]) -> None:
-        if ticket and self._claim.setdefault(None, ticket) is ticket:
-            self.lacks_thread = not start_thread("distlog", lambda: self._lock.holding(self._serve, ticket))
-            if self.lacks_thread:
-                self._claim.clear()
+    def _start_thread(self) -> None:
+        self.lacks_thread = not start_thread("distlog", lambda: self._lock.holding(self._serve), self._claim)
 
-    def _serve(self, ticket: list[bool]) -> None:
-        if not ticket or self._claim.get(None) is not ticket:
-            return
-        ticket.clear()
+    def _serve(self) -> None:
         self._thread = threading.current_thread()
         agenda: _Agenda = self._background
         busy_at: float = time.monotonic()
@@ -429,7 +427,7 @@ class Reactor(Runtime, Poller):
                 busy_at = time.monotonic()
             elif self.is_closed or time.monotonic() - busy_at >= _LINGER:
                 self._claim.clear()
-                if not (agenda.ready and self._claim.setdefault(None, ticket) is ticket):  # `post` takes no lock
+                if not (agenda.ready and take(self._claim)):  # `post` takes no lock
                     self._thread = None
                     return self._pass_on()
             for task in list(agenda.tasks) if self.is_closed else ():

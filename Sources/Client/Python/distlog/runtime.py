@@ -70,7 +70,7 @@ class Poller(abc.ABC):
             except BaseException as error:
                 outcome = (None, error)
             self.defer(lambda: then(*outcome))
-        if not start_thread("distlog wait", run):
+        if not start_thread("distlog wait", run, {}):
             run()
 
     def _run_deferred(self) -> None:

@@ -13,6 +13,8 @@ from collections.abc import Callable
 from typing import TypeVar
 
 _Value = TypeVar("_Value")
+Claim = dict[None, object]
+"""The right to do something that only one may do. It is free while it is empty."""
 
 
 def with_cleanup(cleanup: Callable[[], object], work: Callable[..., _Value], *arguments: object) -> _Value:
@@ -69,18 +71,26 @@ class ThreadLock:
         return work(*arguments)
 
 
-def start_thread(name: str, target: Callable[[], object]) -> bool:
+def take(claim: Claim) -> bool:
+    ticket: object = object()
+    return claim.setdefault(None, ticket) is ticket
+
+
+def start_thread(name: str, target: Callable[[], object], claim: Claim) -> bool:
     """Starts a daemon. Returns False if there can be none, as while Python 3.12 exits. After an exception it may have started.
 
     An interrupted `Thread.start` can keep a lock that all threads need. So a bare thread calls it, which gets no signals.
+    That also takes `claim`, and starts nothing if another has it. So no handler can find a claim whose thread waits for it.
     """
     gate: threading.Lock = threading.Lock()
     refusals: list[RuntimeError] = []
 
     def start() -> None:
         try:
-            threading.Thread(target=target, name=name, daemon=True).start()
+            if take(claim):
+                threading.Thread(target=target, name=name, daemon=True).start()
         except RuntimeError as error:
+            claim.clear()
             refusals.append(error)
         finally:
             gate.release()
