@@ -4,9 +4,8 @@
 """
 
 # ci:
-# ci: --django 5.2.20 tasks_get_their_arguments_queue_and_time_and_send_signals results_follow_their_tasks
+# ci: --django 5.2.20
 # long: --django 6.0.11
-# long: --django 5.2.20
 
 import argparse
 import contextlib
@@ -289,6 +288,24 @@ def a_failure_after_the_commit_is_raised_and_spares_the_other_tasks(project):
     project.configure("outage", servers=[f"127.0.0.1:{clusters.free_ports(1)[0]}"], timeout=1)
     project.run("-c", PRELUDE + "with atomic(): echo.enqueue(1), describe.enqueue()", code=1,
                 says="the transaction is committed, but enqueuing django_app.describe")
+
+
+@check
+def a_commit_hook_that_raises_drops_later_hooks_but_no_task(project):
+    project.configure("hooks")
+    events = project.script("""
+        @atomic
+        def view():
+            on_commit(lambda: report("hook", "first"))
+            echo.enqueue("before")
+            on_commit(lambda: 1 / 0)
+            on_commit(lambda: report("hook", "between"), robust=True)
+            echo.enqueue("after")
+            on_commit(lambda: report("hook", "last"))
+        refusal(view)
+        """)
+    check_refusals(events, "ZeroDivisionError")
+    equal((named("hook", events), waiting(project, "hooks.default")), ([["first"]], ["before", "after"]), "the hooks and jobs")
 
 
 @check

@@ -4,7 +4,7 @@ A task gets a commit hook on each database that is inside `atomic`, and the last
 a hook when its transaction or savepoint is rolled back, so the task is then never enqueued.
 
 Django also drops all later hooks when one raises. So a task's hook only notes its error, and a hook after those of all
-tasks raises it.
+tasks raises it. The application's hooks in front of a task's are wrapped to do the same, and to skip those after them.
 """
 
 from __future__ import annotations
@@ -57,14 +57,30 @@ class _Report:
 
     def __init__(self, connection: Any) -> None:
         self.errors: list[Exception] = []
+        self._hook_errors: list[Exception] = []  # at most one, of the application's hooks
         self._is_last: bool = True
-        for _, hook, _ in reversed(connection.run_on_commit):
+        hooks: list[tuple[set[str], Callable[[], object], bool]] = connection.run_on_commit
+        for place in reversed(range(len(hooks))):
+            savepoints, hook, is_robust = hooks[place]
             if isinstance(hook, _Report):
-                self.errors, hook._is_last = hook.errors, False
+                self.errors, self._hook_errors, hook._is_last = hook.errors, hook._hook_errors, False
                 break
+            hooks[place] = savepoints, self._wrapped(hook, is_robust), is_robust
 
     def __call__(self) -> None:
-        if self._is_last and self.errors:
-            first: Exception = self.errors[0]
+        if self._is_last and (errors := self._hook_errors + self.errors):
+            self._hook_errors.clear()
             self.errors.clear()
-            raise first
+            raise errors[0]
+
+    def _wrapped(self, hook: Callable[[], object], is_robust: bool) -> Callable[[], None]:
+        @functools.wraps(hook)
+        def run() -> None:
+            try:
+                if not self._hook_errors:
+                    hook()
+            except Exception as error:
+                if is_robust:  # Django logs it, and goes on
+                    raise
+                self._hook_errors.append(error)
+        return run
