@@ -9,6 +9,10 @@ cd "$(dirname "$0")/../.."
 
 program=$1 package=$2 folder=$PWD/.tools/${3:-$1}
 [ $# -lt 3 ] && command -v "$program" && exit
+# Tests run side by side, and two may need the same program.
+mkdir -p .tools
+exec 9>"$folder.lock"
+flock 9
 if [ ! -x "$folder/bin/$program" ]; then
   conda=$(command -v micromamba || command -v mamba || command -v conda) || {
     echo "$program: put $program on the PATH, or micromamba, mamba or conda, with which this script installs $package"
