@@ -207,14 +207,23 @@ struct ProduceCommand: Verb {
   @MainActor
   private func refuseLogAsValue(_ client: DistlogClient, target: String) async throws {
     guard log == nil, let first = values.first, LogName.isLog(first) else { return }
-    do {
-      _ = try await client.describeLog(first)
-    } catch {
-      guard error.isTransient else { return }
-      var failure: ProgramFailure = ProgramFailure(error)
-      failure.message += "; no record was written"
-      failure.metadata["acknowledged"] = "0"
-      throw failure
+    let end = ContinuousClock.now + client.configuration.timeout
+    while true {
+      do throws(DistlogError) {
+        _ = try await client.describeLog(first)
+        break
+      } catch {
+        guard error.isTransient else { return }
+        // Only the leader knows that a log is missing, and a write outlasts an election.
+        guard error.reason == .noLeader || error.reason == .notReady, ContinuousClock.now < end
+        else {
+          var failure: ProgramFailure = ProgramFailure(error)
+          failure.message += "; no record was written"
+          failure.metadata["acknowledged"] = "0"
+          throw failure
+        }
+      }
+      try await Task.sleep(for: .milliseconds(50))
     }
     throw ProgramFailure.usage(
       "\"\(first)\" is the name of a log, but the arguments of produce are records; nothing was written",
