@@ -271,7 +271,7 @@ def members_are_obeyed_or_refused(cluster):
                {"id": "2", "outputs": [output]}]
     last = job.work(first, results, wait=0)
     equal((refused(last), job.outputs()), (["0", "1"], [1]))
-    for words in "is for JSON", "more than 7 days":
+    for words in "is for JSON", "looks like a time":
         says(last["notAccepted"], words)
     says(job.work(first, results, lease=900, wait=0)["notes"], '"lease" has no effect')
     says(job.work(first, extend=True)["notes"], "newest receipt")

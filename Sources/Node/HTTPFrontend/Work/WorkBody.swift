@@ -8,6 +8,8 @@ struct WorkBody: Sendable {
   private static let maxLogs: Int = 100
   private static let maxIDBytes: Int = 64
   private static let maxRetryAfterMs: UInt32 = 7 * 86_400_000
+  /// Over 31 years. As a time since 1970 it is in 2001.
+  private static let timeLikeSeconds: Double = 1e9
   private static let deliveryNames: [String] = ["offset", "slot", "epoch", "jobId"]
 
   let source: WorkSource
@@ -179,12 +181,12 @@ struct WorkBody: Sendable {
       guard let seconds = retryAfter.decimal else {
         throw retryAfter.wrong("must be a number of seconds")
       }
-      guard seconds * 1_000 <= Double(Self.maxRetryAfterMs) else {
-        try fail(&result, by: retryAfter.wrong("is more than 7 days: it counts seconds from now"))
+      guard seconds < Self.timeLikeSeconds else {
+        try fail(&result, by: retryAfter.wrong("looks like a time: it counts seconds from now"))
         return result
       }
-      // A time that has passed is due at once.
-      let delay: UInt32 = UInt32(max(0, seconds * 1_000))
+      // A time that has passed is due at once. After the longest delay, the worker can put the record off again.
+      let delay = UInt32(min(max(0, seconds * 1_000), Double(Self.maxRetryAfterMs)))
       result.failure = .retryAfter(milliseconds: delay, try error?.cause() ?? "")
     } else if let error {
       result.failure = .error(try error.cause())
