@@ -5,11 +5,11 @@
 `make deps-pythons` installs the Pythons. `harness.clients.eventloops` has the kinds of loops.
 """
 
-# ci: 3.10 uvloop
-# ci: 3.14 eager
-# long: --all 3.10 uvloop
-# long: --all 3.14 uvloop
-# long: --all 3.14 eager
+# ci: 3.10 uvloop => a_cancelled_job_cancels_its_task_or_sets_its_threads_flag
+# ci: 3.14 eager => a_cancelled_job_cancels_its_task_or_sets_its_threads_flag
+# long: --all 3.10 uvloop => a_cancelled_job_cancels_its_task_or_sets_its_threads_flag
+# long: --all 3.14 uvloop => a_cancelled_job_cancels_its_task_or_sets_its_threads_flag
+# long: --all 3.14 eager => a_cancelled_job_cancels_its_task_or_sets_its_threads_flag
 
 import argparse
 import os
