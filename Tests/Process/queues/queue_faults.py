@@ -181,7 +181,8 @@ def a_job_that_cannot_be_read_uses_no_attempt(cluster):
 def on_full_disks_jobs_end_and_other_results_wait(cluster):
     queue = Queue(cluster, max_jobs=3)
     queue.add(b"plain", b"with an output", b"leased later")
-    restart(cluster, "--storage-full", "100TiB")
+    # Records need the whole mark free, and the ends of jobs half of it.
+    restart(cluster, "--storage-full", str(shutil.disk_usage(cluster.workspace.path).free * 7 // 5))
     within(HANG, lambda: reason(lambda: queue.client().produce(queue.out, b"")) == "DISK_FULL", "writes are refused")
     before = queue.outputs()
     worker = queue.worker()
