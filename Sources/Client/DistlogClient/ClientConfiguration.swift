@@ -44,8 +44,8 @@ public struct ClientConfiguration: Sendable {
   /// Whether records get the trace context of the task that writes them as the headers `traceparent` and `tracestate`, so that the
   /// trace includes their consumers. Has no effect unless the application has a tracer (swift-distributed-tracing).
   public var addsTraceHeaders = true
-  /// Called, on any thread, when a call succeeds but may not do what was meant: an option has no effect, or records are
-  /// skipped. By default, the text goes to standard error.
+  /// Called, on any thread, with what an operator should know although no call fails: a wait, or a loss that the
+  /// caller has accepted. By default, the text goes to standard error.
   public var onWarning: @Sendable (String) -> Void = { Warnings.toStandardError($0) }
   /// Whether the client also uses servers that it learns from those in `servers`.
   package var asksOthers = true

@@ -81,7 +81,7 @@ extension DistlogClient {
   }
 
   /// Returns the stored rules of a subject, or of all. Those of the policy file are not among them.
-  /// `ClientConfiguration.onWarning` is told of rules that have no effect.
+  /// `ClientConfiguration.onWarning` gets a line for each stored rule that has no effect.
   public func rules(of subject: String? = nil) async throws(DistlogError) -> [ACLRule] {
     try await rules(of: subject, warns: true)
   }
