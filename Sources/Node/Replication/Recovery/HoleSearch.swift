@@ -36,6 +36,17 @@ struct HoleSearch<D: Disk> {
       (end, faults) = (records.upperBound, count)
     }
 
+    /// A part is in one entry. So what a readable part lacks is a hole, also next to unreadable entries.
+    mutating func found(
+      _ stored: some Sequence<Range<UInt64>>, of part: Range<UInt64>, afterFaults count: Int
+    ) {
+      guard part.upperBound > end else { return }
+      found(part.lowerBound..<part.lowerBound, afterFaults: count)
+      faults = count
+      for records in stored { found(records, afterFaults: count) }
+      found(part.upperBound..<part.upperBound, afterFaults: count)
+    }
+
     mutating func addHole(_ missing: Range<UInt64>) {
       var next: UInt64 = missing.lowerBound
       for run in removed.runs(from: next) {
@@ -121,10 +132,8 @@ struct HoleSearch<D: Disk> {
           return false
         }
         _ = read.allSatisfy { piece, bytes in
-          let id: UInt64 = piece.part.log
-          for offsets in piece.storedOffsets(in: bytes) {
-            tracks[id]?.found(offsets, afterFaults: faults)
-          }
+          tracks[piece.part.log]?.found(
+            piece.storedOffsets(in: bytes), of: piece.part.offsets, afterFaults: faults)
           return true
         }
         next = read.indexes.upperBound + 1
