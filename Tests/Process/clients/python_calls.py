@@ -204,11 +204,26 @@ def several_logs_are_read_in_one_order_across_a_restart(server, client):
 
 
 @check
+def a_timestamp_in_another_unit_is_refused(_, client):
+    client.create_log("units")
+    seconds = 1_700_000_000
+    with client.producer(log="units") as producer:
+        for timestamp, unit in ((seconds, "seconds"), (seconds + 0.5, "seconds"), (seconds * 1000, "milliseconds"),
+                                (seconds * 10**6, "microseconds")):
+            for write in producer.send, functools.partial(client.produce, log="units"):
+                raises(ValueError, functools.partial(write, Record(b"", timestamp=timestamp)),
+                       f"looks like {unit}: write `time.time_ns()`")
+    client.produce(Record(b"", timestamp=seconds * 10**9), Record(b"as it was read", timestamp=seconds, offset=7), log="units")
+    equal([record.timestamp for record in client.consume(log="units", stop="end")], [seconds * 10**9, seconds])
+
+
+@check
 def reads_start_and_stop_anywhere(_, client):
     client.create_log("timed")
-    client.produce(*(Record(b"%d" % second, timestamp=second * 10**9) for second in range(1, 6)), log="timed")
-    at = functools.partial(datetime.datetime.fromtimestamp, tz=datetime.timezone.utc)
-    equal((values(client, "timed", at(2), at(4)), client.offset(at(3), log="timed")), (["2", "3"], 2))
+    start = 1_700_000_000
+    client.produce(*(Record(b"%d" % second, timestamp=(start + second) * 10**9) for second in range(1, 6)), log="timed")
+    at = [datetime.datetime.fromtimestamp(start + second, datetime.timezone.utc) for second in range(6)]
+    equal((values(client, "timed", at[2], at[4]), client.offset(at[3], log="timed")), (["2", "3"], 2))
     equal(values(client, "timed", distlog.Tail(2), linearizable=True), ["4", "5"])
     equal([batch.next_offset for batch in client.batches(log="timed", stop="end", max_records=2)], [2, 4, 5])
 

@@ -13,7 +13,7 @@ from . import denials
 from .codes import StatusCode
 from .jobs import Delay
 from .messages import DecodeError, message
-from .times import with_zone
+from .times import check_nanoseconds, with_zone
 
 
 @dataclass(frozen=True)
@@ -49,8 +49,9 @@ NULL: bytes = _Null()
 
 @dataclass(slots=True)
 class Record:
-    """A record of a log. `offset` and `timestamp` (nanoseconds since 1970) are set by the server, `log` by a read.
+    """A record of a log. `offset` is set by the server, `log` by a read.
 
+    `timestamp` is in nanoseconds since 1970, like `time.time_ns()`. In a write, 0 leaves it to the server.
     Kafka's clients take an empty key for null unless `has_empty_key`, and an empty value only with `has_null_value`.
     In a write, a value of None is null, too: `Record(None, key)` is a tombstone.
     """
@@ -255,6 +256,8 @@ def message_of(record: Record | str | bytes) -> Any:
         return _Record(value=record.encode())
     if not isinstance(record, Record):
         raise TypeError(f"a record is a distlog.Record, str or bytes, not {type(record).__name__}")
+    if record.timestamp and record.offset < 0:  # the copy of a stored record keeps any time
+        check_nanoseconds(record.timestamp)
     headers = record.headers.items() if isinstance(record.headers, Mapping) else record.headers
     return _Record(value=bytes_of(record.value), key=bytes_of(record.key), timestamp_unix_nano=record.timestamp,
                    headers=[{"name": name, "value": bytes_of(value), "has_null_value": value is NULL or value is None}
