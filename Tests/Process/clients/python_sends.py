@@ -4,7 +4,9 @@
 """
 
 import asyncio
+import concurrent.futures
 import contextlib
+import contextvars
 import functools
 import sys
 import threading
@@ -56,6 +58,17 @@ def a_cursor_stops_at_the_record_whose_copy_has_failed(_, client):
     client.close_log("out-stopped")
     raises(DistlogError, lambda: copy("stopped", stop="end"), "LOG_CLOSED")
     equal(position(client, "stopped"), 0)
+
+
+@check
+def a_pools_send_counts_in_the_context_of_the_loop(_, client):
+    def copy():
+        with copier(client, "pool") as producer, concurrent.futures.ThreadPoolExecutor(1) as pool:
+            for record in client.consume(log="pool", cursor="c", stop="end"):
+                pool.submit(contextvars.copy_context().run, producer.send, copy_of(record)).result()
+    prepare(client, "pool", "abc")
+    raises(DistlogError, copy, REFUSED)
+    equal(position(client, "pool"), 1)
 
 
 @check
