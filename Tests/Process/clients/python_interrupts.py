@@ -29,25 +29,25 @@ SWEEP = """
     MARKS = {dis.opmap.get(name) for name in ("NOP", "NOT_TAKEN", "JUMP_BACKWARD_NO_INTERRUPT")}
     other_thread = concurrent.futures.ThreadPoolExecutor(1)
 
-    def interrupts(call, step, unit, handler=lambda: None):
+    def interrupts(call, step, unit, handler=lambda: None, kind=KeyboardInterrupt, files=()):
         "Whether the call has come as far as this step."
         steps, raised = itertools.count(), []
         arrived.clear()
         def trace(frame, event, _):
-            if frame.f_code.co_filename == "<string>":
+            if frame.f_code.co_filename == "<string>" or files and not frame.f_code.co_filename.endswith(files):
                 return None
             frame.f_trace = trace
             frame.f_trace_opcodes = unit == "opcode"
             if event == unit and frame.f_code.co_code[frame.f_lasti] not in MARKS and next(steps) == step:
                 raised.append(step)
                 handler()
-                raise KeyboardInterrupt
+                raise kind
             return trace
         sys._getframe().f_trace_opcodes = True  # Python 3.12 needs one such frame before the tracing begins
         sys.settrace(trace)
         try:
             call()
-        except KeyboardInterrupt:
+        except kind:
             arrived.append(1)
         finally:
             sys.settrace(None)
@@ -208,14 +208,86 @@ def a_handler_inside_a_send_can_wait_for_its_own_record(server, _):
 
 @check
 def a_handler_inside_a_call_can_wait_for_its_own_record(server, stride):
-    stored, steps = sweep(server, "call-handler", """
+    waits = {"result": "future.result()", "wait": "concurrent.futures.wait([future])"}
+    for name, wait in waits.items():
+        stored, steps = sweep(server, f"call-handler-{name}", f"""
+            def attempt(step):
+                producer.send(step).result()
+                yield client.who_am_i
+            def handler():
+                future = producer.send("handler")
+                {wait}
+                assert future.done()
+            with distlog.Client() as client, client.producer(linger=0) as producer:
+                sweep("line", attempt, STRIDE, handler=handler)
+            """, stride)
+        equal(stored, [value for step in steps for value in (step, "handler")][:-1], "the log")
+
+
+@check
+def a_runtime_error_of_a_handler_is_not_taken_for_that_of_a_lock(server, _):
+    sweep(server, "lock", """
+        lock = distlog.shielding.ThreadLock()
         def attempt(step):
-            producer.send(step).result()
-            yield client.who_am_i
-        with distlog.Client() as client, client.producer(linger=0) as producer:
-            sweep("line", attempt, STRIDE, handler=lambda: producer.send("handler").result())
-        """, stride)
-    equal(stored, [value for step in steps for value in (step, "handler")][:-1], "the log")
+            yield lambda: lock.holding(lambda: lock.holding(distlog.shielding.start_thread, step, int, {}))
+            assert not lock.is_mine, step
+            elsewhere(lock.holding, int)
+        sweep("opcode", attempt, kind=RuntimeError)
+        """)
+
+
+@check
+def an_interrupted_wait_of_python_for_futures_stops_no_producer(server, _):
+    for name, call in {"wait": "concurrent.futures.wait", "completed": "concurrent.futures.as_completed"}.items():
+        stored, steps = sweep(server, name, f"""
+            def attempt(step):
+                futures = [producer.send(step), producer.send(step)]
+                yield lambda: list({call}(futures))
+                assert elsewhere(concurrent.futures.wait, futures).done == set(futures), step
+            with distlog.Client() as client, client.producer(linger=0) as producer:
+                sweep("line", attempt)
+            """)
+        equal(stored, [step for step in steps for _ in range(2)], "the log")
+
+
+@check
+def a_callback_that_waits_for_a_later_record_gets_an_error(server, _):
+    pythonprograms.create_log(server, "callback")
+    lines = pythonprograms.run(server, "callback", """
+        import concurrent.futures
+        def call_back(_):
+            later = producer.send("later")
+            for wait in later.result, lambda: concurrent.futures.wait([later]), lambda: later.result(0):
+                try:
+                    wait()
+                except (RuntimeError, concurrent.futures.TimeoutError) as error:
+                    print(type(error).__name__)
+        async def send():
+            "In the client's thread, so the record has no outcome before it has its callback."
+            producer.send("first").add_done_callback(call_back)
+        with distlog.Client() as client, client.producer() as producer:
+            client._reactor.run_in_background(send())
+            producer.flush()
+        """)
+    equal((lines, pythonprograms.values(server, "callback")), (["RuntimeError"] * 2 + ["TimeoutError"], ["first", "later"]))
+
+
+@check
+def a_member_whose_run_is_interrupted_can_be_closed(server, _):
+    """The steps are the bytecodes of the pool of threads, and of what it calls in `threading`."""
+    sweep(server, "pool", """
+        FILES = ("members/threads.py", "members/blocking_member.py", "threading.py")
+        def attempt(step):
+            member = client.group(f"pool-{step}", "pool")
+            yield lambda: member.run(lambda work: member.stop(), concurrency=2)
+            elsewhere(member.close)
+            for thread in threading.enumerate():
+                if thread.name == f"distlog pool-{step}":
+                    thread.join()
+        with distlog.Client() as client:
+            client.produce("stops the member")
+            sweep("opcode", attempt, files=FILES)
+        """)
 
 
 def main():

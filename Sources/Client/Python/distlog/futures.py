@@ -13,26 +13,12 @@ from . import forks
 from .reactor import Reactor
 from .sends import Sent
 from .times import Seconds, seconds_of
+from .waiters import Waiters
 
 _Event = tuple[Callable[["OffsetFuture"], object], bool]
 """What to call when a future is done, and whether that is a callback of the application."""
 
 _END: Any = object()
-
-
-class _Waited:
-    """What `concurrent.futures.wait` and `as_completed` use of a future. They have no public way to learn its outcome."""
-
-    def __init__(self) -> None:
-        self.condition: threading.Condition = threading.Condition()
-        self.state: str = "PENDING"
-        self.waiters: list[Any] = []
-
-    def finish(self, future: OffsetFuture) -> None:
-        with self.condition:
-            self.state = "FINISHED"
-            for waiter in self.waiters:
-                (waiter.add_exception if future._exception else waiter.add_result)(future)
 
 
 class OffsetFuture(concurrent.futures.Future[int], Sent):
@@ -93,11 +79,18 @@ class OffsetFuture(concurrent.futures.Future[int], Sent):
         forks.check_owner(self._reactor.process)
         gate: threading.Lock = threading.Lock()
         gate.acquire()
-        event: _Event = (lambda _: gate.release(), False)
-        self._add(event)
-        if not self._reactor.aside(gate.acquire, True, seconds):
-            self._events.remove(event)
+        unsubscribe: Callable[[], None] = self._subscribe(lambda _: gate.release())
+        if not self._reactor.aside(gate.acquire, seconds):
+            unsubscribe()
             raise concurrent.futures.TimeoutError
+
+    def _subscribe(self, action: Callable[[OffsetFuture], object]) -> Callable[[], None]:
+        def unsubscribe() -> None:
+            if not self.done():
+                self._events.remove(event)
+        event: _Event = (action, False)
+        self._add(event)
+        return unsubscribe
 
     def _add(self, event: _Event) -> None:
         if not self.done():
@@ -124,16 +117,14 @@ class OffsetFuture(concurrent.futures.Future[int], Sent):
             logging.getLogger("concurrent.futures").exception("exception calling callback for %r", self)
 
     @property
-    def _waited(self) -> _Waited:
-        if "_wait_state" not in vars(self):
-            self._add(((waited := _Waited()).finish, False))
-            vars(self).setdefault("_wait_state", waited)
-        found: _Waited = vars(self)["_wait_state"]
+    def _waited(self) -> Waiters:
+        found: Waiters = vars(self).get("_wait_state") or vars(self).setdefault(
+            "_wait_state", Waiters(self._reactor, self.done, self._subscribe))
         return found
 
-    _condition: Any = property(lambda self: self._waited.condition)
+    _condition: Any = _waited
+    _waiters: Any = _waited
     _state: Any = property(lambda self: self._waited.state)
-    _waiters: Any = property(lambda self: self._waited.waiters)
 
     def _fail(self, error: Exception) -> None:
         self.set_exception(error)

@@ -202,17 +202,17 @@ class Reactor(Runtime, Poller):
         while self.lacks_thread and not (self.is_closed or is_done()):
             self._lock.holding(with_cleanup, self._pass_on, self._turn, self._background)
 
-    def aside(self, wait: Callable[..., _Value], *arguments: object) -> _Value:
+    def aside(self, wait: Callable[[bool, Any], _Value], timeout: float | None) -> _Value:
         """Waits for something that the tasks bring about. A signal handler may do so while its thread has the lock."""
-        if self.needs_this_thread and not self.is_in_background:
-            return self._unlocked(self._current, wait, *arguments)
-        return wait(*arguments)
+        if timeout == 0 or not self.needs_this_thread:
+            return wait(True, timeout)
+        self.check_may_wait()
+        return self._unlocked(self._current, wait, True, timeout)
 
     def join(self) -> None:
         """After `close`: waits for the end of the background thread."""
-        if thread := self._thread:
-            with suppress(RuntimeError):  # it is this thread
-                thread.join(None if not self.needs_this_thread else 0)
+        if (thread := self._thread) and not self.needs_this_thread:
+            thread.join()
 
     def poller(self) -> Poller:
         return self

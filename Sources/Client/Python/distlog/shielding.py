@@ -10,7 +10,7 @@ from __future__ import annotations
 import _thread
 import threading
 from collections.abc import Callable
-from typing import TypeVar
+from typing import Any, TypeVar
 
 _Value = TypeVar("_Value")
 Claim = dict[None, object]
@@ -33,19 +33,16 @@ class ThreadLock:
     """A lock that a thread either has or has not, however often it has taken it. Taking and dropping can be repeated."""
 
     def __init__(self) -> None:
-        self._lock: threading.RLock = threading.RLock()  # it notes its owner in the same step in which it is taken
-        self._probe: threading.Condition = threading.Condition(self._lock)
+        self._lock: Any = threading.RLock()  # it notes its owner in the same step in which it is taken
 
     @property
     def is_mine(self) -> bool:
-        try:
-            self._probe.notify(0)
-        except RuntimeError:
-            return False
-        return True
+        # The public ways to ask raise RuntimeError, and catching that would also catch one from a signal handler.
+        is_owned: bool = self._lock._is_owned()
+        return is_owned
 
     def try_take(self) -> bool:
-        return self._lock.acquire(blocking=False)
+        return bool(self._lock.acquire(blocking=False))
 
     def take_back(self) -> None:
         """An exception, such as a timeout of gevent, is raised only when the thread has the lock."""
@@ -56,11 +53,8 @@ class ThreadLock:
             raise
 
     def drop(self) -> None:
-        try:
-            while True:
-                self._lock.release()
-        except RuntimeError:
-            return
+        while self.is_mine:
+            self._lock.release()
 
     def holding(self, work: Callable[..., _Value], *arguments: object) -> _Value:
         """Calls `work` with the lock. A signal handler may do so while its thread has it."""
@@ -97,7 +91,15 @@ def start_thread(name: str, target: Callable[[], object], claim: Claim) -> bool:
     gate.acquire()
     try:
         _thread.start_new_thread(start, ())
-    except RuntimeError:
+    except RuntimeError as error:
+        if error.__traceback__ and error.__traceback__.tb_next:  # it comes from a signal handler
+            raise
         return False
     gate.acquire()
     return not refusals
+
+
+def start_daemon(name: str, target: Callable[[], object]) -> None:
+    """Like `start_thread`, for a thread without which the caller cannot go on."""
+    if not start_thread(name, target, {}):
+        raise RuntimeError(f'the thread "{name}" cannot be started')

@@ -7,7 +7,6 @@ import concurrent.futures
 import inspect
 import logging
 import os
-import threading
 import time
 from collections.abc import Awaitable, Mapping
 from typing import Any, cast
@@ -23,6 +22,7 @@ from .members.watchdog import MAX_ABANDONED
 from .queues import termination
 from .queues.job import Handler, Job
 from .queues.shared_session import SharedSession
+from .shielding import start_daemon
 from .times import Seconds, seconds_of
 from .types import DistlogError
 
@@ -135,7 +135,7 @@ class _Bridge:
         self._ended: asyncio.Future[None] = self._loop.create_future()
 
     def __enter__(self) -> _Bridge:
-        threading.Thread(target=_complete, args=(self._loop, self._ended), name="distlog tasks", daemon=True).start()
+        start_daemon("distlog tasks", lambda: _complete(self._loop, self._ended))
         return self
 
     def __exit__(self, *_: object) -> None:

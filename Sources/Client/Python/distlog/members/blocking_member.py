@@ -79,8 +79,7 @@ class Member(Generic[AnyWork]):
                 if concurrency == 1 and max_abandoned is None:
                     pool.serve_here()
                 else:
-                    for _ in range(concurrency):
-                        pool.add()
+                    self._reactor.run_in_background(pool.start(concurrency))
                     pool.wait()
             finally:
                 self._reactor.post(self._session.stop)

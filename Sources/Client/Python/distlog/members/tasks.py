@@ -5,12 +5,12 @@ from __future__ import annotations
 import asyncio
 import inspect
 import logging
-import threading
 import time
 from collections.abc import Callable
 from typing import Any
 
 from ..sends import Failures
+from ..shielding import start_daemon
 from . import interrupts
 from .base_session import BaseSession
 from .turn import Turn, check_result
@@ -175,4 +175,4 @@ def guard_event_loop(session: BaseSession) -> None:
                 blocked = 0
 
     if interrupts.prepare():
-        threading.Thread(target=guard, name=f"distlog {session.name}", daemon=True).start()
+        start_daemon(f"distlog {session.name}", guard)

@@ -6,6 +6,7 @@ import queue
 import threading
 import time
 from collections.abc import Callable
+from contextlib import suppress
 from typing import Any
 
 from ..losses import check_has_run
@@ -129,7 +130,10 @@ class _HandlerThread(ThreadTaker):
 
 
 class ThreadPool:
-    """The threads of one call of `run`. It does not wait for abandoned ones."""
+    """The threads of one call of `run`. It does not wait for abandoned ones.
+
+    It has no lock, which an interrupted caller could keep. For the same reason, only the client's thread starts threads.
+    """
 
     def __init__(self, reactor: Reactor, session: BaseSession, handler: Callable[[Any], object], max_records: int | None) -> None:
         self.reactor: Reactor = reactor
@@ -138,7 +142,7 @@ class ThreadPool:
         self.max_records: int | None = max_records
         self.errors: list[BaseException] = []
         self._live: set[_HandlerThread] = set()
-        self._changed: threading.Condition = threading.Condition()
+        self._removals: queue.SimpleQueue[None] = queue.SimpleQueue()
 
     def serve_here(self) -> None:
         """Handles records in the calling thread. If that was replaced and comes back, it takes over again."""
@@ -147,30 +151,31 @@ class ThreadPool:
             self.reactor.post(self._retire_all)
             self.wait()
 
+    async def start(self, count: int) -> None:
+        for _ in range(count):
+            self.add()
+
     def add(self) -> None:
-        taker: _HandlerThread = _HandlerThread(self, is_main=False)
-        with self._changed:
-            try:
-                threading.Thread(target=self._serve, args=[taker], name=f"distlog {self.session.name}", daemon=True).start()
-                self._live.add(taker)
-            except RuntimeError as error:  # the system has no more threads
-                self._fail(error)
+        self._live.add(taker := _HandlerThread(self, is_main=False))
+        try:
+            threading.Thread(target=self._serve, args=[taker], name=f"distlog {self.session.name}", daemon=True).start()
+        except RuntimeError as error:  # the system has no more threads
+            self._fail(error)
+            self.remove(taker)
 
     def remove(self, taker: _HandlerThread) -> None:
-        with self._changed:
-            self._live.discard(taker)
-            self._changed.notify_all()
+        self._live.discard(taker)
+        self._removals.put(None)
 
     def wait(self) -> None:
-        with self._changed:
-            while self._live:
-                self.reactor.check_may_wait()
-                self._changed.wait(1)
+        while self._live:
+            self.reactor.check_may_wait()
+            with suppress(queue.Empty):
+                self._removals.get(timeout=1)
 
     def _retire_all(self) -> None:
-        with self._changed:
-            for taker in self._live:
-                taker.retire()
+        for taker in self._live.copy():
+            taker.retire()
 
     def _serve(self, taker: _HandlerThread) -> None:
         try:

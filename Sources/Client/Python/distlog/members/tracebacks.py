@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import threading
 import time
 import traceback
 
@@ -13,17 +12,14 @@ class Tracebacks:
     """The tracebacks that a member has logged lately. For any thread."""
 
     def __init__(self) -> None:
-        self._lock: threading.Lock = threading.Lock()
-        self._seen: set[tuple[object, ...]] = set()
+        self._seen: dict[tuple[object, ...], object] = {}
         self._since: float = time.monotonic()
 
     def is_new(self, error: BaseException) -> bool:
         """Compares the type and the lines of code. Messages often name their record."""
         key: tuple[object, ...] = (
             type(error), *((frame.f_code.co_filename, line) for frame, line in traceback.walk_tb(error.__traceback__)))
-        with self._lock:
-            if time.monotonic() - self._since > _INTERVAL:
-                self._seen, self._since = set(), time.monotonic()
-            is_new: bool = key not in self._seen
-            self._seen.add(key)
-        return is_new
+        if time.monotonic() - self._since > _INTERVAL:
+            self._seen, self._since = {}, time.monotonic()
+        ticket: object = object()
+        return self._seen.setdefault(key, ticket) is ticket

@@ -22,6 +22,7 @@ from typing import Any, Protocol
 from .. import exiting
 from ..members.turn import Turn
 from ..runtime import AsyncioRuntime, Poller, Runtime, has_greenlets
+from ..shielding import start_daemon
 
 SIGNALS: tuple[int, int] = (signal.SIGINT, signal.SIGTERM)
 _POLL: float = 0.05  # seconds, as are the next three
@@ -67,7 +68,7 @@ class _Listener:
         self.is_due: bool = False  # the workers have ended, and the main thread has not acted yet
         self.only_stops: bool = False  # the signal has no further effect
         self.must_die: bool = False
-        threading.Thread(target=self._listen, name="distlog signals", daemon=True).start()
+        start_daemon("distlog signals", self._listen)
 
     def claim_wakeup(self) -> bool:
         """Returns whether signals have been reaching the thread. The wakeup descriptor of an event loop stays."""
