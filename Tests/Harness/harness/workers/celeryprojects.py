@@ -46,8 +46,8 @@ def run(task, name, action=""):
         raise Reject(requeue=True)
     if action == "retry":
         raise task.retry(countdown={HOUR})
-    if action == "freeze":  # holds the GIL and never yields, until the process is killed
-        ctypes.PyDLL(None).pause()
+    if action == "freeze":  # holds the GIL and never yields, until `thaw`
+        ctypes.PyDLL(None).open(f"{{name}}.fifo".encode(), os.O_RDONLY)
     return name
 
 for name, options in dict(early={{}}, late=dict(acks_late=True), strict=STRICT).items():
@@ -79,7 +79,12 @@ class Project:
         return celery(self.folder, self._variables, "--app", "tasks", *words)
 
     def send(self, task, name, action="", **options):
+        if action == "freeze":
+            os.mkfifo(self.folder / f"{name}.fifo")
         return self.app.send_task(task, [name, action], **options)
+
+    def thaw(self, name):
+        os.close(os.open(self.folder / f"{name}.fifo", os.O_WRONLY))
 
     def release(self, *names):
         for name in names:

@@ -73,8 +73,7 @@ class Channel(virtual.Channel):
         self.broker: Broker = self._router.broker
         self._client: Client = self.broker.client
         self._reactor: Reactor = self._client._reactor
-        self.feed: Feed = Feed(self._client._client, self.broker.lease_seconds, self._free_places, connection.ring,
-                               connection.order)
+        self.feed: Feed = Feed(self.broker, self._free_places, connection.ring, connection.order)
         self._subscribers: dict[str, _Subscriber] = {}  # by consumer tag
         self._listeners: list[_Listener] = []
         self._borrowed: dict[str, tuple[Mailbox, Record]] = {}  # from mailboxes and not acknowledged, by delivery tag

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import math
 import secrets
+import time
 from collections import deque
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -13,7 +14,9 @@ from .. import aio
 from ..members.turn import Taker, Turn
 from ..queues.job import Job
 from ..queues.lease import Lease
+from ..queues.renewer import Held, Renewer
 from ..queues.session import QueueSession
+from .broker import Broker
 
 ORDERS: tuple[str, ...] = ("round_robin", "priority", "sorted")  # kombu's values of `queue_order_strategy`
 _MAX_REQUESTS: int = 16  # that wait at one queue
@@ -40,12 +43,36 @@ class _Request:
 
 
 class _Session(QueueSession):
-    """Leases that the queue's processing limit does not end: only Celery's time limits end a task."""
+    """Leases that last while the worker lives: the queue's processing limit does not end them, only Celery's time limits do.
+
+    The renewer has a lease from the response with its job until its result is stored. While a task blocks the process, a
+    response may lie unread until its job has gone to another worker. So a late one counts only after a renewal.
+    """
+
+    def __init__(self, client: aio.Client, queue: str, lease_seconds: float, renewer: Renewer) -> None:
+        super().__init__(client._cluster, client._message, queue, lease_seconds, "", stop_timeout=0)
+        self._renewer: Renewer = renewer
 
     async def call(self, method: str, **fields: Any) -> Any:
+        if method != "WorkQueue":
+            return await super().call(method, **fields)
         if fields.get("extend"):
-            fields["restart_limit"] = True
-        return await super().call(method, **fields)
+            return await super().call(method, restart_limit=True, **fields)
+        if fields.get("leave"):
+            try:
+                return await super().call(method, **fields)
+            finally:
+                self._renewer.note(fields["instance"], None)
+        sent: float = time.monotonic()
+        response: Any = await super().call(method, **fields)
+        held: Held | None = Held(self.name, response.receipt.hex(), self.lease_seconds) if response.jobs else None
+        self._renewer.note(fields["instance"], held)
+        if response.jobs and time.monotonic() - sent > self.lease_seconds / 2:
+            renewal: Any = await self.call(method, queue=self.name, worker=self.worker, instance=fields["instance"],
+                                           receipt=response.receipt, extend=True)
+            if renewal.lease_ended:
+                response.ClearField("jobs")
+        return response
 
     async def store(self, turn: Turn) -> None:
         """Like `finish`, but returns when the servers have the result."""
@@ -75,20 +102,20 @@ class _Session(QueueSession):
 
 
 class Feed:
-    """The jobs of one channel. Its methods run in the client's thread, which renews the leases whatever Celery does.
+    """The jobs of one channel. Its methods run in the client's thread, which also renews the leases.
 
     Each queue is asked for all free places. A job that comes when another has taken its place goes back, and uses no attempt.
     With the order `priority` (that of the subscriptions) or `sorted`, a queue is asked only while all before it are empty.
     """
 
-    def __init__(self, client: aio.Client, lease: float, free_places: Callable[[], int], notify: Callable[[], None],
-                 order: str) -> None:
+    def __init__(self, broker: Broker, free_places: Callable[[], int], notify: Callable[[], None], order: str) -> None:
         self.held: dict[str, Turn] = {}  # the jobs without a result, by delivery tag
         self.inbox: deque[str] = deque()  # the tags that the channel has to deliver
         self.failure: BaseException | None = None
         self.planned_places: int = 0  # the free places at the last `plan`
-        self._client: aio.Client = client
-        self._lease: float = lease
+        self._client: aio.Client = broker.client._client
+        self._lease: float = broker.lease_seconds
+        self._renewer: Renewer = Renewer(broker.arguments)
         self._free_places: Callable[[], int] = free_places
         self._notify: Callable[[], None] = notify
         self._order: str = order
@@ -97,7 +124,7 @@ class Feed:
 
     async def subscribe(self, queue: str) -> None:
         if queue not in self._sessions:
-            session: _Session = _Session(self._client._cluster, self._client._message, queue, self._lease, "", stop_timeout=0)
+            session: _Session = _Session(self._client, queue, self._lease, self._renewer)
             await session.open()
             self._sessions[queue] = session
         self._requests.setdefault(queue, set())
@@ -117,8 +144,13 @@ class Feed:
         # Failing them bounds the runs of a task that ends its worker, and makes them `redelivered`.
         for tag in list(self.held):
             self.settle(tag, "the worker has ended without acknowledging the message", retries=True)
+        self._renewer.stop()
         for session in self._sessions.values():
             await session.close()
+
+    async def start_renewer(self) -> None:
+        """For a worker whose tasks run in this process."""
+        self._renewer.start()
 
     def settle(self, tag: str, error: str = "", retries: bool = False) -> None:
         if turn := self.held.pop(tag, None):

@@ -29,8 +29,9 @@ class Pool:
         self._requests: dict[str, Any] = {}  # those that may not have ended, by delivery tag
         self._has_batches: bool = False
         self._has_revocations: bool = False
-        if not consumer.pool.uses_semaphore:  # in prefork, a child's result wakes the event loop
+        if not consumer.pool.uses_semaphore:  # in prefork, tasks run in children, whose results wake the event loop
             signals.task_postrun.connect(self._task_ended)
+            self._reactor.run_in_background(self._feed.start_renewer())
 
     def add(self, request: Any) -> None:
         message: Any = request.message
