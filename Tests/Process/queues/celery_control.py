@@ -4,6 +4,7 @@
 """
 
 import contextlib
+import subprocess
 import sys
 import textwrap
 from unittest import mock
@@ -13,10 +14,11 @@ from kombu.common import Broadcast
 
 import distlog
 from distlog.celery import mailbox
+from distlog.results import ResultStore
 from harness import checks, servers
 from harness.checks import HANG, equal, true, within
 from harness.clients.pythonlibrary import connect, raises
-from harness.workers.celeryprojects import HOUR, Project, application
+from harness.workers.celeryprojects import HOUR, Project, install_entry_point
 
 PASSWORD = "a-password-of-twenty-bytes"
 check = checks.Checks()
@@ -114,6 +116,24 @@ def a_task_that_is_revoked_while_no_worker_runs_never_begins(server, client):
 
 
 @check
+def a_worker_that_is_stopped_before_it_has_read_the_revocations_begins_no_task(server, client):
+    project = Project(server, client, "stopped", more=textwrap.dedent("""
+        import distlog
+        from distlog.celery.mailbox import Mailbox
+        from distlog.codes import StatusCode
+
+        async def fail(mailbox):
+            raise distlog.DistlogError(StatusCode.UNAVAILABLE, "", "no server answers")
+        Mailbox.fetch = fail
+    """))
+    project.app.control.revoke(project.send("early", "revoked").id)
+    with worker(project, "a", "--pool", "solo") as waiting:
+        within(HANG, lambda: "reading the revocations has failed" in waiting.output(), "the worker waits")
+        waiting.stop()
+    equal((project.runs(), client.describe_queue(project.queue).handled), ([], 0), "the runs and acknowledgements")
+
+
+@check
 def a_user_who_may_not_read_logs_runs_tasks(server, client):
     client.create_queue("old-celery")
     client.create_queue("old-videos")
@@ -154,17 +174,26 @@ def a_reader_outlasts_a_slow_consumer_retention_and_the_deletion_of_its_log(serv
 @check
 def the_logs_get_their_limits_although_the_servers_create_missing_ones(server, client):
     project = Project(server, client, "limits")
-    project.app.control.revoke("any")
-    equal([(each.name, each.retention_bytes) for each in client.logs("limits")],
-          [("limits-_control", 256 << 20), ("limits-_revoked", 64 << 20)], "the logs")
+    results = ResultStore(client, "limits-_results", HOUR)
+    for occasion in "at first", "after their deletion":
+        project.app.control.revoke("any")
+        results.set("any", b"")
+        equal([(each.name, each.retention_bytes, each.compacts) for each in client.logs("limits")],
+              [("limits-_control", 256 << 20, False), ("limits-_results", mock.ANY, True), ("limits-_revoked", 64 << 20, False)],
+              f"the logs {occasion}")
+        for each in client.logs("limits"):
+            client.delete_log(each.name)
 
 
 @check
-def settings_and_reports_show_no_password_of_a_result_backend(_server, _client):
+def settings_and_reports_show_no_password_of_a_result_backend(server, _client):
+    """With another broker, nothing imports the adapter."""
+    install_entry_point(server.workspace.path / "packages")
+    program = ("import celery, sys; app = celery.Celery(broker='memory://', backend=sys.argv[1]);"
+               "print(app.bugreport(), app.conf.table()['result_backend'])")
     for rest in "a:8400,b:8400?ca=ca.pem", f"a;distlog://shop:{PASSWORD}@b":
-        app = application("distlog://", f"distlog://shop:{PASSWORD}@{rest}")
-        for shown in app.bugreport(), app.conf.table()["result_backend"]:
-            true("distlog://shop:**" in shown and PASSWORD not in shown, shown)
+        shown = subprocess.check_output([sys.executable, "-c", program, f"distlog://shop:{PASSWORD}@{rest}"], text=True)
+        true("distlog://shop:**" in shown and PASSWORD not in shown, shown)
 
 
 def main():

@@ -201,6 +201,17 @@ def messages_follow_the_bindings_that_any_process_has_declared(server, client):
 
 
 @check
+def an_application_with_another_prefix_adds_no_routes(server, client):
+    root = server.workspace.certificate("root")
+    plain = application(url(server, cert=root.certificate, key=root.key))
+    other = application(f"{plain.conf.broker_url}&prefix=other-")
+    other.conf.task_queues = [kombu.Queue("foreign", kombu.Exchange("shared", "topic"), "#")]
+    raises(ValueError, lambda: plain.send_task("early", exchange="shared", routing_key="any"), "no queue is bound")
+    other.send_task("early", exchange="shared", routing_key="any")
+    equal(client.describe_queue("other-foreign").ready, 1, "the tasks of the other application")
+
+
+@check
 def an_exchange_that_was_once_a_fanout_delivers_to_its_queues(server, client):
     project = Project(server, client, "retyped")
     with project.app.connection() as connection:

@@ -3,14 +3,18 @@
 from __future__ import annotations
 
 import datetime
+import logging
 import re
 from typing import Any
 
+from . import aio
 from .client import Client
 from .jobs import Delay
+from .logs import LogInfo, LogOptions
 from .types import DistlogError, Record
 
 _clients: dict[str, Client] = {}  # by their arguments
+_log: logging.Logger = logging.getLogger("distlog")
 
 
 def shared_client(**arguments: Any) -> Client:
@@ -52,6 +56,17 @@ def add_job(client: Client, queue: str, record: Record | str | bytes, *, id: str
             raise
         _create(client, queue)
         client.produce(record, log=queue, id=id, delay=delay, at=at)
+
+
+async def restore_settings(client: aio.Client, log: str, options: LogOptions) -> None:
+    """For the writer of a log's first record: after a deletion, `logs.autoCreate` creates the log again, without `options`."""
+    try:
+        info: LogInfo = await client.describe_log(log)
+        is_bare: bool = not (info.compacts or info.retention_bytes or info.retention_seconds or info.retention_records)
+        if is_bare and any(options.values()):
+            await client.update_log(log, **options)
+    except DistlogError as error:
+        _log.warning('the log "%s" may grow without limit, since it could not be given %s: %s', log, options, error)
 
 
 def _create(client: Client, queue: str) -> None:

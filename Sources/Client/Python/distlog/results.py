@@ -13,9 +13,10 @@ from contextlib import aclosing, closing
 from functools import partial
 from typing import Any
 
+from . import adapters
 from .client import Client
 from .cluster import Cluster, is_temporary
-from .logs import LogInfo
+from .logs import LogInfo, LogOptions
 from .reading import Read, locate
 from .runtime import Condition
 from .types import Acknowledgement, DistlogError, Record, record_of
@@ -120,12 +121,16 @@ class ResultStore:
         if not self._max_bytes:
             self._prepare()
         try:
-            return self.client.produce(*records, log=self.log)
+            written: Acknowledgement = self.client.produce(*records, log=self.log)
         except DistlogError as error:
             if error.reason != "LOG_NOT_FOUND":
                 raise
-        self._prepare()
-        return self.client.produce(*records, log=self.log)
+            self._prepare()
+            written = self.client.produce(*records, log=self.log)
+        if written == 0:
+            options: LogOptions = {"compact": self._compact, "retention_seconds": self._expires}
+            self.client._reactor.run(adapters.restore_settings(self.client._client, self.log, options))
+        return written
 
     def latest(self, key: str) -> Record | None:
         return self.client._reactor.run(self._latest(key))

@@ -115,11 +115,11 @@ def application(broker_url, backend=""):
 
 
 def install_entry_point(folder):
-    """Registers the result backend as pip would, for this process and its workers."""
+    """Registers the library's entry points as pip would, for this process and its workers."""
     declared = tomllib.loads((pythonprograms.LIBRARY / "pyproject.toml").read_text())["project"]["entry-points"]
-    target = declared["celery.result_backends"]["distlog"]
     (info := folder / "distlog-0.dist-info").mkdir(parents=True)
     (info / "METADATA").write_text("Name: distlog\n")
-    (info / "entry_points.txt").write_text(f"[celery.result_backends]\ndistlog = {target}\n")
+    sections = [f"[{group}]\ndistlog = {targets['distlog']}\n" for group, targets in declared.items()]
+    (info / "entry_points.txt").write_text("".join(sections))
     sys.path.append(str(folder))
     os.environ["PYTHONPATH"] = os.pathsep.join(filter(None, [os.environ.get("PYTHONPATH"), str(folder)]))

@@ -19,9 +19,11 @@ from celery.result import GroupResult, ResultSet, allow_join_result, result_from
 from celery.utils.functional import _regen  # type: ignore[import-untyped]
 from kombu.exceptions import EncodeError
 
+from distlog_kombu import masked
+
 from ..results import ResultStore, ResultTooLarge
 from ..types import bytes_of
-from .broker import Broker, as_kombu_errors, masked
+from .broker import Broker, as_kombu_errors
 from .chords import Chord, Part
 from .router import job_suffixes
 

@@ -60,7 +60,7 @@ class Bindings:
 
     async def _write(self, record: Record) -> None:
         try:
-            await self._broker.in_log("bindings", lambda log: self._broker.client._client.produce(record, log=log))
+            await self._broker.append("bindings", record)
         except DistlogError as error:
             if error.reason != "ACL_DENIED":
                 raise

@@ -16,7 +16,7 @@ from .. import adapters, typed_text
 from ..client import Client
 from ..cluster import is_temporary
 from ..logs import LogOptions
-from ..types import DistlogError
+from ..types import DistlogError, Record
 
 _Value = TypeVar("_Value")
 _OPTIONS: tuple[str, ...] = ("prefix", "lease", "timeout", "ca", "cert", "key", "password_file", "token_file", "server_name")
@@ -79,6 +79,10 @@ class Broker:
         await self.client._client.create_log(self.log(purpose), if_not_exists=True, **_LOGS[purpose])
         return await work(self.log(purpose))
 
+    async def append(self, purpose: str, *records: Record) -> None:
+        if await self.in_log(purpose, lambda log: self.client._client.produce(*records, log=log)) == 0:
+            await adapters.restore_settings(self.client._client, self.log(purpose), _LOGS[purpose])
+
     async def _look_for(self, purpose: str) -> None:
         try:
             await self.client._client.describe_log(self.log(purpose))
@@ -86,10 +90,6 @@ class Broker:
             if error.reason != "ACL_DENIED":
                 raise
         self._seen.add(purpose)
-
-
-def masked(urls: str, mask: str = "**") -> str:
-    return re.sub(r"(?<=://)([^:@;]*):[^;]*@", rf"\1:{mask}@", urls)
 
 
 def without_passwords(urls: str) -> str:

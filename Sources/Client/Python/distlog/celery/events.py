@@ -67,7 +67,7 @@ class EventWriter:
 
     async def _write(self, batch: list[Record]) -> None:
         try:
-            await self._broker.in_log("events", lambda log: self._broker.client._client.produce(*batch, log=log))
+            await self._broker.append("events", *batch)
         except Exception as error:
             if not self._is_failing:
                 _log.warning("Celery's events are dropped, so monitors such as Flower miss them: %s", error)

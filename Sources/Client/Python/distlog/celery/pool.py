@@ -46,7 +46,7 @@ class Pool:
         if turn and not (request.task.acks_late or self._consumer.pool.uses_semaphore):
             request._on_ack = functools.partial(self._acknowledge_now, message)
         if not self._has_revocations:
-            self._reactor.run_in_background(self._revocations.open())
+            self._revocations.open()
             self._has_revocations = True
         if turn:
             self._revocations.apply(request, turn.works[0].timestamp)

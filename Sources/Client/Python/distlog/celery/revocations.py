@@ -35,18 +35,20 @@ class Revocations:
         self._accept: Any = prepare_accept_content(app.conf.accept_content)
         self._times: dict[tuple[str, str], int] = {}  # in nanoseconds, by a stamp's name and value; an id has no name
 
-    async def open(self) -> None:
-        """Waits out an outage: Celery only logs an error of this call, and then begins the task."""
+    def open(self) -> None:
+        """Waits out an outage, or ends the worker if it is told to: Celery only logs an error, and then begins the task."""
         while True:
             try:
-                return await self._read_all()
+                self._channel.broker.client._reactor.run_in_background(self._read_all())
+                return
             except DistlogError as error:
                 if error.reason == "ACL_DENIED":
-                    return None  # the warning about remote control says so
-                if not is_temporary(error) or state.should_stop is not None:
+                    return  # the warning about remote control says so
+                if not is_temporary(error):
                     raise
                 _log.warning("reading the revocations has failed, and is repeated: %s", error)
-            await self._channel.broker.client._reactor.sleep(_PAUSE)
+            state.maybe_shutdown()
+            time.sleep(_PAUSE)
 
     async def _read_all(self) -> None:
         await self.mailbox.open("earliest")

@@ -13,12 +13,12 @@ from contextvars import ContextVar
 from typing import Any
 
 from celery import _state, signals  # type: ignore[import-untyped]
+from celery.utils.functional import maybe_list  # type: ignore[import-untyped]
 from celery.utils.time import maybe_iso8601, maybe_make_aware  # type: ignore[import-untyped]
 from kombu import serialization
 from kombu.transport import virtual
 
 from .. import adapters
-from ..client import Client
 from ..types import DistlogError, Record
 from . import envelopes
 from .bindings import Binding, Bindings
@@ -57,7 +57,7 @@ class Router:
         self.events: EventWriter = EventWriter(self.broker)
         self.mailboxes: dict[str, Mailbox] = {}  # for replies, by queue; one connection may declare it, and another consume
         self.outage: tuple[float, ConnectionError] | None = None  # when a request has last used up its timeout
-        self._first_url: str = without_passwords(url.partition(";")[0])
+        self._urls: set[str] = _urls_in(url)
 
     @staticmethod
     def of(url: str) -> Router:
@@ -67,7 +67,7 @@ class Router:
     def applications(self) -> list[Any]:
         """Those of Celery in this process that have this broker, whichever thread has made them."""
         return [app for app in list(_state._get_active_apps())
-                if app.configured and self._first_url in without_passwords(str(app.conf.broker_write_url))]
+                if app.configured and _urls_in(app.conf.broker_write_url) == self._urls]
 
     def is_for_events(self, exchange: str) -> bool:
         return exchange == "celeryev" or any(exchange == app.conf.event_exchange for app in self.applications())
@@ -124,9 +124,7 @@ class Router:
         return [binding for binding in bindings if binding.matches(key)]
 
     def _append(self, purpose: str, key: str, message: dict[str, Any]) -> None:
-        record: Record = Record(envelopes.encode(message), key.encode())
-        client: Client = self.broker.client
-        client._reactor.run(self.broker.in_log(purpose, lambda log: client._client.produce(record, log=log)))
+        self.broker.client._reactor.run(self.broker.append(purpose, Record(envelopes.encode(message), key.encode())))
 
     def _add_job(self, queue: str, message: dict[str, Any]) -> None:
         properties, headers = message["properties"], message["headers"]
@@ -154,6 +152,10 @@ def is_reply_queue(name: str) -> bool:
 
 def is_for_replies(exchange: str) -> bool:
     return exchange.startswith("reply.") and exchange.endswith(".pidbox")
+
+
+def _urls_in(setting: str | list[str] | None) -> set[str]:
+    return set(re.findall(r"distlog://[^;]*", without_passwords(";".join(maybe_list(setting) or ()))))
 
 
 def _revokes_everywhere(message: dict[str, Any]) -> bool:

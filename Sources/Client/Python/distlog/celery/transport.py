@@ -13,14 +13,14 @@ from typing import Any
 from urllib.parse import unquote, urlsplit
 
 from celery import _state  # type: ignore[import-untyped]
-from celery.app import utils as app_utils  # type: ignore[import-untyped]
-from kombu.transport import TRANSPORT_ALIASES, virtual
-from kombu.utils.url import maybe_sanitize_url
+from kombu.transport import virtual
+
+from distlog_kombu import masked
 
 from .. import forks
 from ..client import Client
 from . import scheduled
-from .broker import as_kombu_errors, masked, with_password, without_passwords
+from .broker import as_kombu_errors, with_password, without_passwords
 from .channel import Channel
 from .feed import ORDERS
 from .router import Router
@@ -30,17 +30,7 @@ _RETRIES: float = 4  # seconds within which Celery, by default, ends its retries
 _BRIEF: float = 0.4  # seconds for each of them
 _MAX_MAIL: int = 100  # messages of temporary queues in one turn of the event loop
 
-TRANSPORT_ALIASES.setdefault("distlog", "distlog.celery:Transport")  # for a library that is on the path, but not installed
 scheduled.register()
-
-
-def _sanitize_url(url: Any, mask: str = "**") -> Any:
-    """kombu's function fails at a list of servers, and shows the passwords of all URLs but the first."""
-    return masked(url, mask) if isinstance(url, str) and url.startswith("distlog://") else maybe_sanitize_url(url, mask)
-
-
-if hasattr(app_utils, "maybe_sanitize_url"):  # for `report` and `inspect conf`, up to Celery 5.6
-    app_utils.maybe_sanitize_url = _sanitize_url
 
 
 class Transport(virtual.Transport):
