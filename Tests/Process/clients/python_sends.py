@@ -216,6 +216,17 @@ def a_member_ends_at_the_record_whose_copy_has_failed(_, client):
 
 
 @check
+def a_quick_member_ends_at_its_one_record_whose_copy_has_failed(_, client):
+    """The handler's thread begins these records without asking the client's."""
+    prepare(client, "quick", "a" * 300 + "b" + "a" * 100)
+    with copier(client, "quick") as producer:
+        member = client.group("quick", "quick")
+        raises(DistlogError, functools.partial(member.run, lambda work: work.value == b"b" and producer.send(copy_of(work))),
+               '(group "quick", offset 300 of "quick")')
+    equal(state(client, "quick")[1:], (300, 0))
+
+
+@check
 def a_job_fails_with_its_copy(server, client):
     def send(own, job):
         """With a producer of its own, which does not wait in a child."""

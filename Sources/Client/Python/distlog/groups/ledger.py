@@ -5,7 +5,7 @@ from __future__ import annotations
 import collections
 import heapq
 import itertools
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
@@ -24,7 +24,8 @@ _MAX_QUEUED_RECORDS, _MAX_QUEUED_BYTES = 100_000, 64 << 20
 _SMALL_READ: dict[str, Any] = {"max_records": 64, "max_bytes": 64 << 10}
 
 
-class _Queued(NamedTuple):
+@dataclass(slots=True)
+class _Queued:
     position: int
     log: str
     message: Any
@@ -66,7 +67,8 @@ class Slot:
         return 1 if self.state.put_off and self.state.position == self.handled else MAX_UNCOMMITTED - self.uncommitted
 
 
-class Step(NamedTuple):
+@dataclass(slots=True)
+class Step:
     """A record that a handler has, or has handled."""
 
     slot: Slot
@@ -137,7 +139,7 @@ class Ledger:
 
     def _refresh(self) -> None:
         self.active = [slot for slot in self.slots.values() if slot.is_active]
-        self._ready = sorted((slot.handled, slot.state.slot) for slot in self.active if self._may_start(slot))
+        self._find_ready()
         self._readable = [slot for slot in self.active if not 0 < slot.state.redrive_end <= slot.read]
         self._unread = [slot for slot in self._readable if not slot.was_read]
         self._inherited = [slot for slot in self.active if slot.state.lost_owner]
@@ -148,6 +150,9 @@ class Ledger:
         self._output_bytes = sum(step.work._bytes for step in self._steps)
         if self._trial and (not self._owns(self._trial.slot) or self._trial.slot.committed > self._trial.position):
             self._trial, self.is_commit_due = None, True
+
+    def _find_ready(self) -> None:
+        self._ready = sorted((slot.handled, slot.state.slot) for slot in self.active if self._may_start(slot))
 
     def _may_start(self, slot: Slot) -> bool:
         return bool(slot.queue) and slot.uncommitted < MAX_UNCOMMITTED and slot.state.slot not in self._busy
@@ -181,9 +186,11 @@ class Ledger:
         """Takes the response to a read of `slots`. What goes to a slot of a former epoch is dropped with it."""
         asked = {slot.state.slot: slot for slot in slots}
         for batch in response.batches:
-            for number, position, message in zip(batch.slots, batch.positions, batch.records, strict=True):
+            log: str = batch.log
+            # Protobuf makes a list faster than it iterates.
+            for number, position, message in zip(batch.slots[:], batch.positions[:], batch.records[:], strict=True):
                 slot, size = asked[number], message.ByteSize()
-                slot.queue.append(_Queued(position, batch.log, message, size))
+                slot.queue.append(_Queued(position, log, message, size))
                 slot.queued_bytes += size
         is_at_end: bool = list(response.positions) == [slot.read for slot in slots]
         for slot, position in zip(slots, response.positions, strict=True):
@@ -245,12 +252,9 @@ class Ledger:
         return sorted(steps, key=lambda step: step.position) if len(steps) > 1 else steps
 
     def _step(self, slot: Slot, queued: _Queued) -> Step:
-        return Step(slot, queued.position, self._work(slot, queued))
-
-    def _work(self, slot: Slot, queued: _Queued) -> Work:
         state = slot.state
         attempt = state.attempts + 1 if queued.position == state.position else 1
-        return Work(queued.message, queued.log, state.slot, state.epoch, attempt, self._encode)
+        return Step(slot, queued.position, Work(queued.message, queued.log, state.slot, state.epoch, attempt, self._encode))
 
     def _start(self, steps: list[Step], now: float) -> Turn:
         turn = Turn([step.work for step in steps], now)
@@ -318,20 +322,21 @@ class Ledger:
         count: int = min(self._streak, _MAX_AHEAD, _MAX_STEPS - len(self._steps) - 1)
         turns: list[Turn] = []
         others: set[int] = {number for number, slot in self.slots.items() if not _is_routine(slot.state)}
-        for _, number, queued in itertools.islice(heapq.merge(*[self._upcoming(slot, current) for slot in self.active]), count):
+        upcoming = heapq.merge(*[self._upcoming(slot, current) for slot in self.active])
+        for _, number, epoch, queued in itertools.islice(upcoming, count):
             if number in others:
                 break
-            turns.append(Turn([self._work(self.slots[number], queued)], turn.began, turn.taker))
+            turns.append(Turn([Work(queued.message, queued.log, number, epoch, 1, self._encode)], turn.began, turn.taker))
         if turns:
             self._leading, self.has_progress = turn, True
             turn.ahead = Lookahead(turns, deadline)
             for each in turns:
                 each.ahead = turn.ahead
 
-    def _upcoming(self, slot: Slot, current: Slot) -> Iterator[tuple[int, int, _Queued]]:
-        number: int = slot.state.slot
+    def _upcoming(self, slot: Slot, current: Slot) -> Iterator[tuple[int, int, int, _Queued]]:
+        number, epoch = slot.state.slot, slot.state.epoch
         for queued in itertools.islice(slot.queue, int(slot is current), MAX_UNCOMMITTED - slot.uncommitted):
-            yield queued.position, number, queued
+            yield queued.position, number, epoch, queued
 
     def collect(self) -> None:
         """Brings `running` up to date: each turn that a thread has claimed ends the one before it."""
@@ -344,7 +349,7 @@ class Ledger:
             step = Step(slot, slot.queue[0].position, turn.works[0])
         self._leading, self.running[turn], self._busy = turn, [step], {step.work.slot}
         self._streak += len(claimed)
-        self._refresh()
+        self._find_ready()
 
     def recall(self) -> None:
         """Ends the lookahead. Each later turn begins with `take`."""
@@ -384,19 +389,20 @@ class Ledger:
         return bool(self.running) or self._trial.slot.is_active and self._trial.slot.handled == self._trial.position
 
     def _fitting(self) -> tuple[list[Step], Outputs]:
-        steps: list[Step] = []
+        steps: list[Step] = self._steps[:self._step_limit]
         outputs: Outputs = {}
         count = size = 0
-        for step in self._steps[:self._step_limit]:
+        for place, step in enumerate(steps):
+            if not step.work._outputs:
+                continue
             count, size = count + step.work._count, size + step.work._bytes
             if count > MAX_RECORDS or size > MAX_BYTES or len(outputs.keys() | step.work._outputs) > MAX_LOGS:
-                break
-            steps.append(step)
+                return steps[:place], outputs
             for log, records in step.work._outputs.items():
                 outputs.setdefault(log, []).extend(records)
         return steps, outputs
 
-    def _flag(self, slot: Slot) -> dict[str, Any]:
+    def _flag(self, slot: Slot) -> Mapping[str, Any]:
         if slot.state.slot in self._busy:
             return {}
         if slot.failed:

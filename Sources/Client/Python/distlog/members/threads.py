@@ -11,7 +11,7 @@ from typing import Any
 
 from ..losses import check_has_run
 from ..reactor import Reactor
-from ..sends import Failures
+from ..sends import Failures, Sends
 from . import interrupts
 from .base_session import BaseSession
 from .turn import Turn
@@ -36,8 +36,6 @@ class ThreadTaker:
         self._reactor.check_may_wait()
         try:
             if ended and (turn := self._claim_after(ended)):
-                turn.began = time.monotonic()
-                turn.open_sends(self._failures)
                 return turn
             self._reactor.post(self._exchange, ended)
             self._reactor.stand_in(self._answers.qsize)
@@ -54,7 +52,11 @@ class ThreadTaker:
 
     def _claim_after(self, ended: Turn) -> Turn | None:
         if (ahead := ended.ahead) and ended.taker is self and ended.is_plain and not self._session.is_stop_posted:
-            return ahead.claim()
+            spare: Sends | None = ended.take_unused_sends()  # before the claim, after which a commit may look at them
+            if turn := ahead.claim():
+                turn.began = time.monotonic()
+                turn.open_sends(self._failures, spare)
+                return turn
         return None
 
     def _exchange(self, ended: Turn | None) -> None:

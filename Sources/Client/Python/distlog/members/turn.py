@@ -59,11 +59,20 @@ class Turn:
         work: Work = self.works[0]
         return work._has_ended and not (work._failure or work._outputs) and len(self.works) == 1
 
-    def open_sends(self, failures: Failures) -> None:
+    def open_sends(self, failures: Failures, spare: Sends | None = None) -> None:
         """From here on, the outcomes of the records depend on what the calling thread or task sends."""
-        sends: Sends = Sends(failures).enter()
+        sends: Sends = (spare or Sends(failures)).enter()
+        sends.is_open = True
         for work in self.works:
             work._sends = sends
+
+    def take_unused_sends(self) -> Sends | None:
+        """After a single record. Most handlers send nothing, and new `Sends` would cost more than a quick one."""
+        work: Work = self.works[0]
+        if (sends := work._sends) and not sends.is_used:
+            work._sends = None
+            return sends
+        return None
 
     def close_sends(self) -> None:
         if sends := self.works[0]._sends:

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import datetime
 import math
-from collections.abc import Callable, Collection
+from collections.abc import Callable, Collection, Mapping
 from typing import TYPE_CHECKING, Any
 
 from .. import jobs
@@ -56,17 +56,19 @@ class Work(Record):
     `attempt` counts from 1. `epoch` grows whenever `slot` changes hands, so other systems can use it as a fencing token.
     """
 
+    # Most records keep these values, so they share them. They are replaced, never changed.
+    _outputs: Mapping[tuple[str, Partitioner | None], list[Any]] = {}
+    _queues: frozenset[str] = frozenset()  # the logs of `_outputs` that must be queues
+    _failure: Mapping[str, Any] = {}  # fields of GroupProgress
+
     def __init__(self, message: Any, log: str, slot: int, epoch: int, attempt: int,
                  encode: Callable[[Record | str | bytes], Any]) -> None:
         super().__init__(message.value, message.key, headers_of(message), message.timestamp_unix_nano, message.offset, log,
                          message.has_empty_key, message.has_null_value)
         self.slot, self.epoch, self.attempt = slot, epoch, attempt
         self._encode = encode
-        self._outputs: Outputs = {}
-        self._queues: set[str] = set()  # the logs of `_outputs` that must be queues
         self._count = self._bytes = 0
         self._has_ended = self._is_abandoned = False
-        self._failure: dict[str, Any] = {}  # fields of GroupProgress
         self._sends: Sends | None = None  # those of its turn
 
     def produce(self, log: str, *records: Record | str | bytes, partitioner: Partitioner | None = None,
@@ -92,10 +94,12 @@ class Work(Record):
         if count > _MAX_RECORDS or size > _MAX_BYTES or len({(log, partitioner), *self._outputs}) > _MAX_LOGS:
             raise ValueError(f"the outputs of one record are limited to {_MAX_RECORDS} records, {_MAX_BYTES} bytes "
                              f"and {_MAX_LOGS} logs")
-        self._outputs.setdefault((log, partitioner), []).extend(messages)
+        if (log, partitioner) not in self._outputs:
+            self._outputs = {**self._outputs, (log, partitioner): []}
+        self._outputs[log, partitioner].extend(messages)
         self._count, self._bytes = count, size
         if is_job:
-            self._queues.add(log)
+            self._queues |= {log}
 
     def done(self) -> None:
         """Marks the record as handled, unless it has failed. Needed only before `break`: the next turn of a loop does it."""
@@ -127,7 +131,7 @@ class Work(Record):
         self._has_ended = True
 
 
-def _check_one_way(log: str, partitioner: Partitioner | None, earlier: Outputs) -> None:
+def _check_one_way(log: str, partitioner: Partitioner | None, earlier: Collection[tuple[str, Partitioner | None]]) -> None:
     """One commit can write to a topic in one way only."""
     topic: str = log.partition("@")[0]
     for other, way in earlier:
