@@ -81,7 +81,7 @@ extension ReplicaRunner {
         "the space of deleted records does not come back, because the reserve cannot take a copy of the live ones beside them: "
         + "delete those too, free \((bytes >> 20) + 1) MiB outside the data folder, or enlarge the disk"
     }
-    guard let space = replica.budget.last, space.free < space.plan.resume else {
+    guard let space = replica.ledger.last, space.free < space.plan.resume else {
       return "free disk space"
     }
     let hasJobs: Bool = replica.states.applied.logs.jobs > 0

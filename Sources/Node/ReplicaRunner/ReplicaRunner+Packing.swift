@@ -36,7 +36,7 @@ extension ReplicaRunner {
   /// Asks the leader for its state, to learn what is deleted.
   func askForState(_ request: StateRequest, from node: NodeID) {
     // A second more for each 4 MiB.
-    let timeout: Duration = .seconds(10 + (replica.budget.mostStateBytes ?? 0) >> 22)
+    let timeout: Duration = .seconds(10 + (replica.ledger.mostStateBytes ?? 0) >> 22)
     Task { [self] in
       var state: ReplicatedState?
       if let address = await address(of: node) {

@@ -9,7 +9,7 @@ extension Replica {
   func extend(_ entries: [PendingEntry]) {
     for entry in entries {
       states.append(entry)
-      if space.add(entry, logs: latest.logs.count) { maintenance.retainNow(now) }
+      if space.ledger.add(entry, logs: latest.logs.count) { maintenance.retainNow(now) }
       // The data folder's feature level must be raised before the entry is written.
       if entry.header.kind == .level { diskQueue.add(.raiseLevel(latest.featureLevel)) }
       onEntry?(entry, false)
@@ -36,7 +36,7 @@ extension Replica {
 
   /// Undoes `extend` for entries that will not be written.
   func forgetEntries(from index: UInt64) {
-    for entry in states.pending where entry.header.index >= index { space.budget.withdraw(entry) }
+    for entry in states.pending where entry.header.index >= index { space.ledger.withdraw(entry) }
     states.truncate(from: index)
     diskQueue.unblock()
   }

@@ -30,12 +30,12 @@ extension Replica {
     (facts.diskFailure, facts.diskFullError) = (diskFailure, diskFullError)
     (facts.isBlocked, facts.hasRoomForRecords) = (diskQueue.isBlocked, room.records > 0)
     facts.admitsNextWrite = admitsNextWrite
-    (facts.pressure, facts.allowance) = (budget.pressure, budget.last?.plan.allowance)
+    (facts.pressure, facts.allowance) = (ledger.pressure, ledger.last?.plan.allowance)
     facts.retention = retention
     facts.awaitsRetention = sharedRetention.awaitsReport(
       among: latest.members, level: latest.featureLevel, at: now)
     facts.bytesToRelease = facts.retention.retainsWhenFull ? 0 : space.bytesToRelease(at: now)
-    facts.recordsToCompact = space.recordsToCompact(
+    facts.recordsToCompact = space.ledger.recordsToCompact(
       atMost: settings.maintenance.compaction.stepRecords, own: room)
     return facts
   }
@@ -79,7 +79,7 @@ extension Replica {
     case .trim(let changes): propose(.logs, LogChanges(changes))
     case .compact(let changes):
       let own: Room = room
-      space.compacted(changes, own: own)
+      space.ledger.compacted(changes, own: own)
       propose(.logs, LogChanges(changes))
     case .resumeSnapshot: continueSnapshot()
     case .handOver: yieldLeadership()

@@ -101,7 +101,7 @@ extension Simulation {
   /// Checks a node that has just measured its disk. Its bound on the state must hold, and with space to spare, the reserve must take
   /// a checkpoint of the measured state.
   mutating func checkStateIsCovered(_ node: Int, _ replica: Replica<SimulatedDisk>) {
-    guard hasFiniteDisks, let most = replica.budget.mostStateBytes else { return }
+    guard hasFiniteDisks, let most = replica.ledger.mostStateBytes else { return }
     let bytes: Int = replica.latest.serialized().count
     // Numbers such as the last index grow by a few bytes without a change in an entry.
     if bytes > most + 64 {
@@ -109,7 +109,7 @@ extension Simulation {
     }
     let held: UInt64 = replica.engine.reserve.held[.checkpoint] ?? 0
     if nodes[node].disk.space(of: replica.engine.folder).free > Self.fullBytes, !replica.plansAhead,
-      held + replica.budget.debt < 2 * bytes
+      held + replica.ledger.debt < 2 * bytes
     {
       oracle.fail("n\(node + 1) has reserved \(held) bytes for a state of \(bytes)")
     }

@@ -20,7 +20,7 @@ extension Replica {
     } else if held > 0, held + batch.cost > settings.maxUncommittedBytes, !batch.isSequenced {
       refuse(batch, .overloaded(limit: settings.maxUncommittedBytes))
     } else {
-      appends.add(batch, maxBytes: space.window / 2, at: self.now)
+      appends.add(batch, maxBytes: window / 2, at: self.now)
     }
     return takeEffects()
   }

@@ -99,7 +99,7 @@ extension Replica {
     packSoon()
     states.replace(with: state)
     unwritten.applied(through: committedIndex)
-    space.budget.stateReplaced(logs: state.logs.count)
+    space.ledger.stateReplaced(logs: state.logs.count)
     let position = state.position
     let membership = MembersEntry(state.members).membership
     let entry = StoredMembership(index: position.index, membership: membership)

@@ -42,7 +42,7 @@ struct ClusterSpace {
     let node: NodeID
     let report: SpaceReport
     let heard: Instant
-    /// The leader's `SpaceBudget.appended` that the report is taken to include.
+    /// The leader's `SpaceLedger.appended` that the report is taken to include.
     let appended: UInt64
     /// Bytes of entries sent since.
     var sent: UInt64 = 0

@@ -9,23 +9,23 @@ package import Raft
 extension Replica {
   /// Fills the reserve and measures the disk. Call before the first event.
   package func prepareSpace() {
-    for entry in states.pending { space.budget.add(stored: entry, logs: latest.logs.count) }
+    for entry in states.pending { space.ledger.add(stored: entry, logs: latest.logs.count) }
     disk.meter.refillReserve()
     measured(disk.meter.measure())
   }
 
   /// Takes the result of `SpaceMeter.measure`, which follows each run of retention and of packing.
-  package func measured(_ measurement: SpaceMeasurement?) { space.measured(measurement) }
+  package func measured(_ measurement: SpaceMeasurement?) { space.ledger.measured(measurement) }
 
-  package var budget: SpaceBudget { space.budget }
-  /// As in `budget`, which is slow to copy.
-  package var spaceLevel: FreeSpace.Level { space.budget.level }
+  package var ledger: SpaceLedger { space.ledger }
+  /// As in `ledger`, which is slow to copy.
+  package var spaceLevel: FreeSpace.Level { space.ledger.level }
 
   /// Whether the reserve may be sized for the leader's state, and not for this server's.
   package var plansAhead: Bool { space.plannedAhead != nil }
 
   /// What this server may still store.
-  @inline(__always) package var room: Room { diskQueue.isBlocked ? .nothing : space.budget.room }
+  @inline(__always) package var room: Room { diskQueue.isBlocked ? .nothing : space.ledger.room }
 
   /// The newest committed users and rules that this server knows. So a revocation reaches a follower that has no room for it.
   package var access: AccessTable { ahead.state?.access ?? states.applied.access }
@@ -72,49 +72,53 @@ extension Replica {
     return coordinators.reduce(appends.nextBytes) { max($0, $1.nextBytes) }
   }
 
-  /// As in `SpaceControl`.
-  package var window: UInt64 { space.window }
+  /// As in `SpaceLedger`.
+  package var window: UInt64 { space.ledger.window }
 
   /// How many bytes of commands this disk takes, and those of a majority.
   package var commandRoom: UInt64 {
-    min(room.commands, space.cluster.commandRoom(appended: space.budget.appended))
+    min(room.commands, space.cluster.commandRoom(appended: space.ledger.appended))
   }
 
   /// As `SpacePlan.allowance`; 0 if the disk reports no size.
-  package var commandAllowance: UInt64 { space.budget.allowance }
+  package var commandAllowance: UInt64 { space.ledger.allowance }
 
-  package func admits(records bytes: UInt64) -> Bool { space.admits(records: bytes, own: room) }
+  package func admits(records bytes: UInt64) -> Bool {
+    space.ledger.admits(records: bytes, own: room)
+  }
 
   /// Whether a coordinator's records have room, but must wait for earlier ones.
   package func delays(records bytes: UInt64) -> Bool {
     guard bytes > 0, admits(records: bytes) else { return false }
     // Plain appends keep to the window by themselves. If they counted here, they could hold up a large commit for ever.
     let pending: Int = states.pending.reduce(0) { $1.body.isEmpty ? $0 : $0 + $1.header.frameBytes }
-    return space.delays(records: bytes, uncommitted: UInt64(pending)) { core.hasCommitted($0) }
+    return space.ledger.delays(records: bytes, uncommitted: UInt64(pending)) {
+      core.hasCommitted($0)
+    }
   }
 
   var admitsNextWrite: Bool { admits(records: appends.nextBytes) }
 
   var nextWriteWaits: Bool {
-    space.delays(records: appends.nextBytes, uncommitted: unstoredBytes) {
+    space.ledger.delays(records: appends.nextBytes, uncommitted: unstoredBytes) {
       core.hasCommitted($0)
     }
   }
 
   /// Throws unless there is room for a command that frees nothing.
   package func requireRoom() throws(CommandRefusal) {
-    guard space.admitsCommand(own: room, core) else { throw .diskFull }
+    guard space.ledger.admitsCommand(own: room, core) else { throw .diskFull }
   }
 
   /// Whether neither `requireWritable` nor `requireRoom` throws.
-  package var takesCommands: Bool { core.canPropose && space.admitsCommand(own: room, core) }
+  package var takesCommands: Bool { core.canPropose && space.ledger.admitsCommand(own: room, core) }
 
-  /// As in `SpaceControl`. For requests whose share of the replicated state is multiplied by partitions or members.
+  /// As in `SpaceLedger`. For requests whose share of the replicated state is multiplied by partitions or members.
   package func admit(state bytes: UInt64, expires: Bool) -> Bool {
     guard bytes > 0 else { return true }
-    if !coordinators.contains(where: { $0.addsState }) { space.queuesEmptied() }
+    if !coordinators.contains(where: { $0.addsState }) { space.ledger.queuesEmptied() }
     let own: Room = room
-    return space.admit(state: bytes, expires: expires, own: own)
+    return space.ledger.admit(state: bytes, expires: expires, own: own)
   }
 
   func maySend(to node: NodeID) -> Bool {
@@ -138,7 +142,7 @@ extension Replica {
       space.plannedAhead = index
       disk.meter.planAhead(for: ahead.state)
     }
-    if let asked = space.budget.askForStateSize(
+    if let asked = space.ledger.askForStateSize(
       applied: committedIndex, pending: { states.pending }, at: now)
     {
       disk.meter.measureNext(applied, growth: asked.growth)
@@ -155,7 +159,7 @@ extension Replica {
   /// reserve's share too, and keep a snapshot waiting.
   private func dropNeedlessWrites() {
     guard ahead.index ?? 0 >= core.log.lastIndex, core.canForgetUnwritten, diskQueue.mayDropEntries,
-      let last = space.budget.last, last.free < last.plan.full
+      let last = space.ledger.last, last.free < last.plan.full
     else { return }
     diskQueue.dropEntries()
     diskQueue.forgetError()

@@ -21,7 +21,7 @@ extension Replica {
         effects.append(.diskFailed(error))
       }
       for result in turn.results { done(result) }
-      if space.budget.note(reserveUses: engine.reserve.counts) { maintenance.retainNow(self.now) }
+      if space.ledger.note(reserveUses: engine.reserve.counts) { maintenance.retainNow(self.now) }
       guard !turn.left.isEmpty else { return }
       guard core.canWithdraw else { return diskQueue.retryLater(at: self.now) }
       // This server is the only member, so no other has the entries. It withdraws them, and the clients may retry.

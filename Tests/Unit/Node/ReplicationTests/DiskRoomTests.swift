@@ -44,7 +44,7 @@ import Testing
   }
 
   @Test func `if the system does not report the free space, it counts as enough`() {
-    #expect(SpaceBudget().level == .enough)
+    #expect(SpaceLedger().level == .enough)
     #expect(DiskSpace("/nonexistent").total == 0)
     #expect(DiskSpace("/").total > 0)
   }

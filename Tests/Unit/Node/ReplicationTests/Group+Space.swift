@@ -35,7 +35,7 @@ extension Group {
     let disk = disks[number - 1]
     disk.volume = .init(size: 16 << 20)
     self[number].prepareSpace()
-    disk.volume?.foreign = Int(self[number].budget.last?.free ?? 0) - Self.fullBytes - room
+    disk.volume?.foreign = Int(self[number].ledger.last?.free ?? 0) - Self.fullBytes - room
     self[number].prepareSpace()
   }
 

@@ -1,7 +1,10 @@
+import ClusterProtocol
 import CommitLog
 import DiskPlanner
 import LogState
 package import Maintenance
+import Mutants
+import Protobuf
 import Raft
 
 /// How many more bytes of entries a disk takes. Deletions, elections and changes of members are not limited by this.
@@ -26,7 +29,7 @@ package struct Room: Sendable, Equatable {
 }
 
 /// Turns the last measurement, and the entries added since, into what a server may still store (rule 39).
-package struct SpaceBudget: Sendable {
+package struct SpaceLedger: Sendable {
   /// Nil if the disk reports no size. Then only a failed write stops records.
   package private(set) var last: SpaceMeasurement?
   /// The bytes of all entries that this process has added to its log, written or not.
@@ -54,7 +57,12 @@ package struct SpaceBudget: Sendable {
   package var level: FreeSpace.Level { room.records == 0 ? .full : measuredLevel }
   private(set) var lowRoom: UInt64 = 0
   private(set) var allowance: UInt64 = 0
-  private(set) var window = Room.unlimited.records
+  private(set) var ownWindow = Room.unlimited.records
+  var cluster: ClusterSpace = ClusterSpace()
+  /// What the commands that are admitted, but not yet in the log, may add to the state.
+  private var queuedState: UInt64 = 0
+  /// What compaction has taken of the space for deletions, less what has become free since.
+  private var compactionDebt: UInt64 = 0
 
   /// How much it is worth to copy for more space.
   var pressure: CleaningPressure {
@@ -63,8 +71,13 @@ package struct SpaceBudget: Sendable {
   }
 
   mutating func measured(_ new: SpaceMeasurement?) {
+    // Commands that have changed nothing are still counted.
+    queuedState /= 2
     guard let new else { return }
-    (last, written, window) = (new, new.written, new.plan.window)
+    if let old = last?.free, new.free > old {
+      compactionDebt -= min(compactionDebt, new.free - old)
+    }
+    (last, written, ownWindow) = (new, new.written, new.plan.window)
     (covered, lowRoom) = ((new.state, new.plan.headroom), new.plan.lowRoom)
     allowance = new.plan.allowance
     measuredLevel = new.plan.level(free: new.free, before: measuredLevel)
@@ -83,6 +96,7 @@ package struct SpaceBudget: Sendable {
   /// - Parameter logs: the number of named logs after the entry.
   mutating func add(_ entry: PendingEntry, logs: Int) -> Bool {
     let (before, half, wasCovered) = (room.commands, measuredRoom.commands / 2, debt == 0)
+    queuedState -= min(queuedState, StateGrowth.most(by: entry))
     appended += UInt64(entry.header.frameBytes)
     growth.add(entry, logs: logs)
     updateRoom()
@@ -131,5 +145,80 @@ package struct SpaceBudget: Sendable {
     }
     updateRoom()
     return true
+  }
+
+  // MARK: Admission
+
+  /// The most bytes of records that may wait for their commit.
+  package var window: UInt64 { min(ownWindow, cluster.window) }
+
+  func admits(records bytes: UInt64, own: Room) -> Bool { admits(own) { $0.takes(records: bytes) } }
+
+  /// Whether there is room for a command that frees nothing.
+  func admitsCommand(own: Room, _ core: RaftCore) -> Bool {
+    admits(own) { $0.commands > 0 }
+      && (!core.hasCommittedInTerm
+        || !needsLaggingVoter({ core.hasCommitted($0) }, { $0.commands > 0 }))
+  }
+
+  /// Admits a command if the reserves can grow by what it may add to the state.
+  /// - Parameter expires: whether only a timer removes that state. Timers need room, so some is left for them.
+  mutating func admit(state bytes: UInt64, expires: Bool, own: Room) -> Bool {
+    let margin: UInt64 = expires ? (last?.plan.allowance ?? 0) / 2 : 0
+    // Of `unmeasuredState`, entries that only add have added about half.
+    let cost: UInt64 = (bytes + queuedState + unmeasuredState / 2) * SpacePlan.costOfState
+    guard admits(own, { $0.commands > cost + bytes + margin }) else { return false }
+    queuedState += bytes
+    return true
+  }
+
+  mutating func queuesEmptied() { queuedState = 0 }
+
+  /// Whether a write has to wait: for the commit of earlier ones, or until a majority with room has caught up.
+  func delays(records bytes: UInt64, uncommitted: UInt64, isCurrent: (NodeID) -> Bool) -> Bool {
+    uncommitted > 0 && uncommitted + bytes > window
+      || needsLaggingVoter(isCurrent) { $0.takes(records: bytes) }
+  }
+
+  /// Whether `fits` is true for this leader's disk, and for those of a majority.
+  private func admits(_ own: Room, _ fits: (Room) -> Bool) -> Bool {
+    fits(own)
+      && (cluster.hasMajority(appended: appended, where: fits)
+        || Mutant.admitsByOwnDisk.isOn)
+  }
+
+  private func needsLaggingVoter(_ isCurrent: (NodeID) -> Bool, _ fits: (Room) -> Bool) -> Bool {
+    !Mutant.admitsByOwnDisk.isOn
+      && cluster.needsLaggingVoter(appended: appended, isCurrent: isCurrent, where: fits)
+  }
+
+  // MARK: Compaction
+
+  /// How many records the next step may read, so that there is room for its entry. After the room for commands, compaction
+  /// may use half of that for deletions.
+  func recordsToCompact(atMost records: Int, own: Room) -> Int {
+    // A run takes about four bytes, and at most each second record begins one.
+    let (ofEntry, ofRecord): (UInt64, UInt64) = (192, 2 * (1 + SpacePlan.costOfState))
+    let share: UInt64 = min(last?.plan.allowance ?? 0, window) / 2
+    let spare: UInt64 = share - min(share, compactionDebt)
+    var count: UInt64 = min(UInt64(records), max(1, window / ofRecord))
+    while count > 0 {
+      let cost: UInt64 = ofEntry + count * ofRecord
+      if cost <= spare || admits(own, { $0.commands > cost }) { break }
+      count /= 2
+    }
+    return Int(count)
+  }
+
+  /// Call before each entry of compaction. Holds do not end while it frees space.
+  mutating func compacted(_ changes: [LogChange], own: Room) {
+    cluster.restartExhaustion()
+    guard !admits(records: 0, own: own) else { return compactionDebt = 0 }
+    var cost: UInt64 = UInt64(FrameHeader.size)
+    for change in changes {
+      cost +=
+        UInt64(change.serialized().count) + UInt64(change.removed.count) * SpacePlan.costOfState
+    }
+    if !admits(own, { $0.commands > cost }) { compactionDebt += cost }
   }
 }
