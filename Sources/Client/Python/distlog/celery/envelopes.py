@@ -9,12 +9,14 @@ from __future__ import annotations
 
 import base64
 import zlib
+from json import JSONDecoder
 from typing import Any
 
 from kombu.utils import json
 
 _MAX_PLAIN: int = 1_040_000  # bytes; by default, a record with its key and headers has up to 1 MiB
 _MAX_BYTES: int = 64 << 20  # before compression
+_decoder: JSONDecoder = JSONDecoder(object_hook=json.object_hook)  # kombu's `loads` makes one for each message
 
 
 def encode(message: dict[str, Any]) -> bytes:
@@ -34,7 +36,7 @@ def encode(message: dict[str, Any]) -> bytes:
 def decode(value: bytes) -> dict[str, Any]:
     """What `virtual.Message` takes."""
     if value.startswith(b"{"):
-        return dict(json.loads(value))
+        return dict(_decoder.decode(value.decode()))
     stream: Any = zlib.decompressobj()
     head, _, body = stream.decompress(value, _MAX_BYTES + 1).partition(b"\n")
     if not stream.eof:

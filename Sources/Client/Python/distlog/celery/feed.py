@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
+import itertools
 import math
-import secrets
 import time
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 from typing import Any
 
@@ -20,6 +20,7 @@ from .broker import Broker
 
 ORDERS: tuple[str, ...] = ("round_robin", "priority", "sorted")  # kombu's values of `queue_order_strategy`
 _MAX_REQUESTS: int = 16  # that wait at one queue
+_tags: Iterator[str] = map(str, itertools.count(1))
 
 
 @dataclass(eq=False)
@@ -168,11 +169,14 @@ class Feed:
 
     def plan(self, ended: Turn | None = None) -> None:
         """Sends the requests for which there are places. One of them carries the result of `ended`."""
-        self.planned_places = self._free_places()
+        self._ask_for(self._free_places(), ended)
+
+    def _ask_for(self, places: int, ended: Turn | None = None) -> None:
+        self.planned_places = places
         is_strict: bool = self._order != "round_robin"
         for queue in sorted(self._requests) if self._order == "sorted" else self._requests:
             requests: set[_Request] = self._requests[queue]
-            for _ in range(min(self.planned_places, _MAX_REQUESTS) - len(requests)):
+            for _ in range(min(places, _MAX_REQUESTS) - len(requests)):
                 requests.add(request := _Request(queue, self._received, self.plan if is_strict else None))
                 if ended and ended.works[0].log == queue:
                     self._sessions[queue].exchange(ended, request)
@@ -189,13 +193,15 @@ class Feed:
         self._requests.get(request.queue, set()).discard(request)
         if not turn:
             self.failure = self.failure or session._failure
-        elif self._free_places() <= 0:
+            self._notify()
+        elif (places := self._free_places()) <= 0:
             session.finish(turn)
+            self.planned_places = places
         else:
-            self.held[tag := secrets.token_hex(8)] = turn
+            self.held[tag := next(_tags)] = turn
             self.inbox.append(tag)
             if self._order == "round_robin":
                 self._requests[request.queue] = self._requests.pop(request.queue)
-        if turn:
-            self.plan()
-        self._notify()
+            self._ask_for(places - 1)
+            if len(self.inbox) == 1:  # the consumer looks again after each job
+                self._notify()

@@ -145,6 +145,8 @@ class Transport(virtual.Transport):
         for channel in list(self.channels):
             for _ in range(max(len(channel.feed.inbox), 1)):
                 channel.deliver_job()
+            if channel.feed.inbox:
+                self.ring()
 
     def _deliver_mail(self) -> bool:
         return any(channel.deliver_mail() for channel in self.channels)
