@@ -96,22 +96,21 @@ extension LogSetting {
   package static let compact = Self(
     "compact", .toggle(\.compact), flag: "--compact", title: "compaction",
     help: "Keep only the latest record of each key, and records without a key.",
-    header: "Distlog-Compact", kafka: "cleanup.policy", needs: (7, "compacted logs"))
+    header: "Distlog-Compact", kafka: "cleanup.policy")
   package static let compactAfter = Self(
     "compact_after_ms", .delay(\.compactAfterMs), flag: "--compact-after",
     title: "age for compaction", help: "Compact only records older than this. (default: 10min)",
-    header: "Distlog-Compact-After", kafka: "min.compaction.lag.ms", needs: (7, "compacted logs"))
+    header: "Distlog-Compact-After", kafka: "min.compaction.lag.ms")
   package static let tombstoneRetention = Self(
     "tombstone_retention_ms", .delay(\.tombstoneRetentionMs), flag: "--tombstone-retention",
     title: "tombstone retention",
     help: "How long compaction keeps a tombstone at least. (default: 1d, and while there is space)",
-    header: "Distlog-Tombstone-Retention", kafka: "delete.retention.ms",
-    needs: (7, "compacted logs"))
+    header: "Distlog-Tombstone-Retention", kafka: "delete.retention.ms")
   package static let readOnly = Self(
     "read_only", .toggle(\.readOnly), flag: "--read-only", title: "read-only",
     help: "Reject appends.")
   package static let keepBatches = Self(
     "keep_batches", .toggle(\.keepBatches), flag: "--keep-batches", title: "keeping of batches",
     help: "Store the batches of Kafka's producers as they were sent, with their compression.",
-    kafka: "compression.type", needs: (7, "logs that keep batches"))
+    kafka: "compression.type")
 }

@@ -29,15 +29,13 @@ package struct LogSetting: Sendable, Equatable {
   package let header: String?
   /// The setting of a Kafka topic that maps to it; empty if there is none.
   package let kafka: String
-  /// The feature level below which it can only be turned off, and what the error says needs that level.
-  package let needs: (level: UInt32, feature: String)?
 
   init(
     _ name: String, _ kind: Kind, flag: String, title: String, help: String,
-    header: String? = nil, kafka: String = "", needs: (level: UInt32, feature: String)? = nil
+    header: String? = nil, kafka: String = ""
   ) {
     (self.name, self.kind, self.flag, self.title) = (name, kind, flag, title)
-    (self.help, self.header, self.kafka, self.needs) = (help, header, kafka, needs)
+    (self.help, self.header, self.kafka) = (help, header, kafka)
   }
 
   package static func == (left: Self, right: Self) -> Bool { left.name == right.name }
@@ -81,10 +79,5 @@ extension LogConfig {
         self[keyPath: property] = newValue
       }
     }
-  }
-
-  /// Whether a request sets a number, or turns a switch on.
-  package func uses(_ setting: LogSetting) -> Bool {
-    if case .toggle = setting.kind { self[setting] > 0 } else { self[setting] != 0 }
   }
 }

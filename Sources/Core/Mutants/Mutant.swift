@@ -93,6 +93,8 @@ package enum Mutant: String, CaseIterable, Codable, Sendable {
   case answersNotWritten
   /// The cluster's feature level is raised although one member does not support it.
   case levelWithoutAll
+  /// A new leader leaves a feature level below the floor as it is.
+  case leadsBelowFloor
   /// A change of a cursor is validated against the committed cursors, without those in the log's last entries.
   case cursorsJudgedByApplied
   /// Breaks rule 46: truncating the default log removes entries with records of named logs.

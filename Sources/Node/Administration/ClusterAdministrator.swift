@@ -275,9 +275,7 @@ package struct ClusterAdministrator: ClusterOperations {
     entry.mayVote = true
     let refusal = await add(entry, found, nil)
     guard let member, refusal == nil || refusal?.reason == .serverExists else { return refusal }
-    guard member.kafkaAddress != server.kafkaAddress,
-      runner.status.featureLevel >= Member.brokerLevel
-    else { return nil }
+    guard member.kafkaAddress != server.kafkaAddress else { return nil }
     guard server.kafkaAddress.isEmpty || PeerAddress(server.kafkaAddress) != nil else {
       return .invalid("kafka_address", "not host:port")
     }
@@ -431,9 +429,7 @@ package struct ClusterAdministrator: ClusterOperations {
     // changes when a server is upgraded.
     let others = runner.status.members.map(\.id).filter { $0 != runner.id }
     _ = await runner.responding(among: Set(others))
-    let level = runner.logs.featureLevel
     let outcome = await runner.request(.finishUpgrade, by: rights)
-    if runner.logs.featureLevel > level { await runner.awaitLevelOnMembers() }
     guard case .refused(.featureLevel) = outcome else { return refusal(outcome, about.nodeID) }
     let known = await status().replicas.filter { $0.featureLevel > runner.status.featureLevel }
     let behind = runner.status.members.map(\.name).filter { name in

@@ -11,9 +11,6 @@ package final class Uploader<D: Disk> {
   /// With a short interval, a round that merely takes its time raises no alarm for so many nanoseconds.
   private static var leastDelayOfAlarm: UInt64 { 30_000_000_000 }
   private static var maxSuspects: Int { 100_000 }
-  private static var needsLevel: String {
-    "the bucket needs feature level \(FeatureLevel.bucket): finish the upgrade of all servers"
-  }
 
   private let replica: Replica<D>
   private let store: any ObjectStore
@@ -114,9 +111,6 @@ package final class Uploader<D: Disk> {
     if status.phase == .current, state.lastChange > status.restoreIndex || !suspects.isEmpty {
       status.phase = .pending
     }
-    if replica.latest.featureLevel < FeatureLevel.bucket {
-      (status.phase, status.detail) = (.waiting, Self.needsLevel)
-    }
     guard let schedule else {
       (status.restoreIndex, status.restoreTime) = (
         state.bucket.restoreIndex, state.bucket.restoreTime
@@ -132,8 +126,6 @@ package final class Uploader<D: Disk> {
       && (status.phase == .failing || waited >= Self.leastDelayOfAlarm)
     return status
   }
-
-  private var hasLevel: Bool { replica.states.applied.featureLevel >= FeatureLevel.bucket }
 
   private func localBytes(after index: UInt64) -> UInt64 {
     func share(_ indexes: ClosedRange<UInt64>, of bytes: UInt64) -> UInt64 {
@@ -156,20 +148,16 @@ package final class Uploader<D: Disk> {
     }
     if leads, schedule == nil {
       guard replica.states.applied.tail.lastTerm == term else { return }
-      if hasLevel {
-        let state: ReplicatedState = replica.applied
-        let hasMoved: Bool =
-          addresses.haveAllChanged(state) && !Mutant.movedClusterOwnsAlone.isOn
-        let session = Session<D>(
-          replica, state.bucket, history: state.histories.current, store, options,
-          addresses: addresses.current(state), hasMoved: hasMoved)
-        schedule = Schedule(session, at: now)
-      }
+      let state: ReplicatedState = replica.applied
+      let hasMoved: Bool = addresses.haveAllChanged(state) && !Mutant.movedClusterOwnsAlone.isOn
+      let session = Session<D>(
+        replica, state.bucket, history: state.histories.current, store, options,
+        addresses: addresses.current(state), hasMoved: hasMoved)
+      schedule = Schedule(session, at: now)
     }
     while let (id, request) = requests.popLast() {
       schedule?.add(request, id: id, at: now)
-      guard schedule == nil else { continue }
-      actions.append(.answer(id: id, leads ? .refused(Self.needsLevel) : .notLeader))
+      if schedule == nil { actions.append(.answer(id: id, .notLeader)) }
     }
   }
 
@@ -177,9 +165,7 @@ package final class Uploader<D: Disk> {
   private func withNotes(_ state: BucketState, _ schedule: Schedule<D>) -> BucketState {
     var state: BucketState = state
     state.notes = replica.states.latest.bucket.notes
-    guard state.isOwned, replica.states.applied.featureLevel >= FeatureLevel.bucketNotes else {
-      return state
-    }
+    guard state.isOwned else { return state }
     state.notes.damaged = schedule.damagedPacks
     // The old addresses stay until this cluster has a number of its own.
     if schedule.session.movedOwner != ObjectName(state.manifest)?.owner {

@@ -62,7 +62,7 @@ package struct MembershipKeeper: Sendable {
       let stored = status.members.first { $0.id == own.id }?.kafkaAddress
       // `keepMembership` notices a later difference, as after this server was removed and added again.
       if stored ?? "" == own.kafkaAddress { return }
-      if stored != nil, status.featureLevel >= Member.brokerLevel {
+      if stored != nil {
         if status.leader == own.id {
           // Not over the network: the certificate of a single server need not be valid for a client.
           _ = await runner.request(
@@ -121,8 +121,7 @@ package struct MembershipKeeper: Sendable {
 
   private func hasMoved(_ status: RaftStatus) -> Bool {
     guard let stored = status.members.first(where: { $0.id == own.id }) else { return false }
-    return stored.address != own.address
-      || stored.kafkaAddress != own.kafkaAddress && status.featureLevel >= Member.brokerLevel
+    return stored.address != own.address || stored.kafkaAddress != own.kafkaAddress
   }
 
   /// Leaves the cluster, if the others can go on without this server. The next start joins it again.

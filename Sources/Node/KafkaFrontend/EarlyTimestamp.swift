@@ -6,8 +6,6 @@ import Protobuf
 ///
 /// The record gets the earliest time, which searches and the other ports go by. Its milliseconds follow in a further field.
 enum EarlyTimestamp {
-  /// Servers of lower levels would ignore the field.
-  static let featureLevel: UInt32 = 8
   /// In milliseconds: the year 1677, the earliest for clients that count nanoseconds in 64 bits.
   static let earliest: Int64 = .min / 1_000_000
   /// The time of such a record, in nanoseconds. 0 would ask for the time of the append.

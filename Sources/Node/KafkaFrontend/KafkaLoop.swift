@@ -33,21 +33,4 @@ final class KafkaLoop {
   /// Whether this server leads, has committed an entry of its term, and is not stopping. It may have been deposed without
   /// knowing: an answer that must be current also needs `ServiceLoop.catchUp`.
   var isLeading: Bool { !service.isDraining && core.runner.status.isReady }
-
-  /// Why the cluster serves no Kafka clients yet; nil if it does.
-  var levelRefusal: String? { refusal(of: "the Kafka port", below: Member.brokerLevel) }
-  /// The same for transactions.
-  var transactionRefusal: String? { refusal(of: "a transaction", below: FeatureLevel.transactions) }
-  /// The same for groups whose partitions the server assigns.
-  var assignmentRefusal: String? {
-    refusal(of: "group.protocol=consumer", below: FeatureLevel.serverAssignments)
-  }
-
-  private func refusal(of feature: String, below needed: UInt32) -> String? {
-    let level: UInt32 = core.runner.logs.featureLevel
-    guard level < needed else { return nil }
-    return
-      "\(feature) needs feature level \(needed), and the cluster has \(level): "
-      + "upgrade all servers, then run `distlog-client cluster upgrade`"
-  }
 }

@@ -18,12 +18,6 @@ package struct CommittedLogs: Sendable {
   /// Term of the entry `index`.
   package let term: UInt64
 
-  /// How long a follower may rely on the feature level that a leader has confirmed.
-  package static let levelLease = Duration.seconds(5)
-
-  /// Whether all members of the cluster support named logs.
-  package var hasNamedLogs: Bool { featureLevel >= FeatureLevel.namedLogs }
-
   @inline(__always)
   package init(_ state: borrowing ReplicatedState) {
     named = state.logs

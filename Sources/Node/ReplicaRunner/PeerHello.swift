@@ -16,15 +16,16 @@ package struct PeerHello: Equatable, Sendable {
   package var featureLevel = FeatureLevel.current
   /// `RaftCore.incarnation` of the sender; 0 for versions before 0.8, which do not send it.
   package var incarnation: UInt64 = 0
-  /// The feature level of the sender's log. If it is above 0, versions before 0.5 refuse the stream.
-  package var groupLevel: UInt32 = 0
 }
 
 extension PeerHello {
+  /// For the operators of a cluster in which a server does not support `FeatureLevel.floor`.
+  static let upgradeAdvice: String =
+    "upgrade all servers at once, or first to version \(FeatureLevel.floorVersion), one at a time"
+
   package var metadata: [(String, String)] {
-    // Versions before 0.5 must refuse the stream if the log has a feature level. They would ignore new metadata, so the
-    // level is appended to the receiver's id, which they then cannot parse.
-    let receiver = groupLevel == 0 ? "\(UniqueID(to))" : "\(UniqueID(to))@\(groupLevel)"
+    // Versions before 0.5 would accept entries that they cannot apply. They cannot parse this id, and so refuse the stream.
+    let receiver: String = "\(UniqueID(to))@\(FeatureLevel.floor)"
     return [
       ("distlog-cluster", "\(cluster)"), ("distlog-log", "\(log)"),
       ("distlog-from", "\(UniqueID(from))"), ("distlog-to", receiver),
@@ -73,6 +74,11 @@ extension PeerHello {
         reason: .duplicateNode,
         "the caller has this server's id \(own): was a data folder copied?",
         metadata: [("node", "\(own)")])
+    }
+    guard featureLevel >= FeatureLevel.floor else {
+      return Status(
+        reason: .featureLevel, "the caller's version is too old: \(Self.upgradeAdvice)",
+        metadata: [("have", "\(featureLevel)"), ("need", "\(FeatureLevel.floor)")])
     }
     guard featureLevel >= needed else {
       return Status(

@@ -87,13 +87,6 @@ final class PeerLink {
     (calls, urgent.hello.metadata)
   }
 
-  /// Sets the log's feature level. Must be called before an entry that raises it is sent, and after one was withdrawn.
-  func set(groupLevel: UInt32) {
-    guard groupLevel != urgent.hello.groupLevel else { return }
-    urgent.set(groupLevel: groupLevel)
-    bulk.set(groupLevel: groupLevel)
-  }
-
   /// The connection for requests that are not Raft messages. They must be small, because heartbeats use it, too.
   var requestChannel: RPCChannel { urgent.channel }
 

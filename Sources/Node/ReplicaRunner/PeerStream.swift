@@ -51,13 +51,6 @@ final class PeerStream: ClientCallHandler {
     if exchange(&hasDropped, with: false) { onEnd(nil) }
   }
 
-  /// Sets the feature level to announce. The next message opens a new stream, which a server that does not support the
-  /// level refuses.
-  func set(groupLevel: UInt32) {
-    hello.groupLevel = groupLevel
-    renew()
-  }
-
   /// Has the next message open a new stream. Messages already sent still arrive.
   func renew() { call.take()?.halfClose() }
 
@@ -97,11 +90,7 @@ final class PeerStream: ClientCallHandler {
     self.call = nil
     let hasLasted = Self.hasLasted(call)
     delayNextAttempt(after: status.code, hasLasted)
-    let isOld = status.code == .invalidArgument && hello.groupLevel > 0 && !hasLasted
-    let reason =
-      isOld
-      ? "its version is too old for this cluster, which has feature level \(hello.groupLevel)"
-      : status.description
+    let reason = status.description
     let isNew = hasLasted || reason != reportedReason
     reportedReason = reason
     onEnd(isNew ? reason : nil)

@@ -1,4 +1,5 @@
 package import ClusterProtocol
+import CommitLog
 import ReplicaAccess
 import Raft
 package import GRPCWire
@@ -238,6 +239,12 @@ package final class RaftEndpoint: Sendable {
         let address = PeerAddress(hello.address)
       {
         note(address)
+      }
+      if refusal.errorInfo()?.reason == .featureLevel, hello.featureLevel < FeatureLevel.floor {
+        runner.notice(
+          .warning(
+            "another server's version is too old to work with this one: \(PeerHello.upgradeAdvice)",
+            fields: ["server": hello.address]))
       }
       return RejectedCall(refusal, call)
     }

@@ -14,7 +14,6 @@ extension ReplicaRunner {
     var effects: [ReplicaEffect] = consume effects
     guard !effects.isEmpty else { return }
     let version: Int = logsVersion
-    links.announce(groupLevel: replica.states.latest.featureLevel)
     // Followers learn of a commit before clients do. But a forwarded answer has one more hop to go, so it leaves first.
     if effects.count > 1, effects.contains(where: \.isForwardedAnswer) {
       let notices: [ReplicaEffect] = effects.filter(\.isCommitNotice)
@@ -111,8 +110,7 @@ extension ReplicaRunner {
   private func link(to node: NodeID, _ address: PeerAddress) -> PeerLink {
     let hello = PeerHello(
       cluster: identity.clusterID, log: identity.logInstanceID, from: id, to: node,
-      address: settings.address, incarnation: replica.core.incarnation,
-      groupLevel: replica.latest.featureLevel)
+      address: settings.address, incarnation: replica.core.incarnation)
     return PeerLink(hello, at: address, tls: tlsInUse, on: eventLoop) {
       [running] isBulk, reason in
       guard let self = running.runner, !self.isStopping else { return }

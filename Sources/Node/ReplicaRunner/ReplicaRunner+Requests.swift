@@ -82,8 +82,6 @@ extension ReplicaRunner {
     if !logs.groups.isEmpty, offset <= logs.defaultEnd {
       if let end = try? LogReader(log: log, reach: .disk).deletedEnd(before: offset, of: nil) {
         start.deletedEnd = end
-      } else if logs.featureLevel < FeatureLevel.lateDeletedEnds {
-        start.deletedEnd = await bucket?.deletedEnd(before: offset) ?? 0
       } else if logs.groups.all.contains(where: {
         $0.source.log == nil && $0.source.contains(GroupSource.defaultLog)
       }) {

@@ -25,6 +25,8 @@ package struct ReplicaSettings: Sendable {
   package var maintenance = MaintenanceSettings()
   /// Highest feature level that this server supports. Only tests change it.
   package var featureLevel = FeatureLevel.current
+  /// As in `FeatureLevel`. A test's server of an earlier version has that version's level.
+  var floor: UInt32 { min(FeatureLevel.floor, featureLevel) }
   /// How long all members must have supported a higher feature level before the group adopts it, in nanoseconds.
   /// Until then, members can be downgraded to the previous version.
   package var upgradeDelay: UInt64 = 600_000_000_000

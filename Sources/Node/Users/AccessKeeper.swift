@@ -152,9 +152,7 @@ package final class AccessKeeper: AccessSource {
     if runner.isLeader { return await Self.committedRevision(runner) }
     switch await runner.askLeader(ForwardedCall(Self.revisionMethod, [], by: "")) {
     case .success(let answer)?: return (try? AccessChanges(serialized: answer))?.revision
-    // A leader of an earlier version has stored nothing.
-    case .failure(let status)?: return status.code == .unimplemented ? 0 : nil
-    case nil: return nil
+    case .failure?, nil: return nil
     }
   }
 

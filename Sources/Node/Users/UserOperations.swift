@@ -67,13 +67,6 @@ package struct UserOperations: Sendable {
     }
     try RuleReview(gate).check(
       changes, isUpgraded: core.runner.logs.featureLevel >= FeatureLevel.version2)
-    // A leader of an earlier version does not know the method.
-    if core.runner.logs.featureLevel < FeatureLevel.users,
-      await core.runner.linearizableEnd() != nil,
-      core.runner.logs.featureLevel < FeatureLevel.users
-    {
-      throw lacksLevel
-    }
     return try await core.commands.anywhere(
       Self.forwardedMethod, bytes, making: AdministrativeChange.all(in: changes), by: caller,
       rights
@@ -82,10 +75,6 @@ package struct UserOperations: Sendable {
     } decode: { (response: [UInt8]) throws(OperationError) in
       try core.commands.decode(response: response)
     }
-  }
-
-  private var lacksLevel: OperationError {
-    core.needsLevel(FeatureLevel.users, for: "users and stored rules")
   }
 
   private func changeHere(_ request: AccessChanges, _ rights: CallRights)
@@ -113,7 +102,6 @@ package struct UserOperations: Sendable {
         reason: .accessLimit, "there can be at most \(limit) \(what): delete some\(other)",
         metadata: [("limit", "\(limit)")])
     case nil:
-      if outcome == .refused(.featureLevel) { throw lacksLevel }
       throw OperationError(core.runner.failure(of: outcome) ?? .noLeader)
     }
   }

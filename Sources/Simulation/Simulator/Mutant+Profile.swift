@@ -61,7 +61,7 @@ extension Mutant {
     case .stampsByOwnClock, .offsetsExpireByTimeOfDay: .clocks
     case .stateFallsBackToInitialMembers: .rot
     case .commitsToLogEnd, .packsByUncommitted: .leader
-    case .levelWithoutAll, .cursorsJudgedByApplied, .atomicAppendInPieces: .calm
+    case .levelWithoutAll, .leadsBelowFloor, .cursorsJudgedByApplied, .atomicAppendInPieces: .calm
     case .electsWithoutProof: .links
     case .dropsWhenFull, .admitsByOwnDisk, .reserveIsFreeSpace, .packsGrow, .fullFollowerWaits,
       .stateAheadCountsAsApplied, .reserveIgnoresState:

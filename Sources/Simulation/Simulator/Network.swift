@@ -9,8 +9,7 @@ struct Parcel {
   var sender: NodeID
   var receiver: NodeID
   var packet: Packet
-  /// The feature level of the sender's log.
-  var groupLevel: UInt32
+  var isFromOldVersion: Bool
 }
 
 /// The kind of a response. RequestVote responses can be delayed separately.

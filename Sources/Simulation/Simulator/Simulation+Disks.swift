@@ -96,7 +96,7 @@ extension Simulation {
     nodes[node].hasFailedDisk = true
     switch error {
     case .io, .poisoned: break
-    case .laterVersion where nodes[node].isOldVersion && !refusesLevels:
+    case .laterVersion where nodes[node].isOldVersion:
       nodes[node].needsNewVersion = true
     default: oracle.fail("the disk thread of n\(node + 1) failed: \(error)")
     }

@@ -122,7 +122,7 @@ extension Simulation {
       guard let delay else { continue }
       let parcel = Parcel(
         from: node, to: to, sender: id(node), receiver: target, packet: packet,
-        groupLevel: nodes[node].replica?.latest.featureLevel ?? 0)
+        isFromOldVersion: nodes[node].isOldVersion)
       queue.add(.arrives(parcel), at: now + delay)
       nodes[node].lastArrival[to] = max(nodes[node].lastArrival[to] ?? 0, now + delay)
     }

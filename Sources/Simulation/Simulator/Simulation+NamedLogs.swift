@@ -67,9 +67,7 @@ extension Simulation {
   mutating func useNamedLogs() {
     queue.add(.namedLogs, at: now + 5_000_000 + named.random.below(30_000_000 as UInt64))
     let node = named.random.oneIn(5) ? named.random.below(nodes.count) : leader
-    guard let node, let replica = nodes[node].replica, nodes[node].pausedUntil <= now,
-      // Servers refuse requests for named logs before, without passing them to the replica.
-      replica.applied.featureLevel >= FeatureLevel.namedLogs
+    guard let node, let replica = nodes[node].replica, nodes[node].pausedUntil <= now
     else { return }
     clock.set(now)
     switch named.random.below(hasStreams ? 24 : 20) {

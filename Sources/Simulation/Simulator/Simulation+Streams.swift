@@ -22,7 +22,6 @@ extension Simulation {
   var hasStreams: Bool { options.seed < 100_000 || options.seed >= 900_000 }
 
   mutating func writeStream(_ node: Int, _ replica: Replica<SimulatedDisk>) {
-    guard replica.applied.featureLevel >= FeatureLevel.streams else { return }
     // An old log would keep all later segments on disk.
     let writer = named.streamWriter
     if let old = replica.latest.logs.all.first(where: { $0.name.hasPrefix("stream") }),

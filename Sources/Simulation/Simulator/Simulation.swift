@@ -421,9 +421,7 @@ package struct Simulation {
   private mutating func arrive(_ parcel: Parcel) {
     guard let replica = nodes[parcel.to].replica, id(parcel.to) == parcel.receiver else { return }
     if postpone(.arrives(parcel), parcel.to) { return }
-    if refusesLevels, nodes[parcel.to].isOldVersion, parcel.groupLevel > 0 {
-      return needsNewVersion(parcel.to)
-    }
+    if refuses(parcel) { return }
     note("n\(parcel.from + 1) -> n\(parcel.to + 1) \(parcel.packet.message)")
     mix(UInt64(parcel.from) << 8 | UInt64(parcel.to))
     mix(UInt64(parcel.packet.frames.count))

@@ -186,7 +186,7 @@ extension Simulation {
       // The size depends only on the value, so that a retry sends identical records.
       var own = SeededRandom(seed: value ^ options.seed)
       guard plan.conditions.largestRecord > 0, own.oneIn(Simulation.largeRecordsOneIn) else {
-        return Record(value: bytes + padding(hasFiniteDisks && oldLevel == 0 ? 64 : 0))
+        return Record(value: bytes + padding(hasFiniteDisks && !beginsBelowFloor ? 64 : 0))
       }
       let more = own.below(plan.conditions.largestRecord)
       return Record(value: bytes + repeatElement(UInt8(truncatingIfNeeded: value), count: more))

@@ -1,4 +1,4 @@
-"""What `cluster status`, `verify` and `upgrade` report is true of all logs and all servers.
+"""What `cluster status` and `verify` report is true of all logs and all servers.
 
     cluster_reports.py [CHECK ...]
 """
@@ -7,18 +7,16 @@ import json
 import struct
 import sys
 
-import grpc
-
 from harness import checks, clusters, servers
 from harness.checks import equal, true, within
-from harness.clients import stubs
 from harness.clients.logclient import Client
 from harness.clients.stubs import log_pb2 as pb
-from harness.storage import crc32c, faults
+from harness.storage import crc32c
 from harness.storage.folderdamage import drop_oldest_segment
 from harness.storage.offlinetools import distlogd, single
 from harness.storage.packedlogs import FLAGS, MIB
 from harness.storage.packfiles import files
+from harness.storage.releasedfolders import FLOOR
 
 check = checks.Checks()
 
@@ -70,27 +68,13 @@ def backup_at_level_0():
     return b"DLIM" + struct.pack("<I", crc32c.of(header)) + header + struct.pack("<II24x", 0, crc32c.of(bytes(28)))
 
 
-def refusal(client):
-    try:
-        client.produce("orders", b"x")
-    except grpc.RpcError as error:
-        return stubs.Failure(error).info.reason
-    return None
-
-
 @check
-def no_server_refuses_a_feature_after_the_upgrade(workspace):
+def the_oldest_backup_has_all_features_at_once(workspace):
     cluster = clusters.Cluster(workspace, count=1, expected=1, seeds=1, flags=FLAGS)
     (workspace.path / "backup").write_bytes(backup_at_level_0())
     distlogd("restore", workspace.path / "backup", "--data", cluster.nodes[0].data)
-    cluster.start()
-    slow = cluster.another()
-    disk = faults.Faults(workspace, slow)
-    client = Client(slow.start())
-    within(30, lambda: refusal(client) == "FEATURE_LEVEL", "the follower refuses named logs")
-    disk["delay"] = 200_000_000
-    cluster.client("cluster", "upgrade", "--yes", "--timeout", "50s")
-    true(refusal(client) in ("LOG_NOT_FOUND", "NOT_READY"), "the follower does not blame the feature level")
+    cluster.start().client("queue", "create", "jobs")
+    equal(json.loads(cluster.client("cluster", "status", "-o", "json"))["featureLevel"], FLOOR)
 
 
 if __name__ == "__main__":

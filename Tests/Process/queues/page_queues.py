@@ -17,7 +17,6 @@ from harness.clients import browser, web
 from harness.clients.logclient import Client
 from harness.clients.stubs import log_pb2 as pb, log_pb2_grpc as rpc
 from harness.clients.webconsole import LAPTOP, ODD, command, confirm, looks_right, press, show, sign_in, until, visit
-from harness.storage import releasedfolders
 
 check = checks.Checks()
 HOUR_MS = 3_600_000
@@ -307,20 +306,6 @@ def a_schedule_is_set_run_and_deleted(site, page):
     until(page, "#action-preview", "delete the schedule leap")
     confirm(page, "is deleted")
     until(page, "#schedules-note", "^0 schedules")
-
-
-@check
-def schedules_are_not_mentioned_before_the_upgrade(site, page):
-    folder = site.workspace.path / "level-9"
-    releasedfolders.unpack("level-9", folder)
-    old = Site(site.workspace, data=folder / "data")
-    old.create("before")
-    password = old.shell("distlog-client user create visitor --read before").strip()
-    with visit(old, page.context, token=False, queue="before") as other:
-        sign_in(other, "visitor", password)
-        until(other, "#queue-facts", "up to date")
-        other.wait_for_selector("section[hidden]:has(#schedules)", state="attached")
-        true("schedule" not in other.inner_text("main").lower(), "the view is quiet about schedules")
 
 
 @check

@@ -17,9 +17,6 @@ package struct Member: TableDrivenMessage, Equatable {
   /// The advertised `host:port` of its Kafka port; empty if it has none.
   package var kafkaAddress = ""
 
-  /// The feature level from which the log has these two fields.
-  package static let brokerLevel: UInt32 = 6
-
   /// Its settings as it has last reported them; nil for the standard ones. Needs feature level 11.
   package var retention: RetentionDefaults?
 

@@ -9,7 +9,7 @@ package struct FetchRequest: TableDrivenMessage {
   package var endIndex: UInt64 = 0
   /// Whether to return only the live records of the entries, as a pack has them.
   package var onlyLive = false
-  /// Whether the requester knows `FetchResponse.isUnlinked`. Version 1.1 would store such pieces as if they had links.
+  /// Whether the requester knows `FetchResponse.isUnlinked`. Version 1.5 refuses such pieces to others.
   package var takesUnlinked: Bool = false
 
   package init() {}

@@ -17,9 +17,6 @@ package enum QueueMethod: String, CaseIterable, Sendable {
   case listSchedules = "/log.v1.Queues/ListSchedules"
 
   package var path: String { rawValue }
-  package var isAboutSchedules: Bool {
-    [.setSchedule, .deleteSchedule, .runSchedule, .listSchedules].contains(self)
-  }
 
   /// The access rules must allow one of these on the queue. For a change of jobs, `JobAction` says which.
   package var actions: [String] {

@@ -34,6 +34,8 @@ package struct Fitness: Equatable, Sendable {
     /// It has no free space for records. Servers derive this from each other's space reports and alarms, which earlier
     /// versions send too. The bit is never sent, because those versions do not know `counted`.
     case full = 9
+    /// Its cluster's feature level is below the lowest that its version writes.
+    case belowFloor = 10
 
     package func prevents(_ duty: Duty) -> Bool {
       switch self {
@@ -45,6 +47,7 @@ package struct Fitness: Equatable, Sendable {
       case .incomplete: duty == .acknowledge || duty == .lead
       case .catchingUp: duty == .acknowledge || duty == .lead || duty == .takeClients
       case .inDoubt: duty == .lead
+      case .belowFloor: duty == .takeClients
       }
     }
 
@@ -61,6 +64,8 @@ package struct Fitness: Equatable, Sendable {
       case .catchingUp: "is catching up with the leader"
       case .inDoubt: "is confirming its log after a crash"
       case .full: "has a full disk"
+      case .belowFloor:
+        "needs a higher feature level: upgrade the other servers, or run `distlog-client cluster upgrade`"
       }
     }
   }

@@ -1,9 +1,21 @@
 /// The kinds of log entries that a version of distlog supports, as one number. A version that adds kinds raises it. The
 /// members of a cluster agree on a common level through a log entry, and write only entries which that level supports.
 /// A data folder stores its level, so that an older version refuses to open it.
+///
+/// A server writes its own level or, during a rolling upgrade, that of the previous release: the floor.
+///
+/// 1. A leader that finds a lower level raises it to the floor with the first entry of its term.
+/// 2. A server refuses peers that do not support the floor, so none of those elects or follows such a leader.
+/// 3. Below the floor, a follower is not ready and passes no appends on. It still serves reads.
+///
+/// So only features above the floor ask for a level before they write. The lower levels are for code that replays old
+/// entries, or maintains the files of a server that has not applied the floor yet.
 package enum FeatureLevel {
   /// The level of this version. Versions before 0.5 have level 0.
   package static let current: UInt32 = 11
+  /// The level of `floorVersion`, the previous release.
+  package static let floor: UInt32 = 10
+  package static let floorVersion: String = "1.5"
   package static let cursors: UInt32 = 2
   package static let namedLogs: UInt32 = 3
   /// The level that brings the state of the Durable Streams protocol, and entries with both records and a change of their log.

@@ -110,7 +110,6 @@ final class GroupCoordinator: Coordinator {
       return host.emit(.resolved(id: id, .coordinated(CoordinatorAnswer(outcome))))
     }
     try host.requireWritable()
-    guard host.latest.featureLevel >= request.featureLevel else { throw .featureLevel }
     if request.needsRoom(in: host.latest.groups) { try host.requireRoom() }
     add(request, id: id)
   }

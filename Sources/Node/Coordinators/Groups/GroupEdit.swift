@@ -21,8 +21,6 @@ struct GroupEdit {
   private var isPlainCommit: Bool = false
   /// The redriven letters before this place are handled, even if other slots have not passed them.
   private var handledUntil: UInt64 = 0
-  /// Whether the cluster has `FeatureLevel.redrive`.
-  var supportsRedrive: Bool = false
   /// Whether the table has room for more `ConsumerGroup.suspects`.
   var keepsSuspects = true
 
@@ -82,14 +80,14 @@ struct GroupEdit {
     }
     merge(\.sessionMs, default: 10_000)
     merge(\.processingLimitMs, default: 300_000)
-    merge(\.maxAttempts, default: supportsRedrive ? 0 : 5)
+    merge(\.maxAttempts, default: 0)
     merge(\.retryMs, default: 200)
     // A worker that only repeats the name does not vouch for the log.
     guard !new.deadLetterLog.isEmpty, new.deadLetterLog != group.settings.deadLetterLog else {
       return
     }
     group.settings.deadLetterLog = new.deadLetterLog
-    if supportsRedrive { group.settings.deadLetterSubject = subject }
+    group.settings.deadLetterSubject = subject
   }
 
   /// Returns the member's id.
@@ -103,7 +101,7 @@ struct GroupEdit {
     (member.id, member.name, member.subject) = (number, join.storedName, subject)
     (member.sessionMs, member.maxUncommitted) = (group.settings.sessionMs, join.maxUncommitted)
     if join.sessionMs > 0 { member.sessionMs = join.sessionMs }
-    member.takesRedrives = join.takesRedrives && supportsRedrive
+    member.takesRedrives = join.takesRedrives
     group.members.append(member)
     needsBalance = true
     return member.id

@@ -63,16 +63,6 @@ package struct GroupRequest: Sendable {
     }
   }
 
-  /// The feature level that the request needs.
-  package var featureLevel: UInt32 {
-    switch action {
-    case .announce, .update, .redrive: FeatureLevel.redrive
-    case .commit(let commit) where commit.steps.contains { $0.isRejected || $0.retryAfterMs > 0 }:
-      FeatureLevel.redrive
-    default: FeatureLevel.groups
-    }
-  }
-
   /// The most disk space that its records take.
   var recordBytes: UInt64 {
     guard case .commit(let commit) = action else { return 0 }

@@ -16,7 +16,6 @@ struct GroupWriter {
   private let limits: GroupLimits
   private let kafkaGroups: KafkaGroupTable
   private let defaultStart: UInt64
-  private let supportsRedrive: Bool
 
   /// - Parameter builder: a new one, which continues `state`.
   init(_ builder: EntryBuilder, after state: ReplicatedState, limits: GroupLimits) {
@@ -26,7 +25,6 @@ struct GroupWriter {
     )
     logs = state.logs
     defaultStart = state.start.offset
-    supportsRedrive = state.featureLevel >= FeatureLevel.redrive
   }
 
   var logTime: UInt64 { builder.logTime }
@@ -83,7 +81,7 @@ struct GroupWriter {
     case .reset(let position, let asOf, let startOffsets, let replayed):
       try admit(startOffsets, of: request.name)
       try edit.reset(to: position, asOf: entry(asOf), offsets: startOffsets)
-      if let replayed, supportsRedrive {
+      if let replayed {
         let plan: LetterPlan = letterPlan(of: edit.group)
         try edit.forget(replayed, within: plan)
       }
@@ -139,7 +137,6 @@ struct GroupWriter {
       end = log.end
     }
     var edit = GroupEdit(group, number: number, end: end, time: builder.logTime)
-    edit.supportsRedrive = supportsRedrive
     edit.keepsSuspects = groups.totals.suspects < GroupTable.maxSuspects
     return edit
   }
@@ -277,9 +274,7 @@ struct GroupWriter {
         && outputs?.requests.contains { $0.log == name && $0.condition?.expectedOffset != nil }
           != true
       all.insert(letters, at: goFirst ? 0 : all.count)
-      if supportsRedrive {
-        noteLetters(of: &edit, in: name, after: goFirst ? nil : outputs, by: subject)
-      }
+      noteLetters(of: &edit, in: name, after: goFirst ? nil : outputs, by: subject)
     }
     edit.finish()
     let old = groups[edit.group.name]

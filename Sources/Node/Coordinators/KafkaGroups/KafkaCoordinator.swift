@@ -129,13 +129,7 @@ final class KafkaCoordinator: Coordinator {
     if let outcome = hear(request, on: host), host.hasCommittedInTerm {
       return host.emit(.resolved(id: id, .kafkaGroup(outcome)))
     }
-    if case .consumerHeartbeat = request.action,
-      host.latest.featureLevel < FeatureLevel.serverAssignments
-    {
-      throw .featureLevel
-    }
     try host.requireWritable()
-    guard host.supports(.groups) else { throw .featureLevel }
     // Every answer costs an entry, so only a request that deletes something may use the reserve.
     if request.needsRoom || !request.deletes(in: host.latest) { try host.requireRoom() }
     queue.append((id, request))

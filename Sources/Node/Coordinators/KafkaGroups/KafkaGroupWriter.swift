@@ -130,7 +130,6 @@ struct KafkaGroupWriter {
 
   mutating func subscribe(_ group: inout KafkaGroup, to topics: [String]) throws(KafkaGroupRefusal)
   {
-    guard state.featureLevel >= FeatureLevel.subscriptions else { return }
     work += topics.count
     for topic in topics where group.subscriptions[topic]?.isFormer != false {
       var new: KafkaSubscription =
@@ -298,9 +297,7 @@ struct KafkaGroupWriter {
     if next > log?.offsets.upperBound ?? state.tail.nextOffset {
       // A client without a leader epoch may have read the deleted log of this name.
       let mayBeOld: Bool = offset.leaderEpoch < 0 && state.deletions.names.contains(offset.log)
-      guard state.featureLevel >= FeatureLevel.offsetsAhead, !mayBeOld,
-        !epochs.mayPrecedeLoss(offset.leaderEpoch)
-      else { throw .beyondEnd }
+      guard !mayBeOld, !epochs.mayPrecedeLoss(offset.leaderEpoch) else { throw .beyondEnd }
     }
     guard !epochs.isAbandoned(next, of: offset.leaderEpoch) else { throw .abandonedOffset }
     (cursor.nextOffset, cursor.metadata) = (next, offset.metadata)

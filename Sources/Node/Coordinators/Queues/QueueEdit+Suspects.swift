@@ -17,7 +17,7 @@ extension QueueEdit {
     _ job: TakenJob, of worker: QueueWorker, _ error: String, hasDied: Bool,
     _ write: inout QueueWrite
   ) -> Bool {
-    let mark: Mark = hasDied && write.marksSuspects ? .suspect : .runsAlone
+    let mark: Mark = hasDied ? .suspect : .runsAlone
     // Its other attempts have failed in other ways, so it has not run apart from the suspects yet.
     let isSpared: Bool =
       mark == .suspect && !worker.holdsSuspect && Self.isIsolated(job)

@@ -45,9 +45,6 @@ struct QueueWrite {
       isDiskFull: !host.admits(records: 0))
   }
 
-  /// Suspects came with the same level as schedules.
-  var marksSuspects: Bool { host.latest.featureLevel >= FeatureLevel.schedules }
-
   /// Whether all servers store a schedule's creator, and its fields from `setAt` on.
   var storesWholeSchedules: Bool { host.latest.featureLevel >= FeatureLevel.version2 }
 

@@ -33,7 +33,6 @@ final class TransactionCoordinator: Coordinator {
     throws(CommandRefusal)
   {
     try host.requireWritable()
-    guard host.latest.featureLevel >= FeatureLevel.transactions else { throw .featureLevel }
     let term: UInt64 = host.latest.tail.lastTerm
     if connections.term != term { connections = ConnectionOrder(term: term) }
     let known: Transaction? = host.latest.transactions[request.name]

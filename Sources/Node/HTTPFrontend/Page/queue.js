@@ -57,11 +57,9 @@ function watchSchedules(queue, signal) {
   const section = $("schedules").closest("section");
   $("schedules-add").onclick = () => setSchedule(queue);
   poll({ get: (signal) => listSchedules(queue, signal), signal, every: 2000 }, (schedules) => {
-    section.hidden = false;
     show(schedules);
     settle(section);
   }, (error) => {
-    section.hidden = error.reason === "FEATURE_LEVEL";
     settle(section, error, command("queue schedule list", [queue]));
   });
 }

@@ -171,7 +171,7 @@ final class ClusterHandlers {
       if call.authorize("group", on: name) { break }
       return refusal(.groupAuthorizationFailed, call.denial(of: "group", on: name))
     case 1:
-      if let (code, message) = call.refusal(ofTransaction: key, isCurrent: isCurrent) {
+      if let (code, message) = call.refusal(ofTransactionID: key) {
         return refusal(code, message)
       }
     default: return refusal(.invalidRequest, "the key type \(type) is not supported")
@@ -194,8 +194,7 @@ final class ClusterHandlers {
       let brokers = brokers(for: call)
       // Clients try another server then. An empty list would leave some without any.
       guard !brokers.brokers.isEmpty else {
-        let refusal = isCurrent ? loop.levelRefusal : nil
-        return call.closeConnection(refusal ?? "the cluster has not stored its Kafka addresses yet")
+        return call.closeConnection("the cluster has not stored its Kafka addresses yet")
       }
       if brokers.leader == nil, let leader = loop.core.runner.status.leaderEntry, isCurrent {
         loop.logger.warning(

@@ -52,7 +52,7 @@ final class LeaderWaiters {
     loop.service.catchUp { [self] refusal in
       // A leader that has just started is about to store its address.
       let hasAddress = loop.core.runner.status.leaderEntry?.kafkaAddress.isEmpty == false
-      let isSettled = refusal == nil && (hasAddress || loop.levelRefusal != nil)
+      let isSettled = refusal == nil && hasAddress
       for number in refusal == nil ? waiters.keys.filter({ $0 <= covered }) : [] {
         waiters[number]?.isCurrent = true
         if isSettled { wake(number) }

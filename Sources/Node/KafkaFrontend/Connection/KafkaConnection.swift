@@ -258,12 +258,6 @@ final class KafkaConnection: ChannelDuplexHandler {
       throw CloseReason(.unsupported, "version \(header.apiVersion) of \(name) is not supported")
     }
     try session.use()
-    // These first wait for a leader, which a new cluster needs to learn its level.
-    if api != .metadata, api != .findCoordinator, api != .describeCluster,
-      let refusal = port.routes?.loop.levelRefusal
-    {
-      throw CloseReason(.unsupported, refusal)
-    }
     do { try route(header, &reader, self) } catch {
       throw CloseReason(.malformed, "a \(api.name) request is malformed: \(error)")
     }

@@ -21,9 +21,6 @@ struct ConsumerHeartbeat {
   static func answer(_ request: Request, _ call: KafkaCall<Response>) {
     if let refusal = refusal(of: request, version: call.version) { return call.respond(refusal) }
     guard let name = call.admit(group: request.groupId, or: { Response($0) }) else { return }
-    if let reason = call.loop.assignmentRefusal {
-      return call.respond(Response(.unsupportedVersion, reason))
-    }
     let id: String = request.memberId.isEmpty ? MemberText.randomID() : request.memberId
     let heartbeat = ConsumerHeartbeat(
       call: call, group: name,

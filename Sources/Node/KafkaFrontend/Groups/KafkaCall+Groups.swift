@@ -11,7 +11,6 @@ extension KafkaCall {
   /// Old clients without a `group.id` commit under the empty one.
   private var takesEmptyGroup: Bool {
     [.offsetCommit, .offsetFetch, .describeGroups, .deleteGroups].contains(api)
-      && loop.assignmentRefusal == nil
   }
 
   /// Why this call cannot use a group here; nil if it can.

@@ -31,13 +31,11 @@ struct BatchRules: Sendable {
     (hasAppendTimes, batchBytes) = (rules.hasAppendTimes, rules.batchBytes)
     recordBytes = batchBytes == nil ? core.limits.recordBytes : LogAPI.Record.maxBytes
     now = Int64(core.clock() / Self.nanosecondsInMillisecond)
-    let level: UInt32 = core.runner.logs.featureLevel
     // The searches of the default log rely on a highest timestamp that is near the clock.
-    let mayBeAhead: Bool = !LogName.isDefault(topic) && level >= FeatureLevel.futureTimestamps
+    let mayBeAhead: Bool = !LogName.isDefault(topic)
     let latest: UInt64 = mayBeAhead ? UInt64(Int64.max) : core.validator.latestTimestamp
     let ahead: Int64 = max(0, Int64(latest / Self.nanosecondsInMillisecond) - now)
-    let earliest: Int64 = level >= EarlyTimestamp.featureLevel ? EarlyTimestamp.earliest : 0
-    timestamps = max(earliest, now - rules.maxAge)...now + min(ahead, rules.maxAhead)
+    timestamps = max(EarlyTimestamp.earliest, now - rules.maxAge)...now + min(ahead, rules.maxAhead)
   }
 
   /// - Parameter bytes: as the client has sent it.

@@ -158,7 +158,7 @@ final class ProduceRun {
   private var refusalOfAll: BatchRefusal? {
     if call.version < 3 { return .init(.unsupportedVersion, "Produce needs version 3 or later") }
     if let id = request.transactionalId, !id.isEmpty,
-      let (code, message) = call.refusal(ofTransaction: id, isCurrent: call.loop.isLeading)
+      let (code, message) = call.refusal(ofTransactionID: id)
     {
       return BatchRefusal(code, message)
     }

@@ -4,7 +4,6 @@ import KafkaWire
 import LogAPI
 import LogOperations
 import LogState
-import Logging
 
 /// Changes topics for one client, through the commands of `LogOperations`. Names are valid, and this server is up to date.
 ///
@@ -12,7 +11,6 @@ import Logging
 struct TopicAdministrator: Sendable {
   let core: LogServiceCore
   let requester: Requester
-  let logger: Logger
   let defaultPartitions: Int32
   /// Whether requests are only checked.
   let isDryRun: Bool
@@ -23,13 +21,6 @@ struct TopicAdministrator: Sendable {
     guard !LogName.isReserved(topic.name) else {
       throw TopicError(.invalidTopicException, "the name \"\(topic.name)\" is reserved")
     }
-    guard
-      core.runner.logs.featureLevel >= FeatureLevel.extendedNames
-        || !LogTable.isExtended(topic.name)
-    else {
-      throw TopicError(
-        .invalidTopicException, "this name needs feature level \(FeatureLevel.extendedNames)")
-    }
     guard core.partitionCount(of: topic.name) == nil else {
       throw TopicError(.topicAlreadyExists, "the topic \"\(topic.name)\" already exists")
     }
@@ -39,7 +30,6 @@ struct TopicAdministrator: Sendable {
     (request.name, request.config) = (topic.name, try config.change())
     request.config?.partitions = try partitions(of: topic)
     try await run(request)
-    if config.keepsAll { warnOfGrowth(topic.name) }
     return (request.config?.partitions ?? 0, config)
   }
 
@@ -68,12 +58,10 @@ struct TopicAdministrator: Sendable {
   func configure(_ topic: String, _ edits: [TopicConfig.Edit], replacesAll: Bool)
     async throws(TopicError)
   {
-    let old = TopicConfig(of: try log(topic), core)
-    var new = old
+    var new = TopicConfig(of: try log(topic), core)
     if replacesAll { new.removeAll() }
     try new.apply(edits)
     try await run(UpdateLogRequest(name: topic, config: new.change()))
-    if new.keepsAll, !old.keepsAll { warnOfGrowth(topic) }
   }
 
   /// - Parameter id: zero for any.
@@ -144,12 +132,5 @@ struct TopicAdministrator: Sendable {
       core.limitReports.note(error, of: requester)
       throw TopicError(error)
     }
-  }
-
-  private func warnOfGrowth(_ topic: String) {
-    guard !isDryRun else { return }
-    logger.warning(
-      "a topic with cleanup.policy=compact keeps all its records and grows without limit: compaction needs feature level 7, and then `log set --compact on`",
-      metadata: ["log": "\(topic)"])
   }
 }

@@ -99,7 +99,7 @@ struct TopicBatch<Response: KafkaResponse, Value: Sendable> {
     _ checked: [Checked], isDryRun: Bool, _ response: @escaping @Sendable ([Outcome]) -> Response
   ) {
     let administrator = TopicAdministrator(
-      core: call.loop.core, requester: call.forwardingRequester, logger: call.loop.logger,
+      core: call.loop.core, requester: call.forwardingRequester,
       defaultPartitions: Int32(call.loop.defaultPartitions), isDryRun: isDryRun)
     call.respond(after: {
       let items: [Result<Work, TopicError>] = Self.refusingRepeats(checked)

@@ -27,11 +27,6 @@ struct TopicConfig: Sendable {
   private let stored: LogSettings
   /// Those that depend on the server, by name.
   private let defaults: [String: String]
-  /// Whether the cluster has `FeatureLevel.topicSettings`.
-  private let hasLevel: Bool
-  private let canKeepBatches: Bool
-  /// Whether the cluster has `FeatureLevel.compaction`.
-  private let hasCompaction: Bool
   private let isDefaultLog: Bool
   /// The values that the topic sets, as they were given, by name.
   private var own: [String: String] = [:]
@@ -45,20 +40,15 @@ struct TopicConfig: Sendable {
   init(of log: LogHandle?, _ core: LogServiceCore) {
     let retention: (bytes: Int64, milliseconds: Int64) = core.defaultRetention
     stored = log?.settings ?? LogSettings()
-    hasLevel = core.runner.logs.featureLevel >= FeatureLevel.topicSettings
-    let hasBatches: Bool = core.runner.logs.featureLevel >= FeatureLevel.batches
-    canKeepBatches = hasBatches && log?.id != 0
-    hasCompaction = core.runner.logs.featureLevel >= FeatureLevel.compaction
     isDefaultLog = log?.id == 0
-    let tombstoneMs: Int64 = hasCompaction ? LogSettings.defaultTombstoneRetentionMs : .max
     // An old topic keeps the default of version 1.1, so that "producer" is a change.
-    let hasNewDefault: Bool = hasBatches && log?.settings.keepBatches != 0
+    let hasNewDefault: Bool = log?.settings.keepBatches != 0
     defaults = [
       TopicSetting.compression.name: hasNewDefault ? "producer" : Self.uncompressed,
       TopicSetting.retentionBytes.name: String(retention.bytes),
       TopicSetting.retentionMs.name: String(retention.milliseconds),
       TopicSetting.maxBatchBytes.name: String(core.limits.recordBytes),
-      TopicSetting.tombstoneRetention.name: String(tombstoneMs),
+      TopicSetting.tombstoneRetention.name: String(LogSettings.defaultTombstoneRetentionMs),
       "min.insync.replicas": String(core.runner.members(nil).count { !$0.isLearner } / 2 + 1),
       "segment.bytes": String(min(core.about.segmentBytes, Int(Int32.max))),
     ]
@@ -85,8 +75,6 @@ struct TopicConfig: Sendable {
 
   private var policy: Set<String> { Set(TopicSetting.words(self[.policy])) }
   private var ignoresRetention: Bool { !policy.contains("delete") }
-  /// Whether the topic has neither retention nor the compaction that it asks for.
-  var keepsAll: Bool { policy == ["compact"] && !stored.compacts && compact != .on }
 
   subscript(setting: TopicSetting) -> String { own[setting.name] ?? defaultValue(of: setting) }
 
@@ -105,12 +93,6 @@ struct TopicConfig: Sendable {
         throw TopicError(.invalidRequest, "the request has \(setting.name) twice")
       }
       own[setting.name] = try value(of: setting, after: edit)
-      // Version 1.1 accepts any size, without effect.
-      let isRefused: Bool = setting.actsOnRecords && setting.name != TopicSetting.maxBatchBytes.name
-      if !hasLevel, isRefused, self[setting] != setting.defaultValue {
-        throw TopicError(
-          .invalidConfig, "\(setting.name) needs feature level \(FeatureLevel.topicSettings)")
-      }
     }
   }
 
@@ -125,8 +107,7 @@ struct TopicConfig: Sendable {
     let labels: TopicLabels = TopicLabels(stored.labels)
     for setting in TopicSetting.all {
       for (label, value) in labels.changes(
-        storing: text(toStore: setting), as: setting, isEdited: edited.contains(setting.name),
-        hasLevel: hasLevel)
+        storing: text(toStore: setting), as: setting, isEdited: edited.contains(setting.name))
       {
         config.labels[label] = value
       }
@@ -156,7 +137,7 @@ struct TopicConfig: Sendable {
   private var keepBatches: Toggle {
     guard compression != formerCompression else { return .unspecified }
     if compression == Self.uncompressed { return .off }
-    return canKeepBatches ? .on : .unspecified
+    return isDefaultLog ? .unspecified : .on
   }
 
   // MARK: Compaction
@@ -203,7 +184,7 @@ struct TopicConfig: Sendable {
 
   /// Only a changed policy acts.
   private var compact: Toggle {
-    guard hasCompaction, !formerPolicies.contains(policy),
+    guard !formerPolicies.contains(policy),
       policy.contains("compact") != stored.compacts
     else { return .unspecified }
     return stored.compacts ? .off : .on
@@ -213,7 +194,7 @@ struct TopicConfig: Sendable {
     guard !isDefaultLog || compact != .on else {
       throw TopicError(.invalidConfig, "the log \"\(LogName.default)\" cannot be compacted")
     }
-    guard hasCompaction, !isDefaultLog else { return }
+    guard !isDefaultLog else { return }
     (config.compact, config.compactAfterMs, config.tombstoneRetentionMs) = (
       compact, lagChange, tombstoneChange
     )
@@ -253,10 +234,9 @@ struct TopicConfig: Sendable {
   private func text(toStore setting: TopicSetting) -> String? {
     guard let text = own[setting.name] else { return nil }
     let isDefault: Bool = text == defaultValue(of: setting)
-    // Below the level, labels are few.
-    guard let limit = limit(setting) else { return isDefault && !hasLevel ? nil : text }
+    guard let limit = limit(setting) else { return text }
     let followsFromLimit: Bool = !isDefault && text == String(limit)
-    return ignoresRetention || hasLevel && !followsFromLimit ? text : nil
+    return ignoresRetention || !followsFromLimit ? text : nil
   }
 
   private func value(of setting: TopicSetting, after edit: Edit) throws(TopicError) -> String? {

@@ -3,7 +3,7 @@ import Protobuf
 
 /// The labels of a log that hold the settings of its Kafka topic.
 ///
-/// From feature level 7, a setting is in `kafka:NAME`. Below, it is in `kafka.NAME`, and counts as any other label. Those move
+/// A setting is in `kafka:NAME`. Version 1.1 has stored it in `kafka.NAME`, which counts as any other label. Those move
 /// with the next change of the topic, except for the ones that would begin to act: they move when they are set again.
 struct TopicLabels: Sendable {
   /// Stands for an empty value, which would remove its label.
@@ -22,13 +22,11 @@ struct TopicLabels: Sendable {
   }
 
   /// The changes of labels that store a value; nil removes it.
-  /// - Parameters:
-  ///   - isEdited: whether the request names the setting.
-  ///   - hasLevel: whether the cluster has `FeatureLevel.topicSettings`.
-  func changes(storing text: String?, as setting: TopicSetting, isEdited: Bool, hasLevel: Bool)
+  /// - Parameter isEdited: whether the request names the setting.
+  func changes(storing text: String?, as setting: TopicSetting, isEdited: Bool)
     -> [(label: String, value: String)]
   {
-    let isNew: Bool = hasLevel && (isEdited || !setting.actsOnRecords || active(setting) != nil)
+    let isNew: Bool = isEdited || !setting.actsOnRecords || active(setting) != nil
     let value: String? = text.map { $0.isEmpty ? Self.blank : $0 }
     let wanted: [(String, String?)] = [
       (setting.label, isNew ? value : nil), (setting.formerLabel, isNew ? nil : value),

@@ -7,10 +7,7 @@ import LogState
 extension AnyKafkaCall {
   /// Why this call cannot use a transactional id; nil if it can. All clients give up on `transactionalIdAuthorizationFailed`,
   /// but librdkafka retries most other codes until its timeout.
-  /// - Parameter isCurrent: whether this server knows the cluster's feature level.
-  func refusal(ofTransaction id: String, isCurrent: Bool) -> (
-    code: KafkaErrorCode, message: String
-  )? {
+  func refusal(ofTransactionID id: String) -> (code: KafkaErrorCode, message: String)? {
     guard !id.isEmpty else { return (.invalidRequest, "the transactional id is empty") }
     guard let name = KafkaGroupName.escaping(id) else {
       return reported("a transactional id has at most \(KafkaGroupName.maxBytes) bytes")
@@ -18,15 +15,12 @@ extension AnyKafkaCall {
     guard authorize("transaction", on: name) else {
       return (.transactionalIdAuthorizationFailed, denial(of: "transaction", on: name))
     }
-    guard isCurrent, let reason = loop.transactionRefusal else { return nil }
-    return reported(reason)
+    return nil
   }
 
   /// The same for a request to the coordinator.
   func refusal(ofTransaction id: String) -> KafkaErrorCode? {
-    let isLeading: Bool = loop.isLeading
-    if let found = refusal(ofTransaction: id, isCurrent: isLeading) { return found.code }
-    return isLeading ? nil : .notCoordinator
+    refusal(ofTransactionID: id)?.code ?? (loop.isLeading ? nil : .notCoordinator)
   }
 
   /// The Java client shows only the code, so the server's log gets the reason.

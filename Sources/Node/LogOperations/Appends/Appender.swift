@@ -25,8 +25,6 @@ package final class Appender: @unchecked Sendable {
   private let barrier: ReadBarrier
   /// The last valid name of a named log in a produce request.
   private var lastLog: String?
-  /// Until when `refusal(below:)` relies on the feature level that a leader has confirmed.
-  private var levelLeaseEnd = ContinuousClock.now
   /// Produce requests received in this iteration of the event loop.
   private var batch: AppendBatch?
   /// Requests of pipelined calls received in this iteration of the event loop. They have a batch of their own,
@@ -88,9 +86,6 @@ package final class Appender: @unchecked Sendable {
   ) throws(OperationError) -> Bool {
     var logs: [String?] = []
     var distinct = DistinctLogs()
-    if case let former = AppendBatch.formerMaxAtomicRequests, requests.count > former {
-      try requireTopics(for: "atomic appends to more than \(former) logs")
-    }
     var (records, isIdempotent) = (0, false)
     for (place, request) in requests.enumerated() {
       let view = request.view
@@ -137,19 +132,25 @@ package final class Appender: @unchecked Sendable {
     as producer: StreamProducer? = nil, by subject: String,
     span: Span? = nil, _ done: @escaping (Result<UInt64, OperationError>) -> Void
   ) {
-    do throws(OperationError) {
-      // A leader of an earlier version would ignore the offset.
-      if producer != nil, expectedOffset != nil, case let level = FeatureLevel.version2,
-        runner.logs.featureLevel < level
-      {
-        throw refusal(below: level, core.needsLevel(level, for: "producers with expectedOffset"))
+    func append() {
+      do throws(OperationError) {
+        let caller = SingleAppend(subject, isIdempotent: producer != nil, done)
+        try add(records, to: name, as: producer, for: caller, span) { _ in
+          AppendBatch.Condition(expectedOffset: expectedOffset)
+        }
+      } catch {
+        done(.failure(error))
       }
-      let caller = SingleAppend(subject, isIdempotent: producer != nil, done)
-      try add(records, to: name, as: producer, for: caller, span) { _ in
-        AppendBatch.Condition(expectedOffset: expectedOffset)
-      }
-    } catch {
-      done(.failure(error))
+    }
+    // A leader of an earlier version would ignore the offset.
+    let level: UInt32 = FeatureLevel.version2
+    guard producer != nil, expectedOffset != nil, runner.logs.featureLevel < level else {
+      return append()
+    }
+    // Clients do not retry after `FEATURE_LEVEL`, and the entry that raises the level may be on its way.
+    barrier.catchUp { [core] refusal in
+      guard core.runner.logs.featureLevel < level else { return append() }
+      done(.failure(refusal ?? core.needsLevel(level, for: "producers with expectedOffset")))
     }
   }
 
@@ -165,7 +166,6 @@ package final class Appender: @unchecked Sendable {
       done($0.map { _ in route })
     }
     do throws(OperationError) {
-      try requireTopics(for: "writes by key")
       try add(records, to: LogName.wholeTopic(topic), as: producer, for: caller, span) { views in
         route = validator.route(of: views, by: partitioner, among: core.partitionCount(of: topic))
         var condition = AppendBatch.Condition()
@@ -183,19 +183,11 @@ package final class Appender: @unchecked Sendable {
     condition: ([RecordView]) -> AppendBatch.Condition
   ) throws(OperationError) {
     guard LogName.isLog(LogName.meant(by: name)) else { throw .noSuchLog(name) }
-    let log = try LogName.stored(name).map(usable)
-    if producer != nil, case let level = FeatureLevel.recordProducers {
-      guard log != nil else {
-        throw .invalid(
-          "Producer-Id",
-          "the log \"default\" knows no producers: use a named log")
-      }
-      guard runner.logs.featureLevel >= level else {
-        throw refusal(below: level, core.needsLevel(level, for: "producers on /v1/records"))
-      }
+    let log = LogName.stored(name)
+    guard producer == nil || log != nil else {
+      throw .invalid("Producer-Id", "the log \"default\" knows no producers: use a named log")
     }
     guard records.count > 0 else { throw .invalid("records", "the request has no record") }
-    if records.needsQueue { try requireQueues(for: log) }
     if !core.runner.isMember, let refusal = core.memberRefusal { throw refusal }
     let batch = currentBatch(isStream: false)
     records.withViews { views in
@@ -231,41 +223,26 @@ package final class Appender: @unchecked Sendable {
       return done(.failure(error))
     }
     let log = LogName.stored(request.log)
-    func append() {
-      if !core.runner.isMember, let refusal = core.memberRefusal { return done(.failure(refusal)) }
-      let caller = SingleAppend(subject, isIdempotent: request.isIdempotent) {
-        done($0.map { $0 + UInt64(values.count) })
-      }
-      let batch = currentBatch(isStream: false)
-      batch.begin()
-      body.withUnsafeReadableBytes { bytes in
-        var record = RecordView()
-        for value in values {
-          record.value = UnsafeRawBufferPointer(rebasing: bytes[value])
-          batch.add(view: record)
-        }
-      }
-      if let log {
-        batch.keep(write, bytes: 0, log: log, for: caller)
-      } else {
-        batch.keep(bytes: 0, for: caller)
-      }
-      tracer?.added([], to: batch, by: subject, call: span)
-      endTurnSoon()
+    if !core.runner.isMember, let refusal = core.memberRefusal { return done(.failure(refusal)) }
+    let caller = SingleAppend(subject, isIdempotent: request.isIdempotent) {
+      done($0.map { $0 + UInt64(values.count) })
     }
-    // A leader of an earlier version would ignore the conditions.
-    let isExtended: Bool =
-      request.creates != nil && LogTable.isExtended(request.log)
-    let level: UInt32 = isExtended ? FeatureLevel.extendedNames : FeatureLevel.streams
-    var isSupported: Bool { log == nil || runner.logs.featureLevel >= level }
-    if isSupported { return append() }
-    barrier.catchUp { [core] refusal in
-      guard !isSupported else { return append() }
-      let lack: OperationError =
-        isExtended
-        ? core.needsLevel(level, for: LogServiceCore.extendedNames) : core.needsStreamLevel
-      done(.failure(refusal ?? lack))
+    let batch = currentBatch(isStream: false)
+    batch.begin()
+    body.withUnsafeReadableBytes { bytes in
+      var record = RecordView()
+      for value in values {
+        record.value = UnsafeRawBufferPointer(rebasing: bytes[value])
+        batch.add(view: record)
+      }
     }
+    if let log {
+      batch.keep(write, bytes: 0, log: log, for: caller)
+    } else {
+      batch.keep(bytes: 0, for: caller)
+    }
+    tracer?.added([], to: batch, by: subject, call: span)
+    endTurnSoon()
   }
 
   /// The batch for the records of Kafka's producers in this turn. The caller checks rights and records, and adds them at once.
@@ -320,63 +297,17 @@ package final class Appender: @unchecked Sendable {
     let name =
       partitioner == .unspecified && LogName.isDefault(bytes) ? nil : try log(bytes, partitioner)
     if let refusal = rights?.refusal(ofAppendingTo: name ?? LogName.default) { throw refusal }
-    if LogName.needsQueue(bytes) { try requireQueues(for: name) }
     return name
   }
 
   private func log(_ bytes: UnsafeRawBufferPointer, _ partitioner: KeyPartitioner)
     throws(OperationError) -> String?
   {
-    if partitioner != .unspecified {
-      try requireTopics(for: "writes by key")
-    } else if let lastLog, lastLog.isExactly(bytes) {
-      return lastLog
-    }
+    if partitioner == .unspecified, let lastLog, lastLog.isExactly(bytes) { return lastLog }
     let name = try LogName.produced(to: bytes, with: partitioner)
-    return LogName.isDefault(name) ? nil : try usable(name)
-  }
-
-  /// A leader of an earlier version would ignore the hashes of a forwarded request, or drop a larger one.
-  private func requireTopics(for what: String) throws(OperationError) {
-    guard runner.logs.featureLevel < FeatureLevel.topics else { return }
-    throw refusal(below: FeatureLevel.topics, core.needsLevel(FeatureLevel.topics, for: what))
-  }
-
-  /// A leader of an earlier version would create a log whose name has `LogName.queueSuffix`.
-  private func requireQueues(for log: String?) throws(OperationError) {
-    guard runner.logs.featureLevel < FeatureLevel.queues else { return }
-    let final = OperationError(.log(.queue(log ?? LogName.default, .notAQueue)))
-    throw refusal(below: FeatureLevel.queues, final)
-  }
-
-  /// - Parameter name: one that `LogName.isLog` accepts.
-  private func usable(_ name: String) throws(OperationError) -> String {
-    // A leader of an earlier version would append the records of a forwarded request to the default log.
-    guard lastLog != nil || runner.logs.hasNamedLogs else {
-      throw refusal(below: FeatureLevel.namedLogs, core.needsLevel(.logs))
-    }
+    guard !LogName.isDefault(name) else { return nil }
     lastLog = name
     return name
-  }
-
-  /// Clients do not retry after `FEATURE_LEVEL`. So a follower answers it only if it has just caught up with a leader:
-  /// otherwise the entry that raises the level may be on its way.
-  private func refusal(below level: UInt32, _ final: OperationError) -> OperationError {
-    let status = runner.status
-    guard status.leader != nil else { return OperationError(.noLeader) }
-    let now = ContinuousClock.now
-    // The data folder gets the new level before its entry is committed.
-    let isRising = runner.log.engine.featureLevel >= level
-    if status.isReady || now < levelLeaseEnd && !isRising, runner.logs.featureLevel < level {
-      return final
-    }
-    barrier.catchUp { [weak loop] refusal in
-      if refusal == nil { loop?.appender.levelLeaseEnd = now + CommittedLogs.levelLease }
-    }
-    return OperationError(
-      reason: .notReady,
-      "this server is asking the leader whether the feature level allows the request",
-      retryAfter: .milliseconds(200))
   }
 
   @inline(__always)

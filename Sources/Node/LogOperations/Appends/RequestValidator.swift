@@ -11,14 +11,8 @@ package final class RequestValidator: Sendable {
   let limits: ServiceLimits
   /// Returns the current time in nanoseconds since 1970. Called only for records with a timestamp of their own.
   let clock: @Sendable () -> UInt64
-  /// Returns a level that all members support. Called only for partitioners, and records that tell null from empty.
-  private let featureLevel: @Sendable () -> UInt32
 
-  init(
-    limits: ServiceLimits, clock: @escaping @Sendable () -> UInt64,
-    featureLevel: @escaping @Sendable () -> UInt32
-  ) {
-    self.featureLevel = featureLevel
+  init(limits: ServiceLimits, clock: @escaping @Sendable () -> UInt64) {
     self.limits = limits
     self.clock = clock
   }
@@ -124,9 +118,7 @@ package final class RequestValidator: Sendable {
       return .invalid(
         "expected_offset", "cannot be combined with `partitioner`: each partition has its offsets")
     }
-    let level = featureLevel()
-    return level >= FeatureLevel.topics
-      ? nil : .featureLevel(need: FeatureLevel.topics, have: level, for: "writes by key")
+    return nil
   }
 
   /// Why `add` would refuse a request; nil if it is valid.
@@ -225,7 +217,6 @@ package final class RequestValidator: Sendable {
       return .invalid(
         field("key"), "\(record.key.count) bytes, the limit is \(limits.keyBytes)")
     }
-    if record.hasEmptyKey || record.hasNullValue, let refusal = refusalOfNulls() { return refusal }
     var headerBytes = 0
     if record.headerCount > 0 {
       switch checkHeaders(of: record, field: field("headers")) {
@@ -251,15 +242,6 @@ package final class RequestValidator: Sendable {
     return nil
   }
 
-  /// Servers of version 1.0 cannot read a header with a flag, and drop the other flags from some responses.
-  @inline(never)
-  private func refusalOfNulls() -> OperationError? {
-    let level = featureLevel()
-    return level >= FeatureLevel.nulls
-      ? nil
-      : .featureLevel(need: FeatureLevel.nulls, have: level, for: "null values and empty keys")
-  }
-
   /// Checks a record's headers. Returns the total bytes of their names and values, or the reason if one is invalid.
   private func checkHeaders(of record: RecordView, field: @autoclosure () -> String) -> Result<
     Int, OperationError
@@ -277,7 +259,6 @@ package final class RequestValidator: Sendable {
             "\(field())[\(index)].name",
             "must have 1 to \(limits.headerNameBytes) bytes of printable characters"))
       }
-      if header.hasNullValue, let refusal = refusalOfNulls() { return .failure(refusal) }
       bytes += header.name.count + header.value.count
     }
     guard bytes <= limits.headerBytes else {

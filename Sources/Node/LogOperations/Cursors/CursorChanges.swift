@@ -92,7 +92,6 @@ extension LogServiceCore {
   {
     switch outcome {
     case .refused(.cursor(let why)): return .cursor(why, name: name)
-    case .refused(.featureLevel): return needsLevel(.cursors)
     default:
       guard let failure = runner.failure(of: outcome) else {
         preconditionFailure("a change of a cursor has the outcome \(outcome)")

@@ -52,11 +52,9 @@ extension DeleteCursorRequest {
 }
 
 extension LogServiceCore {
-  /// Followers check the level, too: a leader of an earlier version would change partition 0.
   fileprivate func cursorToChange(_ name: String, of log: String) async throws(OperationError)
     -> TopicCursor
   {
-    try await requireLevel(FeatureLevel.topics, for: "cursors of whole topics")
     guard runner.isLeader else { throw OperationError(runner.changeRefusal) }
     return try await TopicCursor.newest(name, of: log, self)
   }

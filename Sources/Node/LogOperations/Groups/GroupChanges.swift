@@ -55,8 +55,7 @@ package struct GroupChanges {
     let group: ConsumerGroup = try await group(of: request.memberID)
     let member: GroupMemberState? = group.member(request.memberID)
     if request.takesRedrives && member?.takesRedrives == false
-      || request.leaving && member?.isLeaving == false,
-      core.runner.logs.featureLevel >= FeatureLevel.redrive
+      || request.leaving && member?.isLeaving == false
     {
       // If the disks are full, the session must still be renewed. The next heartbeat tries again.
       _ = try? await submit(
@@ -65,7 +64,7 @@ package struct GroupChanges {
         ), by: nil)
     }
     if request.sessionMs > 0, request.sessionMs != member?.sessionMs {
-      try await checkSession(request.sessionMs)
+      try checkSession(request.sessionMs)
       _ = try await submit(
         .setSession(member: request.memberID, milliseconds: request.sessionMs), by: nil)
     }
@@ -87,13 +86,12 @@ package struct GroupChanges {
       .hold(member: request.memberID, records: records, busyMs: request.busyMs), to: group, by: nil)
   }
 
-  private func checkSession(_ milliseconds: UInt32) async throws(OperationError) {
+  private func checkSession(_ milliseconds: UInt32) throws(OperationError) {
     let valid: ClosedRange<UInt32> = GroupDefinition.sessionsMs
     guard valid.contains(milliseconds) else {
       throw .invalid(
         "session_ms", "must be \(valid.lowerBound) to \(valid.upperBound), not \(milliseconds)")
     }
-    try await core.requireLevel(FeatureLevel.memberSessions, for: "sessions of single members")
   }
 
   func leave(_ request: LeaveGroupRequest) async throws(OperationError) -> LeaveGroupResponse {
@@ -122,7 +120,7 @@ package struct GroupChanges {
     guard request.instance == 0 || !request.memberName.isEmpty else {
       throw .invalid("instance", "needs `member_name`")
     }
-    if request.sessionMs > 0 { try await checkSession(request.sessionMs) }
+    if request.sessionMs > 0 { try checkSession(request.sessionMs) }
     let group = try await find()
     guard request.groupID == 0 || request.groupID == group?.id else { throw .noSuchGroup(name) }
     let outcome = try await define(request.config, request.start, existing: group) {
@@ -159,7 +157,6 @@ package struct GroupChanges {
     func isMissing(_ log: String) -> Bool { logs.id(of: log) == nil }
     if let letters, isMissing(letters) {
       if !LogName.isReserved(letters), caller.permits("create", letters) {
-        try await core.requireLevel(forName: letters)
         definition.creatableLog = letters
         needed.append(("create", letters))
       } else if letters != kept {
@@ -191,9 +188,6 @@ package struct GroupChanges {
     await lookup.addQueueHead(to: &commit)
     guard commit.steps.contains(where: { $0.error != nil || $0.isAttempt }) else {
       return try await assignment(submit(.commit(commit), to: group, by: rights))
-    }
-    if commit.steps.contains(where: { $0.isRejected || $0.retryAfterMs > 0 }) {
-      try await core.groups.requireRedriveLevel()
     }
     var outcome: GroupOutcome = try await submitPart(of: &commit, to: group, needing: needed)
     // An error would say that nothing is stored. The records of a refused part are handled again.
@@ -259,7 +253,6 @@ package struct GroupChanges {
 
   /// Any server can answer this.
   func preview(_ request: RedriveGroupRequest) async throws(OperationError) -> RedrivePreview {
-    try await core.groups.requireRedriveLevel()
     let (group, redrive, _) = try await authorize(request)
     let state: CommittedLogs = core.runner.logs
     do {

@@ -68,11 +68,6 @@ package struct GroupOperations: Sendable {
   ) async throws(OperationError) -> Response {
     try Self.check(command.group, mayBeKafka: Command.method == .delete)
     let rights = try caller.require([], in: command.group)
-    if Command.method == .update || Command.method == .redrive {
-      try await requireRedriveLevel()
-    } else {
-      try await requireLevel(FeatureLevel.groups, for: "consumer groups")
-    }
     return try await core.commands.anywhere(
       Command.method.path, original ?? command.serialized(), making: command.changes, by: caller,
       rights,
@@ -88,7 +83,6 @@ package struct GroupOperations: Sendable {
   ) async throws(OperationError) -> ReadGroupResponse {
     try Self.check(request.group, mayBeKafka: false)
     try caller.require([], in: request.group)
-    try await requireRedriveLevel()
     guard await core.runner.linearizableEnd() != nil else { throw .noLeaderToAsk }
     guard let group = core.runner.logs.groups[request.group],
       [0, group.id].contains(request.groupID)
@@ -290,23 +284,6 @@ package struct GroupOperations: Sendable {
     let times: [UInt64] = [info.oldestWaitingUnixNano, oldest ?? 0]
     info.oldestWaitingUnixNano = times.filter { $0 > 0 }.min() ?? 0
     return info
-  }
-
-  func requireRedriveLevel() async throws(OperationError) {
-    try await requireLevel(
-      FeatureLevel.redrive,
-      for: "set, pause and redrive of groups, and retry-after and never-retry,")
-  }
-
-  /// A leader of an earlier version does not know the methods.
-  func requireLevel(_ level: UInt32, for what: String) async throws(OperationError) {
-    var isSupported: Bool { core.runner.logs.featureLevel >= level }
-    if isSupported { return }
-    guard await core.runner.linearizableEnd() != nil else { throw .noLeaderToAsk }
-    if isSupported { return }
-    // The data folder gets the new level before its entry is committed.
-    if core.runner.log.engine.featureLevel >= level { throw .notReady }
-    throw core.needsLevel(level, for: what)
   }
 
   static func check(_ name: String, mayBeKafka: Bool) throws(OperationError) {

@@ -16,7 +16,6 @@ extension KafkaGroupOperations {
     async throws(OperationError)
   {
     let rights: CallRights = try caller.require([], in: name)
-    try await core.requireLevel(FeatureLevel.serverAssignments, for: "a Kafka group's settings")
     var request = KafkaGroupChange()
     (request.name, request.sessionMs, request.heartbeatMs) = (
       name, edit.sessionMs, edit.heartbeatMs

@@ -21,12 +21,8 @@ extension CreateLogRequest: LogCommand {
     guard !LogName.isReserved(name) else {
       throw .invalid("name", "the name \"\(name)\" is reserved")
     }
-    try await core.requireLevel(forName: name)
     var settings = try (config ?? LogConfig()).settings(isNew: true, now: core.clock())
-    if settings.partitions > 0 { try await core.requirePartitions() }
-    try await core.requireLevel(forLabelsOf: settings)
-    try await core.requireFeatures(of: config ?? LogConfig(), for: name)
-    // The leader drops this default if the feature level is too low.
+    try config?.check(for: name)
     if settings.keepBatches == 0 { settings.keepBatches = 1 }
     return try await core.describe(
       name, after: .create(settings, ifNotExists: ifNotExists), by: rights)
@@ -57,14 +53,10 @@ extension UpdateLogRequest: LogCommand {
       let field = settings.expires != 0 ? "config.expires_unix_nano" : "config.expire_idle_ms"
       throw .permanentLog(field: field, cannot: "expire")
     }
-    if settings.partitions > 0 {
-      guard !LogName.isPermanent(name) else {
-        throw OperationError(.log(.partitions(LogName.default, .plainLog)))
-      }
-      try await core.requirePartitions()
+    if settings.partitions > 0, LogName.isPermanent(name) {
+      throw OperationError(.log(.partitions(LogName.default, .plainLog)))
     }
-    try await core.requireLevel(forLabelsOf: settings)
-    try await core.requireFeatures(of: config ?? LogConfig(), for: name)
+    try config?.check(for: name)
     return try await core.describe(name, after: .update(settings), by: rights)
   }
 }
@@ -127,35 +119,18 @@ extension InitProducerRequest: LogCommand {
   }
 }
 
+extension LogConfig {
+  /// Throws unless this log can have the plain settings of a request.
+  fileprivate func check(for name: String) throws(OperationError) {
+    guard LogName.isPermanent(LogName.meant(by: name)) else { return }
+    guard !setsCompaction else { throw OperationError(.log(.defaultNotCompacted)) }
+    guard keepBatches != .on else {
+      throw .permanentLog(field: "config.keep_batches", cannot: "keep batches")
+    }
+  }
+}
+
 extension LogServiceCore {
-  /// Followers check this, too: a leader of an older version would ignore the number of partitions.
-  fileprivate func requirePartitions() async throws(OperationError) {
-    try await requireLevel(FeatureLevel.partitions, for: "partitions")
-  }
-
-  /// Throws unless this log, and all servers, can have the plain settings of a request.
-  fileprivate func requireFeatures(of config: LogConfig, for name: String)
-    async throws(OperationError)
-  {
-    if LogName.isPermanent(LogName.meant(by: name)) {
-      guard !config.setsCompaction else { throw OperationError(.log(.defaultNotCompacted)) }
-      guard config.keepBatches != .on else {
-        throw .permanentLog(field: "config.keep_batches", cannot: "keep batches")
-      }
-    }
-    for setting in LogSetting.all where config.uses(setting) {
-      if let needs = setting.needs { try await requireLevel(needs.level, for: needs.feature) }
-    }
-  }
-
-  fileprivate func requireLevel(forLabelsOf settings: LogSettings) async throws(OperationError) {
-    guard settings.labels.pairs.contains(where: { LogSettings.topicSetting($0.key) != nil }) else {
-      return
-    }
-    try await requireLevel(
-      FeatureLevel.topicSettings, for: "labels that begin with \(LogSettings.topicPrefix)")
-  }
-
   fileprivate func describe(
     _ name: String, after action: LogRequest.Action, by rights: CallRights
   ) async throws(OperationError) -> LogInfo {
@@ -177,10 +152,8 @@ extension LogServiceCore {
     var request: LogRequest = request
     let logs: CommittedLogs = runner.logs
     guard let first = logs.named[request.name] else { return request }
-    let canAddLater: Bool = logs.featureLevel >= FeatureLevel.lateDeletedEnds
-    let deadline: ContinuousClock.Instant = .now + (canAddLater ? .zero : BucketThreads.patience)
     if case .truncate(let offset) = request.action, !logs.groups.isEmpty {
-      let end: UInt64 = await bucketThreads.runIfNeeded(for: subject, until: deadline) { attempt in
+      let end: UInt64 = await bucketThreads.runIfNeeded(for: subject, until: .now) { attempt in
         attempt.detail { try attempt.readers.logReader.deletedEnd(before: offset, of: first) } ?? 0
       }
       request.deletedEnd = (first.id, end)
@@ -197,13 +170,6 @@ extension LogServiceCore {
     let request: LogRequest = await locating(
       LogRequest(name, action, by: rights.subject), for: rights.subject)
     let outcome = await runner.change(request, by: rights)
-    if case .refused(.featureLevel) = outcome {
-      // A permanent log has had settings since before there were other logs.
-      if case .update(let settings) = action, LogName.isPermanent(name) {
-        throw needsLevel(settings.needsNamedLogs ? .logs : .cursors)
-      }
-      throw runner.logs.hasNamedLogs ? needsStreamLevel : needsLevel(.logs)
-    }
     if let failure = runner.failure(of: outcome) { throw OperationError(failure) }
     return outcome
   }

@@ -58,11 +58,8 @@ extension LogServiceCore {
     if let feature = change == nil ? "truncation" : change?.featureThatQueuesLack {
       try refuseQueue(log.name, lacking: feature)
     }
-    if request.preview?.setsCompaction == true {
-      guard log.id != 0 else { throw OperationError(.log(.defaultNotCompacted)) }
-      guard runner.logs.featureLevel >= FeatureLevel.compaction else {
-        throw needsLevel(FeatureLevel.compaction, for: "compacted logs")
-      }
+    if request.preview?.setsCompaction == true, log.id == 0 {
+      throw OperationError(.log(.defaultNotCompacted))
     }
     do throws(CommitLogError) {
       var start: UInt64 = request.previewBeforeOffset

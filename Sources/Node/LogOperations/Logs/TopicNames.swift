@@ -85,21 +85,3 @@ struct DistinctLogs {
     }
   }
 }
-
-extension LogServiceCore {
-  /// Throws unless the cluster has this level. A server that lags asks the leader first.
-  func requireLevel(_ level: UInt32, for what: String) async throws(OperationError) {
-    guard runner.logs.featureLevel < level else { return }
-    guard await runner.linearizableEnd() != nil else { throw OperationError(.noLeader) }
-    if runner.logs.featureLevel < level { throw needsLevel(level, for: what) }
-  }
-
-  /// Throws unless all servers know a log with this name.
-  func requireLevel(forName name: String) async throws(OperationError) {
-    guard LogTable.isExtended(name) else { return }
-    try await requireLevel(FeatureLevel.extendedNames, for: Self.extendedNames)
-  }
-
-  /// For the error about the feature level.
-  static let extendedNames: String = "names with over 128 characters or a leading __"
-}

@@ -9,7 +9,7 @@ extension QueueOperations {
   package func work(_ bytes: [UInt8], by caller: Requester) async throws(OperationError) -> [UInt8]
   {
     let request = try SerializedWork(bytes, by: caller.subject)
-    let rights: CallRights = try await admit(caller, to: QueueMethod.work.actions, request.queue)
+    let rights: CallRights = try admit(caller, to: QueueMethod.work.actions, request.queue)
     let task: UnsafeCurrentTask? = withUnsafeCurrentTask { $0 }
     guard let call = core.openWorkCalls.begin(cancel: { task?.cancel() }) else { throw .stopping }
     defer { core.openWorkCalls.end(call) }

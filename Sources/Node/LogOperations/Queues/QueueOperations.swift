@@ -24,10 +24,7 @@ package struct QueueOperations: Sendable {
     ) async throws(OperationError) -> [UInt8] {
       let decoded: Request = try core.commands.decode(request)
       let name: String? = queue.map { decoded[keyPath: $0] }
-      let rights: CallRights = try await admit(caller, to: actions(decoded) ?? method.actions, name)
-      if method.isAboutSchedules {
-        try await core.groups.requireLevel(FeatureLevel.schedules, for: "schedules")
-      }
+      let rights: CallRights = try admit(caller, to: actions(decoded) ?? method.actions, name)
       if method == .list, await hasNoQueues() { return ListQueuesResponse().serialized() }
       return try await core.commands.anywhere(
         method.path, request, making: method.changes(of: name ?? "", by: request), by: caller,
@@ -84,7 +81,7 @@ package struct QueueOperations: Sendable {
       } _: { on, request throws(Failure) in
         // A count would tell what the errors say.
         if !request.error.isEmpty {
-          _ = try await admit(on.caller, to: QueueMethod.listErrors.actions, request.queue)
+          _ = try admit(on.caller, to: QueueMethod.listErrors.actions, request.queue)
         }
         return try await on.jobs(of: request.queue).change(request)
       }
@@ -141,16 +138,15 @@ package struct QueueOperations: Sendable {
     }
   }
 
-  /// Checks the name, the caller's right and the feature level.
+  /// Checks the name and the caller's right.
   /// - Parameters:
   ///   - actions: the rules must allow one of them.
   ///   - queue: nil for a request about all queues.
   func admit(_ caller: Requester, to actions: [String], _ queue: String?)
-    async throws(OperationError) -> CallRights
+    throws(OperationError) -> CallRights
   {
     let rights: CallRights = try rights(of: caller, to: actions, queue)
     try rights.check()
-    try await core.groups.requireLevel(FeatureLevel.queues, for: "queues")
     return rights
   }
 

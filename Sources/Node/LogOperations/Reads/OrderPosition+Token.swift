@@ -26,29 +26,22 @@ extension OrderPosition {
   }
 
   func token(_ runner: any ReplicaAccess, topic: String?) -> [UInt8] {
-    // Servers that do not know packs do not know format 2.
-    let knowsPacks = runner.log.engine.featureLevel >= FeatureLevel.packs
-    let part = knowsPacks ? part : 0
-    let knowsGaps = runner.log.engine.featureLevel >= FeatureLevel.deletions
     // A server of 1.5 refuses format 4. Without it, a resumed read also gets the records from before its time.
     let timeStart: TimeStart? = self.timeStart.flatMap {
       index <= $0.lastEntry && runner.log.engine.featureLevel >= FeatureLevel.version2 ? $0 : nil
     }
-    let format: UInt8 = timeStart != nil ? 4 : knowsGaps ? 3 : part == 0 ? 1 : 2
+    let format: UInt8 = timeStart != nil ? 4 : 3
     var writer = LittleEndianWriter()
     writer.bytes.reserveCapacity(Self.tokenBytes + 20)
     writer.add(format)
-    let instance: UInt64 = knowsPacks ? runner.identity.history : runner.identity.logInstanceID.high
-    writer.add(instance ^ Self.mark(of: topic))
+    writer.add(runner.identity.history ^ Self.mark(of: topic))
     writer.add(index)
     writer.add(record)
     writer.add(index > excusedThrough ? 0 : excusedThrough)
     writer.add(deletedAsOf)
-    if format >= 2 { writer.add(part) }
-    if format >= 3 {
-      writer.add(reportedAsOf)
-      writer.add(rights ?? 0)
-    }
+    writer.add(part)
+    writer.add(reportedAsOf)
+    writer.add(rights ?? 0)
     if let timeStart {
       writer.add(timeStart.time)
       writer.add(timeStart.lastEntry)

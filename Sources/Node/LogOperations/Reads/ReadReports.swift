@@ -82,9 +82,7 @@ final class ReadReports {
 
   /// Whether a log is past its expiry by this server's clock.
   func hasExpired(_ name: String) -> Bool {
-    let logs = core.runner.logs
-    guard logs.featureLevel >= FeatureLevel.streams, let time = logs.named[name]?.settings.expires
-    else { return false }
+    guard let time = core.runner.logs.named[name]?.settings.expires else { return false }
     return time > 0 && time <= core.clock()
   }
 

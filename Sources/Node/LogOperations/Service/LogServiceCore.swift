@@ -70,10 +70,7 @@ package final class LogServiceCore: Sendable {
     bucketThreads = BucketThreads(runner.log)
     self.coldReads = ReaderThread(coldReads, reading: runner.log, bucketThreads)
     self.scans = ReaderThread(scans, reading: runner.log, bucketThreads)
-    validator = RequestValidator(limits: limits, clock: clock) {
-      // The data folder has the level before its entry is applied, also right after a start.
-      max(runner.log.engine.featureLevel, runner.logs.featureLevel)
-    }
+    validator = RequestValidator(limits: limits, clock: clock)
   }
 
   package var commands: LogCommands { LogCommands(core: self) }
@@ -94,14 +91,11 @@ package final class LogServiceCore: Sendable {
     return OperationError(error)
   }
 
-  /// The error for a request that needs entries of this kind, which some members may not support yet.
-  func needsLevel(_ kind: FrameKind) -> OperationError {
-    needsLevel(
-      kind.featureLevel ?? 0, for: kind == .cursors ? "cursors" : "named logs and their settings")
-  }
-
-  var needsStreamLevel: OperationError {
-    needsLevel(FeatureLevel.streams, for: "writes to streams, and logs that expire when idle,")
+  /// Throws unless the cluster has this level, which is above `FeatureLevel.floor`. A server that lags asks the leader first.
+  func requireLevel(_ level: UInt32, for what: String) async throws(OperationError) {
+    guard runner.logs.featureLevel < level else { return }
+    guard await runner.linearizableEnd() != nil else { throw OperationError(.noLeader) }
+    if runner.logs.featureLevel < level { throw needsLevel(level, for: what) }
   }
 
   package func needsLevel(_ need: UInt32, for what: String) -> OperationError {

@@ -81,9 +81,6 @@ package struct TransactionOperations: Sendable {
   {
     let outcome: CommandOutcome = await core.runner.request(.coordinated(request), by: rights)
     guard let result = outcome.answer(as: TransactionOutcome.self) else {
-      if case .refused(.featureLevel) = outcome {
-        throw core.needsLevel(FeatureLevel.transactions, for: "transactions")
-      }
       // A repeat changes nothing, so a linearizable read can stand in for the entry that has no space.
       if case .refused(.diskFull) = outcome, case .end = request.action,
         let logs = try? await current(), request.repeatsEnd(of: logs.transactions[request.name])

@@ -110,17 +110,6 @@ package final class BucketRunner: @unchecked Sendable {
     }
   }
 
-  /// `LogReader.deletedEnd` of the default log. Gives up soon, so that deleting works while the store hangs.
-  func deletedEnd(before offset: UInt64) async -> UInt64 {
-    let found: EventLoopPromise<UInt64> = eventLoop.makePromise(of: UInt64.self)
-    eventLoop.scheduleTask(in: Self.patience) {}.futureResult.whenComplete { _ in found.succeed(0) }
-    threads.run(.truncation) { [engine = replica.disk.engine] in
-      let reader = LogReader(engine, reach: .bucket)
-      found.succeed((try? reader.deletedEnd(before: offset, of: nil)) ?? 0)
-    }
-    return (try? await found.futureResult.get()) ?? 0
-  }
-
   private func run(_ step: UploadStep) {
     threads.run(.upload) { [self] in
       Pacing.run({ step.run() }, resting: { [pacer] in pacer.rest(percent: step.percent) })

@@ -4,7 +4,7 @@ import Synchronization
 
 /// Threads for long work, such as waiting for the bucket: one for each kind of work, so that none delays another. Each starts with its first job.
 final class JobThreads: Sendable {
-  enum Work { case upload, localCopy, retention, truncation, check, scan, scanOfEvicted }
+  enum Work { case upload, localCopy, retention, check, scan, scanOfEvicted }
 
   /// Nil after `stop`.
   private let threads: Mutex<[Work: DiskThread]?> = Mutex([:])

@@ -10,8 +10,6 @@ final class PeerLinks {
   /// `links` again: there are so few that a search is faster than hashing.
   private var list: [(key: NodeID, value: PeerLink)] = []
   private var directory = PeerDirectory()
-  /// The feature level that was last set on all links.
-  private var announcedLevel: UInt32?
   private var reached: Set<NodeID> = [] { didSet { hasReachedAll = false } }
   private(set) var hasReachedAll = false
 
@@ -36,7 +34,6 @@ final class PeerLinks {
     for (node, address) in wanted where links[node]?.address != address {
       links[node]?.close()
       links[node] = open(node, address)
-      announcedLevel = nil
     }
   }
 
@@ -65,12 +62,6 @@ final class PeerLinks {
   func keepOpen() {
     for link in links.values { link.keepOpen() }
     reached = []
-  }
-
-  func announce(groupLevel: UInt32) {
-    guard groupLevel != announcedLevel else { return }
-    announcedLevel = groupLevel
-    for link in links.values { link.set(groupLevel: groupLevel) }
   }
 
   func shouldReport(_ refusal: MessageRejection, from node: NodeID) -> Bool {

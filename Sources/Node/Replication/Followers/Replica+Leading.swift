@@ -1,4 +1,6 @@
+import ClusterProtocol
 import LogState
+import Mutants
 import Raft
 package import CommitLog
 package import Protobuf
@@ -11,7 +13,10 @@ extension Replica {
 
   func writeNoOperation(index: UInt64, term: UInt64, _ ticket: UInt64) {
     idleClock = IdleClock(electedAt: now)
-    let batch = control(.noOperation, [])
+    // Raft ignores the kind of this entry, and never withdraws it. So all that this leader writes has the floor.
+    let batch: FrameBatch =
+      latest.featureLevel < settings.floor && !Mutant.leadsBelowFloor.isOn
+      ? control(.level, LevelEntry(settings.floor).serialized()) : control(.noOperation, [])
     require(batch.firstIndex == index, "the no-op's index is not \(index)")
     sender.offer(batch)
     pump()
@@ -21,7 +26,6 @@ extension Replica {
 
   /// Creates a batch with one control entry, and applies the entry to `latest`, the state at the log's end.
   func control(_ kind: FrameKind, _ body: [UInt8]) -> FrameBatch {
-    require(supports(kind), "not all members support entries of kind \(kind.rawValue)")
     var tail = latest.tail
     tail.commitMark = committedIndex
     let batch = FrameBatch(capacity: FrameHeader.size + body.count)

@@ -99,8 +99,6 @@ extension MembershipChange {
       }
       guard member.id != leader || evenLeader else { throw .leads }
     case .kafkaAddress(let address, let id):
-      // An older version would drop these fields from the entries and checkpoints that it writes.
-      guard featureLevel >= Member.brokerLevel else { throw .tooOld(level: featureLevel) }
       guard let place = members.firstIndex(where: { $0.id == id }) else { throw .notMember }
       guard members[place].kafkaAddress != address else { throw .isAlready }
       members[place].kafkaAddress = address

@@ -1,4 +1,5 @@
 import CommitLog
+import LogState
 import Mutants
 package import Raft
 
@@ -10,6 +11,7 @@ extension Replica {
     return core.fitness.with(.incomplete, if: !catchUp.isComplete)
       .with(.catchingUp, if: catchUp.isSnapshot)
       .with(.stale, if: lacksAnswered || diskQueue.isLeftBehind)
+      .with(.belowFloor, if: latest.featureLevel < settings.floor && core.membership.contains(id))
   }
 
   /// On the leader, for any member.

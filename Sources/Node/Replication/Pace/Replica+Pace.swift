@@ -12,7 +12,7 @@ extension Replica {
     guard let pace, core.role == .leader,
       pace.beat(lateness: lateness, interval: settings.raft.heartbeatInterval, at: now)
     else { return }
-    if pace.wantsEchoes, applied.featureLevel >= FeatureLevel.echoes { sendEchoes() }
+    if pace.wantsEchoes { sendEchoes() }
     let verdict = pace.judge(core.membership, at: now) {
       core.canPropose && core.mayLead($0)
         && space.successors(nextBytes: appends.nextBytes).contains($0)

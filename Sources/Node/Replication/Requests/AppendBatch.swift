@@ -178,8 +178,6 @@ package final class AppendBatch: @unchecked Sendable {
 
   /// Maximum number of logs in an atomic append: all partitions of a topic.
   package static let maxAtomicRequests = KeyRoute.maxPartitions
-  /// The same before `FeatureLevel.topics`.
-  package static let formerMaxAtomicRequests = 100
 
   /// The name of a request's log; nil for the default log.
   package func log(of request: Request) -> String? { request.log.map { logs[Int($0)] } }
@@ -269,8 +267,7 @@ package final class AppendBatch: @unchecked Sendable {
     complete(bytes, log, isAtomic, wantsInlineFailure, condition, caller)
   }
 
-  /// Completes the current request as one of the Durable Streams protocol, which may have no records. The cluster must
-  /// have the feature level `FeatureLevel.streams`.
+  /// Completes the current request as one of the Durable Streams protocol, which may have no records.
   /// - Parameter condition: its producer does not count, and its offset only from `FeatureLevel.version2` on.
   package func keep(
     _ stream: StreamWrite, bytes: Int, log: String, condition: Condition = Condition(),

@@ -1,4 +1,5 @@
 import ClusterProtocol
+import LogState
 package import Raft
 
 /// Routes append requests between `AppendQueue` and `Forwarder`.
@@ -17,7 +18,9 @@ extension Replica {
     } else if !core.membership.contains(id) || leaderAbsence != nil {
       return .refusal(leaderFailure ?? .noLeader)
     }
-    return forwarder.path(since: oldest, leader: core.role == .leader ? nil : core.leader, at: now)
+    // A leader below the floor may misread requests that it has not validated itself. Clients get its address instead.
+    let forwards: Bool = core.role != .leader && applied.featureLevel >= settings.floor
+    return forwarder.path(since: oldest, leader: forwards ? core.leader : nil, at: now)
       ?? .refusal(leaderFailure ?? .noLeader)
   }
 

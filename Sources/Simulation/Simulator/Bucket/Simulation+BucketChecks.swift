@@ -25,9 +25,6 @@ extension Simulation {
         bucket.index += 1
         guard let state = oracle.entry(bucket.index).logs.bucket else { continue }
         note("entry \(bucket.index) commits \(state)")
-        guard featureLevel >= FeatureLevel.bucketNotes || state == state.withoutNotes else {
-          throw Breach("entry \(bucket.index) has notes at feature level \(featureLevel)")
-        }
         if let new = try bucket.checker.follow(state, at: bucket.index, of: 0), new.isRestorePoint {
           _ = restore(new.name, asOf: new.lastIndex)
         }

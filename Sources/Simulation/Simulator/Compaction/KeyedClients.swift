@@ -44,7 +44,7 @@ struct KeyedClients {
     -> [TopicClients.Request]
   {
     var requests: [TopicClients.Request] = []
-    let isUpgraded: Bool = applied.featureLevel >= FeatureLevel.compaction
+    let isUpgraded: Bool = applied.featureLevel >= FeatureLevel.floor
     if isUpgraded, random.oneIn(15) {
       let work: GroupRequest.Action = TopicClients.work(on: Log.held.rawValue, applied)
       requests.append(.command(.group(GroupRequest(Log.held.rawValue, subject: "", work))))

@@ -36,8 +36,7 @@ extension Simulation {
     )
     readSomeKeys(reading)
     guard !leaders.isEmpty, case let node = leaders[named.random.below(leaders.count)],
-      let leader = nodes[node].replica,
-      leader.applied.featureLevel >= FeatureLevel.partitions
+      let leader = nodes[node].replica
     else { return }
     send(
       keyed?.step(leader.latest, applied: leader.applied, hasFaults: !isHealed) ?? [], to: node,

@@ -75,8 +75,7 @@ struct QueueClients {
     if book.usesTrueTime { time = UInt64(WallClock.start) + now }
     let hasWorkers: Bool = backlog == nil || now >= Backlog.firstWorker
     var calls: [QueueCall] = hasWorkers ? workers.step(checker, at: now, time: time) : []
-    guard let leader = nodes.filter({ $0.core.role == .leader }).randomElement(using: &random),
-      leader.applied.featureLevel >= FeatureLevel.queues
+    guard let leader = nodes.filter({ $0.core.role == .leader }).randomElement(using: &random)
     else { return nil }
     let known: UInt64? =
       book.usesTrueTime ? nil : leader.time(at: Instant(nanoseconds: now + Plan.second))

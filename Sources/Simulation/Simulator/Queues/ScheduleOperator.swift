@@ -25,8 +25,7 @@ struct ScheduleOperator {
   mutating func step(
     _ checker: QueueChecker, _ leader: Replica<SimulatedDisk>, at time: UInt64, hasFaults: Bool
   ) -> [QueueCall] {
-    guard leader.applied.featureLevel >= FeatureLevel.schedules else { return [] }
-    return checker.queues.values.sorted { $0.id < $1.id }.flatMap { queue -> [QueueCall] in
+    checker.queues.values.sorted { $0.id < $1.id }.flatMap { queue -> [QueueCall] in
       let isFull: Bool =
         queue.jobs.values.count(where: \.isDead) >= queue.settings.effective.maxJobs
         || !leader.admits(records: 1 << 10)

@@ -18,7 +18,7 @@ extension Simulation {
       let node = attempt.node
       // The port refuses some batches itself, for example without memory.
       guard let replica = nodes[node].replica, nodes[node].pausedUntil <= now,
-        replica.applied.featureLevel >= FeatureLevel.sequences, sequences?.random.oneIn(30) == false
+        sequences?.random.oneIn(30) == false
       else {
         attempt.answer = .failure(.noLeader)
         continue
@@ -28,7 +28,7 @@ extension Simulation {
       carryOut(
         node,
         replica.append(
-          attempt.request(mayKeep: replica.applied.featureLevel >= FeatureLevel.batches),
+          attempt.request(mayKeep: replica.applied.featureLevel >= FeatureLevel.floor),
           at: instant))
       if !reached.contains(node) { reached.append(node) }
     }

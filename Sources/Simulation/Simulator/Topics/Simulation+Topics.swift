@@ -25,8 +25,7 @@ extension Simulation {
       nodes[$0].pausedUntil <= now && nodes[$0].replica?.core.role == .leader
     }
     guard !leaders.isEmpty, let place = topics?.random.below(leaders.count),
-      let leader = nodes[leaders[place]].replica,
-      leader.applied.featureLevel >= FeatureLevel.subscriptions
+      let leader = nodes[leaders[place]].replica
     else { return }
     let node: Int = leaders[place]
     let requests: [TopicClients.Request] =

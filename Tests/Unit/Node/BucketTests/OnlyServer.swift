@@ -28,15 +28,14 @@ final class OnlyServer: AppendCaller {
   ///   - point: the restore point that it begins with.
   init(
     _ store: MemoryStore, address: String = "a:1", copyOf original: OnlyServer? = nil,
-    restoring point: RestoreMarker? = nil, evicts: Bool = false, checkedBytes: UInt64 = 1 << 30,
-    level: UInt32 = FeatureLevel.current
+    restoring point: RestoreMarker? = nil, evicts: Bool = false, checkedBytes: UInt64 = 1 << 30
   ) throws {
     var settings = ReplicaSettings()
     (settings.log.segmentBytes, settings.log.indexBytes, settings.log.reserveStep) = (
       32 << 10, 12 * 256, 8 << 10
     )
     settings.log.clock = { Self.time.add(1_000, ordering: .relaxed).newValue }
-    (settings.log.store, settings.featureLevel) = (store, level)
+    settings.log.store = store
     (settings.maintenance.retentionInterval, settings.maintenance.packAfter) = (
       Self.second / 4, nil
     )
@@ -56,7 +55,7 @@ final class OnlyServer: AppendCaller {
         clusterID: "\(UniqueID.random())", logID: "\(UniqueID.random())",
         time: settings.log.clock(),
         members: [member(NodeID(id))])
-      cluster.featureLevel = level
+      cluster.featureLevel = settings.featureLevel
       try disk.makeFolder("/data")
       try BootstrapFile(in: "/data", disk: disk).write(BootstrapState(.forming, id, cluster))
     }
@@ -73,7 +72,8 @@ final class OnlyServer: AppendCaller {
     if replica.applied.members.map(\.address) != [address] {
       carryOut(
         replica.request(
-          .changeMembers(.add(member(replica.id), featureLevel: level)), id: 1, at: now))
+          .changeMembers(.add(member(replica.id), featureLevel: settings.featureLevel)), id: 1,
+          at: now))
     }
     run(seconds: 3)
   }

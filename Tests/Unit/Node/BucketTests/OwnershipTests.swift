@@ -88,16 +88,13 @@ struct OwnershipTests {
     #expect(!copy.replica.applied.bucket.isOwned)
   }
 
-  @Test(arguments: [7, FeatureLevel.current])
-  func `a copy that cannot reach the store still knows of its move after a restart`(level: UInt32)
-    throws
-  {
-    let original = try OnlyServer(store, level: level)
+  @Test func `a copy that cannot reach the store still knows of its move after a restart`() throws {
+    let original = try OnlyServer(store)
     store.denies = { _, _ in true }
-    let first = try OnlyServer(store, address: "b:1", copyOf: original, level: level)
+    let first = try OnlyServer(store, address: "b:1", copyOf: original)
     try #require(first.replica.applied.members.map(\.address) == ["b:1"])
     store.denies = { _, _ in false }
-    let second = try OnlyServer(store, address: "b:1", copyOf: first, level: level)
+    let second = try OnlyServer(store, address: "b:1", copyOf: first)
     #expect(second.status.phase == .current && second.status.isDisputed)
   }
 

@@ -27,7 +27,7 @@ import Testing
     var random = SeededRandom(seed: seed)
     var limits = ServiceLimits()
     (limits.batchRecords, limits.recordBytes) = (12, 8)
-    let validator = RequestValidator(limits: limits, clock: { 0 }, featureLevel: { 8 })
+    let validator = RequestValidator(limits: limits, clock: { 0 })
     let receipt = receipt(from: (0..<4).map { _ in UInt64(random.below(8)) }, to: 40)
     let owned = receipt.slots.map { slot in
       var state = GroupSlot()
@@ -84,7 +84,7 @@ import Testing
     let receipt = try #require(WorkReceipt(bytes))
     #expect(receipt.bytes == bytes)
     #expect(receipt.slots == [WorkReceipt.Slot(idle: state)])
-    let validator = RequestValidator(limits: ServiceLimits(), clock: { 0 }, featureLevel: { 8 })
+    let validator = RequestValidator(limits: ServiceLimits(), clock: { 0 })
     #expect(WorkCommit([], receipt, owned: nil, validator).progress.isEmpty)
     #expect(IdleSlots(namedIn: receipt).contains(state))
     state.position += 1

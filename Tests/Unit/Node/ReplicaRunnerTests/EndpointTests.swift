@@ -73,21 +73,24 @@ import Testing
     other.from = node.id
     #expect(
       try await send(to: node, metadata: other.metadata).errorInfo()?.reason == "DUPLICATE_NODE")
-    // A version without feature levels.
-    let old = good.metadata.filter { $0.0 != "distlog-level" }
-    #expect(try await send(to: node, metadata: old) == .ok)
+    other = good
+    other.featureLevel = FeatureLevel.floor - 1
+    #expect(
+      try await send(to: node, metadata: other.metadata).errorInfo()?.reason == "FEATURE_LEVEL")
+    other.featureLevel = FeatureLevel.floor
+    #expect(try await send(to: node, metadata: other.metadata) == .ok)
     // A new leader does not know yet which feature levels the others support.
-    for _ in 0..<100 where node.runner?.status.featureLevel == 0 {
+    for _ in 0..<100 where node.runner?.status.featureLevel != FeatureLevel.current {
       _ = try await cluster.leader().runner?.request(.finishUpgrade, by: nil)
-      await node.runner?.wait(within: .milliseconds(100)) { $0.featureLevel == 1 }
+      await node.runner?.wait(within: .milliseconds(100)) {
+        $0.featureLevel == FeatureLevel.current
+      }
     }
-    #expect(try await send(to: node, metadata: old).errorInfo()?.reason == "FEATURE_LEVEL")
+    #expect(
+      try await send(to: node, metadata: other.metadata).errorInfo()?.reason == "FEATURE_LEVEL")
     #expect(try await send(to: node, metadata: good.metadata) == .ok)
-    var raised = good
-    raised.groupLevel = 1
-    #expect(try await send(to: node, metadata: raised.metadata) == .ok)
     // Versions without feature levels cannot parse the receiver's id, and reject the call.
-    let receiver = raised.metadata.first { $0.0 == "distlog-to" }
+    let receiver = good.metadata.first { $0.0 == "distlog-to" }
     #expect(receiver.flatMap { UniqueID($0.1) } == nil)
     try await cluster.stop()
   }

@@ -138,16 +138,6 @@ import Testing
     #expect(group[leader].latest.cursors["c"]?.nextOffset == 2)
   }
 
-  @Test func `cursors need the feature level of this version`() throws {
-    let group = try Group(oldVersions: [3], upgradeDelay: 0)
-    group.run(milliseconds: 1_000)
-    let leader = try #require(group.leader)
-    #expect(group.request(change(0), of: leader) == .refused(.featureLevel))
-    #expect(
-      group.request(.changeRetention(LogSettings(retainForCursors: 1)), of: leader)
-        == .refused(.featureLevel))
-  }
-
   @Test func `retention keeps what a cursor has not passed, up to a limit`() {
     let hold = RetentionHold(offset: 25, maxBytes: 250)
     let segments: [(end: UInt64, bytes: UInt64)] = [(10, 100), (20, 100), (30, 100), (40, 100)]

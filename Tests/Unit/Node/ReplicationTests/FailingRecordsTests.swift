@@ -197,17 +197,6 @@ import Testing
     #expect(group.deadLetters == 0)
   }
 
-  @Test func `nothing of feature level 7 is written before it`() throws {
-    var checkpoint = try Checkpoint(serialized: state.serialized())
-    checkpoint.featureLevel = 6
-    state = try ReplicatedState(serialized: checkpoint.serialized())
-    try join()
-    for _ in 0..<6 { try commit(0) { $0.error = "bad" } }
-    #expect(group.deadLetters == 1 && group.letters == GroupLetters())
-    #expect(group.settings.deadLetterSubject.isEmpty && !group.members[0].takesRedrives)
-    #expect(slots[0].strikes == 0 && slots[0].failedAt == 0)
-  }
-
   @Test func `a checkpoint keeps waiting and redriven letters`() throws {
     try join(maxAttempts: 1)
     for _ in 0..<5 { try commit(0) { $0.error = "bad" } }

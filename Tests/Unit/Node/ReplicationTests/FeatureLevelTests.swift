@@ -1,3 +1,4 @@
+import ClusterProtocol
 import CommitLog
 import LogState
 import Maintenance
@@ -27,14 +28,35 @@ import Testing
     throws
   {
     group.run(milliseconds: 5_000)
-    #expect(levels == [0, 0, 0])
+    #expect(levels == Array(repeating: FeatureLevel.floor, count: 3))
     group.oldVersions = []
     try restart(3)
     group.run(milliseconds: 1_500)
-    #expect(levels == [0, 0, 0])
+    #expect(levels == Array(repeating: FeatureLevel.floor, count: 3))
     group.run(milliseconds: 5_000) { levels == Array(repeating: FeatureLevel.current, count: 3) }
     #expect(levels == Array(repeating: FeatureLevel.current, count: 3))
     #expect(folders == Array(repeating: FeatureLevel.current, count: 3))
+  }
+
+  @Test func `a leader raises a lower level to the floor with its first entry`() throws {
+    let old = try Group(level: 6)
+    let call = old.propose(try #require(old.leader), [1])
+    old.run(milliseconds: 1_000) { !call.outcomes.isEmpty }
+    let end: UInt64 = (1...3).map { old[$0].latest.position.index }.max() ?? 0
+    old.level = FeatureLevel.current
+    for number in 1...3 {
+      old.cutPower(number, .all)
+      try old.start(number)
+      #expect(old[number].fitness.obstacle(to: .takeClients) == .belowFloor)
+      #expect(old[number].fitness.allows(.serveReads))
+    }
+    old.run(milliseconds: 3_000) { (1...3).allSatisfy { old[$0].applied.position.index > end } }
+    for number in 1...3 {
+      #expect(old[number].applied.position.index == end + 1)
+      #expect(old[number].applied.featureLevel == FeatureLevel.floor)
+      #expect(old[number].engine.featureLevel == FeatureLevel.floor)
+      #expect(old[number].fitness.allows(.takeClients) && old[number].committedEnd == 1)
+    }
   }
 
   @Test func `servers can be downgraded before the feature level rises, and not afterwards`() throws
@@ -89,7 +111,7 @@ import Testing
   @Test func `a server that is too old for an entry stops, and does not write the entry`() throws {
     let leader = try #require(group.leader)
     let (node, tail) = (group[3], group[3].latest.tail)
-    let body = [UInt8](arrayLiteral: 8, 1)
+    let body = LevelEntry(FeatureLevel.current).serialized()
     let batch = FrameBatch()
     batch.append(.level, body, behind: tail, term: 9, clock: 1)
     let request = AppendRequest(
@@ -100,7 +122,7 @@ import Testing
     _ = node.receive(packet, from: group[leader == 1 ? 2 : 1].id, at: group.now)
     #expect(
       node.diskFailure
-        == .laterVersion(what: "entry \(tail.nextIndex)", level: 1))
+        == .laterVersion(what: "entry \(tail.nextIndex)", level: FeatureLevel.current))
     #expect(node.latest.tail.nextIndex == tail.nextIndex)
   }
 }

@@ -149,7 +149,7 @@ final class Group {
     settings.maintenance.maxBytesForCursors = maxBytesForCursors
     settings.maintenance.freeSpace.full = DiskMark(share: 1, maxBytes: UInt64(Self.fullBytes))
     settings.featureLevel = level
-    if oldVersions.contains(number) { settings.featureLevel = 0 }
+    if oldVersions.contains(number) { settings.featureLevel = FeatureLevel.floor }
     let clock = clocks[number - 1]
     let steady = steadyClocks[number - 1]
     settings.log.clock = { min(clock.now, steady.now) }

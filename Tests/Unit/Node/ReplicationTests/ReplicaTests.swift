@@ -204,7 +204,7 @@ import Testing
     #expect(single.outcomes[9_000] == .refused(.diskFull))
     single.disk.faults.capacity = nil
     #expect(single.propose(["b"]) == appended(1))
-    #expect(single.replica.latest.featureLevel == 0)
+    #expect(single.replica.latest.featureLevel == FeatureLevel.floor)
     single.carryOut(single.replica.request(.finishUpgrade, id: 9_001, at: single.now))
     #expect(single.outcomes[9_001] == .done)
   }

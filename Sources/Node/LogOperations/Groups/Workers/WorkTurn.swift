@@ -46,7 +46,6 @@ package struct WorkTurn {
       throw .invalid("worker", "a worker's name has \(ShortName.rule)")
     }
     try caller.require([], in: request.group)
-    try await loop.core.groups.requireLevel(FeatureLevel.memberSessions, for: "workers over HTTP")
     let member = WorkMember(
       core: loop.core, caller: caller, group: request.group, id: request.receipt?.member ?? 0)
     var turn = WorkTurn(request, member, on: loop, address: address)
