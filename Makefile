@@ -224,17 +224,15 @@ chaos: deps-bucket deps-test release ## real servers under all faults at once, u
 	  --old "$$(scripts/build/old.sh $(or $(VERSION),$(PREVIOUS)))"
 
 # A script with a fixed version needs the last one before the feature that it tests.
-test-upgrade: deps-test release ## upgrade from the previous release, or from VERSION, and go back
+test-upgrade: deps-test release ## upgrade from the previous release, or from VERSION, and go back; from 1.4 by mistake; from 1.0 with a full stop
 	$(OPTIMIZED) $(PYTHON) Tests/Process/recovery/upgrade.py \
 	  --old "$$(scripts/build/old.sh $(or $(VERSION),$(PREVIOUS)))"
+	$(OPTIMIZED) $(PYTHON) Tests/Process/recovery/upgrade.py \
+	  --old "$$(scripts/build/old.sh 1.4.0)" a_rolling_upgrade_that_skips_a_release_loses_nothing
+	$(OPTIMIZED) $(PYTHON) Tests/Process/recovery/upgrade.py \
+	  --old "$$(scripts/build/old.sh 1.0.0)"
 	$(OPTIMIZED) $(PYTHON) Tests/Process/recovery/upgrade_space.py \
 	  --old "$$(scripts/build/old.sh 1.0.0)"
-	$(OPTIMIZED) $(PYTHON) Tests/Process/recovery/upgrade_clients.py \
-	  --old "$$(scripts/build/old.sh 1.1.0)"
-	$(OPTIMIZED) $(PYTHON) Tests/Process/recovery/upgrade_kafka.py \
-	  --old "$$(scripts/build/old.sh 1.1.0)"
-	$(OPTIMIZED) $(PYTHON) Tests/Process/recovery/upgrade_workers.py \
-	  --old "$$(scripts/build/old.sh 1.3.0)"
 	$(OPTIMIZED) $(PYTHON) Tests/Process/kafka/kafka_backup.py \
 	  --old "$$(scripts/build/old.sh 1.0.0)"
 

@@ -40,10 +40,7 @@ def upgraded(workspace, old):
     for node, flags in zip(cluster.nodes, new_flags, strict=True):
         equal(node.terminate(), 0, "exit code")
         node.flags = flags
-        node.start()
-        cluster.client("cluster", "health", "--wait")
-    cluster.await_followers().client("cluster", "upgrade", "--yes")
-    return cluster.await_brokers()
+    return cluster.start().await_brokers()
 
 
 def expect_state(cluster, position):

@@ -7,8 +7,9 @@ writes records, and is stopped or killed. The same is done with a cluster of thr
 clusters. With this build all acknowledged records must be there at their offsets, and new ones follow them, also after
 another restart. The earlier version must read a folder of this build if it has the same feature level, and refuse it otherwise.
 
-Then a cluster of the earlier version is upgraded under load, one server after another, downgraded, and upgraded again.
-Its clients never wait for a second or more. If the feature level can be raised, the earlier version is refused afterwards.
+A cluster of the previous release is upgraded under load, one server after another, downgraded, and upgraded again. Its
+clients never wait for a second or more. Once the feature level has risen, that release is refused. If a cluster of an
+earlier one is upgraded in this way, its servers say what to do, and lose nothing.
 """
 
 # no test: `make test-upgrade` runs it
@@ -30,10 +31,9 @@ from harness import checks, clusters, servers
 from harness.clients import stubs
 from harness.clients.history import History, judge
 from harness.clients.logclient import Client
-from harness.clients.streams import Stream
-from harness.clients.stubs import log_pb2, log_pb2_grpc
-from harness.kafka import kafkas
-from harness.security import passwords
+from harness.clients.stubs import health_pb2, health_pb2_grpc, log_pb2, log_pb2_grpc
+from harness.storage.releasedclusters import ReleasedCluster, status
+from harness.storage.releasedfolders import FLOOR, QUEUES
 
 check = checks.Checks()
 SMALL_SEGMENTS = ["--storage-segment-bytes", "1MiB"]
@@ -57,10 +57,14 @@ def use_programs(programs):
     os.environ["DISTLOG_BIN_DIR"] = str(programs)
 
 
-@functools.cache
 def highest_level(programs):
     """The feature level with which a new server of these programs begins. It leaves them in use."""
     use_programs(programs)
+    return level_of_new_server(programs)
+
+
+@functools.cache
+def level_of_new_server(_programs):
     with servers.Workspace() as workspace:
         server = workspace.server()
         server.start()
@@ -119,6 +123,8 @@ def upgrade_cluster(old, new, end):
             for node in cluster.nodes:
                 checks.equal(judge(history, clusters.read_all(node)), [], f"faults of {node.id}")
                 node.terminate()
+        if highest_level(old) < FLOOR:
+            check_refusal(cluster.nodes[0], old)
 
 
 def refusal_of(call):
@@ -175,11 +181,12 @@ def the_earlier_version_reads_a_new_folder_or_leaves_it_alone(old, new):
 class Load:
     """Idempotent producers that write without a pause."""
 
-    def __init__(self, cluster, count=3):
+    def __init__(self, cluster, count=3, also_retried=()):
         self.history, self.problems, self._stop = History(), [], threading.Event()
         self.producers = [clusters.Producer(cluster, f"p{number}", self.history) for number in range(count)]
         self.threads = [threading.Thread(target=self._run, args=(producer,)) for producer in self.producers]
-        for thread in self.threads:
+        for producer, thread in zip(self.producers, self.threads, strict=True):
+            producer.also_retried = set(also_retried)
             thread.start()
 
     def _run(self, producer):
@@ -205,12 +212,28 @@ class Load:
         checks.equal(self.problems, [], "errors at producers")
 
 
+def await_writes(load):
+    goal = len(load.history.requests) + 100
+    checks.within(20, lambda: len(load.history.requests) >= goal, "the cluster accepts writes")
+
+
 def last_index_after(load, node):
     """Waits until more records were acknowledged, which this server could have received. Returns its last index."""
-    goal = len(load.history.requests) + 100
-    checks.within(20, lambda: len(load.history.requests) >= goal, "the others accept writes")
+    await_writes(load)
     return node.call(lambda channel: log_pb2_grpc.ClusterStub(channel).GetStatus(
         log_pb2.GetStatusRequest(), timeout=clusters.LONG)).last_index
+
+
+def restart(node, programs):
+    checks.equal(node.terminate(), 0, "exit code")
+    use_programs(programs)
+    node.start()
+
+
+def is_ready(node):
+    request = health_pb2.HealthCheckRequest(service="log.v1.Log")
+    answer = node.call(lambda channel: health_pb2_grpc.HealthStub(channel).Check(request, timeout=clusters.LONG))
+    return answer.status == health_pb2.HealthCheckResponse.SERVING
 
 
 def level(cluster):
@@ -219,13 +242,6 @@ def level(cluster):
 
 def raise_level(cluster, load, before, old, new):
     """Raises the feature level from `before`, writes to the log "orders", and checks that the earlier version is refused."""
-    if before < 3:
-        cluster.client("log", "create", "orders", code=12)
-        # A follower says NOT_READY until it has asked the leader.
-        for node in cluster.nodes:
-            cluster.client("produce", "--log", "orders", "first", servers_at=node.address, code=12)
-            client = Client(node)
-            checks.within(10, lambda: refusal_of(lambda: client.produce("orders", b"first")) == "FEATURE_LEVEL", f"{node.id} refuses")
     checks.true(b"feature level %d" % before in cluster.client("cluster", "upgrade", "--dry-run"), "a dry run says how far it is")
     refused = cluster.nodes[0]
     refused.terminate()
@@ -258,24 +274,23 @@ def raise_level(cluster, load, before, old, new):
 
 @check
 def a_cluster_can_be_upgraded_and_downgraded_under_load(old, new):
+    if highest_level(old) < FLOOR:
+        return print("  does not apply: the earlier version is not the previous release")
     newest = highest_level(new)
     with servers.Workspace() as workspace:
         cluster = clusters.Cluster(workspace)
         use_programs(old)
         cluster.start()
         cluster.leader()
-        before = json.loads(cluster.client("-o", "json", "cluster", "status")).get("featureLevel", 0)
+        before = level(cluster)
         load = Load(cluster)
         for programs, what in (new, "upgrade"), (old, "downgrade"), (new, "second upgrade"):
             for node in cluster.nodes:
-                checks.equal(node.terminate(), 0, "exit code")
-                use_programs(programs)
-                node.start()
+                restart(node, programs)
                 cluster.client("cluster", "health", "--wait", "--timeout", "20s")
             if programs == old:
                 use_programs(new)
-                # Versions before 0.5 do not know the request. Later ones have nothing to upgrade.
-                cluster.await_followers().client("cluster", "upgrade", "--yes", "-o", "json", code=0 if before else 10)
+                cluster.await_followers().client("cluster", "upgrade", "--yes")  # there is nothing to upgrade
             stall = load.longest_stall()
             print(f"{what}: longest stall {stall * 1000:.0f} ms")
             checks.true(stall < 1, f"{what}: a producer waited {stall:.2f} s")
@@ -294,114 +309,53 @@ def a_cluster_can_be_upgraded_and_downgraded_under_load(old, new):
 
 
 @check
-def streams_are_written_only_when_all_servers_know_them(old, new):
-    """An earlier leader would ignore the conditions of a write."""
+def a_rolling_upgrade_that_skips_a_release_loses_nothing(old, new):
+    if not 0 < highest_level(old) < FLOOR:
+        return print("  does not apply: the earlier version is the previous release, or has no feature level")
     with servers.Workspace() as workspace:
-        cluster = clusters.Cluster(workspace)
-        use_programs(old)
-        leader = cluster.start().leader()
-        use_programs(new)
-        if leader.call(lambda channel: log_pb2_grpc.ClusterStub(channel).GetStatus(log_pb2.GetStatusRequest(), timeout=30)).feature_level >= 4:
-            return print("  does not apply: the earlier version knows streams")
-        first, second = [node for node in cluster.nodes if node is not leader]
-        for node in first, second, leader:
-            node.terminate()
-            node.flags += ["--listen-http", "127.0.0.1:0"]
-            node.start()
-            cluster.client("cluster", "health", "--wait", "--timeout", "20s")
-            cluster.await_followers()
-            checks.equal(Stream(first).put(501).reason(), "FEATURE_LEVEL")
-            Stream(first, name="default").get()
-        cluster.await_followers().client("cluster", "upgrade", "--yes")
-        Stream(first).having().produce(b"x", 0, 0)
-
-
-@check
-def the_kafka_port_serves_once_the_upgrade_is_finished(old, new):
-    if highest_level(old) >= 6:
-        return print("  does not apply: the earlier version has a Kafka port")
-    with servers.Workspace() as workspace:
-        use_programs(old)
-        cluster = kafkas.Cluster(workspace)
-        for node in cluster.nodes:
-            node.flags = list(clusters.CALM)
-        cluster.start().client("produce", "before")
-        use_programs(new)
-        for node in cluster.nodes:
-            node.terminate()
-            node.flags += ["--listen-kafka", f"{node.host}:{node.kafka_port}"]
-            node.start()
-            cluster.client("cluster", "health", "--wait", "--timeout", "50s")
-            if node is cluster.nodes[0]:
-                with cluster.raw(node) as connection:
-                    connection.send("Metadata", topics=[])
-                    checks.within(5, lambda: "needs feature level 6" in cluster.nodes[0].log(), "the client is refused")
-        cluster.await_followers().client("cluster", "upgrade", "--yes")
-        checks.equal(cluster.await_brokers().kcat("-C", "-t", "default", "-e").stdout, b"before\n")
-
-
-@check
-def users_are_stored_once_the_upgrade_is_finished(old: pathlib.Path, new: pathlib.Path) -> None:
-    if highest_level(old) >= 8:
-        return print("  does not apply: the earlier version has users")
-    with servers.Workspace() as workspace:
-        use_programs(old)
         cluster = clusters.Cluster(workspace, flags=clusters.CALM)
-        cluster.start().client("produce", "before")
-        use_programs(new)
-        policy = workspace.path / "with-access.csv"
-        policy.write_text(servers.OLD_POLICY.read_text() + "p, root, *, access\n")
+        leader = cluster.start().leader()
+        first, second = [node for node in cluster.nodes if node is not leader]
+        load = Load(cluster, also_retried=["NOT_MEMBER"])
+        await_writes(load)
+        restart(first, new)
+        for node in first, leader:
+            checks.within(20, lambda node=node: "upgrade all servers at once" in node.log(), f"{node.id} says what to do")
+        checks.equal(last_index_after(load, first), last_index_after(load, first), "its last index: it gets no new entries")
+        checks.true(not is_ready(first), "it is not ready, which stops a rollout")
+        restart(first, old)
+        cluster.client("cluster", "health", "--wait", "--timeout", "20s")
+        for node in first, second:
+            restart(node, new)
+        checks.true(cluster.leader(among=[first, second]) is not leader, "the upgraded majority has a leader of its own")
+        await_writes(load)
+        restart(leader, new)
+        load.end()
+        checks.true(cluster.verify()["same"], "all servers have the same records")
+        checks.equal(level(cluster), FLOOR, "the feature level")
         for node in cluster.nodes:
-            node.terminate()
-            node.flags += [*passwords.FLAGS, "--acl-policy", str(policy)]
-            node.start()
-            cluster.client("cluster", "health", "--wait", "--timeout", "50s")
-        administrator = passwords.Administrator(cluster.await_followers().leader())
-        checks.equal(refusal_of(lambda: administrator.create("ada")), "FEATURE_LEVEL")
+            checks.equal(judge(load.history, clusters.read_all(node)), [], f"faults of {node.id}")
+
+
+@check
+def a_follower_is_not_ready_until_the_previous_upgrade_is_finished(old, new):
+    if highest_level(old) != FLOOR:
+        return print("  does not apply: the earlier version is not the previous release")
+    with servers.Workspace() as workspace:
+        cluster = clusters.Cluster(workspace, flags=clusters.CALM)
+        released = ReleasedCluster(cluster, QUEUES)
+        leader = cluster.start().await_followers().leader()
+        follower = next(node for node in cluster.nodes if node is not leader)
+        restart(follower, new)
+        cluster.await_followers()
+        checks.equal(status(follower).feature_level, QUEUES, "the feature level")
+        checks.true(not is_ready(follower), "the follower is not ready")
+        checks.equal(refusal_of(lambda: Client(follower).produce("quiet", b"second")), "NOT_LEADER")
+        checks.equal(Client(follower).read("quiet"), [b"first"], "what it serves")
         cluster.client("cluster", "upgrade", "--yes")
-        administrator.create("ada", consume="default")
-        for node in cluster.nodes:
-            checks.equal(passwords.User(node, "ada").read("default"), [b"before"], f"what the user reads on {node.id}")
-
-
-@check
-def a_new_follower_names_its_old_leader(old, new):
-    """An earlier version may run no calls for other servers. Then clients get its address, and can ask it themselves."""
-    with servers.Workspace() as workspace:
-        cluster = clusters.Cluster(workspace)
-        use_programs(old)
-        cluster.start()
-        leader = cluster.leader()
-        follower = next(node for node in cluster.nodes if node.id != leader.id)
-        follower.terminate()
-        use_programs(new)
-        follower.start()
-        for call in (
-            lambda channel: log_pb2_grpc.LogStub(channel).Produce(
-                log_pb2.ProduceRequest(record=log_pb2.Record(value=b"a")), timeout=clusters.LONG),
-            lambda channel: log_pb2_grpc.ProducersStub(channel).InitProducer(
-                log_pb2.InitProducerRequest(), timeout=clusters.LONG),
-        ):
-            try:
-                follower.call(call)
-            except grpc.RpcError as error:
-                print(error.code(), error.details())
-                checks.true(leader.address in error.details(), f"{error.code()}: {error.details()}")
-
-
-@check
-def a_new_client_lists_the_cursors_of_all_logs_of_an_old_server(old, new):
-    if highest_level(old) < 3:
-        return
-    with servers.Workspace() as workspace:
-        use_programs(old)
-        cluster = clusters.Cluster(workspace, count=1, expected=1, seeds=1).start()
-        use_programs(new)
-        cluster.client("log", "create", "orders")
-        for log in "orders", "default":
-            cluster.client("cursor", "set", "billing", "--log", log, "--to", "0")
-        listed = json.loads(cluster.client("cursor", "list", "--log", "*", "-o", "json"))["cursors"]
-        checks.equal([cursor["log"] for cursor in listed], ["default", "orders"])
+        checks.within(20, lambda: is_ready(follower), "the follower is ready")
+        Client(follower).produce("quiet", b"second")
+        released.expect_all_records()
 
 
 if __name__ == "__main__":

@@ -63,30 +63,33 @@ def dropped_records_are_fetched(old, new):
         disks.ballast[2].fill()
         values += disks.write("", 2)
         within(LONG, lambda: Client(full).offsets("")[0] > 0, "version 1.0 drops records")
-        equal(full.terminate(), 0, "exit code")
+        for node in reversed(disks.nodes):
+            equal(node.terminate(), 0, "exit code")
         disks.ballast[2].free()
         use(new)
-        full.start()
+        disks.cluster.start()
         disks.expect_everywhere("", values)
         disks.expect_healthy()
 
 
 @check
-def a_rolling_upgrade_passes_with_too_little_room_for_a_reserve(old, new):
+def an_upgrade_passes_with_too_little_room_for_a_reserve(old, new):
     with small_disks("tmpfs", MIB, (64, 64, 64)) as disks:
         use(old)
         disks.start()
         load = Load(disks.cluster)
-        use(new)
+        within(LONG, lambda: load.count() > 100, "records are accepted")
         for node, ballast in zip(disks.nodes, disks.ballast, strict=True):
             equal(node.terminate(), 0, "exit code")
             ballast.fill(leaving=MIB // 2)
-            node.start()
+        use(new)
+        disks.cluster.start()
+        for node in disks.nodes:
             true(sum(path.stat().st_size for path in node.data.glob("logs/*/reserve*")) < MIB, "the reserve is incomplete")
-            goal = load.count() + 100
-            within(LONG, lambda goal=goal: load.count() > goal, "records are accepted")
+        for ballast in disks.ballast:
             ballast.free()
-            disks.cluster.client("cluster", "health", "--wait", "--timeout", "60s", timeout=90)
+        goal = load.count() + 100
+        within(LONG, lambda: load.count() > goal, "records are accepted")
         load.finish()
         disks.expect_healthy()
         for node in disks.nodes:
