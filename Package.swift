@@ -24,8 +24,7 @@ let core: [Target] = [
   layer(
     "Core", "GRPCWire",
     uses: "Protobuf", "TextFormats", "Diagnostics"),
-  layer("Core", "SavedText"),
-  layer("Core", "AccessControl", uses: "SavedText"),
+  layer("Core", "AccessControl"),
   layer("Core", "Metrics"),
   layer("Core", "JSON"),
   layer(
@@ -43,7 +42,7 @@ let core: [Target] = [
     uses: "Protobuf", "Diagnostics", "GRPCWire", "Raft"),
   layer(
     "Core", "LogAPI",
-    uses: "Protobuf", "TextFormats", "Diagnostics", "GRPCWire", "SavedText", "JSON"),
+    uses: "Protobuf", "TextFormats", "Diagnostics", "GRPCWire", "JSON"),
 ]
 
 let io: [Target] = [
@@ -55,10 +54,11 @@ let io: [Target] = [
   system("IO", "CZstd", pkgConfig: "libzstd", apt: "libzstd-dev"),
   system("IO", "COpenSSL", pkgConfig: "openssl", apt: "libssl-dev"),
   system("IO", "CCurl", pkgConfig: "libcurl", apt: "libcurl4-openssl-dev"),
+  layer("IO", "TextFile"),
   layer("IO", "CommitLog", uses: "Protobuf", "CPlatform"),
   cSources("IO", "COpenSSLStart", uses: "COpenSSL"),
   layer("IO", "TLS", uses: "COpenSSL", "COpenSSLStart"),
-  layer("IO", "AccessTokens", uses: "Protobuf", "GRPCWire", "SavedText", "JSON", "COpenSSL"),
+  layer("IO", "AccessTokens", uses: "Protobuf", "GRPCWire", "JSON", "COpenSSL"),
   layer(
     "IO", "Passwords",
     uses: "GRPCWire", "ClusterProtocol", "COpenSSL"),
@@ -68,7 +68,7 @@ let io: [Target] = [
   layer("IO", "Gzip", uses: "CZlib"),
   layer("IO", "Compression", uses: "CZlib", "CSnappy", "CLz4", "CZstd", "Gzip"),
   layer("IO", "KafkaRecords", uses: "KafkaWire", "CZstd", "CommitLog", "Compression"),
-  layer("IO", "S3", uses: "SavedText", "JSON", "LogAPI", "COpenSSL", "CCurl", "CommitLog"),
+  layer("IO", "S3", uses: "JSON", "LogAPI", "COpenSSL", "CCurl", "TextFile", "CommitLog"),
   layer("IO", "Serving", uses: "Protobuf", "GRPCWire", "Metrics", products: [nioCore]),
   layer(
     "IO", "RPC",
@@ -83,13 +83,13 @@ let io: [Target] = [
 let client: [Target] = [
   layer(
     "Client", "DistlogClient",
-    uses: "Protobuf", "Diagnostics", "GRPCWire", "SavedText", "AccessControl", "JSON", "Jobs",
-    "LogAPI", "TLS", "RPC",
+    uses: "Protobuf", "Diagnostics", "GRPCWire", "AccessControl", "JSON", "Jobs",
+    "LogAPI", "TextFile", "TLS", "RPC",
     products: nio + [tracing]),
   layer(
     "Client", "ClientProgram",
-    uses: "TextFormats", "Diagnostics", "GRPCWire", "SavedText", "AccessControl", "Metrics", "JSON",
-    "LogAPI", "TLS", "HTTP1", "DistlogClient"),
+    uses: "TextFormats", "Diagnostics", "GRPCWire", "AccessControl", "Metrics", "JSON",
+    "LogAPI", "TextFile", "TLS", "HTTP1", "DistlogClient"),
 ]
 
 let node: [Target] = [
@@ -135,12 +135,13 @@ let node: [Target] = [
     products: nio),
   layer(
     "Node", "Settings",
-    uses: "AccessControl", "LogAPI", "CommitLog", "TLS", "S3", "RPC", "Maintenance", "Replication",
+    uses: "AccessControl", "LogAPI", "TextFile", "CommitLog", "TLS", "S3", "RPC", "Maintenance",
+    "Replication",
     "Coordinators", "ReplicaRunner",
     products: logging + [yams]),
   layer(
     "Node", "AccessGate",
-    uses: "Protobuf", "GRPCWire", "AccessControl", "ClusterProtocol", "LogAPI", "TLS",
+    uses: "Protobuf", "GRPCWire", "AccessControl", "ClusterProtocol", "LogAPI", "TextFile", "TLS",
     "AccessTokens", "Passwords", "Serving", "RPC", "LogState", "Settings", products: [nioCore]),
   layer(
     "Node", "Users",
@@ -224,7 +225,8 @@ let programs: [Target] = [
     products: arguments + logging + nio),
   program(
     "distlog-client",
-    uses: "AccessControl", "Metrics", "JSON", "LogAPI", "CommitLog", "TLS", "AccessTokens",
+    uses: "AccessControl", "Metrics", "JSON", "LogAPI", "CommitLog", "TextFile", "TLS",
+    "AccessTokens",
     "HTTP1", "DistlogClient", "ClientProgram",
     products: arguments),
   program(

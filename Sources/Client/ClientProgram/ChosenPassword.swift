@@ -1,5 +1,4 @@
 import DistlogClient
-import SavedText
 
 /// Reads the password that a user is to get.
 package enum ChosenPassword {
@@ -13,6 +12,8 @@ package enum ChosenPassword {
         "a terminal would show the password as it is typed",
         hint: "give it in a file, or through a pipe")
     }
+    let name: String = "the password in \(input.name)"
+    if path != "-", input.isRegularFile { return try UserLogin.password(inFile: path, name) }
     let bell = try Bell()
     var bytes = [UInt8](repeating: 0, count: maxFileBytes)
     var count: Int = 0
@@ -23,7 +24,6 @@ package enum ChosenPassword {
       if outcome == .end { break }
       if case .bytes(let more) = outcome { count += more }
     }
-    return try UserLogin.password(
-      inFile: SavedText.utf8(Array(bytes[..<count])), "the password in \(input.name)")
+    return try UserLogin.password(fromPipe: Array(bytes[..<count]), name)
   }
 }

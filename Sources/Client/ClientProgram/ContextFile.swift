@@ -1,5 +1,6 @@
 internal import Glibc
 import LogAPI
+internal import TextFile
 
 /// The settings in the file of a context: lines such as `SERVERS=host:8400`, also as a shell script would have them.
 package struct ContextFile {
@@ -8,8 +9,11 @@ package struct ContextFile {
 
   package private(set) var settings: [String: String] = [:]
 
-  package init(_ bytes: [UInt8], path: String) throws(ProgramFailure) {
-    let text = TypedText.decoded(bytes) ?? String(decoding: bytes, as: UTF8.self)
+  package init(_ path: String) throws(ProgramFailure) {
+    let text: String
+    do { text = try TextFile.read(path) } catch {
+      throw ProgramFailure(.configuration, code: .badContext, "\(path) \(error)")
+    }
     for (index, line) in TypedText.lines(text).enumerated() {
       let (line, place) = (line.drop(while: \.isWhitespace), "\(path):\(index + 1)")
       // A file in UTF-16 without a byte order mark must not pass as one long comment.

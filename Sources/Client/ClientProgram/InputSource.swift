@@ -46,6 +46,7 @@ package struct InputSource: ~Copyable {
 
   deinit { if isOwned { close(descriptor) } }
 
+  var isRegularFile: Bool { isAlwaysReady }
   package var isTerminal: Bool { isatty(descriptor) == 1 }
 
   /// Reads available input. If there is none, waits until some arrives, the bell rings or the time `wait` is over.

@@ -26,11 +26,6 @@ enum KeySplit {
     if framing == .lines, end > start, record[end - 1] == 0x0D { end -= 1 }
     let text = UnsafeRawBufferPointer(rebasing: record[start..<end])
     guard isFirst else { return text }
-    if text.starts(with: [0xFF, 0xFE]) || text.starts(with: [0xFE, 0xFF]) {
-      throw ProgramFailure(
-        .localIO, code: .badInput, "the input is UTF-16",
-        hint: "convert it with `iconv -f UTF-16 -t UTF-8`")
-    }
     if framing == .lines, text.contains(0x0D) {
       throw ProgramFailure(
         .localIO, code: .badInput, "a carriage return is inside the line",

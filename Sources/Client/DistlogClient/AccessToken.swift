@@ -1,6 +1,5 @@
 internal import Diagnostics
-internal import Glibc
-internal import SavedText
+internal import TextFile
 
 /// An access token, such as a JWT, that says who a client is. The client sends it with every call.
 ///
@@ -38,24 +37,10 @@ public struct AccessToken: Sendable {
   private static let maxBytes = 15 << 10
 
   static func content(of path: String, _ name: String) throws(DistlogError) -> [UInt8] {
-    // O_NONBLOCK: to open a named pipe would otherwise block until another program writes to it.
-    let descriptor = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK)
-    guard descriptor >= 0 else {
-      throw .badToken("\(name) cannot be opened: \(String(cString: strerror(errno)))")
+    // UTF-16 and white space make a file larger than its token.
+    do { return Array(try TextFile.read(path, maxBytes: 4 * maxBytes).utf8) } catch {
+      throw .badToken("\(name) \(error)")
     }
-    defer { close(descriptor) }
-    var status = stat()
-    guard fstat(descriptor, &status) == 0, status.st_mode & S_IFMT == S_IFREG else {
-      throw .badToken("\(name) is not a regular file")
-    }
-    // Read more than the maximum, to notice a file that is too large.
-    let size = 4 * maxBytes
-    var bytes = [UInt8](repeating: 0, count: size)
-    let count = read(descriptor, &bytes, size)
-    guard count >= 0 else {
-      throw .badToken("\(name) cannot be read: \(String(cString: strerror(errno)))")
-    }
-    return SavedText.utf8(Array(bytes.prefix(count)))
   }
 
   /// Returns the token without the white space around it, such as the line feed at the end of a file.

@@ -1,4 +1,5 @@
 internal import AccessControl
+internal import FoundationEssentials
 internal import GRPCWire
 
 /// The name and password of a user that the cluster stores. The client sends them with every call, inside TLS.
@@ -31,12 +32,7 @@ public struct UserLogin: Sendable {
   public init(_ user: String, passwordFile path: String) {
     (self.user, file) = (user, path)
     password = { () throws(DistlogError) in
-      let name: String = "the password file \(path)"
-      let content: [UInt8]
-      do throws(DistlogError) { content = try AccessToken.content(of: path, name) } catch {
-        throw .badLogin(error.message)
-      }
-      return try Self.password(inFile: content, name)
+      try Self.password(inFile: path, "the password file \(path)")
     }
   }
 
@@ -58,9 +54,21 @@ public struct UserLogin: Sendable {
   }
 
   /// - Parameter name: what errors call the file. They never contain the password.
-  package static func password(inFile text: [UInt8], _ name: String) throws(DistlogError) -> String
+  package static func password(inFile path: String, _ name: String) throws(DistlogError) -> String {
+    let text: [UInt8]
+    do throws(DistlogError) { text = try AccessToken.content(of: path, name) } catch {
+      throw .badLogin(error.message)
+    }
+    return try checked(trimmed(text, of: " \t\r\n"), name)
+  }
+
+  package static func password(fromPipe bytes: [UInt8], _ name: String) throws(DistlogError)
+    -> String
   {
-    try checked(trimmed(text, of: " \t\r\n"), name)
+    guard let text = String(bytes: bytes, encoding: .utf8) else {
+      throw .badLogin("\(name) is not UTF-8 text")
+    }
+    return try checked(trimmed(Array(text.utf8), of: " \t\r\n"), name)
   }
 
   private static func trimmed(_ text: [UInt8], of blanks: String) -> ArraySlice<UInt8> {

@@ -1,5 +1,3 @@
-import SavedText
-
 /// The contents of a policy file: access rules and group memberships.
 ///
 /// The file format is that of casbin's CSV adapter:
@@ -28,11 +26,7 @@ package struct Policy: Sendable {
 
   /// - Parameter file: Name of the file, for error messages.
   package init(parsing text: String, file: String) throws(PolicyError) {
-    try self.init(parsing: Array(text.utf8), file: file)
-  }
-
-  /// Parses the bytes of a policy file: UTF-8, or UTF-16 with a byte order mark.
-  package init(parsing bytes: [UInt8], file: String) throws(PolicyError) {
+    let bytes: [UInt8] = Array(text.utf8)
     self.file = file
     hash = max(1, bytes.reduce(0xcbf2_9ce4_8422_2325) { ($0 ^ UInt64($1)) &* 0x100_0000_01b3 })
     guard bytes.count <= Self.maxBytes else {
@@ -41,10 +35,9 @@ package struct Policy: Sendable {
         remedy: "The maximum is \(Self.maxBytes) bytes. Use groups and prefixes for fewer rules."
       )
     }
-    let content = SavedText.utf8(bytes)
-    endsInLineFeed = content.last == UInt8(ascii: "\n")
+    endsInLineFeed = bytes.last == UInt8(ascii: "\n")
     var number = 0
-    for line in content.split(separator: UInt8(ascii: "\n"), omittingEmptySubsequences: false) {
+    for line in bytes.split(separator: UInt8(ascii: "\n"), omittingEmptySubsequences: false) {
       number += 1
       switch try PolicyLine(line, number: number, file: file).parse() {
       case .nothing:

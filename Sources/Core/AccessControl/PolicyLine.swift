@@ -140,9 +140,7 @@ struct PolicyLine {
   }
 
   private func text(_ column: ArraySlice<UInt8>) throws(PolicyError) -> String {
-    guard let text = String(validating: column, as: UTF8.self) else {
-      throw bad("bytes that are not UTF-8", "Save the file as UTF-8.")
-    }
+    let text: String = String(decoding: column, as: UTF8.self)
     guard column.allSatisfy({ $0 >= 0x20 && $0 != 0x7F }) else {
       throw bad(
         "a control character", "Remove it; commas separate columns, and lines end with LF or CR LF."

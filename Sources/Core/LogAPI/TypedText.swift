@@ -1,5 +1,3 @@
-import SavedText
-
 /// Text as people type it and editors save it. Never for the keys and values of records, which stay byte for byte.
 package enum TypedText {
   package static func trimmed(_ text: some StringProtocol) -> String {
@@ -31,11 +29,6 @@ package enum TypedText {
   /// The path with a leading `~` replaced by `home`; nil if it has none.
   package static func expandingHome(in path: String, to home: String) -> String? {
     path == "~" || path.hasPrefix("~/") ? home + path.dropFirst() : nil
-  }
-
-  /// The text of a file, without its byte order mark; nil unless it is UTF-8, or UTF-16 with such a mark.
-  package static func decoded(_ bytes: [UInt8]) -> String? {
-    String(validating: SavedText.utf8(bytes), as: UTF8.self)
   }
 
   /// The lines of a text, empty ones too. They end with LF, CRLF or CR.

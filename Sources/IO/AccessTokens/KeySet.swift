@@ -1,6 +1,5 @@
 internal import JSON
 internal import Protobuf
-internal import SavedText
 
 /// A JWK set (RFC 7517): the public keys whose signatures are accepted.
 struct KeySet: Sendable {
@@ -17,7 +16,7 @@ struct KeySet: Sendable {
   init(_ text: [UInt8], file: String) throws(TokenError) {
     let value: JSONValue
     do {
-      value = try SavedText.utf8(text).withUnsafeBufferPointer {
+      value = try text.withUnsafeBufferPointer {
         bytes throws(JSONValue.Malformed) in
         try JSONValue(parsing: UnsafeRawBufferPointer(bytes))
       }

@@ -3,6 +3,7 @@ import AccessTokens
 import Foundation
 package import Settings
 import Synchronization
+import TextFile
 
 /// Reads the access rules, and the keys that verify access tokens, from the files that the settings name.
 extension AccessGate {
@@ -42,9 +43,13 @@ extension AccessGate {
     let source = [keySet, Array(issuer.utf8), Array(audience.utf8)]
     let isNew = fetched.withLock { $0 != source }
     if isNew {
+      let url: String = configuration.tokenKeys ?? ""
+      guard let text = String(bytes: keySet, encoding: .utf8) else {
+        throw ConfigurationError("key set \(url) is not UTF-8 text")
+      }
       replace(
         try TokenVerifier(
-          keySet: keySet, file: configuration.tokenKeys ?? "", issuer: issuer, audience: audience))
+          keySet: Array(text.utf8), file: url, issuer: issuer, audience: audience))
       fetched.withLock { $0 = source }
     }
     keyDemand.note(isRemote: true, loaded: askedAt)
@@ -53,14 +58,12 @@ extension AccessGate {
 
   private static func policy(_ configuration: AgentConfiguration) throws -> Policy {
     let file = configuration.policy
-    let bytes: Data
-    do {
-      bytes = try Data(contentsOf: URL(fileURLWithPath: file))
-    } catch {
-      let why = (error as NSError).userInfo[NSUnderlyingErrorKey].map { ": \($0)" } ?? ""
-      throw ConfigurationError("\(file): cannot read the access rules (acl.policy)\(why)")
+    let text: String
+    do { text = try TextFile.read(file) } catch {
+      throw ConfigurationError(
+        "\(file): cannot read the access rules (acl.policy): the file \(error)")
     }
-    let policy = try Policy(parsing: Array(bytes), file: file)
+    let policy = try Policy(parsing: text, file: file)
     let mistakes: [String] = PolicyReview(policy, clusterLog: Self.log).mistakes
     guard mistakes.isEmpty else { throw ConfigurationError(mistakes.joined(separator: "\n")) }
     return policy
@@ -69,11 +72,13 @@ extension AccessGate {
   /// The keys for access tokens; nil if the server accepts no tokens, or has to fetch the keys.
   private static func tokens(_ configuration: AgentConfiguration) throws -> TokenVerifier? {
     guard let file = configuration.tokenKeys, configuration.tokenKeysURL == nil else { return nil }
-    guard let bytes = FileManager.default.contents(atPath: file) else {
-      throw ConfigurationError("\(file): cannot read the keys for access tokens (auth.jwt.jwks)")
+    let text: String
+    do { text = try TextFile.read(file) } catch {
+      throw ConfigurationError(
+        "\(file): cannot read the keys for access tokens (auth.jwt.jwks): the file \(error)")
     }
     return try TokenVerifier(
-      keySet: Array(bytes), file: file, issuer: configuration.tokenIssuer,
+      keySet: Array(text.utf8), file: file, issuer: configuration.tokenIssuer,
       audience: configuration.tokenAudience)
   }
 }

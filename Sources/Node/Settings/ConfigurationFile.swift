@@ -1,6 +1,7 @@
 internal import AccessControl
 internal import Foundation
 internal import LogAPI
+internal import TextFile
 internal import Yams
 
 /// The settings of a YAML file. Keys are flat (`tls.ca`), nested, or both.
@@ -21,11 +22,9 @@ struct ConfigurationFile {
   private(set) var mistakes: [String] = []
 
   init(_ path: String) throws(ConfigurationError) {
-    guard let content = FileManager.default.contents(atPath: path) else {
-      throw ConfigurationError("\(path): the configuration file does not exist or cannot be read")
-    }
-    guard let text = TypedText.decoded(Array(content)) else {
-      throw ConfigurationError("\(path): the configuration file is not UTF-8 text")
+    let text: String
+    do { text = try TextFile.read(path) } catch {
+      throw ConfigurationError("\(path): the configuration file \(error)")
     }
     try self.init(path, text: text)
   }

@@ -1,5 +1,6 @@
 import ClientProgram
 import Foundation
+import TextFile
 import LogAPI
 
 /// Named sets of connection settings, so that nobody has to type them. Each is a file with a line for each setting, as in
@@ -32,8 +33,8 @@ struct Contexts {
 
   /// The name of the context in use; nil if there is none.
   var current: String? {
-    guard let bytes = try? [UInt8](Data(contentsOf: currentFile)) else { return nil }
-    let name = TypedText.trimmed(TypedText.decoded(bytes) ?? String(decoding: bytes, as: UTF8.self))
+    guard let text = try? TextFile.read(currentFile.path) else { return nil }
+    let name = TypedText.trimmed(text)
     return name.isEmpty ? nil : name
   }
 
@@ -44,12 +45,12 @@ struct Contexts {
   }
 
   func read(_ name: String) throws(ProgramFailure) -> [String: String] {
-    guard Self.isName(name), let content = try? Data(contentsOf: file(name)) else {
+    guard Self.isName(name), FileManager.default.fileExists(atPath: file(name).path) else {
       throw ProgramFailure(
         .configuration, code: .noContext, "there is no context \"\(name)\"",
         hint: "`distlog-client context list` shows them")
     }
-    return try ContextFile(Array(content), path: file(name).path).settings
+    return try ContextFile(file(name).path).settings
   }
 
   func save(_ name: String, _ settings: [String: String]) throws {

@@ -6,7 +6,7 @@ enum PolicyFuzz {
   static func run(_ input: FuzzInput) throws(FuzzFinding) {
     let policy: Policy
     do throws(PolicyError) {
-      policy = try Policy(parsing: Array(input.rest), file: "policy.csv")
+      policy = try Policy(parsing: String(decoding: input.rest, as: UTF8.self), file: "policy.csv")
     } catch {
       try require(!error.description.isEmpty, "an error has no text")
       try require(
@@ -72,7 +72,7 @@ enum PolicyFuzz {
       "# rules\np, root, *, produce\np, root, *, consume\n\np, writers, orders-*, produce\n"
         + "g, alice, writers\np, alice, orders-secret, produce, deny\r\n",
       "p, \"CN=a, O=b\"\"c\", log:orders-eu, cluster.read, allow\ng, a, b\ng, b, a\n",
-      "\u{FEFF}p, caf\u{E9}, log:x*, cursor\n", "p, a, b, prodce\n", "q, a\n", "p, \"a, b\n",
+      "p, caf\u{E9}, log:x*, cursor\n", "p, a, b, prodce\n", "q, a\n", "p, \"a, b\n",
     ]
     return texts.map { Array($0.utf8) }
   }

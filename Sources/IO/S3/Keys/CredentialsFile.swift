@@ -4,7 +4,7 @@ internal import Synchronization
 final class CredentialsFile: KeySupply {
   private struct State {
     /// The last valid contents.
-    var bytes: [UInt8]
+    var text: String
     var credentials: S3Credentials
     var fault: String?
   }
@@ -16,19 +16,19 @@ final class CredentialsFile: KeySupply {
   var fault: String? { state.withLock { $0.fault } }
 
   init(_ path: String) throws(S3SettingError) {
-    let bytes: [UInt8] = try SmallFile.bytes(at: path)
-    let credentials = try S3Credentials(bytes)
+    let text: String = try SmallFile.text(at: path)
+    let credentials = try S3Credentials(text)
     self.path = path
-    state = Mutex(State(bytes: bytes, credentials: credentials))
+    state = Mutex(State(text: text, credentials: credentials))
   }
 
   /// The file's key. While the file is missing or invalid, this is its last valid key.
   func current() -> S3Credentials {
     let known: State = state.withLock { $0 }
     do throws(S3SettingError) {
-      let bytes: [UInt8] = try SmallFile.bytes(at: path)
-      let credentials = bytes == known.bytes ? known.credentials : try S3Credentials(bytes)
-      state.withLock { $0 = State(bytes: bytes, credentials: credentials) }
+      let text: String = try SmallFile.text(at: path)
+      let credentials = text == known.text ? known.credentials : try S3Credentials(text)
+      state.withLock { $0 = State(text: text, credentials: credentials) }
       return credentials
     } catch {
       state.withLock { $0.fault = "\(path) \(error)" }

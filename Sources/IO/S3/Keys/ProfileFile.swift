@@ -1,5 +1,4 @@
 internal import Foundation
-internal import SavedText
 
 /// The profiles in `~/.aws/credentials` or `~/.aws/config`.
 struct ProfileFile: Sendable {
@@ -19,16 +18,14 @@ struct ProfileFile: Sendable {
   /// The sections such as `[services local]`. Their settings have names such as `sts.endpoint_url`.
   private(set) var services: [String: [String: String]] = [:]
 
-  /// A file that does not exist has no profiles. Nor has a folder, which Docker mounts in the place of a missing file.
+  /// A file that does not exist has no profiles. Nor has /dev/null, or a folder, which Docker mounts in the place of a missing file.
   init(_ path: String, _ kind: Kind) throws(S3SettingError) {
     (self.path, self.kind) = (path, kind)
     var status: stat = .init()
-    guard stat(path, &status) == 0, status.st_mode & S_IFMT != S_IFDIR else { return }
+    guard stat(path, &status) == 0, status.st_mode & S_IFMT == S_IFREG else { return }
     let sections: ProfileParser.Sections
     do {
-      // Only comments and descriptions have more than ASCII, so their encoding does not matter.
-      let bytes: [UInt8] = SavedText.utf8(try SmallFile.bytes(at: path, maxBytes: Self.maxBytes))
-      sections = try Self.sections(in: String(decoding: bytes, as: UTF8.self), kind)
+      sections = try Self.sections(in: SmallFile.text(at: path, maxBytes: Self.maxBytes), kind)
     } catch {
       throw S3SettingError("\(path) \(error)")
     }

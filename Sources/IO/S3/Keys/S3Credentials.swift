@@ -1,5 +1,4 @@
 internal import Foundation
-internal import SavedText
 
 /// An access key.
 struct S3Credentials: Sendable, Equatable {
@@ -23,10 +22,7 @@ struct S3Credentials: Sendable, Equatable {
 
   /// Parses the file of `bucket.credentials`.
   /// Takes the profile `default`, or else the only one with a key. Lines before any profile belong to `default`.
-  init(_ bytes: [UInt8]) throws(S3SettingError) {
-    guard let text = String(validating: SavedText.utf8(bytes), as: UTF8.self) else {
-      throw S3SettingError("is not UTF-8 text")
-    }
+  init(_ text: String) throws(S3SettingError) {
     let profiles: [String: [String: String]] = try Self.profiles(in: text)
     guard profiles["default"] != nil || profiles.count <= 1 else {
       throw S3SettingError("has \(profiles.count) profiles: name one of them [default]")

@@ -73,9 +73,6 @@ struct ConnectCall {
     guard !text.isEmpty else {
       throw .badRequest("the body is empty: send {} for a request without fields")
     }
-    guard !text.prefix(4).contains(0) else {
-      throw .badRequest("the body looks like UTF-16 or UTF-32: send UTF-8")
-    }
     let schema: ProtobufSchema = .published
     do { return try schema.serialized(type, fromJSON: text) } catch {
       throw OperationError(

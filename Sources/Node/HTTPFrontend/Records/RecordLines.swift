@@ -18,7 +18,6 @@ enum RecordLines {
   static func records(in body: UnsafeRawBufferPointer, for log: String, on core: LogServiceCore)
     throws(OperationError) -> Parsed
   {
-    try refuseWideText(body)
     var bareString: Int?
     var records = CheckedRecords(core.validator)
     let lineEnd: UInt8 = body.contains(0x0A) ? 0x0A : 0x0D
@@ -80,14 +79,6 @@ enum RecordLines {
       members["term"] == nil, let first = record.value.first(where: { $0 > 0x20 })
     else { return false }
     return first != UInt8(ascii: "{") && first != UInt8(ascii: "[")
-  }
-
-  static func refuseWideText(_ body: UnsafeRawBufferPointer) throws(OperationError) {
-    guard !body.starts(with: [0xFF, 0xFE]), !body.starts(with: [0xFE, 0xFF]),
-      !body.prefix(2).contains(0)
-    else {
-      throw .badRequest("the body looks like UTF-16 or UTF-32: send UTF-8")
-    }
   }
 
   static func record(_ members: JSONMembers, of line: JSONPart, maxHeaders: Int)

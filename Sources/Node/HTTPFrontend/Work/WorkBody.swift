@@ -35,7 +35,6 @@ struct WorkBody: Sendable {
     throws(OperationError)
   {
     self.source = source
-    try RecordLines.refuseWideText(bytes)
     let body = JSONPart(bytes: bytes, name: "the body")
     var members: JSONMembers = try body.members(
       "worker", "instance", "logs", "max", "wait", "lease", "encoding", "receipt", "results",

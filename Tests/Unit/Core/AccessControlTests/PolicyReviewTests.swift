@@ -49,14 +49,11 @@ import Testing
     #expect(try mistakes(after: lines).isEmpty)
   }
 
-  @Test func `a file from a spreadsheet or PowerShell has the same rules`() throws {
-    let text = "\u{FEFF}\"# a, b\",,,,\r\np,staff,*,consume,\r\n,,,,\r\ng,zoë,staff,,\r\n"
-    let pairs = text.utf16.map { [UInt8($0 >> 8), UInt8($0 & 255)] }
-    for bytes in [Array(text.utf8), Array(pairs.joined()), pairs.flatMap { $0.reversed() }] {
-      let policy = try Policy(parsing: bytes, file: "f")
-      #expect(policy.rules.map(\.text) == ["p, staff, *, consume"])
-      #expect(policy.memberships.map { [$0.member, $0.group] } == [["zoë", "staff"]])
-      #expect(policy.endsInLineFeed)
-    }
+  @Test func `a file from a spreadsheet has the same rules`() throws {
+    let text = "\"# a, b\",,,,\r\np,staff,*,consume,\r\n,,,,\r\ng,zoë,staff,,\r\n"
+    let policy = try Policy(parsing: text, file: "f")
+    #expect(policy.rules.map(\.text) == ["p, staff, *, consume"])
+    #expect(policy.memberships.map { [$0.member, $0.group] } == [["zoë", "staff"]])
+    #expect(policy.endsInLineFeed)
   }
 }

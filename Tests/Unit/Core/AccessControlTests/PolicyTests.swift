@@ -9,11 +9,11 @@ import Testing
     #expect(policy.memberships.isEmpty)
   }
 
-  @Test func `comments, blank lines, white space, line ends and a byte order mark change nothing`()
+  @Test func `comments, blank lines, white space and line ends change nothing`()
     throws
   {
     let text = """
-      \u{FEFF}# who may write\r
+      # who may write\r
       \r
       \t p ,\troot  ,*,produce \t\r
          # nothing here
@@ -36,7 +36,7 @@ import Testing
   }
 
   @Test func `an empty file is valid and allows nothing`() throws {
-    for text in ["", "\n\n", "\u{FEFF}", "#"] {
+    for text in ["", "\n\n", "#"] {
       #expect(try Policy(parsing: text, file: "policy.csv").rules.isEmpty)
     }
   }
@@ -84,13 +84,6 @@ import Testing
     #expect(error?.description.hasPrefix("certs/policy.csv:2: ") == true)
   }
 
-  @Test func `a file with invalid UTF-8 is rejected`() {
-    let error = #expect(throws: PolicyError.self) {
-      try Policy(parsing: Array("p, r".utf8) + [0xFF] + Array("t, *, produce".utf8), file: "f")
-    }
-    #expect(error?.reason == "bytes that are not UTF-8")
-  }
-
   @Test func `an error message is one short line of printable ASCII, whatever the file contains`() {
     let hostile = "p, \u{1B}[31m\u{2028}\u{202E}" + String(repeating: "x", count: 70_000)
     let error = #expect(throws: PolicyError.self) { try Policy(parsing: hostile, file: "f") }
@@ -101,7 +94,7 @@ import Testing
 
   @Test func `a file over the size limit is rejected before it is parsed`() {
     let error = #expect(throws: PolicyError.self) {
-      try Policy(parsing: [UInt8](repeating: 0x20, count: Policy.maxBytes + 1), file: "f")
+      try Policy(parsing: String(repeating: " ", count: Policy.maxBytes + 1), file: "f")
     }
     #expect(error?.line == 0)
   }

@@ -126,9 +126,9 @@ struct KeyChainTests {
     #expect(try keyID() == "a")
   }
 
-  @Test func `a folder is no file of profiles, and a comment may be in Latin-1`() throws {
+  @Test func `a folder is no file of profiles`() throws {
     let path: String = try world.write("config", "")
-    try Data([0x23, 0xE9, 0x0A] + "[default]\n\(key("a"))".utf8).write(to: URL(filePath: path))
+    try Data("[default]\n\(key("a"))".utf8).write(to: URL(filePath: path))
     #expect(
       try keyID(["AWS_SHARED_CREDENTIALS_FILE": world.home, "AWS_CONFIG_FILE": "$HOME/config"])
         == "a")
