@@ -14,13 +14,8 @@ from google.protobuf import descriptor_pb2
 
 FIELD = descriptor_pb2.FieldDescriptorProto
 NOT_FROZEN = "raft.v1."
-# Fields that 0.3 published and 1.0 reserved. They alone may have their numbers and names, as they were.
-RESTORED = {
-    ("log.v1.Server", 9): ("http_addr", "string", "optional", "", None),
-    ("log.v1.Server", 10): ("zone", "string", "optional", "", None),
-    ("log.v1.AddServerRequest", 4): ("zone", "string", "optional", "", None),
-    ("log.v1.BackupRequest", 1): ("logs", "string", "repeated", "", None),
-}
+# The published fields that 2.0 has removed.
+REMOVED = {("log.v1.Server", 9), ("log.v1.Server", 10), ("log.v1.AddServerRequest", 4), ("log.v1.BackupRequest", 1)}
 
 
 def load(path):
@@ -86,15 +81,13 @@ def compare_message(name, old, new):
             before, after = describe(field), describe(fields[field.number])
             if before != after:
                 yield f"{where} changed from {before} to {after}"
-        elif not name.startswith(NOT_FROZEN):
+        elif not name.startswith(NOT_FROZEN) and (name, field.number) not in REMOVED:
             yield f"{where} is gone"
         elif not reserved_field(new, field.number):
             yield f"{where} is gone and its number is not reserved"
         elif field.name not in new.reserved_name:
             yield f"{where} is gone and its name is not reserved"
     for number, field in fields.items():
-        if RESTORED.get((name, number)) == describe(field):
-            continue
         if reserved_field(old, number):
             yield f"{name}.{field.name} = {number} takes a reserved number"
         if field.name in old.reserved_name:

@@ -23,7 +23,7 @@ enum AckText {
       } else {
         object.set("records", acknowledgement.places.map(json))
       }
-      object.set("timestamp", timeAndUnixNano: acknowledgement.timestamp)
+      object.set("timestamp", time: acknowledgement.timestamp)
       object.set("term", acknowledgement.term)
       object.set(
         "durability",

@@ -190,21 +190,6 @@ package struct ClusterView {
     }
   }
 
-  /// The error message of `cluster upgrade` if the leader or the reporting server runs a version before 0.5, which has
-  /// no feature levels; nil if neither does.
-  package var tooOldToUpgrade: String? {
-    func isOld(_ id: String) -> Bool {
-      status.replicas.contains { $0.id == id && $0.featureLevel == 0 }
-    }
-    let (own, leader) = (status.serverID, status.leaderID)
-    if isOld(own) {
-      return
-        "\(own)\(own == leader ? ", the leader," : "") runs \(status.version): upgrade it first"
-    }
-    return isOld(leader)
-      ? "\(leader), the leader, runs a version before 0.5: upgrade it first" : nil
-  }
-
   /// Text for users: the cluster's feature level, and when it will rise or which servers prevent that.
   package var upgrade: String {
     let level = "feature level \(status.featureLevel)"
@@ -239,13 +224,13 @@ package struct ClusterView {
     var limits = JSONObject()
     for (key, value) in status.limits.sorted(by: { $0.key < $1.key }) { limits.set(key, value) }
     object.set("limits", limits)
-    object.set("started", timeAndUnixNano: status.started)
+    object.set("started", time: status.started)
     object.set("servers", servers.servers.map { json(of: $0) })
     let alarms: [JSONObject] = status.alarms.map { alarm in
       var entry: JSONObject = [
         "serverId": alarm.server, "kind": alarm.kind, "message": alarm.message,
       ]
-      entry.set("since", timeAndUnixNano: alarm.since)
+      entry.set("since", time: alarm.since)
       return entry
     }
     object.set("alarms", alarms)

@@ -1,6 +1,5 @@
 package import DistlogClient
 internal import GRPCWire
-internal import Glibc
 package import JSON
 
 internal import enum LogAPI.LogName
@@ -25,11 +24,6 @@ package enum RecordJSON {
     + nullValueNames + JobJSON.names
   private static let emptyKeyNames = ["hasEmptyKey", "has_empty_key"]
   private static let nullValueNames = ["hasNullValue", "has_null_value"]
-
-  /// Whether records are printed in the deprecated form of version 0.3: with `timestampUnixNano`, and numbers as
-  /// strings. One form cannot have both timestamps, because `produce` refuses such a line.
-  package static let usesOldForm =
-    getenv("DISTLOG_RECORD_JSON").map { String(cString: $0) } == "0.3"
 
   /// Parses a record from one JSON object. Numbers may be quoted. Throws if a member is unknown or repeated, because
   /// ignoring it would silently lose data.
@@ -103,11 +97,6 @@ package enum RecordJSON {
     do {
       json = try JSONValue(parsing: bytes)
     } catch {
-      if bytes.prefix(4).contains(0) {
-        throw Unreadable(
-          reason: "the input is not UTF-8, but may be UTF-16",
-          hint: "convert it with `iconv -f UTF-16 -t UTF-8`")
-      }
       throw Unreadable(reason: "\(error.reason), at byte \(error.position)")
     }
     guard case .object(let members) = json else {
@@ -243,12 +232,8 @@ package enum RecordJSON {
     to output: inout OutputBuffer
   ) {
     output.append(log.map { "{\"log\":\(JSONText.quoted($0))," } ?? "{")
-    if usesOldForm {
-      output.append("\"offset\":\"\(record.offset)\",\"timestampUnixNano\":\"\(record.timestamp)\"")
-    } else {
-      let time = CalendarTime.format(record.timestamp)
-      output.append("\"offset\":\(record.offset),\"timestamp\":\"\(time)\"")
-    }
+    let time = CalendarTime.format(record.timestamp)
+    output.append("\"offset\":\(record.offset),\"timestamp\":\"\(time)\"")
     if !record.key.isEmpty {
       output.append(",\"key\":\"")
       output.appendBase64(record.key)
@@ -268,8 +253,7 @@ package enum RecordJSON {
       }
       output.append("]")
     }
-    let quote = usesOldForm ? "\"" : ""
-    output.append(",\"term\":\(quote)\(record.term)\(quote),\"value\":\"")
+    output.append(",\"term\":\(record.term),\"value\":\"")
     output.appendBase64(record.value)
     output.append("\"}")
   }

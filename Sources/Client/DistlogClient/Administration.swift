@@ -19,13 +19,13 @@ public struct ClusterStatus: Sendable, Equatable {
     public var diskFreeBytes: UInt64
     /// Used bytes of the disk with the server's data folder.
     public var diskUsedBytes: UInt64
-    /// The highest feature level that the server's version supports; 0 for versions before 0.5.
+    /// The highest feature level that the server's version supports.
     public var featureLevel: Int
     /// Index of the last log entry that the server has applied; 0 for versions before 0.12.
     public var appliedIndex: UInt64
-    /// Number of logs, with the default log; 0 for versions before 1.1.
+    /// Number of logs, with the default log.
     public var logs: UInt64 = 0
-    /// Number of committed records in all logs, without the deleted ones; 0 for versions before 1.1.
+    /// Number of committed records in all logs, without the deleted ones.
     public var records: UInt64 = 0
     /// Whether the server lacks old records, unless entries that it has not applied yet delete them.
     public var mayBeIncomplete = false

@@ -15,7 +15,6 @@ public struct ServerList: Sendable, Equatable {
     public var isLearner: Bool
     /// Whether the reporting server can reach this server.
     public var isReachable: Bool
-    var storedZone = ""
   }
 
   /// The members of the cluster; empty if the reporting server is not a member.

@@ -87,9 +87,6 @@ package final class ConsumeSession {
         let limit = ContinuousClock.now + timeLeft(in: outage)
         guard let batch = try await open(before: limit, isolation: actor).next() else {
           hasEnded = true
-          if options.readsAllPartitions, options.position.isEmpty {
-            throw DistlogError.withoutTopics
-          }
           break
         }
         try checkGap(of: batch)
@@ -248,6 +245,7 @@ package final class ConsumeSession {
     var heartbeat: Duration = maxSilence / Self.heartbeatsPerSilence
     if options.stop != .never { heartbeat = min(heartbeat, Self.maxHeartbeatInterval) }
     let request = options.request(heartbeat: heartbeat)
+    try await seeds.admit(request.serialized(), to: LogMethod.consumeStream.path, before: limit)
     let stream = ConsumeStream(request, on: channel, maxSilence: maxSilence, warnings: warnings)
     self.stream = stream
     return stream

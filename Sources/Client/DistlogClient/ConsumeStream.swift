@@ -30,7 +30,6 @@ final class ConsumeStream: @unchecked Sendable {
   private let shared = Mutex(Shared())
   /// How long the server may send nothing, not even a heartbeat, before the call fails.
   private let maxSilence: Duration
-  private let isForTopic: Bool
   /// The name in a request for one log, if it lacks a partition.
   private let plainName: String?
 
@@ -50,7 +49,6 @@ final class ConsumeStream: @unchecked Sendable {
     self.channel = channel
     self.maxSilence = maxSilence
     orderPosition = request.logs.isEmpty && !request.wholeTopic ? nil : []
-    isForTopic = request.wholeTopic
     let isOneLog: Bool = request.logs.isEmpty && !request.wholeTopic
     plainName = isOneLog && LogName.isPlain(request.log) ? request.log : nil
     let message = request.serialized()
@@ -159,7 +157,6 @@ extension ConsumeStream: ClientCallHandler {
     do {
       checkedBytes = call.receivedBytes
       let batch = try RecordBatch(copying: message)
-      guard !isForTopic || batch.partitions > 0 else { return giveUp(.withoutTopics) }
       // Servers before 2.0 do not refuse the name.
       if batch.partitions > 1, let plainName {
         return giveUp(.partitionNeeded(plainName, among: batch.partitions))
@@ -167,12 +164,6 @@ extension ConsumeStream: ClientCallHandler {
       transactionWait.note(batch.openTransaction)
       var isForReader = batch.count > 0 || batch.lostRecords > 0 || batch.isStalled
       if let before = orderPosition {
-        // An earlier version ignores `logs`, and sends the records of the default log.
-        guard isForTopic || !batch.position.isEmpty else {
-          return giveUp(
-            .unexpectedResponse("the records of one log: this server's version cannot read several")
-          )
-        }
         if batch.position != before || batch.gap != nil { isForReader = true }
         orderPosition = batch.position
       }

@@ -92,33 +92,10 @@ extension DistlogClient {
     in log: String = "", prefix: String = ""
   ) async throws(DistlogError) -> [Cursor] {
     let request = ListCursorsRequest(log: log, prefix: prefix, after: "")
-    do {
-      let found: [Cursor] = try await cursors(request)
-      guard request.logPrefix == nil, LogName.isPlain(log), found.first?.partitionCount ?? 0 > 1
-      else { return found }
-      return try await cursors(inTopic: log, prefix: prefix)
-    } catch {
-      // A server of version 1.0 takes the pattern for the name of one log.
-      guard let logs = request.logPrefix,
-        error.reason == .invalidArgument || error.reason == .aclDenied
-      else { throw error }
-      return try await cursors(inEachLog: logs, prefix: prefix)
-    }
-  }
-
-  private func cursors(inEachLog logPrefix: String, prefix: String) async throws(DistlogError)
-    -> [Cursor]
-  {
-    var found: [Cursor] = []
-    for log in try await logs(prefix: logPrefix) {
-      do {
-        found += try await cursors(ListCursorsRequest(log: log.name, prefix: prefix, after: ""))
-      } catch {
-        // The log was deleted meanwhile.
-        guard error.reason == .logNotFound else { throw error }
-      }
-    }
-    return found
+    let found: [Cursor] = try await cursors(request)
+    guard request.logPrefix == nil, LogName.isPlain(log), found.first?.partitionCount ?? 0 > 1
+    else { return found }
+    return try await cursors(inTopic: log, prefix: prefix)
   }
 
   func cursors(_ first: ListCursorsRequest) async throws(DistlogError) -> [Cursor] {

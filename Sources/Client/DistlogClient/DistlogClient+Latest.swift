@@ -28,13 +28,8 @@ extension DistlogClient {
   /// That record as a batch of its log. Asks the leader, so that only one server needs an index of the keys.
   package func latestBatch(key: [UInt8], in log: String) async throws(DistlogError) -> RecordBatch {
     var response: ConsumeResponse = ConsumeResponse()
-    do throws(DistlogError) {
-      let found: GetLatestResponse = try await lookUp(GetLatestRequest(log: log, key: key))
-      (response.record, response.log) = (found.record, found.log)
-    } catch {
-      guard error.code == "UNIMPLEMENTED" else { throw error }
-      throw DistlogError(.server, code: error.code, "looking up a key needs servers of version 1.2")
-    }
+    let found: GetLatestResponse = try await lookUp(GetLatestRequest(log: log, key: key))
+    (response.record, response.log) = (found.record, found.log)
     let batch: RecordBatch? = response.serialized().withUnsafeBytes {
       try? RecordBatch(copying: $0)
     }

@@ -40,14 +40,7 @@ extension DistlogClient {
       batches.append(batch)
       batch.withUnsafeBytes { writer.bytes(1, $0, always: true) }
     }
-    let answer: ProduceAllResponse
-    do {
-      answer = try await callLeader(.produceAll, writer.bytes())
-    } catch {
-      let hasValidNames: Bool = appends.allSatisfy { LogName.isLog(LogName.meant(by: $0.log)) }
-      guard hasValidNames, let jobs = batches.first(where: \.needsQueue) else { throw error }
-      throw error.concerning(jobs)
-    }
+    let answer: ProduceAllResponse = try await callLeader(.produceAll, writer.bytes())
     guard answer.responses.count == appends.count else {
       var error = DistlogError.unexpectedResponse(
         "\(answer.responses.count) acknowledgements for \(appends.count) logs")
@@ -79,9 +72,8 @@ extension DistlogClient {
     request.config?.contentType = contentType
     request.ifNotExists = ifNotExists
     try options.refuseZeros()
-    let log: LogDescription = try options.check(
-      await callLeader(.createLog, request.serialized(), isRepeatable: ifNotExists),
-      mayDiffer: ifNotExists)
+    let log: LogDescription = LogDescription(
+      try await callLeader(.createLog, request.serialized(), isRepeatable: ifNotExists))
     let kept: [String] = ifNotExists ? options.differences(from: log, contentType: contentType) : []
     guard kept.isEmpty else {
       throw DistlogError(
@@ -100,7 +92,7 @@ extension DistlogClient {
     try options.refuseZeros()
     let request = UpdateLogRequest(
       name: name.isEmpty ? LogName.default : name, config: options.config)
-    return try options.check(await changeLog(name, .updateLog, request))
+    return LogDescription(try await changeLog(name, .updateLog, request))
   }
 
   /// Closes a log for good: it takes no more records, and reads that follow it end at its last one.

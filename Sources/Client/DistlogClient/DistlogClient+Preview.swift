@@ -26,7 +26,6 @@ extension DistlogClient {
     let info: LogInfo = try await callLeader(
       path: LogMethod.describeLog.path, request.serialized(), isRepeatable: false,
       mayRepeat: { true })
-    try options?.checkCompaction(info)
     return LogPreview(
       log: LogDescription(info), start: info.previewed ? info.previewStartOffset : nil,
       gaps: info.removedBeforePreview,

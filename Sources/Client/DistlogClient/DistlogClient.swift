@@ -72,12 +72,7 @@ public final class DistlogClient: Sendable {
         batch.append(configuration.addsTraceHeaders ? record.withTraceContext() : record)
       }
       let request = batch.withUnsafeBytes { [UInt8]($0) }
-      do throws(DistlogError) {
-        return try Acknowledgement(
-          await callLeader(.produce, request), to: batch)
-      } catch {
-        throw error.concerning(batch)
-      }
+      return try Acknowledgement(await callLeader(.produce, request), to: batch)
     }
   }
 
@@ -258,19 +253,13 @@ public final class DistlogClient: Sendable {
       maxInFlight: maxInFlight, timeout: configuration.timeout)
   }
 
-  /// Requests a producer id; returns nil if the server's version does not support idempotent producers.
   private func initProducer(
     _ name: String, before limit: ContinuousClock.Instant
-  ) async throws(DistlogError) -> ProduceStream.Identity? {
-    do {
-      let response: InitProducerResponse = try await callLeader(
-        .initProducer, InitProducerRequest(name: name).serialized(), isRepeatable: true,
-        before: limit)
-      return ProduceStream.Identity(id: response.producerID, epoch: response.producerEpoch)
-    } catch {
-      guard error.code == "UNIMPLEMENTED" else { throw error }
-      return nil
-    }
+  ) async throws(DistlogError) -> ProduceStream.Identity {
+    let response: InitProducerResponse = try await callLeader(
+      .initProducer, InitProducerRequest(name: name).serialized(), isRepeatable: true, before: limit
+    )
+    return ProduceStream.Identity(id: response.producerID, epoch: response.producerEpoch)
   }
 
   /// Sends a request to the leader. If that fails, tries again until `limit`, but only if the failed attempt certainly
@@ -420,6 +409,11 @@ public final class DistlogClient: Sendable {
   ) async throws(CallFailure) -> Response {
     var writes: Bool {
       LogMethod(rawValue: path)?.appends ?? UserMethod(rawValue: path)?.isChange ?? false
+    }
+    do throws(DistlogError) {
+      try await seeds.admit(request, to: path, before: .now + timeout)
+    } catch {
+      throw CallFailure(failure: error, outcome: .notWritten)
     }
     let answer: [UInt8]
     do {

@@ -36,10 +36,10 @@ public struct LogOptions: Sendable, Equatable {
   public var labels: [String: String] = [:]
   /// Makes a new log one of 1 to 1,000 partitions, which are the logs "name", "name@1" and so on. Later their number can grow.
   public var partitions: UInt32?
-  /// Whether Kafka's record batches are stored as they were sent, so that Kafka's consumers need their codec. Needs feature
-  /// level 7, from which a new log has it on.
+  /// Whether Kafka's record batches are stored as they were sent, so that Kafka's consumers need their codec. A new log
+  /// has it on.
   public var keepsBatches: Bool?
-  /// Whether only the latest record of each key is kept, and records without a key. Needs feature level 7, and a named log.
+  /// Whether only the latest record of each key is kept, and records without a key. Needs a named log.
   public var compacts: Bool?
   /// The age from which records take part in compaction; 10 minutes by default.
   public var compactAfter: Duration?
@@ -57,28 +57,6 @@ public struct LogOptions: Sendable, Equatable {
     config.labels = StringMap(labels.map { ($0, $1) })
     config.partitions = partitions ?? 0
     return config
-  }
-
-  /// Throws if the server that has sent `info` ignores these options' settings of compaction.
-  func checkCompaction(_ info: LogInfo) throws(DistlogError) {
-    guard config.setsCompaction, info.config?.compact == Toggle.unspecified else { return }
-    throw DistlogError(
-      .server, reason: .unimplemented,
-      "the log keeps all records: compaction needs servers of version 1.2")
-  }
-
-  /// Throws if the server has ignored `partitions`, `keepsBatches` or compaction.
-  func check(_ info: LogInfo, mayDiffer: Bool = false) throws(DistlogError)
-    -> LogDescription
-  {
-    guard partitions ?? 0 == 0 || info.config?.partitions ?? 0 > 0 || mayDiffer else {
-      throw .unexpectedResponse("the log has got no partitions, which need servers of version 1.1")
-    }
-    if keepsBatches == true, !mayDiffer, info.config?.keepBatches == Toggle.unspecified {
-      throw .unexpectedResponse("the log keeps no batches: that needs servers of version 1.2")
-    }
-    try checkCompaction(info)
-    return LogDescription(info)
   }
 }
 

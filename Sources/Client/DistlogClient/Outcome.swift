@@ -26,9 +26,7 @@ enum Outcome: Equatable, Sendable {
   /// - Parameter wasProcessed: false if HTTP/2 reported that the server never processed the call (RFC 9113, 8.7).
   init(ofUnansweredBy status: Status, wasProcessed: Bool) {
     // The reason in `status` is about one request only. A separate field says whether the others were written.
-    // Servers of 1.0 set it also with SEQUENCE_TOO_OLD, for a request that an earlier call may have written.
-    let isRefused = status.unansweredNotWritten && status.errorInfo()?.reason != .sequenceTooOld
-    self = !wasProcessed || isRefused ? .notWritten : .inDoubt
+    self = !wasProcessed || status.unansweredNotWritten ? .notWritten : .inDoubt
   }
 
   private static func refuses(_ status: Status, requestBytes: Int) -> Bool {

@@ -54,7 +54,7 @@ package final class ProduceStream: @unchecked Sendable {
 
   /// Requests a new producer id from the leader.
   package typealias NewIdentity =
-    @Sendable (_ limit: ContinuousClock.Instant) async throws(DistlogError) -> Identity?
+    @Sendable (_ limit: ContinuousClock.Instant) async throws(DistlogError) -> Identity
 
   private static let minTimeout = TimeAmount.milliseconds(200)
   /// How long a request waits before `ClientConfiguration.onWaiting` is called.
@@ -345,7 +345,7 @@ extension ProduceStream: ClientCallHandler {
     isIdentityUnknown = failure.reason == .producerUnknown && newIdentity != nil && !isInDoubt
     let mayRepeat = failure.isTransient || failure.isTokenExpired
     guard isIdentityUnknown || mayRepeat && (identity != nil || !isInDoubt) else {
-      return end(pending.first.map { failure.concerning($0.batch) } ?? failure)
+      return end(failure)
     }
     if pending.isEmpty, let channel {
       Task { [seeds] in await seeds.recordFailure(failure, from: channel) }
@@ -372,7 +372,7 @@ extension ProduceStream {
       do throws(DistlogError) {
         if let lastFailure, let channel { await seeds.recordFailure(lastFailure, from: channel) }
         let identity = try await newIdentity?(limit)
-        found = .success((try await seeds.leader(before: limit, retries: true), identity ?? nil))
+        found = .success((try await seeds.leader(before: limit, retries: true), identity))
       } catch {
         found = .failure(error)
       }

@@ -17,6 +17,8 @@ actor Seeds {
   private let configuration: ClientConfiguration
   private let tls: CurrentTLS
   nonisolated let warnings: Warnings
+  /// The cluster's feature level, according to the server that was asked last. Servers of 1.5 name none.
+  nonisolated let featureLevel: Monitor<UInt32> = Monitor(0)
   private var credentials: ClientCredentials
   nonisolated let eventLoop: any EventLoop
   private var addresses: [ServerAddress]
@@ -68,20 +70,10 @@ actor Seeds {
 
   private func channel(to address: ServerAddress) -> RPCChannel {
     if let channel = channels[address] { return channel }
-    var settings = RPCChannelConfiguration(
-      host: address.host, port: address.port, serverName: configuration.serverName)
+    var settings = RPCChannelConfiguration(to: address, configuration)
     settings.tls = tls.context()
     settings.currentTLS = { [tls] in tls.context() }
     settings.token = credentials.token?.shared
-    // This client finds the leader itself, which is faster.
-    settings.metadata = [("distlog-forward", "never")]
-    settings.connectTimeout = min(settings.connectTimeout, configuration.timeout)
-    settings.streamWindow = 2 << 20
-    // Detect a dead connection, such as one that a firewall dropped, while there is still time to try another server.
-    // Try again after at most 500 ms, to find a restarted server quickly.
-    settings.keepaliveInterval = max(configuration.timeout / 8, .milliseconds(500))
-    settings.keepaliveTimeout = max(configuration.timeout / 4, .seconds(1))
-    settings.backoff.maximum = .milliseconds(500)
     let channel = RPCChannel(settings, on: eventLoop)
     // After `close`, the channel is not stored, so that it closes when the caller releases it.
     if !isClosed { channels[address] = channel }
@@ -402,8 +394,10 @@ extension Seeds {
       if found == address { return .success(.found(address, channel)) }
       // Check that the reported leader answers: it may have failed without this server knowing that yet.
       let toLeader = self.channel(to: found)
-      guard (try? await self.list(of: toLeader, timeout: Self.shortTimeout)) != nil else {
-        return .success(.knowsNone(channel))
+      do throws(DistlogError) {
+        _ = try await self.list(of: toLeader, timeout: Self.shortTimeout)
+      } catch {
+        return error.reason == .unimplemented ? .failure(error) : .success(.knowsNone(channel))
       }
       return .success(.found(found, toLeader))
     } catch {
@@ -411,7 +405,7 @@ extension Seeds {
     }
   }
 
-  private func list(
+  func list(
     of channel: RPCChannel, timeout: Duration? = nil
   ) async throws(DistlogError) -> GetServersResponse {
     let timeout = timeout ?? min(configuration.timeout, .seconds(2))
@@ -435,6 +429,10 @@ extension Seeds {
     guard list.clusterId == cluster || list.clusterId.isEmpty else {
       throw .otherCluster(address, list.clusterId, expected: cluster)
     }
+    if list.featureLevel == 0, !isVerified(address) {
+      try await channel.requireSupportedVersion(of: address, timeout: timeout)
+    }
+    featureLevel.read { $0 = list.featureLevel }
     verified[address] = channel.connection
     lists[address] = list
     credentials.noteAccepted()
@@ -470,8 +468,7 @@ extension Seeds {
           await self.adopt(list)
         }
       } catch {
-        // An earlier version does not know the method. Searches ask for the servers then.
-        if case .status(let status)? = error as? RPCError, status.code == .unimplemented { return }
+        // The next search starts another call.
       }
       await self?.stopFollowing()
     }

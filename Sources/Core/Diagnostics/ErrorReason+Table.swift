@@ -78,10 +78,6 @@ extension ErrorReason {
       "The caller has reached [its limit](limits.md) of the `resource`.", "Delete some.")
     case .tooManyKeys: Row("TOO_MANY_KEYS", .resourceExhausted,
       "The log's keys do not fit into the server's index.", "Raise `limits.keyIndexBytes`.")
-    case .logQuota: Row("LOG_QUOTA", .resourceExhausted, isRefusal: true,
-      "From earlier versions: the log has reached its quota.", "Delete records.")
-    case .tooManyStreams: Row("TOO_MANY_STREAMS", .resourceExhausted, isRefusal: true,
-      "From earlier versions: too many streams are open.", "Try again later.")
     // The request is not wrong, and clients of streams would take 409 for a conflict with another writer.
     case .featureLevel: Row("FEATURE_LEVEL", .failedPrecondition, isRefusal: true, streamHTTP: 501,
       "The cluster's feature level is too low.", "[Finish the upgrade](upgrade.md).")

@@ -14,12 +14,6 @@ package struct JSONObject: ExpressibleByDictionaryLiteral {
 
   package mutating func set(_ name: String, time: UInt64) { set(name, JSONTime(time)) }
 
-  /// Adds a time, and also the deprecated member of version 0.3: `<name>UnixNano`, with the nanoseconds as a string.
-  package mutating func set(_ name: String, timeAndUnixNano time: UInt64) {
-    set(name, time: time)
-    set(name + "UnixNano", String(time))
-  }
-
   package var text: String { "{" + members.joined(separator: ",") + "}" }
 }
 

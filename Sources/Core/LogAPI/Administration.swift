@@ -11,8 +11,6 @@ package struct AddServerRequest: APIMessage {
   package var id = ""
   package var rpcAddr = ""
   package var role = ServerRole(rawValue: 0)
-  /// Deprecated, and ignored.
-  package var zone = ""
 
   package init() {}
 
@@ -20,7 +18,6 @@ package struct AddServerRequest: APIMessage {
     .string(1, "id", \.id),
     .string(2, "rpc_addr", \.rpcAddr),
     .role(3, "role", \.role),
-    .string(4, "zone", \.zone),
   ]
 }
 

@@ -5,5 +5,5 @@ package enum ClientVariables {
     "SERVERS", "CA", "CERT", "KEY", "TOKEN_FILE", "SERVER_NAME", "TIMEOUT", "LOG", "USER",
     "PASSWORD_FILE",
   ]
-  package static let all = ofContext + ["CONTEXT", "OUTPUT", "COLOR", "RECORD_JSON", "PASSWORD"]
+  package static let all = ofContext + ["CONTEXT", "OUTPUT", "COLOR", "PASSWORD"]
 }

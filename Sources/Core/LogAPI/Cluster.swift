@@ -2,16 +2,12 @@ package import Protobuf
 
 /// Requests a backup, which is returned as a stream of chunks.
 package struct BackupRequest: APIMessage {
-  /// Deprecated: logs that must exist. A backup always has all logs.
-  package var logs: [String] = []
   /// Whether the server sends what it has, without asking the leader.
   package var local = false
 
   package init() {}
 
-  package static let table: [TableField<Self>] = [
-    .strings(1, "logs", \.logs), .bool(2, "local", \.local),
-  ]
+  package static let table: [TableField<Self>] = [.bool(2, "local", \.local)]
 }
 
 /// A chunk of the backup stream.

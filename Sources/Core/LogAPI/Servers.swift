@@ -41,6 +41,8 @@ package struct GetServersResponse: APIMessage {
   package var leaderId = ""
   /// The same on all members. Differs between clusters that were restored with one cluster id. Empty before 1.1.
   package var instanceId = ""
+  /// The cluster's feature level, as far as this server knows. 0 before 2.0.
+  package var featureLevel: UInt32 = 0
 
   package init() {}
 
@@ -51,6 +53,7 @@ package struct GetServersResponse: APIMessage {
     .string(10, "cluster_id", \.clusterId),
     .string(11, "leader_id", \.leaderId),
     .string(12, "instance_id", \.instanceId),
+    .uint32(13, "feature_level", \.featureLevel),
   ]
 }
 
@@ -60,9 +63,6 @@ package struct Server: APIMessage {
   package var rpcAddr = ""
   package var isLeader = false
   package var role = ServerRole.voter
-  /// Deprecated, and always empty, like `zone`.
-  package var httpAddr = ""
-  package var zone = ""
   /// Whether the answering server has a connection to the server described here.
   package var reachable = false
   package var appliedIndex: UInt64 = 0
@@ -74,8 +74,6 @@ package struct Server: APIMessage {
     .string(2, "rpc_addr", \.rpcAddr),
     .bool(3, "is_leader", \.isLeader),
     .role(8, "role", \.role),
-    .string(9, "http_addr", \.httpAddr),
-    .string(10, "zone", \.zone),
     .bool(11, "reachable", \.reachable),
     .uint64(12, "applied_index", \.appliedIndex),
   ]

@@ -24,8 +24,6 @@ final class BackupCall: ServerCallHandler, OpenCall {
   private var read: ReaderThread.Job?
   private var isOver = false
   private var hasBegun = false
-  /// The logs that the request names, which must exist.
-  private var required: [String] = []
   private var backpressure = Backpressure()
 
   init(_ loop: GRPCLoop, _ call: ServerCall) {
@@ -39,7 +37,6 @@ final class BackupCall: ServerCallHandler, OpenCall {
     switch BackupRequest.decoded(message) {
     case .failure(let status): finish(status)
     case .success(let request):
-      required = request.logs
       guard !request.local else { return open(salvages: true) }
       // A server that is cut off from the others would send the same old state again and again.
       loop.catchUp { [weak self] refusal in
@@ -50,7 +47,7 @@ final class BackupCall: ServerCallHandler, OpenCall {
 
   private func open(salvages: Bool) {
     guard !isOver else { return }
-    if let refusal = namedLogsRefusal ?? missingLog ?? call.reserveMemory(Self.blockBytes) {
+    if let refusal = namedLogsRefusal ?? call.reserveMemory(Self.blockBytes) {
       return finish(refusal)
     }
     read = service.coldReads.run(for: call.subject, on: call.eventLoop) {
@@ -59,10 +56,6 @@ final class BackupCall: ServerCallHandler, OpenCall {
     } then: { [weak self] result in
       self?.begin(result)
     }
-  }
-
-  private var missingLog: Status? {
-    service.missingLog(among: required).map { Status($0) }
   }
 
   private var namedLogsRefusal: Status? {

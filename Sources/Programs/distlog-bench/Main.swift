@@ -8,6 +8,6 @@ struct DistlogBench: AsyncParsableCommand {
     abstract: "Measure servers, the storage engine and the disk, or compare two builds.",
     subcommands: [
       NodeBench.self, ComparedRows.self, Compare.self, NamedLogsBench.self,
-      EchoServer.self, RandomRead.self, GroupLoad.self, QueueBench.self,
+      EchoServer.self, GroupLoad.self, QueueBench.self,
     ])
 }

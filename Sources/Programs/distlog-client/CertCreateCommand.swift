@@ -99,11 +99,6 @@ struct CertCreateCommand: Verb {
         "replacing a certificate does not revoke it; to do so, run `cert revoke` with this CA and the file \(earlier)"
       )
     }
-    if client, name.hasPrefix("node") {
-      context.notes.warn(
-        "servers before 1.3 take this client for a server if tls.peerNames matches its name, as node* does"
-      )
-    }
     let object: JSONObject = ["certificate": certificate, "key": key]
     try context.show(json: object, table: "created \(certificate) and \(key)\n")
   }

@@ -265,9 +265,6 @@ struct ClusterUpgradeCommand: Verb {
 
   func run(_ context: VerbContext) async throws {
     let view = try await ClusterView(context.client())
-    if let old = view.tooOldToUpgrade {
-      throw ProgramFailure(.unhealthy, code: .featureLevel, old)
-    }
     let goesOn = try await confirmation.permits(context) {
       guard view.notUpgraded.isEmpty else {
         throw ProgramFailure(.unhealthy, code: .featureLevel, view.upgrade)

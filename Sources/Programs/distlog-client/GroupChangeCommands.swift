@@ -41,11 +41,10 @@ struct GroupResetCommand: Verb {
         }
       let (group, preview) = try await client.previewReset(name, to: start)
       var effect: Confirmation.Effect = .init(json: group.json)
-      preview?.add(to: &effect.json)
+      preview.add(to: &effect.json)
       effect.text =
         "move the group \(name), whose lag is \(DecimalText.grouped(group.lag)), to \(target)"
-        + (preview.map { ", and make it \($0.text)" }
-          ?? "; a server before 1.4 does not count the records that it skips and repeats")
+        + ", and make it \(preview.text)"
         + (group.redriving > 0 ? ". It still gets its redriven records, each once" : "")
       if group.deadLettersWaiting > 0, start != .next {
         effect.text?.append(". Dead letters whose records come again stop waiting")

@@ -111,7 +111,7 @@ struct LogOffsetCommand: Verb {
     let found = try await client.findOffset(in: log, at: time)
     var object = JSONObject()
     object.set("offset", found.offset)
-    object.set("timestamp", timeAndUnixNano: found.timestamp)
+    object.set("timestamp", time: found.timestamp)
     object.set("atEnd", found.isAtEnd)
     try context.show(json: object, table: "\(found.offset)\n")
   }
@@ -128,9 +128,9 @@ extension LogDescription {
     if graceRecords > 0 { object.set("graceRecords", graceRecords) }
     object.set("bytes", bytes)
     object.set("segments", segments)
-    object.set("created", timeAndUnixNano: created)
-    object.set("firstTimestamp", timeAndUnixNano: firstTimestamp)
-    object.set("lastTimestamp", timeAndUnixNano: lastTimestamp)
+    object.set("created", time: created)
+    object.set("firstTimestamp", time: firstTimestamp)
+    object.set("lastTimestamp", time: lastTimestamp)
     object.set("maxRecordBytes", maxRecordBytes)
     object.set("segmentBytes", segmentBytes)
     for setting in LogSetting.all {

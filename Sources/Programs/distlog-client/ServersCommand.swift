@@ -32,7 +32,6 @@ struct ServersCommand: Verb {
       [
         "id": $0.id, "rpcAddr": $0.address, "isLeader": $0.isLeader, "role": $0.role,
         "reachable": $0.isReachable,
-        "zone": "",  // deprecated: servers report none
       ]
     }
     return ["clusterId": list.clusterID, "leaderId": list.leaderID, "servers": servers]

@@ -95,7 +95,7 @@ extension OpenTransaction {
   var json: JSONObject {
     var object: JSONObject = JSONObject()
     object.set("id", id)
-    object.set("started", timeAndUnixNano: started)
+    object.set("started", time: started)
     object.set("openMs", age.inNanoseconds / 1_000_000)
     object.set("timeoutMs", timeout.inNanoseconds / 1_000_000)
     return object

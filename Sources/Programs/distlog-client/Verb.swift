@@ -81,14 +81,9 @@ final class VerbContext {
     return name
   }
 
-  /// Runs a command. Up to 1.2, a server refuses a caller without any rule for an action before it reads the request, and names the
-  /// default log. The error then gets the right name, so that its hint grants the right that is missing.
   func run(_ verb: some Verb) async throws {
     do {
       try await verb.run(self)
-    } catch var error as DistlogError where error.metadata["object"] == "default" {
-      error.metadata["object"] = namedLog ?? "default"
-      throw error
     } catch let error as DistlogError
       where
       (QueueCommand.configuration.subcommands + QueueScheduleCommand.configuration.subcommands)

@@ -79,15 +79,9 @@ struct Dump: ParsableCommand {
         + "\(Self.text(record.key))  \(Self.text(record.value))\(isOpen ? "  (open transaction)" : "")"
     }
     var object = JSONObject()
-    if RecordJSON.usesOldForm {
-      object.set("offset", String(record.offset))
-      object.set("timestampUnixNano", String(record.timestamp))
-      object.set("term", String(record.term))
-    } else {
-      object.set("offset", record.offset)
-      object.set("timestamp", time: record.timestamp)
-      object.set("term", record.term)
-    }
+    object.set("offset", record.offset)
+    object.set("timestamp", time: record.timestamp)
+    object.set("term", record.term)
     if !record.key.isEmpty { object.set("key", Data(record.key).base64EncodedString()) }
     object.set("value", Data(record.value).base64EncodedString())
     if record.hasEmptyKey { object.set("hasEmptyKey", true) }

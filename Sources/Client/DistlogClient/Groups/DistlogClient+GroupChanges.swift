@@ -1,7 +1,7 @@
 internal import LogAPI
 
 extension DistlogClient {
-  /// Changes the settings that `options` names, also for running members. Needs feature level 7.
+  /// Changes the settings that `options` names, also for running members.
   ///
   /// - Parameters:
   ///   - name: the group's name.
@@ -24,20 +24,20 @@ extension DistlogClient {
     }
   }
 
-  /// Makes the members finish their running records, and wait. Does not wait for that. Needs feature level 7.
+  /// Makes the members finish their running records, and wait. Does not wait for that.
   @discardableResult
   public func pauseGroup(_ name: String) async throws(DistlogError) -> GroupDescription {
     try await update(name) { $0.pause = true }
   }
 
-  /// Ends a pause, and retries all failed records at once. Needs feature level 7.
+  /// Ends a pause, and retries all failed records at once.
   @discardableResult
   public func resumeGroup(_ name: String) async throws(DistlogError) -> GroupDescription {
     try await update(name) { $0.resume = true }
   }
 
   /// Gives waiting dead letters back to their group, each once, and returns their number. They follow later records of
-  /// their keys. Needs feature level 7.
+  /// their keys.
   ///
   /// - Parameters:
   ///   - name: the group's name.

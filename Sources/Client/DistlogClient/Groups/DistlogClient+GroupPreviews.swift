@@ -12,21 +12,21 @@ package struct MovePreview: Sendable {
 }
 
 extension DistlogClient {
-  /// Describes a group before `resetGroup`, and throws where that would. Servers before 1.4 give no preview.
+  /// Describes a group before `resetGroup`, and throws where that would.
   package func previewReset(_ name: String, to start: GroupOptions.Start)
-    async throws(DistlogError) -> (group: GroupDescription, preview: MovePreview?)
+    async throws(DistlogError) -> (group: GroupDescription, preview: MovePreview)
   {
     var request: DescribeGroupRequest = .init()
     (request.group, request.previewReset) = (name, GroupStart(start))
     let info: GroupInfo = try await callGroups(.describe, request, isRepeatable: true)
-    guard let counted = info.resetPreview else { return (GroupDescription(info), nil) }
+    guard let counted = info.resetPreview else { throw .unexpectedResponse("no preview") }
     var preview: MovePreview = .init()
     (preview.skipped, preview.repeated) = (counted.skipped, counted.repeated)
     (preview.blockers, preview.isEstimate) = (counted.skippedBlockers, counted.estimated)
     return (GroupDescription(info), preview)
   }
 
-  /// Counts the letters that `redriveGroup` would take, and throws where it would. Servers before 1.5 check nothing.
+  /// Counts the letters that `redriveGroup` would take, and throws where it would.
   package func previewRedrive(ofGroup name: String, offsets: [UInt64]?, discards: Bool)
     async throws(DistlogError) -> UInt64
   {
@@ -34,8 +34,8 @@ extension DistlogClient {
     request.group = name
     request.previewRedrive = RedriveGroupRequest(name, offsets: offsets, discards: discards)
     let info: GroupInfo = try await callGroups(.describe, request, isRepeatable: true)
-    return info.redrivePreview?.count ?? offsets.map { UInt64(Set($0).count) }
-      ?? info.deadLettersWaiting
+    guard let counted = info.redrivePreview else { throw .unexpectedResponse("no preview") }
+    return counted.count
   }
 
   /// Of the groups that this client may see: those that are deleted with a log, and those whose dead-letter log it is.
@@ -46,8 +46,7 @@ extension DistlogClient {
     request.log = log
     var found: [GroupDescription] = []
     do {
-      // Servers before 1.4 list all groups.
-      found = try await groups(request).filter { $0.kafka == nil }
+      found = try await groups(request)
     } catch {
       // A deletion does not need the right to see groups, and reports a wrong name itself.
       if error.origin != .server || error.isTransient { throw error }

@@ -28,7 +28,7 @@ public struct GroupOptions: Sendable, Equatable {
   /// The log that gets a record after `maxAttempts`. Without one, a failing record is retried for ever.
   public var deadLetterLog: String?
   /// Number of failures after which a record becomes a dead letter, or raises an alarm. Without it, a new group waits for
-  /// five failures with other records succeeding between them, or for ten minutes of failing. Below feature level 7 it is 5.
+  /// five failures with other records succeeding between them, or for ten minutes of failing.
   public var maxAttempts: Int?
   /// The pause after a record's first failure, which doubles up to 30 seconds; by default 200 ms.
   public var retryDelay: Duration?

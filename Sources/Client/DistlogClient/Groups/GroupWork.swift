@@ -26,7 +26,7 @@ public struct GroupWork: Sendable {
     worker.produce(output, to: log, partitioner: nil, for: self)
   }
 
-  /// Like `produce(_:to:)`, to the partition of the record's key. Below feature level 7, the member ends with an error.
+  /// Like `produce(_:to:)`, to the partition of the record's key.
   public func produce(_ output: Record, to topic: String, partitioner: Partitioner) {
     worker.produce(output, to: topic, partitioner: partitioner, for: self)
   }
@@ -41,12 +41,11 @@ public struct GroupWork: Sendable {
 
   /// Drops the outputs, and gets the record again after `delay`, without using an attempt. Its slot waits meanwhile.
   ///
-  /// The delay is limited to 7 days. Below feature level 7, the member ends with an error.
+  /// The delay is limited to 7 days.
   public func retry(after delay: Duration) { fail(RetryAfter(delay)) }
 
   /// Like `fail`, but the record becomes a dead letter at once. Without a dead-letter log it blocks its slot, and raises an alarm.
   ///
-  /// Below feature level 7, the member ends with an error.
   public func reject(_ error: any Error) { fail(NeverRetry(error)) }
 
   /// In a handler for batches, the records as they were received; nil once the work is overdue.

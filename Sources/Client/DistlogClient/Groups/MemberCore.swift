@@ -42,16 +42,12 @@ struct MemberCore {
     var expiry = NIODeadline.distantPast
     /// False after a refused commit, until a heartbeat has returned the committed positions.
     var knowsPositions = true
-    /// Servers of version 1.1 name the processing limit only in the group's description.
-    var knowsLimit: Bool = false
     var isHeartbeatRefused: Bool = false
   }
 
   /// Progress that nobody waits for is committed at most this often.
   static let commitInterval = TimeAmount.milliseconds(100)
   private static let readWaitMs: UInt32 = 1000
-  /// Below this feature level, servers would take `RetryAfter`, `NeverRetry` and a partitioner for plain failures.
-  private static let fullFeatureLevel: UInt32 = 7
   /// Refusals of a commit that one record can cause. Ending the member would end each successor, too.
   private static let outputFaults: [ErrorReason?] = [
     .recordTooLarge, .messageTooLarge, .invalidArgument,
@@ -68,7 +64,6 @@ struct MemberCore {
   private var readPlaces: [Int: Int] = [:]
   private var readWaits = false
   private var readsRedriven: Bool = false
-  private var featureLevel: UInt32 = 0
   private var isGroupPaused: Bool = false
   private(set) var processingLimit: TimeAmount = .nanoseconds(.max)
   /// Where the source ended in the latest response.
@@ -134,7 +129,7 @@ struct MemberCore {
     case .left: endSession()
     case .timer: calls[.timer] = nil
     case .failed(let call, let error): failed(call, error)
-    case .turnEnded(let turn, let report): endTurn(turn, report)
+    case .turnEnded(let turn, let report): owned.endTurn(turn, report)
     case .stop(let awaits, let error):
       awaitsTurns = awaitsTurns && awaits
       stop(error)
@@ -163,10 +158,8 @@ struct MemberCore {
     if assignment.generation >= session.generation {
       session.generation = assignment.generation
       session.knowsPositions = true
-      featureLevel = assignment.featureLevel
       if assignment.processingLimitMs > 0 {
         processingLimit = .milliseconds(Int64(assignment.processingLimitMs))
-        session.knowsLimit = true
       }
       if assignment.groupPaused, !isGroupPaused { actions.append(.report(.groupPaused)) }
       isGroupPaused = assignment.groupPaused
@@ -177,37 +170,10 @@ struct MemberCore {
   }
 
   private mutating func reportDeadLetters(_ assignment: GroupAssignment) {
-    for step in commit.progress {
+    for step in commit.progress where assignment.deadLetterSlots.contains(step.slot) {
       guard let record = commit.records[step.slot] else { continue }
-      // Servers of version 1.1 do not list dead letters, but their slots have passed them.
-      let isPassed: Bool =
-        assignment.processingLimitMs == 0
-        && assignment.slots.contains { $0.slot == step.slot && $0.position > step.toPosition }
-      guard isPassed || assignment.deadLetterSlots.contains(step.slot) else { continue }
       actions.append(.report(.deadLetter(log: record.log, offset: record.offset)))
     }
-  }
-
-  private mutating func endTurn(_ turn: GroupTurn, _ report: GroupTurn.Report) {
-    guard featureLevel < Self.fullFeatureLevel else { return owned.endTurn(turn, report) }
-    var report: GroupTurn.Report = report
-    for (slot, end) in report.stops {
-      guard let retry = end.failure?.retry, retry != .afterBackOff else { continue }
-      report.stops[slot] = GroupTurn.Stop(number: end.number, failure: nil)
-      refuse(retry == .never ? "never-retry" : "retry-after", at: turn.name(of: end.number))
-    }
-    if let place = report.outputs.logs.firstIndex(where: { $0.partitioner != nil }) {
-      refuse("a partitioner", at: report.outputs.causes[place])
-      dropUncommitted()
-    }
-    owned.endTurn(turn, report)
-  }
-
-  private mutating func refuse(_ feature: String, at record: RecordName?) {
-    let error: DistlogError = DistlogError(
-      .client, reason: .featureLevel,
-      "\(feature) needs feature level \(Self.fullFeatureLevel)", hint: "upgrade the cluster")
-    stop(error.naming(record, inGroup: join.group))
   }
 
   private mutating func receive(_ batch: GroupBatch) {
@@ -238,10 +204,6 @@ struct MemberCore {
 
   private mutating func checkGoal(_ info: GroupInfo) {
     calls[.describe] = nil
-    if session?.knowsLimit == false, let config = info.config {
-      processingLimit = .milliseconds(Int64(config.processingLimitMs))
-    }
-    session?.knowsLimit = true
     guard goal != .max else { return }
     if goal != nil, !isHeldBack { goalDelay = min(goalDelay * 2 + .milliseconds(10), .seconds(1)) }
     isHeldBack = false
@@ -416,8 +378,7 @@ struct MemberCore {
 
   private mutating func describeIfDue(at now: NIODeadline) {
     guard calls[.describe] == nil,
-      goal == nil || isHeldBack || session?.knowsLimit == false
-        || (hasReachedGoal && calls[.commit] == nil)
+      goal == nil || isHeldBack || (hasReachedGoal && calls[.commit] == nil)
     else {
       return
     }

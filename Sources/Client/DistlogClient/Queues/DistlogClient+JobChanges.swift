@@ -96,41 +96,13 @@ extension DistlogClient {
     var count: UInt64 = 0
     var part: ChangeJobsResponse
     repeat {
-      do {
-        part = try await callQueues(.change, request, isRepeatable: request.all || dryRun)
-      } catch {
-        guard error.reason == .unimplemented,
-          ["", ChangeJobsRequest.newScope].contains(request.scope),
-          let count = try await changeOnOlderServers(change, in: queue, dryRun: dryRun)
-        else { throw error }
-        await progress(count)
-        return (count, "")
-      }
+      part = try await callQueues(.change, request, isRepeatable: request.all || dryRun)
       count &+= part.count
       await progress(count)
       request.position = part.position
       request.scope = part.scope
     } while part.more
     return (count, request.scope)
-  }
-
-  /// Nil if servers before 1.5 cannot do it.
-  private func changeOnOlderServers(_ change: JobChange, in queue: String, dryRun: Bool)
-    async throws(DistlogError)
-    -> UInt64?
-  {
-    switch change {
-    case .redrive(.all) where dryRun, .discard(.all) where dryRun:
-      return try await describeQueue(queue).dead
-    case .redrive(.named(let names)) where dryRun, .discard(.named(let names)) where dryRun:
-      warnings.say("the servers are older than 1.5, so the named jobs were not checked")
-      return UInt64(Set(names).count)
-    case .redrive(.all): return try await redriveJobs(nil, in: queue)
-    case .discard(.all): return try await discardJobs(nil, in: queue)
-    case .redrive(.named(let names)): return try await redriveJobs(names, in: queue)
-    case .discard(.named(let names)): return try await discardJobs(names, in: queue)
-    default: return nil
-    }
   }
 }
 

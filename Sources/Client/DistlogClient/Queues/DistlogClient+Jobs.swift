@@ -85,9 +85,7 @@ extension DistlogClient {
   }
 
   private func listJobs(_ request: ListJobsRequest) async throws(DistlogError) -> ListJobsResponse {
-    let page: ListJobsResponse = try await callQueues(.listJobs, request, isRepeatable: true)
-    guard page.filtered || request.error.isEmpty && !request.upcoming else { throw .withoutOnCall }
-    return page
+    try await callQueues(.listJobs, request, isRepeatable: true)
   }
 
   private func redrive(

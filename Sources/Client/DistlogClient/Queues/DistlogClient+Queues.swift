@@ -9,7 +9,7 @@ extension DistlogClient {
     QueueWorker(pool: try QueuePool(self, queue: name, options))
   }
 
-  /// Creates a queue: a log that forgets a record when a worker has handled it. Needs feature level 9.
+  /// Creates a queue: a log that forgets a record when a worker has handled it.
   ///
   /// - Parameters:
   ///   - name: as for a log. If a log has it, the error has the reason LOG_EXISTS.
@@ -95,26 +95,7 @@ extension DistlogClient {
     _ method: QueueMethod, _ request: some ProtobufMessage, isRepeatable: Bool,
     longPoll: Duration? = nil
   ) async throws(DistlogError) -> Response {
-    do {
-      return try await callLeader(
-        path: method.path, request.serialized(), isRepeatable: isRepeatable, longPoll: longPoll)
-    } catch {
-      guard error.reason == .unimplemented else { throw error }
-      throw method == .change || method == .listErrors ? .withoutOnCall : .withoutQueues
-    }
-  }
-}
-
-extension DistlogError {
-  static var withoutOnCall: DistlogError {
-    DistlogError(
-      .server, reason: .unimplemented, "this needs servers of version 1.5",
-      hint: "upgrade the servers")
-  }
-
-  static var withoutQueues: DistlogError {
-    DistlogError(
-      .server, reason: .unimplemented, "queues need servers of version 1.4",
-      hint: "upgrade the servers")
+    try await callLeader(
+      path: method.path, request.serialized(), isRepeatable: isRepeatable, longPoll: longPoll)
   }
 }

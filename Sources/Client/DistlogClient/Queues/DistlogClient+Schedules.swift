@@ -38,7 +38,7 @@ extension DistlogClient {
     request.dryRun = dryRun
     request.mayClearValue = value != nil
     request.mayClearHeaders = headers != nil
-    return ScheduleDescription(try await callSchedules(.setSchedule, request, isRepeatable: true))
+    return ScheduleDescription(try await callQueues(.setSchedule, request, isRepeatable: true))
   }
 
   /// Returns the schedules of a queue, by name.
@@ -47,7 +47,7 @@ extension DistlogClient {
     request.queue = queue
     var schedules: [ScheduleDescription] = []
     while true {
-      let page: ListSchedulesResponse = try await callSchedules(
+      let page: ListSchedulesResponse = try await callQueues(
         .listSchedules, request, isRepeatable: true)
       schedules += page.schedules.map { ScheduleDescription($0) }
       guard page.more, let last = schedules.last?.name, last > request.after else {
@@ -76,19 +76,6 @@ extension DistlogClient {
     var request = ScheduleRequest()
     request.queue = queue
     request.name = name
-    return try await callSchedules(method, request, isRepeatable: false)
-  }
-
-  private func callSchedules<Response: ProtobufMessage>(
-    _ method: QueueMethod, _ request: some ProtobufMessage, isRepeatable: Bool
-  ) async throws(DistlogError) -> Response {
-    do {
-      return try await callQueues(method, request, isRepeatable: isRepeatable)
-    } catch {
-      guard error.reason == .unimplemented else { throw error }
-      throw DistlogError(
-        .server, reason: .unimplemented, "schedules need servers of version 1.5",
-        hint: "upgrade the servers")
-    }
+    return try await callQueues(method, request, isRepeatable: false)
   }
 }

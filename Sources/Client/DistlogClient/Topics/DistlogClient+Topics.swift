@@ -26,7 +26,6 @@ extension DistlogClient {
       guard error.reason == .cursorNotFound else { throw error }
       return nil
     }
-    guard cursor.partitions > 0 else { throw .withoutTopics }
     return Cursor(cursor)
   }
 
@@ -57,8 +56,7 @@ extension DistlogClient {
 
   /// Deletes a cursor in all partitions of a topic.
   public func deleteCursor(_ name: String, inTopic topic: String) async throws(DistlogError) {
-    // Fails with a server that would delete it only in partition 0.
-    _ = try await cursor(name, inTopic: topic)
+    try Self.requireTopic(topic)
     var request: DeleteCursorRequest = DeleteCursorRequest(
       log: LogName.meant(by: topic), name: name)
     request.wholeTopic = true
@@ -117,8 +115,6 @@ extension DistlogClient {
   ) async throws(DistlogError) -> Cursor {
     var request: CommitCursorRequest = CommitCursorRequest()
     (request.log, request.name, request.position) = (topic, name, position)
-    // Servers that would ignore the position refuse this offset.
-    request.nextOffset = .max
     request.expectedRevision = expectedRevision
     (request.allowRewind, request.metadata) = (allowsRewind, metadata)
     let cursor: CursorInfo = try await callLeader(
@@ -137,26 +133,7 @@ extension DistlogClient {
 }
 
 extension DistlogError {
-  static var withoutTopics: DistlogError {
-    DistlogError(
-      .server, reason: .unimplemented,
-      "reading a whole topic and writing by key need servers of version 1.2",
-      hint: "upgrade the servers, or name each partition")
-  }
-
   static func badOptions(_ message: String) -> DistlogError {
     DistlogError(.configuration, reason: .invalidArgument, message)
-  }
-
-  /// What the failure of a batch means. Servers before 1.2 refuse the name in a request with a partitioner, and those before 1.4 in one with jobs.
-  func concerning(_ batch: ProduceBatch) -> DistlogError {
-    let field: Substring = message.prefix { $0 != ":" }
-    let isName: Bool =
-      reason == .invalidArgument && (field.hasPrefix("log") || field.hasSuffix("].log"))
-    guard isName, !isOutcomeUnknown else { return self }
-    if batch.needsQueue {
-      return LogName.isValid(LogName.meant(by: batch.log)) ? .withoutQueues : self
-    }
-    return batch.isKeyed ? .withoutTopics : self
   }
 }

@@ -111,20 +111,4 @@ struct ClusterViewTests {
         "node1 is up, but has not answered the leader for 12 s: see the log of node1"
       ])
   }
-
-  @Test func `a leader with a version that is too old for the upgrade is named`() {
-    #expect(view { _ in }.tooOldToUpgrade == nil)
-    let oldLeader = view {
-      $0.version = "0.4.1"
-      for place in $0.replicas.indices { $0.replicas[place].featureLevel = 0 }
-    }
-    #expect(oldLeader.tooOldToUpgrade == "node2, the leader, runs 0.4.1: upgrade it first")
-    let another = view {
-      $0.serverID = "node1"
-      $0.replicas[1].featureLevel = 0
-    }
-    #expect(
-      another.tooOldToUpgrade
-        == "node2, the leader, runs a version before 0.5: upgrade it first")
-  }
 }

@@ -21,21 +21,4 @@ import Testing
     #expect(request.log == "emails@queue")
     #expect(request.records.map(\.value) == [[0x61], [0x62]])
   }
-
-  @Test func `servers without queues are named as the cause`() async throws {
-    let methods: [RPCMethod] = [(LogMethod.produce, "log"), (.produceAll, "appends[0].log")].map {
-      method, field in
-      RPCMethod(path: method.path, shape: .unary) { _ in
-        Ending(Status(reason: .invalidArgument, "\(field): a log name has \(LogName.rule)"))
-      }
-    }
-    try await ScriptedServer.with(methods) { client in
-      let job = Record("x").asJob(id: "a")
-      await #expect(throws: DistlogError.withoutQueues) { try await client.produce([job], to: "q") }
-      await #expect(throws: DistlogError.withoutQueues) {
-        try await client.produceAll([Append([job], to: "q")])
-      }
-      await #expect(throws: DistlogError.withoutQueues) { try await client.queue("q").run { _ in } }
-    }
-  }
 }

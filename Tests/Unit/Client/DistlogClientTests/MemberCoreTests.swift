@@ -105,21 +105,6 @@ import Testing
     #expect(world.beginTurn()?[0].position == 0)
   }
 
-  @Test(arguments: [RetryAfter(.zero), NeverRetry(CancellationError())] as [any Error])
-  func `an outcome that the servers do not know ends the member, and counts no attempt`(
-    outcome: any Error
-  ) throws {
-    var world = MemberWorld(records: 4)
-    try world.complete(.join, .read)
-    world.beginTurn()
-    world.send(
-      .turnEnded(
-        world.turns[0], .init(stops: [0: .init(number: 0, failure: RecordFailure(outcome))])))
-    try world.complete(.commit, .commit, .leave)
-    let error = #expect(throws: DistlogError.self) { try world.core.result?.get() }
-    #expect(error?.reason == "FEATURE_LEVEL" && world.failures.isEmpty)
-  }
-
   @Test func `a slow record holds up only its slot`() throws {
     var world = MemberWorld(records: 200, concurrency: 2)
     try world.complete(.join, .read)

@@ -41,7 +41,7 @@ import Testing
     (
       .resourceExhausted,
       [
-        "DISK_FULL", "LOG_QUOTA", "RATE_LIMITED", "TOO_MANY_STREAMS", "TOO_MANY_FILES",
+        "DISK_FULL", "RATE_LIMITED", "TOO_MANY_FILES",
       ]
     ),
     (.unauthenticated, ["NO_CREDENTIALS", "TOKEN_EXPIRED", "TOKEN_INVALID"]),

@@ -88,7 +88,11 @@ final class ScriptedServer: Sendable {
     let initProducer = RPCMethod(path: LogMethod.initProducer.path, shape: .unary) { _ in
       Ending(.ok, after: InitProducerResponse(producerID: 1, producerEpoch: 0).serialized())
     }
-    let standard = [getServers, initProducer].filter { own in
+    // By this method, clients tell a version that they support.
+    let listSchedules = RPCMethod(path: "/log.v1.Queues/ListSchedules", shape: .unary) { _ in
+      Ending(.ok, after: [])
+    }
+    let standard = [getServers, initProducer, listSchedules].filter { own in
       !methods.contains { $0.path == own.path }
     }
     let group = MultiThreadedEventLoopGroup(numberOfThreads: 1)

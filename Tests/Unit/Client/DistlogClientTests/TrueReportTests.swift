@@ -100,12 +100,5 @@ extension RealServerTests {
       }
       await client.close()
     }
-
-    @Test func `a request that is too old to be recognized is in doubt, whatever a server adds`() {
-      let status = Status(
-        .failedPrecondition, "too old", reason: "SEQUENCE_TOO_OLD",
-        metadata: [("unanswered", "not_written")])
-      #expect(Outcome(ofUnansweredBy: status, wasProcessed: true) == .inDoubt)
-    }
   }
 }
