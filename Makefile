@@ -17,7 +17,7 @@ OPTIMIZED := DISTLOG_BIN_DIR="$(CURDIR)/.build/release"
 # AREA and ONLY select tests.
 RUN_TESTS = $(PYTHON) -m harness.runner $(if $(AREA),--area '$(AREA)') $(if $(ONLY),'$(ONLY)')
 
-.PHONY: help deps deps-run deps-test deps-bucket deps-pythons test-bucket build release run up down test test-release test-long test-go test-kafka test-kafka-java check fix ci simulator simulations test-sim release-check certs protos docs bench old dist install \
+.PHONY: help deps deps-run deps-test deps-bucket deps-pythons test-bucket build release run up down test test-release test-long test-go test-kafka test-kafka-java check fix ci simulator test-sim release-check certs protos docs bench old dist install \
 	uninstall test-dist test-deploy test-kubernetes soak chaos test-upgrade fuzz sim test-tsan test-asan clean
 
 # Where the simulator is built.
@@ -158,8 +158,6 @@ test-sim: deps-run ## the simulator's own tests, each mutant, and some seeds of 
 	DISTLOG_BUILD_ONLY='distlog-sim|SimulationTests' $(SIM_BUILDER) --build-tests
 	@scripts/test/simulations.sh $(SIM_BUILD)/release
 
-simulations: test-sim
-
 sim: simulator ## simulated clusters: SEED SEEDS PROFILE NODES, 60 simulated seconds each or LENGTH; MUTANTS=1 breaks each rule in turn; FAST=1
 	@$(SIM_BUILD)/release/distlog-sim --seed $${SEED:-1} --seeds $${SEEDS:-$(if $(MUTANTS),150,100)} \
 	  $${LENGTH:+--seconds $$LENGTH} $${PROFILE:+--profile $$PROFILE} $${NODES:+--nodes $$NODES} $${MUTANTS:+--mutants}
@@ -168,15 +166,6 @@ BENCH = @$(PYTHON) -B Benchmarks/bench.py --against '$(AGAINST)' --old '$(OLD)' 
   --peers '$(PEERS:scripts/peers%=Benchmarks/peers%)'
 bench: deps-test certs ## measure three servers in three minutes; ONLY=list shows the other benchmarks, ONLY=all runs them; AGAINST=<commit, version or folder>: is this build slower?
 	$(BENCH) --only '$(ONLY)' -- $(OPTIONS)
-
-# Earlier names of `make bench ONLY=...`.
-BENCH_ALIASES := $(addprefix bench-,cold bucket kafka zones passwords workers queues counts logs)
-.PHONY: $(BENCH_ALIASES) bench-stalls
-$(BENCH_ALIASES): deps-test certs
-	$(BENCH) --only $(@:bench-%=%) -- $(OPTIONS)
-
-bench-stalls: deps-test certs
-	$(BENCH) --only stalls -- $(if $(AREA),--area '$(AREA)') $(if $(ONLY),'$(ONLY)')
 
 old: deps-run ## build the release programs of an earlier VERSION (scripts/versions.txt, or a commit)
 	@scripts/build/old.sh '$(VERSION)'

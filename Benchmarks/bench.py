@@ -21,8 +21,6 @@ class Benchmark:
     needs: tuple[str, ...] = ()
     # For each of OLD, KAFKA and PEERS that it takes: the flag before the folder, or "" for none.
     folders: dict[str, str] = dataclasses.field(default_factory=dict)
-    # The release to which its targets refer. It is built unless OLD is given.
-    baseline: str | None = None
 
 
 LIBRDKAFKA: str = "scripts/deps.sh bench-kafka"
@@ -30,9 +28,9 @@ DEFAULT: str = "headline"
 BENCHMARKS: dict[str, Benchmark] = {
     "headline": Benchmark("the README's rows, with plots, in three minutes", "drivers/bench.sh --headline",
                           folders={"PEERS": ""}),
-    "targets": Benchmark("all rows of docs/performance.md's results, beside 1.1.0, in a quarter of an hour", "drivers/bench.sh",
-                         folders={"OLD": "--old", "PEERS": ""}, baseline="1.1.0"),
-    "cold": Benchmark("compaction, get and compressed history", "loads/cold_rows.py", folders={"OLD": "--old"}, baseline="1.1.0"),
+    "targets": Benchmark("all rows of docs/performance.md's results, in a quarter of an hour", "drivers/bench.sh",
+                         folders={"OLD": "--old", "PEERS": ""}),
+    "cold": Benchmark("compaction, get and compressed history", "loads/cold_rows.py"),
     "bucket": Benchmark("uploads to a bucket, and reads from it", "loads/bucket_rows.py", ("make deps-bucket",)),
     "kafka": Benchmark("a librdkafka client", "loads/kafka_rows.py", (LIBRDKAFKA,), {"OLD": "--old", "KAFKA": "--kafka"}),
     "zones": Benchmark("slow disks and long round trips", "loads/zone_rows.py", (LIBRDKAFKA,), {"OLD": "--old"}),
@@ -97,7 +95,7 @@ def check_folders(names: list[str], folders: dict[str, str]) -> None:
 
 
 def check_comparable(names: list[str], folders: dict[str, str]) -> None:
-    comparable = [name for name, each in BENCHMARKS.items() if "OLD" in each.folders and not each.baseline]
+    comparable = [name for name, each in BENCHMARKS.items() if "OLD" in each.folders]
     if not set(names) <= set(comparable):
         sys.exit(f"bench: AGAINST works without ONLY, or with ONLY={','.join(comparable)}")
     if "OLD" in folders:
@@ -139,8 +137,6 @@ def measure(benchmark: Benchmark, folders: dict[str, str], options: list[str]) -
         subprocess.check_call(shlex.split(command))
     if "KAFKA" in folders and "KAFKA" in benchmark.folders:
         subprocess.check_call(["scripts/deps.sh", "java"])
-    if benchmark.baseline and "OLD" not in folders and "--help" not in options:
-        folders = folders | {"OLD": os.environ.get("DISTLOG_BENCH_OLD") or earlier_build(benchmark.baseline)}
     script, *arguments = shlex.split(benchmark.command)
     for variable, flag in benchmark.folders.items():
         if variable in folders:

@@ -2,7 +2,7 @@
 # Measures clusters of three release servers on this machine, on loopback with mutual TLS, and writes a report with plots
 # to bench/out. Needs the release build and the certificates (`make bench` makes both).
 #
-#   Benchmarks/drivers/bench.sh [--old FOLDER] [PEERS]     all targets, beside 1.1.0; takes 10 to 15 minutes
+#   Benchmarks/drivers/bench.sh [--old FOLDER] [PEERS]     all targets, beside the distlogd in FOLDER; takes 10 to 15 minutes
 #   Benchmarks/drivers/bench.sh --headline [PEERS]         the README's rows of this build, to bench/out/headline; three minutes
 #
 #   PEERS                   a folder with a NAME/run.sh for each other system, such as Benchmarks/peers
@@ -10,7 +10,6 @@
 #   DISTLOG_BENCH_PARTS     runs only these parts, and keeps the results of the others: pair-1, pair-2 and so on, peer-NAME,
 #                           groups, jobs, http-workers, followers, kafka, memory, failover, readers, large-log, references, curves;
 #                           with --headline: round-1 to round-3, peer-NAME, jobs, kills, curves; or only: report
-#   DISTLOG_BENCH_OLD       like --old: a folder with distlogd of 1.1.0, to which the targets refer (default: scripts/build/old.sh builds it)
 #   DISTLOG_BENCH_FOLDER    where the data goes, on the disk to measure (default: bench/data)
 #   DISTLOG_BIN_DIR         where the programs are (default: the release build)
 set -euo pipefail
@@ -18,7 +17,7 @@ cd "$(dirname "$0")/../.."
 source Benchmarks/drivers/servers.sh
 source Benchmarks/drivers/pairs.sh
 
-headline='' old=${DISTLOG_BENCH_OLD:-}
+headline='' old=''
 case ${1:-} in
 --headline) headline=$1 && shift ;;
 --old) old=${2:?--old needs a folder} && shift 2 ;;
@@ -33,7 +32,6 @@ for script in ${systems:+"$systems"/*/run.sh}; do
 done
 seconds=${DISTLOG_BENCH_SECONDS:-$([ -n "$systems$headline" ] && echo 1.5 || echo 4)}
 tools=${DISTLOG_BIN_DIR:-$(swift build -c release --show-bin-path)}
-[ -n "$headline$old" ] || old=$(scripts/build/old.sh 1.1.0)
 clean_up_at_exit
 make_work_folder "$([ -n "$headline" ] && echo 8 || echo 16)"
 out=bench/out${headline:+/headline}
@@ -140,10 +138,10 @@ run_part() { # <part>; in a subshell, with servers and a folder of its own
   groups) lines groups groups --peers "$out" ;;
   http-workers) lines "$1" http_workers --peers "$out" ;;
   followers | kafka) lines "$1" "$1" ;;
-  memory) lines "$1" targets --old "$old" memory_and_disk ;;
+  memory) lines "$1" targets ${old:+--old "$old"} memory_and_disk ;;
   failover) lines "$1" targets leader_kills leader_freezes ;;
-  readers) lines "$1" targets --old "$old" busy_readers consumers_at_followers sse_followers ;;
-  large-log) lines "$1" targets --old "$old" large_log ;;
+  readers) lines "$1" targets ${old:+--old "$old"} busy_readers consumers_at_followers sse_followers ;;
+  large-log) lines "$1" targets large_log ;;
   references | curves) "$1" ;;
   report) ;;
   *) fail "there is no part \"$1\"" ;;

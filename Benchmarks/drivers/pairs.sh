@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Measures two builds in turn; sourced after servers.sh. The script sets `old`, the other build's folder, and `seconds`.
+# Measures two builds in turn; sourced after servers.sh. The script sets `old`, the other build's folder or nothing, and `seconds`.
 # shellcheck disable=SC2154
 
 # Each row gets a new cluster of each build. A row is "all", "logs", or a part of the names of produce rows.
@@ -9,6 +9,7 @@ measure_pair() { # <folder for the results> <number> <row>...
   # shellcheck disable=SC2034
   local policy=Tests/Fixtures/policy-1.0.csv
   [ $((pair % 2)) = 1 ] || sides=(new old)
+  [ -n "$old" ] || sides=(new)
   for row in "${@:3}"; do
     for side in "${sides[@]}"; do
       # So that a stall of the machine causes no election.

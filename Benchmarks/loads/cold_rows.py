@@ -14,7 +14,6 @@ import random
 import statistics
 import time
 from collections.abc import Callable, Iterator
-from unittest import mock
 
 from harness import checks, clusters, servers
 from harness.clients.logclient import Client
@@ -159,11 +158,6 @@ def cold_reads(options: argparse.Namespace, scale: float, kind: str) -> Figures:
     new: list[float] = cold_times(options.folder, PACK_SOON, names, requests, passes)
     yield f"{kind}: first log after a start, ms", new[0]
     yield f"{kind}: one log, ms", statistics.median(new)
-    if options.old:
-        with mock.patch.dict(os.environ, DISTLOG_BIN_DIR=str(options.old)), \
-                mock.patch.object(servers, "POLICY", servers.OLD_POLICY):
-            old: float = statistics.median(cold_times(options.folder, [], names, requests, passes))
-        yield f"**{kind}: times as fast as 1.1.0 (target: at least 5)**", old / statistics.median(new)
 
 
 def latency(options: argparse.Namespace, scale: float) -> Figures:
@@ -215,14 +209,11 @@ def main() -> None:
     parser: argparse.ArgumentParser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--rows", nargs="+", choices=ROWS, default=list(ROWS), help="compaction includes `get`")
     parser.add_argument("--scales", nargs="+", type=float, default=[0.1, 1], help="1 is ten million updates, and 10,000 logs")
-    parser.add_argument("--old", type=pathlib.Path, help="a folder with distlogd of 1.1.0, to compare the cold read")
     parser.add_argument("--folder", type=pathlib.Path, help="for the data, on the disk to measure; needs about 30 GB",
                         default=os.environ.get("DISTLOG_BENCH_FOLDER", servers.REPOSITORY / "bench/data"))
     options: argparse.Namespace = parser.parse_args()
     if not all(0.001 <= scale <= 10 for scale in options.scales):
         parser.error("a scale must be between 0.001 and 10")
-    if options.old and not (options.old / "distlogd").exists():
-        parser.error(f"{options.old} has no distlogd; `make old VERSION=1.1.0` builds it")
     options.folder.mkdir(parents=True, exist_ok=True)
     table: dict[str, list[str]] = {"Scale": [f"{scale:g}" for scale in options.scales], "---": ["--:"] * len(options.scales)}
     for row, scale in itertools.product(dict.fromkeys(options.rows), options.scales):

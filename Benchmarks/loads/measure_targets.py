@@ -36,18 +36,19 @@ def note(title, figure, most, unit, digits=0):
 
 
 def against_old(function):
-    """For a measurement that yields title, figure and unit. It also runs with the old server, whose figures are the targets."""
+    """For a measurement that yields title, figure and unit. With --old, it also runs with that server."""
     @functools.wraps(function)
     def both(workspace):
-        checks.true(options.old, "this measurement needs --old")
         program = servers.program
-        with servers.Workspace(workspace.path) as other, mock.patch.multiple(
-                servers, POLICY=servers.REPOSITORY / "Tests/Fixtures/policy-1.0.csv",
-                program=lambda name: str(options.old / name) if name == "distlogd" else program(name)):
-            old = {title: figure for title, figure, _ in function(other)}
+        old: dict[str, float] = {}
+        if options.old:
+            with servers.Workspace(workspace.path) as other, mock.patch.multiple(
+                    servers, POLICY=servers.OLD_POLICY,
+                    program=lambda name: str(options.old / name) if name == "distlogd" else program(name)):
+                old = {title: figure for title, figure, _ in function(other)}
         for title, figure, unit in function(workspace):
-            lines.append({"title": title, "figure": f"{figure:,.0f} {unit}", "ratios": [figure / old[title]]})
-            print(f"  {title}: {figure:,.0f} {unit}; old {old[title]:,.0f} {unit}", file=sys.stderr, flush=True)
+            lines.append({"title": title, "figure": f"{figure:,.0f} {unit}", "ratios": [figure / old[title]] if old else []})
+            print(f"  {title}: {figure:,.0f} {unit}", file=sys.stderr, flush=True)
     return both
 
 

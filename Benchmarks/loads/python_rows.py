@@ -1,4 +1,4 @@
-"""Measures the CPU time of Python processes that use one server: this library, that of a release, and confluent-kafka; and
+"""Measures the CPU time of Python processes that use one server: this library and confluent-kafka; and
 Dramatiq and Celery on a Valkey that syncs each write. Each round runs all loads in turn,
 and a figure is the median of the rounds.
 """
@@ -74,22 +74,23 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--scale", type=float, default=1, help="multiplies the numbers of jobs and records")
-    parser.add_argument("--release", default="1.4.0", help="the version to compare with")
+    parser.add_argument("--release", help="a version of scripts/versions.txt whose library is measured, too")
     options: argparse.Namespace = parser.parse_args()
     figures: dict[str, dict[str, list[float]]] = collections.defaultdict(lambda: collections.defaultdict(list))
     with servers.Workspace() as workspace, valkey(workspace.path) as url:
         cluster: kafkas.Cluster = kafkas.cluster(workspace, count=1)
         server: servers.Server = cluster.nodes[0]
         peers: str = peers_python()
-        released: str = released_library(options.release, workspace.path / "released")
         # The Python, the library and the further variables of each.
         columns: dict[str, tuple[str, str, dict[str, str]]] = {
             "distlog": (sys.executable, "distlog", {}),
             "with asyncio": (sys.executable, "asyncio", {}),
-            f"distlog {options.release}": (sys.executable, "distlog", {"PYTHONPATH": released}),
             "confluent-kafka": (sys.executable, "kafka", {"KAFKA": json.dumps(cluster.librdkafka())}),
             "Dramatiq": (peers, "dramatiq", {"VALKEY": url}),
             "Celery": (peers, "celery", {"VALKEY": url, "C_FORCE_ROOT": "1", "PYTHONWARNINGS": "ignore"})}
+        if options.release:
+            released: str = released_library(options.release, workspace.path / "released")
+            columns[f"distlog {options.release}"] = (sys.executable, "distlog", {"PYTHONPATH": released})
         runs = [(series, column) for series in (JOBS, *RECORDS) for column, (_, library, _) in columns.items()
                 if (library != "kafka" if series is JOBS else library in ("distlog", "kafka"))]
         for number, (series, column) in enumerate(runs * options.rounds):
@@ -103,7 +104,7 @@ def main() -> None:
                     continue
                 figures[title][column].append(measure(python, f"{library}.{step}", count, series.size, variables))
                 print(f"{title}, {column}: {figures[title][column][-1]:.1f} µs", file=sys.stderr, flush=True)
-        for number, column in enumerate(("distlog", f"distlog {options.release}") * options.rounds):
+        for number, column in enumerate([each for each in columns if each.startswith("distlog")] * options.rounds):
             variables = pythonprograms.environment(server, f"slow-{number}", **columns[column][2])
             for title, figure in server_figures(server, max(round(1500 * options.scale), 40), variables).items():
                 figures[title][column].append(figure)

@@ -206,11 +206,11 @@ def costs() -> None:
         if options.old:
             with mock.patch.object(servers, "program", lambda name: str(options.old.resolve() / name)):
                 sites.append(stack.enter_context(started([])))
-        for title, http, target in ("gRPC", False, 0.65), ("HTTP", True, 0.45):
+        for title, http in ("gRPC", False), ("HTTP", True):
             new, *old = medians(lambda number, http=http: tuple(single(site, number, http) for site in sites))
             title = f"servers' CPU for a single job over {title}"
             if old:
-                show(f"{title}, to 1.4.0's", f"{rounded(new)} and {rounded(old[0])} µs", new / old[0], most=target)
+                show(f"{title}, and the other build's", f"{rounded(new)} and {rounded(old[0])} µs, {new / old[0]:.2f} x")
             else:
                 show(title, f"{rounded(new)} µs")
         sites[0].client.create("other")
@@ -414,7 +414,7 @@ def main() -> int:
     parser: argparse.ArgumentParser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--rows", nargs="+", choices=ROWS, default=list(ROWS))
     parser.add_argument("--peers", nargs="*", choices=PEERS, default=list(PEERS), help="without names: none")
-    parser.add_argument("--old", type=pathlib.Path, help="a folder with the programs of 1.4.0, for the row costs")
+    parser.add_argument("--old", type=pathlib.Path, help="a folder with the programs of another build, for the row costs")
     parser.add_argument("--scale", type=float, default=1, help="share of the usual numbers of jobs")
     parser.add_argument("--rounds", type=int, default=3, help="for each rate")
     parser.add_argument("--lead", type=float, default=45, help="seconds for adding and packing the jobs of lateness and burst")

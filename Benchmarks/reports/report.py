@@ -33,25 +33,23 @@ PEER_ROWS = [
 ] + [("etcd.*,txn of 100 puts,128,8", "etcd", PIPELINED), ("etcd.*,range linearizable b1000,128,1", "etcd", "consume, batches, one stream"),
      *((f"etcd.*,put,128,{count}", "etcd", f"produce, 128 B, {count} in flight") for count in (1, 64, 256))]
 
-# (title, row, figure, target as a ratio to 1.1.0). A target of 1 means "not worse".
-TARGETS = [
-    ("256 callers, one record a call", CALLERS, RATE, 1),
-    ("64 callers", "produce, 128 B, 64 in flight", RATE, 1),
-    ("1 caller, p50", ALONE, "p50", 0.7),
-    ("pipelined produce, 8 connections", PIPELINED, RATE, 1),
-    ("pipelined produce, 1 KiB", "pipelined produce, 1 KiB, 8 connections", RATE, 1),
-    ("CPU of all servers, pipelined", PIPELINED, CPU, 1),
-    ("10,000 logs in turn", "pipelined, 10000 logs in turn", RATE, 1),
-    ("pipelined produce, 1 connection", "pipelined produce, 128 B, 1 connection", RATE, 1),
-    ("consume in batches", "consume, batches, one stream", RATE, 1),
-    ("consume, one record a message", "consume, one record a message, one stream", RATE, 1),
-    ("CPU of all servers, 256 callers", CALLERS, CPU, 1),
-    ("written to all disks, pipelined", PIPELINED, "storedBytesPerRecord", 1),
+# (title, row, figure)
+ROWS = [
+    ("256 callers, one record a call", CALLERS, RATE),
+    ("64 callers", "produce, 128 B, 64 in flight", RATE),
+    ("1 caller, p50", ALONE, "p50"),
+    ("pipelined produce, 8 connections", PIPELINED, RATE),
+    ("pipelined produce, 1 KiB", "pipelined produce, 1 KiB, 8 connections", RATE),
+    ("CPU of all servers, pipelined", PIPELINED, CPU),
+    ("10,000 logs in turn", "pipelined, 10000 logs in turn", RATE),
+    ("pipelined produce, 1 connection", "pipelined produce, 128 B, 1 connection", RATE),
+    ("consume in batches", "consume, batches, one stream", RATE),
+    ("consume, one record a message", "consume, one record a message, one stream", RATE),
+    ("CPU of all servers, 256 callers", CALLERS, CPU),
+    ("written to all disks, pipelined", PIPELINED, "storedBytesPerRecord"),
 ]
 # For each figure: its format, and its name among those of other systems.
 FIGURES = {RATE: ("{:,.0f}/s", "rate"), "p50": ("{:,.0f} µs", "p50"), CPU: ("{:.2f} µs", "cpu"), "storedBytesPerRecord": ("{:.0f} B", None)}
-# As in `distlog-bench compare`.
-ACCEPTED_LOSS = 0.03
 # The parts of bench.sh that write lines of the table.
 PARTS = "jobs", "followers", "memory", "failover", "readers", "large-log", "groups", "http-workers", "kafka"
 # The lines of the README.
@@ -95,14 +93,10 @@ class Results:
                 for system, figures in self.peers[row].items() if figures.get(key) and ours}
 
 
-def compared(title, figure, ratios, target=1, is_rate=False, ahead=None):
-    """A line whose target is a ratio to 1.1.0."""
-    wanted = "not worse" if target == 1 else f"{target} x 1.1.0"
-    if not ratios:
-        return Line(title, figure, wanted, None, ahead or {})
-    ratio, margin = statistics.median(ratios), ACCEPTED_LOSS if target == 1 else 0
+def compared(title, figure, ratios, ahead=None):
+    """A line without a target. `ratios` are those to the other build, if one was measured."""
     spread = f" ({min(ratios):.2f} to {max(ratios):.2f})" if len(ratios) > 1 else ""
-    return Line(title, figure, wanted, ratio >= target - margin if is_rate else ratio <= target + margin, ahead or {}, f"{ratio:.2f} x{spread}")
+    return Line(title, figure, "", None, ahead or {}, f"{statistics.median(ratios):.2f} x{spread}" if ratios else "")
 
 
 def disk_share(row):
@@ -112,14 +106,14 @@ def disk_share(row):
 
 
 def lines(results):
-    for title, name, key, target in TARGETS:
+    for title, name, key in ROWS:
         if name not in results.pairs.new:
-            yield compared(title, "not measured", [], target)
+            yield compared(title, "not measured", [])
             continue
         ours, (form, theirs) = results.pairs.median(name, key), FIGURES[key]
         # The CPU time of other systems includes the handshakes of their callers.
         ahead = {} if (name, key) == (CALLERS, CPU) else results.ahead(name, theirs, ours)
-        yield compared(title, form.format(ours), results.pairs.ratios(name, key), target, key == RATE, ahead)
+        yield compared(title, form.format(ours), results.pairs.ratios(name, key), ahead)
         if name == ALONE and results.read("bare"):
             limit: float = statistics.median(results.read("bare").values())
             yield Line("the machine's limit for that: a bare program", form.format(limit), "", None)
@@ -131,7 +125,7 @@ def lines(results):
 
 def leader_limit(results):
     rows = []
-    for title, name, key, _ in TARGETS:
+    for title, name, key in ROWS:
         runs = [row for row in results.pairs.new.get(name, {}).values() if row["records"] and "leaderMicrosecondsPerRecord" in row]
         if runs and key == RATE and not re.search("^consume|1 connection", name):
             leader = statistics.median(row["leaderMicrosecondsPerRecord"] for row in runs)
@@ -174,11 +168,11 @@ def summary(results):
         f"{headline(results)}; "
         f"{sum(bool(each.is_reached) for each in found)} of {sum(each.is_reached is not None for each in found)} targets are reached.")
     rows = [[each.title, each.figure, each.to_old, *factors(each, systems),
-             each.target, {True: "yes", False: "no", None: "not compared"}[each.is_reached]] for each in found]
-    note = f"Medians of {len(results.rounds)} pairs with 1.1.0, and the range of their ratios; records have 128 bytes; CPU and disk are for one record."
+             each.target, {True: "yes", False: "no", None: ""}[each.is_reached]] for each in found]
+    note = f"Medians of {len(results.rounds)} rounds, and the range of their ratios to AGAINST; records have 128 bytes; CPU and disk are for one record."
     if systems:
-        note += "\nA factor under another system says how many times better distlog is; each was measured once between the pairs."
-    head = ["Three servers", "distlog", "to 1.1.0", *systems, "target", "reached"]
+        note += "\nA factor under another system says how many times better distlog is; each was measured once between the rounds."
+    head = ["Three servers", "distlog", "to AGAINST", *systems, "target", "reached"]
     return "\n\n".join([sentence, table(head, rows, left={0, len(head) - 2, len(head) - 1}), note])
 
 
