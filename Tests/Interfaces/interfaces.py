@@ -1,6 +1,6 @@
 """Fails if this build lacks something that a release had. Additions pass.
 
-    interfaces.py                                 compares with each list in the folder `released`
+    interfaces.py                                 compares with the last release's list, in the folder `released`
     interfaces.py --list [TREE] > VERSION.txt     lists what a checkout has; it must be built
 
 A list of a release never changes. `comparison.py` explains its lines. removed.txt has what was taken away on purpose.

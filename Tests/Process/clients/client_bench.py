@@ -155,7 +155,7 @@ def mistakes_are_refused_before_anything_is_written(cluster):
 
     class Other(log_pb2_grpc.LogServicer):
         def GetServers(self, request, context):
-            return log_pb2.GetServersResponse(servers=members, leader_id="other0", cluster_id="other")
+            return log_pb2.GetServersResponse(servers=members, leader_id="other0", cluster_id="other", feature_level=11)
 
     other, own = grpc.server(concurrent.futures.ThreadPoolExecutor(2)), cluster.workspace.certificate("node1")
     log_pb2_grpc.add_LogServicer_to_server(Other(), other)

@@ -32,7 +32,7 @@ def keys_are_read_from_files_as_editors_save_them(cluster):
     def produce(separator, text, *words, **expected):
         cluster.client("produce", "--log", "keyed", "--key-sep", separator, *words, text=text, **expected)
     cluster.client("log", "create", "keyed")
-    for text, error in [("a:1".encode("utf-16"), "iconv -f UTF-16"), (b"a:1\rb:2\r", "carriage return"),
+    for text, error in [("a:1\r\n".encode("utf-16"), "carriage return"), (b"a:1\rb:2\r", "carriage return"),
                         (b"a:1\n\nb;2\n", 'line 3 of standard input lacks the key separator ":"')]:
         produce(":", text, code=74, says=error)
     produce(":", b"", "--batch", "1", "a:1", "b;2", code=74, says="lacks the key separator")

@@ -118,9 +118,6 @@ def numbers_in_json_results_are_not_text(cli):
         """Numbers and times must not be hidden in text, or have units of their own."""
         if isinstance(value, dict):
             for name, member in value.items():
-                if name in [f"{time}UnixNano" for time in ("timestamp", "created", "firstTimestamp", "lastTimestamp", "started", "since")]:
-                    true(name.removesuffix("UnixNano") in value, f"the deprecated {path}.{name} stands beside its successor")
-                    continue
                 true("Nano" not in name, f"{path}.{name}")
                 check_numbers(member, f"{path}.{name}")
         elif isinstance(value, list):

@@ -1,4 +1,4 @@
-"""Configurations, contexts, arguments and JSON Lines as people write them, and what version 0.3 accepted.
+"""Configurations, contexts, arguments and JSON Lines as people write them.
 
     typed_input.py [CHECK ...]
 """
@@ -129,7 +129,7 @@ def a_context_names_its_cluster_however_it_was_saved(user):
     staging = user.workspace.server(data="staging").start().address
     cluster = user.json("servers", SERVERS=staging)["clusterId"]
     crlf = f"# café\r\nSERVERS={staging}\r\n \r\n"
-    for content in (crlf.encode(), crlf.encode("utf-8-sig"), crlf.encode("utf-16"), crlf.encode("latin-1"),
+    for content in (crlf.encode(), crlf.encode("utf-8-sig"), crlf.encode("utf-16"),
                     crlf.replace("\n", "").encode(), f" SERVERS = {staging}  # eu\nCA=~/certs/ca.pem \n".encode(),
                     f'export DISTLOG_SERVERS="{staging}"'.encode()):
         (user.contexts / "staging").write_bytes(content)
@@ -137,6 +137,9 @@ def a_context_names_its_cluster_however_it_was_saved(user):
         with mock.patch.dict(os.environ, HOME=str(user.home), XDG_CONFIG_HOME="", DISTLOG_CONTEXT="staging",
                              DISTLOG_CA=user.root.ca, DISTLOG_TIMEOUT="1 minute 30 s"):
             equal((Settings().servers, Settings().timeout), ([staging], 90), f"what Python makes of {content}")
+    (user.contexts / "staging").write_bytes(crlf.encode("latin-1"))
+    user.run("--context", "staging", "servers", code=78)
+    user.heard("staging is not UTF-8 text")
     (user.contexts / "staging").write_bytes(b"# a\r\nSERVER=a\r\n")
     user.run("--context", "staging", "servers", code=78)
     user.heard("staging:2")
@@ -226,7 +229,7 @@ def json_lines_may_have_a_byte_order_mark_and_values_keep_theirs(user):
     user.run("produce", "--frame", "json", stdin=line.encode("utf-8-sig") * 2, LOG="lines")
     equal(user.run("cat", "lines", "--format", "%v %t{ms}"), "a 1700000000000\n" * 2)
     user.run("produce", "--frame", "json", stdin=line.encode("utf-16"), code=74, LOG="lines")
-    user.heard("UTF-16")
+    user.heard("line 1")
     user.run("produce", stdin="b\r\n".encode("utf-8-sig"), LOG="lines")
     equal(user.run("cat", "lines", "--from", "2"), "\ufeffb\r\n")
     user.run("produce", "--frame", "json", stdin=b'{"timestamp":"2023-11-14T23:13:20+0100"}', LOG="lines")
@@ -255,34 +258,6 @@ def heartbeat_and_limits_of_calls_have_their_effect(user):
     equal(user.said, "")
     user.settings("raft.heartbeat: 1s\n", code=78)
     user.settings("", code=78, RAFT_HEARTBEAT="1s")
-
-
-@check
-def deprecated_flags_and_json_members_work(user):
-    acknowledged = json.loads(user.run("produce", "--ack-output", "json", "a"))
-    time, offset = acknowledged["timestampUnixNano"], str(acknowledged["offset"])
-    log = user.json("log", "show")
-    equal(log["lastTimestampUnixNano"], time)
-    equal(user.json("log", "offset", "--at", "0")["timestampUnixNano"], log["firstTimestampUnixNano"])
-    for earlier in (log["createdUnixNano"], user.json("cluster", "status")["startedUnixNano"]):
-        true(0 < int(earlier) <= int(time), earlier)
-    equal(user.json("servers")["servers"][0]["zone"], "")
-    record = {"offset": offset, "timestampUnixNano": time, "term": str(acknowledged["term"]), "value": "YQ=="}
-    equal(user.json("cat", "--from", offset, RECORD_JSON="0.3"), record)
-    equal(user.json("dump", user.server.data, "--from", offset, program="distlogd", RECORD_JSON="0.3"), record)
-    printed = user.run("random-read", "--folder", ".", "--records", "20", "--batch", "10", "--seconds", "0.01",
-                       program="distlog-bench")
-    true(printed.splitlines()[-1].startswith("10 "), printed)
-
-
-@check
-def deprecated_fields_of_the_api_work(user):
-    with user.channel(user.server) as channel:
-        server = log_pb2_grpc.LogStub(channel).GetServers(log_pb2.GetServersRequest(), timeout=60).servers[0]
-        equal((server.zone, server.http_addr), ("", ""))
-        backup = log_pb2_grpc.ClusterStub(channel).Backup
-        equal(status_of(lambda: list(backup(log_pb2.BackupRequest(logs=["default"]), timeout=60))), "OK")
-        equal(status_of(lambda: list(backup(log_pb2.BackupRequest(logs=["missing"]), timeout=60))), "NOT_FOUND")
 
 
 if __name__ == "__main__":

@@ -140,7 +140,7 @@ def a_bad_request_names_its_cause_and_appends_nothing(node):
     ]:
         found = ask(node, "POST", path, good + b"\n" + line, 400)
         true(found["detail"].startswith("line 3: ") and says in found["detail"], f"{line} gives {found}")
-    for body, says in (b"", "empty"), (LINES.encode("utf-16"), "UTF-16"), (good * 10_001, "more than 10000 records"):
+    for body, says in (b"", "empty"), (LINES.encode("utf-16"), "line 1"), (good * 10_001, "more than 10000 records"):
         true(says in ask(node, "POST", path, body, 400)["detail"], says)
     ask(node, "POST", path, {"value": "x" * 2000}, 413)
     ask(node, "POST", f"{path}?expected_offset=0", good, 400)

@@ -103,7 +103,7 @@ def json_is_read_as_people_write_it(node, _):
     equal(changed["config"]["retentionMs"], "86400000")
     equal(root.call("Groups/CreateGroup", {"group": "billing", "config": {"logs": ["orders"]}})["config"]["logs"], ["orders"])
     for body, cause in (({"config": {"retention": 1}}, 'config has the unknown name "retention"'), ("", "send {}"),
-                        ("{}".encode("utf-16"), "send UTF-8"), ('{"name": "a",}', "byte 13")):
+                        ("{}".encode("utf-16"), "byte 0"), ('{"name": "a",}', "byte 13")):
         answer = root.ask("Logs/UpdateLog", body)
         true(answer.status == 400 and cause in answer.json()["message"], f"{answer.body} says {cause}")
 

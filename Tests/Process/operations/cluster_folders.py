@@ -159,7 +159,7 @@ def no_client_gets_the_name_or_certificate_of_another_by_accident(folder: pathli
     for server in "dev", "prod/node1":
         equal(settings(folder / server)["tls.peerNames"].split(","), [f"node{n}" for n in range(1, 10)])
     for words, code, text in (("user:a --client", 64, "begin with user:"), ("token:a --client", 64, "or token:"),
-                              ("node-mailer --client", 0, "before 1.3"), ("node-shop", 64, "use --client")):
+                              ("node-shop", 64, "use --client")):
         run(folder, f"distlog-client cert create {words} --ca dev/certs/ca.pem", code, text)
     run(folder, "distlog-client cert create mailer --ca prod/ca/ca.pem", 64, "use --client")
     true("warning" not in run(folder, "distlog-client cert create mailer --client --ca prod/ca/ca.pem"), "a needless warning")

@@ -7,20 +7,17 @@ import concurrent.futures
 import functools
 import json
 import os
-import pathlib
 import pty
 import string
 import subprocess
 import sys
 import threading
 
-import distlog
-import grpc
 from harness import checks, servers
 from harness.checks import HANG, equal, true, within
 from harness.clients import connectcalls, pythonlibrary, stubs
 from harness.clients.pythonlibrary import raises
-from harness.clients.stubs import log_pb2 as pb, log_pb2_grpc as rpc
+from harness.clients.stubs import log_pb2 as pb
 from harness.kafka import kafkas, rawtransactions
 from harness.security.passwords import reason
 from harness.workers.queueworkers import Queue, done, end_after_crash, failed, record, rejected, values
@@ -391,52 +388,6 @@ def a_request_that_could_take_more_than_it_says_is_refused(cluster):
                         (["jobs", "--upcoming", "--state", "dead"], "--state")):
         cluster.client("queue", words[0], queue.name, *words[1:], text=b"", code=64, says=says)
     equal(queue.counts(), {"dead": 6, "delayed": 6})
-
-
-class Older(rpc.LogServicer, rpc.QueuesServicer):
-    """A leader of version 1.4: it lacks the new methods, and ignores the new fields."""
-
-    def __init__(self):
-        self.address, self.redrives = "", []
-
-    def GetServers(self, request, context):  # noqa: N802
-        return pb.GetServersResponse(servers=[{"id": "node1", "rpc_addr": self.address, "is_leader": True}])
-
-    def ChangeJobs(self, request, context):  # noqa: N802
-        context.abort(grpc.StatusCode.UNIMPLEMENTED, "unknown method")
-
-    def ListJobs(self, request, context):  # noqa: N802
-        return pb.ListJobsResponse(jobs=[{"state": pb.JOB_DEAD, "error": "another"}])
-
-    def RedriveJobs(self, request, context):  # noqa: N802
-        self.redrives.append(request)
-        return pb.RedriveJobsResponse(count=7)
-
-
-@check
-def an_older_server_never_takes_all_jobs_in_place_of_some(cluster):
-    node, older = cluster.workspace.certificate("node1"), Older()
-    key, certificate, ca = (pathlib.Path(name).read_bytes() for name in (node.key, node.certificate, node.ca))
-    server = grpc.server(concurrent.futures.ThreadPoolExecutor(2))
-    rpc.add_LogServicer_to_server(older, server)
-    rpc.add_QueuesServicer_to_server(older, server)
-    port = server.add_secure_port("127.0.0.1:0", grpc.ssl_server_credentials([(key, certificate)], ca, True))
-    older.address = f"127.0.0.1:{port}"
-    server.start()
-    try:
-        for line in "discard q --error text --yes", "purge q --yes", "jobs q --error text", "jobs q --upcoming":
-            cluster.client("queue", *line.split(), servers_at=older.address, code=76, says="version 1.5")
-        equal(ask(cluster, "discard", "q", "a", "--dry-run", servers_at=older.address, says="not checked"), {"discarded": 1})
-        with pythonlibrary.connect(cluster.nodes[0], at=older, timeout=HANG) as library:
-            for call in (lambda: library.jobs("q", error="text"), lambda: library.upcoming_jobs("q"),
-                         lambda: library.discard_jobs("q", error="text"), lambda: library.discard_jobs("q", dry_run=True)):
-                raises(distlog.DistlogError, call, "version 1.5")
-            equal(older.redrives, [])
-            equal((library.discard_jobs("q"), ask(cluster, "discard", "q", "--all", "--yes", servers_at=older.address)),
-                  (7, {"discarded": 7}))
-        equal(older.redrives, [pb.RedriveJobsRequest(queue="q", all=True, discard=True)] * 2)
-    finally:
-        server.stop(0).wait()
 
 
 if __name__ == "__main__":

@@ -93,9 +93,6 @@ def a_refused_job_writes_nothing(_: clusters.Cluster, client: Client) -> None:
         producer.send("fits")
     equal(raises(distlog.QueueFull, lambda: client.produce("", log="small")).is_outcome_unknown, False)
     equal((values(client, "plain"), values(client, "small")), ([], ["fits"]))
-    with unittest.mock.patch("distlog.jobs.SUFFIX", "@unknown"):  # as "@queue" is to an older server
-        raises(DistlogError, lambda: client.produce("", log="plain", id="a"), "version 1.4")
-        raises(DistlogError, lambda: client.produce_all(Append("plain", [""]), Append("small", [""], id="a")), "version 1.4")
     raises(DistlogError, lambda: client.produce_all(Append("no name", [""]), Append("small", [""], id="a")), "a log name has")
     raises(ValueError, lambda: client.produce("a", "b", log="small", id="a"), "one job")
     raises(ValueError, lambda: client.produce("", log="small", delay=1, at=datetime.datetime.now()), "not both")

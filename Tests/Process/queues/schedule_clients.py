@@ -5,21 +5,17 @@
 
 import asyncio
 import base64
-import concurrent.futures
 import datetime
 import json
-import pathlib
 import shlex
 import sys
 import zoneinfo
 
 import distlog
-import grpc
 from distlog import DistlogError
 from harness import checks, clusters, servers
 from harness.checks import HANG, equal, true
 from harness.clients.pythonlibrary import connect, raises, values
-from harness.clients.stubs import log_pb2 as pb, log_pb2_grpc as rpc
 
 check = checks.Checks()
 
@@ -141,33 +137,6 @@ def a_list_has_all_pages(cluster, client):
     client.create_queue("many")
     equal([(each.name, each.every, each.zone) for each in asyncio.run(fill())], [(name, 36_500 * 86_400, None) for name in names])
     equal([each["name"] for each in ask(cluster, "list many")["schedules"]], names)
-
-
-class WithoutSchedules(rpc.LogServicer):
-    """A leader that lacks the methods, as one of version 1.4 does."""
-
-    address = ""
-
-    def GetServers(self, request, context):  # noqa: N802
-        return pb.GetServersResponse(servers=[{"id": "node1", "rpc_addr": self.address, "is_leader": True}])
-
-
-@check
-def older_servers_are_named_as_the_cause(cluster, _):
-    node = cluster.workspace.certificate("node1")
-    key, certificate, ca = (pathlib.Path(name).read_bytes() for name in (node.key, node.certificate, node.ca))
-    server = grpc.server(concurrent.futures.ThreadPoolExecutor(2))
-    older = WithoutSchedules()
-    rpc.add_LogServicer_to_server(older, server)
-    port = server.add_secure_port("127.0.0.1:0", grpc.ssl_server_credentials([(key, certificate)], ca, True))
-    older.address = f"127.0.0.1:{port}"
-    server.start()
-    try:
-        run(cluster, "set any one --every 1h", servers_at=older.address, code=76, says="schedules need servers of version 1.5")
-        with connect(cluster.leader(), at=older, timeout=HANG) as client:
-            raises(DistlogError, lambda: client.schedules("any"), "schedules need servers of version 1.5")
-    finally:
-        server.stop(0).wait()
 
 
 def main():

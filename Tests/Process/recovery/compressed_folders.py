@@ -120,7 +120,8 @@ def the_client_takes_the_backup_of_a_later_version(cluster):
         own, server = cluster.workspace.certificate("node1"), grpc.server(ThreadPoolExecutor(2))
         keys = [(pathlib.Path(own.key).read_bytes(), pathlib.Path(own.certificate).read_bytes())]
         address = f"127.0.0.1:{server.add_secure_port('127.0.0.1:0', grpc.ssl_server_credentials(keys))}"
-        members = pb.GetServersResponse(servers=[pb.Server(id="node1", rpc_addr=address, is_leader=True)], leader_id="node1")
+        members = pb.GetServersResponse(servers=[pb.Server(id="node1", rpc_addr=address, is_leader=True)], feature_level=11,
+                                        leader_id="node1")
         server.add_generic_rpc_handlers([
             grpc.method_handlers_generic_handler("log.v1.Log", {
                 "GetServers": grpc.unary_unary_rpc_method_handler(lambda *_: members.SerializeToString())}),

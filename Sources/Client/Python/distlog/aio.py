@@ -286,8 +286,6 @@ class Client(LogCalls, GroupCalls, QueueCalls, ScheduleCalls, TransactionCalls, 
             raise
         if not all_partitions:
             topics.check_one_log(log, answer.partitions)
-        elif not answer.partitions:
-            raise topics.unsupported()
         return _cursor(answer)
 
     async def commit(self, name: str, next_offset: int, *, log: str | None = None, expected_revision: int | None = None,
@@ -319,9 +317,8 @@ class Client(LogCalls, GroupCalls, QueueCalls, ScheduleCalls, TransactionCalls, 
 
     async def _commit_position(self, name: str, topic: str, position: bytes, owner: str = "", allow_rewind: bool = False,
                                revision: int | None = None) -> Cursor:
-        # Servers that would ignore the position refuse this offset.
         return _cursor(await self._cluster.call("/log.v1.Cursors/CommitCursor", log=topic, name=name, position=position,
-                                                next_offset=2**64 - 1, metadata=owner, allow_rewind=allow_rewind,
+                                                metadata=owner, allow_rewind=allow_rewind,
                                                 expected_revision=revision, repeats=not allow_rewind))
 
     async def cursors(self, prefix: str = "", *, log: str | None = None) -> list[Cursor]:

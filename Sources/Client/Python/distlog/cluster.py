@@ -10,7 +10,7 @@ import weakref
 from collections.abc import Awaitable, Callable, Sequence
 from typing import Any, Protocol
 
-from . import typed_text
+from . import typed_text, versions
 from .codes import StatusCode
 from .messages import method
 from .pace import Pace
@@ -18,6 +18,7 @@ from .runtime import Condition, Runtime
 from .settings import Settings
 from .transport.calls import Call
 from .transport.channels import Channels
+from .transport.connection import Connection
 from .types import DistlogError
 
 GET_SERVERS = "/log.v1.Log/GetServers"
@@ -82,6 +83,8 @@ class Cluster:
         self._refusal: DistlogError | None = None  # of the password, during the latest survey
         self._unready: DistlogError | None = None  # a NOT_READY since the latest list of the servers
         self._instance = ""  # tells apart copies that were restored with the same cluster id
+        self._level: int = 0  # the feature level, according to the server that was asked last; those of 1.5 name none
+        self._supported: weakref.WeakSet[Connection] = weakref.WeakSet()  # whose servers have 1.5 or later
         self._leader = ""  # empty: asked for before the next call
         self._last_leader = ""
         self._reader = ""
@@ -99,6 +102,40 @@ class Cluster:
         return name or self.settings.log or "default"
 
     async def _attempt(self, server: str, path: str, request: Any, connect: float, timeout: float, pace: Pace | None) -> Any:
+        if self._level < versions.LEVEL:
+            await self._admit(server, request, connect)
+        return await self._unary(server, path, request, connect, timeout, pace)
+
+    async def _admit(self, server: str, request: Any, timeout: float) -> None:
+        """Raises an error if the server would ignore a part of the request. Nothing of it has been sent then."""
+        channel = self._channels.get(server)
+        connection = channel.ready() or await channel.connect(timeout)
+        title: str | None = versions.new_field(request)
+        try:
+            if not self._level and connection not in self._supported:
+                await self._probe(server, timeout)
+                self._supported.add(connection)
+            if title:  # the level may have risen meanwhile
+                question: Any = method(GET_SERVERS)[0]()
+                answer: Any = await self._unary(self._leader or server, GET_SERVERS, question, timeout, timeout, None)
+                self._level = answer.feature_level
+        except DistlogError as error:
+            if leaves_doubt(error):
+                raise DistlogError(StatusCode.UNAVAILABLE, "UNREACHABLE", f"{server} did not answer: {error}") from None
+            raise
+        if title and self._level < versions.LEVEL:
+            raise versions.level_too_low(title)
+
+    async def _probe(self, server: str, timeout: float) -> None:
+        try:
+            await self._unary(server, versions.PROBE, method(versions.PROBE)[0](), timeout, timeout, None)
+        except DistlogError as error:
+            if error.code == StatusCode.UNIMPLEMENTED:
+                raise versions.too_old(server) from None
+            if error.code in _TEMPORARY or error.code == StatusCode.UNAUTHENTICATED:
+                raise
+
+    async def _unary(self, server: str, path: str, request: Any, connect: float, timeout: float, pace: Pace | None) -> Any:
         """One unary call. It starts when there is a connection, so that a timeout before that leaves no doubt."""
         channel = self._channels.get(server)
         connection = channel.ready() or await channel.connect(connect)
@@ -126,6 +163,8 @@ class Cluster:
 
     async def start(self, server: str, path: str, request: Any, connect: float) -> Call:
         """Starts a call with a stream of responses."""
+        if self._level < versions.LEVEL:
+            await self._admit(server, request, connect)
         channel = self._channels.get(server)
         return Call(channel, await channel.connect(connect), path, self._metadata(), request)
 
@@ -264,12 +303,14 @@ class Cluster:
     async def _ask(self, server: str, timeout: float) -> Any:
         """A server's list of the servers; None if it gives none."""
         try:
-            answer = await self._attempt(server, GET_SERVERS, method(GET_SERVERS)[0](), timeout, timeout, self._question_pace)
+            answer = await self._unary(server, GET_SERVERS, method(GET_SERVERS)[0](), timeout, timeout, self._question_pace)
         except DistlogError as error:
             if error.reason == "NOT_READY":
                 self._unready = error
             return None
         self._unready = None
+        if self._id in ("", answer.cluster_id):
+            self._level = answer.feature_level
         return answer
 
     async def _survey(self) -> dict[str, Any]:

@@ -41,9 +41,9 @@ class LogOptions(TypedDict, total=False):
     partitions: int
     """Makes a new log one of 1 to 1,000 partitions, the logs "name", "name@1" and so on. Later their number can grow."""
     keep_batches: bool
-    """Stores Kafka's record batches as they were sent. Needs feature level 7, from which a new log has it on."""
+    """Stores Kafka's record batches as they were sent. A new log has it on."""
     compact: bool
-    """Keeps only the latest record of each key, and records without a key. Needs feature level 7, and a named log."""
+    """Keeps only the latest record of each key, and records without a key. Needs a named log."""
     compact_after_seconds: Seconds
     """The age from which records take part in compaction; 600 by default."""
     tombstone_retention_seconds: Seconds
@@ -146,8 +146,6 @@ class LogCalls:
         except DistlogError as error:
             if error.reason == "KEY_NOT_FOUND":
                 return None
-            if error.code == StatusCode.UNIMPLEMENTED:
-                raise DistlogError(error.code, "UNIMPLEMENTED", "looking up a key needs servers of version 1.2") from error
             raise
         return record_of(answer.record, answer.log)
 
@@ -178,15 +176,6 @@ class LogCalls:
         answer: Any = await self._cluster.call(f"/log.v1.Logs/{method}", name=_named(name), repeats=repeats, **fields)
         info: LogInfo = _info(answer)
         config: dict[str, Any] = fields.get("config", {})
-        ignored: str = ""
-        if "partitions" in config and not info.partitions and not fields.get("if_not_exists"):
-            ignored = "the log has got no partitions, which need servers of version 1.1"
-        elif config.get("keep_batches") == _ON and not info.keeps_batches and not fields.get("if_not_exists"):
-            ignored = "the log keeps no batches: that needs servers of version 1.2"
-        elif not answer.config.compact and (config.get("compact") == _ON or config.keys() & _COMPACTION_TIMES.values()):
-            ignored = "the log keeps all records: compaction needs servers of version 1.2"
-        if ignored:
-            raise DistlogError(StatusCode.UNIMPLEMENTED, "UNIMPLEMENTED", ignored)
         if fields.get("if_not_exists") and (others := [each for each in config if _differs(each, config[each], answer.config)]):
             raise DistlogError(StatusCode.ALREADY_EXISTS, "LOG_EXISTS", f'the log "{name}" exists with other settings '
                                f"({', '.join(others)}): pass the same, or change the log with `update_log`", {"log": name})

@@ -8,6 +8,7 @@ from typing import Any
 
 from google.protobuf import descriptor_pb2, descriptor_pool, message_factory
 from google.protobuf.message import DecodeError as DecodeError
+from google.protobuf.message import Message as Message
 
 from .descriptors import DESCRIPTORS
 

@@ -9,7 +9,6 @@ import itertools
 import logging
 import math
 import os
-import re
 import threading
 import time
 from collections.abc import Awaitable, Callable, Iterable
@@ -83,11 +82,6 @@ class Writer:
                 response = await self._cluster.call(path, request)
             except DistlogError as error:
                 error.is_outcome_unknown |= is_in_doubt
-                if first.partitioner and str(error).startswith("INVALID_ARGUMENT: log") and not error.is_outcome_unknown:
-                    raise topics.unsupported() from error
-                if _lacks_queues(error, appends):
-                    raise DistlogError(StatusCode.UNIMPLEMENTED, "UNIMPLEMENTED",
-                                       "`id`, `delay` and `at` are for queues, which need servers of version 1.4") from error
                 is_refused = _is_fault_of_a_record(error) or error.reason.startswith(_REFUSALS)
                 if is_refused and not error.is_outcome_unknown:
                     self._identity = identity
@@ -476,14 +470,6 @@ def _count(batches: Iterable[Pending]) -> int:
 def _is_fault_of_a_record(error: DistlogError) -> bool:
     # The message of INVALID_ARGUMENT begins with the field.
     return error.reason in ("RECORD_TOO_LARGE", "MESSAGE_TOO_LARGE") or str(error).startswith("INVALID_ARGUMENT: records[")
-
-
-def _lacks_queues(error: DistlogError, appends: Any) -> bool:
-    """Whether servers have refused a name as invalid, and only those from `jobs.destination` can be the cause."""
-    if not str(error).startswith("INVALID_ARGUMENT: log: a log name has") or error.is_outcome_unknown:
-        return False
-    others: list[str] = [append.log for append in appends if not append.log.endswith(jobs.SUFFIX)]
-    return len(others) < len(appends) and all(re.fullmatch(r"[A-Za-z0-9._-]{1,249}(@[0-9]+)?", log) for log in others)
 
 
 def _not_sent(cause: BaseException) -> DistlogError:

@@ -230,8 +230,6 @@ async def follow(cluster: Cluster, request: Any) -> AsyncGenerator[Any, None]:
             with closing(await cluster.start(server, "/log.v1.Log/ConsumeStream", request, silence)) as call:
                 asked = time.monotonic()
                 while (response := await call.read(silence)) is not None:
-                    if request.whole_topic and not response.partitions:
-                        raise topics.unsupported()
                     if response.partitions > 1 and (topics.names_only(response.log, request.logs) or not is_of_several):
                         topics.check_one_log(request.log or response.log, response.partitions)
                     if response.records:
@@ -249,8 +247,6 @@ async def follow(cluster: Cluster, request: Any) -> AsyncGenerator[Any, None]:
                     if response.stalled:
                         break
                 else:
-                    if request.whole_topic and not request.position:
-                        raise topics.unsupported()
                     return
             continue
         except DistlogError as error:

@@ -57,8 +57,3 @@ def destination(log: str, partitioner: Partitioner | None) -> dict[str, Any]:
         raise ValueError(f'`partitioner` is {partitioner!r}, not "murmur2" (Java, kafka-python) or "crc32" (librdkafka)')
     # Servers that would ignore the partitioner refuse this name.
     return {"log": f"{topic_of(log)}@key", "partitioner": f"PARTITIONER_{partitioner.upper()}"}
-
-
-def unsupported() -> DistlogError:
-    return DistlogError(StatusCode.UNIMPLEMENTED, "UNIMPLEMENTED",
-                        "reading a whole topic and writing by key need servers of version 1.2")

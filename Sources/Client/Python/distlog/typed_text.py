@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-import codecs
+import json
 import os
 import pathlib
 import re
@@ -18,13 +18,12 @@ _PART = r"(\d+(?:\.\d*)?|\.\d+)\s*([^\W\d_]+)\s*"
 
 
 def read(file: pathlib.Path) -> str:
-    """The text of a file in UTF-8, or in UTF-16 with a byte order mark."""
+    """The text of a file in UTF-8, or in the encoding that its byte order mark names."""
     content = file.read_bytes()
-    is_utf16 = content.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE))
-    text = content.decode("utf-16" if is_utf16 else "utf-8-sig", errors="replace")
-    if "\0" in text:
-        raise ValueError(f"{file} is not UTF-8 text")
-    return text
+    try:
+        return content.decode(json.detect_encoding(content))
+    except UnicodeDecodeError:  # it holds the file's bytes, which may be a password
+        raise ValueError(f"{file} is not UTF-8 text") from None
 
 
 def context(file: pathlib.Path) -> dict[str, str]:

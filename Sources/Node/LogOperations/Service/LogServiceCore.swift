@@ -141,6 +141,7 @@ package final class LogServiceCore: Sendable {
     }
     response.version = status.membershipIndex
     response.term = status.term
+    response.featureLevel = status.featureLevel
     response.clusterId = about.clusterID
     response.instanceId = runner.log.identity.logInstanceID.description
     response.leaderId = members.first(where: \.isLeader)?.name ?? ""

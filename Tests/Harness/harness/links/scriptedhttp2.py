@@ -115,7 +115,7 @@ class Call:
             request = pb.CheckAccessRequest.FromString(bytes(self.body[5:]))
             return framed(pb.CheckAccessResponse(allowed=True, rule=request.object))
         only = pb.Server(id="scripted", rpc_addr=self.connection.server.address, is_leader=True)
-        return framed(pb.GetServersResponse(servers=[only], cluster_id="scripted", leader_id=only.id, term=1))
+        return framed(pb.GetServersResponse(servers=[only], cluster_id="scripted", leader_id=only.id, term=1, feature_level=11))
 
     def answer(self):
         self.begin()

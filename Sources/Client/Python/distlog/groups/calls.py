@@ -158,7 +158,7 @@ class GroupCalls:
         return await self._update(name, resume=True)
 
     async def _update(self, name: str, **fields: Any) -> GroupInfo:
-        return _info(await self._call_new("UpdateGroup", group=name, **fields))
+        return _info(await self._cluster.call("/log.v1.Groups/UpdateGroup", group=name, **fields))
 
     async def redrive_group(self, name: str, offsets: Iterable[int] | None = None, *, discard: bool = False) -> int:
         """Gives dead letters back to their group, each once: all, or those at `offsets` of the dead-letter log.
@@ -168,17 +168,9 @@ class GroupCalls:
         chosen = None if offsets is None else list(offsets)
         if chosen == []:
             return 0
-        response = await self._call_new(
-            "RedriveGroup", group=name, all=chosen is None, offsets=chosen, discard=discard, repeats=False)
+        response = await self._cluster.call(
+            "/log.v1.Groups/RedriveGroup", group=name, all=chosen is None, offsets=chosen, discard=discard, repeats=False)
         return int(response.count)
-
-    async def _call_new(self, method: str, **fields: Any) -> Any:
-        try:
-            return await self._cluster.call(f"/log.v1.Groups/{method}", **fields)
-        except DistlogError as error:
-            if error.code != StatusCode.UNIMPLEMENTED:
-                raise
-            raise DistlogError(error.code, error.reason, f"{method} needs servers of version 1.2", error.metadata) from error
 
     async def reset_group(self, name: str, start: Start) -> GroupInfo:
         """Moves all slots, also while members run."""

@@ -12,7 +12,6 @@ from contextlib import suppress
 from typing import Any
 
 from ..cluster import Cluster, is_temporary
-from ..codes import StatusCode
 from ..losses import check_has_run, loss_error
 from ..members.base_session import BaseSession, process_name
 from ..members.threads import ThreadTaker
@@ -29,8 +28,6 @@ _COMMIT_INTERVAL: float = 0.1  # seconds, for progress that nobody waits for, as
 _QUICK_TURN: float = 0.001  # seconds, as is the next; a longer turn gains too little from a lookahead
 _LOOKAHEAD_TIME: float = 0.02
 _REFUSED_OUTPUT = ("RECORD_TOO_LARGE", "MESSAGE_TOO_LARGE", "INVALID_ARGUMENT")
-_LEVEL = 7  # below this feature level, servers would count `retry_after`, `reject` and a `partitioner` as plain failures
-_QUEUE_LEVEL: int = 9
 _LONG_WAIT_MS: int = 10_000
 _log = logging.getLogger("distlog")
 
@@ -45,7 +42,7 @@ class Session(BaseSession):
         self._accepts_losses: bool = skips_losses or on_gap is not None
         self._join_fields: dict[str, Any] = dict(join, member_name=f"{process_name()}-{secrets.token_hex(4)}")
         self._ledger = Ledger(encode)
-        self._level, self._is_paused = 0, False
+        self._is_paused: bool = False
         self._group_id = self._member = self._generation = 0  # `_member` is 0 between two memberships
         self._duration = self._expiry = 0.0
         self._end: int | None = None  # the member stops when all slots of the group are there
@@ -85,21 +82,8 @@ class Session(BaseSession):
     def finish(self, turn: Turn | None) -> None:
         if turn and turn in self.turns:
             self._is_quick = time.monotonic() - turn.began < _QUICK_TURN
-            if self._level < _QUEUE_LEVEL:
-                self._refuse_unsupported(turn)
             self._ledger.finish(turn)
         self._changed()
-
-    def _refuse_unsupported(self, turn: Turn) -> None:
-        for work in turn.works:
-            if self._level < _LEVEL and (work._failure.keys() - {"error"} or any(each for _, each in work._outputs)):
-                text = f"`retry_after`, `reject` and `partitioner` need servers of version 1.2 at feature level {_LEVEL}"
-            elif work._queues and not work._failure:
-                text = f"`id`, `delay` and `at` need servers of version 1.4 at feature level {_QUEUE_LEVEL}"
-            else:
-                continue
-            work._has_ended = False
-            self.fail(naming(DistlogError(StatusCode.FAILED_PRECONDITION, "FEATURE_LEVEL", text), self.title, work))
 
     def dismiss(self, taker: Taker) -> None:
         if taker in self._takers:
@@ -206,8 +190,6 @@ class Session(BaseSession):
                                       reports_held=True, takes_redrives=True, **self._join_fields)
             # A later join must not undo what an operator has set meanwhile.
             self._join_fields["config"] = {"logs": self._join_fields["config"]["logs"]}
-            if not joined.processing_limit_ms:  # servers of version 1.1
-                joined.processing_limit_ms = (await self._call("DescribeGroup")).config.processing_limit_ms
             self._group_id, self._member, self._generation = joined.group_id, joined.member_id, 0
             self._adopt(joined, sent)
             while self._member:
@@ -264,7 +246,7 @@ class Session(BaseSession):
             self.watchdog.limit = assignment.processing_limit_ms / 1000 or self.watchdog.limit
             if assignment.group_paused and not self._is_paused:
                 _log.warning('group "%s" is paused: its members wait for `resume_group`', self.group)
-            self._level, self._is_paused = assignment.feature_level, assignment.group_paused
+            self._is_paused = assignment.group_paused
             self._ledger.assign(assignment.slots)
             if self._sent:
                 self._is_sent_outdated = self._sent[1] == self._member and not self._ledger.has_all_slots(self._sent[0])
@@ -335,9 +317,6 @@ class Session(BaseSession):
 
     def _report_dead_letters(self, commit: Commit, assignment: Any) -> None:
         numbers = assignment.dead_letter_slots
-        if not assignment.feature_level:  # servers of version 1.1 only move the slot past the record
-            sent = {each["slot"]: each["to_position"] for each in commit.progress.values()}
-            numbers = [state.slot for state in assignment.slots if state.position > sent.get(state.slot, state.position)]
         for slot in commit.progress if numbers else ():
             if slot.state.slot in numbers and (slot.failed or slot.queue):
                 record = slot.failed.work if slot.failed else record_of(slot.queue[0].message, slot.queue[0].log)

@@ -8,7 +8,6 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any, Literal, TypedDict
 
 from ..cluster import Cluster
-from ..codes import StatusCode
 from ..jobs import checked_id
 from ..status import copy_of
 from ..times import Seconds, seconds_of
@@ -25,7 +24,6 @@ _DURATIONS: dict[str, str] = {"retry": "retry_delay_ms", "processing_limit": "pr
 _LISTS: dict[str, str] = {"dead": "JOB_DEAD", "running": "JOB_RUNNING", "retrying": "JOB_DELAYED"}
 _UNFINISHED: tuple[str, ...] = ("ready", "delayed", "retrying", "running", "dead")
 _STEP_WAIT: float = 3  # seconds; a server works for about one on a part of a search
-_TOO_OLD: str = "this needs servers of version 1.5"
 _Progress = Callable[[int], object]
 
 
@@ -223,8 +221,6 @@ class QueueCalls:
             return 0
         chosen: dict[str, Any] = {"queue": queue, "all": jobs is None, "ids": [name["id"] for name in names if "id" in name],
                                   "offsets": [name["offset"] for name in names if "offset" in name]}
-        if action in ("JOB_REDRIVE", "JOB_DISCARD") and not progress and not any(options.values()):  # servers of 1.4 can do that
-            return int((await call(self._cluster, "RedriveJobs", discard=action == "JOB_DISCARD", repeats=False, **chosen)).count)
         count: int = 0
         repeats: bool = jobs is None or options["dry_run"]
         scope: str = "new" if jobs is None and not options["dry_run"] else ""  # so that a repeat takes no later jobs
@@ -244,20 +240,11 @@ class QueueCalls:
 
     async def _list_jobs(self, **fields: Any) -> Any:
         searches: bool = bool(fields.get("error") or fields.get("upcoming"))
-        page: Any = await call(self._cluster, "ListJobs", wait=_STEP_WAIT if searches else 0, **fields)
-        if searches and not page.filtered:
-            raise DistlogError(StatusCode.UNIMPLEMENTED, "UNIMPLEMENTED", _TOO_OLD)
-        return page
+        return await call(self._cluster, "ListJobs", wait=_STEP_WAIT if searches else 0, **fields)
 
 
 async def call(cluster: Cluster, method: str, **fields: Any) -> Any:
-    try:
-        return await cluster.call(f"/log.v1.Queues/{method}", **fields)
-    except DistlogError as error:
-        if error.code != StatusCode.UNIMPLEMENTED:
-            raise
-        text: str = _TOO_OLD if method in ("ChangeJobs", "ListJobErrors") else "queues need servers of version 1.4"
-        raise DistlogError(error.code, "UNIMPLEMENTED", text) from error
+    return await cluster.call(f"/log.v1.Queues/{method}", **fields)
 
 
 def _text(error: str | None) -> str:

@@ -8,10 +8,9 @@ from dataclasses import dataclass
 from typing import Any
 
 from ..cluster import Cluster
-from ..codes import StatusCode
 from ..status import copy_of
 from ..times import Seconds, seconds_of
-from ..types import DistlogError, bytes_of
+from ..types import bytes_of
 
 _MAX_INTERVAL: int = 2**32 - 1  # seconds
 
@@ -83,12 +82,7 @@ class ScheduleCalls:
         await self._call_schedules("DeleteSchedule", queue=queue, name=name, repeats=False)
 
     async def _call_schedules(self, method: str, **fields: Any) -> Any:
-        try:
-            return await self._cluster.call(f"/log.v1.Queues/{method}", **fields)
-        except DistlogError as error:
-            if error.code != StatusCode.UNIMPLEMENTED:
-                raise
-            raise DistlogError(error.code, "UNIMPLEMENTED", "schedules need servers of version 1.5") from error
+        return await self._cluster.call(f"/log.v1.Queues/{method}", **fields)
 
 
 def _interval(every: Seconds) -> int:

@@ -1,0 +1,44 @@
+"""What the client asks of the servers' version.
+
+Servers before 1.5 would silently ignore parts of its requests, so it refuses them. Servers of 1.5 would ignore the fields of
+`NEW_FIELDS`. Once a cluster has feature level 11, all its servers know those. The client learns the level from the list of
+servers, so a call needs no further round trip unless it is about to be refused.
+"""
+
+from __future__ import annotations
+
+from typing import Any
+
+from .codes import StatusCode
+from .messages import Message
+from .types import DistlogError
+
+LEVEL: int = 11
+# Servers before 2.0 tell their version only to callers with the right `cluster.read`. So the client calls this method, which
+# 1.5 has added, without naming a queue. Any answer but UNIMPLEMENTED shows that the server has the method.
+PROBE: str = "/log.v1.Queues/ListSchedules"
+# Only what users ask for belongs here. A field that the library sets by itself must be harmless to ignore.
+# A row reads `"log.v1.ConsumeRequest.field": "what users call it"`. The batches of a ProduceStream are not checked.
+NEW_FIELDS: dict[str, str] = {}
+
+
+def new_field(message: Any) -> str | None:
+    """What users call a new field that is set in this message, or in one inside it."""
+    for field, value in message.ListFields() if NEW_FIELDS else ():
+        if title := NEW_FIELDS.get(field.full_name):
+            return title
+        if field.message_type:
+            for inner in [value] if isinstance(value, Message) else value:  # of a map, these are its keys
+                if isinstance(inner, Message) and (title := new_field(inner)):
+                    return title
+    return None
+
+
+def too_old(server: str) -> DistlogError:
+    return DistlogError(StatusCode.UNIMPLEMENTED, "UNIMPLEMENTED", f"{server} runs a version before 1.5, which this client "
+                        "does not support: upgrade the servers first, or use a client of their version")
+
+
+def level_too_low(title: str) -> DistlogError:
+    return DistlogError(StatusCode.FAILED_PRECONDITION, "FEATURE_LEVEL", f"the cluster needs feature level {LEVEL} for {title}: "
+                        "upgrade all servers to 2.0, then run `distlog-client cluster upgrade`")

@@ -1,0 +1,96 @@
+"""Clients refuse a server before 1.5, and a new field while the cluster may have servers of 1.5.
+
+    server_versions.py [CHECK ...]
+"""
+
+import concurrent.futures
+import contextlib
+import pathlib
+import sys
+from collections.abc import Iterator
+from unittest import mock
+
+import distlog
+import grpc
+from distlog import versions
+from harness import checks, clusters, servers
+from harness.checks import HANG, equal
+from harness.clients import pythonlibrary
+from harness.clients.pythonlibrary import raises
+from harness.clients.stubs import log_pb2 as pb
+
+check = checks.Checks()
+ZONES: dict[str, str] = {"log.v1.Schedule.zone": "zones"}  # stands for any new field
+
+
+class Leader(grpc.GenericRpcHandler):
+    """Notes its calls, and gives empty answers. Like the servers before 2.0, it names no feature level at first."""
+
+    def __init__(self, has_schedules: bool) -> None:
+        self.address: str = ""
+        self.level: int = 0
+        self.calls: list[str] = []
+        self._has_schedules: bool = has_schedules
+
+    def service(self, details: grpc.HandlerCallDetails) -> grpc.RpcMethodHandler | None:
+        self.calls.append(name := details.method.rpartition("/")[2])
+        if "Schedule" in name and not self._has_schedules:
+            return None
+        members = pb.GetServersResponse(servers=[{"id": "node1", "rpc_addr": self.address, "is_leader": True}], cluster_id="c",
+                                        leader_id="node1", feature_level=self.level)
+        return grpc.unary_unary_rpc_method_handler(lambda *_: members.SerializeToString() if name == "GetServers" else b"")
+
+
+@contextlib.contextmanager
+def leading(cluster: clusters.Cluster, has_schedules: bool) -> Iterator[Leader]:
+    node, leader = cluster.workspace.certificate("node1"), Leader(has_schedules)
+    key, certificate, ca = (pathlib.Path(name).read_bytes() for name in (node.key, node.certificate, node.ca))
+    server = grpc.server(concurrent.futures.ThreadPoolExecutor(2), [leader])
+    port: int = server.add_secure_port("127.0.0.1:0", grpc.ssl_server_credentials([(key, certificate)], ca, True))
+    leader.address = f"127.0.0.1:{port}"
+    server.start()
+    try:
+        yield leader
+    finally:
+        server.stop(0).wait()
+
+
+@check
+def a_server_before_1_5_is_named_and_gets_no_request(cluster: clusters.Cluster) -> None:
+    with leading(cluster, has_schedules=False) as leader:
+        says: str = f"{leader.address} runs a version before 1.5"
+        for line in "produce a", "cat", "servers", "queue discard q --error text --yes":
+            cluster.client(*line.split(), servers_at=leader.address, code=76, says=says)
+        with pythonlibrary.connect(cluster.nodes[0], at=leader, timeout=HANG) as client:
+            for call in lambda: client.produce("a"), lambda: list(client.consume()), lambda: client.discard_jobs("q"):
+                equal(raises(distlog.DistlogError, call, says).is_outcome_unknown, False)
+        equal(set(leader.calls), {"GetServers", "ListSchedules"})
+
+
+@check
+def a_new_field_is_refused_until_the_level_has_risen(cluster: clusters.Cluster) -> None:
+    with leading(cluster, has_schedules=True) as leader, mock.patch.dict(versions.NEW_FIELDS, ZONES), \
+            pythonlibrary.connect(cluster.nodes[0], at=leader, timeout=HANG) as client:
+        def calls_for(zone: str | None) -> list[str]:
+            leader.calls.clear()
+            client.set_schedule("q", "nightly", cron="@daily", zone=zone, headers={"a": "b"})
+            return leader.calls
+        equal(calls_for(None), ["GetServers", "ListSchedules", "SetSchedule"])
+        equal(calls_for(None), ["SetSchedule"])
+        equal(raises(distlog.DistlogError, lambda: calls_for("UTC"), "level 11 for zones").reason, "FEATURE_LEVEL")
+        equal(leader.calls, ["GetServers"])
+        leader.level = 11
+        equal(calls_for("UTC"), ["GetServers", "SetSchedule"])
+        equal(calls_for("UTC"), ["SetSchedule"])
+
+
+@check
+def a_new_cluster_takes_new_fields(cluster: clusters.Cluster) -> None:
+    with mock.patch.dict(versions.NEW_FIELDS, ZONES), pythonlibrary.connect(cluster.nodes[0]) as client:
+        client.create_queue("q")
+        equal(client.set_schedule("q", "nightly", cron="@daily", zone="UTC").zone, "UTC")
+
+
+if __name__ == "__main__":
+    with servers.Workspace() as workspace:
+        sys.exit(check.run(clusters.Cluster(workspace, count=1, expected=1, seeds=1).start(), only=sys.argv[1:]))
