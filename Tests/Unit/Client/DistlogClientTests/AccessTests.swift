@@ -32,7 +32,7 @@ import Testing
     let missing = folder.file("missing")
     #expect(
       Self.reason(of: .file(missing)).message
-        == "the access token file \(missing) cannot be opened: No such file or directory")
+        == "the access token file \(missing) cannot be read: No such file or directory")
     #expect(Self.reason(of: .file(folder.path)).message.hasSuffix("is not a regular file"))
     let cases = [
       ("", "is empty"), (" \n", "is empty"), ("secret token", "has characters"),
