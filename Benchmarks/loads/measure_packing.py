@@ -23,8 +23,8 @@ from harness.storage.packfiles import alarms, files
 SEGMENT = 64 * MIB
 
 
-def begin(workspace, seconds_kept, *flags):
-    cluster = clusters.Cluster(workspace, flags=[*clusters.CALM, *flags]).start()
+def begin(workspace, seconds_kept):
+    cluster = clusters.Cluster(workspace, flags=clusters.CALM).start()
     client = Client(cluster.leader(60))
     client.create("quiet")
     client.create("busy", retention_ms=1000 * seconds_kept)
@@ -83,12 +83,12 @@ def space(workspace, options):
 
 
 def latency(options):
-    """Without packing, either no segment is removed, or the quiet log has a limit, too, and retention removes as many."""
+    """Without packing, either the busy log keeps all, or the quiet log has a limit, too, and retention removes as many segments."""
     found = {"packing": [], "nothing removed": [], "retention": []}
     for round_ in range(options.rounds):
         for mode in sorted(found, reverse=round_ % 2 == 1):
             with servers.Workspace() as workspace:
-                cluster, client = begin(workspace, 5, "--storage-pack", "on" if mode == "packing" else "off")
+                cluster, client = begin(workspace, 3600 if mode == "nothing removed" else 5)
                 if mode == "retention":
                     client.update("quiet", retention_ms=5000)
                 result, _ = run(cluster, client, 25, 20_000)

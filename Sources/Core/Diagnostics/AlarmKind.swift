@@ -1,6 +1,6 @@
 /// A problem that a server reports to its operator. Messages carry the kind as text, because a newer server may have more.
 package enum AlarmKind: CaseIterable, Sendable {
-  case diskLow, diskFull, logPinsSpace, compactionLimited, deletionVectorsLarge, deletionVectorsFull
+  case diskLow, diskFull, compactionLimited, deletionVectorsLarge, deletionVectorsFull
   case slowServer, slowDisk, storageFailed, commitStalled, corruption, incomplete, lossInDoubt
   case stopHeld, newDataFolder, otherCluster, clusterSplit, oldVersion, clock
   case bucketBehind, bucketNotOwned, bucketDamaged, groupBlocked, groupFailing
@@ -49,9 +49,6 @@ package enum AlarmKind: CaseIterable, Sendable {
     case .diskLow: Row("DISK_LOW", .warning, "Less than `storage.low` is free.", "[Free space](disk-space.md), or keep less.")
     case .diskFull: Row("DISK_FULL", .problem,
       "The server refuses records.", "[Free space](disk-space.md). Never delete files in the data folder.")
-    case .logPinsSpace: Row("LOG_PINS_SPACE", .warning,
-      "Old records of the named log keep mostly dead segments on disk, and packing is off or fails.",
-      "Turn on `storage.pack`, or [finish the upgrade](upgrade.md). Or give that log a retention.")
     case .compactionLimited: Row("COMPACTION_LIMITED", .warning,
       "The cluster has too many keys, so the named log keeps all records. Or dead letters of the named group hold compaction back.",
       "Raise `limits.deletionVectorBytes` on all servers, and restart them one by one. Delete abandoned cursors and groups, which keep tombstones. Redrive or discard the letters.")
@@ -71,7 +68,7 @@ package enum AlarmKind: CaseIterable, Sendable {
     case .storageFailed: Row("STORAGE_FAILED", .problem,
       "A write has failed. The server counts as down.", "[Check the disk](operations.md#a-disk-is-slow-or-broken).")
     case .commitStalled: Row("COMMIT_STALLED", .problem,
-      "The leader has committed nothing for 5 s, because too few servers store its entries.", "Check the other servers' disks.")
+      "Too few servers store the leader's entries: for 5 s, or for lack of disk space.", "Check the other servers' disks.")
     case .corruption: Row("CORRUPTION", .problem,
       "The server has damage that no other server can repair.", "[Repair the log](operations.md#a-servers-log-is-damaged).")
     case .incomplete: Row("INCOMPLETE", .problem,

@@ -97,19 +97,20 @@ package struct ReplicaOpener: Sendable {
     settings.ownWriteGrace = 3_000_000
     settings.pacePeriod = max(settings.slowDisk / 2, 10 * settings.raft.heartbeatInterval)
     settings.maxVoters = configuration.maxVoters
-    settings.maintenance.packs = configuration.packs
     settings.maintenance.packAfter = configuration.packAfter?.nanoseconds
     settings.maintenance.compaction = configuration.compaction
     settings.maintenance.compaction.hashKey = (
       UInt64.random(in: .min ... .max), UInt64.random(in: .min ... .max)
     )
-    if configuration.retainsWhenFull { settings.holdsEndAfter = nil }
+    settings.maintenance.retainsWhenFull = configuration.retainsWhenFull
     if let bucket = configuration.bucket { settings.bucketKeep = bucket.keep.nanoseconds }
     settings.maintenance.freeSpace = configuration.freeSpace
     settings.maintenance.localBytes = configuration.bucket?.localBytes
     settings.maintenance.checkedBytesPerDay = configuration.bucket?.checkedBytesPerDay ?? 0
     settings.maintenance.retainsForCursors = configuration.retainsForCursors
-    settings.maintenance.maxBytesForCursors = UInt64(configuration.maxBytesForCursors)
+    if let bytes = configuration.maxBytesForCursors {
+      settings.maintenance.maxBytesForCursors = UInt64(bytes)
+    }
     settings.useCoordinators(groups: configuration.groupLimits, zones: systemZone)
     settings.mayCreate = configuration.createsLogs ? mayCreate : nil
     settings.subjectLimits = configuration.subjectLimits

@@ -33,7 +33,7 @@ extension KafkaErrorCode {
     self =
       switch failure {
       case .outcomeUnknown, .leadershipLost: .requestTimedOut
-      case .diskFull, .outOfFiles, .fenced: addressee.storage
+      case .diskFull, .majorityLacksSpace, .outOfFiles, .fenced: addressee.storage
       case .draining, .notLeader, .noLeader: addressee.elsewhere
       case .overloaded, .producerTooFast, .caller(.tooMany), .caller(.cancelled): addressee.busy
       case .caller(.denied(_, let action, _)): Self(denied: action)

@@ -86,11 +86,14 @@ package struct CursorTable: Equatable, Sendable {
   }
 
   /// The offset of the first record that some cursor has not passed, by the ids of the logs that have cursors.
-  package var firstNeeded: [UInt64: UInt64] {
+  package var firstNeeded: [UInt64: UInt64] { firstNeeded(activeSince: 0) }
+
+  /// The same for the cursors that were committed at this log time or later.
+  package func firstNeeded(activeSince time: UInt64) -> [UInt64: UInt64] {
     var needed: [UInt64: UInt64] = [:]
     items.scan {
       let (log, offset) = ($0.pointee.cursor.log, $0.pointee.cursor.nextOffset)
-      if offset < needed[log] ?? .max { needed[log] = offset }
+      if $0.pointee.cursor.updated >= time, offset < needed[log] ?? .max { needed[log] = offset }
     }
     return hiddenCount == 0 ? needed : needed.filter { !tally.hides($0.key) }
   }

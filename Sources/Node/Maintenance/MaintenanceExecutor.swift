@@ -26,7 +26,7 @@ package final class MaintenanceExecutor<D: Disk>: @unchecked Sendable {
   package init(_ checkpointer: Checkpointer<D>, applied: ReplicatedState, featureLevel: UInt32) {
     (engine, meter) = (checkpointer.engine, checkpointer.meter)
     (self.checkpointer, self.featureLevel) = (checkpointer, featureLevel)
-    starts = LogStarts(engine, meter)
+    starts = LogStarts(engine)
     (missing, gaps) = (MissingRecords(engine), GapSearches(engine))
     survey = DiskSurvey(engine, meter, missing)
     if applied.logs.mayHaveRemovals {

@@ -1,3 +1,5 @@
+import ClusterProtocol
+
 /// What a server keeps on its disk, and how it frees the rest.
 package struct MaintenanceSettings: Sendable {
   /// Interval between retention runs, in nanoseconds. 0: only when the log's start has moved, or on request.
@@ -7,10 +9,12 @@ package struct MaintenanceSettings: Sendable {
   /// Whether retention keeps records that a cursor has not passed yet, unless the log's own settings say otherwise.
   package var retainsForCursors = false
   /// How much is kept for that reason alone, in bytes.
-  package var maxBytesForCursors: UInt64 = 1 << 30
+  package var maxBytesForCursors: UInt64 = RetentionDefaults.standard.maxBytesForCursors
+  /// Whether those records stay although the disks fill up.
+  package var retainsWhenFull: Bool = false
   package var freeSpace = FreeSpace()
   package var compaction = CompactionSettings()
-  /// Whether old segments are packed when most of their records are dead.
+  /// Whether old segments are packed when most of their records are dead. Only tests and the simulator turn it off.
   package var packs = true
   /// How long after its last write a segment is compressed, in nanoseconds; nil: only to free space.
   package var packAfter: UInt64? = 600_000_000_000

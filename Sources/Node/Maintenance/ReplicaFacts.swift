@@ -37,8 +37,6 @@ package struct ReplicaFacts {
   // The leader's snapshot, by its last entry.
   package var isInstallingSnapshot: Bool = false
   package var snapshotAwaitingPacks: LogPosition?
-  /// Whether commits wait for `snapshotAwaitingPacks`.
-  package var isSnapshotUrgent: Bool = false
   package var snapshotAwaitingSpace: LogPosition?
 
   // The disk.

@@ -35,6 +35,8 @@ package struct RaftStatus: Sendable, Equatable {
   package var isDiskStalled = false
   /// Whether the leader may send this server no entries, because its disk is full.
   package var isHeldBack = false
+  /// As in `Replica`.
+  package var spaceShortage: String?
   /// Whether this server takes no entries until it has fetched the packed records before the leader's snapshot.
   package var awaitsPacks = false
   /// As in `Replica`. `ReplicaAccess.fitness` also knows whether this server is a member.

@@ -16,7 +16,6 @@ extension ReplicaRunner {
     add(retentionAlarm())
     add(lossAlarm())
     add(raisedAlarms.clockAlarm)
-    add(raisedAlarms.pinnedSpaceAlarm)
     add(incompleteAlarm)
     add(compactionAlarm)
     add(deletionVectorAlarm)
@@ -25,7 +24,9 @@ extension ReplicaRunner {
       found.append(ServerAlarm(.slowDisk, "the disk hangs: check it; this server cannot lead"))
     }
     add(slowServerAlarm)
-    if replica.isCommitStalled {
+    if let shortage = replica.spaceShortage {
+      found.append(ServerAlarm(.commitStalled, shortage))
+    } else if replica.isCommitStalled {
       found.append(
         ServerAlarm(
           .commitStalled,
@@ -90,10 +91,6 @@ extension ReplicaRunner {
       + "(see \"distlog-client log list\"), "
       + (hasJobs ? "let workers empty a large queue, discard dead jobs, " : "")
       + "or enlarge the disk"
-      + (replica.settings.maintenance.packs
-        ? ""
-        : "; storage.pack is off, so only the oldest records free space"
-          + (hasJobs ? ", and workers may stop until it is on" : ""))
   }
 
   private func retentionAlarm() -> ServerAlarm? {

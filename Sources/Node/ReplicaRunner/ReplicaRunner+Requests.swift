@@ -114,6 +114,10 @@ extension ReplicaRunner {
     let mark = forwarded.mark
     let end: UInt64? = await withCheckedContinuation { continuation in
       eventLoop.execute { [self] in
+        // A new leader answers only after its first commit, which must not be awaited while space lacks.
+        if !replica.core.hasCommittedInTerm, replica.spaceShortage != nil {
+          return continuation.resume(returning: nil)
+        }
         guard let id = requests.add(continuation) else { return }
         step { replica.handle(.read(id: id), at: $0) }
       }
@@ -169,6 +173,7 @@ extension ReplicaRunner {
     case .unknown(let term, let index): return .leadershipLost(term: term, index: index)
     case .refused(.disk(let error)): return LogFailure(of: error)
     case .refused(.diskFull):
+      if let text = status.spaceShortage { return .majorityLacksSpace(text) }
       return status.diskFullError.map { LogFailure(of: $0) } ?? .diskFull(file: "the log")
     case .refused(.caller(let refusal)): return .caller(refusal)
     case .refused(.raft), .refused(.featureLevel), .refused(.membership), .refused(.cursor),

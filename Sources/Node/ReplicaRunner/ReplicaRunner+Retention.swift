@@ -8,9 +8,8 @@ extension ReplicaRunner {
   func applyRetention(_ run: RetentionRun) {
     maintenanceThread.run { [disk = replica.disk, eventLoop, self] in
       let result = Result { () throws(CommitLogError) in try disk.maintenance.applyRetention(run) }
-      let (pinned, space) = (disk.maintenance.starts.pinnedSpace(run), disk.meter.measure())
+      let space: SpaceMeasurement? = disk.meter.measure()
       eventLoop.execute { [self] in
-        raisedAlarms.pinnedSpace = pinned
         replica.measured(space)
         step { replica.finish(.retention(result), at: $0) }
       }

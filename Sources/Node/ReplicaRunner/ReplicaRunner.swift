@@ -415,6 +415,7 @@ package final class ReplicaRunner: @unchecked Sendable {
     now.committedEnd = replica.committedEnd
     now.diskFullError = replica.diskFullError
     now.isHeldBack = replica.isHeldBack
+    now.spaceShortage = replica.spaceShortage
     now.diskFailure = replica.diskFailure
     now.isDiskStalled = replica.isDiskStalled
     now.awaitsPacks = replica.catchUp.isSnapshot

@@ -25,7 +25,6 @@ extension Replica {
     facts.neededByFollowers = firstNeededByFollowers(at: now)
     facts.isInstallingSnapshot = core.isInstalling
     facts.snapshotAwaitingPacks = snapshotReceiver.postponedPosition
-    facts.isSnapshotUrgent = snapshotReceiver.isUrgent
     facts.snapshotAwaitingSpace = snapshotAwaitsSpace ? snapshotReceiver.refusedPosition : nil
     (facts.diskFailure, facts.diskFullError) = (diskFailure, diskFullError)
     (facts.isBlocked, facts.hasRoomForRecords) = (diskQueue.isBlocked, room.records > 0)

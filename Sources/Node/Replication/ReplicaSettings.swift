@@ -34,8 +34,6 @@ package struct ReplicaSettings: Sendable {
   package var maxVoters = 5
   /// How long such a learner must have been caught up before, in nanoseconds.
   package var promotionDelay: UInt64 = 30_000_000_000
-  /// How long a majority must have been full before records that cursors hold are deleted, in nanoseconds; nil: they never are.
-  package var holdsEndAfter: UInt64? = 60_000_000_000
   /// As in `RetentionDefaults`.
   package var offsetRetention: UInt64 = 0
   package var bucketKeep: UInt64 = RetentionDefaults.standard.bucketKeep
@@ -64,18 +62,20 @@ package struct ReplicaSettings: Sendable {
     (own.bytes, own.age) = (log.retention.bytes, log.retention.age)
     own.retainsForCursors = maintenance.retainsForCursors
     own.maxBytesForCursors = maintenance.maxBytesForCursors
-    own.retainsWhenFull = holdsEndAfter == nil
+    own.retainsWhenFull = maintenance.retainsWhenFull
     (own.offsetRetention, own.bucketKeep) = (offsetRetention, bucketKeep)
     return own
   }
 
-  /// As `SpaceReport.defaults`.
+  /// As `SpaceReport.defaults`. It has the numbers that version 1.5 gets from the same configuration.
   var retentionDigest: UInt32 {
+    let keepsAll: Bool =
+      maintenance.maxBytesForCursors == RetentionDefaults.standard.maxBytesForCursors
     var numbers = LittleEndianWriter()
     for number in [
       log.retention.bytes, log.retention.age, maintenance.retainsForCursors ? 1 : 0,
-      maintenance.maxBytesForCursors,
-      holdsEndAfter ?? 0,
+      keepsAll ? 1 << 30 : maintenance.maxBytesForCursors,
+      maintenance.retainsWhenFull ? 0 : 60_000_000_000,
     ] {
       numbers.add(number)
     }

@@ -13,7 +13,7 @@ extension Replica {
   package var steadyState: SteadyState? {
     guard let leader = core.leader, core.hasCommittedInTerm, leaderAbsence == nil,
       diskQueue.isHealthy, spaceLevel == .enough, !isHeldBack, !snapshotAwaitsSpace,
-      fitness.bits == 0, !isCommitStalled,
+      fitness.bits == 0, !isCommitStalled, !lacksMajorityWithSpace,
       otherDefaults.isEmpty
     else { return nil }
     return SteadyState(term: core.hard.term, leader: leader, revision: states.revision)

@@ -73,8 +73,6 @@ package struct AgentConfiguration: Sendable {
   package var freeSpace = FreeSpace()
   /// Maximum rate at which the log is read in search of damage, in bytes per second; 0 turns this off.
   package var scrubRate: Int
-  /// Whether old segments are packed when most of their records are dead.
-  package var packs: Bool
   /// Nil: segments are packed only to free space.
   package var packAfter: Duration?
   package var compaction: CompactionSettings = CompactionSettings()
@@ -83,11 +81,11 @@ package struct AgentConfiguration: Sendable {
   package var retention: Retention
   /// Whether retention keeps records that a cursor has not passed yet.
   package var retainsForCursors: Bool
+  /// How much is kept for that reason alone, in bytes; nil: all.
+  package var maxBytesForCursors: Int?
+  package var retainsWhenFull: Bool
   /// Whether an append creates its log.
   package var createsLogs: Bool
-  /// How much is kept for that reason alone, in bytes.
-  package var maxBytesForCursors: Int
-  package var retainsWhenFull: Bool
   package var recordBytes: Int
   /// Maximum size of a message from a client. The default is that of gRPC libraries.
   package var messageBytes: Int
@@ -212,13 +210,12 @@ package struct AgentConfiguration: Sendable {
     subject = try read.choice("auth.subject", PeerIdentity.SubjectSource.self)
     policy = try read.file("acl.policy", "the access rules")
     segmentBytes = try read.size("storage.segmentBytes", (1 << 20)...(1 << 32))
-    packs = try read.isOn("storage.pack")
     packAfter =
       read.isOff("storage.packAfter") ? nil : try read.duration("storage.packAfter", .zero)
     compaction.keyIndexBytes = try read.size("limits.keyIndexBytes", (1 << 10)...(1 << 40))
     compaction.deletionVectorBytes = try read.size(
       "limits.deletionVectorBytes", (1 << 10)...(256 << 20))
-    if packs { freeSpace = FreeSpace(packingSegmentsOf: segmentBytes) }
+    freeSpace = FreeSpace(packingSegmentsOf: segmentBytes)
     freeSpace.low = try read.mark("storage.low", freeSpace.low)
     freeSpace.full = try read.mark("storage.full", freeSpace.full)
     scrubRate = try read.size("storage.scrubRate", 0...(1 << 40))
@@ -227,7 +224,9 @@ package struct AgentConfiguration: Sendable {
       age: try read.age("logs.retentionAge").nanoseconds)
     retainsForCursors = try read.isOn("logs.retainForCursors")
     retainsWhenFull = try read.isOn("logs.retainWhenFull")
-    maxBytesForCursors = try read.size("logs.retainForCursorsBytes", 0...(1 << 60))
+    maxBytesForCursors =
+      read.trimmed("logs.retainForCursorsBytes").lowercased() == "all"
+      ? nil : try read.size("logs.retainForCursorsBytes", 0...(1 << 60))
     createsLogs = try read.isOn("logs.autoCreate")
     recordBytes = try read.size("logs.maxRecordBytes", 1...LogAPI.Record.maxBytes)
     messageBytes = try read.size("limits.messageBytes", (64 << 10)...(12 << 20))
@@ -298,13 +297,14 @@ extension AgentConfiguration {
   package var limits: [(String, UInt64)] {
     func milliseconds(_ duration: Duration) -> UInt64 { duration.nanoseconds / 1_000_000 }
     let space = DiskSpace(dataFolder).total
-    return [
+    let forCursors: [(String, UInt64)] =
+      maxBytesForCursors.map { [("logs.retainForCursorsBytes", UInt64($0))] } ?? []
+    return forCursors + [
       ("logs.maxRecordBytes", UInt64(recordBytes)), ("limits.messageBytes", UInt64(messageBytes)),
       ("limits.memoryBytes", UInt64(memoryBytes)), ("limits.connections", UInt64(connections)),
       ("limits.streamsPerConnection", UInt64(streamsPerConnection)),
       ("limits.consumerStall", milliseconds(consumerStall)),
       ("logs.retentionBytes", retention.bytes), ("logs.retentionAge", retention.age / 1_000_000),
-      ("logs.retainForCursorsBytes", UInt64(maxBytesForCursors)),
       ("storage.segmentBytes", UInt64(segmentBytes)),
       ("storage.low", freeSpace.low.bytes(of: space)),
       ("storage.full", freeSpace.full.bytes(of: space)), ("storage.scrubRate", UInt64(scrubRate)),

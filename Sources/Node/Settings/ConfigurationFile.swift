@@ -87,6 +87,9 @@ struct ConfigurationFile {
       if Self.isNull(node) || node.scalar?.string == "" { return }
       if key.isEmpty { throw ConfigurationError("\(place): expected lines such as node.id: a") }
     }
+    if let removed = Setting.removed.first(where: { $0.key == key }) {
+      throw ConfigurationError("\(place): \(key) \(removed.help)")
+    }
     guard let setting = Setting.named(key) else {
       let nearest = Nearest.name(to: key, among: Setting.all.map(\.key))
       let hint = nearest.map { "did you mean \($0)?" } ?? "`distlogd check` lists all keys"

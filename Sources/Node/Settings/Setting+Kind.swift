@@ -2,6 +2,13 @@ extension Setting {
   /// Replaces an invalid value that may contain a secret.
   static let hidden: String = "(not shown)"
 
+  /// Settings of earlier versions. Their `help` is the error for a configuration that has one.
+  package static let removed: [Setting] = [
+    Setting(
+      key: "storage.pack", standard: "", traits: [],
+      help: "was removed in 2.0.0, because a full disk recovers only by packing: take it out")
+  ]
+
   /// Whether the value names a file or folder.
   package var isPath: Bool { traits.contains("path") }
 

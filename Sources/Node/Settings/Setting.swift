@@ -83,7 +83,6 @@ extension Setting {
     storage.low                 |                |                     | Warn when less disk space than this is free: a size, or a percentage (default: 10% up to 10GiB, or three segments).
     storage.full                |                |                     | Refuse records while less disk space than this is free (default: 3% up to 2GiB, or two segments); 0 = never.
     storage.scrubRate           | 16MiB          |                     | Bytes per second of the daily check for damage; 0 = never.
-    storage.pack                | on             |                     | Copy the live records out of old segments that are mostly dead, and remove those: on or off.
     storage.packAfter           | 10min          |                     | Compress a segment this long after its last write; off = only when that frees needed space.
     bucket.url                  |                | offline             | S3 endpoint, bucket and prefix for all history, such as https://s3.example.com/logs/prod; set it on all servers (default: off).
     bucket.style                | auto           | offline             | The part of bucket.url that names the bucket: path, host, or auto: host for a bucket's name at AWS or Google, and without a path.
@@ -100,8 +99,8 @@ extension Setting {
     logs.retentionBytes         | 0              |                     | Size that each log keeps, unless it is compacted or has a limit of its own; 0 = keep all. The largest of all servers applies.
     logs.retentionAge           | 0s             |                     | How long each log keeps its records, unless it is compacted or has a limit of its own; 0s = for ever. The longest of all servers applies.
     logs.retainForCursors       | off            |                     | Keep records that a cursor has not passed yet although they exceed these limits: on or off.
-    logs.retainForCursorsBytes  | 1GiB           |                     | Maximum size of what is kept for cursors alone.
-    logs.retainWhenFull         | off            |                     | Keep those records even if full disks have stopped writes for a minute: on or off.
+    logs.retainForCursorsBytes  | all            |                     | Maximum size of what one log keeps for cursors alone, or all.
+    logs.retainWhenFull         | off            |                     | Keep those records even if the disks fill up, and refuse writes instead: on or off.
     logs.autoCreate             | off            |                     | Create a log with its first record, if the rules allow the client to create it: on or off.
     logs.maxRecordBytes         | 1MiB           |                     | Maximum record size: value, key and headers; up to 3MiB.
     raft.heartbeat              |                |                     | Heartbeat interval of the leader (default: an eighth of raft.electionTimeout, 50ms at most).

@@ -16,6 +16,9 @@ enum UnknownVariables {
       guard variable.hasPrefix(prefix), !known.contains(name), !ClientVariables.all.contains(name),
         !ofServices.contains(where: variable.hasPrefix)
       else { return nil }
+      if let removed = Setting.removed.first(where: { $0.environment == variable }) {
+        return "the environment variable \(variable) \(removed.help)"
+      }
       let group = name.prefix { $0 != "_" }.lowercased()
       // Also a part of a name, such as RETENTION_AGE.
       let meant =

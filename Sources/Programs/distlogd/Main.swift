@@ -4,6 +4,7 @@ import CommitLog
 import Foundation
 import LogAPI
 import RPC
+import Settings
 import TLS
 
 @main
@@ -43,6 +44,10 @@ struct Distlogd: AsyncParsableCommand {
     let word = arguments.first.flatMap { $0.hasPrefix("-") || $0 == "help" ? nil : $0 }
     if let word, !names.contains(word) {
       Exit.leave(CommandName.unknown(word, among: names, after: "distlogd"))
+    }
+    for removed in Setting.removed
+    where arguments.contains(where: { $0.prefix { $0 != "=" } == removed.flag }) {
+      Exit.leave(ConfigurationError("the flag \(removed.flag) \(removed.help)"))
     }
     do {
       // Settings have their own parsers, which also serve the configuration file.

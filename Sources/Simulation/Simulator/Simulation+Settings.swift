@@ -48,6 +48,8 @@ extension Simulation {
     settings.maintenance.packAfter = settings.maintenance.packs ? options.packAfter : nil
     settings.maintenance.compaction = compactionSettings
     settings.maintenance.freeSpace = Self.spaceMarks
+    // The checks expect that holds never end.
+    settings.maintenance.retainsWhenFull = true
     settings.mayCreate = { _, log in log == NamedClients.names[0] }
     if !retentionsDiffer {
       // No entry has to store what all servers have, so lower seeds keep their runs.

@@ -84,7 +84,7 @@ def tools_say_what_they_skip(workspace, store):
 
 @long_check
 def a_repair_repeats_a_truncation_that_ends_after_the_evicted_records(workspace, store):
-    cluster, node, bucket = restored(workspace, store, "--storage-pack", "off")
+    cluster, node, bucket = restored(workspace, store, "--storage-pack-after", "off")
     client = Client(node)
     client.create("busy")
     for _ in range(6):

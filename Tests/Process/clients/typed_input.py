@@ -70,9 +70,20 @@ def status_of(call):
 
 
 @check
+def a_removed_setting_is_refused_with_the_reason(user):
+    user.settings("storage:\n  pack: off\n", code=78)
+    user.heard("c.yaml:2: storage.pack was removed in 2.0.0", "take it out")
+    user.settings("", code=78, STORAGE_PACK="on")
+    user.heard("DISTLOG_STORAGE_PACK was removed in 2.0.0")
+    for words in ("serve", "--storage-pack", "off"), ("check", "--storage-pack=on"):
+        user.run(*words, program="distlogd", code=78)
+        user.heard("--storage-pack was removed in 2.0.0")
+
+
+@check
 def yaml_may_have_lists_booleans_and_nulls(user):
     text = ("join.seeds: [localhost:1, localhost.:2]\r\ntls:\r\n  crl: null\r\n  peerNames:\r\n  - node1\r\n  - node2\r\n"
-            "log.level: INFO\r\nlog.format:\r\ntrace: ~\r\nlisten.http: false\r\nstorage.pack: ON\r\nstorage.low: 5 %\r\n")
+            "log.level: INFO\r\nlog.format:\r\ntrace: ~\r\nlisten.http: false\r\nrpc.reflection: ON\r\nstorage.low: 5 %\r\n")
     for encoding in ("utf-8", "utf-8-sig", "utf-16"):
         found = user.settings(text, encoding)
         equal([found[key] for key in ("join.seeds", "tls.crl", "tls.peerNames", "log.format")],

@@ -210,7 +210,7 @@ def rules_apply_to_each_log(workspace, _):
 
 @check
 def each_log_has_its_own_retention(workspace, _):
-    server, client = single(workspace, *SMALL_SEGMENTS, "--storage-pack", "off")
+    server, client = single(workspace, *SMALL_SEGMENTS)
     client.update("", retention_bytes=MIB)
     client.produce("", b"small")
     client.create("quiet")
@@ -227,16 +227,10 @@ def each_log_has_its_own_retention(workspace, _):
     within(20, lambda: [client.offsets(name) for name in ("count", "size", "age")] == [(35, 40), (37, 40), (40, 40)], "retention has run")
     expect(lambda: client.read("count", start=pb.START_OFFSET, offset=34), Code.OUT_OF_RANGE, "OFFSET_TRUNCATED", {"start": 35})
     equal((client.offsets(""), client.offsets("held")), ((0, 1), (0, 40)), "the records of other logs do not count")
-
-    def pinning():
-        status = rpc.ClusterStub(client.channel).GetStatus(pb.GetStatusRequest(), timeout=30)
-        return [alarm.message.split('"')[1] for alarm in status.alarms if alarm.kind == "LOG_PINS_SPACE"]
-    within(20, lambda: pinning() == ["default"], "the alarm names the log with the oldest record")
     client.truncate("", 1)
-    within(20, lambda: pinning() == ["held"], "and then the next one")
     equal(client.read("held"), [b"h"] * 40, "truncating the default log has removed nothing else")
     client.cursors.CommitCursor(pb.CommitCursorRequest(log="held", name="slow", next_offset=38), timeout=30)
-    within(20, lambda: server.stored_bytes() < 4 * MIB and not pinning(), "dead segments are removed")
+    within(20, lambda: server.stored_bytes() < 4 * MIB, "dead segments are removed")
     answers = client.in_order("age", position=position, on_truncated=pb.ON_TRUNCATED_EARLIEST)[1]
     true(answers[0].lost_records and not answers[0].log, "a consumer is told of records in removed segments")
     equal(client.in_order("quiet", position=position)[0], [], "a consumer that had read all has lost nothing")

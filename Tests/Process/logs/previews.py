@@ -46,7 +46,7 @@ def age_is_the_time_since_the_append(workspace):
 
 @check
 def sizes_counts_and_cursors_count_as_in_retention(workspace):
-    cluster, _, client = single(workspace, "--storage-pack", "off")
+    cluster, _, client = single(workspace)
     client.create("orders")
     logs = "default", "orders"
     for log in logs:

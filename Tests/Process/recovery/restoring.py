@@ -97,7 +97,7 @@ def a_client_refuses_addresses_of_several_restored_clusters(workspace):
 @check
 def backups_work_without_the_oldest_checkpoint(workspace):
     for logs in ["default"], ["default", "orders"]:
-        cluster, node, client = single(workspace, "--storage-pack", "off")
+        cluster, node, client = single(workspace)
         for name in logs[1:]:
             client.create(name, retention_records=1000)
         values = [b"%d" % number + bytes(MIB // 4 // len(logs)) for number in range(14)]

@@ -11,6 +11,7 @@ after each deletion. ext4 needs root, tmpfs a user namespace; without, the scrip
 
 import argparse
 import contextlib
+import shutil
 import sys
 import time
 
@@ -23,6 +24,7 @@ from harness.clients.logclient import Client, request
 from harness.clients.stubs import log_pb2
 from harness.kafka import kafkas
 from harness.storage import ext4
+from harness.storage.offlinetools import confirm
 from harness.storage.smalldisks import LONG, MIB, small_disks
 
 check = checks.Checks()
@@ -73,6 +75,73 @@ def one_small_follower_stays_behind_and_catches_up_after_a_deletion(options):
         disks.client.delete("busy")
         disks.expect_everywhere("quiet", [b"first", b"second"])
         disks.expect_healthy()
+
+
+def restart_it(disks, failed):
+    disks.cluster.start([failed])
+
+
+def enlarge_the_disk(disks, failed):
+    disks.ballast[2].free()
+    within(LONG, lambda: Client(disks.nodes[2]).offsets("busy")[1] == 9 * 66, "the small one catches up")
+    shutil.rmtree(failed.data)
+    disks.cluster.client("cluster", "remove", failed.id, "--yes")
+    disks.cluster.start([failed])
+
+
+def recover(disks, failed):
+    sound, small = (node for node in disks.nodes if node is not failed)
+    for node in sound, small:
+        equal(node.terminate(), 0, "exit code")
+    confirm("recover", sound)
+    disks.cluster.start([sound])
+    for node in failed, small:
+        shutil.rmtree(node.data)
+    disks.cluster.start([failed, small])
+
+
+@check
+def what_needs_a_server_that_cannot_catch_up_is_refused_with_steps_that_work(options):
+    # The first one leads, so without it, the next leader cannot even commit its first entry.
+    for step, place in (enlarge_the_disk, 1), (recover, 1), (restart_it, 0):
+        with small_disks(options.disk, options.segment_mib * MIB, (16, 16, 16)) as disks:
+            disks.ballast[2].fill(leaving=8 * disks.segment)
+            disks.start()
+            with_old_record(disks)
+            disks.write("busy", 9)
+            failed, sound, small = disks.nodes[place], disks.nodes[1 - place], disks.nodes[2]
+            failed.kill()
+            disks.client = Client(sound)
+            causes = f"node3 cannot catch up for lack of disk space, and {failed.id} does not answer"
+            within(LONG, lambda d=disks, causes=causes: causes in str(d.alarms("COMMIT_STALLED")), "the leader says why")
+            for command in ("log", "delete", "busy", "--yes"), ("cluster", "remove", failed.id, "--yes"), ("produce", "one"):
+                disks.cluster.client(*command, "--timeout", "10s", code=75, says=causes)
+            equal(Client(small).read("quiet", consistency=None), [b"first"], "what the small one serves")
+            step(disks, failed)
+            disks.cluster.client("log", "delete", "busy", "--yes")
+            disks.expect_everywhere("quiet", [b"first"])
+            disks.expect_healthy()
+
+
+@check
+def the_longest_idle_consumer_loses_its_records_before_a_write_is_refused(options):
+    segment = options.segment_mib * MIB
+    with small_disks(options.disk, segment, (48, 48, 48), "--storage-full", str(20 * segment)) as disks:
+        disks.start()
+        for name in "idle", "slow":
+            disks.client.create(name, retention_records=1, retain_for_cursors=log_pb2.TOGGLE_ON)
+            commit(disks, name, 0)
+        unread = disks.write("slow", 9)
+        disks.write("idle", 8)
+        equal(disks.client.offsets("idle")[0], 0, "the log's start while there is room")
+        disks.client.create("busy")
+        for _ in range(12):
+            disks.write("busy", 1)
+            # Real disks take longer to fill than cleaning takes to look at them.
+            within(LONG, disks.has_cleaned, "the servers have cleaned")
+        equal(disks.client.offsets("idle"), (8 * 66 - 1, 8 * 66), "what is left for the idle consumer")
+        disks.cluster.client("consume", "--log", "idle", "--from", "cursor:slow", code=11, says="no longer kept")
+        disks.expect_everywhere("slow", unread)
 
 
 @check

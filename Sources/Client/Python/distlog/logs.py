@@ -32,7 +32,7 @@ class LogOptions(TypedDict, total=False):
     retention_seconds: Seconds | None
     retention_records: int | None
     retain_for_cursors: bool
-    """Keeps records beyond these limits that a cursor or group has not passed, up to `logs.retainForCursorsBytes`."""
+    """Keeps records beyond these limits that a cursor or group has not passed, until the disks are nearly full."""
     read_only: bool
     expires: datetime.datetime | None
     """When the whole log is deleted."""

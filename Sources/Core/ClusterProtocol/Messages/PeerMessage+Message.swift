@@ -60,7 +60,6 @@ extension PeerMessage {
       set(chunk.position)
       number = chunk.start
       isPositive = chunk.isLast
-      isBlocked = chunk.isUrgent
     case .snapshotResponse(let response):
       kind = Kind.snapshotResponse.rawValue
       session = response.session
@@ -163,8 +162,7 @@ extension PeerMessage {
     case .snapshot:
       return .snapshot(
         SnapshotChunk(
-          term: term, session: session, position: position, start: number, isLast: isPositive,
-          isUrgent: isBlocked))
+          term: term, session: session, position: position, start: number, isLast: isPositive))
     case .snapshotResponse:
       return .snapshotResponse(SnapshotResponse(term: term, session: session, received: number))
     case .echo:

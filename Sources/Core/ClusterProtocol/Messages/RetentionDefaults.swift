@@ -17,7 +17,7 @@ package struct RetentionDefaults: TableDrivenMessage, Equatable {
   /// Those of a server that sets none of them. They delete no record.
   package static let standard: RetentionDefaults = {
     var defaults: RetentionDefaults = RetentionDefaults()
-    (defaults.maxBytesForCursors, defaults.bucketKeep) = (1 << 30, 86_400_000_000_000)
+    (defaults.maxBytesForCursors, defaults.bucketKeep) = (1 << 60, 86_400_000_000_000)
     return defaults
   }()
 

@@ -182,19 +182,15 @@ package struct SnapshotChunk: Equatable, Sendable {
   /// Byte position of this chunk in the snapshot.
   package var start: UInt64
   package var isLast: Bool
-  /// Whether a commit that may use the reserves waits for this follower.
-  package var isUrgent: Bool
 
   package init(
-    term: UInt64, session: UInt64, position: LogPosition, start: UInt64, isLast: Bool,
-    isUrgent: Bool = false
+    term: UInt64, session: UInt64, position: LogPosition, start: UInt64, isLast: Bool
   ) {
     self.term = term
     self.session = session
     self.position = position
     self.start = start
     self.isLast = isLast
-    self.isUrgent = isUrgent
   }
 }
 

@@ -60,6 +60,17 @@ extension LogEngine {
     }
   }
 
+  /// The size of the entries after `index`; nil if some of them have left the segments.
+  package func bytes(after index: UInt64) -> UInt64? {
+    let view: LogView<D.File> = currentView
+    guard index + 1 >= view.firstIndex else { return nil }
+    let place: Int = view.segment(ofIndex: index + 1)
+    let first: Segment<D.File> = view.segments[place]
+    let start: UInt64 = first.index[Int(index + 1 - first.firstIndex)]?.position ?? first.end
+    let all: UInt64 = view.segments[place...].reduce(0) { $0 + $1.end }
+    return all - min(all, start)
+  }
+
   /// The frames from the entry `first` to `last`, verified, with at most `maxBytes` unless the first one is larger.
   /// Empty if `first` is not in the log.
   package func frames(

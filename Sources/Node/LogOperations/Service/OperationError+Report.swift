@@ -136,6 +136,8 @@ extension ErrorReport {
       self.init(
         reason: .diskFull, "the disk is full (\(file)): nothing was written",
         retryAfter: .seconds(5))
+    case .majorityLacksSpace(let text):
+      self.init(reason: .diskFull, text, retryAfter: .seconds(5))
     case .outOfFiles(let file):
       self.init(
         reason: .tooManyFiles, "the server has too many files open (\(file)): nothing was written",

@@ -49,9 +49,7 @@ extension MaintenanceExecutor {
     }
     let draft =
       if let draft = self.draft.take() { draft } else {
-        try PackWriter(
-          engine, from: wanted.lowerBound, name: "fetched",
-          bytes: reserveBytes(for: fetched, wanted, run))
+        try PackWriter(engine, from: wanted.lowerBound, name: "fetched")
       }
     defer { if self.draft == nil { draft.discard() } }
     var fetched = fetched
@@ -66,19 +64,6 @@ extension MaintenanceExecutor {
       self.draft = draft
     }
     return isValid
-  }
-
-  /// The size of the pack of these pieces, if it may use the reserve: it is all that an urgent snapshot lacks. No deletion
-  /// could commit without that snapshot, and the segments that it replaces refill the reserve.
-  private func reserveBytes(for fetched: Pieces, _ wanted: ClosedRange<UInt64>, _ run: PackingRun)
-    throws(CommitLogError) -> UInt64?
-  {
-    guard run.isSnapshotUrgent, fetched.indexes == wanted, wanted.upperBound == run.terms.goal
-    else { return nil }
-    let sizer: PackWriter<D> = PackWriter(engine, from: wanted.lowerBound, to: nil)
-    guard try sizer.add(fetched) else { return nil }
-    try sizer.finish()
-    return sizer.bytes
   }
 
   /// Copies live records from a damaged pack to the one that replaces it, up to the next damage. The other servers' packs may be

@@ -19,8 +19,6 @@ package struct PackingRun: Sendable {
   package let fetched: Pieces?
   var change: BucketChange?
   var skip: Skip?
-  /// As in `ReplicaFacts`.
-  var isSnapshotUrgent: Bool = false
   /// If `liveness` is ahead: what is live for this server's readers. They can use a new pack that lacks none of it.
   var applied: Liveness?
 

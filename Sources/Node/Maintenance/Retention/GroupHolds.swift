@@ -14,13 +14,14 @@ final class GroupHolds: Sendable {
 
   private let groups: GroupTable
   private let earlier: GroupTable?
+  private let activeSince: UInt64
   /// Made at the first use, and so not on Raft's loop: sources can have a million names.
   private let entries: Mutex<Entries?> = Mutex(nil)
 
   /// - Parameter earlier: leaves out the groups that hold no more than they did then.
-  init(_ groups: GroupTable, since earlier: GroupHolds? = nil) {
-    self.groups = groups
-    self.earlier = earlier?.groups
+  /// - Parameter activeSince: leaves out the groups that have last moved before this log time.
+  init(_ groups: GroupTable, since earlier: GroupHolds? = nil, activeSince: UInt64 = 0) {
+    (self.groups, self.earlier, self.activeSince) = (groups, earlier?.groups, activeSince)
   }
 
   var isEmpty: Bool { !groups.all.contains { $0.source.log == nil } }
@@ -39,7 +40,7 @@ final class GroupHolds: Sendable {
 
   private func makeEntries() -> Entries {
     var made: Entries = Entries()
-    for group in groups.all where group.source.log == nil {
+    for group in groups.all where group.source.log == nil && group.updated >= activeSince {
       if let old = earlier?[group.name], group.hasOnlyAdvanced(since: old) { continue }
       let index = GroupPosition.index(group.lowestPosition)
       for name in group.source.names { made.names[name] = min(index, made.names[name] ?? .max) }
@@ -56,6 +57,17 @@ extension ConsumerGroup {
   func hasOnlyAdvanced(since old: ConsumerGroup) -> Bool {
     id == old.id && lowestPosition >= old.lowestPosition
   }
+
+  /// Adds this group to `ReplicatedState.firstNeeded`.
+  func addNeeds(to needed: inout [UInt64: UInt64], start: LogStart, logs: LogTable) {
+    if let log = source.log { needed[log] = min(lowestPosition, needed[log] ?? .max) }
+    let waiting: [LetterRun] = letters.live {
+      $0 == 0 ? start.offset : logs[id: $0]?.offsets.lowerBound
+    }
+    for run in letters.queue + waiting {
+      needed[run.log] = min(run.offsets.lowerBound, needed[run.log] ?? .max)
+    }
+  }
 }
 
 extension ReplicatedState {
@@ -63,15 +75,7 @@ extension ReplicatedState {
   var firstNeeded: [UInt64: UInt64] {
     var needed = cursors.firstNeeded
     for id in cursors.laterPartitions(in: logs) { needed[id] = 0 }
-    for group in groups.all {
-      if let log = group.source.log { needed[log] = min(group.lowestPosition, needed[log] ?? .max) }
-      let waiting: [LetterRun] = group.letters.live {
-        $0 == 0 ? start.offset : logs[id: $0]?.offsets.lowerBound
-      }
-      for run in group.letters.queue + waiting {
-        needed[run.log] = min(run.offsets.lowerBound, needed[run.log] ?? .max)
-      }
-    }
+    for group in groups.all { group.addNeeds(to: &needed, start: start, logs: logs) }
     return needed
   }
 }

@@ -3,25 +3,14 @@ package import CommitLog
 import LogState
 import Synchronization
 
-/// The log whose old records keep segments on disk that are mostly dead otherwise.
-package struct PinnedSpace: Sendable, Equatable {
-  /// Empty for the default log.
-  package let log: String
-  /// Size of the deleted records and control entries that are still on disk.
-  package let bytes: UInt64
-}
-
 /// Finds where logs have to start, and which entries they no longer need. Any thread.
 package final class LogStarts<D: Disk>: Sendable {
   let engine: LogEngine<D>
-  let meter: SpaceMeter<D>
   private let deferredRun: Mutex<RetentionRun?> = Mutex(nil)
   /// By the id of a log: the entry from which groups of several logs hold it, and its first offset from there on.
   private let groupHolds: Mutex<[UInt64: (index: UInt64, offset: UInt64)]> = Mutex([:])
 
-  init(_ engine: LogEngine<D>, _ meter: SpaceMeter<D>) {
-    (self.engine, self.meter) = (engine, meter)
-  }
+  init(_ engine: LogEngine<D>) { self.engine = engine }
 
   /// The starts that the leader has to move. A run leaves out the logs that need the bucket; a `BucketJob` repeats it for those.
   func find(_ run: RetentionRun) throws(CommitLogError) -> RetentionResult {
@@ -77,21 +66,6 @@ package final class LogStarts<D: Disk>: Sendable {
       }
       return 0
     }
-  }
-
-  /// The log that keeps much more on disk than all logs hold: at least as much again, and eight segments. Nil if none does, or if packing takes care of it.
-  package func pinnedSpace(_ run: RetentionRun) -> PinnedSpace? {
-    guard run.logs.wasUsed, !run.packs else { return nil }
-    let own: UInt64 = (try? engine.ownDefaultBytes(committed: run.applied)) ?? engine.defaultBytes
-    let (size, live) = (engine.sizeBytes, own + run.logs.bytes)
-    let dead = size - min(size, live)
-    guard dead > max(live, 8 * UInt64(engine.options.segmentBytes)),
-      let ofDefault = try? lastUnneededByDefault(run),
-      // Otherwise the oldest segment is about to be removed.
-      min(ofDefault, run.logs.lastUnneeded) < engine.segmentEnds.first ?? 0
-    else { return nil }
-    let name = ofDefault < run.logs.lastUnneeded ? nil : run.logs.oldest.map(run.logs.shownName)
-    return PinnedSpace(log: name ?? "", bytes: dead)
   }
 
   /// - Parameter log: nil for the default log.

@@ -4,7 +4,7 @@ import Mutants
 
 /// What groups protect by their membership, whether or not they read or commit.
 struct MemberHolds: Sendable {
-  private let groups: GroupTable
+  let groups: GroupTable
   private let kafkaGroups: KafkaGroupTable
   let cursors: CursorTable
 

@@ -26,8 +26,6 @@ package struct RetentionRun: Sendable {
   var earlier: ReplicatedState?
   /// Whether clients have had time to report their reads to this leader. They cannot during an outage, or on a full disk.
   var mayExpireIdleLogs: Bool
-  /// Whether old segments are packed, and the last attempt has not failed other than for lack of space.
-  var packs: Bool
   /// As in `PackingSchedule`.
   var mayLackRecords: Bool
   var began: Instant

@@ -43,31 +43,6 @@ extension StartSearch {
       }
       if let found { trims.append(found) }
     }
-    return try trims + trimsOfQueues(atMost: Self.maxTrims - trims.count)
-  }
-
-  /// Without packing, only whole segments go. So the start of a queue's log names the entry of its first unfinished job, or
-  /// of its first note, once that is beyond the oldest segment. The start's offset stays.
-  private func trimsOfQueues(atMost count: Int) throws(CommitLogError) -> [LogTrim] {
-    guard !run.packs, run.logs.queueCount > 0, let last = engine.segmentEnds.first else {
-      return []
-    }
-    var trims: [LogTrim] = []
-    for log in run.logs.all
-    where trims.count < count && log.belongsToQueue && !log.offsets.isEmpty
-      && log.start.index <= last
-    {
-      let first: UInt64? = try visit(log.id) { () throws(CommitLogError) -> UInt64? in
-        guard log.records > 0 else { return run.applied + 1 }
-        guard engine.packFaults.isEmpty, try reader.missingParts(of: log) == nil else { return nil }
-        return try reader.first(of: log.parts, from: log.offsets.lowerBound) { _, _ in true }?.index
-      }
-      guard let first, first > last else { continue }
-      var change = LogChange(of: log.id)
-      change.start = log.start
-      change.start?.index = first
-      trims.append(LogTrim(change: change, settings: log.settings, lastUse: nil))
-    }
     return trims
   }
 

@@ -21,7 +21,7 @@ final class StartSearch<D: Disk> {
   var limitsAll: Bool { run.defaults.bytes > 0 || run.defaults.age > 0 }
 
   func result() throws(CommitLogError) -> RetentionResult {
-    addHolds()
+    addHolds(ofMembers: run.basis.members.hasSubscriptions)
     if run.bytesToRelease > 0, let released = try releaseHolds() {
       // A job must not end further holds.
       unknown = []
@@ -55,9 +55,9 @@ final class StartSearch<D: Disk> {
   }
 
   /// Adds the holds of groups with several logs, and those of Kafka's members, as offsets.
-  private func addHolds() {
+  func addHolds(ofMembers: Bool) {
     let hasGroups: Bool = !run.basis.groups.isEmpty
-    guard hasGroups || run.basis.members.hasSubscriptions else { return }
+    guard hasGroups || ofMembers else { return }
     let held: [NamedLog] = (limitsAll ? Array(run.logs.all) : run.logs.limited).filter {
       !$0.belongsToQueue && $0.settings.retainsForCursors(orElse: run.retainsForCursors)
     }
@@ -65,7 +65,7 @@ final class StartSearch<D: Disk> {
     if hasGroups, run.settings.retainsForCursors(orElse: run.retainsForCursors) {
       addGroupHold(on: nil)
     }
-    if run.basis.members.hasSubscriptions { run = run.addingMemberHolds(on: held) }
+    if ofMembers { run = run.addingMemberHolds(on: held) }
   }
 
   private func addGroupHold(on log: NamedLog?) {

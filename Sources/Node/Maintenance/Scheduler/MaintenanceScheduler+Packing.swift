@@ -91,7 +91,6 @@ extension MaintenanceScheduler {
       knowsDeletions: facts.mayFetch && facts.knowsDeletions,
       isAlone: members == 1 && facts.isLeader && facts.hasCommittedInTerm,
       isStalled: fetcher.hasAskedAllInVain(members: members), fetched: fetched,
-      isSnapshotUrgent: facts.isSnapshotUrgent,
       applied: facts.ahead?.featureLevel == facts.applied.featureLevel
         ? facts.liveness(of: facts.applied, ahead: nil) : nil)
   }
@@ -116,6 +115,7 @@ extension MaintenanceScheduler {
     packing.end(
       result, isUrgent: pressure(facts) != .none || facts.snapshotAwaitingPacks != nil,
       firstIndex: engine.firstIndex, at: facts.now)
+    packing.isExhausted = !result.goesOn && result.failure == nil && pressure(facts) >= .high
     // A run also notes the commit index, on which it depends whether fetched packs may be read.
     if (try? engine.checkPacksReadable()) == nil { packing.retry(after: facts.now) }
     let faults = engine.packFaults

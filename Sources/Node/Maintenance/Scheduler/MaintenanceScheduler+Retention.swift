@@ -30,7 +30,6 @@ extension MaintenanceScheduler {
       firstNeeded: basis.firstNeeded, basis: basis, ages: retention.ages,
       earlier: retention.lastState,
       mayExpireIdleLogs: retention.mayExpireIdleLogs(at: facts.now),
-      packs: mayPack(facts) && packing.failure?.isRetryable != false,
       mayLackRecords: packing.mayLackRecords, began: facts.now, wallClock: facts.wallClock,
       deletions: facts.has(FeatureLevel.lateDeletedEnds) ? applied.deletions : nil,
       defaultGrace: grantsGraces ? settings.heldBackGrace : nil)

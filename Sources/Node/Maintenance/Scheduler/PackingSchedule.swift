@@ -16,8 +16,8 @@ package final class PackingSchedule {
   package private(set) var gapContent: GapContent?
   /// The planner's last answer, and the applied entry as of which it holds.
   private(set) var planned: (plan: DiskPlan, index: UInt64)?
-  /// Whether the last run has found nothing to free on a full disk.
-  private(set) var isExhausted = false
+  /// Whether the last run has found nothing to free on a disk that is full, or nearly so.
+  var isExhausted = false
   /// The last entry of a damaged segment that the other servers have packed.
   private(set) var damaged: UInt64 = 0
   /// Whether a pack is missing or damaged.
@@ -67,7 +67,6 @@ package final class PackingSchedule {
     let took = timer.end(at: now)
     gapContent = result.gapContent
     planned = result.planned ?? planned
-    isExhausted = !result.goesOn && result.failure == nil
     pauseEnd = now + (isUrgent ? 0 : took - min(took, 2 * result.rested))
     if result.goesOn { timer.run(by: pauseEnd) }
     if result.failure != nil, result.wanted != nil || damaged >= firstIndex { retry(after: now) }

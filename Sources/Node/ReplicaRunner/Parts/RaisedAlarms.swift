@@ -1,5 +1,4 @@
 import ClusterProtocol
-import Maintenance
 import Raft
 
 /// What a server remembers of its alarms from one turn to the next.
@@ -14,8 +13,6 @@ struct RaisedAlarms {
   private var times: [String: UInt64] = [:]
   /// Since when the clock has been wrong without interruption; nil if it is right.
   private var clockWrongSince: Instant?
-  /// Found by the last retention run.
-  var pinnedSpace: PinnedSpace?
   /// Alarms about matters outside the log, such as certificates.
   var outside: [ServerAlarm] = []
 
@@ -43,18 +40,5 @@ struct RaisedAlarms {
     let since = clockWrongSince ?? now
     clockWrongSince = since
     return now.since(since) < Self.clockAlarmDelay ? nil : clockFault
-  }
-
-  /// The alarm about a log that keeps old segments on disk.
-  var pinnedSpaceAlarm: ServerAlarm? {
-    pinnedSpace.map { pinned in
-      let name = pinned.log.isEmpty ? "default" : pinned.log
-      return ServerAlarm(
-        .logPinsSpace,
-        "old records of the log \"\(name)\" keep \(pinned.bytes >> 20) MiB of deleted data on disk, because all logs share "
-          + "their files and this server does not pack them: turn on storage.pack, finish the upgrade, or look for errors in the "
-          + "server's log. Or else shorten the retention of that log; others may have old records there, too"
-      )
-    }
   }
 }

@@ -173,7 +173,8 @@ extension Replica {
   }
 
   var diskFullFailure: LogFailure {
-    diskQueue.diskFullError.map { LogFailure(of: $0) }
+    if let spaceShortage { return .majorityLacksSpace(spaceShortage) }
+    return diskQueue.diskFullError.map { LogFailure(of: $0) }
       ?? .diskFull(
         file: "free space is below storage.full"
           + (room.takes(records: appends.nextBytes) ? " on other servers" : ""))

@@ -41,6 +41,12 @@ extension Replica {
 
   /// Throws if this server cannot append entries for commands now.
   package func requireWritable() throws(CommandRefusal) {
+    try requireLeadership()
+    guard !lacksMajorityWithSpace else { throw .diskFull }
+  }
+
+  /// The part of `requireWritable` that does not depend on the other servers.
+  func requireLeadership() throws(CommandRefusal) {
     guard core.role == .leader else { throw .raft(.notLeader(core.leader)) }
     guard !diskQueue.isBlocked else { throw .diskFull }
     guard core.canPropose else { throw .raft(.transferring) }

@@ -12,8 +12,7 @@ extension Replica {
   func sendSnapshot(to node: NodeID, _ session: UInt64, from start: UInt64) {
     snapshotSender.keep { core.isSendingSnapshot(to: $0, session: $1) }
     effects += snapshotSender.send(
-      to: node, session: session, from: start, term: core.hard.term,
-      isUrgent: core.membership.isVoter(node) && isCommitSlow)
+      to: node, session: session, from: start, term: core.hard.term)
   }
 
   func snapshotInProgress(to node: NodeID) -> StateSnapshot? {

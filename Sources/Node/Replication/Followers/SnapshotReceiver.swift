@@ -21,8 +21,6 @@ struct SnapshotReceiver {
 
   /// The last entry of the snapshot that waits for packed records; nil if none does.
   var postponedPosition: LogPosition? { postponed?.position }
-  /// Whether commits wait for that snapshot.
-  var isUrgent: Bool { postponed?.isUrgent == true }
 
   mutating func receive(_ chunk: SnapshotChunk, _ bytes: ArraySlice<UInt8>) -> Step {
     if chunk.start == 0 {
@@ -33,7 +31,6 @@ struct SnapshotReceiver {
       bytes.count <= Checkpoint.maxBytes - Int(chunk.start)
     else { return .ignore }
     partial?.append(bytes)
-    partial?.isUrgent = chunk.isUrgent
     if chunk.isLast, let snapshot = partial.take() { return .install(snapshot) }
     return .acknowledge(session: chunk.session, received: chunk.start + UInt64(bytes.count))
   }

@@ -9,8 +9,6 @@ package struct StateSnapshot: CustomStringConvertible {
   /// Kept as they arrive. Growing one array of them would stall Raft's loop.
   private var chunks: [[UInt8]]
   private(set) var count: Int
-  /// As in its last chunk.
-  var isUrgent: Bool = false
 
   init(session: UInt64, position: LogPosition, bytes: [UInt8] = []) {
     (self.session, self.position, chunks, count) = (session, position, [bytes], bytes.count)
@@ -57,9 +55,7 @@ struct SnapshotSender {
   }
 
   /// Sends the chunk that starts at byte `start`. Has the snapshot read from disk first if necessary.
-  mutating func send(
-    to node: NodeID, session: UInt64, from start: UInt64, term: UInt64, isUrgent: Bool = false
-  )
+  mutating func send(to node: NodeID, session: UInt64, from start: UInt64, term: UInt64)
     -> [ReplicaEffect]
   {
     guard let snapshot = sending[node], snapshot.session == session else {
@@ -72,7 +68,7 @@ struct SnapshotSender {
     let end = min(snapshot.bytes.count, first + chunkBytes)
     let chunk = SnapshotChunk(
       term: term, session: session, position: snapshot.position, start: start,
-      isLast: end == snapshot.bytes.count, isUrgent: isUrgent)
+      isLast: end == snapshot.bytes.count)
     return [.send(Packet(.snapshot(chunk), frames: snapshot.bytes[first..<end]), to: node)]
   }
 

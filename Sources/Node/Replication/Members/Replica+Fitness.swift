@@ -16,7 +16,7 @@ extension Replica {
 
   /// On the leader, for any member.
   package func fitness(of node: NodeID) -> Fitness {
-    guard node == id else { return core.fitness(of: node) }
+    guard node == id else { return core.fitness(of: node).with(.full, if: cannotCatchUp(node)) }
     return Mutant.incompleteCountsAsUp.isOn ? .init() : core.counted(fitness)
   }
 
@@ -26,7 +26,7 @@ extension Replica {
   package func beginWriteTest(at now: Instant)
     -> (test: Result<WriteTest, CommandRefusal>, effects: [ReplicaEffect])
   {
-    do throws(CommandRefusal) { try requireWritable() } catch { return (.failure(error), []) }
+    do throws(CommandRefusal) { try requireLeadership() } catch { return (.failure(error), []) }
     let effects: [ReplicaEffect] = within(now) { submit(control(.noOperation, [])) }
     let test = WriteTest(
       term: core.hard.term, round: core.round, index: core.log.lastIndex, began: self.now)

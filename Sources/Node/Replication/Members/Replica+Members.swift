@@ -16,7 +16,15 @@ extension Replica {
           to: latest.members, featureLevel: latest.featureLevel, leader: id,
           hasCaughtUp: mayVote, fitness: fitness(of:)))
     } catch {
+      if case .majorityAtRisk = error, lacksMajorityWithSpace { throw .diskFull }
       throw .membership(error)
+    }
+    // The new members commit the change. A new address may bring a silent one back.
+    if spaceShortage(among: entry.members) != nil,
+      entry.members.map(\.address) == latest.members.map(\.address)
+        || entry.members.count != latest.members.count
+    {
+      throw .diskFull
     }
     if latest.featureLevel >= FeatureLevel.version2 {
       entry.members = sharedRetention.storing(in: entry.members, after: latest.members)
@@ -104,6 +112,7 @@ extension Replica {
   package func note(_ event: LinkEvent, of node: NodeID, at now: Instant) -> [ReplicaEffect] {
     within(now) {
       let finding = processes.note(event, of: node)
+      if finding != .hasStreams { space.cluster.lostConnection(to: node) }
       if finding == .ended || finding == .hasNoStreams && Mutant.electsWithoutProof.isOn {
         perform(core.handle(.processEnded(node), at: self.now))
       } else if case .closed = event, finding == .hasNoStreams, core.leader == node {

@@ -9,6 +9,7 @@ extension LogFailure {
     switch self {
     case .draining, .notLeader, .noLeader: .init(Self.fromNonLeader)
     case .diskFull(let file): .init(2, [], [file])
+    case .majorityLacksSpace(let text): .init(2, [1], [text])
     case .outOfFiles(let file): .init(3, [], [file])
     case .outcomeUnknown(let reason): .init(4, [], [reason])
     case .fenced(let reason): .init(5, [], [reason])
@@ -59,7 +60,7 @@ extension LogFailure {
     func text(_ place: Int) -> String { place < failure.texts.count ? failure.texts[place] : "" }
     switch failure.kind {
     case Self.fromNonLeader: self = .noLeader
-    case 2: self = .diskFull(file: text(0))
+    case 2: self = number(0) == 1 ? .majorityLacksSpace(text(0)) : .diskFull(file: text(0))
     case 3: self = .outOfFiles(file: text(0))
     case 4: self = .outcomeUnknown(reason: text(0))
     case 5: self = .fenced(reason: text(0))

@@ -7,6 +7,8 @@ package import LogState
 package indirect enum LogFailure: Error, Hashable, Sendable {
   /// Not written: the disk is full.
   case diskFull(file: String)
+  /// Not written: no majority is left without the voters that lack space. The text names them, and what helps.
+  case majorityLacksSpace(String)
   /// Not written: the server has too many open files.
   case outOfFiles(file: String)
   /// A write failed. The records may or may not be in the log after a restart.

@@ -6,11 +6,11 @@ package struct SpaceReport: Sendable, Equatable {
   package var room: Room
   /// As in `SpacePlan`.
   var window: UInt64
-  /// Whether the disk is full, and cleaning finds nothing more to free.
+  /// Whether the disk is full or nearly so, and cleaning finds nothing more to free.
   var isExhausted: Bool
   /// A digest of the configured defaults of retention, by which version 1.5 compares them.
   var defaults: UInt32
-  /// Whether not even a deletion fits.
+  /// Whether not even a deletion fits, or the snapshot that has to come before it.
   var isBlocked = false
   /// The sender's, unless they are the standard ones. The array is a box, which keeps packets small.
   var retention: [RetentionDefaults] = []
@@ -56,11 +56,20 @@ struct ClusterSpace {
   private var newSince: Instant?
   /// The smallest of all members.
   private(set) var window = Room.unlimited.records
-  /// Since when a majority of the voters is exhausted; nil if none is.
-  private(set) var exhaustedSince: Instant?
+  /// Whether a majority of the voters is exhausted.
+  private(set) var isExhausted: Bool = false
+  /// Whether commits depend on a follower without room for records.
+  private(set) var needsFullVoter: Bool = false
+  /// The servers whose connections have closed since their last report.
+  private var disconnected: [NodeID] = []
+
+  mutating func lostConnection(to node: NodeID) {
+    if !disconnected.contains(node) { disconnected.append(node) }
+  }
 
   mutating func heard(_ report: SpaceReport, from node: NodeID, appended: UInt64, at now: Instant) {
     peers.removeAll { $0.node == node }
+    disconnected.removeAll { $0 == node }
     peers.append(Peer(node: node, report: report, heard: now, appended: appended))
   }
 
@@ -76,14 +85,21 @@ struct ClusterSpace {
     if let newSince, now.since(newSince) > timeout { self.newSince = nil }
     window = peers.reduce(Room.unlimited.records) { $1.isVoter ? min($0, $1.report.window) : $0 }
     let exhausted = peers.count { $0.isVoter && $0.report.isExhausted } + (isExhausted ? 1 : 0)
-    exhaustedSince = exhausted >= quorum ? exhaustedSince ?? now : nil
+    self.isExhausted = exhausted >= quorum
+    disconnected.removeAll { !membership.contains($0) }
+    let full: Int = peers.count {
+      $0.isVoter && ($0.report.room.records == 0 || $0.report.isBlocked)
+    }
+    needsFullVoter =
+      full > 0 && peers.count { $0.isVoter && !disconnected.contains($0.node) } + 1 - full < quorum
   }
 
-  mutating func restartExhaustion() { exhaustedSince = nil }
+  mutating func roleChanged(at now: Instant) { newSince = now }
 
-  mutating func roleChanged(at now: Instant) {
-    restartExhaustion()
-    newSince = now
+  func report(of node: NodeID) -> SpaceReport? { peers.first { $0.node == node }?.report }
+
+  func isSilent(_ node: NodeID) -> Bool {
+    disconnected.contains(node) || newSince == nil && report(of: node) == nil
   }
 
   private func room(_ peer: Peer, _ appended: UInt64) -> Room {
@@ -143,12 +159,13 @@ struct ClusterSpace {
     }
   }
 
-  /// Whether a follower is sent entries. One without room keeps its reserve, unless commits need it.
-  func maySend(to node: NodeID, isCommitSlow: @autoclosure () -> Bool) -> Bool {
-    guard let peer = peers.first(where: { $0.node == node }), peer.sent >= peer.report.room.commands
-    else { return true }
-    return peer.isVoter
-      && (isCommitSlow()
-        || peers.count { $0.isVoter && $0.sent < $0.report.room.commands } + 1 < quorum)
+  /// Whether a follower has been sent less than it has room for.
+  func hasRoomLeft(_ node: NodeID) -> Bool {
+    peers.allSatisfy { $0.node != node || $0.sent < $0.report.room.commands }
+  }
+
+  /// Whether the voters that have room left are no majority with the leader.
+  var lacksRoomToCommit: Bool {
+    peers.count { $0.isVoter && $0.sent < $0.report.room.commands } + 1 < quorum
   }
 }

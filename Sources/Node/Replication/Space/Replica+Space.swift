@@ -1,11 +1,11 @@
 import ClusterProtocol
 import CommitLog
-package import LogState
+import LogState
 package import Maintenance
 import Mutants
 package import Raft
 
-/// Routes the events about disk space (rule 39) to `SpaceControl` and `StateAhead`.
+/// Routes the events about disk space (rule 39) to `SpaceControl`.
 extension Replica {
   /// Fills the reserve and measures the disk. Call before the first event.
   package func prepareSpace() {
@@ -27,30 +27,8 @@ extension Replica {
   /// What this server may still store.
   @inline(__always) package var room: Room { diskQueue.isBlocked ? .nothing : space.ledger.room }
 
-  /// The newest committed users and rules that this server knows. So a revocation reaches a follower that has no room for it.
-  package var access: AccessTable { ahead.state?.access ?? states.applied.access }
-
-  /// As in `access`, which is slow to copy.
-  package var accessRevision: UInt64 {
-    ahead.index == nil ? states.applied.access.revision : access.revision
-  }
-
-  /// Whether the leader may be holding back entries from this server.
-  package var isHeldBack: Bool { room.commands == 0 && core.role != .leader }
-
-  /// Whether this server needs a snapshot for which its disk was too full.
-  package var snapshotAwaitsSpace: Bool {
-    snapshotReceiver.refusedPosition.map { core.needsSnapshot($0) } ?? false
-  }
-
   /// On the leader: the room for commands that a follower has reported.
   package func room(of node: NodeID) -> UInt64 { space.cluster.room(of: node) }
-
-  var spaceReport: SpaceReport {
-    space.report(isBlocked: diskQueue.isBlocked, isExhausted: isExhausted)
-  }
-
-  private var isExhausted: Bool { room.records == 0 && maintenance.isExhausted(facts(at: now)) }
 
   func note(_ report: SpaceReport?, from node: NodeID) {
     space.heard(report, from: node, uncommitted: appends.bytes(after: committedIndex), at: now)
@@ -64,10 +42,13 @@ extension Replica {
     space.cluster.sent(Int(snapshot.cost), to: node)
   }
 
-  func updateClusterSpace() { space.update(core.membership, isExhausted: isExhausted, at: now) }
+  func updateClusterSpace() {
+    guard space.update(core.membership, isExhausted: isExhausted, at: now) else { return }
+    if core.role == .leader { maintenance.retainNow(now) }
+  }
 
   /// The largest of the next writes of appends and coordinators.
-  private var waitingBytes: UInt64 {
+  var waitingBytes: UInt64 {
     guard work.hasRequests else { return appends.nextBytes }
     return coordinators.reduce(appends.nextBytes) { max($0, $1.nextBytes) }
   }
@@ -111,7 +92,9 @@ extension Replica {
   }
 
   /// Whether neither `requireWritable` nor `requireRoom` throws.
-  package var takesCommands: Bool { core.canPropose && space.ledger.admitsCommand(own: room, core) }
+  package var takesCommands: Bool {
+    core.canPropose && space.ledger.admitsCommand(own: room, core) && !lacksMajorityWithSpace
+  }
 
   /// As in `SpaceLedger`. For requests whose share of the replicated state is multiplied by partitions or members.
   package func admit(state bytes: UInt64, expires: Bool) -> Bool {
@@ -121,89 +104,15 @@ extension Replica {
     return space.ledger.admit(state: bytes, expires: expires, own: own)
   }
 
-  func maySend(to node: NodeID) -> Bool {
-    space.cluster.maySend(to: node, isCommitSlow: isCommitSlow)
-  }
-
-  var isCommitSlow: Bool {
-    space.isCommitSlow(pending: states.pending, waited: commitWatch.waited(at: now))
-  }
-
-  // MARK: A full disk
-
   /// Called at the end of each turn.
   func checkSpace() {
     core.isFull = room.records == 0
-    if diskQueue.isBlocked { dropNeedlessWrites() }
-    // Cleaning comes first: it needs the reserve for this server's own state.
-    if case let index = ahead.index, index != space.plannedAhead,
-      index == nil || maintenance.packing.awaitsSpace || maintenance.isExhausted(facts(at: now))
-    {
-      space.plannedAhead = index
-      disk.meter.planAhead(for: ahead.state)
-    }
+    checkFullDisk()
     if let asked = space.ledger.askForStateSize(
       applied: committedIndex, pending: { states.pending }, at: now)
     {
       disk.meter.measureNext(applied, growth: asked.growth)
       if asked.isUrgent { maintenance.retainNow(now) }
-    }
-    if core.role == .leader {
-      if !room.takes(records: waitingBytes) { handOver() }
-    } else if room.commands == 0 || maintenance.packing.awaitsSpace || snapshotAwaitsSpace {
-      askForDeletions()
-    }
-  }
-
-  /// Drops entries that wait for space once the others have committed them. They would take all that cleaning frees, the
-  /// reserve's share too, and keep a snapshot waiting.
-  private func dropNeedlessWrites() {
-    guard ahead.index ?? 0 >= core.log.lastIndex, core.canForgetUnwritten, diskQueue.mayDropEntries,
-      let last = space.ledger.last, last.free < last.plan.full
-    else { return }
-    diskQueue.dropEntries()
-    diskQueue.forgetError()
-    perform(core.handle(.writesDropped, at: now))
-    forgetEntries(from: core.durable + 1)
-  }
-
-  private func handOver() {
-    guard core.canPropose else { return }
-    guard !Mutant.fullLeaderStays.isOn || !diskQueue.isBlocked else { return }
-    // It could not serve what it has acknowledged.
-    let isStuck: Bool = diskQueue.isBlocked && hasUnwrittenAnswers
-    let step: SpaceControl.HandOver? =
-      isStuck
-      ? .stepDown
-      : space.handOver(
-        nextBytes: waitingBytes, isBlocked: diskQueue.isBlocked, isExhausted: isExhausted, at: now,
-        hasCaughtUp: mayTakeOver)
-    switch step {
-    case nil: break
-    case .stepDown:
-      for isStalled in [true, diskQueue.isStalled] {
-        perform(core.handle(.diskStalled(isStalled), at: now))
-      }
-    case .transfer(let successor): perform(core.handle(.transfer(to: successor), at: now))
-    }
-  }
-
-  private func askForDeletions() {
-    guard let leader = core.leader, !Mutant.fullFollowerWaits.isOn, ahead.ask(at: now) else {
-      return
-    }
-    let known = max(committedIndex, ahead.index ?? 0)
-    effects.append(
-      .askForState(
-        StateRequest(engine.identity, firstIndex: known + 1, lastIndex: .max), from: leader))
-  }
-
-  /// Handles the answer to the effect `askForState`; nil if there is none.
-  package func learned(_ state: ReplicatedState?, at now: Instant) -> [ReplicaEffect] {
-    within(now) {
-      ahead.answered(state, pause: settings.raft.electionTimeout.lowerBound, at: self.now)
-      ahead.applied(through: committedIndex)
-      if state != nil { maintenance.retainNow(self.now) }
     }
   }
 }

@@ -21,19 +21,21 @@ final class SpaceControl {
   }
   /// Until then, this leader does not try again to hand over because its disk is full.
   private var nextHandOver = Instant.zero
+  /// Until then, no further holds end, unless cleaning has found work since the last ones did.
+  private var nextRelease: Instant = .zero
+  /// Whether free space was near its limit at the end of the last turn.
+  var wasScarce: Bool = false
   private let defaults: UInt32
   /// As in `SpaceReport`.
   private let retention: [RetentionDefaults]
   /// The longest election timeout, in nanoseconds.
   private let timeout: UInt64
-  private let holdsEndAfter: UInt64?
   private let segmentBytes: UInt64
 
   init(_ settings: ReplicaSettings) {
     defaults = settings.retentionDigest
     retention = settings.retention == settings.standardRetention ? [] : [settings.retention]
     timeout = settings.raft.electionTimeout.upperBound
-    holdsEndAfter = settings.holdsEndAfter
     segmentBytes = UInt64(settings.log.segmentBytes)
   }
 
@@ -56,8 +58,13 @@ final class SpaceControl {
       appended: ledger.appended - min(ledger.appended, uncommitted), at: now)
   }
 
-  func update(_ membership: Membership, isExhausted: Bool, at now: Instant) {
+  /// Returns whether a majority has just become exhausted.
+  @discardableResult
+  func update(_ membership: Membership, isExhausted: Bool, at now: Instant) -> Bool {
+    let before: Bool = cluster.isExhausted
     cluster.update(membership, isExhausted: isExhausted, timeout: timeout, at: now)
+    if !cluster.isExhausted { nextRelease = .zero }
+    return cluster.isExhausted && !before
   }
 
   /// Whether this disk or that of a follower is low on space, by this server's thresholds.
@@ -65,20 +72,10 @@ final class SpaceControl {
 
   func roleChanged(at now: Instant) { cluster.roleChanged(at: now) }
 
-  /// Whether an entry that may use the reserve of a full follower has waited long for a commit.
-  func isCommitSlow(pending: @autoclosure () -> [PendingEntry], waited: UInt64) -> Bool {
-    waited > timeout
-      && pending().contains {
-        ![.data, .parts, .cursors, .groups, .producers].contains($0.header.kind)
-          || $0.endedLogs != nil
-      }
-  }
-
   // MARK: A full disk
 
   /// How this full leader lets another server lead; nil unless a majority has room without it.
-  /// - Parameter isExhausted: as in `SpaceReport`. Then any room will do: writes would stop, but no majority would be full, and
-  ///   so no hold would end.
+  /// - Parameter isExhausted: as in `SpaceReport`. Then any room will do, since writes would stop for good.
   func handOver(
     nextBytes: UInt64, isBlocked: Bool, isExhausted: Bool = false, at now: Instant,
     hasCaughtUp: (NodeID) -> Bool
@@ -102,16 +99,17 @@ final class SpaceControl {
     return cluster.successors(withRoomFor: least, appended: ledger.appended)
   }
 
-  /// How many bytes retention should free although cursors hold them; 0 while they are kept.
+  /// How many bytes retention should free although cursors hold them; 0 unless a majority is exhausted. That begins with a
+  /// quarter of `storage.full` still left for records. The less is left of it, the more is freed at once.
   func bytesToRelease(at now: Instant) -> UInt64 {
-    guard let delay = holdsEndAfter, let since = cluster.exhaustedSince,
-      now.since(since) >= delay
-    else { return 0 }
-    return ledger.last.map { $0.plan.resume - $0.plan.full } ?? segmentBytes
+    guard cluster.isExhausted, now >= nextRelease else { return 0 }
+    let margin: UInt64 = ledger.last.map { $0.plan.full / 4 } ?? segmentBytes
+    let left: UInt64 = min(margin, ledger.room.records, cluster.leastRoom)
+    return max(min(margin, segmentBytes), margin - left)
   }
 
-  /// Cleaning gets time to free what this run deletes, before more holds end.
+  /// The servers get time to learn what this run deletes, before more holds end.
   func retentionBegan(at now: Instant) {
-    if bytesToRelease(at: now) > 0 { cluster.restartExhaustion() }
+    if bytesToRelease(at: now) > 0 { nextRelease = now + 3_000_000_000 }
   }
 }

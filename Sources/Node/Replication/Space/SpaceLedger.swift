@@ -210,9 +210,8 @@ package struct SpaceLedger: Sendable {
     return Int(count)
   }
 
-  /// Call before each entry of compaction. Holds do not end while it frees space.
+  /// Call before each entry of compaction.
   mutating func compacted(_ changes: [LogChange], own: Room) {
-    cluster.restartExhaustion()
     guard !admits(records: 0, own: own) else { return compactionDebt = 0 }
     var cost: UInt64 = UInt64(FrameHeader.size)
     for change in changes {

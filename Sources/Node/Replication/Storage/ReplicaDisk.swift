@@ -155,7 +155,7 @@ package final class ReplicaDisk<D: Disk>: @unchecked Sendable {
           || Mutant.snapshotBeforeFetch.isOn
       else { return .needsPacks(snapshot) }
       let size: UInt64 = CheckpointFile<D>.size(ofBody: bytes.count)
-      guard snapshot.isUrgent || meter.hasRoom(forSnapshot: size, keepsPacks: state.isPacked) else {
+      guard meter.hasRoom(forSnapshot: size, keepsPacks: state.isPacked) else {
         return .needsSpace(state.position)
       }
       if Mutant.snapshotInstalledBeforeDurable.isOn { try engine.restart(state.restart) }

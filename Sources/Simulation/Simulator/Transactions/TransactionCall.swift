@@ -111,7 +111,7 @@ final class TransactionCall: AppendCaller {
     switch failure {
     case .producer(.fenced), .producer(.transaction(.unknownID)): answer = .fenced
     case .producer, .log: answer = .refused
-    case .diskFull: answer = .diskFull
+    case .diskFull, .majorityLacksSpace: answer = .diskFull
     default: answer = .retriable
     }
   }

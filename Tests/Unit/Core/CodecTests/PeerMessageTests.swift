@@ -30,7 +30,7 @@ import Testing
     .readIndexResponse(ReadIndexResponse(term: 4, id: 5, index: nil)),
     .snapshot(SnapshotChunk(term: 4, session: 8, position: position, start: 1 << 20, isLast: true)),
     .snapshot(
-      SnapshotChunk(term: 4, session: 8, position: position, start: 0, isLast: true, isUrgent: true)
+      SnapshotChunk(term: 4, session: 8, position: position, start: 0, isLast: true)
     ),
     .snapshotResponse(SnapshotResponse(term: 4, session: 8, received: 1 << 20)),
   ]

@@ -63,7 +63,7 @@ final class Group {
   /// Shortens the steps of compaction, as a nearly full disk does.
   var maxRecordsOfStep = Int.max
   private(set) var fetches = 0
-  /// `storage.pack` of the nodes that are started from now on.
+  /// Whether the nodes that are started from now on pack.
   var mayPack = true
   /// The same for `storage.packAfter`.
   var packAfter: UInt64?
@@ -73,7 +73,7 @@ final class Group {
   var sequenceLimits = SequenceLimits()
   var keyIndexBytes: Int = 256 << 20
   private let maxBytesForCursors: UInt64
-  var holdsEndAfter: UInt64? = 60_000_000_000
+  var retainsWhenFull: Bool = false
   /// `storage.full`, for disks that have a `volume`.
   static let fullBytes = 128 << 10
   var entryReads: [(number: Int, read: EntryRead)] = []
@@ -97,7 +97,7 @@ final class Group {
     retention: Retention = Retention(),
     seed: UInt64 = 5,
     oldVersions: Set<Int> = [], upgradeDelay: UInt64 = 600_000_000_000, offsetRetention: UInt64 = 0,
-    maxBytesForCursors: UInt64 = 1 << 30
+    maxBytesForCursors: UInt64 = RetentionDefaults.standard.maxBytesForCursors
   ) throws(CommitLogError) {
     self.oldVersions = oldVersions
     self.upgradeDelay = upgradeDelay
@@ -145,7 +145,7 @@ final class Group {
     settings.maintenance.compaction.stepRecords = 4
     settings.maintenance.compaction.keyIndexBytes = keyIndexBytes
     settings.sequenceLimits = sequenceLimits
-    settings.holdsEndAfter = holdsEndAfter
+    settings.maintenance.retainsWhenFull = retainsWhenFull
     settings.maintenance.maxBytesForCursors = maxBytesForCursors
     settings.maintenance.freeSpace.full = DiskMark(share: 1, maxBytes: UInt64(Self.fullBytes))
     settings.featureLevel = level

@@ -187,35 +187,77 @@ import Testing
     #expect(group.leader != leader && group.changeLog("gone", .delete) == .done)
   }
 
-  @Test(arguments: [6, FeatureLevel.current])
-  func `holds stay unless files would be much smaller without their records`(_ level: UInt32) throws
+  @Test(arguments: [false, true])
+  func `what needs a voter that cannot catch up is refused, and it keeps its reserve`(
+    _ isFarBehind: Bool
+  ) throws {
+    let (group, leader) = try Group.withLogs(3)
+    let (small, other) = (leader % 3 + 1, (leader + 1) % 3 + 1)
+    group.limit(small, room: -60_000)
+    group.run(milliseconds: 200)
+    for _ in 0..<(isFarBehind ? 100 : 1) { #expect(group.append(to: ["gone"])) }
+    group.cutOff = [other]
+    group.run(milliseconds: 1_000)
+    guard isFarBehind else {
+      #expect(group.changeLog("gone", .delete) == .done)
+      return
+    }
+    let removal = MembershipChange.remove(name: "n\(other)", responding: nil, evenLeader: false)
+    #expect(group.changeLog("gone", .delete) == .refused(.diskFull))
+    #expect(group.request(.changeMembers(removal), of: leader) == .refused(.diskFull))
+    #expect(group.offsets("gone", on: small).isEmpty)
+    group.limit(small, room: 1 << 20)
+    group.run(milliseconds: 1_000)
+    #expect(group.changeLog("gone", .delete) == .done)
+  }
+
+  @Test
+  func `a voter that cannot catch up can be removed, but no voter that it would have to replace`()
+    throws
   {
-    let (group, _) = try Group.withLogs(1, level: level)
-    let names = (0..<10).map { "small\($0)" }
+    let (group, leader) = try Group.withLogs(3)
+    let (small, other) = (leader % 3 + 1, (leader + 1) % 3 + 1)
+    group.limit(small, room: -60_000)
+    group.run(milliseconds: 200)
+    for _ in 0..<100 { group.append(to: ["gone"]) }
+    func remove(_ number: Int) -> CommandOutcome? {
+      let change = MembershipChange.remove(name: "n\(number)", responding: nil, evenLeader: false)
+      return group.request(.changeMembers(change), of: leader)
+    }
+    #expect([remove(other), remove(small)] == [.refused(.diskFull), .done])
+  }
+
+  @Test func `holds end in the order of idleness, and only if they keep enough`() throws {
+    let (group, _) = try Group.withLogs(1)
     var limits = LogSettings(retainForCursors: 1)
     limits.retentionRecords = 1
-    for name in names {
-      group.changeLog(name, .create(name == names[0] ? limits : LogSettings(), ifNotExists: false))
+    for name in ["kept", "gone"] {
+      group.changeLog(name, .update(limits))
+      for _ in 0..<20 { group.append(to: [name]) }
     }
-    var cursor = CursorChange(name: "dead", nextOffset: 0)
-    cursor.log = names[0]
-    _ = group.request(.changeCursor(cursor), of: 1)
-    // Twenty held records free 3 KB of sorted packs. Packs of format 1 add more than this tenth to small records.
-    for releases in [false, level > 6] {
-      for _ in 0..<20 { group.append(to: names, bytes: 100) }
+    for (name, log, offset) in [("first", "gone", 0), ("second", "kept", 0), ("third", "gone", 9)] {
+      var cursor = CursorChange(name: name, nextOffset: UInt64(offset))
+      cursor.log = log
+      _ = group.request(.changeCursor(cursor), of: 1)
+      group.run(milliseconds: 10)
+    }
+    func starts(releasing bytes: UInt64) throws -> [UInt64] {
       var run = group[1].retentionRun(at: group.now)
-      run.bytesToRelease = 4_096
-      #expect(
-        try (StartSearch(run, group[1].disk.maintenance.starts, reach: .disk).releaseHolds() != nil)
-          == releases
-      )
+      run.bytesToRelease = bytes
+      let search = StartSearch(run, group[1].disk.maintenance.starts, reach: .disk)
+      guard case .moveStarts(_, let trims, _) = try search.releaseHolds() else { return [] }
+      return trims.compactMap { $0.change.start?.offset }.sorted()
     }
+    #expect(try starts(releasing: 4_096) == [9])
+    #expect(try starts(releasing: 15_000) == [9, 19])
+    for name in ["kept", "gone"] { group.changeLog(name, .truncate(before: 18)) }
+    #expect(try starts(releasing: 4_096) == [])
   }
 
   /// A cursor holds all of "kept", which is small, and all of `log`, which fills the disks `full`.
-  private func holding(_ log: String?, full: [Int], endAfter: UInt64?) throws -> Group {
+  private func holding(_ log: String?, full: [Int], retainsWhenFull: Bool = false) throws -> Group {
     let (group, _) = try Group.withLogs(3)
-    group.holdsEndAfter = endAfter
+    group.retainsWhenFull = retainsWhenFull
     for number in 1...3 {
       group.cutPower(number, .all)
       try group.start(number)
@@ -233,45 +275,25 @@ import Testing
     }
     for _ in 0..<5 { group.append(to: ["kept"], bytes: 10) }
     for _ in 0..<60 { group.append(to: [log]) }
-    for _ in 0..<2 {
-      for number in full { group.limit(number, room: -1) }
-      try group.maintain(rounds: 2)
-    }
+    for number in full { group.limit(number, room: 20_000) }
     return group
   }
 
   @Test(arguments: ["gone", nil])
-  func `the hold that keeps a majority full ends after a while, and no other`(_ log: String?) throws
+  func `the hold that fills a majority ends before a write is refused, and no other`(_ log: String?)
+    throws
   {
-    let group = try holding(log, full: [1, 2, 3], endAfter: 3_000_000_000)
-    #expect(group.offsets(log, on: 1) == 0..<60 && !group.append(to: [log]))
-    try group.maintain(rounds: 12)
-    #expect(
-      group.offsets(log, on: 1) == 58..<60 && group.offsets("kept", on: 1) == 0..<5
-        && group.append(to: [log]))
-  }
-
-  @Test func `holds end if only the leader is full, and the others have hardly any room`() throws {
-    let group = try holding("gone", full: [1, 2, 3], endAfter: 3_000_000_000)
-    let leader = try #require(group.leader)
-    for number in 1...3 where number != leader {
-      // A full disk stays full until it has much more room.
-      for room in [1 << 20, 3_000] { group.limit(number, room: room) }
-    }
-    try group.maintain(rounds: 2)
-    try #require((1...3).map { group[$0].room.records == 0 } == (1...3).map { $0 == leader })
-    #expect(group.append(to: ["gone"], bytes: 10), "a majority has room")
-    for _ in 0..<60 where group.append(to: ["gone"]) {}
-    try group.maintain(rounds: 12)
-    #expect(group.offsets("gone", on: 1).lowerBound >= 58 && group.append(to: ["gone"]))
+    let group = try holding(log, full: [1, 2, 3])
+    try group.maintain()
+    #expect(group.offsets(log, on: 1) == 58..<60 && group.offsets("kept", on: 1) == 0..<5)
+    for _ in 0..<40 { #expect(group.append(to: [log])) }
   }
 
   @Test(arguments: [false, true])
   func `holds stay if the setting says so, or if a silent server would make the majority`(
     _ isSilent: Bool
   ) throws {
-    let group = try holding(
-      "gone", full: isSilent ? [1, 2] : [1, 2, 3], endAfter: isSilent ? 3_000_000_000 : nil)
+    let group = try holding("gone", full: isSilent ? [2] : [1, 2, 3], retainsWhenFull: !isSilent)
     if isSilent { group.cutOff = [1] }
     try group.maintain(rounds: 15)
     #expect(group.offsets("gone", on: 2) == 0..<60)
@@ -280,12 +302,12 @@ import Testing
   @Test func `the leader names the members with other defaults for retention`() throws {
     let (group, leader) = try Group.withLogs(3)
     let other = leader % 3 + 1
-    for delay in [nil, group.holdsEndAfter] {
-      group.holdsEndAfter = delay
+    for differs in [true, false] {
+      group.retainsWhenFull = differs
       group.cutPower(other, .all)
       try group.start(other)
       group.run(milliseconds: 300)
-      #expect(group[leader].otherDefaults == (delay == nil ? ["n\(other)"] : []))
+      #expect(group[leader].otherDefaults == (differs ? ["n\(other)"] : []))
     }
   }
 }

@@ -40,11 +40,12 @@ import Testing
     expect(tight.handOver(nextBytes: 1, isBlocked: true, at: .zero) { _ in false }, .stepDown)
   }
 
-  @Test func `holds end for one retention run after a majority was full for a minute`() {
+  @Test func `holds end for one retention run while a majority is exhausted, then after a pause`() {
+    expect(space([0, 500]).bytesToRelease(at: .zero), 0)
     let space = space([0, 0])
-    expect([ms(59_999), ms(60_000)].map { space.bytesToRelease(at: $0) > 0 }, [false, true])
-    space.retentionBegan(at: ms(60_000))
-    expect(space.bytesToRelease(at: ms(60_001)), 0)
+    expect(space.bytesToRelease(at: .zero) > 0, true)
+    space.retentionBegan(at: .zero)
+    expect([ms(2_999), ms(3_000)].map { space.bytesToRelease(at: $0) > 0 }, [false, true])
   }
 
   @Test
