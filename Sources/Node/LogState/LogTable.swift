@@ -6,11 +6,6 @@ package struct LogTable: Sendable, Equatable {
   /// Maximum number of named logs.
   package static let limit = 100_000
 
-  /// Whether a log with this valid name needs `FeatureLevel.extendedNames`.
-  package static func isExtended(_ name: String) -> Bool {
-    name.utf8.count > 128 || name.hasPrefix("__")
-  }
-
   private struct Name: Keyed {
     let key: String
     let id: UInt64

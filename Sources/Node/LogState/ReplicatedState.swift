@@ -269,7 +269,7 @@ package struct ReplicatedState: Sendable {
 extension FrameHeader {
   /// The error for an entry kind that only a later version knows; nil for a known kind.
   package var unknownKind: CommitLogError? {
-    guard kind.featureLevel == nil else { return nil }
+    guard !kind.isKnown else { return nil }
     return .unsupportedFormat(
       file: "entry \(index) of the log", found: Int(kind.rawValue),
       supported: Int(FrameKind.groups.rawValue))

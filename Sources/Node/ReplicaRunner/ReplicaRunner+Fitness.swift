@@ -51,7 +51,7 @@ extension ReplicaRunner {
   }
 
   /// Has the leader append an empty entry, which a server whose disk hangs never applies. Returns its index; 0 if no
-  /// write is at stake, or the leader is of an earlier version; nil if no leader answers within `limit`.
+  /// write is at stake; nil if no leader answers within `limit`.
   package func testEntry(within limit: Duration) async -> UInt64? {
     if isLeader { return await beginTestIfStoring()?.index ?? 0 }
     let call = Task { await askLeader(ForwardedCall(Self.testEntryMethod, [], by: "")) }
@@ -60,11 +60,8 @@ extension ReplicaRunner {
       call.cancel()
     }
     defer { timer.cancel() }
-    switch await call.value {
-    case .success(let answer)?: return try? ServerReport(serialized: answer).lastIndex
-    case .failure(let status)?: return status.code == .unimplemented ? 0 : nil
-    case nil: return nil
-    }
+    guard case .success(let answer)? = await call.value else { return nil }
+    return try? ServerReport(serialized: answer).lastIndex
   }
 
   func appendTestEntryForOtherServer() async -> Result<ForwardedResponse, Status> {

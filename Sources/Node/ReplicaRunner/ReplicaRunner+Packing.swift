@@ -103,10 +103,6 @@ extension ReplicaRunner {
       try disk.maintenance.pieces(request.index...request.endIndex - 1, liveness)
     }
     switch found {
-    case .success(let pieces?) where pieces.isUnlinked && !request.takesUnlinked:
-      return .failure(
-        Status(
-          .failedPrecondition, "these records need feature level 7: upgrade the server that asks"))
     case .success(let pieces?):
       var response = FetchResponse()
       response.frames = pieces.bytes

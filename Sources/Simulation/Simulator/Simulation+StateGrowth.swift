@@ -41,9 +41,7 @@ extension Simulation {
       submit(command, id: workload.newOperation(.moveStart), to: replica)
     }
     // The checks of simulated Kafka producers know all ids. Their runs grow that table by themselves.
-    if kind == .sequences, sequences == nil, nodes[leader].replica === replica,
-      replica.applied.featureLevel >= FeatureLevel.sequences
-    {
+    if kind == .sequences, sequences == nil, nodes[leader].replica === replica {
       carryOut(leader, replica.append(batchOfNewProducers(), at: instant))
     }
     endTurn(leader)

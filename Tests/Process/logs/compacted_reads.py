@@ -7,7 +7,7 @@ import json
 import sys
 
 from grpc import StatusCode as Code
-from harness import checks, clusters, servers
+from harness import checks, servers
 from harness.checks import equal, true, within
 from harness.clients import stubs, web
 from harness.clients.logclient import Client
@@ -213,21 +213,6 @@ def readers_of_packs_get_the_same(cluster, model, plain, late):
         model.client.produce("filler", bytes(1 << 19))
     within(60, lambda: not segment.exists(), "the records are in a pack")
     compare(leader, model)
-
-
-@check
-def a_server_that_needs_links_gets_no_records_of_sorted_packs(cluster, model, plain, late):
-    leader = cluster.leader()
-    ids = clusters.servers_of(leader)
-
-    def fetch(**fields):
-        request = raft.FetchRequest(
-            cluster_id=ids.cluster_id, log_id=ids.instance_id, index=1, end_index=2, only_live=True, **fields).SerializeToString()
-        return leader.call(lambda channel: channel.unary_unary("/raft.v1.Raft/Fetch")(request, timeout=checks.HANG),
-                           cluster.workspace.certificate(late.id))
-    true(raft.FetchResponse.FromString(fetch(takes_unlinked=True)).is_unlinked, "the pieces have no links")
-    refusal = stubs.failure(fetch)
-    true(refusal.code == Code.FAILED_PRECONDITION and "feature level 7" in refusal.message, refusal.message)
 
 
 @check

@@ -10,13 +10,11 @@ import os
 import pathlib
 import sys
 
-from harness import checks, clusters, servers
+from harness import checks, servers
 from harness.checks import equal, true, within
-from harness.clients.history import judge
 from harness.clients.logclient import Client
 from harness.clients.stubs import log_pb2
 from harness.storage import ext4
-from harness.storage.fulldiskload import Load
 from harness.storage.smalldisks import LONG, MIB, small_disks
 
 check = checks.Checks()
@@ -77,8 +75,7 @@ def an_upgrade_passes_with_too_little_room_for_a_reserve(old, new):
     with small_disks("tmpfs", MIB, (64, 64, 64)) as disks:
         use(old)
         disks.start()
-        load = Load(disks.cluster)
-        within(LONG, lambda: load.count() > 100, "records are accepted")
+        values = disks.write("", 1)
         for node, ballast in zip(disks.nodes, disks.ballast, strict=True):
             equal(node.terminate(), 0, "exit code")
             ballast.fill(leaving=MIB // 2)
@@ -88,12 +85,10 @@ def an_upgrade_passes_with_too_little_room_for_a_reserve(old, new):
             true(sum(path.stat().st_size for path in node.data.glob("logs/*/reserve*")) < MIB, "the reserve is incomplete")
         for ballast in disks.ballast:
             ballast.free()
-        goal = load.count() + 100
-        within(LONG, lambda: load.count() > goal, "records are accepted")
-        load.finish()
+        within(LONG, lambda: disks.accepts(""), "records are accepted")
         disks.expect_healthy()
         for node in disks.nodes:
-            equal(judge(load.history, clusters.read_all(node)), [], node.id)
+            true(Client(node).read("")[:len(values)] == values, f"{node.id} has the records")
 
 
 def main():

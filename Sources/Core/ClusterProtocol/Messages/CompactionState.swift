@@ -11,7 +11,7 @@ package struct CompactionState: TableDrivenMessage, Equatable {
   /// In the order of their offsets. Together they cover the tombstones before `offset` that have not expired.
   /// They may end after it when compaction has gone back to a spared letter.
   package var tombstones: [TombstoneMark] = []
-  /// The bounds of the dead letters that stay only because they wait. These four need `FeatureLevel.sparedLetters`.
+  /// The bounds of the dead letters that stay only because they wait. These four need feature level 8.
   package var sparedStart: UInt64 = 0
   package var sparedEnd: UInt64 = 0
   /// How many offsets within those bounds were waiting or redriven letters.

@@ -29,14 +29,13 @@
 
   package var hasRecords: Bool { self == .data || self == .parts }
 
-  /// The feature level that the cluster needs for this kind of entry; nil if this version does not know the kind.
-  package var featureLevel: UInt32? {
+  /// Whether this version knows the kind.
+  package var isKnown: Bool {
     switch self {
-    case .data, .noOperation, .configuration, .logStart, .producers, .settings, .level: 0
-    case .cursors: FeatureLevel.cursors
-    case .parts, .logs: FeatureLevel.namedLogs
-    case .groups: FeatureLevel.groups
-    default: nil
+    case .data, .noOperation, .configuration, .logStart, .producers, .settings, .level, .cursors,
+      .parts, .logs, .groups:
+      true
+    default: false
     }
   }
 }

@@ -23,7 +23,6 @@ final class AccessCoordinator: Coordinator {
     throws(CommandRefusal)
   {
     try host.requireWritable()
-    guard host.latest.featureLevel >= FeatureLevel.users else { throw .featureLevel }
     let bytes = UInt64(request.serialized().count)
     if host.takesCommands, host.admit(state: bytes, expires: false) {
       reserveBytes = 0

@@ -66,10 +66,7 @@ struct CompactionPlanner {
   mutating func plan<D: Disk>(
     _ log: NamedLog, recheckPeriod: UInt64, _ starts: LogStarts<D>, _ reader: LogReader<D>
   ) throws(CommitLogError) -> (new: Range<UInt64>, expiredEnd: UInt64)? {
-    // An earlier version as the next leader would remove the tombstones that hide spared letters.
-    let sparesLetters: Bool = starts.engine.featureLevel >= FeatureLevel.sparedLetters
-    let letter: UInt64 = sparesLetters ? .max : letters.first(in: log.id)
-    let held: UInt64 = min(letter, try firstHeld(of: log, starts, reader))
+    let held: UInt64 = try firstHeld(of: log, starts, reader)
     var expiredEnd: UInt64 = 0
     for mark in log.compaction.tombstones where !keepsTombstones(log) {
       let (age, isTooLong): (UInt64, Bool) = log.tombstoneRetention.addingReportingOverflow(
@@ -86,7 +83,7 @@ struct CompactionPlanner {
     let stable: UInt64 =
       Mutant.compactionPassesOpen.isOn ? log.offsets.upperBound : log.stableEnd
     // When full disks end the holds, a cursor still gets the latest record of each key, tombstones too.
-    var end: UInt64 = min(stable, run.bytesToRelease > 0 ? letter : held)
+    var end: UInt64 = run.bytesToRelease > 0 ? stable : min(stable, held)
     if start < end { end = min(end, try firstYoung(of: log, from: start, starts, reader)) }
     // After a released letter, expired tombstones have to be mapped again.
     if expiredEnd > start {

@@ -18,9 +18,6 @@ struct WaitingLetters {
   /// The ids of the logs that have any.
   var logs: [UInt64] { Array(runs.keys) }
 
-  /// `.max` if the log has none.
-  func first(in log: UInt64) -> UInt64 { runs[log]?.map(\.offsets.lowerBound).min() ?? .max }
-
   func offsets(in log: UInt64) -> DeletionVector {
     var merged: [LetterRun] = []
     for next in runs[log, default: []].map({ LetterRun(log: log, offsets: $0.offsets) }).sorted() {

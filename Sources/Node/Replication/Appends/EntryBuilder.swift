@@ -333,7 +333,7 @@ package struct EntryBuilder {
   /// Appends the entry that creates a log.
   mutating func create(_ name: String, by subject: String) -> Target {
     var change = logs.creation(of: name)
-    change.creator = limits.creator(subject)
+    change.creator = subject
     append(LogChanges([change]))
     return Target(log: change.log)
   }

@@ -91,15 +91,9 @@ extension Replica {
 
   @inline(__always)
   func entryBuilder(_ frames: FrameBatch) -> EntryBuilder {
-    let level: UInt32 = latest.featureLevel
-    var mayCreate: (String, String) -> Bool = { _, _ in false }
-    if let permits = settings.mayCreate, supports(.logs) {
-      mayCreate = { (subject: String, log: String) -> Bool in
-        (level >= FeatureLevel.extendedNames || !LogTable.isExtended(log)) && permits(subject, log)
-      }
-    }
+    let mayCreate: (String, String) -> Bool = settings.mayCreate ?? { _, _ in false }
     // Calls among the arguments would make the compiler copy those before them.
-    let limits: SubjectLimits = settings.subjectLimits.at(featureLevel: level)
+    let limits: SubjectLimits = settings.subjectLimits
     let committed: UInt64 = committedIndex
     let clock: JobClock = jobClock
     let answered: UInt64? = unwritten.lastIndex

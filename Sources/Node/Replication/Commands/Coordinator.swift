@@ -96,7 +96,6 @@ package protocol CoordinatorHost: AnyObject {
   func admits(records bytes: UInt64) -> Bool
   func delays(records bytes: UInt64) -> Bool
 
-  func supports(_ kind: FrameKind) -> Bool
   func propose(_ kind: FrameKind, _ body: some ProtobufMessage)
   func proposeEntries(_ build: (EntryBuilder) -> [PendingEntry])
   func answerWhenCommitted(_ outcomes: [(id: UInt64, outcome: CommandOutcome)])

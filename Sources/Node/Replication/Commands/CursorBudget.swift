@@ -20,7 +20,7 @@ struct CursorBudget {
     -> CursorState
   {
     var new: CursorState = cursor
-    new.creator = limits.creator(subject)
+    new.creator = subject
     if new.isInFurtherPartition {
       guard offsets.count < CursorTable.maxOffsets,
         offsets.bytes + new.bytes <= CursorTable.maxOffsetBytes

@@ -24,9 +24,6 @@ final class CursorQueue: Coordinator {
     }
     try host.requireWritable()
     if change.nextOffset != nil { try host.requireRoom() }
-    let level: UInt32 = host.latest.featureLevel
-    guard host.supports(.cursors), change.topic == nil || level >= FeatureLevel.topics
-    else { throw .featureLevel }
     add(change, id)
   }
 
@@ -53,7 +50,6 @@ final class CursorQueue: Coordinator {
   ) {
     let revision = latest.histories.number(of: latest.tail.nextIndex)
     var entry = CursorsEntry()
-    let limits = limits.at(featureLevel: latest.featureLevel)
     var budget: CursorBudget = CursorBudget(table, limits)
     var outcomes: [(id: UInt64, outcome: CommandOutcome)] = []
     for (id, change) in takeFirstOfEachName(in: latest.logs) {

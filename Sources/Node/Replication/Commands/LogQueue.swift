@@ -27,13 +27,7 @@ final class LogQueue: Coordinator {
     }
     try host.requireWritable()
     if request.needsRoom { try host.requireRoom() }
-    let level: UInt32 = host.latest.featureLevel
-    guard host.supports(.logs), request.settings.idleMs <= 0 || level >= FeatureLevel.streams,
-      request.settings.partitions == 0 || level >= FeatureLevel.partitions,
-      !request.settings.setsCompaction || level >= FeatureLevel.compaction,
-      request.settings.queue == nil || level >= FeatureLevel.queues
-    else { throw .featureLevel }
-    add(request.limited(toLevel: level), id)
+    add(request, id)
   }
 
   func add(_ request: LogRequest, _ id: UInt64) { requests.append((id, request)) }
@@ -51,7 +45,6 @@ final class LogQueue: Coordinator {
   func takeEntry(after latest: ReplicatedState, clock: UInt64) -> (
     entry: LogChanges, outcomes: [(id: UInt64, outcome: CommandOutcome)]
   ) {
-    let limits = limits.at(featureLevel: latest.featureLevel)
     var logs = latest.logs
     var entry = LogChanges()
     var outcomes: [(id: UInt64, outcome: CommandOutcome)] = []

@@ -3,7 +3,7 @@ import LogState
 import Maintenance
 import Mutants
 package import Raft
-package import CommitLog
+import CommitLog
 
 extension Replica {
   /// Executes a command or rejects it. The effect `resolved` reports the outcome.
@@ -66,7 +66,6 @@ extension Replica {
       return .producer(id: next.id, epoch: next.epoch)
     case .newProducerID:
       try requireRoom()
-      guard latest.featureLevel >= FeatureLevel.sequences else { throw .featureLevel }
       // The entry changes nothing. Its commit uses up its number.
       propose(.groups, LogChanges())
       return .producer(id: latest.histories.number(of: latest.position.index), epoch: 0)
@@ -77,9 +76,6 @@ extension Replica {
     case .changeRetention(let change):
       guard !change.setsCompaction else { throw .log(.defaultNotCompacted) }
       var new = latest.settings
-      guard change.retainForCursors == 0 || supports(.cursors),
-        !change.needsNamedLogs || supports(.logs)
-      else { throw .featureLevel }
       do throws(LogRefusal) { try new.merge(change) } catch { throw .log(error) }
       propose(.settings, new)
     case .finishUpgrade:
@@ -101,11 +97,6 @@ extension Replica {
       start.index = min(start.index, applied.logs.lastUnneeded)
     }
     if latest.isChanged(by: start) || Mutant.logStartMovesBack.isOn { propose(.logStart, start) }
-  }
-
-  /// Whether all members support entries of this kind.
-  package func supports(_ kind: FrameKind) -> Bool {
-    kind.featureLevel.map { $0 <= latest.featureLevel } ?? false
   }
 
   /// Reports these outcomes when all entries that are now in the log are committed.

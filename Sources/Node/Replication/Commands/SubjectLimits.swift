@@ -8,20 +8,8 @@ package struct SubjectLimits: Sendable {
   package var cursors = 0
   /// By `QueueSchedule.weight`.
   package var schedules: Int = 0
-  private var recordsCreators = false
 
   package init() {}
-
-  /// The limits in force. Below `FeatureLevel.creators` there are none, because nothing is counted.
-  func at(featureLevel: UInt32) -> SubjectLimits {
-    guard featureLevel >= FeatureLevel.creators else { return SubjectLimits() }
-    var limits = self
-    limits.recordsCreators = true
-    return limits
-  }
-
-  /// What a new log or cursor records as its creator.
-  func creator(_ subject: String) -> String { recordsCreators ? subject : "" }
 
   /// Why a subject cannot add so many logs to `table`; nil if it can.
   func refusal(ofLogs count: Int, in table: LogTable, by subject: String) -> LogRefusal? {
@@ -38,7 +26,7 @@ package struct SubjectLimits: Sendable {
     guard !change.name.isEmpty else { return change }
     if let refusal = refusal(ofLogs: 1, in: table, by: subject) { throw refusal }
     var change = change
-    change.creator = creator(subject)
+    change.creator = subject
     return change
   }
 

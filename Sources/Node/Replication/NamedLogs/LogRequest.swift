@@ -34,20 +34,6 @@ package struct LogRequest: Sendable {
     }
   }
 
-  /// The request for a cluster with this feature level. Below `FeatureLevel.batches`, no log stores that setting, or that compaction is off.
-  func limited(toLevel level: UInt32) -> LogRequest {
-    guard level < FeatureLevel.batches else { return self }
-    switch action {
-    case .create(var settings, let ifNotExists):
-      (settings.keepBatches, settings.compact) = (0, 0)
-      return LogRequest(name, .create(settings, ifNotExists: ifNotExists), by: subject)
-    case .update(var settings):
-      (settings.keepBatches, settings.compact) = (0, 0)
-      return LogRequest(name, .update(settings), by: subject)
-    case .close, .truncate, .delete: return self
-    }
-  }
-
   /// The change of the log that the request names. It is empty if there is nothing to do.
   func change(of logs: LogTable) throws(LogRefusal) -> LogChange {
     guard let log = logs[name] else {
@@ -152,7 +138,4 @@ extension LogSettings {
   func appendRefusal(_ name: @autoclosure () -> String) -> LogRefusal? {
     isClosed ? .closed(name()) : readOnly > 0 ? .readOnly(name()) : nil
   }
-
-  /// Whether a setting is used that servers below feature level 3 do not know.
-  package var needsNamedLogs: Bool { retentionRecords != 0 || readOnly != 0 || labels.count > 0 }
 }
