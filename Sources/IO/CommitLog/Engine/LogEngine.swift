@@ -127,10 +127,11 @@ package final class LogEngine<D: Disk>: Sendable {
       raised.featureLevel = new
       do throws(CommitLogError) {
         try home.writeIdentity(raised, disk)
-      } catch .diskFull where reserve.largestFile > 0 {
-        let new = folder + "/identity.new"
+      } catch .diskFull where reserve.largestFile > 0 || featureLevel < FeatureLevel.floor {
+        // Below the floor no deletion commits, and the reserve of version 1.0 has only its file for checkpoints.
         let file = try reserve.create(
-          new, bytes: UInt64(DataFolder.identityText(raised).utf8.count))
+          folder + "/identity.new", bytes: UInt64(DataFolder.identityText(raised).utf8.count),
+          isCheckpoint: featureLevel < FeatureLevel.floor)
         try home.writeIdentity(raised, through: file, disk)
       }
       level.store(new, ordering: .releasing)
