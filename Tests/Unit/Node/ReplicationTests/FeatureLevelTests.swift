@@ -2,6 +2,7 @@ import ClusterProtocol
 import CommitLog
 import LogState
 import Maintenance
+import Protobuf
 import Raft
 import Replication
 import SimulatedDisk
