@@ -24,7 +24,7 @@ import Testing
     Member(NodeID(low: UInt64(number)), name: name, address: address, isLearner: true)
   }
 
-  private func add(_ server: Member, _ level: UInt32 = 1) -> MembershipChange {
+  private func add(_ server: Member, _ level: UInt32 = FeatureLevel.floor) -> MembershipChange {
     .add(server, featureLevel: level)
   }
 
