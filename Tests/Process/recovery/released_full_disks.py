@@ -34,7 +34,7 @@ def a_deletion_frees_a_killed_cluster() -> None:
 
 @check
 def a_stopped_server_commits_a_deletion() -> None:
-    """A stop has released the unwritten space of the open segment. With segments of the usual size, the reserve has none to spare."""
+    """A stop has released the open segment's unwritten space. At the default segment size, the reserve has none to spare."""
     with small_disks("tmpfs", 64 * MIB, (1,)) as disks:
         server, folder = disks.nodes[0], disks.cluster.workspace.path / "released"
         logs = unpack(f"level-{PACKS}", folder)["data"]["logs"]
