@@ -128,7 +128,7 @@ public final class DistlogClient: Sendable {
   ///   - retentionBytes: removes the oldest segment if the newer ones alone have this size; -1 for no limit.
   ///   - retentionMilliseconds: removes a segment this long after the last append to it; -1 for no limit.
   ///   - retainsForCursors: whether to keep records that a cursor has not passed yet although they exceed these limits,
-  ///     up to the size in the servers' setting `logs.retainForCursorsBytes`.
+  ///     until the servers' disks are nearly full.
   @discardableResult
   public func updateLog(
     _ name: String = "default", retentionBytes: Int64? = nil, retentionMilliseconds: Int64? = nil,

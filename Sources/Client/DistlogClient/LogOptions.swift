@@ -25,8 +25,8 @@ public struct LogOptions: Sendable, Equatable {
   public var retentionMilliseconds: Int64?
   /// Number of records to keep; -1 for no limit.
   public var retentionRecords: Int64?
-  /// Whether to keep records that a cursor has not passed yet although they exceed these limits, up to the size in the
-  /// servers' setting `logs.retainForCursorsBytes`.
+  /// Whether to keep records that a cursor has not passed yet although they exceed these limits, until the servers' disks
+  /// are nearly full.
   public var retainsForCursors: Bool?
   /// Whether appends are rejected.
   public var isReadOnly: Bool?
