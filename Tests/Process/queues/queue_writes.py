@@ -41,6 +41,19 @@ def lacks(call, feature):
 
 
 @check
+def a_workers_response_over_http_has_each_field_of_the_proto(cluster):
+    """The server writes that JSON by hand, so a new field fails here until `QueueWork` has it."""
+    def missing(message, found, renamed):
+        return {renamed.get(field.name, field.json_name) for field in message.DESCRIPTOR.fields} - set(found)
+    queue = Queue(cluster, "fields")
+    queue.add(job())
+    taken = queue.post("queues/fields/work", {"worker": "w", "wait": 20}).json()
+    extended = queue.post("queues/fields/work", {"worker": "w", "receipt": taken["receipt"], "extend": True}).json()
+    equal(missing(pb.WorkQueueResponse, extended, {"jobs": "records"}), set())
+    equal(missing(pb.Job, taken["records"][0], {"record": "value"}), set())
+
+
+@check
 def the_leader_checks_each_job_and_sets_its_time(cluster):
     queue, before = Queue(cluster, "checked", max_jobs=3), time.time_ns()
     client = queue.client
