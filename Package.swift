@@ -130,8 +130,8 @@ let node: [Target] = [
     products: [nioCore]),
   layer(
     "Node", "GRPCFrontend",
-    uses: "Protobuf", "GRPCWire", "Raft", "ClusterProtocol", "LogAPI", "CommitLog", "TLS",
-    "Serving", "RPC", "Replication", "ReplicaAccess", "LogOperations",
+    uses: "Protobuf", "GRPCWire", "LogAPI", "CommitLog", "TLS", "Serving", "RPC", "Replication",
+    "ReplicaAccess", "LogOperations",
     products: nio),
   layer(
     "Node", "Settings",
@@ -146,8 +146,8 @@ let node: [Target] = [
   layer(
     "Node", "Users",
     uses: "Protobuf", "GRPCWire", "AccessControl", "Raft", "ClusterProtocol", "LogAPI", "CommitLog",
-    "Passwords", "RPC", "LogState", "Replication", "Coordinators", "ReplicaAccess", "ReplicaRunner",
-    "LogOperations", "GRPCFrontend", "AccessGate", products: [nioCore]),
+    "Passwords", "LogState", "Replication", "Coordinators", "ReplicaAccess", "ReplicaRunner",
+    "LogOperations", "AccessGate", products: [nioCore]),
   layer(
     "Node", "Observability",
     uses: "Metrics", "JSON", "Raft", "ClusterProtocol", "LogAPI", "CommitLog", "Serving", "RPC",
@@ -196,13 +196,10 @@ let node: [Target] = [
     products: nio + logging),
   layer(
     "Node", "Agent",
-    uses: "Protobuf", "GRPCWire", "ProtobufJSON", "Raft", "ClusterProtocol", "CommitLog", "TLS",
-    "S3", "RPC",
-    "LogState", "Replication", "Bucket", "ReplicaAccess", "ReplicaRunner", "LogOperations",
-    "GRPCFrontend",
-    "Settings", "AccessGate", "Users", "Observability", "APIDescription", "HTTPFrontend", "Ports",
-    "Administration",
-    "Joining",
+    uses: "Protobuf", "GRPCWire", "ProtobufJSON", "Raft", "ClusterProtocol", "LogAPI", "CommitLog",
+    "TLS", "S3", "RPC", "LogState", "Replication", "Bucket", "ReplicaAccess", "ReplicaRunner",
+    "LogOperations", "GRPCFrontend", "Settings", "AccessGate", "Users", "Observability",
+    "APIDescription", "HTTPFrontend", "Ports", "Administration", "Joining",
     products: nio + logging),
 ]
 

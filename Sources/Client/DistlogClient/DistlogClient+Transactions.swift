@@ -34,7 +34,7 @@ extension DistlogClient {
     var request: ListTransactionsRequest = ListTransactionsRequest()
     var all: [OpenTransaction] = []
     while true {
-      let page: ListTransactionsResponse = try await callTransactions(.list, request)
+      let page: ListTransactionsResponse = try await callTransactions(.listTransactions, request)
       all += page.transactions.map { OpenTransaction($0) }
       guard page.more, let last = page.transactions.last else { return all }
       request.after = last.id
@@ -45,7 +45,7 @@ extension DistlogClient {
   package func transaction(_ id: String) async throws(DistlogError) -> OpenTransaction {
     var request: ListTransactionsRequest = ListTransactionsRequest()
     request.id = id
-    let page: ListTransactionsResponse = try await callTransactions(.list, request)
+    let page: ListTransactionsResponse = try await callTransactions(.listTransactions, request)
     guard let info = page.transactions.first, info.id == id else {
       throw .unexpectedResponse("no transaction of this id")
     }
@@ -58,13 +58,14 @@ extension DistlogClient {
   public func abortTransaction(_ id: String) async throws(DistlogError) {
     var request: AbortTransactionRequest = AbortTransactionRequest()
     request.id = id
-    let _: AbortTransactionResponse = try await callTransactions(.abort, request)
+    let _: AbortTransactionResponse = try await callTransactions(.abortTransaction, request)
   }
 
   private func callTransactions<Response: ProtobufMessage>(
-    _ method: TransactionMethod, _ request: some ProtobufMessage
+    _ method: LogMethod, _ request: some ProtobufMessage
   ) async throws(DistlogError) -> Response {
     // A repeated abort could hit the producer's next transaction.
-    try await callLeader(path: method.path, request.serialized(), isRepeatable: method == .list)
+    try await callLeader(
+      path: method.path, request.serialized(), isRepeatable: method == .listTransactions)
   }
 }

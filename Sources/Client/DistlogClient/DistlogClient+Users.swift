@@ -12,7 +12,7 @@ extension DistlogClient {
   {
     var request = CreateUserRequest()
     (request.name, request.password, request.grant) = (name, password, rules.map(\.message))
-    return try await changeAccess(.create, request)
+    return try await changeAccess(.createUser, request)
   }
 
   /// Replaces a user's password. The old one goes on working for `keepOld`, rounded up to seconds.
@@ -28,14 +28,14 @@ extension DistlogClient {
     (request.name, request.password) = (name, password)
     request.keepOldSeconds = UInt32(
       keepOld.components.seconds + keepOld.components.attoseconds.signum())
-    return try await changeAccess(.rotate, request)
+    return try await changeAccess(.rotatePassword, request)
   }
 
   /// Deletes a user with its stored rules, and ends its calls. Throws USER_NOT_FOUND if there is none.
   public func deleteUser(_ name: String) async throws(DistlogError) -> AccessUpdate {
     var request = DeleteUserRequest()
     request.name = name
-    return try await changeAccess(.delete, request)
+    return try await changeAccess(.deleteUser, request)
   }
 
   /// Returns the users, by name.
@@ -44,7 +44,7 @@ extension DistlogClient {
     var all: [UserDescription] = []
     while true {
       let page: ListUsersResponse = try await callLeader(
-        path: UserMethod.list.path, request.serialized(), isRepeatable: true)
+        path: LogMethod.listUsers.path, request.serialized(), isRepeatable: true)
       all += page.users.map { UserDescription($0) }
       guard page.more, let last = page.users.last else { return all }
       request.after = last.name
@@ -96,7 +96,7 @@ extension DistlogClient {
     var all: [ACLRule] = []
     while true {
       let page: ListRulesResponse = try await callLeader(
-        path: UserMethod.listRules.path, request.serialized(), isRepeatable: true)
+        path: LogMethod.listRules.path, request.serialized(), isRepeatable: true)
       all += page.rules.map { ACLRule($0.subject, $0.action, on: $0.object, denies: $0.denies) }
       if warns { page.warnings.forEach(warnings.say) }
       guard page.more, let last = page.rules.last else { return all }
@@ -104,7 +104,7 @@ extension DistlogClient {
     }
   }
 
-  private func changeAccess(_ method: UserMethod, _ request: some ProtobufMessage)
+  private func changeAccess(_ method: LogMethod, _ request: some ProtobufMessage)
     async throws(DistlogError) -> AccessUpdate
   {
     let response: ChangeAccessResponse
@@ -112,7 +112,7 @@ extension DistlogClient {
       // A repeated deletion would report that there is no such user.
       response = try await callLeader(
         path: method.path, request.serialized(), isRepeatable: false,
-        mayRepeat: { method != .delete })
+        mayRepeat: { method != .deleteUser })
     } catch var error {
       if error.isOutcomeUnknown {
         error.hint = "the change may be stored: `distlog-client user list` and `acl list` show that"

@@ -300,7 +300,7 @@ public final class DistlogClient: Sendable {
         throw doubt ?? (error.code == "DEADLINE_EXCEEDED" ? refusal ?? error : error)
       }
       // The leader holds such a call while it waits for the other servers.
-      if let notice, UserMethod(rawValue: path)?.isChange == true { notice.cancel() }
+      if let notice, LogMethod(path: path)?.row.effect == .changesAccess { notice.cancel() }
       let timeLeft = limit - .now
       do {
         let timeout = longPoll ?? (isRepeatable ? timeLeft / 2 : timeLeft)
@@ -408,7 +408,7 @@ public final class DistlogClient: Sendable {
     _ path: String, _ request: [UInt8], on channel: RPCChannel, timeout: Duration
   ) async throws(CallFailure) -> Response {
     var writes: Bool {
-      LogMethod(rawValue: path)?.appends ?? UserMethod(rawValue: path)?.isChange ?? false
+      LogMethod(path: path).map { $0.appends || $0.row.effect == .changesAccess } ?? false
     }
     do throws(DistlogError) {
       try await seeds.admit(request, to: path, before: .now + timeout)

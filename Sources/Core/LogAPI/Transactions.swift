@@ -1,13 +1,5 @@
 package import Protobuf
 
-/// The methods of the service log.v1.Transactions, by gRPC path. All are unary.
-package enum TransactionMethod: String, CaseIterable, Sendable {
-  case list = "/log.v1.Transactions/ListTransactions"
-  case abort = "/log.v1.Transactions/AbortTransaction"
-
-  package var path: String { rawValue }
-}
-
 /// An open transaction of a Kafka producer.
 package struct TransactionInfo: APIMessage {
   /// Escaped, as in access rules.

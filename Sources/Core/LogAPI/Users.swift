@@ -1,18 +1,5 @@
 package import Protobuf
 
-/// The methods of the service log.v1.Users, by gRPC path. All are unary.
-package enum UserMethod: String, CaseIterable, Sendable {
-  case create = "/log.v1.Users/CreateUser"
-  case rotate = "/log.v1.Users/RotatePassword"
-  case delete = "/log.v1.Users/DeleteUser"
-  case list = "/log.v1.Users/ListUsers"
-  case changeRules = "/log.v1.Users/ChangeRules"
-  case listRules = "/log.v1.Users/ListRules"
-
-  package var path: String { rawValue }
-  package var isChange: Bool { self != .list && self != .listRules }
-}
-
 /// A rule that is stored in the cluster.
 package struct AccessRule: APIMessage {
   package var subject: String = ""

@@ -8,7 +8,7 @@ extension AccessGate {
   /// Returns the access check for calls to `method`; see `RPCMethod.refusal`.
   package func refusal(of method: LogMethod) -> @Sendable (ServerCall) -> Status? {
     let action = RequiredAction(of: method)
-    let isAboutCluster = method.scope == .cluster
+    let isAboutCluster = [.cluster, .partOfCluster].contains(method.row.object)
     return { [self] call in
       let rights = rights(of: call)
       if let refusal = rights.refusal(of: action) {
@@ -20,26 +20,6 @@ extension AccessGate {
       return rights.refusal(
         of: action, on: isAboutCluster ? [Self.log] + call.objects : call.objects)
     }
-  }
-
-  /// The access check for calls about consumer groups, whose objects are names of groups. The operations check the rights
-  /// on logs.
-  @Sendable package func groupRefusal(of call: ServerCall) -> Status? {
-    refusal(of: RequiredAction(.group), to: call)
-  }
-
-  /// Returns the access check for calls about queues.
-  @Sendable package func queueRefusal(of method: QueueMethod) -> @Sendable (ServerCall) -> Status? {
-    let action: RequiredAction? = RequiredAction(method.actions, of: method.path)
-    return { [self] call in action.flatMap { refusal(of: $0, to: call) } }
-  }
-
-  private func refusal(of action: RequiredAction, to call: ServerCall) -> Status? {
-    let rights: CallerRights = rights(of: call)
-    guard let refusal = rights.refusal(of: action) else {
-      return rights.refusal(of: action, on: call.objects)
-    }
-    return rights.narrowing(refusal, of: action, to: call.objects)
   }
 
   /// The caller that the call's token or password identifies. If the call has none: that of the client's certificate.
@@ -73,8 +53,8 @@ extension AccessGate {
   package var methods: [RPCMethod] {
     [LogMethod.whoAmI, .checkAccess].map { method in
       RPCMethod(
-        path: method.path, shape: method.shape, maxMessageBytes: 64 << 10,
-        refusal: { [self] in rights(of: $0).refusal(of: nil) }
+        path: method.path, shape: method.row.shape, maxMessageBytes: method.row.maxBytes,
+        refusal: refusal(of: method)
       ) { [self] call in
         guard let caller = rights(of: call).caller else {
           return RejectedCall(.unauthenticated("the caller is unknown"), call)

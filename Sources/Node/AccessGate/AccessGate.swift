@@ -208,7 +208,9 @@ package final class AccessGate: Sendable {
   package var currentRules: Authorizer { rules.withLock { $0 } }
 
   func reach(_ subject: String, _ action: Action) -> Authorizer.Reach {
-    rules.withLock { $0 }.reach(subject: subject, action: action)
+    // No stored denial takes `access` from the file's administrators, and only a decision knows that.
+    if action == .access { return permits(subject, action) ? .all : .none }
+    return rules.withLock { $0 }.reach(subject: subject, action: action)
   }
 
   /// The status that refuses a caller the metrics; nil if it may read them.
@@ -241,13 +243,10 @@ package final class AccessGate: Sendable {
     return object.map { permits(subject, action, on: $0) } ?? (reach(subject, action) != .none)
   }
 
-  /// The leader's check of a forwarded call. Kafka's ACLs allow only some updates of a log, and the client's server has
-  /// checked which kind this one is.
-  @Sendable package func permitsForwarded(_ subject: String, _ method: LogMethod, on log: String?)
-    -> Bool
-  {
-    guard method == .updateLog, let log else { return permits(subject, method, on: log) }
-    return [ActionPart.addPartitions, .changeSettings].contains {
+  /// The leader's check of a forwarded UpdateLog. Kafka's ACLs allow only some updates of a log, and the client's server has
+  /// checked which kind this one is, and the rights that this kind implies.
+  package func mayUpdate(_ subject: String, log: String) -> Bool {
+    [ActionPart.addPartitions, .changeSettings].contains {
       currentRules.allows(subject: subject, action: .configure, part: $0, object: log)
     }
   }

@@ -149,12 +149,12 @@ final class CallerRights: CallAuthorization {
   }
 
   func permittedObjects(of path: String) -> @Sendable (String) -> Bool {
-    let action = LogMethod(rawValue: path).flatMap { RequiredAction(of: $0) }
+    let action = LogMethod(path: path).flatMap { RequiredAction(of: $0) }
     return { [gate, subject] log in action.map { gate.permits(subject, $0, on: log) } ?? true }
   }
 
   func rights(of path: String) -> ObjectRights {
-    guard let actions = LogMethod(rawValue: path).flatMap({ RequiredAction(of: $0) })?.actions
+    guard let actions = LogMethod(path: path).flatMap({ RequiredAction(of: $0) })?.actions
     else { return .all }
     let (version, rules, subject) = (UInt64(gate.generation) + 1, gate.currentRules, subject)
     return ObjectRights(version: version) { log in
@@ -167,7 +167,7 @@ final class CallerRights: CallAuthorization {
   }
 
   func laterCheck(of path: String) -> @Sendable (String?) -> Bool {
-    let action = LogMethod(rawValue: path).flatMap { RequiredAction(of: $0) }
+    let action = LogMethod(path: path).flatMap { RequiredAction(of: $0) }
     return { [gate, caller] log in
       guard let caller, gate.recheck(caller) == nil else { return false }
       return action.map { gate.permits(caller.subject, $0, on: log) } ?? true
@@ -182,16 +182,12 @@ struct RequiredAction {
   /// The bits of these actions.
   let bits: UInt32
 
-  init(_ action: Action) { (actions, bits) = ([action], Self.bit(of: action)) }
-
   /// Returns nil if every caller may call the method.
-  init?(of method: LogMethod) { self.init(method.actions, of: method.path) }
-
-  init?(_ names: [String], of path: String) {
-    guard !names.isEmpty else { return nil }
-    actions = names.map { name in
+  init?(of method: LogMethod) {
+    guard !method.actions.isEmpty else { return nil }
+    actions = method.actions.map { name in
       guard let action = Action(exactly: name) else {
-        preconditionFailure("\(path) needs the unknown action \(name)")
+        preconditionFailure("\(method.path) needs the unknown action \(name)")
       }
       return action
     }

@@ -57,12 +57,6 @@ package final class Agent: Sendable {
   private let running = Mutex(Running())
   private let stopProgress: StopProgress
   private let stopHold: StopHold = .init()
-  private var groupService: GroupService {
-    GroupService(
-      refusal: gate.groupRefusal,
-      rules: SubjectRules(
-        permits: gate.permits(_:action:on:), denials: gate.denials, subjects: gate.subjects))
-  }
   /// The pages of the HTTP ports.
   private var frontend: HTTPFrontend {
     let slow = configuration.slowRequest.map { TimeAmount($0) }
@@ -229,11 +223,8 @@ package final class Agent: Sendable {
   /// Opens the ports for clients and other servers. Returns the advertised address.
   private func listen(_ certificates: Certificates, segments: Int) async throws -> PeerAddress {
     let methods =
-      GRPCService.methods(
-        of: slot, groups: groupService, queues: gate.queueRefusal, refusal: gate.refusal)
-      + gate.methods
-      + endpoint.methods + UserService(gate).methods(of: slot)
-      + readiness.methods
+      GRPCService.methods(of: slot, rules: gate.subjectRules(), refusal: gate.refusal)
+      + gate.methods + endpoint.methods + readiness.methods
       + (configuration.reflection ? try GRPCService.reflection() : [])
     try await ports.openForClients(certificates, methods, segments: segments, frontend.forClients)
     try await ports.openForKafka(certificates, gate, slot)
@@ -284,8 +275,12 @@ package final class Agent: Sendable {
     let administrator = ClusterAdministrator(
       runner, about, started: wallClock(), limits: configuration.limits,
       dataFolder: configuration.dataFolder)
+    var router = MethodRouter()
+    router.addKafkaGroups(mayConfigure: gate.mayConfigure)
+    router.addUsers(gate)
+    router.addAccessRevision(runner)
     let core = LogServiceCore(
-      runner, limits: limits, about: about, cluster: administrator,
+      runner, limits: limits, about: about, cluster: administrator, router: router,
       coldReads: coldReads, scans: scans, clock: wallClock, onWrite: noteWrite,
       onLimit: { [logger] limit, subject in
         logger.info(
@@ -296,14 +291,10 @@ package final class Agent: Sendable {
     endpoint.introduce(by: runner.answer)
     endpoint.offer(
       RaftEndpoint.Services(
-        run: { [gate, groupService] call in
-          if let result = await groupService.run(call, on: core) { return result }
-          if let result = await UserService(gate).run(call, on: core) { return result }
-          if let result = await AccessKeeper.answer(call, runner) { return result }
-          if let result = await core.kafkaGroups.run(call, mayConfigure: gate.mayConfigure) {
-            return result.mapError { Status($0) }
-          }
-          return await GRPCService.run(call, on: core, permits: gate.permitsForwarded)
+        run: { [gate] call in
+          await Result.of { () async throws(OperationError) -> [UInt8] in
+            try await core.dispatcher.run(call, rules: gate.subjectRules(forwarded: call.method))
+          }.mapError { Status($0) }
         },
         join: { await administrator.change($0).map { Status($0) } }))
     endpoint.attach(runner)

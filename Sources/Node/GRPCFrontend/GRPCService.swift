@@ -1,30 +1,32 @@
-package import ClusterProtocol
 package import GRPCWire
-import ReplicaAccess
 package import LogAPI
 package import LogOperations
 import NIOCore
 import Protobuf
 package import RPC
-import Raft
+import ReplicaAccess
 import Synchronization
 
-/// The gRPC services of the package log.v1, except `Access` and `Users`, on one event loop. Passes each call to a handler.
+/// The methods of the package log.v1 on one event loop, for gRPC and Connect. Admits each call as its row says. Records and
+/// waits have handlers on the event loop, and all other calls go to the `MethodDispatcher`.
 package final class GRPCService: Sendable {
   private let core: LogServiceCore
   private let loop: GRPCLoop
+  private let rules: SubjectRules
 
-  private init(_ operations: ServiceLoop) {
-    core = operations.core
-    loop = GRPCLoop(operations)
+  private init(_ operations: ServiceLoop, _ rules: SubjectRules) {
+    (core, loop, self.rules) = (operations.core, GRPCLoop(operations), rules)
   }
 
   /// Makes the gRPC services at the first call after the log service has begun to exist.
   private final class Slot: Sendable {
     private let operations: LogServiceSlot
+    private let rules: SubjectRules
     private let made: Mutex<[GRPCService]> = Mutex([])
 
-    init(_ operations: LogServiceSlot) { self.operations = operations }
+    init(_ operations: LogServiceSlot, _ rules: SubjectRules) {
+      (self.operations, self.rules) = (operations, rules)
+    }
 
     /// The service for the call's event loop. The connection stores it, to save later look-ups.
     func service(of call: ServerCall) -> GRPCService? {
@@ -33,7 +35,7 @@ package final class GRPCService: Sendable {
       }
       guard case .success(let logs) = operations.current else { return nil }
       let all: [GRPCService] = made.withLock { services in
-        if services.isEmpty { services = logs.loops.map { GRPCService($0) } }
+        if services.isEmpty { services = logs.loops.map { GRPCService($0, rules) } }
         return services
       }
       let own: ServiceLoop = logs.loop(on: call.eventLoop)
@@ -43,88 +45,23 @@ package final class GRPCService: Sendable {
     }
   }
 
-  /// The methods to register with the RPC server.
-  /// - Parameters:
-  ///   - groups: without it, consumer groups and transactions are not served.
-  ///   - queues: like `refusal`, for queues. They are served only with it, and with `groups`.
-  ///   - refusal: returns the access check for calls to a method; see `RPCMethod.refusal`.
+  /// The methods to register with the RPC server. Those of `Access` need no log, so access control serves them.
+  /// - Parameter refusal: returns the access check for calls to a method; see `RPCMethod.refusal`.
   package static func methods(
-    of operations: LogServiceSlot, groups: GroupService? = nil,
-    queues: ((QueueMethod) -> @Sendable (ServerCall) -> Status?)? = nil,
+    of operations: LogServiceSlot, rules: SubjectRules,
     refusal: (LogMethod) -> @Sendable (ServerCall) -> Status?
   ) -> [RPCMethod] {
-    let slot = Slot(operations)
-    let ofLogs = LogMethod.allCases.filter { !$0.isAboutAccess }.map { method in
-      let refusal = refusal(method)
+    let slot = Slot(operations, rules)
+    return LogMethod.allCases.filter { $0 != .whoAmI && $0 != .checkAccess }.map { method in
+      let (refusal, traits) = (refusal(method), method.row.traits)
       return RPCMethod(
-        path: method.path, shape: method.shape,
-        maxMessageBytes: method.maxRequestBytes, object: method.objectField,
-        refusal: { refusal($0).map(method.refusing) }
+        path: method.path, shape: method.row.shape, maxMessageBytes: method.row.maxBytes,
+        object: method.objectField, refusal: { refusal($0).map(method.refusing) }
       ) { call in
-        guard let service = slot.service(of: call) else {
-          return RejectedCall(method.refusing(Status(OperationError.notReady)), call)
-        }
-        return service.start(method, call)
+        slot.service(of: call)?.start(method, traits, call)
+          ?? RejectedCall(method.refusing(Status(OperationError.notReady)), call)
       }
     }
-    guard let groups else { return ofLogs }
-    // The port checks only who calls. The operations check the right on each id.
-    let ofTransactions: [RPCMethod] = TransactionMethod.allCases.map {
-      (method: TransactionMethod) -> RPCMethod in
-      RPCMethod(
-        path: method.path, shape: .unary, maxMessageBytes: 64 << 10, refusal: refusal(.whoAmI)
-      ) { call in
-        guard let service = slot.service(of: call) else {
-          return RejectedCall(Status(OperationError.notReady), call)
-        }
-        return service.startAsMember(call) { groups.start(method, $0, call) }
-      }
-    }
-    let ofQueues: [RPCMethod] = QueueMethod.allCases.compactMap { method in
-      guard let refusal = queues?(method) else { return nil }
-      return RPCMethod(
-        path: method.path, shape: .unary, maxMessageBytes: method.maxRequestBytes,
-        object: method == .list ? nil : .firstField, refusal: refusal
-      ) { call in
-        guard let service = slot.service(of: call) else {
-          return RejectedCall(Status(OperationError.notReady), call)
-        }
-        if let tracer = service.core.tracer {
-          call.beginSpan(tracer, server: service.core.about.advertisedAddress)
-        }
-        return service.startAsMember(call) { groups.start(method, $0, call) }
-      }
-    }
-    return ofLogs + ofTransactions + ofQueues
-      + GroupMethod.allCases.map { method in
-        RPCMethod(
-          path: method.path, shape: .unary, maxMessageBytes: method == .commit ? nil : 64 << 10,
-          object: method.objectField, refusal: groups.refusal
-        ) { call in
-          slot.service(of: call)?.start(method, call, groups)
-            ?? RejectedCall(Status(OperationError.notReady), call)
-        }
-      }
-  }
-
-  private func start(_ method: GroupMethod, _ call: ServerCall, _ groups: GroupService)
-    -> any ServerCallHandler
-  {
-    if method != .heartbeat, let held = loop.hold(call) { return held }
-    if let tracer = core.tracer, method != .heartbeat {
-      call.beginSpan(tracer, server: core.about.advertisedAddress)
-    }
-    return startAsMember(call) { groups.start(method, $0, call) }
-  }
-
-  private func startAsMember(_ call: ServerCall, _ handler: (GRPCLoop) -> any ServerCallHandler)
-    -> any ServerCallHandler
-  {
-    if let refusal = core.refusal(ofMemberCall: call) {
-      return RejectedCall(refusal, call)
-    }
-    return loop.operations.isDraining
-      ? RejectedCall(.stopping, call) : handler(loop)
   }
 
   /// The methods that describe the API to clients such as grpcurl.
@@ -133,27 +70,25 @@ package final class GRPCService: Sendable {
     return try ReflectionService(descriptors: descriptors).methods
   }
 
-  func start(_ method: LogMethod, _ call: ServerCall) -> any ServerCallHandler {
-    if method.dependsOnRecords, let held = loop.hold(call) { return held }
-    // A client without any right must not use up the limit of traces.
-    if let tracer = core.tracer, method.action != nil {
+  private func start(_ method: LogMethod, _ traits: LogMethod.Traits, _ call: ServerCall)
+    -> any ServerCallHandler
+  {
+    if !traits.contains(.noBarrier), let held = loop.hold(call) { return held }
+    if let tracer = core.tracer, !traits.contains(.untraced) {
       call.beginSpan(tracer, server: core.about.advertisedAddress)
     }
-    if let refusal = core.clusterRefusal(call) {
+    if let refusal = refusal(of: call, traits) {
       return RejectedCall(method.refusing(refusal), call)
     }
-    if method.readsLog, let refusal = core.memberRefusal.map({ Status($0) }) {
-      return RejectedCall(method.refusing(refusal), call)
-    }
-    if method.shape != .unary, loop.operations.isDraining {
-      return RejectedCall(method.refusing(.stopping), call)
-    }
-    if method.isLengthy { call.waitsOnPurpose = true }
+    if traits.contains(.lengthy) { call.waitsOnPurpose = true }
     switch method {
     case .produce: return ProduceCall.start(loop, call)
     case .produceAll: return ProduceAllCall(loop, call)
     case .produceStream: return ProduceStreamCall(loop, call)
     case .consume, .consumeStream: return ConsumeCall<ConsumeRequest>(loop, call)
+    case .readGroup: return ConsumeCall<ReadGroupRequest>(loop, call)
+    case .workQueue: return WorkQueueCall(requester(call, changes: true), on: loop.operations)
+    case .heartbeatGroup: return heartbeat(by: requester(call, changes: false))
     case .getServers:
       return UnaryCall { [core, hosts = call.connection.externalHosts] in
         core.servers($0).map { $0.naming(hosts) }.mapError { Status($0) }
@@ -169,44 +104,69 @@ package final class GRPCService: Sendable {
     case .findOffset: return read(loop, of: \.log, core.findOffset)
     case .getLatest: return getLatest(loop)
     case .backup: return BackupCall(loop, call)
-    case .whoAmI, .checkAccess: preconditionFailure("\(method.path) is served by access control")
     case .checksum: return ChecksumCall(core)
-    case .getStatus:
-      return AsyncCall { [core] request in await core.clusterStatus(request).mapError { Status($0) }
-      }
-    case .getCursor:
-      return AsyncCall { [core] request in
-        await result { () throws(OperationError) in try await core.cursors.get(request) }
-      }.checkingLog(of: method)
-    case .listCursors: return listCursors(call)
-    case .initProducer, .updateLog, .truncateLog, .commitCursor, .deleteCursor, .createLog,
-      .closeLog, .deleteLog, .addServer,
-      .promoteServer, .removeServer,
-      .transferLeadership, .finishUpgrade, .verifyBucket, .takeOverBucket, .saveBucket,
-      .discardRestorePoint:
-      return change(method, call)
+    default: return dispatch(method, call)
     }
   }
 
-  /// Handles a call that changes the log or the cluster. If its deadline passes or the server stops before the change
-  /// is completed, its status says that the outcome is unknown.
-  private func change(_ method: LogMethod, _ call: ServerCall) -> any ServerCallHandler {
-    let check = call.authorization?.laterCheck(of: method.path)
-    let mayDelete =
-      method == .updateLog ? call.authorization?.laterCheck(of: LogMethod.deleteLog.path) : check
-    let requester = Requester(
-      call.subject, at: call.connection.remoteAddress, mayForward: call.mayForward
-    ) { asked, log in
-      (asked == method.action ? check : mayDelete)?(log) ?? true
+  /// Why this server does not start a call; nil if it does.
+  private func refusal(of call: ServerCall, _ traits: LogMethod.Traits) -> Status? {
+    // Another cluster's server may have had this address before.
+    if !call.metadata.isEmpty, let expected = call.metadata["distlog-cluster"],
+      expected != core.about.clusterID
+    {
+      return Status(
+        reason: .clusterMismatch, as: .unavailable,
+        "\(core.about.nodeID) belongs to another cluster, \(core.about.clusterID)")
     }
-    return AsyncCall(
-      .ofChange,
-      serialized: { [core] request in
+    if !traits.contains(.anyServer), let refusal = core.memberRefusal { return Status(refusal) }
+    return !traits.contains(.whileStopping) && loop.operations.isDraining ? .stopping : nil
+  }
+
+  /// Other calls end with their token or password. A change goes on, as it may be stored already, so it checks them with each right.
+  private func requester(_ call: ServerCall, changes: Bool) -> Requester {
+    let isValid = changes ? call.authorization?.laterCheck(of: LogMethod.whoAmI.path) : nil
+    return Requester(
+      call.subject, at: call.connection.remoteAddress, mayForward: call.mayForward,
+      permits: { [subject = call.subject, permits = rules.permits] in
+        isValid?(nil) != false && permits(subject, $0, $1)
+      }, rules: rules)
+  }
+
+  /// If the deadline passes or the server stops before a change is completed, the status says that the outcome is unknown.
+  private func dispatch(_ method: LogMethod, _ call: ServerCall) -> any ServerCallHandler {
+    let changes: Bool = method.row.effect.isChange
+    let doubt = UnknownOutcomeStatuses(
+      atDeadline: .outcomeUnknownAtDeadline, whenStopping: .outcomeUnknownWhenStopping)
+    let handler = AsyncCall(
+      changes ? doubt : nil,
+      serialized: { [core, caller = requester(call, changes: changes)] request in
         await result { () throws(OperationError) in
-          try await core.commands.run(method, request, by: requester)
+          try await core.dispatcher.run(method, serialized: request, by: caller).bytes
         }
-      }
-    ).checkingLog(of: method)
+      })
+    guard method.row.object == .log || method.row.object == .logOrPrefix else { return handler }
+    // So that an open read ends when its caller loses the right on the log.
+    handler.object = { (try? LogMethod.name(in: $0).get()).flatMap(method.log(named:)) }
+    return handler
+  }
+
+  private func heartbeat(by caller: Requester) -> any ServerCallHandler {
+    AsyncCall(
+      nil,
+      ending: { [groups = core.groups] (request: [UInt8]) async -> AsyncCall.Ending in
+        do throws(OperationError) {
+          let pending: PendingAssignment = try await groups.heartbeat(request, by: caller)
+          return { call in
+            call.waitsOnPurpose = pending.request.waitMs > 0
+            return pending.deliver(on: call.eventLoop) {
+              call.finish(with: $0.mapError { Status($0) })
+            }
+          }
+        } catch {
+          return AsyncCall.ending(with: .failure(Status(error)))
+        }
+      })
   }
 
   private func getLatest(_ loop: GRPCLoop) -> any ServerCallHandler {
@@ -227,33 +187,6 @@ package final class GRPCService: Sendable {
       }
       return lookup.cancel
     })
-  }
-
-  private func listCursors(_ call: ServerCall) -> any ServerCallHandler {
-    let handler = AsyncCall { [core, permits = call.permittedObjects] request in
-      await result { () throws(OperationError) in
-        try await core.cursors.list(request, permits: permits)
-      }
-    }
-    handler.object = { request in
-      (try? ListCursorsRequest(reading: request))?.logPrefix == nil
-        ? LogMethod.listCursors.log(in: request) : nil
-    }
-    return handler
-  }
-
-  /// Runs a call that another server has forwarded for its client.
-  /// - Parameter permits: whether the access rules allow a client the method for a log; nil: for any one.
-  package static func run(
-    _ call: ForwardedCall, on core: LogServiceCore,
-    permits: @escaping @Sendable (_ subject: String, LogMethod, _ log: String?) -> Bool
-  ) async -> Result<[UInt8], Status> {
-    if LogMethod(rawValue: call.method)?.dependsOnRecords == true {
-      await core.runner.awaitAnswered()
-    }
-    return await result { () throws(OperationError) in
-      try await core.commands.run(call, permits: permits)
-    }
   }
 
   /// Handles a call on the reader thread, because it may have to wait for the disk.
@@ -278,37 +211,6 @@ package final class GRPCService: Sendable {
   }
 }
 
-extension LogServiceCore {
-  /// The status that refuses a call for another cluster, whose server had this address before; nil for all other calls.
-  fileprivate func clusterRefusal(_ call: ServerCall) -> Status? {
-    guard !call.metadata.isEmpty, let expected = call.metadata["distlog-cluster"],
-      expected != about.clusterID
-    else { return nil }
-    return Status(
-      reason: .clusterMismatch, as: .unavailable,
-      "\(about.nodeID) belongs to another cluster, \(about.clusterID)")
-  }
-
-  /// Why this server does not start a call that needs a member of the client's cluster; nil if it does.
-  package func refusal(ofMemberCall call: ServerCall) -> Status? {
-    clusterRefusal(call) ?? memberRefusal.map { Status($0) }
-  }
-}
-
-extension UnknownOutcomeStatuses {
-  package static var ofChange: Self {
-    Self(atDeadline: .outcomeUnknownAtDeadline, whenStopping: .outcomeUnknownWhenStopping)
-  }
-}
-
-extension AsyncCall {
-  /// Lets the call check the rules for the log that its request is about.
-  fileprivate func checkingLog(of method: LogMethod) -> AsyncCall {
-    if method.scope == .firstField { object = method.log }
-    return self
-  }
-}
-
 extension ServerCall {
   /// Whether this server may forward the call to the leader. Clients that find the leader themselves forbid it. Read this
   /// only while the call starts: afterwards `metadata` is empty, and this is always true.
@@ -316,34 +218,6 @@ extension ServerCall {
 }
 
 extension LogMethod {
-  /// Whether its result may depend on which records this server has.
-  fileprivate var dependsOnRecords: Bool {
-    switch self {
-    case .produce, .produceStream, .produceAll, .initProducer, .getServers, .watchServers,
-      .getStatus, .transferLeadership:
-      false
-    default: true
-    }
-  }
-
-  /// Whether it waits for a scan of the log, or for the uploader.
-  fileprivate var isLengthy: Bool {
-    switch self {
-    case .checksum, .verifyBucket, .saveBucket, .takeOverBucket, .discardRestorePoint: true
-    default: false
-    }
-  }
-
-  /// Nil for the limit of the port.
-  fileprivate var maxRequestBytes: Int? {
-    switch self {
-    case .produce, .produceStream, .produceAll: nil
-    // The longest names of all partitions of a topic.
-    case .consumeStream: 288 << 10
-    default: 64 << 10
-    }
-  }
-
   /// The status that refuses a call. For ProduceStream it also says that none of the stream's records was written.
   func refusing(_ status: Status) -> Status {
     self == .produceStream ? status.markingUnansweredNotWritten : status

@@ -4,7 +4,7 @@ import Protobuf
 import RPC
 
 extension LogMethod {
-  /// Nil if the request names no log for the access rules.
+  /// Nil if the request names no object for the access rules.
   var objectField: ObjectField? {
     let denial: @Sendable (Status, String) -> Status = { status, log in
       // Rules name topics, not partitions.
@@ -15,18 +15,14 @@ extension LogMethod {
     case .produce, .produceStream: ObjectField([8], denial: denial)
     case .produceAll: ObjectField([8], in: 1, denial: denial)
     case .consume, .consumeStream: ObjectField([8, 23], denial: denial)
-    default: scope == .firstField ? ObjectField([1], denial: denial) : nil
+    default:
+      switch row.object {
+      case .log, .logOrPrefix: ObjectField([1], denial: denial)
+      case .group, .anyGroup, .queue: ObjectField([1]) { $1.isEmpty ? $0 : $0.naming($1) }
+      case .cluster, .partOfCluster, .transaction, .several: nil
+      }
     }
   }
-}
-
-extension GroupMethod {
-  var objectField: ObjectField? { self == .list ? nil : .firstField }
-}
-
-extension ObjectField {
-  /// The name of a group or a queue.
-  static var firstField: ObjectField { ObjectField([1]) { $1.isEmpty ? $0 : $0.naming($1) } }
 }
 
 extension Status {

@@ -37,7 +37,9 @@ extension HTTPFrontend {
     }
     let service: LogService = try slot.current.get()
     reply.json { [request, viewer = gate.viewer(caller)] () async throws(OperationError) in
-      let group: GroupInfo = try await service.core.groups.describe(request, by: viewer)
+      let group: GroupInfo = try await service.core.dispatcher.run(
+        .describeGroup, request, by: viewer
+      ).decoded()
       let (partitions, total) = try await service.core.groups.unread(of: group.name, by: viewer)
       var object = JSONObject(details: group, unread: total)
       object.set("unreadByPartition", partitions.map(JSONObject.init(unread:)))

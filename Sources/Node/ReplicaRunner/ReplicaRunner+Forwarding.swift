@@ -34,7 +34,7 @@ extension ReplicaRunner {
   /// Has the leader run a call that this server cannot run. Returns nil if the caller should try again: this server
   /// leads now, or the other one no longer does. Any thread.
   package func askLeader(_ call: ForwardedCall) async -> Result<[UInt8], Status>? {
-    if let link = await linkToLeader(isWork: call.method == QueueMethod.work.path) {
+    if let link = await linkToLeader(isWork: call.method == LogMethod.workQueue.path) {
       defer { link.shared?.release() }
       do throws(RPCError) {
         let answer = try await link.channel.unary(

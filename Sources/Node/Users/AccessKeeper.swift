@@ -1,10 +1,10 @@
 package import AccessGate
-package import ClusterProtocol
-package import GRPCWire
+import ClusterProtocol
+import GRPCWire
 import Glibc
 import ReplicaAccess
 package import ReplicaRunner
-import LogOperations
+package import LogOperations
 import LogState
 import NIOCore
 import Protobuf
@@ -14,7 +14,7 @@ import Synchronization
 /// Keeps the users and stored rules of this server's gate up to date with its replica.
 package final class AccessKeeper: AccessSource {
   /// Asks the leader for the committed revision. The response is an `AccessChanges` with only that.
-  private static let revisionMethod: String = "/raft.v1.Raft/AccessRevision"
+  fileprivate static let revisionMethod: String = "/raft.v1.Raft/AccessRevision"
   /// How long `nextCatchUp` waits for a leader and its entries.
   private static let longestCatchUp: Duration = .seconds(3)
   /// How long a login waits for that. After 2 s, clients take a server for one that hangs.
@@ -156,21 +156,10 @@ package final class AccessKeeper: AccessSource {
     }
   }
 
-  private static func committedRevision(_ runner: ReplicaRunner) async -> UInt64? {
+  fileprivate static func committedRevision(_ runner: ReplicaRunner) async -> UInt64? {
     // A read cannot be cancelled, and waits for the leader's first commit, which a full disk may put off.
     guard runner.status.isReady, await runner.linearizableEnd() != nil else { return nil }
     return await runner.committedAccess()?.revision
-  }
-
-  /// Answers another server's question for the revision. Returns nil for other calls.
-  package static func answer(_ call: ForwardedCall, _ runner: ReplicaRunner) async -> Result<
-    [UInt8], Status
-  >? {
-    guard call.method == revisionMethod else { return nil }
-    guard let revision = await committedRevision(runner) else { return .failure(.notReady) }
-    var answer = AccessChanges()
-    answer.revision = revision
-    return .success(answer.serialized())
   }
 
   // MARK: The other servers
@@ -208,5 +197,17 @@ package final class AccessKeeper: AccessSource {
     }
     defer { timer.cancel() }
     return await task.value
+  }
+}
+
+extension MethodRouter {
+  /// Answers another server's question for the revision.
+  package mutating func addAccessRevision(_ runner: ReplicaRunner) {
+    add(forwarded: AccessKeeper.revisionMethod) { _, _, _ async throws(OperationError) in
+      guard let revision = await AccessKeeper.committedRevision(runner) else { throw .notReady }
+      var answer = AccessChanges()
+      answer.revision = revision
+      return answer.serialized()
+    }
   }
 }

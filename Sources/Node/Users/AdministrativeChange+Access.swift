@@ -22,13 +22,13 @@ extension AdministrativeChange {
       change.granted.map { "grant \($0.text)" } + change.revoked.map { "revoke \($0.text)" }
     let method: String
     switch change.kind {
-    case .create: method = UserMethod.create.path
-    case .delete: method = UserMethod.delete.path
+    case .create: method = LogMethod.createUser.path
+    case .delete: method = LogMethod.deleteUser.path
     case .rotate:
-      method = UserMethod.rotate.path
+      method = LogMethod.rotatePassword.path
       parts.append("keep the old one for \(change.keepOldSeconds) s")
     case .edit:
-      method = change.verifiers.isEmpty ? UserMethod.changeRules.path : "AlterUserScramCredentials"
+      method = change.verifiers.isEmpty ? LogMethod.changeRules.path : "AlterUserScramCredentials"
       parts += change.verifiers.map {
         "\($0.storedKey.isEmpty ? "remove" : "set") \($0.hash.mechanism)"
       }

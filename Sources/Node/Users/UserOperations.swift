@@ -35,9 +35,6 @@ package struct UserOperations: Sendable {
     return UserName.prefix + name
   }
 
-  /// Throws unless the caller may change users and rules.
-  package func requireAccess() throws(OperationError) { _ = try rights() }
-
   private func rights() throws(OperationError) -> CallRights {
     try caller.require([(Action.access.rawValue, LogName.default)])
   }
@@ -67,13 +64,13 @@ package struct UserOperations: Sendable {
     }
     try RuleReview(gate).check(
       changes, isUpgraded: core.runner.logs.featureLevel >= FeatureLevel.version2)
-    return try await core.commands.anywhere(
+    return try await core.dispatcher.anywhere(
       Self.forwardedMethod, bytes, making: AdministrativeChange.all(in: changes), by: caller,
       rights
     ) { _ async throws(OperationError) in
       try await changeHere(request, rights)
     } decode: { (response: [UInt8]) throws(OperationError) in
-      try core.commands.decode(response: response)
+      try ChangeAccessResponse(response: response)
     }
   }
 

@@ -1,53 +1,67 @@
 import AccessControl
 package import AccessGate
-package import ClusterProtocol
-package import LogAPI
+import ClusterProtocol
+import LogAPI
 package import LogOperations
 import LogState
 import Passwords
 import Protobuf
 
-/// The methods of the service `log.v1.Users`. Any server, any thread.
-package struct UserRequests: Sendable {
+extension MethodRouter {
+  package mutating func addUsers(_ gate: AccessGate) {
+    let make = { @Sendable (call: MethodCall) -> UserRequests in
+      UserRequests(
+        core: call.core, operations: UserOperations(on: call.core, gate, by: call.caller))
+    }
+    add(.createUser, UserRequests.create, of: make)
+    add(.rotatePassword, UserRequests.rotate, of: make)
+    add(.deleteUser, UserRequests.delete, of: make)
+    add(.changeRules, UserRequests.changeRules, of: make)
+    add(.listUsers, UserRequests.users, of: make)
+    add(.listRules, UserRequests.rules, of: make)
+    add(forwarded: UserOperations.forwardedMethod) {
+      request, caller, core async throws(OperationError) in
+      try await UserOperations(on: core, gate, by: caller)
+        .change(AccessChanges(request: request).changes).serialized()
+    }
+  }
+}
+
+/// The handlers of the service `log.v1.Users`. Any server, any thread.
+private struct UserRequests {
   /// A page ends with the subject that fills it.
   private static let itemsPerPage: Int = 500
 
-  private let core: LogServiceCore
-  private let operations: UserOperations
+  let core: LogServiceCore
+  let operations: UserOperations
 
-  package init(on core: LogServiceCore, _ gate: AccessGate, by caller: Requester) {
-    (self.core, operations) = (core, UserOperations(on: core, gate, by: caller))
+  func create(_ request: CreateUserRequest) async throws(OperationError) -> ChangeAccessResponse {
+    try await change(
+      [setting(request.password, of: request.name, .create)]
+        + Array(granting: request.grant.map(RuleReview(operations.gate).spelling)))
   }
 
-  /// Runs a serialized request.
-  package func run(_ method: UserMethod, _ bytes: [UInt8]) async throws(OperationError) -> [UInt8] {
-    if method.isChange { try operations.requireAccess() }
-    let changes: [AccessChange]
-    switch method {
-    case .list: return try await users(core.commands.decode(bytes)).serialized()
-    case .listRules: return try await rules(core.commands.decode(bytes)).serialized()
-    case .create:
-      let request: CreateUserRequest = try core.commands.decode(bytes)
-      changes =
-        try await [setting(request.password, of: request.name, .create)]
-        + Array(granting: request.grant.map(RuleReview(operations.gate).spelling))
-    case .rotate:
-      let request: RotatePasswordRequest = try core.commands.decode(bytes)
-      var change: AccessChange = try await setting(request.password, of: request.name, .rotate)
-      (change.keepOldSeconds, change.passwordTime) = (request.keepOldSeconds, core.clock())
-      changes = [change]
-    case .delete:
-      let request: DeleteUserRequest = try core.commands.decode(bytes)
-      changes = [AccessChange(.delete, of: try UserOperations.subject(of: request.name))]
-    case .changeRules: return try await changeRules(core.commands.decode(bytes)).serialized()
-    }
+  func rotate(_ request: RotatePasswordRequest) async throws(OperationError) -> ChangeAccessResponse
+  {
+    var rotation: AccessChange = try await setting(request.password, of: request.name, .rotate)
+    (rotation.keepOldSeconds, rotation.passwordTime) = (request.keepOldSeconds, core.clock())
+    return try await change([rotation])
+  }
+
+  func delete(_ request: DeleteUserRequest) async throws(OperationError) -> ChangeAccessResponse {
+    try await change([AccessChange(.delete, of: UserOperations.subject(of: request.name))])
+  }
+
+  private func change(_ changes: [AccessChange]) async throws(OperationError)
+    -> ChangeAccessResponse
+  {
     let isUnchanged: Bool = keepsUser(changes[0])
     var response: ChangeAccessResponse = try await operations.change(changes)
     response.userUnchanged = isUnchanged
-    return response.serialized()
+    return response
   }
 
-  private func changeRules(_ request: ChangeRulesRequest) async throws(OperationError)
+  func changeRules(_ request: ChangeRulesRequest) async throws(OperationError)
     -> ChangeAccessResponse
   {
     let review = RuleReview(operations.gate)
@@ -65,13 +79,6 @@ package struct UserRequests: Sendable {
     guard change.kind != .delete else { return old?.isUser == false }
     let current: [PasswordVerifier] = old?.verifiers.filter(\.isCurrent) ?? []
     return !current.isEmpty && current.allSatisfy(change.verifiers.contains)
-  }
-
-  /// Runs a change that another server has forwarded for its client. Returns nil for other calls.
-  package func run(_ call: ForwardedCall) async throws(OperationError) -> [UInt8]? {
-    guard call.method == UserOperations.forwardedMethod else { return nil }
-    let request: AccessChanges = try core.commands.decode(call.request)
-    return try await operations.change(request.changes).serialized()
   }
 
   private func setting(_ password: String, of name: String, _ kind: AccessChange.Kind)
@@ -96,8 +103,7 @@ package struct UserRequests: Sendable {
     return change
   }
 
-  private func users(_ request: ListUsersRequest) async throws(OperationError) -> ListUsersResponse
-  {
+  func users(_ request: ListUsersRequest) async throws(OperationError) -> ListUsersResponse {
     let found: [SubjectAccess] = try await operations.current()
       .subjects(after: UserName.prefix + request.after).filter(\.isUser)
     var response = ListUsersResponse()
@@ -114,8 +120,7 @@ package struct UserRequests: Sendable {
     return response
   }
 
-  private func rules(_ request: ListRulesRequest) async throws(OperationError) -> ListRulesResponse
-  {
+  func rules(_ request: ListRulesRequest) async throws(OperationError) -> ListRulesResponse {
     var response = ListRulesResponse()
     let table: AccessTable = try await operations.current()
     let review = RuleReview(operations.gate, table: table)

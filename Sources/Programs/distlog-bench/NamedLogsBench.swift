@@ -61,7 +61,7 @@ extension Bench {
     var request = DescribeLogRequest()
     request.name = log
     let channel = channel(to: server)
-    let info = try await channel.unary(LogMethod.describeLog.rawValue, request.serialized())
+    let info = try await channel.unary(LogMethod.describeLog.path, request.serialized())
     await channel.close()
     return try LogInfo(serialized: info)
   }
@@ -81,7 +81,7 @@ extension Bench {
           for log in stride(from: caller, to: logs, by: callers) {
             var request = CreateLogRequest()
             request.name = RecordBytes.name(of: log)
-            _ = try await channel.unary(LogMethod.createLog.rawValue, request.serialized())
+            _ = try await channel.unary(LogMethod.createLog.path, request.serialized())
           }
         }
       }
@@ -105,7 +105,7 @@ extension Bench {
       request.prefix = String(RecordBytes.name(of: 1_000 * thousand).dropLast(3))
       let began = monotonicNow()
       let page = try ListLogsResponse(
-        serialized: await channel.unary(LogMethod.listLogs.rawValue, request.serialized()))
+        serialized: await channel.unary(LogMethod.listLogs.path, request.serialized()))
       tally.latency.record(monotonicNow() - began)
       tally.records += UInt64(page.logs.count)
     }
@@ -123,7 +123,7 @@ extension Bench {
     request.prefix = "log-"
     while true {
       let page = try ListLogsResponse(
-        serialized: await channel.unary(LogMethod.listLogs.rawValue, request.serialized()))
+        serialized: await channel.unary(LogMethod.listLogs.path, request.serialized()))
       sum += page.logs.reduce(0) { $0 + $1.endOffset }
       guard page.more, let last = page.logs.last else { break }
       request.after = last.name
@@ -134,7 +134,7 @@ extension Bench {
 
   private func pipeline(_ bytes: RecordBytes) async throws -> Outcome {
     try await run(
-      .pipelined, bytes, on: server, answers: .produce, path: LogMethod.produceStream.rawValue)
+      .pipelined, bytes, on: server, answers: .produce, path: LogMethod.produceStream.path)
   }
 
   fileprivate func produceInTurn(_ logs: Int) async throws -> Row {

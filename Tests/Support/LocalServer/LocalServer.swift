@@ -55,7 +55,8 @@ package final class LocalServer<Group: ReplicaAccess>: Sendable {
     service = LogService(core, on: [threads.next()])
     runner.start(onCommit: service.committed, onLogsChange: service.logsChanged)
     await runner.wait(within: .seconds(60)) { $0.isReady }
-    _ = try await core.commands.run(.finishUpgrade, [], by: Requester("root") { _, _ in true })
+    _ = try await core.dispatcher.run(
+      .finishUpgrade, serialized: [], by: Requester("root") { _, _ in true })
   }
 
   package func stop() async throws {

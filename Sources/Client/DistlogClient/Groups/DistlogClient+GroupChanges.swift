@@ -51,7 +51,7 @@ extension DistlogClient {
     guard offsets != [] else { return 0 }
     let request = RedriveGroupRequest(name, offsets: offsets, discards: discards)
     let response: RedriveGroupResponse = try await callGroups(
-      .redrive, request, isRepeatable: false)
+      .redriveGroup, request, isRepeatable: false)
     return response.count
   }
 
@@ -61,7 +61,7 @@ extension DistlogClient {
     var request: UpdateGroupRequest = .init()
     request.group = name
     fill(&request)
-    return GroupDescription(try await callGroups(.update, request, isRepeatable: true))
+    return GroupDescription(try await callGroups(.updateGroup, request, isRepeatable: true))
   }
 }
 

@@ -18,7 +18,7 @@ extension DistlogClient {
   {
     var request: DescribeGroupRequest = .init()
     (request.group, request.previewReset) = (name, GroupStart(start))
-    let info: GroupInfo = try await callGroups(.describe, request, isRepeatable: true)
+    let info: GroupInfo = try await callGroups(.describeGroup, request, isRepeatable: true)
     guard let counted = info.resetPreview else { throw .unexpectedResponse("no preview") }
     var preview: MovePreview = .init()
     (preview.skipped, preview.repeated) = (counted.skipped, counted.repeated)
@@ -33,7 +33,7 @@ extension DistlogClient {
     var request = DescribeGroupRequest()
     request.group = name
     request.previewRedrive = RedriveGroupRequest(name, offsets: offsets, discards: discards)
-    let info: GroupInfo = try await callGroups(.describe, request, isRepeatable: true)
+    let info: GroupInfo = try await callGroups(.describeGroup, request, isRepeatable: true)
     guard let counted = info.redrivePreview else { throw .unexpectedResponse("no preview") }
     return counted.count
   }

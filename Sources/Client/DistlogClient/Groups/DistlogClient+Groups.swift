@@ -27,7 +27,7 @@ extension DistlogClient {
     request.ifNotExists = ifNotExists
     if ifNotExists, options.start != .earliest { try await warnOfUnusedStart(ofGroup: name) }
     let group: GroupDescription = .init(
-      try await callGroups(.create, request, isRepeatable: ifNotExists))
+      try await callGroups(.createGroup, request, isRepeatable: ifNotExists))
     if ifNotExists, case let kept = options.differences(from: group.options), !kept.isEmpty {
       throw .groupExists(name, withOther: kept.joined(separator: ", "))
     }
@@ -52,7 +52,7 @@ extension DistlogClient {
     var request = DescribeGroupRequest()
     request.group = name
     request.withRecords = withRecords
-    return GroupDescription(try await callGroups(.describe, request, isRepeatable: true))
+    return GroupDescription(try await callGroups(.describeGroup, request, isRepeatable: true))
   }
 
   /// Returns the groups whose names start with `prefix` and that the access rules let this client use, by name.
@@ -66,7 +66,7 @@ extension DistlogClient {
     var request: ListGroupsRequest = first
     var groups: [GroupDescription] = []
     while true {
-      let page: ListGroupsResponse = try await callGroups(.list, request, isRepeatable: true)
+      let page: ListGroupsResponse = try await callGroups(.listGroups, request, isRepeatable: true)
       groups += page.groups.map { GroupDescription($0) }
       guard page.more, let last = page.groups.last?.name, last > request.after else {
         return groups
@@ -83,7 +83,7 @@ extension DistlogClient {
     var request = ResetGroupRequest()
     request.group = name
     request.start = GroupStart(start)
-    return GroupDescription(try await callGroups(.reset, request, isRepeatable: false))
+    return GroupDescription(try await callGroups(.resetGroup, request, isRepeatable: false))
   }
 
   /// Passes the next record of a slot without handling it. It does not become a dead letter.
@@ -99,18 +99,18 @@ extension DistlogClient {
     request.position = slot.position
     request.redrivePosition = slot.redrivePosition
     // A repeat would report a skip that succeeded as SLOT_MOVED.
-    return GroupDescription(try await callGroups(.skip, request, isRepeatable: false))
+    return GroupDescription(try await callGroups(.skipGroupRecord, request, isRepeatable: false))
   }
 
   /// Deletes a group with its progress. Its members end with the reason GROUP_NOT_FOUND.
   public func deleteGroup(_ name: String) async throws(DistlogError) {
     var request = DeleteGroupRequest()
     request.group = name
-    let _: DeleteGroupResponse = try await callGroups(.delete, request, isRepeatable: false)
+    let _: DeleteGroupResponse = try await callGroups(.deleteGroup, request, isRepeatable: false)
   }
 
   func callGroups<Response: ProtobufMessage>(
-    _ method: GroupMethod, _ request: some ProtobufMessage, isRepeatable: Bool
+    _ method: LogMethod, _ request: some ProtobufMessage, isRepeatable: Bool
   ) async throws(DistlogError) -> Response {
     try await callLeader(path: method.path, request.serialized(), isRepeatable: isRepeatable)
   }

@@ -180,7 +180,7 @@ final class MemberDriver: Sendable {
       }
     case .hold(let request):
       begin(.hold, &state) { [client] () throws(DistlogError) in
-        .assigned(try await client.callGroups(.heartbeat, request, isRepeatable: true), .hold)
+        .assigned(try await client.callGroups(.heartbeatGroup, request, isRepeatable: true), .hold)
       }
     case .read(let request):
       begin(.read, &state) { () throws(DistlogError) in .read(try await self.read(request)) }
@@ -191,7 +191,7 @@ final class MemberDriver: Sendable {
       begin(.commit, &state) { [client] () throws(DistlogError) in
         let bytes = request.serialized(appending: outputs)
         let assignment: GroupAssignment = try await client.callLeader(
-          path: GroupMethod.commit.path, bytes, isRepeatable: true)
+          path: LogMethod.commitGroup.path, bytes, isRepeatable: true)
         self.warnOfLongWait(after: request)
         return .assigned(assignment, .commit)
       }
@@ -201,7 +201,8 @@ final class MemberDriver: Sendable {
       }
     case .leave(let request):
       begin(.leave, &state) { [client] () throws(DistlogError) in
-        let _: LeaveGroupResponse = try await client.callGroups(.leave, request, isRepeatable: true)
+        let _: LeaveGroupResponse = try await client.callGroups(
+          .leaveGroup, request, isRepeatable: true)
         return .left
       }
     case .timer(let delay): begin(.timer, after: delay, &state) { .timer }
@@ -241,12 +242,12 @@ final class MemberDriver: Sendable {
     if request.groupID == 0, options.namesStart || options.group.start != .earliest {
       try await client.warnOfUnusedStart(ofGroup: group)
     }
-    return try await client.callGroups(.join, request, isRepeatable: true)
+    return try await client.callGroups(.joinGroup, request, isRepeatable: true)
   }
 
   /// Servers count `lost` only for a source of one log. For others, a read shows whether a group without lag has losses to report.
   private func describe(_ request: DescribeGroupRequest) async throws(DistlogError) -> GroupInfo {
-    var info: GroupInfo = try await client.callGroups(.describe, request, isRepeatable: true)
+    var info: GroupInfo = try await client.callGroups(.describeGroup, request, isRepeatable: true)
     if !options.follows, !info.openTransaction.isEmpty {
       client.warnings.once("group \(group): \(TransactionWait.text(info.openTransaction))")
     }
@@ -258,7 +259,7 @@ final class MemberDriver: Sendable {
     while info.lost == 0, probe.positions.min() ?? .max < info.endPosition {
       // Another server than the leader may not know of the deletion yet.
       let response: ReadGroupResponse = try await client.callGroups(
-        .read, probe, isRepeatable: true)
+        .readGroup, probe, isRepeatable: true)
       info.lost = UInt64(response.losses.count)
       guard exchange(&probe.positions, with: response.positions) != response.positions else {
         break
@@ -278,7 +279,7 @@ final class MemberDriver: Sendable {
       request.heldSlots = state.read { $0.core.heldSlots }
     }
     return try await client.callLeader(
-      path: GroupMethod.heartbeat.path, request.serialized(), isRepeatable: true,
+      path: LogMethod.heartbeatGroup.path, request.serialized(), isRepeatable: true,
       longPoll: Duration(timeout))
   }
 
@@ -291,7 +292,7 @@ final class MemberDriver: Sendable {
     return batch
   }
 
-  private func read(_ request: ReadGroupRequest, _ method: GroupMethod = .read)
+  private func read(_ request: ReadGroupRequest, _ method: LogMethod = .readGroup)
     async throws(DistlogError) -> GroupBatch
   {
     let limit = ContinuousClock.now + client.configuration.timeout

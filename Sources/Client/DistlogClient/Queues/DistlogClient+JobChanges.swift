@@ -67,7 +67,7 @@ extension DistlogClient {
     var found: [String: JobErrorSummary] = [:]
     var part: ListJobErrorsResponse
     repeat {
-      part = try await callQueues(.listErrors, request, isRepeatable: true)
+      part = try await callQueues(.listJobErrors, request, isRepeatable: true)
       for error in part.errors {
         var sum: JobErrorSummary =
           found[error.line] ?? JobErrorSummary(line: error.line, exampleOffset: error.exampleOffset)
@@ -96,7 +96,7 @@ extension DistlogClient {
     var count: UInt64 = 0
     var part: ChangeJobsResponse
     repeat {
-      part = try await callQueues(.change, request, isRepeatable: request.all || dryRun)
+      part = try await callQueues(.changeJobs, request, isRepeatable: request.all || dryRun)
       count &+= part.count
       await progress(count)
       request.position = part.position

@@ -61,7 +61,8 @@ extension DistlogClient {
     _ name: JobDescription.Name, in queue: String
   ) async throws(DistlogError) -> JobDescription {
     // A repeat could hit the next job with this id.
-    JobDescription(try await callQueues(.cancel, JobRequest(name, in: queue), isRepeatable: false))
+    JobDescription(
+      try await callQueues(.cancelJob, JobRequest(name, in: queue), isRepeatable: false))
   }
 
   /// Gives dead jobs a new set of attempts, and returns their number.
@@ -97,7 +98,8 @@ extension DistlogClient {
     (request.queue, request.all, request.discard) = (queue, names == nil, discards)
     request.ids = chosen.ids
     request.offsets = chosen.offsets
-    let response: RedriveJobsResponse = try await callQueues(.redrive, request, isRepeatable: false)
+    let response: RedriveJobsResponse = try await callQueues(
+      .redriveJobs, request, isRepeatable: false)
     return response.count
   }
 }

@@ -24,7 +24,7 @@ extension DistlogClient {
     var request = CreateQueueRequest()
     (request.queue, request.config, request.ifNotExists) = (name, try options.config(), ifNotExists)
     request.config?.contentType = contentType
-    return QueueDescription(try await callQueues(.create, request, isRepeatable: ifNotExists))
+    return QueueDescription(try await callQueues(.createQueue, request, isRepeatable: ifNotExists))
   }
 
   /// Changes the settings that `options` names, also for running workers.
@@ -51,7 +51,7 @@ extension DistlogClient {
   public func describeQueue(_ name: String) async throws(DistlogError) -> QueueDescription {
     var request = DescribeQueueRequest()
     request.queue = name
-    return QueueDescription(try await callQueues(.describe, request, isRepeatable: true))
+    return QueueDescription(try await callQueues(.describeQueue, request, isRepeatable: true))
   }
 
   /// Returns the queues whose names start with `prefix` and that the access rules let this client describe, by name.
@@ -60,7 +60,7 @@ extension DistlogClient {
     request.prefix = prefix
     var queues: [QueueDescription] = []
     while true {
-      let page: ListQueuesResponse = try await callQueues(.list, request, isRepeatable: true)
+      let page: ListQueuesResponse = try await callQueues(.listQueues, request, isRepeatable: true)
       queues += page.queues.map { QueueDescription($0) }
       guard page.more, let last = page.queues.last?.name, last > request.after else {
         return queues
@@ -88,11 +88,11 @@ extension DistlogClient {
   {
     var request = UpdateQueueRequest()
     (request.queue, request.config) = (name, config)
-    return QueueDescription(try await callQueues(.update, request, isRepeatable: true))
+    return QueueDescription(try await callQueues(.updateQueue, request, isRepeatable: true))
   }
 
   func callQueues<Response: ProtobufMessage>(
-    _ method: QueueMethod, _ request: some ProtobufMessage, isRepeatable: Bool,
+    _ method: LogMethod, _ request: some ProtobufMessage, isRepeatable: Bool,
     longPoll: Duration? = nil
   ) async throws(DistlogError) -> Response {
     try await callLeader(

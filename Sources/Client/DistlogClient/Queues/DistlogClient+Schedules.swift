@@ -71,7 +71,7 @@ extension DistlogClient {
   }
 
   private func callSchedule(
-    _ method: QueueMethod, _ name: String, in queue: String
+    _ method: LogMethod, _ name: String, in queue: String
   ) async throws(DistlogError) -> ScheduleInfo {
     var request = ScheduleRequest()
     request.queue = queue

@@ -126,7 +126,7 @@ struct QueueLoop {
   private func send() async throws(DistlogError) -> WorkQueueResponse {
     let wait: Duration = .milliseconds(request.waitMs)
     let response: WorkQueueResponse = try await pool.client.callQueues(
-      .work, request, isRepeatable: true,
+      .workQueue, request, isRepeatable: true,
       longPoll: wait == .zero ? nil : wait + pool.client.configuration.timeout / 2)
     pool.received(response, after: lease)
     return response

@@ -158,7 +158,7 @@ final class QueuePool: Sendable {
   private func renew(_ renewal: WorkQueueRequest) async -> Bool {
     do {
       let response: WorkQueueResponse = try await client.callQueues(
-        .work, renewal, isRepeatable: true,
+        .workQueue, renewal, isRepeatable: true,
         longPoll: max(.seconds(1), min(options.lease / 3, client.configuration.timeout / 2)))
       return !response.leaseEnded
     } catch {

@@ -114,7 +114,7 @@ struct ConnectCall {
       }
     }
     // No job may go to a worker that has left.
-    if method.path == QueueMethod.work.path { reply.exchange.isLive = true }
+    if method.path == LogMethod.workQueue.path { reply.exchange.isLive = true }
   }
 
   private func respond(_ message: [UInt8]) {

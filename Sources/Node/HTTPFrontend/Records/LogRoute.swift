@@ -49,7 +49,9 @@ enum LogRoute {
   /// The operations by HTTP method.
   var methods: KeyValuePairs<String, LogMethod> {
     switch self {
-    case .records, .work: ["POST": .produce]
+    case .records: ["POST": .produce]
+    case .work(.group, _): ["POST": .joinGroup]
+    case .work(.queue, _): ["POST": .workQueue]
     case .keys: ["GET": .getLatest]
     case .cursors: ["GET": .listCursors]
     case .cursor: ["DELETE": .deleteCursor, "GET": .getCursor, "PUT": .commitCursor]

@@ -6,6 +6,7 @@ import JSON
 import LogAPI
 import Replication
 import LogOperations
+import Protobuf
 import NIOCore
 
 /// Appends on /v1/records, look-ups on /v1/keys, and cursors on /v1/cursors (docs/http.md).
@@ -13,7 +14,7 @@ extension HTTPFrontend {
   /// Refuses a request before its body is read, if the body could not change that.
   func admit(to route: LogRoute, _ reply: Reply, _ caller: Caller) throws(OperationError) {
     let method = try authorize(route, reply, caller)
-    guard method == .produce || method == .commitCursor else { throw .noBody }
+    guard reply.request.method == "POST" || method == .commitCursor else { throw .noBody }
   }
 
   func serve(_ route: LogRoute, _ reply: Reply, _ caller: Caller) throws(OperationError) {
@@ -37,7 +38,7 @@ extension HTTPFrontend {
     case (.cursor(let log, let name), .deleteCursor):
       var request = DeleteCursorRequest(log: log, name: name)
       request.wholeTopic = isWhole
-      change(request, core, reply, caller) { _ in
+      change(method, request, core, reply, caller) { (_: DeleteCursorResponse) in
         reply.send(HTTPResponse(204))
       }
     case (.cursor(let log, let name), _):
@@ -69,7 +70,7 @@ extension HTTPFrontend {
         throw .badRequest("a \(source) name has \(isGroup ? ShortName.rule : LogName.rule)")
       }
       if let denial = gate.denial(to: caller)
-        ?? gate.denial(of: [isGroup ? "group" : "work"], on: name, to: caller)
+        ?? gate.denial(of: method.actions, on: name, to: caller)
       {
         throw denial
       }
@@ -197,7 +198,9 @@ extension HTTPFrontend {
     _ caller: Caller
   ) {
     func commit(_ request: CommitCursorRequest) {
-      change(request, service.core, reply, caller) { reply.json(JSONObject(cursor: $0).text) }
+      change(.commitCursor, request, service.core, reply, caller) { (cursor: CursorInfo) in
+        reply.json(JSONObject(cursor: cursor).text)
+      }
     }
     reply.examineBody { (parsed: Result<(CommitCursorRequest, HistoryOffset), OperationError>) in
       switch parsed {
@@ -233,15 +236,16 @@ extension HTTPFrontend {
     return (request, place)
   }
 
-  private func change<Request: LogCommand>(
-    _ command: Request, _ core: LogServiceCore, _ reply: Reply, _ caller: Caller,
-    then done: @escaping (Request.Response) -> Void
+  private func change<Response: ProtobufMessage>(
+    _ method: LogMethod, _ request: some ProtobufMessage, _ core: LogServiceCore, _ reply: Reply,
+    _ caller: Caller,
+    then done: @escaping (Response) -> Void
   ) {
     reply.run(
       {
         [requester = gate.requester(caller, at: reply.exchange.client.address)] ()
-          throws(OperationError) in
-        try await core.commands.run(command, by: requester)
+          throws(OperationError) -> Response in
+        try await core.dispatcher.run(method, request, by: requester).decoded()
       }, then: done)
   }
 }

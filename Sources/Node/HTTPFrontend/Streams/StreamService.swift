@@ -284,7 +284,7 @@ extension HTTPFrontend {
       var request = CreateLogRequest()
       (request.name, request.config) = (name, config)
       do throws(OperationError) {
-        _ = try await service.core.commands.run(request, by: requester)
+        try await service.core.dispatcher.run(.createLog, request, by: requester)
         return true
       } catch {
         guard error.reason == .logExists else { throw error }
@@ -323,7 +323,7 @@ extension HTTPFrontend {
     reply.run { () async throws(OperationError) -> Void in
       var request = DeleteLogRequest()
       request.name = name
-      _ = try await service.core.commands.run(request, by: requester)
+      try await service.core.dispatcher.run(.deleteLog, request, by: requester)
     } then: { _ in
       reply.send(HTTPResponse(204))
     }

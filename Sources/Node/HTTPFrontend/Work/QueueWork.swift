@@ -62,6 +62,7 @@ struct QueueWork {
   }
 
   /// Writes the jobs of a response without decoding their records, and returns its other fields.
+  /// Tests/Process/queues/queue_writes.py fails if the JSON lacks a field of the proto.
   private func write(
     _ response: UnsafeRawBufferPointer, as text: RecordText, to body: inout OutputBuffer
   ) throws(ProtobufError) -> WorkQueueResponse {

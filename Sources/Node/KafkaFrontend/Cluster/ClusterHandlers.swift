@@ -72,7 +72,7 @@ final class ClusterHandlers {
     _ topics: ArraySlice<String>, for call: AnyKafkaCall,
     then done: @escaping ([String: KafkaErrorCode]) -> Void
   ) {
-    let (commands, requester) = (loop.core.commands, call.forwardingRequester)
+    let (dispatcher, requester) = (loop.core.dispatcher, call.forwardingRequester)
     let reports: LimitReports = loop.core.limitReports
     let partitions = UInt32(loop.defaultPartitions)
     call.run(
@@ -81,7 +81,7 @@ final class ClusterHandlers {
         for topic in topics {
           do throws(OperationError) {
             let request = CreateLogRequest(topic: topic, partitions: partitions)
-            _ = try await commands.run(request, by: requester)
+            try await dispatcher.run(.createLog, request, by: requester)
           } catch {
             reports.note(error, of: requester)
             let code = KafkaErrorCode(error)

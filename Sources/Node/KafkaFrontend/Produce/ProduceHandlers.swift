@@ -37,7 +37,7 @@ final class ProduceHandlers {
     call.respond(after: {
       [core = call.loop.core, requester = call.forwardingRequester] in
       do throws(OperationError) {
-        let id: UInt64 = try await core.commands.newProducerID(by: requester)
+        let id: UInt64 = try await core.newProducerID(by: requester)
         return .init { ($0.producerId, $0.producerEpoch) = (Int64(clamping: id), 0) }
       } catch {
         core.limitReports.note(error, of: requester)

@@ -3,6 +3,7 @@ import ReplicaAccess
 import KafkaWire
 import LogAPI
 import LogOperations
+import Protobuf
 import LogState
 
 /// Changes topics for one client, through the commands of `LogOperations`. Names are valid, and this server is up to date.
@@ -29,7 +30,7 @@ struct TopicAdministrator: Sendable {
     var request = CreateLogRequest()
     (request.name, request.config) = (topic.name, try config.change())
     request.config?.partitions = try partitions(of: topic)
-    try await run(request)
+    try await run(.createLog, request)
     return (request.config?.partitions ?? 0, config)
   }
 
@@ -51,7 +52,7 @@ struct TopicAdministrator: Sendable {
         .invalidReplicaAssignment,
         "\(given) assignments for \(config.partitions - old) new partitions")
     }
-    try await run(UpdateLogRequest(name: topic.name, config: config))
+    try await run(.updateLog, UpdateLogRequest(name: topic.name, config: config))
   }
 
   /// - Parameter replacesAll: whether settings without an edit return to their defaults.
@@ -61,7 +62,7 @@ struct TopicAdministrator: Sendable {
     var new = TopicConfig(of: try log(topic), core)
     if replacesAll { new.removeAll() }
     try new.apply(edits)
-    try await run(UpdateLogRequest(name: topic, config: new.change()))
+    try await run(.updateLog, UpdateLogRequest(name: topic, config: new.change()))
   }
 
   /// - Parameter id: zero for any.
@@ -70,7 +71,7 @@ struct TopicAdministrator: Sendable {
     guard !LogName.isPermanent(topic) else {
       throw TopicError(.policyViolation, "the log \"\(topic)\" cannot be deleted")
     }
-    try await run(DeleteLogRequest(name: topic))
+    try await run(.deleteLog, DeleteLogRequest(name: topic))
   }
 
   /// Returns the partition's new start. It stops before removed offsets that directly precede `offset`.
@@ -81,6 +82,7 @@ struct TopicAdministrator: Sendable {
     let log = try log(topic, partition)
     let start = offset == -1 ? log.offsets.upperBound : UInt64(bitPattern: offset)
     let info = try await run(
+      .truncateLog,
       TruncateLogRequest(
         name: LogName.explicit(log.name, among: log.partitions), beforeOffset: start))
     return Int64(info?.startOffset ?? log.offsets.lowerBound)
@@ -123,12 +125,16 @@ struct TopicAdministrator: Sendable {
     return UInt32(count)
   }
 
+  /// Returns the log after the change; nil after a dry run or a deletion.
   @discardableResult
-  private func run<Request: LogCommand>(_ command: Request) async throws(TopicError) -> Request
-    .Response?
+  private func run(_ method: LogMethod, _ request: some ProtobufMessage) async throws(TopicError)
+    -> LogInfo?
   {
     guard !isDryRun else { return nil }
-    do { return try await core.commands.run(command, by: requester) } catch {
+    do throws(OperationError) {
+      let answer = try await core.dispatcher.run(method, request, by: requester)
+      return try method == .deleteLog ? nil : answer.decoded() as LogInfo
+    } catch {
       core.limitReports.note(error, of: requester)
       throw TopicError(error)
     }

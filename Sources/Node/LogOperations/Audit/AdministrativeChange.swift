@@ -23,6 +23,10 @@ package struct AdministrativeChange: Sendable {
     (self.object, self.details) = (object, details)
   }
 
+  init(_ method: LogMethod, of object: String, request: [UInt8]) {
+    self.init(method.path, of: object, .request(request, path: method.path))
+  }
+
   /// A reset of the offsets of a group of Kafka clients.
   init(resetting group: String, to offsets: [KafkaOffset]) {
     let maxNamed: Int = 64
@@ -34,76 +38,12 @@ package struct AdministrativeChange: Sendable {
   }
 }
 
-// These switches have no default, so that a new method does not compile until it has its place here.
-
-extension LogMethod {
-  func changes(by request: [UInt8]) -> [AdministrativeChange] {
-    let object: String?
-    switch self {
-    case .createLog, .updateLog, .closeLog, .deleteLog, .truncateLog, .deleteCursor:
-      object = request.withUnsafeBytes(log)
-    case .commitCursor:
-      // Consumers only move forward.
-      guard (try? CommitCursorRequest(serialized: request))?.allowRewind == true else { return [] }
-      object = request.withUnsafeBytes(log)
-    case .addServer: object = (try? AddServerRequest(serialized: request))?.id
-    case .promoteServer: object = (try? PromoteServerRequest(serialized: request))?.id
-    case .removeServer: object = (try? RemoveServerRequest(serialized: request))?.id
-    case .transferLeadership: object = (try? TransferLeadershipRequest(serialized: request))?.toID
-    case .discardRestorePoint: object = (try? DiscardRestorePointRequest(serialized: request))?.name
-    case .finishUpgrade, .takeOverBucket, .saveBucket: object = nil
-    case .produce, .produceStream, .produceAll, .initProducer, .consume, .consumeStream, .getLatest,
-      .getServers, .watchServers, .describeLog, .listLogs, .findOffset, .getCursor, .listCursors,
-      .getStatus, .checksum, .backup, .verifyBucket, .whoAmI, .checkAccess:
-      return []
-    }
-    return [AdministrativeChange(path, of: object ?? "", .request(request, path: path))]
-  }
-}
-
-extension GroupCommand {
-  var changes: [AdministrativeChange] {
-    let path: String = Self.method.path
-    return switch Self.method {
-    case .create, .update, .reset, .skip, .redrive, .delete:
-      [AdministrativeChange(path, of: group, .request(serialized(), path: path))]
-    case .join, .heartbeat, .read, .commit, .leave, .describe, .list, .readRedriven: []
-    }
-  }
-}
-
-extension QueueMethod {
-  package var isAdministrative: Bool {
-    switch self {
-    case .create, .update, .cancel, .redrive, .change, .setSchedule, .deleteSchedule, .runSchedule:
-      true
-    case .describe, .list, .work, .getJob, .listJobs, .listErrors, .listSchedules: false
-    }
-  }
-
-  func changes(of queue: String, by request: [UInt8]) -> [AdministrativeChange] {
-    guard isAdministrative else { return [] }
-    if self == .change, let change = try? ChangeJobsRequest(serialized: request),
-      change.dryRun || change.all && change.scope == ChangeJobsRequest.newScope
-    {
-      return []
-    }
-    var shown: [UInt8] = request
-    if self == .setSchedule, var set = try? SetScheduleRequest(serialized: request) {
-      guard !set.dryRun else { return [] }
-      // Those are records.
-      set.schedule?.value = []
-      set.schedule?.headers = StringMap()
-      shown = set.serialized()
-    }
-    return [AdministrativeChange(path, of: queue, .request(shown, path: path))]
-  }
-}
+// These switches have no default, so that a new request does not compile until it has its place here.
 
 extension KafkaGroupRequest.Action {
   func changes(of group: String) -> [AdministrativeChange] {
     switch self {
-    case .delete: return [AdministrativeChange(GroupMethod.delete.path, of: group)]
+    case .delete: return [AdministrativeChange(LogMethod.deleteGroup.path, of: group)]
     case .deleteOffsets(let logs):
       return [AdministrativeChange("OffsetDelete", of: group, .text(logs.joined(separator: ", ")))]
     case .configure(let edit):
@@ -112,7 +52,7 @@ extension KafkaGroupRequest.Action {
         .map { "\($0.0) \($0.1 == 0 ? "default" : "\($0.1) ms")" }
       return [
         AdministrativeChange(
-          GroupMethod.update.path, of: group, .text(settings.joined(separator: ", ")))
+          LogMethod.updateGroup.path, of: group, .text(settings.joined(separator: ", ")))
       ]
     case .join, .sync, .heartbeat, .consumerHeartbeat, .leave, .commit: return []
     }
@@ -122,7 +62,7 @@ extension KafkaGroupRequest.Action {
 extension TransactionRequest.Action {
   func changes(of id: String) -> [AdministrativeChange] {
     switch self {
-    case .abort: [AdministrativeChange(TransactionMethod.abort.path, of: id)]
+    case .abort: [AdministrativeChange(LogMethod.abortTransaction.path, of: id)]
     case .initialize, .addLogs, .addGroup, .commitOffsets, .end: []
     }
   }
@@ -134,9 +74,12 @@ extension StreamRequest {
     if let creates {
       var request = CreateLogRequest()
       (request.name, request.config) = (log, creates)
-      all += LogMethod.createLog.changes(by: request.serialized())
+      all.append(AdministrativeChange(.createLog, of: log, request: request.serialized()))
     }
-    if closes { all += LogMethod.closeLog.changes(by: CloseLogRequest(name: log).serialized()) }
+    if closes {
+      let request: [UInt8] = CloseLogRequest(name: log).serialized()
+      all.append(AdministrativeChange(.closeLog, of: log, request: request))
+    }
     return all
   }
 }

@@ -1,56 +1,76 @@
 import ClusterProtocol
 import CommitLog
-package import ReplicaAccess
-package import LogAPI
+import ReplicaAccess
+import LogAPI
 import Replication
 import LogState
+import Protobuf
 import Raft
 
-// The commands that change cursors.
+extension MethodRouter {
+  mutating func addCursors() {
+    add(.commitCursor, MethodCall.commitCursor)
+    add(.deleteCursor, MethodCall.deleteCursor)
+    add(.getCursor, MethodCall.getCursor)
+    add(.listCursors, MethodCall.listCursors)
+  }
+}
 
-extension CommitCursorRequest: LogCommand {
-  package static var method: LogMethod { .commitCursor }
-  package var object: String? { log }
+extension CommitCursorRequest: DetailedRequest {
+  /// Consumers only move forward.
+  var audited: [UInt8]? { allowRewind ? serialized() : nil }
+}
 
-  package func run(on core: LogServiceCore, by rights: CallRights) async throws(OperationError)
+extension MethodCall {
+  fileprivate func getCursor(_ request: GetCursorRequest) async throws(OperationError) -> CursorInfo
+  {
+    try await core.cursors.get(request)
+  }
+
+  fileprivate func listCursors(_ request: ListCursorsRequest) async throws(OperationError)
+    -> ListCursorsResponse
+  {
+    try await core.cursors.list(request) { caller.mayCall(.listCursors, on: $0) }
+  }
+
+  fileprivate func commitCursor(_ request: CommitCursorRequest) async throws(OperationError)
     -> CursorInfo
   {
+    let (log, name, metadata) = (request.log, request.name, request.metadata)
     try Cursors.check(log, name)
     let bytes = metadata.utf8.count
     guard bytes <= CursorChange.maxMetadataBytes else {
       throw .invalid("metadata", "\(bytes) bytes, the limit is \(CursorChange.maxMetadataBytes)")
     }
-    guard position.isEmpty else { return try await commitPosition(on: core, by: rights) }
+    guard request.position.isEmpty else {
+      return try await request.commitPosition(on: core, by: rights)
+    }
     try await core.requirePartition(
       named: log, or: "commit the position of a read of all (HTTP: partitions=all)")
-    var change = CursorChange(name: name, nextOffset: nextOffset)
+    var change = CursorChange(name: name, nextOffset: request.nextOffset)
     change.log = LogName.stored(log)
-    change.expectedRevision = expectedRevision
-    change.history = history
-    change.allowsRewind = allowRewind
+    change.expectedRevision = request.expectedRevision
+    change.history = request.history
+    change.allowsRewind = request.allowRewind
     change.metadata = metadata
     change.subject = rights.subject
     let outcome = await core.change(change, by: rights)
     guard case .cursor(let cursor) = outcome else {
-      throw core.failure(of: outcome, name, mayRepeat: isIdempotent)
+      throw core.failure(of: outcome, name, mayRepeat: request.isIdempotent)
     }
     // The log may just have been deleted.
     return core.log(id: cursor.log).map { CursorInfo(cursor, of: $0) }
       ?? CursorInfo(cursor, of: LogName.meant(by: log))
   }
-}
 
-extension DeleteCursorRequest: LogCommand {
-  package static var method: LogMethod { .deleteCursor }
-  package var object: String? { log }
-
-  package func run(on core: LogServiceCore, by rights: CallRights) async throws(OperationError)
+  fileprivate func deleteCursor(_ request: DeleteCursorRequest) async throws(OperationError)
     -> DeleteCursorResponse
   {
+    let (log, name) = (request.log, request.name)
     try Cursors.check(log, name)
     try LogName.requireForDeletion(log, field: "log")
-    if wholeTopic {
-      try await deleteInAllPartitions(on: core, by: rights)
+    if request.wholeTopic {
+      try await request.deleteInAllPartitions(on: core, by: rights)
       return DeleteCursorResponse()
     }
     try await core.requirePartition(named: log, or: ErrorReport.useWholeTopic)

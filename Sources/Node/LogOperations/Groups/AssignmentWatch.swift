@@ -103,7 +103,7 @@ final class AssignmentWatch: Sendable {
 /// The answer to a heartbeat, before its wait. That wait needs no task.
 package struct PendingAssignment: Sendable {
   let watch: AssignmentWatch
-  let request: HeartbeatGroupRequest
+  package let request: HeartbeatGroupRequest
   let answer: GroupAssignment
 
   /// Passes the leader's answer to `done`, or a newer one if that comes while the request may wait. Call this on `eventLoop`.

@@ -65,7 +65,7 @@ struct CommitLookup {
       in: group.source, for: caller.subject, until: deadline
     ) {
       [group, places] (lookup) throws(CommitLogError) -> [UInt32] in
-      var queue: QueueLookup = QueueLookup(group.letters, from: 0, lookup)
+      var queue: LetterLookup = LetterLookup(group.letters, from: 0, lookup)
       return try queue.slots(passedBy: places)
     }
     commit.queueHead = (group.letters.places.lowerBound, slots ?? [])

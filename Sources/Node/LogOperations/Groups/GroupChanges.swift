@@ -9,7 +9,8 @@ import Protobuf
 
 /// One request about a group, on the leader: checks the caller's rights, reads what the coordinator needs from the disk, and
 /// submits the command.
-package struct GroupChanges {
+struct GroupChanges {
+  private static let maxCommitBytes: Int = 4 << 20
   private static let maxChosenLetters: Int = 10_000
   private static let maxResetTries: Int = 20
 
@@ -177,8 +178,18 @@ package struct GroupChanges {
 
   // MARK: Commits
 
-  func commit(_ request: SerializedCommit) async throws(OperationError) -> GroupAssignment {
-    let parsed = try request.parsed(by: core.validator)
+  /// A follower forwards the request's bytes, and only the leader parses them.
+  static func commit(_ call: MethodCall) async throws(OperationError) -> GroupAssignment {
+    guard call.request.count <= maxCommitBytes else {
+      throw .invalid("appends", "\(call.request.count) bytes, the limit is \(maxCommitBytes)")
+    }
+    return try await GroupChanges(call).commit(
+      call.request.withUnsafeBytes { message in
+        Result { () throws(OperationError) in try ParsedCommit(message, call.core.validator) }
+      }.get())
+  }
+
+  private func commit(_ parsed: ParsedCommit) async throws(OperationError) -> GroupAssignment {
     var commit = parsed.commit
     let group = try await group(of: commit.member)
     let needed = needs(toMove: group.source) + parsed.logs.map { ("produce", $0) }
@@ -288,7 +299,7 @@ package struct GroupChanges {
     return (group, GroupRedrive(choice, discards: request.discard), rights)
   }
 
-  func delete() async throws(OperationError) -> DeleteGroupResponse {
+  func delete(_: DeleteGroupRequest) async throws(OperationError) -> DeleteGroupResponse {
     guard let group = try await find() else {
       if try await core.kafkaGroups.deleteIfPresent(name, by: caller) { return .init() }
       throw .noSuchGroup(name)
@@ -426,6 +437,13 @@ package struct GroupChanges {
   private func info(_ outcome: GroupOutcome) async throws(OperationError) -> GroupInfo {
     guard let group = outcome.group else { throw .noSuchGroup(name) }
     return await core.groups.details(of: group, for: caller)
+  }
+}
+
+extension GroupChanges: MethodTarget {
+  init(_ call: MethodCall) throws(OperationError) {
+    try call.requireLeader()
+    self.init(core: call.core, name: call.name, caller: call.caller)
   }
 }
 

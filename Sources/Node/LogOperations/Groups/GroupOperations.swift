@@ -7,6 +7,32 @@ import Replication
 import LogState
 import Protobuf
 
+extension MethodRouter {
+  mutating func addGroups() {
+    add(.joinGroup, GroupChanges.join)
+    add(.heartbeatGroup, GroupChanges.heartbeat)
+    add(.leaveGroup, GroupChanges.leave)
+    add(.createGroup, GroupChanges.create)
+    add(.updateGroup, GroupChanges.update)
+    add(.resetGroup, GroupChanges.reset)
+    add(.skipGroupRecord, GroupChanges.skip)
+    add(.redriveGroup, GroupChanges.redrive)
+    add(.deleteGroup, GroupChanges.delete)
+    add(.commitGroup) { call async throws(OperationError) in
+      try await GroupChanges.commit(call)
+    }
+    add(.readRedriven) { call async throws(OperationError) in
+      try await call.core.groups.readRedriven(.init(request: call.request), by: call.caller)
+    }
+    add(.describeGroup) { call async throws(OperationError) in
+      try await call.core.groups.describe(.init(request: call.request), by: call.caller)
+    }
+    add(.listGroups) { call async throws(OperationError) in
+      try await call.core.groups.list(.init(request: call.request), by: call.caller)
+    }
+  }
+}
+
 /// The operations on consumer groups, except for reads of their records. Any thread.
 package struct GroupOperations: Sendable {
   /// Default and maximum number of groups in a response.
@@ -17,72 +43,19 @@ package struct GroupOperations: Sendable {
 
   let core: LogServiceCore
 
-  /// Runs a command: here if this server leads, and otherwise on the leader.
-  /// - Parameter original: the command as its client has encoded it, with any fields that this version does not know.
-  package func run<Command: GroupCommand>(
-    _ command: Command, original: [UInt8]? = nil, by caller: Requester
-  ) async throws(OperationError) -> Command.Response {
-    try await anywhere(
-      command, original, by: caller, own: { $0 }, forwarded: core.commands.decode(response:))
-  }
-
   /// Renews a member's session. The result waits for news if the request asks for that.
-  package func heartbeat(
-    _ request: HeartbeatGroupRequest, original: [UInt8]? = nil, by caller: Requester
-  ) async throws(OperationError) -> PendingAssignment {
-    let answer = try await run(request, original: original, by: caller)
-    return PendingAssignment(watch: core.assignments, request: request, answer: answer)
+  package func heartbeat(_ serialized: [UInt8], by caller: Requester) async throws(OperationError)
+    -> PendingAssignment
+  {
+    let request = try HeartbeatGroupRequest(request: serialized)
+    let answer = try await core.dispatcher.run(.heartbeatGroup, serialized: serialized, by: caller)
+    return try PendingAssignment(
+      watch: core.assignments, request: request, answer: answer.decoded())
   }
 
-  /// Runs a serialized request. The leader gets the same bytes, and its response is returned unchanged. A heartbeat does
-  /// not wait.
-  package func run(
-    _ method: GroupMethod, _ request: [UInt8], by caller: Requester
-  ) async throws(OperationError) -> [UInt8] {
-    func run(_ command: some GroupCommand) async throws(OperationError) -> [UInt8] {
-      try await anywhere(command, request, by: caller, own: { $0.serialized() }, forwarded: { $0 })
-    }
-    let commands = core.commands
-    switch method {
-    case .join: return try await run(commands.decode(request) as JoinGroupRequest)
-    case .heartbeat: return try await run(commands.decode(request) as HeartbeatGroupRequest)
-    case .commit: return try await run(SerializedCommit(request))
-    case .leave: return try await run(commands.decode(request) as LeaveGroupRequest)
-    case .create: return try await run(commands.decode(request) as CreateGroupRequest)
-    case .reset: return try await run(commands.decode(request) as ResetGroupRequest)
-    case .skip: return try await run(commands.decode(request) as SkipGroupRecordRequest)
-    case .delete: return try await run(commands.decode(request) as DeleteGroupRequest)
-    case .describe: return try await describe(commands.decode(request), by: caller).serialized()
-    case .list: return try await list(commands.decode(request), by: caller).serialized()
-    case .update: return try await run(commands.decode(request) as UpdateGroupRequest)
-    case .redrive: return try await run(commands.decode(request) as RedriveGroupRequest)
-    case .readRedriven:
-      return try await readRedriven(commands.decode(request), by: caller).serialized()
-    case .read: throw OperationError(.unimplemented, "\(method.path) changes nothing")
-    }
-  }
-
-  private func anywhere<Command: GroupCommand, Response>(
-    _ command: Command, _ original: [UInt8]?, by caller: Requester,
-    own: (Command.Response) -> Response, forwarded: ([UInt8]) throws(OperationError) -> Response
-  ) async throws(OperationError) -> Response {
-    try Self.check(command.group, mayBeKafka: Command.method == .delete)
-    let rights = try caller.require([], in: command.group)
-    return try await core.commands.anywhere(
-      Command.method.path, original ?? command.serialized(), making: command.changes, by: caller,
-      rights,
-      here: { (caller: Requester) throws(OperationError) in
-        guard core.runner.isLeader else { throw OperationError(core.runner.changeRefusal) }
-        return try await own(
-          command.run(GroupChanges(core: core, name: command.group, caller: caller)))
-      }, decode: forwarded)
-  }
-
-  func readRedriven(
+  fileprivate func readRedriven(
     _ request: ReadGroupRequest, by caller: Requester
   ) async throws(OperationError) -> ReadGroupResponse {
-    try Self.check(request.group, mayBeKafka: false)
-    try caller.require([], in: request.group)
     guard await core.runner.linearizableEnd() != nil else { throw .noLeaderToAsk }
     guard let group = core.runner.logs.groups[request.group],
       [0, group.id].contains(request.groupID)
@@ -93,11 +66,9 @@ package struct GroupOperations: Sendable {
   }
 
   /// Sees all changes that were acknowledged before the call.
-  package func describe(
+  fileprivate func describe(
     _ request: DescribeGroupRequest, by caller: Requester
   ) async throws(OperationError) -> GroupInfo {
-    try Self.check(request.group, mayBeKafka: true)
-    try caller.require([], in: request.group)
     guard await core.runner.linearizableEnd() != nil else { throw .noLeaderToAsk }
     let changes = GroupChanges(core: core, name: request.group, caller: caller)
     var preview: ResetPreview?
@@ -277,7 +248,7 @@ package struct GroupOperations: Sendable {
     info.lag += info.redriving
     let oldest: UInt64? = try? await core.lookUp(in: group.source, for: subject, until: deadline) {
       (lookup) throws(CommitLogError) -> UInt64 in
-      var queue: QueueLookup = QueueLookup(group.letters, from: 0, lookup)
+      var queue: LetterLookup = LetterLookup(group.letters, from: 0, lookup)
       let letters: [SourceLookup.Found]? = try queue.next(limit: 1)
       return letters?.first?.record.timestamp ?? 0
     }

@@ -9,7 +9,7 @@ extension SourceLookup {
     at position: UInt64, for slot: GroupSlotState, of group: ConsumerGroup
   ) throws(CommitLogError) -> Found? {
     guard slot.isRedriving else { return try record(at: position) }
-    var queue: QueueLookup = QueueLookup(group.letters, from: position, self)
+    var queue: LetterLookup = LetterLookup(group.letters, from: position, self)
     return try queue.next(limit: 1)?.first { $0.position == position }
   }
 
@@ -49,7 +49,7 @@ extension SourceLookup {
     _ position: inout UInt64, inQueueOf group: ConsumerGroup?
   ) throws(CommitLogError) -> [Found]? {
     if let group {
-      var queue: QueueLookup = QueueLookup(group.letters, from: position, self)
+      var queue: LetterLookup = LetterLookup(group.letters, from: position, self)
       defer { position = queue.place }
       return try queue.next(limit: .max)
     }

@@ -1,4 +1,4 @@
-package import ClusterProtocol
+import ClusterProtocol
 import CommitLog
 import Coordinators
 import ReplicaAccess
@@ -9,7 +9,7 @@ import Protobuf
 /// Changes of a group's settings. Clients send them to any server, so a follower forwards them.
 extension KafkaGroupOperations {
   /// The method of the `ForwardedCall`. Its request is a `KafkaGroupChange` with the name and the edit.
-  private static let configureMethod: String = "ConfigureKafkaGroup"
+  fileprivate static let configureMethod: String = "ConfigureKafkaGroup"
 
   /// Creates the group if it does not exist.
   package func configure(_ name: String, _ edit: KafkaGroupSettings, by caller: Requester)
@@ -20,30 +20,13 @@ extension KafkaGroupOperations {
     (request.name, request.sessionMs, request.heartbeatMs) = (
       name, edit.sessionMs, edit.heartbeatMs
     )
-    try await core.commands.anywhere(
+    try await core.dispatcher.anywhere(
       Self.configureMethod, request.serialized(),
       making: KafkaGroupRequest.Action.configure(edit).changes(of: name), by: caller, rights,
       here: { (caller: Requester) throws(OperationError) in
         try await configureHere(name, edit, by: caller)
       },
       decode: { _ in })
-  }
-
-  /// Runs a call that another server has forwarded for its client. Returns nil if it has another method.
-  package func run(
-    _ call: ForwardedCall,
-    mayConfigure: @escaping @Sendable (_ subject: String, _ group: String) -> Bool
-  ) async -> Result<[UInt8], OperationError>? {
-    guard call.method == Self.configureMethod else { return nil }
-    return await Result.of { () async throws(OperationError) -> [UInt8] in
-      let request: KafkaGroupChange = try core.commands.decode(call.request)
-      try GroupOperations.check(request.name, mayBeKafka: true)
-      let caller = Requester(call.subject, at: nil, mayForward: false) { _, _ in
-        mayConfigure(call.subject, request.name)
-      }
-      try await configure(request.name, KafkaGroupSettings(in: request), by: caller)
-      return []
-    }
   }
 
   private func configureHere(_ name: String, _ edit: KafkaGroupSettings, by caller: Requester)
@@ -58,6 +41,24 @@ extension KafkaGroupOperations {
       throw OperationError(
         reason: .groupMismatch, "a group of distlog's own clients has this name")
     default: throw .notReady
+    }
+  }
+}
+
+extension MethodRouter {
+  package mutating func addKafkaGroups(
+    mayConfigure: @escaping @Sendable (_ subject: String, _ group: String) -> Bool
+  ) {
+    add(forwarded: KafkaGroupOperations.configureMethod) {
+      bytes, client, core async throws(OperationError) in
+      let request = try KafkaGroupChange(request: bytes)
+      try GroupOperations.check(request.name, mayBeKafka: true)
+      let caller = Requester(client.subject, at: nil, mayForward: false) { _, _ in
+        mayConfigure(client.subject, request.name)
+      }
+      try await core.kafkaGroups.configure(
+        request.name, KafkaGroupSettings(in: request), by: caller)
+      return []
     }
   }
 }

@@ -1,52 +1,54 @@
 import ClusterProtocol
 import CommitLog
 import Maintenance
-package import ReplicaAccess
-package import LogAPI
+import ReplicaAccess
+import LogAPI
 import Replication
 import LogState
 import Protobuf
 import Raft
 
-// The commands that change logs and producers.
-
-extension CreateLogRequest: LogCommand {
-  package static var method: LogMethod { .createLog }
-  package var object: String? { name }
-
-  package func run(on core: LogServiceCore, by rights: CallRights) async throws(OperationError)
-    -> LogInfo
-  {
-    guard TopicPartition(name) != nil else { throw .noSuchLog(name, field: "name") }
-    guard !LogName.isReserved(name) else {
-      throw .invalid("name", "the name \"\(name)\" is reserved")
-    }
-    var settings = try (config ?? LogConfig()).settings(isNew: true, now: core.clock())
-    try config?.check(for: name)
-    if settings.keepBatches == 0 { settings.keepBatches = 1 }
-    return try await core.describe(
-      name, after: .create(settings, ifNotExists: ifNotExists), by: rights)
+extension MethodRouter {
+  mutating func addLogs() {
+    add(.createLog, MethodCall.createLog)
+    add(.updateLog, MethodCall.updateLog)
+    add(.closeLog, MethodCall.closeLog)
+    add(.deleteLog, MethodCall.deleteLog)
+    add(.truncateLog, MethodCall.truncateLog)
   }
 }
 
-extension UpdateLogRequest: LogCommand {
-  package static var method: LogMethod { .updateLog }
-  package var object: String? { name }
-
+extension UpdateLogRequest: DetailedRequest {
   /// A log that expires is deleted. Partitions are created, and cannot expire.
-  package var impliedMethod: LogMethod? {
+  var impliedMethod: LogMethod? {
     if config?.partitions ?? 0 > 0 { return .createLog }
     guard let config, (1..<UInt64.max).contains(config.expiresUnixNano) || config.expireIdleMs > 0,
       !LogName.isPermanent(name), LogName.isLog(name)
     else { return nil }
     return .deleteLog
   }
+}
 
-  package func run(on core: LogServiceCore, by rights: CallRights) async throws(OperationError)
-    -> LogInfo
-  {
-    let settings = try (config ?? LogConfig()).settings(isNew: false, now: core.clock())
-    if let config, max(config.retentionBytes, config.retentionMs, config.retentionRecords) > 0 {
+extension MethodCall {
+  fileprivate func createLog(_ request: CreateLogRequest) async throws(OperationError) -> LogInfo {
+    let name: String = request.name
+    guard TopicPartition(name) != nil else { throw .noSuchLog(name, field: "name") }
+    guard !LogName.isReserved(name) else {
+      throw .invalid("name", "the name \"\(name)\" is reserved")
+    }
+    var settings = try (request.config ?? LogConfig()).settings(isNew: true, now: core.clock())
+    try request.config?.check(for: name)
+    if settings.keepBatches == 0 { settings.keepBatches = 1 }
+    return try await core.describe(
+      name, after: .create(settings, ifNotExists: request.ifNotExists), by: rights)
+  }
+
+  fileprivate func updateLog(_ request: UpdateLogRequest) async throws(OperationError) -> LogInfo {
+    let name: String = request.name
+    let settings = try (request.config ?? LogConfig()).settings(isNew: false, now: core.clock())
+    if let config = request.config,
+      max(config.retentionBytes, config.retentionMs, config.retentionRecords) > 0
+    {
       try LogName.requireForDeletion(name, field: "name")
     }
     if LogName.isPermanent(name), settings.expires != 0 || settings.idleMs > 0 {
@@ -56,66 +58,36 @@ extension UpdateLogRequest: LogCommand {
     if settings.partitions > 0, LogName.isPermanent(name) {
       throw OperationError(.log(.partitions(LogName.default, .plainLog)))
     }
-    try config?.check(for: name)
+    try request.config?.check(for: name)
     return try await core.describe(name, after: .update(settings), by: rights)
   }
-}
 
-extension CloseLogRequest: LogCommand {
-  package static var method: LogMethod { .closeLog }
-  package var object: String? { name }
-
-  package func run(on core: LogServiceCore, by rights: CallRights) async throws(OperationError)
-    -> LogInfo
-  {
+  fileprivate func closeLog(_ request: CloseLogRequest) async throws(OperationError) -> LogInfo {
+    let name: String = request.name
     guard !LogName.isPermanent(name) else {
       throw .permanentLog(field: "name", cannot: "be closed; make it read-only")
     }
     return try await core.describe(name, after: .close, by: rights)
   }
-}
 
-extension DeleteLogRequest: LogCommand {
-  package static var method: LogMethod { .deleteLog }
-  package var object: String? { name }
-
-  package func run(on core: LogServiceCore, by rights: CallRights) async throws(OperationError)
+  fileprivate func deleteLog(_ request: DeleteLogRequest) async throws(OperationError)
     -> DeleteLogResponse
   {
+    let name: String = request.name
     guard !LogName.isPermanent(name) else {
       throw .permanentLog(field: "name", cannot: "be deleted; truncate it")
     }
     _ = try await core.change(name, .delete, by: rights)
     return DeleteLogResponse()
   }
-}
 
-extension TruncateLogRequest: LogCommand {
-  package static var method: LogMethod { .truncateLog }
-  package var object: String? { name }
-
-  package func run(on core: LogServiceCore, by rights: CallRights) async throws(OperationError)
+  fileprivate func truncateLog(_ request: TruncateLogRequest) async throws(OperationError)
     -> LogInfo
   {
+    let name: String = request.name
     try LogName.requireForDeletion(name, field: "name")
     try await core.requirePartition(named: name)
-    return try await core.describe(name, after: .truncate(before: beforeOffset), by: rights)
-  }
-}
-
-extension InitProducerRequest: LogCommand {
-  package static var method: LogMethod { .initProducer }
-  package var object: String? { nil }
-
-  /// Registers a producer and returns its id. For a known name, also raises the epoch, so that older producers with
-  /// this name are refused.
-  package func run(on core: LogServiceCore, by rights: CallRights) async throws(OperationError)
-    -> InitProducerResponse
-  {
-    let bytes = name.utf8.count
-    guard bytes <= 128 else { throw .invalid("name", "\(bytes) bytes, the limit is 128") }
-    return try core.producer(
-      in: await core.runner.request(.initProducer(subject: rights.subject, name: name), by: rights))
+    return try await core.describe(name, after: .truncate(before: request.beforeOffset), by: rights)
   }
 }
 

@@ -2,6 +2,7 @@ import ClusterProtocol
 import Coordinators
 import Jobs
 import LogAPI
+import Protobuf
 import LogState
 
 /// The requests about many jobs.
@@ -225,4 +226,15 @@ extension JobCommands {
 extension JobNote {
   /// Its line of `ListJobErrors`; nil if the job waits without an error.
   var errorLine: String? { fate == .waiting && error.isEmpty ? nil : JobError(error).line }
+}
+
+extension RedriveJobsRequest: DetailedRequest {
+  var actions: [String]? { [(discard ? JobAction.discard : JobAction.redrive).right] }
+}
+
+extension ChangeJobsRequest: DetailedRequest {
+  var actions: [String]? { JobAction(rawValue: action).map { [$0.right] } }
+  /// A count would tell what the errors say.
+  var impliedMethod: LogMethod? { error.isEmpty ? nil : .listJobErrors }
+  var audited: [UInt8]? { dryRun || all && scope == Self.newScope ? nil : serialized() }
 }

@@ -7,8 +7,19 @@ import LogAPI
 import LogState
 import Protobuf
 
+extension MethodRouter {
+  mutating func addJobs() {
+    add(.getJob, JobCommands.get)
+    add(.listJobs, JobCommands.list)
+    add(.listJobErrors, JobCommands.errors)
+    add(.cancelJob, JobCommands.cancel)
+    add(.redriveJobs, JobCommands.redrive)
+    add(.changeJobs, JobCommands.change)
+  }
+}
+
 /// One request about the jobs of a queue, on the leader, which has applied all acknowledged changes.
-struct JobCommands {
+struct JobCommands: MethodTarget {
   typealias Described = (info: JobInfo, job: WaitingJob?, note: UInt64?)
   private typealias Stored = (
     record: LogAPI.Record, content: [UInt8], bytes: UInt32, logTime: UInt64
@@ -26,6 +37,10 @@ struct JobCommands {
 
   let queue: QueueHandle
   let caller: Requester
+
+  init(_ call: MethodCall) async throws(OperationError) {
+    (queue, caller) = try await (QueueCommands(call).queue(call.name), call.caller)
+  }
 
   func get(_ request: JobRequest) async throws(OperationError) -> JobInfo {
     try await lookUp(request).info
@@ -199,7 +214,7 @@ struct JobCommands {
     guard text.isEmpty || note.errorLine == text || JobError(note.error).has(Array(text.utf8))
     else { return nil }
     // Errors often quote their job.
-    let mayRead: Bool = QueueMethod.getJob.actions.contains { caller.permits($0, queue.name) }
+    let mayRead: Bool = caller.mayCall(.getJob, on: queue.name)
     if mayRead { info.error = note.error }
     guard found.state != .finished else {
       let ends: [JobNote.Fate: JobState] = [

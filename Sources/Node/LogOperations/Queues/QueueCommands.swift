@@ -3,9 +3,26 @@ import ReplicaAccess
 import LogAPI
 import Replication
 import LogState
+import Protobuf
+
+extension MethodRouter {
+  mutating func addQueues() {
+    add(.createQueue, QueueCommands.create)
+    add(.updateQueue, QueueCommands.update)
+    add(.describeQueue, QueueCommands.describe)
+    add(.listQueues) { call async throws(OperationError) in
+      let request = try ListQueuesRequest(request: call.request)
+      if await call.core.queues.hasNoQueues() { return ListQueuesResponse() }
+      return try await QueueCommands(call).list(request)
+    }
+    add(forwarded: LogMethod.workQueue.path) { request, caller, core async throws(OperationError) in
+      try await core.queues.work(request, by: caller)
+    }
+  }
+}
 
 /// One request about queues as a whole, on the leader, which has applied all acknowledged changes.
-struct QueueCommands {
+struct QueueCommands: MethodTarget {
   /// Default and maximum number of queues in a response.
   private static let queuesPerPage: Int = 100
 
@@ -13,16 +30,18 @@ struct QueueCommands {
   let caller: Requester
   let rights: CallRights
 
+  init(_ call: MethodCall) async throws(OperationError) {
+    try call.requireLeader()
+    guard await call.core.runner.linearizableEnd() != nil else { throw OperationError(.noLeader) }
+    (core, caller, rights) = (call.core, call.caller, call.rights)
+  }
+
   func queue(_ name: String) throws(OperationError) -> QueueHandle {
     try QueueHandle(name, core, rights: rights)
   }
 
-  func jobs(of name: String) throws(OperationError) -> JobCommands {
-    JobCommands(queue: try queue(name), caller: caller)
-  }
-
-  func schedules(of name: String) throws(OperationError) -> ScheduleCommands {
-    ScheduleCommands(queue: try queue(name), caller: caller)
+  func describe(_ request: DescribeQueueRequest) async throws(OperationError) -> QueueInfo {
+    try await queue(request.queue).info()
   }
 
   func create(_ request: CreateQueueRequest) async throws(OperationError) -> QueueInfo {

@@ -8,25 +8,25 @@ extension QueueOperations {
   /// Runs an encoded `WorkQueueRequest`, and returns the encoded response. If the task is cancelled, the wait ends.
   package func work(_ bytes: [UInt8], by caller: Requester) async throws(OperationError) -> [UInt8]
   {
-    let request = try SerializedWork(bytes, by: caller.subject)
-    let rights: CallRights = try admit(caller, to: QueueMethod.work.actions, request.queue)
+    let request = try SerializedWork(bytes, by: caller)
+    try request.rights.check()
     let task: UnsafeCurrentTask? = withUnsafeCurrentTask { $0 }
     guard let call = core.openWorkCalls.begin(cancel: { task?.cancel() }) else { throw .stopping }
     defer { core.openWorkCalls.end(call) }
     let response: [UInt8]
     do throws(OperationError) {
-      response = try await run(request, call: call, by: caller, rights)
+      response = try await run(request, call: call, by: caller)
     } catch {
       throw error.forWorker(isCancelled: Task.isCancelled)
     }
-    return try await checked(response, to: request, rights)
+    return try await checked(response, to: request)
   }
 
   /// The rules may have changed during the wait, or the token may have expired.
-  func checked(_ response: [UInt8], to request: SerializedWork, _ rights: CallRights)
+  func checked(_ response: [UInt8], to request: SerializedWork)
     async throws(OperationError) -> [UInt8]
   {
-    do { try rights.check() } catch {
+    do { try request.rights.check() } catch {
       await giveBack(response, of: request)
       throw error
     }
@@ -34,19 +34,19 @@ extension QueueOperations {
   }
 
   private func run(
-    _ request: SerializedWork, call: UInt64, by caller: Requester, _ rights: CallRights
+    _ request: SerializedWork, call: UInt64, by caller: Requester
   ) async throws(OperationError) -> [UInt8] {
-    try await core.commands.anywhere(
-      QueueMethod.work.path, request.bytes, making: [], by: caller, rights
+    try await core.dispatcher.anywhere(
+      LogMethod.workQueue.path, request.bytes, making: [], by: caller, request.rights
     ) { (caller: Requester) throws(OperationError) in
       guard core.runner.isLeader else { throw OperationError(core.runner.changeRefusal) }
-      let queue: QueueHandle? = try? QueueHandle(request.queue, core, rights: rights)
+      let queue: QueueHandle? = try? QueueHandle(request.queue, core, rights: request.rights)
       // A new leader may not have applied its creation.
       if queue == nil, await core.runner.linearizableEnd() == nil {
         throw OperationError(.noLeader)
       }
       let found: QueueHandle =
-        if let queue { queue } else { try QueueHandle(request.queue, core, rights: rights) }
+        if let queue { queue } else { try QueueHandle(request.queue, core, rights: request.rights) }
       return try await LeaderWork(queue: found, caller: caller, request: request.work).run(
         request.bytes, call: call)
     } decode: {

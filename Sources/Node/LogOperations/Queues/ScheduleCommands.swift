@@ -7,8 +7,27 @@ import LogState
 import Protobuf
 import ReplicaAccess
 
+extension MethodRouter {
+  mutating func addSchedules() {
+    add(.setSchedule, ScheduleCommands.set)
+    add(.deleteSchedule, ScheduleCommands.delete)
+    add(.runSchedule, ScheduleCommands.run)
+    add(.listSchedules, ScheduleCommands.list)
+  }
+}
+
+extension SetScheduleRequest: DetailedRequest {
+  /// Without the value and the headers, which are records.
+  var audited: [UInt8]? {
+    var shown: SetScheduleRequest = self
+    shown.schedule?.value = []
+    shown.schedule?.headers = StringMap()
+    return dryRun ? nil : shown.serialized()
+  }
+}
+
 /// One request about the schedules of a queue, on the leader.
-struct ScheduleCommands {
+struct ScheduleCommands: MethodTarget {
   /// So a page fits in a response of gRPC's default size.
   private static let maxBytes: Int = 32 << 10
   private static let schedulesPerPage: Int = 100
@@ -20,6 +39,10 @@ struct ScheduleCommands {
 
   let queue: QueueHandle
   let caller: Requester
+
+  init(_ call: MethodCall) async throws(OperationError) {
+    (queue, caller) = try await (QueueCommands(call).queue(call.name), call.caller)
+  }
 
   func set(_ request: SetScheduleRequest) async throws(OperationError) -> ScheduleInfo {
     let schedule: Schedule = request.schedule ?? Schedule()
@@ -130,7 +153,7 @@ struct ScheduleCommands {
     guard case .schedules(let found) = try await queue.submit(.schedule(command)) else {
       throw .notReady
     }
-    let mayRead: Bool = QueueMethod.getJob.actions.contains { caller.permits($0, queue.name) }
+    let mayRead: Bool = caller.mayCall(.getJob, on: queue.name)
     return found.map { ScheduleInfo($0, withJob: mayRead) }
   }
 }

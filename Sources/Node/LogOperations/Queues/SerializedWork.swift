@@ -1,6 +1,7 @@
 import Coordinators
 import LogAPI
 import Protobuf
+import ReplicaAccess
 
 /// An encoded `WorkQueueRequest` that is valid apart from its results, which only the leader decodes.
 struct SerializedWork: Sendable {
@@ -12,8 +13,10 @@ struct SerializedWork: Sendable {
   private(set) var queue: String = ""
   /// Without its results.
   private(set) var work: WorkerRequest
+  /// What a worker of any port needs. They are checked before the request starts, and again before it gets jobs.
+  let rights: CallRights
 
-  init(_ bytes: [UInt8], by subject: String) throws(OperationError) {
+  init(_ bytes: [UInt8], by caller: Requester) throws(OperationError) {
     var (request, results): (WorkQueueRequest, Int) = try bytes.withUnsafeBytes { bytes in
       Result { () throws(OperationError) in try Self.head(bytes) }
     }.get()
@@ -33,8 +36,9 @@ struct SerializedWork: Sendable {
       let receipt = request.receipt.isEmpty
         ? QueueReceipt(instance: hash, number: 0) : QueueReceipt(request.receipt)
     else { throw .invalid("receipt", WorkRequest.damagedReceipt) }
-    queue = request.queue
-    work = WorkerRequest(subject: subject, name: request.worker, instance: receipt.instance)
+    try QueueOperations.check(request.queue)
+    (queue, rights) = (request.queue, caller.rights(.workQueue, on: request.queue))
+    work = WorkerRequest(subject: caller.subject, name: request.worker, instance: receipt.instance)
     work.receipt = receipt.number
     work.purpose = request.extend ? .extend : request.leave ? .leave : .next
     work.restartsLimit = request.restartLimit

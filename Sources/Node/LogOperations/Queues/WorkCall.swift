@@ -49,27 +49,25 @@ package final class WorkCall: @unchecked Sendable {
   /// Returns false if the request is not usual. The runner checks the rights before the command starts.
   private func submit(_ bytes: [UInt8]) -> Bool {
     let core: LogServiceCore = loop.core
-    guard core.runner.isLeader, let request = try? SerializedWork(bytes, by: caller.subject),
+    guard core.runner.isLeader, let request = try? SerializedWork(bytes, by: caller),
       let results = try? JobResults(bytes, core.validator), results.outputs == nil,
       results.remarks.isEmpty,
-      let rights = try? core.queues.rights(of: caller, to: QueueMethod.work.actions, request.queue),
-      let queue = try? QueueHandle(request.queue, core, rights: rights),
+      let queue = try? QueueHandle(request.queue, core, rights: request.rights),
       let number = core.openWorkCalls.begin(cancel: { [self] in later { self.cancel() } })
     else { return false }
     var next: WorkerRequest = request.work
     next.results = results.verdicts
     next.call = number
     let command: Command = .queue(QueueRequest(queue.id, .work(next)))
-    let cancel = core.runner.submit(command, by: rights) { [self] outcome in
-      later { self.respond(to: request, in: queue, outcome, rights) }
+    let cancel = core.runner.submit(command, by: request.rights) { [self] outcome in
+      later { self.respond(to: request, in: queue, outcome) }
     }
     submitted = (queue.id, number, cancel)
     return true
   }
 
   private func respond(
-    to request: SerializedWork, in queue: QueueHandle, _ outcome: CommandOutcome,
-    _ rights: CallRights
+    to request: SerializedWork, in queue: QueueHandle, _ outcome: CommandOutcome
   ) {
     if let number = submitted.take()?.number { loop.core.openWorkCalls.end(number) }
     guard case .work(let grant)? = outcome.answer(as: QueueOutcome.self) else {
@@ -80,12 +78,12 @@ package final class WorkCall: @unchecked Sendable {
       return runInTask(request.bytes, isLight: true)
     }
     let work = LeaderWork(queue: queue, caller: caller, request: request.work)
-    if let response = work.responseFromMemory(to: grant), rights.refusal() == nil {
+    if let response = work.responseFromMemory(to: grant), request.rights.refusal() == nil {
       return finish(.success(response))
     }
     continueInTask(isLight: true) { [queues = loop.core.queues] () throws(OperationError) in
       let response: [UInt8] = try await work.response(to: grant, remarks: [])
-      return try await queues.checked(response, to: request, rights)
+      return try await queues.checked(response, to: request)
     }
   }
 

@@ -11,6 +11,7 @@ package final class LogServiceCore: Sendable {
   package let limits: ServiceLimits
   package let about: ServerDescription
   let cluster: any ClusterOperations
+  let router: MethodRouter
   private let statusAnswers = SharedAnswer<StatusResponse>()
   /// Thread that runs reads which may wait for the disk.
   package let coldReads: ReaderThread
@@ -47,7 +48,8 @@ package final class LogServiceCore: Sendable {
   ///   - clock: returns the current time in nanoseconds since 1970.
   package init(
     _ runner: any ReplicaAccess, limits: ServiceLimits, about: ServerDescription,
-    cluster: any ClusterOperations, coldReads: DiskThread, scans: DiskThread,
+    cluster: any ClusterOperations, router: MethodRouter = MethodRouter(), coldReads: DiskThread,
+    scans: DiskThread,
     clock: @escaping @Sendable () -> UInt64,
     onWrite: @escaping @Sendable (WriteTimes) -> Void = { _ in },
     onLimit: @escaping LimitReports.Report = { _, _ in },
@@ -67,13 +69,14 @@ package final class LogServiceCore: Sendable {
     self.clock = clock
     self.about = about
     self.cluster = cluster
+    self.router = router
     bucketThreads = BucketThreads(runner.log)
     self.coldReads = ReaderThread(coldReads, reading: runner.log, bucketThreads)
     self.scans = ReaderThread(scans, reading: runner.log, bucketThreads)
     validator = RequestValidator(limits: limits, clock: clock)
   }
 
-  package var commands: LogCommands { LogCommands(core: self) }
+  package var dispatcher: MethodDispatcher { MethodDispatcher(core: self) }
   package var cursors: Cursors { Cursors(core: self) }
 
   /// The error with which a server that is not fit for reads refuses to serve from its own log; nil if it serves.

@@ -35,12 +35,15 @@ package struct Requester: Sendable {
     method.actions.isEmpty || method.actions.contains { permits($0, log) }
   }
 
-  func rights(_ method: LogMethod, on log: String?) -> CallRights {
-    let log = log.map(LogName.meant)
-    return CallRights(subject: subject) {
-      mayCall(method, on: log)
-        ? nil
-        : .denied(subject: subject, action: method.action ?? "", object: log ?? "*")
+  /// The rules must allow one of the method's actions. Does not check that yet.
+  /// - Parameters:
+  ///   - object: nil for any one.
+  ///   - actions: those of them that count, if not all.
+  func rights(_ method: LogMethod, on object: String?, only actions: [String]? = nil) -> CallRights
+  {
+    CallRights(subject: subject) { [subject, permits, actions = actions ?? method.actions] in
+      actions.isEmpty || actions.contains { permits($0, object) }
+        ? nil : .denied(subject: subject, action: actions[0], object: object ?? "*")
     }
   }
 

@@ -1,44 +1,30 @@
 import ClusterProtocol
 import Coordinators
 import ReplicaAccess
-package import LogAPI
+import LogAPI
 import Replication
 import LogState
 import Protobuf
 
+extension MethodRouter {
+  mutating func addTransactions() {
+    add(.listTransactions, TransactionAdministration.list)
+    add(.abortTransaction, TransactionAdministration.abort)
+  }
+}
+
 /// What an operator does with open transactions. Any server, any thread.
-package struct TransactionAdministration: Sendable {
+struct TransactionAdministration: MethodTarget {
   /// With the longest names, a page has about 2 MiB.
   private static let transactionsPerPage: Int = 200
   private static let namesPerTransaction: Int = 10
-  private static let action: String = "transaction"
 
   private let core: LogServiceCore
   private let caller: Requester
 
-  package init(on core: LogServiceCore, by caller: Requester) {
-    self.core = core
-    self.caller = caller
-  }
+  init(_ call: MethodCall) { (core, caller) = (call.core, call.caller) }
 
-  /// Whether the caller may use any transactional id.
-  package var isPermitted: Bool { caller.permits(Self.action, nil) }
-
-  /// Runs a serialized request.
-  package func run(_ method: TransactionMethod, _ bytes: [UInt8]) async throws(OperationError)
-    -> [UInt8]
-  {
-    // An empty list would tell a caller without rights that nothing is open.
-    guard isPermitted else {
-      throw .aclDenied(subject: caller.subject, action: Self.action, object: "*")
-    }
-    switch method {
-    case .list: return try await list(core.commands.decode(bytes)).serialized()
-    case .abort: return try await abort(core.commands.decode(bytes), original: bytes)
-    }
-  }
-
-  private func list(_ request: ListTransactionsRequest) async throws(OperationError)
+  fileprivate func list(_ request: ListTransactionsRequest) async throws(OperationError)
     -> ListTransactionsResponse
   {
     guard KafkaGroupName.isPrefix(request.after) else {
@@ -46,14 +32,15 @@ package struct TransactionAdministration: Sendable {
     }
     var response: ListTransactionsResponse = ListTransactionsResponse()
     guard request.id.isEmpty else {
-      _ = try requireRights(on: request.id)
+      try Self.check(request.id)
+      try caller.rights(.listTransactions, on: request.id).check()
       let (transaction, table): (Transaction, LogTable) = try await find(request.id)
       response.transactions = [details(of: transaction, in: table)]
       return response
     }
     let table: LogTable = try await core.transactions.current()
     let found: [Transaction] = table.transactions.open.filter {
-      $0.id > request.after && caller.permits(Self.action, $0.id)
+      $0.id > request.after && caller.mayCall(.listTransactions, on: $0.id)
     }
     response.transactions = found.sorted { $0.id < $1.id }.prefix(Self.transactionsPerPage).map {
       details(of: $0, in: table)
@@ -62,22 +49,15 @@ package struct TransactionAdministration: Sendable {
     return response
   }
 
-  private func abort(_ request: AbortTransactionRequest, original: [UInt8])
-    async throws(OperationError) -> [UInt8]
+  fileprivate func abort(_ request: AbortTransactionRequest) async throws(OperationError)
+    -> AbortTransactionResponse
   {
-    let rights: CallRights = try requireRights(on: request.id)
-    // A leader of an earlier version has no transactions, and does not know the method.
     _ = try await find(request.id)
-    return try await core.commands.anywhere(
-      TransactionMethod.abort.path, original,
-      making: TransactionRequest.Action.abort.changes(of: request.id), by: caller, rights,
-      here: { (caller: Requester) async throws(OperationError) -> [UInt8] in
-        guard core.runner.isLeader else { throw OperationError(core.runner.changeRefusal) }
-        guard try await core.transactions.abort(request.id, by: caller) else {
-          throw Self.notOpen(request.id)
-        }
-        return AbortTransactionResponse().serialized()
-      }, decode: { $0 })
+    guard core.runner.isLeader else { throw OperationError(core.runner.changeRefusal) }
+    guard try await core.transactions.abort(request.id, by: caller) else {
+      throw Self.notOpen(request.id)
+    }
+    return AbortTransactionResponse()
   }
 
   private func find(_ id: String) async throws(OperationError) -> (Transaction, LogTable) {
@@ -88,14 +68,13 @@ package struct TransactionAdministration: Sendable {
     return (transaction, table)
   }
 
-  private func requireRights(on id: String) throws(OperationError) -> CallRights {
+  static func check(_ id: String) throws(OperationError) {
     guard KafkaGroupName.isValid(id) else {
       let advice: String? = KafkaGroupName.escaping(id).map {
         "a transactional id must be escaped: write \($0)"
       }
       throw .invalid("id", advice ?? "a transactional id has 1 to \(KafkaGroupName.maxBytes) bytes")
     }
-    return try caller.require([(Self.action, id)])
   }
 
   private func details(of transaction: Transaction, in table: LogTable) -> TransactionInfo {

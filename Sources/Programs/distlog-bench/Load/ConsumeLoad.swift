@@ -48,7 +48,7 @@ final class ConsumeLoad: Load, ClientCallHandler {
 
   func start() {
     let call = channel.start(
-      LogMethod.consumeStream.rawValue, shape: .serverStreaming, handler: self)
+      LogMethod.consumeStream.path, shape: .serverStreaming, handler: self)
     self.call = call
     request.serialized().withUnsafeBytes { call.send($0) }
     call.halfClose()

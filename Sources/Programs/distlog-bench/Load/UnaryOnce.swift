@@ -22,7 +22,7 @@ final class UnaryOnce: ClientCallHandler {
 
   func start() {
     began = monotonicNow()
-    let call = channel.start(LogMethod.produce.rawValue, shape: .unary, handler: self)
+    let call = channel.start(LogMethod.produce.path, shape: .unary, handler: self)
     call.send(capacity: bytes.requestBytes) { bytes.writeRequest(first: number, to: $0) }
     call.halfClose()
   }

@@ -34,7 +34,7 @@ struct AddJobs: AsyncParsableCommand {
       let began = monotonicNow()
       for place in 0..<inFlight {
         let call = RepeatedCall(
-          channels[place % connections], LogMethod.produce.rawValue, failing: done)
+          channels[place % connections], LogMethod.produce.path, failing: done)
         var numbers = 0..<0
         func next() {
           numbers = sent..<min(sent + batch, measured.jobs)

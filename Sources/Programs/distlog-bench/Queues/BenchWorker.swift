@@ -29,7 +29,7 @@ final class BenchWorker {
     request.instance = (0..<16).map { _ in .random(in: 0 ... .max) }
     request.max = batch
     head = request.serialized()
-    call = RepeatedCall(channel, QueueMethod.work.path, failing: done)
+    call = RepeatedCall(channel, LogMethod.workQueue.path, failing: done)
     call.onResponse = { try self.read($0) }
   }
 

@@ -22,7 +22,7 @@ struct TimeDelivery: AsyncParsableCommand {
       var (values, began, hasLeft) = (JobValues(), monotonicNow(), false)
       let worker = BenchWorker(channels[0], queue: measured.queue, batch: 1, failing: done)
       func write(to log: String, then next: @escaping () -> Void) {
-        let call = RepeatedCall(channels[1], LogMethod.produce.rawValue, failing: done)
+        let call = RepeatedCall(channels[1], LogMethod.produce.path, failing: done)
         call.request.string(8, log)
         call.request.nested(1) { $0.bytes(1, values.nextValue()) }
         call.onResponse = { _ in next() }

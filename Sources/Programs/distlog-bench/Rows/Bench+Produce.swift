@@ -26,7 +26,7 @@ extension Bench {
     let before = try await size()
     var outcome = try await run(
       load, bytes, on: server, answers: .produce,
-      path: (load.isStream ? LogMethod.produceStream : LogMethod.produce).rawValue)
+      path: (load.isStream ? LogMethod.produceStream : LogMethod.produce).path)
     let after = try await size()
     let verified = try await verify(&outcome, bytes)
     var row = Row(
@@ -68,8 +68,8 @@ extension Bench {
 
   private func size() async throws -> Size {
     let channel = channel(to: server)
-    let log = try await channel.unary(LogMethod.describeLog.rawValue, [])
-    let servers = try await channel.unary(LogMethod.getServers.rawValue, [])
+    let log = try await channel.unary(LogMethod.describeLog.path, [])
+    let servers = try await channel.unary(LogMethod.getServers.path, [])
     await channel.close()
     // Only the server that answers has an index in the list.
     let frames = try GetServersResponse(serialized: servers).servers.map(\.appliedIndex).max() ?? 0

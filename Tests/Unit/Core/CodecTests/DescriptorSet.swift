@@ -16,6 +16,8 @@ struct DescriptorSet {
 
   struct Method: Equatable {
     var name = ""
+    /// Full names, with a leading dot.
+    var types: [String] = []
     var streamsRequests = false
     var streamsResponses = false
   }
@@ -144,6 +146,7 @@ struct DescriptorSet {
         while let tag = try item.next() {
           switch tag {
           case .length(1): method.name = try item.string(field: 1)
+          case .length(2), .length(3): method.types.append(try item.string(field: 2))
           case .varint(5): method.streamsRequests = try item.bool()
           case .varint(6): method.streamsResponses = try item.bool()
           default: try item.skip(tag)

@@ -37,17 +37,20 @@ import Testing
   @Test func `every RPC in the proto files has a method with the same streaming, and the reverse`()
   {
     var shapes: [String: StreamingShape] = [:]
-    for method in LogMethod.allCases { shapes[method.path] = method.shape }
+    for method in LogMethod.allCases { shapes[method.path] = method.row.shape }
     for method in RaftMethod.allCases { shapes[method.path] = method.shape }
-    for method in GroupMethod.allCases { shapes[method.path] = .unary }
-    for method in TransactionMethod.allCases { shapes[method.path] = .unary }
-    for method in QueueMethod.allCases { shapes[method.path] = .unary }
-    for method in UserMethod.allCases { shapes[method.path] = .unary }
     for method in HealthMethod.allCases { shapes[method.rawValue] = method.shape }
     #expect(Set(shapes.keys) == Set(descriptors.methods.keys))
     for (path, method) in descriptors.methods {
       #expect(shapes[path]?.streamsRequests == method.streamsRequests, "\(path)")
       #expect(shapes[path]?.streamsResponses == method.streamsResponses, "\(path)")
+    }
+  }
+
+  @Test func `every row has the types of its RPC`() {
+    for row in LogMethod.allCases.map(\.row) {
+      let names: [String] = [row.request.descriptorName, row.response.descriptorName]
+      #expect(descriptors.methods[row.path]?.types == names.map { "." + $0 }, "\(row.path)")
     }
   }
 

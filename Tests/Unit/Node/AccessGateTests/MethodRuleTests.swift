@@ -30,8 +30,13 @@ import Testing
     let policy = try Policy(
       parsing: "p, writer, *, produce\np, reader, default, consume\n", file: "policy.csv")
     let expected: [String: Set<LogMethod>] = [
-      "writer": Self.free.union([.produce, .produceStream, .produceAll, .initProducer]),
-      "reader": Self.free.union([.consume, .consumeStream, .findOffset, .checksum, .getLatest]),
+      "writer": Self.free.union([
+        .produce, .produceStream, .produceAll, .initProducer, .runSchedule,
+      ]),
+      "reader": Self.free.union([
+        .consume, .consumeStream, .findOffset, .checksum, .getLatest, .getJob, .listJobs,
+        .listJobErrors,
+      ]),
       "": Self.free,
     ]
     for (subject, allowed) in expected {

@@ -15,14 +15,14 @@ struct GroupOperationsTests {
   @Test func `a heartbeat waits for the next generation`() async throws {
     let server = try await TestServer()
     let groups = server.core.groups
-    let first = try await groups.run(join("a"), by: TestServer.root)
+    let first: GroupAssignment = try await server.run(.joinGroup, join("a")).decoded()
     var beat = HeartbeatGroupRequest()
     (beat.group, beat.memberID) = ("g", first.memberID)
     (beat.generation, beat.waitMs) = (first.generation, 100_000)
-    let pending = try await groups.heartbeat(beat, by: TestServer.root)
+    let pending = try await groups.heartbeat(beat.serialized(), by: TestServer.root)
     let next: GroupAssignment = try await server.result { done in
       _ = pending.deliver(on: server.loop.eventLoop, to: done)
-      Task { _ = try? await groups.run(join("b"), by: TestServer.root) }
+      Task { _ = try? await server.run(.joinGroup, join("b")) }
     }
     #expect(next.generation > first.generation)
     try await server.stop()
@@ -30,13 +30,15 @@ struct GroupOperationsTests {
 
   @Test func `a follower forwards a commit without parsing its appends`() async throws {
     let server = try await TestServer()
-    _ = try await server.core.groups.run(join("a"), by: TestServer.root)
+    try await server.run(.joinGroup, join("a"))
     var commit = CommitGroupRequest()
     commit.group = "g"
     let malformedAppend: [UInt8] = [0x22, 1, 0xFF]
     let request = malformedAppend + commit.serialized()
     server.group.role.leader = { .success($0.request) }
-    #expect(try await server.core.groups.run(.commit, request, by: TestServer.root) == request)
+    #expect(
+      try await server.core.dispatcher.run(.commitGroup, serialized: request, by: TestServer.root)
+        .bytes == request)
     try await server.stop()
   }
 
@@ -53,7 +55,7 @@ struct GroupOperationsTests {
     }
     for caller in callers + [Requester("ann", permits: permits)] {
       #expect(
-        await reason { try await server.core.groups.run(join("a", logs: "d*"), by: caller) }
+        await reason { try await server.run(.joinGroup, join("a", logs: "d*"), by: caller) }
           == "ACL_DENIED")
     }
     try await server.stop()

@@ -19,12 +19,14 @@ struct LogCommandsTests {
     try await server.append(["a", "b", "c"], to: log)
     var truncate = TruncateLogRequest()
     (truncate.name, truncate.beforeOffset) = (log, 4)
-    #expect(await reason { try await server.run(truncate) } == "OFFSET_OUT_OF_RANGE")
+    #expect(await reason { try await server.run(.truncateLog, truncate) } == "OFFSET_OUT_OF_RANGE")
     truncate.beforeOffset = 2
-    #expect(try await server.run(truncate).startOffset == 2)
-    let cursor = try await server.run(commit("c", of: log, at: 1))
+    #expect(try await (server.run(.truncateLog, truncate).decoded() as LogInfo).startOffset == 2)
+    let cursor: CursorInfo = try await server.run(.commitCursor, commit("c", of: log, at: 1))
+      .decoded()
     #expect((cursor.log, cursor.lag, cursor.lost) == (log, 1, 1))
-    #expect(await reason { try await server.run(commit("c", of: log)) } == "CURSOR_REWIND")
+    #expect(
+      await reason { try await server.run(.commitCursor, commit("c", of: log)) } == "CURSOR_REWIND")
     try await server.stop()
   }
 
@@ -39,29 +41,37 @@ struct LogCommandsTests {
       return .success(call.request)
     }
     #expect(
-      try await server.core.commands.run(.commitCursor, request, by: TestServer.root) == request)
+      try await server.core.dispatcher.run(.commitCursor, serialized: request, by: TestServer.root)
+        .bytes == request)
     let direct = Requester("root", mayForward: false) { _, _ in true }
     #expect(
-      await reason { try await server.core.commands.run(.commitCursor, request, by: direct) }
+      await reason {
+        try await server.core.dispatcher.run(.commitCursor, serialized: request, by: direct)
+      }
         == "NO_LEADER")
     try await server.stop()
   }
 
   @Test func `the leader runs a follower's command under its own rules`() async throws {
     let (leader, follower) = (try await TestServer(), try await TestServer())
+    let rules = SubjectRules(permits: { $2 != "secret" }, denials: { _, _ in [] }, subjects: { [] })
     follower.group.role.leader = { call in
       do throws(OperationError) {
-        return .success(try await leader.core.commands.run(call) { _, _, log in log != "secret" })
+        return .success(try await leader.core.dispatcher.run(call, rules: rules))
       } catch {
         return .failure(error.report)
       }
     }
     try await follower.create("orders")
-    #expect(try await follower.run(commit("c", of: "orders")).name == "c")
+    #expect(
+      try await (follower.run(.commitCursor, commit("c", of: "orders")).decoded() as CursorInfo)
+        .name == "c")
     try await leader.append(["a", "b"])
     var truncate = TruncateLogRequest()
     (truncate.name, truncate.beforeOffset) = ("default", 1)
-    #expect(try await follower.run(truncate).startOffset == 1, "the follower's own end is stale")
+    #expect(
+      try await (follower.run(.truncateLog, truncate).decoded() as LogInfo).startOffset == 1,
+      "the follower's own end is stale")
     #expect(await reason { try await follower.create("secret") } == "ACL_DENIED")
     #expect(await reason { try leader.core.log(named: "secret") } == "LOG_NOT_FOUND")
     for server in [leader, follower] { try await server.stop() }
@@ -73,14 +83,10 @@ struct LogCommandsTests {
     var (update, config) = (UpdateLogRequest(), LogConfig())
     config.expireIdleMs = 3_600_000
     (update.name, update.config) = ("orders", config)
-    let (commands, limited) = (
-      server.core.commands, Requester("ann") { action, _ in action == "configure" }
-    )
-    #expect(await reason { try await commands.run(update, by: limited) } == "ACL_DENIED")
-    #expect(
-      await reason { try await commands.run(.updateLog, update.serialized(), by: limited) }
-        == "ACL_DENIED")
-    #expect(try await server.run(update).config?.expireIdleMs == 3_600_000)
+    let limited = Requester("ann") { action, _ in action == "configure" }
+    #expect(await reason { try await server.run(.updateLog, update, by: limited) } == "ACL_DENIED")
+    let info: LogInfo = try await server.run(.updateLog, update).decoded()
+    #expect(info.config?.expireIdleMs == 3_600_000)
     try await server.stop()
   }
 
@@ -93,8 +99,8 @@ struct LogCommandsTests {
       try await withThrowingDiscardingTaskGroup { tasks in
         for name in names {
           tasks.addTask {
-            _ = try await server.core.commands.run(
-              commit(name, of: log), by: Requester(name) { _, _ in true })
+            try await server.run(
+              .commitCursor, commit(name, of: log), by: Requester(name) { _, _ in true })
           }
         }
       }

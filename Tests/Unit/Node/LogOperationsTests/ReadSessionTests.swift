@@ -12,7 +12,7 @@ private let bothKinds = ["default", "orders"]
       try await server.append(["0", "1", "2", "3"], to: log)
       try await server.append(["4"], to: log, key: "k")
       try await server.append(["5"], to: log)
-      try await server.run(TruncateLogRequest(name: log, beforeOffset: 2))
+      try await server.run(.truncateLog, TruncateLogRequest(name: log, beforeOffset: 2))
       try await body(server)
     }
   }
@@ -26,7 +26,7 @@ private let bothKinds = ["default", "orders"]
     try await with(log) { server in
       var commit = CommitCursorRequest()
       (commit.log, commit.name, commit.nextOffset) = (log, "billing", 4)
-      try await server.run(commit)
+      try await server.run(.commitCursor, commit)
       let cases: [(ReadRequest.Start, String)] = [
         (at(3), "345"), (.earliest, "2345"), (.oldestKept, "2345"), (.end, ""), (.tail(1), "5"),
         (.tail(300), "2345"), (.time(1), "2345"), (.time(.max), ""), (.cursor("billing"), "45"),
@@ -36,7 +36,7 @@ private let bothKinds = ["default", "orders"]
         let values = try await server.reader(log, from: start).read()
         #expect(values.joined() == expected, "\(start)")
       }
-      try await server.run(TruncateLogRequest(name: log, beforeOffset: 6))
+      try await server.run(.truncateLog, TruncateLogRequest(name: log, beforeOffset: 6))
       let latestOfEmpty = try await server.reader(log, from: .tail(1)).look { $0.next }
       #expect(latestOfEmpty == 6)
     }
@@ -78,11 +78,11 @@ private let bothKinds = ["default", "orders"]
     try await with(log) { server in
       let fixed = try await server.reader(log, from: .earliest)
       let following = try await server.reader(log, from: .oldestKept)
-      try await server.run(TruncateLogRequest(name: log, beforeOffset: 4))
+      try await server.run(.truncateLog, TruncateLogRequest(name: log, beforeOffset: 4))
       #expect(await reason(of: fixed.read) == "OFFSET_TRUNCATED")
       #expect(try await following.read() == ["4", "5"])
       try await server.append(["6", "7"], to: log)
-      try await server.run(TruncateLogRequest(name: log, beforeOffset: 7))
+      try await server.run(.truncateLog, TruncateLogRequest(name: log, beforeOffset: 7))
       #expect(await reason(of: following.read) == "OFFSET_TRUNCATED")
     }
   }
@@ -137,7 +137,7 @@ private let bothKinds = ["default", "orders"]
         readers.append(try await server.reader(log, from: .end))
         #expect(try await readers.last?.read() == [])
       }
-      try await server.run(CloseLogRequest(name: "closed"))
+      try await server.run(.closeLog, CloseLogRequest(name: "closed"))
       #expect(try await readers[0].read() == [])
       #expect(readers[0].isFinished)
       try await server.delete("replaced")

@@ -105,7 +105,7 @@ extension TestServer {
   func delete(_ log: String) async throws {
     var request = DeleteLogRequest()
     request.name = log
-    try await run(request)
+    try await run(.deleteLog, request)
   }
 }
 

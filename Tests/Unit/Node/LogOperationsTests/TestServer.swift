@@ -3,6 +3,7 @@ import LocalServer
 import LogAPI
 import LogOperations
 import NIOCore
+import Protobuf
 
 /// The operations of one server with a data folder, without any front end.
 final class TestServer: Sendable {
@@ -38,15 +39,19 @@ final class TestServer: Sendable {
   }
 
   @discardableResult
-  func run<Request: LogCommand>(_ command: Request) async throws -> Request.Response {
-    try await core.commands.run(command, by: Self.root)
+  func run(
+    _ method: LogMethod, _ request: some ProtobufMessage, by caller: Requester = TestServer.root
+  )
+    async throws -> MethodDispatcher.Answer
+  {
+    try await core.dispatcher.run(method, request, by: caller)
   }
 
   func create(_ log: String) async throws {
     var request = CreateLogRequest()
     request.name = log
     request.ifNotExists = true
-    try await run(request)
+    try await run(.createLog, request)
   }
 
   /// Returns the offset of the first record.

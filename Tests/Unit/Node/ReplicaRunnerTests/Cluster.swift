@@ -147,7 +147,9 @@ final class Node {
     self.service = service
     let slot = LogServiceSlot()
     slot.fill(service)
-    let methods = GRPCService.methods(of: slot) { [tester] _ in
+    let rules = SubjectRules(
+      permits: { _, _, _ in true }, denials: { _, _ in [] }, subjects: { [] })
+    let methods = GRPCService.methods(of: slot, rules: rules) { [tester] _ in
       { call in
         call.connection.authorization = tester
         return nil

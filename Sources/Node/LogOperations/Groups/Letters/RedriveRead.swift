@@ -76,7 +76,7 @@ struct RedriveRead: Sendable {
   private func read(_ lookup: SourceLookup) throws(CommitLogError) -> Page {
     let end: UInt64 = wanted.values.map(\.upperBound).max() ?? 0
     let maxRecords: Int = request.maxRecords == 0 ? Self.defaultRecords : Int(request.maxRecords)
-    var queue: QueueLookup = QueueLookup(
+    var queue: LetterLookup = LetterLookup(
       group.letters, from: wanted.values.map(\.lowerBound).min() ?? 0, lookup)
     let start: UInt64 = queue.place
     var page: Page = Page(reached: start)

@@ -47,7 +47,7 @@ struct ReplaySearch {
   private static func read(_ run: LetterRun, from position: UInt64, _ lookup: SourceLookup)
     throws(CommitLogError) -> Page
   {
-    var queue: QueueLookup = QueueLookup(run, lookup)
+    var queue: LetterLookup = LetterLookup(run, lookup)
     guard let letters = try queue.next(limit: lettersPerRead) else { return ([], queue.place) }
     var offsets: [UInt64] = []
     for letter in letters {

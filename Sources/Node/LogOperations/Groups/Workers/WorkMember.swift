@@ -24,7 +24,8 @@ struct WorkMember: Sendable {
     (join.maxUncommitted, join.takesRedrives) = (UInt32(request.records), true)
     (join.instance, join.reportsHeld) = (request.instanceNumber, true)
     join.sessionMs = Self.sessionMs(forLease: request.leaseMs ?? Self.defaultLeaseMs)
-    let assignment: GroupAssignment = try await core.groups.run(join, by: caller)
+    let assignment: GroupAssignment = try await core.dispatcher.run(.joinGroup, join, by: caller)
+      .decoded()
     id = assignment.memberID
     // A repeated join has not renewed the session.
     guard join.instance != 0 else { return assignment }
@@ -39,7 +40,7 @@ struct WorkMember: Sendable {
     (request.group, request.memberID, request.busyMs) = (group, id, busyMs)
     request.sessionMs = leaseMs.map(Self.sessionMs) ?? 0
     request.heldSlots = receipt?.heldSlots ?? []
-    return try await core.groups.run(request, by: caller)
+    return try await core.dispatcher.run(.heartbeatGroup, request, by: caller).decoded()
   }
 
   /// Renews the session until the result is cancelled. The worker's next request meets any failure again.
@@ -62,7 +63,8 @@ struct WorkMember: Sendable {
     request.write(to: &writer)
     for append in appends { writer.bytes(4, append) }
     do throws(OperationError) {
-      return try await core.groups.run(SerializedCommit(writer.bytes()), by: caller)
+      return try await core.dispatcher.run(.commitGroup, serialized: writer.bytes(), by: caller)
+        .decoded() as GroupAssignment
     } catch {
       guard error.isFenced else { throw error }
       return nil
@@ -72,7 +74,7 @@ struct WorkMember: Sendable {
   func leave() async throws(OperationError) {
     var request = LeaveGroupRequest()
     (request.group, request.memberID) = (group, id)
-    _ = try await core.groups.run(request, by: caller)
+    try await core.dispatcher.run(.leaveGroup, request, by: caller)
   }
 }
 

@@ -41,7 +41,7 @@ struct WorkOutputs {
     }
   }
 
-  /// Leaves room in a `SerializedCommit` for the steps. With their errors, all have come in a body of that size.
+  /// Leaves room in a commit for the steps. With their errors, all have come in a body of that size.
   private static let maxBytes: Int = 3 << 20
 
   private let validator: RequestValidator

@@ -145,7 +145,9 @@ struct WorkSearch {
     (read.slots, read.positions) = (slots.map(\.slot), slots.map(\.position))
     read.waitMs = UInt32(clamping: (end - .now()).nanoseconds / 1_000_000)
     if slots.contains(where: { $0.redriveEnd > 0 }) {
-      return SlotPage(redriven: try await loop.core.groups.readRedriven(read, by: member.caller))
+      return SlotPage(
+        redriven: try await loop.core.dispatcher.run(.readRedriven, read, by: member.caller)
+          .decoded())
     }
     let outcome = try await WorkWait(member, assignment, until: end, on: loop, address: address)
       .run(read)

@@ -6,7 +6,7 @@ import Replication
 import LogState
 
 /// Reads a group's redriven letters as the records that they were. Positions are places in the queue. May wait for the disk.
-struct QueueLookup {
+struct LetterLookup {
   /// Limits of `slots`.
   private static let lettersPerRead: Int = 256
   private static let maxReads: Int = 256

@@ -1,0 +1,44 @@
+import LogAPI
+import Protobuf
+import ReplicaAccess
+
+/// One call of a method, whose caller has the rights that its row names.
+package struct MethodCall: Sendable {
+  package let core: LogServiceCore
+  package let caller: Requester
+  /// Checks those rights again, as when a queued command starts.
+  let rights: CallRights
+  /// Of the object. Empty for the cluster, and for several objects.
+  let name: String
+  let request: [UInt8]
+
+  /// On a follower, throws the error after which the dispatcher forwards the call.
+  func requireLeader() throws(OperationError) {
+    guard core.runner.isLeader else { throw OperationError(core.runner.changeRefusal) }
+  }
+}
+
+/// A value that is made for one call, and whose functions are handlers.
+protocol MethodTarget: SendableMetatype {
+  init(_ call: MethodCall) async throws(OperationError)
+}
+
+extension MethodCall: MethodTarget {
+  init(_ call: MethodCall) { self = call }
+}
+
+/// A request whose fields decide which rights it needs, or what the server logs of it.
+protocol DetailedRequest: ProtobufMessage {
+  /// Those of the row's actions that allow this request; nil: all.
+  var actions: [String]? { get }
+  /// Another method whose effect it has. The rules must allow that, too.
+  var impliedMethod: LogMethod? { get }
+  /// The serialized request for the server's log; nil if it is no administrative change.
+  var audited: [UInt8]? { get }
+}
+
+extension DetailedRequest {
+  var actions: [String]? { nil }
+  var impliedMethod: LogMethod? { nil }
+  var audited: [UInt8]? { serialized() }
+}
