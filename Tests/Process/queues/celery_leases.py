@@ -9,17 +9,25 @@ import pathlib
 import signal
 import sys
 
+import distlog
 from harness import checks, servers, testclock
 from harness.checks import HANG, equal, true, within
 from harness.clients.pythonlibrary import connect
 from harness.workers.celeryprojects import Project
 
 LEASE = 2  # seconds
+PASSWORD = "a-password-of-twenty-bytes"
+PIPED_PASSWORD = f"""
+import pathlib, threading
+os.mkfifo("password")
+threading.Thread(target=pathlib.Path("password").write_text, args=["{PASSWORD}"]).start()
+app.conf.broker_url = os.environ["URL"].replace(":{PASSWORD}", "") + "&password_file=password"
+"""
 check = checks.Checks()
 
 
-def project_of(server, client, name):
-    project = Project(server, client, name, lease=f"{LEASE}s")
+def project_of(server, client, name, **options):
+    project = Project(server, client, name, lease=f"{LEASE}s", **options)
     client.create_queue(project.queue, retry=0.01)
     return project
 
@@ -101,10 +109,39 @@ def the_task_of_a_stopped_or_killed_worker_comes_again(server, client):
             equal(has_ended(renewer), number == signal.SIGKILL, "whether the renewer has ended")
 
 
+@check
+def the_renewer_has_the_settings_that_its_worker_has_read(server, client):
+    """A pipe gives its password only once."""
+    client.create_user("piped", PASSWORD, *(distlog.Rule("user:piped", action, "piped-*")
+                                            for action in ("produce", "describe", "create", "work", "consume")))
+    project = project_of(server, client, "piped", login=f"piped:{PASSWORD}@", more=PIPED_PASSWORD)
+    project.send("late", "long", "freeze")
+    with project.command("worker", "--pool", "solo") as worker:
+        project.await_runs("long")
+        true(PASSWORD not in pathlib.Path(f"/proc/{renewer_of(worker)}/cmdline").read_text(), "the password is an argument")
+        outlast_a_lease()
+        project.await_counts(running=1, failures=0)
+
+
+@check
+def a_worker_without_an_interpreter_to_start_warns_and_runs_its_tasks(server, client):
+    """Where Python is embedded, `sys.executable` is None, or the program that embeds it."""
+    for name, lines in dict(unknown="sys.executable = None", bundled="sys.frozen = True",
+                            embedded="sys.executable = './host'; renewer._MAX_START = 0.1").items():
+        project = project_of(server, client, name, more=f"from distlog.queues import renewer; {lines}")
+        (project.folder / "host").write_text("#!/bin/sh\nexec tail -f /dev/null\n")
+        (project.folder / "host").chmod(0o755)
+        project.send("late", "first")
+        with project.command("worker", "--pool", "solo") as worker:
+            project.await_counts(handled=1)
+            output = worker.stop()
+            true("renews leases has not started" in output and "Traceback" not in output, output)
+
+
 def main():
     checks.give_up_after(400)
     with servers.Workspace() as workspace:
-        server = workspace.server().start()
+        server = workspace.server("--tls-client-auth", "optional").start()
         with connect(server, timeout=HANG) as client, testclock.idle_time():
             return check.run(server, client, only=sys.argv[1:])
 

@@ -24,6 +24,11 @@ class Certificates:
         self._checked: float = time.monotonic()
         self._problem: str = ""
 
+    def __reduce__(self) -> tuple[type[Certificates], tuple[str, str, str]]:
+        """Another process reads the same files."""
+        ca, key, cert = [*map(str, self._paths), "", ""][:3]
+        return Certificates, (ca, cert, key)
+
     def reload(self) -> None:
         """Reads the files, at most once a second. Replaces `current` if they have changed."""
         if time.monotonic() - self._checked < _CHECK_INTERVAL:

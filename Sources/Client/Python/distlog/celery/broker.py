@@ -51,8 +51,7 @@ class Broker:
             options.setdefault("timeout", _TIMEOUT)
         self.prefix: str = options.pop("prefix", "celery-")
         self.lease_seconds: float = options.pop("lease", 30)
-        self.arguments: dict[str, Any] = {"servers": ",".join(servers), **options}
-        self.client: Client = adapters.shared_client(**self.arguments)
+        self.client: Client = adapters.shared_client(servers=",".join(servers), **options)
         self._seen: set[str] = set()  # the purposes whose logs were looked for
 
     def queue(self, name: str) -> str:

@@ -116,7 +116,7 @@ class Feed:
         self.planned_places: int = 0  # the free places at the last `plan`
         self._client: aio.Client = broker.client._client
         self._lease: float = broker.lease_seconds
-        self._renewer: Renewer = Renewer(broker.arguments)
+        self._renewer: Renewer = Renewer(self._client._settings)
         self._free_places: Callable[[], int] = free_places
         self._notify: Callable[[], None] = notify
         self._order: str = order

@@ -6,22 +6,26 @@ import json
 import logging
 import os
 import pathlib
+import pickle
 import signal
 import subprocess
 import sys
 import threading
 import time
 from contextlib import suppress
-from typing import IO, Any, NamedTuple
+from typing import IO, NamedTuple
 
-from ..client import Client
+from ..cluster import Cluster
 from ..members.base_session import process_name
+from ..reactor import Reactor
+from ..settings import Settings
 from ..types import DistlogError
 from .calls import call
 
 _PROGRAM: str = f"import sys; sys.path[:] = sys.argv[1:]; from {__name__} import serve; serve()"
 _RENEWALS: int = 4  # within one lease
-_TICK: float = 0.1  # seconds
+_TICK: float = 0.1  # seconds, as is the next
+_MAX_START: float = 15  # where Python is embedded, `sys.executable` may be another program, which never answers
 _READY: bytes = b"ready\n"
 _log: logging.Logger = logging.getLogger("distlog")
 
@@ -37,16 +41,16 @@ class Held(NamedTuple):
 class Renewer:
     """A handler that holds the GIL, or does not yield to gevent, stops all renewals in its process. A child makes up for that.
 
-    The worker tells the child each lease that gets or loses its jobs, as a line on a pipe. The child has a client of its own,
+    The worker tells the child each lease that gets or loses its jobs, as a line on a pipe. The child has its own connections,
     and renews those leases while its parent lives and is not stopped. So after a kill, jobs come again as soon as without it.
 
     The worker goes on renewing, too. The child has no state of its own, so one that has died is replaced at the next change.
     Only the client's thread may use this.
     """
 
-    def __init__(self, arguments: dict[str, Any]) -> None:
-        """`arguments`: those of the `Client`."""
-        self._arguments: dict[str, Any] = arguments
+    def __init__(self, settings: Settings) -> None:
+        """The child gets a copy of `settings`: the folder and the environment may have changed, and a pipe is read only once."""
+        self._settings: Settings = settings
         self._leases: dict[str, Held] = {}  # by instance
         self._child: subprocess.Popen[bytes] | None = None
 
@@ -54,14 +58,12 @@ class Renewer:
         """Returns when the child has the leases so far."""
         self.stop()
         try:
-            if getattr(sys, "frozen", False):
-                raise OSError("a bundled program has no interpreter to start")
+            if getattr(sys, "frozen", False) or not sys.executable:
+                raise OSError("this program has no interpreter to start")
             self._child = subprocess.Popen([sys.executable, "-c", _PROGRAM, *map(str, sys.path)], stdin=subprocess.PIPE,
                                            stdout=subprocess.PIPE)
-            self._write([self._arguments, process_name(), self._leases])
-            if not (self._child.stdout and _READY in self._child.stdout):
-                raise OSError(f"it has ended with the code {self._child.wait()}")
-        except OSError as error:
+            self._greet(self._child)
+        except (OSError, RuntimeError) as error:  # the latter if the system has no more threads
             self.stop()
             _log.warning("the process that renews leases has not started, so a task that blocks this worker for longer than "
                          "its lease runs again: %s", error)
@@ -74,7 +76,7 @@ class Renewer:
         elif not self._leases.pop(key, None):
             return
         try:
-            self._write([key, held])
+            self._write(json.dumps([key, held]).encode() + b"\n")
         except OSError:
             self.start()
 
@@ -84,9 +86,19 @@ class Renewer:
             with suppress(OSError), child:  # closes the pipes, and waits
                 child.kill()
 
-    def _write(self, line: list[Any]) -> None:
+    def _greet(self, child: subprocess.Popen[bytes]) -> None:
+        deadline: threading.Timer = threading.Timer(_MAX_START, child.kill)
+        deadline.start()
+        try:
+            self._write(pickle.dumps((self._settings, process_name(), self._leases)))
+            if not any(line.endswith(_READY) for line in child.stdout or ()):  # `sitecustomize` may have printed something
+                raise OSError(f"{sys.executable} has ended with the code {child.wait()}")
+        finally:
+            deadline.cancel()
+
+    def _write(self, data: bytes) -> None:
         if pipe := self._child and self._child.stdin:
-            pipe.write(json.dumps(line).encode() + b"\n")
+            pipe.write(data)
             pipe.flush()
 
 
@@ -96,9 +108,9 @@ def serve() -> None:
         with suppress(AttributeError):
             signal.signal(getattr(signal, name), signal.SIG_IGN)
     parent: int = os.getppid()
-    arguments, worker, first = json.loads(sys.stdin.buffer.readline())
-    leases: dict[str, Held] = {key: Held(*held) for key, held in first.items()}
-    client: Client = Client(**arguments)
+    settings, worker, leases = pickle.load(sys.stdin.buffer)
+    reactor: Reactor = Reactor()
+    cluster: Cluster = Cluster(settings, reactor)
     threading.Thread(target=_follow, args=(sys.stdin.buffer, leases), daemon=True).start()
     os.write(sys.stdout.fileno(), _READY)
     began: float = time.monotonic()
@@ -108,7 +120,7 @@ def serve() -> None:
         is_due: bool = any(time.monotonic() - began > held.seconds / _RENEWALS for held in current.values())
         if is_due and not _is_stopped(parent):
             began = time.monotonic()
-            client._reactor.run(_renew_all(client, worker, current))
+            reactor.run(_renew_all(cluster, worker, current))
     os._exit(0)
 
 
@@ -123,13 +135,13 @@ def _follow(pipe: IO[bytes], leases: dict[str, Held]) -> None:
         os._exit(0)
 
 
-async def _renew_all(client: Client, worker: str, leases: dict[str, Held]) -> None:
+async def _renew_all(cluster: Cluster, worker: str, leases: dict[str, Held]) -> None:
     async def renew(key: str, held: Held) -> None:
         with suppress(DistlogError):  # the worker's own renewals report it
-            await call(client._client._cluster, "WorkQueue", queue=held.queue, worker=worker, instance=bytes.fromhex(key),
+            await call(cluster, "WorkQueue", queue=held.queue, worker=worker, instance=bytes.fromhex(key),
                        receipt=bytes.fromhex(held.receipt), extend=True, restart_limit=True)
     # The wait is bounded, since the worker may die during an outage.
-    await client._reactor.wait([client._reactor.spawn(renew(*each), ends_with_call=True) for each in leases.items()],
+    await cluster.runtime.wait([cluster.runtime.spawn(renew(*each), ends_with_call=True) for each in leases.items()],
                                min(held.seconds for held in leases.values()))
 
 
