@@ -31,6 +31,7 @@ let core: [Target] = [
     "Core", "ProtobufJSON",
     uses: "Protobuf", "TextFormats", "JSON"),
   layer("Core", "Jobs", uses: "Protobuf", "JSON"),
+  layer("Core", "Terms", uses: "Protobuf", "Jobs"),
   layer("Core", "KafkaWire"),
   layer("Core", "Mutants"),
   layer(
@@ -99,6 +100,7 @@ let node: [Target] = [
   layer(
     "Node", "Maintenance",
     uses: "Protobuf", "Mutants", "Raft", "DiskPlanner", "ClusterProtocol", "CommitLog", "LogState"),
+  layer("Node", "Indexing", uses: "Protobuf", "Terms", "CommitLog", "LogState", "Maintenance"),
   layer(
     "Node", "Replication",
     uses: "Protobuf", "GRPCWire", "JSON", "Jobs", "Mutants", "Raft", "DiskPlanner",
@@ -124,14 +126,14 @@ let node: [Target] = [
     products: nio),
   layer(
     "Node", "LogOperations",
-    uses: "Protobuf", "TextFormats", "JSON", "Jobs", "KafkaWire", "Raft", "ClusterProtocol",
-    "LogAPI", "CommitLog", "Serving", "LogState", "Maintenance", "Replication", "Coordinators",
-    "ReplicaAccess",
+    uses: "Protobuf", "TextFormats", "JSON", "Jobs", "Terms", "KafkaWire", "Raft",
+    "ClusterProtocol", "LogAPI", "CommitLog", "Serving", "LogState", "Maintenance", "Indexing",
+    "Replication", "Coordinators", "ReplicaAccess",
     products: [nioCore]),
   layer(
     "Node", "GRPCFrontend",
-    uses: "Protobuf", "GRPCWire", "LogAPI", "CommitLog", "TLS", "Serving", "RPC", "Replication",
-    "ReplicaAccess", "LogOperations",
+    uses: "Protobuf", "GRPCWire", "Terms", "LogAPI", "CommitLog", "TLS", "Serving", "RPC",
+    "Replication", "ReplicaAccess", "LogOperations",
     products: nio),
   layer(
     "Node", "Settings",
@@ -159,10 +161,9 @@ let node: [Target] = [
     "components.yaml"),
   layer(
     "Node", "HTTPFrontend",
-    uses: "Protobuf", "GRPCWire", "AccessControl", "JSON", "ProtobufJSON", "Jobs",
-    "ClusterProtocol",
-    "LogAPI", "TLS", "Serving", "RPC", "HTTP1", "LogState", "Replication", "LogOperations",
-    "GRPCFrontend", "Settings", "AccessGate", "Observability", "APIDescription",
+    uses: "Protobuf", "GRPCWire", "AccessControl", "JSON", "ProtobufJSON", "Jobs", "Terms",
+    "ClusterProtocol", "LogAPI", "TLS", "Serving", "RPC", "HTTP1", "LogState", "Replication",
+    "LogOperations", "GRPCFrontend", "Settings", "AccessGate", "Observability", "APIDescription",
     products: nio + logging,
     embedding: "Page/page.html", "Page/page.css", "Page/tables.css", "Page/action.js",
     "Page/bucket.js", "Page/charts.js", "Page/cluster.js", "Page/command.js", "Page/consumers.js",
@@ -197,9 +198,9 @@ let node: [Target] = [
   layer(
     "Node", "Agent",
     uses: "Protobuf", "GRPCWire", "ProtobufJSON", "Raft", "ClusterProtocol", "LogAPI", "CommitLog",
-    "TLS", "S3", "RPC", "LogState", "Replication", "Bucket", "ReplicaAccess", "ReplicaRunner",
-    "LogOperations", "GRPCFrontend", "Settings", "AccessGate", "Users", "Observability",
-    "APIDescription", "HTTPFrontend", "Ports", "Administration", "Joining",
+    "TLS", "S3", "RPC", "LogState", "Maintenance", "Replication", "Bucket", "ReplicaAccess",
+    "ReplicaRunner", "LogOperations", "GRPCFrontend", "Settings", "AccessGate", "Users",
+    "Observability", "APIDescription", "HTTPFrontend", "Ports", "Administration", "Joining",
     products: nio + logging),
 ]
 
@@ -207,7 +208,7 @@ let simulation: [Target] = [
   layer("Simulation", "SimulatedDisk", uses: "CommitLog"),
   layer(
     "Simulation", "Simulator",
-    uses: "Protobuf", "JSON", "GRPCWire", "KafkaWire", "Mutants", "Raft", "ClusterProtocol", "Jobs",
+    uses: "Protobuf", "GRPCWire", "JSON", "Jobs", "KafkaWire", "Mutants", "Raft", "ClusterProtocol",
     "CommitLog", "LogState", "Maintenance", "Replication", "Coordinators", "Bucket", "SimulatedDisk"
   ),
 ]
@@ -217,8 +218,8 @@ let programs: [Target] = [
     "distlogd",
     uses: "AccessControl", "JSON", "Raft", "ClusterProtocol", "LogAPI", "CommitLog", "TLS",
     "AccessTokens", "KafkaRecords", "S3", "RPC", "HTTP1", "ClientProgram", "LogState",
-    "Maintenance", "Replication", "ReplicaRunner", "Settings", "Observability", "Ports", "Joining",
-    "Agent",
+    "Maintenance", "Indexing", "Replication", "ReplicaRunner", "Settings", "Observability", "Ports",
+    "Joining", "Agent",
     products: arguments + logging + nio),
   program(
     "distlog-client",
@@ -270,6 +271,9 @@ let tests: [Target] = [
     "Bucket", "SimulatedDisk"),
   test("Unit/Core", "DiskPlannerTests", uses: "DiskPlanner"),
   test("Unit/Core", "JobsTests", uses: "Protobuf", "JSON", "Jobs"),
+  test(
+    "Unit/Node", "IndexingTests",
+    uses: "Terms", "Raft", "ClusterProtocol", "CommitLog", "LogState", "Indexing", "SimulatedDisk"),
   test("Unit/Core", "MetricsTests", uses: "Metrics"),
   test(
     "Unit/Node", "LogStateTests",

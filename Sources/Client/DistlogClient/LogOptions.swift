@@ -12,6 +12,7 @@ extension PlainOption {
     Self(.compact, \.compacts, \.compacts),
     Self(.compactAfter, \.compactAfter, \.compactAfter),
     Self(.tombstoneRetention, \.tombstoneRetention, \.tombstoneRetention),
+    Self(.index, \.isIndexed, \.isIndexed),
     Self(.readOnly, \.isReadOnly, \.isReadOnly),
     Self(.keepBatches, \.keepsBatches, \.keepsBatches),
   ]
@@ -45,6 +46,8 @@ public struct LogOptions: Sendable, Equatable {
   public var compactAfter: Duration?
   /// How long a tombstone stays after compaction has removed its key's records; a day by default.
   public var tombstoneRetention: Duration?
+  /// Whether the servers index the records by key, tag and id. Not for the default log, nor for several partitions.
+  public var isIndexed: Bool?
 
   /// Creates options that change nothing.
   public init() {}
@@ -116,6 +119,8 @@ public struct LogDescription: Sendable, Equatable {
   public var compactAfter: Duration = .zero
   /// How long a tombstone stays after compaction has removed its key's records.
   public var tombstoneRetention: Duration = .zero
+  /// Whether the servers index the records by key, tag and id.
+  public var isIndexed: Bool = false
   /// Number of `offsets` whose records compaction or an abort has removed.
   public var removedRecords: UInt64
   /// Readers get the records before this offset: the first one in an open transaction, or else the end.

@@ -9,8 +9,9 @@ internal import Protobuf
 /// own unless it is about to refuse. Single calls and reads are checked, but not the batches of a `ProduceStream`.
 struct NewField: Sendable {
   /// Only what users ask for belongs here. A field that the library sets by itself must be harmless to ignore.
-  /// A row reads `NewField("what users call it", in: ["Consume", "ConsumeStream"], at: [28])`.
-  static let all: [NewField] = []
+  static let all: [NewField] = [
+    NewField("indexes", in: ["CreateLog", "UpdateLog"], at: [2, 25])
+  ]
   static let level: UInt32 = 11
 
   let title: String

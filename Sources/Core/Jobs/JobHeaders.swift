@@ -80,7 +80,7 @@ package struct JobHeaders {
   }
 
   /// Ignores case: a header that is missed would make its job run early, or twice.
-  private static func matches(_ name: UnsafeRawBufferPointer, _ known: StaticString) -> Bool {
+  package static func matches(_ name: UnsafeRawBufferPointer, _ known: StaticString) -> Bool {
     name.count == known.utf8CodeUnitCount
       && name.indices.allSatisfy { (place: Int) -> Bool in
         let (byte, lower): (UInt8, UInt8) = (name[place], known.utf8Start[place])

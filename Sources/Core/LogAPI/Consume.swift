@@ -39,6 +39,15 @@ package struct ConsumeRequest: ProtobufMessage {
   package var wholeTopic: Bool = false
   /// For a Consume from `next` that stops at offset 0: return the stable end, not the log's end.
   package var stableNext: Bool = false
+  /// Return only records with one of these keys or tags, or with `keyFilter`.
+  package var keys: [[UInt8]] = []
+  package var tags: [[UInt8]] = []
+  /// Return the newest record first.
+  package var backward: Bool = false
+  /// End the read after so many records; 0 for no limit.
+  package var limit: UInt64 = 0
+  /// Read linearizably, and return the guard of what was read.
+  package var withGuard: Bool = false
 
   package init() {}
 
@@ -65,7 +74,12 @@ package struct ConsumeRequest: ProtobufMessage {
     FieldDescription(25, "log_id", .uint64),
     FieldDescription(26, "whole_topic", .bool),
     FieldDescription(27, "stable_next", .bool),
+    FieldDescription(28, "keys", .bytes, repeated: true),
+    FieldDescription(29, "tags", .bytes, repeated: true),
     FieldDescription(30, "history", .uint64),
+    FieldDescription(31, "backward", .bool),
+    FieldDescription(32, "limit", .uint64),
+    FieldDescription(33, "with_guard", .bool),
   ]
 
   package mutating func merge(from reader: inout WireReader) throws(ProtobufError) {
@@ -92,7 +106,12 @@ package struct ConsumeRequest: ProtobufMessage {
       case .varint(25): logID = try reader.varint()
       case .varint(26): wholeTopic = try reader.bool()
       case .varint(27): stableNext = try reader.bool()
+      case .length(28): keys.append(try reader.byteArray())
+      case .length(29): tags.append(try reader.byteArray())
       case .varint(30): history = try reader.varint()
+      case .varint(31): backward = try reader.bool()
+      case .varint(32): limit = try reader.varint()
+      case .varint(33): withGuard = try reader.bool()
       default: try reader.skip(tag)
       }
     }
@@ -120,7 +139,12 @@ package struct ConsumeRequest: ProtobufMessage {
     writer.varint(25, logID)
     writer.bool(26, wholeTopic)
     writer.bool(27, stableNext)
+    for key in keys { writer.bytes(28, key, always: true) }
+    for tag in tags { writer.bytes(29, tag, always: true) }
     if let history { writer.varint(30, history, always: true) }
+    writer.bool(31, backward)
+    writer.varint(32, limit)
+    writer.bool(33, withGuard)
   }
 }
 
@@ -155,6 +179,10 @@ package struct ConsumeResponse: ProtobufMessage {
   package var openTransaction: String = ""
   /// With `openTransaction`, in a read of one log: its first offset.
   package var stableOffset: UInt64 = 0
+  /// If the request has `withGuard`.
+  package var `guard`: Guard?
+  /// If the request has `withGuard`, `backward` or `limit`: the read has reached its stop or its limit.
+  package var complete: Bool = false
 
   package init() {}
 
@@ -175,6 +203,8 @@ package struct ConsumeResponse: ProtobufMessage {
     FieldDescription(19, "partitions", .uint32),
     FieldDescription(20, "open_transaction", .string),
     FieldDescription(21, "stable_offset", .uint64),
+    FieldDescription(22, "guard", .message, of: "log.v1.Guard"),
+    FieldDescription(23, "complete", .bool),
     FieldDescription(30, "history", .uint64),
   ]
 
@@ -197,6 +227,8 @@ package struct ConsumeResponse: ProtobufMessage {
       case .varint(19): partitions = try reader.uint32()
       case .length(20): openTransaction = try reader.string(field: 20)
       case .varint(21): stableOffset = try reader.varint()
+      case .length(22): try reader.message(into: &self.guard)
+      case .varint(23): complete = try reader.bool()
       default: try reader.skip(tag)
       }
     }
@@ -218,6 +250,8 @@ package struct ConsumeResponse: ProtobufMessage {
     writer.varint(19, partitions)
     writer.string(20, openTransaction)
     writer.varint(21, stableOffset)
+    writer.message(22, self.guard)
+    writer.bool(23, complete)
     writer.varint(30, history)
   }
 }

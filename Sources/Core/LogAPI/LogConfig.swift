@@ -31,6 +31,8 @@ package struct LogConfig: APIMessage {
   package var compactAfterMs: Int64 = 0
   /// How long a tombstone stays after it has deleted its key, in milliseconds; -1 for not at all.
   package var tombstoneRetentionMs: Int64 = 0
+  /// Whether each server indexes the records by key, tag and id.
+  package var index: Toggle = .unspecified
 
   /// The value of a delay, such as `compactAfterMs`, for a time. Servers refuse that of a negative one.
   package static func milliseconds(_ time: Duration) -> Int64 {
@@ -67,7 +69,7 @@ package struct LogConfig: APIMessage {
     .fixed64(19, "expires_unix_nano", \.expiresUnixNano),
     .uint32(20, "partitions", \.partitions),
     .plain(21, .keepBatches), .plain(22, .compact), .plain(23, .compactAfter),
-    .plain(24, .tombstoneRetention),
+    .plain(24, .tombstoneRetention), .plain(25, .index),
   ]
 }
 
@@ -76,7 +78,7 @@ extension LogSetting {
   /// In the order in which help and `log show` have them.
   package static let all: [Self] = [
     retentionBytes, retentionMs, retentionRecords, retainForCursors, compact, compactAfter,
-    tombstoneRetention, readOnly, keepBatches,
+    tombstoneRetention, index, readOnly, keepBatches,
   ]
 
   package static let retentionBytes = Self(
@@ -106,6 +108,9 @@ extension LogSetting {
     title: "tombstone retention",
     help: "How long compaction keeps a tombstone at least. (default: 1d, and while there is space)",
     header: "Distlog-Tombstone-Retention", kafka: "delete.retention.ms")
+  package static let index = Self(
+    "index", .toggle(\.index), flag: "--index", title: "index",
+    help: "Find the records of a key or tag without a scan.", header: "Distlog-Index")
   package static let readOnly = Self(
     "read_only", .toggle(\.readOnly), flag: "--read-only", title: "read-only",
     help: "Reject appends.")

@@ -23,6 +23,7 @@ paths:
         - {name: Distlog-Compact, in: header, description: "`true` keeps only the latest record of each key.", schema: *text}
         - {name: Distlog-Compact-After, in: header, description: A duration such as 10m., schema: *text}
         - {name: Distlog-Tombstone-Retention, in: header, description: A duration such as 7d., schema: *text}
+        - {name: Distlog-Index, in: header, description: "`true` finds the records of a key or tag without a scan.", schema: *text}
       requestBody: &values
         description: One record of the log's content type. In a JSON log, each element of an array is a record.
         content: {application/json: {schema: {}}, "*/*": {}}

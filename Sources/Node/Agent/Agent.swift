@@ -13,6 +13,7 @@ import Joining
 import Replication
 import LogOperations
 import LogState
+import Maintenance
 package import Logging
 import NIOCore
 import NIOPosix
@@ -78,6 +79,7 @@ package final class Agent: Sendable {
     var runner: ReplicaRunner?
     var service: LogService?
     var scrub: ScrubTask?
+    var indexing: IndexTask?
     var eviction: RepeatedTask?
     var reloader: Reloader?
     var alarms: OutsideAlarms?
@@ -316,9 +318,13 @@ package final class Agent: Sendable {
       : ScrubTask(runner.log, on: scans, bytesPerSecond: configuration.scrubRate) {
         runner.noteDamage($0)
       }
+    let indexing: IndexTask = IndexTask(core) { [full = configuration.freeSpace.full] in
+      full.bytes(of: $0.total)
+    }
     running.withLock {
       $0.service = service
       $0.scrub = scrub
+      $0.indexing = indexing
     }
     return service
   }
@@ -452,6 +458,8 @@ package final class Agent: Sendable {
     endpoint.drain()
     stopProgress.waits(for: "the search for damage")
     await parts.scrub?.stop()
+    stopProgress.waits(for: "the work on indexes")
+    await parts.indexing?.end()
     stopProgress.waits(for: "the check of users and rules")
     // That check may wait for a read, which no other server can confirm any more.
     parts.runner?.abandonRequests()

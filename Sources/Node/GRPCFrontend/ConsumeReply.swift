@@ -6,8 +6,8 @@ import RPC
 
 /// Builds the responses to Consume and ConsumeStream. Stored records already have the encoding of the response's field
 /// `records`, so they are copied as they are, and a few numbers are added. If the client wants one record per message,
-/// the record goes into the field `record`, which differs only in the tag byte. Records are decoded only for a key
-/// filter, `omit_values` or a stop time.
+/// the record goes into the field `record`, which differs only in the tag byte. Records are decoded only for a
+/// filtered read.
 struct ConsumeReply: ReadReply {
   private typealias Position = LogSource.Position
 
@@ -17,6 +17,9 @@ struct ConsumeReply: ReadReply {
   /// Whether the client expects responses without records.
   private let takesPositions: Bool
   private let hasWaitTime: Bool
+  private let isBackward: Bool
+  /// Whether the last response says that the read is complete.
+  private let reportsEnd: Bool
   /// Nil unless the request starts at an offset.
   private let start: UInt64?
   let firstPosition: FirstPosition
@@ -31,6 +34,8 @@ struct ConsumeReply: ReadReply {
     isSingle = request.maxRecords <= 1
     self.isStream = isStream
     hasWaitTime = request.waitMs > 0
+    isBackward = request.backward
+    reportsEnd = request.withGuard || request.backward || request.limit > 0
     start = request.start == .offset ? request.offset : nil
     takesPositions =
       isStream ? request.heartbeatMs > 0 : request.waitMs > 0 || request.stop != .never
@@ -41,6 +46,7 @@ struct ConsumeReply: ReadReply {
   /// proglog, unless the request has a wait time, a stop position or a filter.
   func endsWithPosition(_ source: LogSource) throws(OperationError) -> Bool {
     if isStream {
+      if reportsEnd { return !source.hasReportedEnd }
       return takesPositions && (source.isFiltered || source.hasPassedGap || source.lost > 0)
     }
     // An empty response would pass for the end of the log.
@@ -63,8 +69,8 @@ struct ConsumeReply: ReadReply {
   func stalled(_ source: LogSource, after limit: Duration) -> Status {
     Status(
       reason: .consumerStalled,
-      "the client read nothing for \(limit): resume at offset \(source.next)",
-      metadata: [("next_offset", "\(source.next)")])
+      "the client read nothing for \(limit): resume at offset \(source.resumeOffset)",
+      metadata: [("next_offset", "\(source.resumeOffset)")])
   }
 
   func send(_ batch: LogSource.Batch, on call: ServerCall) {
@@ -72,7 +78,7 @@ struct ConsumeReply: ReadReply {
     case .stored(let run) where isSingle:
       sendSingles(run, next: batch.next, batch.position, on: call)
     case .stored(let run): sendBatch(run, next: batch.next, batch.position, on: call)
-    case .filtered(let records): send(records, next: batch.next, batch.position, on: call)
+    case .filtered(let records): send(records, of: batch, on: call)
     }
   }
 
@@ -106,25 +112,28 @@ struct ConsumeReply: ReadReply {
   }
 
   /// Sends the records that passed a filter.
-  /// - Parameter next: the offset after the last record examined.
-  private func send(
-    _ records: [LogAPI.Record], next: UInt64, _ position: Position, on call: ServerCall
-  ) {
+  private func send(_ records: [LogAPI.Record], of batch: LogSource.Batch, on call: ServerCall) {
+    let (next, position): (UInt64, Position) = (batch.next, batch.position)
     var response = ConsumeResponse()
     response.endOffset = position.offsets.upperBound
     response.startOffset = position.offsets.lowerBound
     response.lostRecords = position.lost
     response.logID = position.logID
     response.partitions = position.partitions
+    response.guard = batch.guard
     guard isSingle else {
       response.records = records
+      response.complete = reportsEnd && batch.isComplete
       response.nextOffset = next
       response.history = position.history(before: next)
       return call.send(response)
     }
     for record in records {
       response.record = record
-      response.nextOffset = record.offset + 1
+      let isLast: Bool = reportsEnd && record.offset == records.last?.offset
+      response.nextOffset = isLast ? next : isBackward ? record.offset : record.offset + 1
+      response.complete = isLast && batch.isComplete
+      if !isBackward { response.guard?.offset = response.nextOffset }
       response.history = position.history(before: response.nextOffset)
       call.send(response)
       // Only the first message reports lost records.
@@ -134,7 +143,7 @@ struct ConsumeReply: ReadReply {
 
   /// Sends a message without records, which tells the client its position in the log.
   func sendPosition(of source: LogSource, isStalled: Bool, on call: ServerCall) {
-    let (next, position) = (source.next, source.reportPosition())
+    let (next, position) = (source.resumeOffset, source.reportPosition())
     var response = ConsumeResponse()
     response.nextOffset = next
     response.endOffset = position.offsets.upperBound
@@ -145,6 +154,7 @@ struct ConsumeReply: ReadReply {
     response.history = position.history(before: next)
     response.heartbeat = isStream
     response.stalled = isStalled
+    (response.guard, response.complete) = (source.guard, reportsEnd && source.isComplete)
     if let open = source.transactionWait {
       (response.openTransaction, response.stableOffset) = (open.transaction, open.stableEnd)
     }

@@ -2,6 +2,7 @@ import GRPCWire
 import LogAPI
 import LogOperations
 import RPC
+import Terms
 
 /// Translates the request of Consume and ConsumeStream.
 extension ConsumeRequest: ReadMessage {
@@ -72,9 +73,18 @@ extension ConsumeRequest: ReadMessage {
       case .next: .skipToEnd
       default: .failWith(.invalid("on_truncated", "\(onTruncated.rawValue) is not an OnTruncated"))
       }
-    (request.logID, request.key, request.omitsValues) = (logID, keyFilter, omitValues)
+    (request.logID, request.terms, request.omitsValues) = (logID, try terms(), omitValues)
+    (request.isBackward, request.limit) = (backward, limit == 0 ? nil : limit)
     request.extent = isStream ? .stream : .oneBatch
+    guard withGuard else { return request }
+    guard !request.terms.isEmpty else { throw .invalid("with_guard", "needs a key or a tag") }
+    (request.wantsGuard, request.consistency) = (true, .linearizable)
     return request
+  }
+
+  private func terms() throws(OperationError) -> TermSet {
+    guard !keys.isEmpty || !tags.isEmpty else { return TermSet(key: keyFilter) }
+    return try TermSet(keys: keyFilter.isEmpty ? keys : keys + [keyFilter], tags: tags)
   }
 
   private func severalLogs(isStream: Bool) throws(OperationError) -> OrderRequest {
@@ -90,9 +100,12 @@ extension ConsumeRequest: ReadMessage {
       : [
         ("log", !log.isEmpty), ("log_id", logID != 0), ("offset", offset != 0),
         ("cursor", !cursor.isEmpty), ("key_filter", !keyFilter.isEmpty),
-        ("omit_values", omitValues),
+        ("omit_values", omitValues), ("keys", !keys.isEmpty), ("tags", !tags.isEmpty),
       ]
-    for (field, isInvalid) in excluded where isInvalid {
+    let ofOneLog: [(String, Bool)] = [
+      ("backward", backward), ("limit", limit != 0), ("with_guard", withGuard),
+    ]
+    for (field, isInvalid) in excluded + ofOneLog where isInvalid {
       throw .invalid(field, "cannot be combined with `\(option)`")
     }
     let first = try orderStart()
@@ -111,7 +124,7 @@ extension ConsumeRequest: ReadMessage {
     }
     var request = OrderRequest(
       try wholeTopic ? LogSelection(topic: log) : LogSelection(reading: logs))
-    (request.start, request.key, request.omitsValues) = (first, keyFilter, omitValues)
+    (request.start, request.terms, request.omitsValues) = (first, try terms(), omitValues)
     request.position = position
     request.stopsAtEnd = stop == .end
     request.isLinearizable = consistency == .linearizable

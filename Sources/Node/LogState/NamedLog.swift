@@ -105,6 +105,7 @@ package struct NamedLog: Keyed, Equatable {
   package var firstOpenIndex: UInt64? { openIndex == 0 ? nil : openIndex }
   package var isNotes: Bool { belongsToQueue && !isQueue }
   package var isClosed: Bool { facts.settings.isClosed }
+  package var isIndexed: Bool { facts.settings.isIndexed }
   /// As in `settings`, which are slow to copy.
   package var idleMs: Int64 { facts.settings.idleMs }
   /// The timestamp from which the highest one of the next part counts.

@@ -2,6 +2,7 @@ import ArgumentParser
 import ClientProgram
 import CommitLog
 import Foundation
+import Indexing
 import JSON
 import KafkaRecords
 import Maintenance
@@ -59,6 +60,7 @@ struct Verify: ParsableCommand {
     var inspection = try CommitLog.inspect(
       folder: folder, options: .withCodecs, progress: progress)
     try inspection.checkOldestCheckpoint(in: folder)
+    try inspection.checkIndexes(in: folder, on: LinuxDisk(readOnly: true))
     return inspection
   }
 
@@ -228,6 +230,8 @@ enum InspectionText {
     switch remedy {
     case .rebuildHeader: "no records are lost: --repair or the next start rebuilds the header"
     case .rebuildIndex: "no records are lost: --repair or the next start rebuilds the index"
+    case .removeDerived:
+      "no records are lost: the server rebuilds this file when it meets the damage, or after --repair has removed it"
     case .cutTornTail:
       "an incomplete write, never acknowledged: --repair or the next start removes it"
     case .cutExtraBytes: "no records are lost: --repair moves these bytes to saved-<time>"

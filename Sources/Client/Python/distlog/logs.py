@@ -20,7 +20,7 @@ if TYPE_CHECKING:
 
 _ON, _OFF = 1, 2
 _NEVER = 2**64 - 1
-_TOGGLES: tuple[str, ...] = ("retain_for_cursors", "read_only", "keep_batches", "compact")
+_TOGGLES: tuple[str, ...] = ("retain_for_cursors", "read_only", "keep_batches", "compact", "index")
 _COMPACTION_TIMES: dict[str, str] = {
     "compact_after_seconds": "compact_after_ms", "tombstone_retention_seconds": "tombstone_retention_ms"}
 
@@ -48,6 +48,8 @@ class LogOptions(TypedDict, total=False):
     """The age from which records take part in compaction; 600 by default."""
     tombstone_retention_seconds: Seconds
     """How long a tombstone stays after compaction has removed its key's records; a day by default."""
+    index: bool
+    """Has the servers index the records by key, tag and id. Not for the default log, nor for several partitions."""
 
 
 @dataclass(frozen=True)
@@ -86,6 +88,7 @@ class LogInfo:
     """Readers get the records before it: the first offset in `open_transaction`, or else the end."""
     open_transaction: OpenTransaction | None = None
     is_queue: bool = False
+    is_indexed: bool = False
 
     @property
     def records(self) -> int:
@@ -246,4 +249,5 @@ def _info(info: Any) -> LogInfo:
         compact_after_seconds=max(config.compact_after_ms, 0) / 1000,
         tombstone_retention_seconds=max(config.tombstone_retention_ms, 0) / 1000, removed_records=info.removed_records,
         stable_offset=info.stable_offset if is_held else info.end_offset,
-        open_transaction=transaction_of(info.open_transaction) if is_held else None, is_queue=info.is_queue)
+        open_transaction=transaction_of(info.open_transaction) if is_held else None, is_queue=info.is_queue,
+        is_indexed=config.index == _ON)

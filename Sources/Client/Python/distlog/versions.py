@@ -18,8 +18,10 @@ LEVEL: int = 11
 # 1.5 has added, without naming a queue. Any answer but UNIMPLEMENTED shows that the server has the method.
 PROBE: str = "/log.v1.Queues/ListSchedules"
 # Only what users ask for belongs here. A field that the library sets by itself must be harmless to ignore.
-# A row reads `"log.v1.ConsumeRequest.field": "what users call it"`. The batches of a ProduceStream are not checked.
-NEW_FIELDS: dict[str, str] = {}
+# The values are what users call the fields. The batches of a ProduceStream are not checked.
+NEW_FIELDS: dict[str, str] = {
+    "log.v1.LogConfig.index": "indexes",
+}
 
 
 def new_field(message: Any) -> str | None:

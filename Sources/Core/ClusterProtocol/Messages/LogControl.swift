@@ -82,6 +82,8 @@ package struct LogSettings: TableDrivenMessage, Equatable {
   package var queue: QueueSettings?
   /// Whether the log has the notes of the queue with the id before its own.
   package var isNotes: Bool = false
+  /// Whether each server indexes the records by key, tag and id: 1 = on, 0 or -1 = off. Needs feature level 11.
+  package var index: Int64 = 0
 
   package static let defaultCompactAfterMs: Int64 = 600_000
   package static let defaultTombstoneRetentionMs: Int64 = 86_400_000
@@ -107,8 +109,10 @@ package struct LogSettings: TableDrivenMessage, Equatable {
     tombstoneRetentionMs == 0 ? Self.defaultTombstoneRetentionMs : max(0, tombstoneRetentionMs)
   }
 
-  /// Whether Kafka's record batches are stored as they were sent. Never for the default log.
-  package var keepsBatches: Bool { keepBatches > 0 }
+  /// Whether Kafka's record batches are stored as they were sent. Never for the default log, nor for an indexed one, whose
+  /// records are read one by one.
+  package var keepsBatches: Bool { keepBatches > 0 && !isIndexed }
+  package var isIndexed: Bool { index > 0 }
 
   package init() {}
 
@@ -137,6 +141,7 @@ package struct LogSettings: TableDrivenMessage, Equatable {
     .sint64(15, "tombstone_retention_ms", \.tombstoneRetentionMs),
     .message(16, "queue", \.queue),
     .bool(17, "is_notes", \.isNotes),
+    .sint64(18, "index", \.index),
   ]
 }
 
@@ -168,6 +173,7 @@ extension LogSettings {
     "retain_for_cursors": Plain(property: \.retainForCursors),
     "read_only": Plain(property: \.readOnly),
     "keep_batches": Plain(property: \.keepBatches, isSwitch: true),
+    "index": Plain(property: \.index, isSwitch: true),
     "compact": Plain(property: \.compact, isSwitch: true),
     "compact_after_ms": Plain(property: \.compactAfterMs, standard: defaultCompactAfterMs),
     "tombstone_retention_ms": Plain(

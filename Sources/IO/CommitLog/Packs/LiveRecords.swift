@@ -4,6 +4,8 @@ package struct LiveRecords: Sendable {
   package let removed: DeletionVector
   /// Whether the part with the record before the start stays, too. Its place tells a consumer of several logs whether it has lost any.
   let keepsLastDeleted: Bool
+  /// Whether its records are read one by one, so that packs should have small blocks.
+  package var isIndexed: Bool = false
 
   package init(
     from start: UInt64, without removed: DeletionVector = DeletionVector(), keepsLastDeleted: Bool

@@ -65,7 +65,7 @@ package final class PackWriter<D: Disk> {
   package convenience init(inMemory engine: LogEngine<D>, from index: UInt64, capacity: Int = 0) {
     self.init(engine, from: index, to: nil)
     header.isSorted = true
-    encoder = SortedEncoder(engine.options)
+    encoder = SortedEncoder(engine.options, engine.liveLogs)
     output.isInMemory = true
     output.bytes = [UInt8](repeating: 0, count: PackHeader.size)
     output.bytes.reserveCapacity(capacity)
@@ -77,7 +77,7 @@ package final class PackWriter<D: Disk> {
     header = PackHeader(
       firstIndex: index, lastIndex: index - 1,
       isSorted: engine.featureLevel >= FeatureLevel.sortedPacks)
-    encoder = header.isSorted ? SortedEncoder(engine.options) : LinkedEncoder()
+    encoder = header.isSorted ? SortedEncoder(engine.options, engine.liveLogs) : LinkedEncoder()
   }
 
   package var isSorted: Bool { header.isSorted }

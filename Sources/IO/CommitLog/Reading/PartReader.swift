@@ -18,11 +18,17 @@ final class PartReader<D: Disk> {
     init(_ index: UInt64) { self.index = index }
   }
 
+  /// The entry of a part, and the address of its records in memory.
+  typealias Source = (entry: UInt64, records: Int)
+
   let engine: LogEngine<D>
   let slots: PartLoader<D>
   let loader: PackLoader<D.File>
   /// The part from which the last read took its records.
   var lastPart: PartHeader = .init()
+  private(set) var lastSource: Source = (0, 0)
+  /// For a record that is read by its `RecordAddress`.
+  private(set) lazy var single: ReadRegion = ReadRegion(capacity: 0)
   /// The block that was last used, unless it is large.
   private var block: (headers: BlockHeaders, content: RecordBuffer)?
 
@@ -48,6 +54,8 @@ final class PartReader<D: Disk> {
       }
       defer { withExtendedLifetime(owner) {} }
       let part: PartHeader = lastPart
+      lastSource = (cursor.entry, Int(bitPattern: records.baseAddress))
+      if case .linked(_, let link) = location { lastSource.entry = link.index }
       let hasRead: Bool = try cursor.read(
         records, of: part, without: tree.removed, limit: end, max(1, maxRecords), maxBytes, body)
       if case .linked(let slot, let link) = location {

@@ -4,6 +4,8 @@ package struct Finding: Sendable, Equatable {
   package enum Remedy: Sendable, Equatable {
     /// Rebuild the index from the store. Nothing is lost.
     case rebuildIndex
+    /// Remove a file that the server makes again from the records. Nothing is lost.
+    case removeDerived
     /// Rebuild the store's header from its file name, its frames and the previous store. Nothing is lost.
     case rebuildHeader
     /// Remove an incomplete write, which the next start would remove, too. Nothing acknowledged is lost.
@@ -39,7 +41,7 @@ package struct Finding: Sendable, Equatable {
   package var isDamage: Bool {
     switch remedy {
     case .rebuildIndex, .rebuildHeader, .cutTornTail, .cutExtraBytes, .moveAside, .finishRepair,
-      .useLaterCheckpoint:
+      .useLaterCheckpoint, .removeDerived:
       false
     case .cutLog, .leave, .remake, .fetchState, .none: true
     }

@@ -25,6 +25,10 @@ struct Repair<D: Disk> {
       if disk.exists(finding.file) { try moveAside(finding.file) }
       done.append("\(finding.file) was rebuilt from its store")
     }
+    for finding in inspection.findings where finding.remedy == .removeDerived {
+      try disk.remove(finding.file)
+      done.append("\(finding.file) was removed; the server builds it again")
+    }
     for finding in inspection.findings where finding.remedy == .moveAside {
       try moveAside(finding.file)
       done.append("\(finding.file) is saved in \(saved)")

@@ -6,6 +6,7 @@ import LogAPI
 import Replication
 import LogOperations
 import NIOCore
+import Terms
 
 /// The Durable Streams protocol on /v1/stream/<log> (docs/http.md).
 extension HTTPFrontend {
@@ -62,7 +63,7 @@ extension HTTPFrontend {
     if try reply.request.isForWholeTopic() { return try readTopic(name, reply, caller) }
     let query = try StreamQuery(reply.request)
     var request = ReadRequest(reply.request.streamPath ?? name, from: query.start)
-    request.key = query.key
+    request.terms = TermSet(key: query.key)
     request.consistency = query.mode == .catchUp ? .linearizableIfPossible : .linearizable
     let session = try session(request, service(reply, caller, for: ["consume"], on: name), reply)
     StreamRead(query, session, reply, refusal: gate.laterDenial(ofReading: name, to: caller))

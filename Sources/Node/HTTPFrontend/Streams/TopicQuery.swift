@@ -3,6 +3,7 @@ import HTTP1
 import JSON
 import LogAPI
 import LogOperations
+import Terms
 
 /// What a GET of a stream with `partitions=all` asks for.
 struct TopicQuery {
@@ -41,7 +42,7 @@ struct TopicQuery {
     if let text = lastID ?? (relative == nil ? offset : nil) {
       request.position = try PositionText.bytes(of: text)
     }
-    request.key = try http.key() ?? []
+    request.terms = TermSet(key: try http.key() ?? [])
     request.skipsLoss =
       try http.choice("onLost", "fail or skip") { ["fail": false, "skip": true][$0] } ?? false
     request.stopsAtEnd = options.mode == .catchUp

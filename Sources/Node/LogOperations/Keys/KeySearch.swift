@@ -40,6 +40,8 @@ final class KeySearch: @unchecked Sendable {
   private var evicted: (log: IndexedLog, cursor: LogCursor)?
   /// Keeps them in the cache for the next step.
   private var loaded: HeldValues?
+  /// Does all the work for a log with an index of its own.
+  private var indexed: LatestSearch?
 
   init(_ request: GetLatestRequest, _ core: LogServiceCore) throws(OperationError) {
     let log: LogHandle = try core.log(named: request.log)
@@ -48,6 +50,7 @@ final class KeySearch: @unchecked Sendable {
     self.core = core
     name = log.name
     key = request.key
+    indexed = log.isIndexed ? LatestSearch(key: request.key) : nil
   }
 
   deinit { release() }
@@ -57,6 +60,9 @@ final class KeySearch: @unchecked Sendable {
     -> GetLatestResponse?
   {
     (pause, wait) = (nil, nil)
+    if let outcome = try indexed?.step(in: scope.log, named: name, core, reader, reach: reach) {
+      return try answer(outcome)
+    }
     guard map != nil || !core.keyMaps.refuses(scope) else { throw tooManyKeys }
     let held: KeyMaps.Map = map ?? core.keyMaps.hold(scope)
     map = held
@@ -77,6 +83,21 @@ final class KeySearch: @unchecked Sendable {
     case .needsStep?, nil: if reach != .memory { try loadEvicted(reader) }
     }
     return nil
+  }
+
+  private func answer(_ outcome: LatestSearch.Outcome) throws(OperationError) -> GetLatestResponse?
+  {
+    switch outcome {
+    case .unfinished: return nil
+    case .open(let open):
+      wait = open
+      return nil
+    case .found(let record):
+      guard record?.hasNullValue == false else { throw notFound }
+      var response: GetLatestResponse = GetLatestResponse()
+      (response.record, response.log) = (record, name)
+      return response
+    }
   }
 
   private func release() {

@@ -164,6 +164,7 @@ extension LogServiceCore {
     var config = LogConfig(
       segmentBytes: Int64(about.segmentBytes), maxRecordBytes: UInt32(self.limits.recordBytes))
     for setting in LogSetting.all { config[setting] = setting.stored.effective(in: settings) }
+    config.keepBatches = Toggle(settings.keepsBatches)
     // The server's configuration has the defaults of these.
     config.retentionBytes = limits.bytes == 0 ? -1 : Int64(clamping: limits.bytes)
     config.retentionMs = limits.age == 0 ? -1 : Int64(clamping: limits.age / 1_000_000)

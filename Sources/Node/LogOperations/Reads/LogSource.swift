@@ -4,8 +4,11 @@ import ReplicaAccess
 package import LogAPI
 import Replication
 import LogState
+import Terms
 
-/// One log as the source of a `ReadSession`. Reads on the event loop, unless it needs the disk or a filter.
+/// One log as the source of a `ReadSession`. Reads on the event loop, unless it needs the disk or a scan.
+///
+/// What is left to read lies between `next` and the stop. A backward read takes its records from the stop's side, and lowers the stop.
 package final class LogSource: ReadSource {
   package enum Records {
     /// Borrowed, as they are stored.
@@ -17,8 +20,11 @@ package final class LogSource: ReadSource {
   package struct Batch {
     package let records: Records
     package let position: Position
-    /// After the last record examined, or the read's end if only removed offsets follow.
+    /// As `LogSource.resumeOffset`: after the last record examined, or the read's end if only removed offsets follow.
     package let next: UInt64
+    /// These two are as in `LogSource`, and only set for filtered records.
+    package var `guard`: Guard?
+    package var isComplete: Bool = false
   }
 
   /// What a response says about the log.
@@ -49,17 +55,19 @@ package final class LogSource: ReadSource {
   package private(set) var hasPassedGap: Bool = false
   private let core: LogServiceCore
   private let request: ReadRequest
-  private let filter: RecordFilter?
+  private let filter: FilteredRead?
   private var cursor = LogCursor(nextOffset: 0)
   private var stopOffset: UInt64?
+  /// The stop before a backward read has lowered it.
+  private var firstStop: UInt64?
+  /// Whether the last batch was complete.
+  package private(set) var hasReportedEnd: Bool = false
   private var followsRetention = false
   /// Where the reader resumes, until this server has reached that offset.
   private var resumed: HistoryOffset?
   private var histories = Histories()
   /// The log's id, if a deleted log had its name.
   private lazy var successor = core.runner.logs.deletions.successors.contains(log.id) ? log.id : nil
-  /// The result of a filtered scan, until it is delivered.
-  private var scanned: (part: FilteredScan.Part, delivery: DeliveryTracer?)?
   private var prepared: PreparedRead?
   /// A stable end up to which the storage had no record to read. A wait lasts until the log grows past it.
   private var emptyUpTo: UInt64 = 0
@@ -69,7 +77,7 @@ package final class LogSource: ReadSource {
     self.limits = limits
     self.context = context
     core = context.loop.core
-    filter = RecordFilter(request)
+    filter = FilteredRead(request, context)
     log = LogHandle(unresolved: request.log, in: core.runner)
   }
 
@@ -81,7 +89,25 @@ package final class LogSource: ReadSource {
   package var isAtClosedEnd: Bool { isAtEnd && log.isClosed }
   /// Set if the read has records left, but may not get the next one yet.
   package var transactionWait: TransactionWait? {
-    next < min(end, stopOffset ?? end) && next >= log.stableEnd ? log.transactionWait : nil
+    next < min(end, stopOffset ?? end) && !mayRead ? log.transactionWait : nil
+  }
+  /// Where a client goes on: its next start, or the next stop of a backward read.
+  package var resumeOffset: UInt64 { request.isBackward ? stopOffset ?? next : next }
+  /// Whether the read has reached its stop or its limit.
+  package var isComplete: Bool { next >= stopOffset ?? .max || isAtClosedEnd }
+  /// The terms of the read, and the offset up to which it has looked; nil unless the request wants it.
+  package var `guard`: Guard? {
+    guard request.wantsGuard else { return nil }
+    var seen: Guard = Guard()
+    (seen.keys, seen.tags) = (request.terms[.key], request.terms[.tag])
+    (seen.offset, seen.logID, seen.history) = (
+      firstStop ?? min(next, end), log.id, histories.current
+    )
+    return seen
+  }
+  /// Whether the record that comes next is stable.
+  private var mayRead: Bool {
+    request.isBackward ? stopOffset ?? end <= log.stableEnd : next < log.stableEnd
   }
   package var isFiltered: Bool { filter != nil }
   private var end: UInt64 { log.offsets.upperBound }
@@ -123,6 +149,10 @@ package final class LogSource: ReadSource {
     if case .cursor = request.start { return .required }
     // Only the leader can tell whether an id is new, or of another cluster.
     if request.logID != 0, request.logID > core.runner.logs.named.lastID { return .required }
+    // A backward read that goes on must not skip the records that this server lacks.
+    if request.isBackward, case .offset(let stop) = request.stop, stop > knownOffsets.upperBound {
+      return .required
+    }
     switch request.consistency {
     case .linearizable: return .required
     case .linearizableIfPossible: return .preferred
@@ -153,7 +183,7 @@ package final class LogSource: ReadSource {
 
   /// Whether the read would have another result if this server had more records now.
   private var dependsOnEnd: Bool {
-    guard request.stop != .end, fixedStart != nil else { return true }
+    guard request.stop != .end, !request.isBackward, fixedStart != nil else { return true }
     return request.extent != .stream && (knownOffsets.isEmpty || !startsBeforeEnd)
   }
 
@@ -220,9 +250,16 @@ package final class LogSource: ReadSource {
     case .end: stopOffset = end
     case .offset(let offset): stopOffset = offset
     }
+    if request.isBackward { stop(at: end) }
     switch start {
     case .earliest, .oldestKept: seek(to: log.offsets.lowerBound)
     case .end, .tail(0): seek(to: request.startsAfterOpen ? end : log.stableEnd)
+    case .tail(let count) where !request.terms.isEmpty:
+      seek(to: log.stableEnd)
+      let search: TailSearch = TailSearch(last: count, with: request.terms, in: log, context) {
+        self.seek(to: $0)
+      }
+      return try search.run { () throws(OperationError) -> ReadStep in .more }
     case .tail(let count):
       seek(to: log.removed.firstKept(from: log.removed.start(ofLast: count, in: log.offsets)))
     case .offset(let start):
@@ -238,8 +275,14 @@ package final class LogSource: ReadSource {
     case .time(let time): return findOffset(at: time)
     case .cursor(let name): return findCursor(name)
     }
-    followsRetention = start == .oldestKept
+    followsRetention = start == .oldestKept || start == .earliest && filter != nil
     return .more
+  }
+
+  /// Lowers the stop before any record is read.
+  private func stop(at offset: UInt64) {
+    stopOffset = min(stopOffset ?? offset, offset)
+    if request.isBackward { firstStop = stopOffset }
   }
 
   private func findOffset(at time: UInt64) -> ReadStep {
@@ -305,26 +348,23 @@ package final class LogSource: ReadSource {
   }
 
   package func read(_ deliver: (Batch) -> Void) throws(OperationError) -> ReadStep {
-    if let (part, delivery) = scanned.take() { return try finish(part, delivery, deliver) }
     try refresh()
+    if let filter, let found = filter.found.take() { return try finish(found, filter, deliver) }
     if let stopOffset, next >= stopOffset { return .finished }
     if case let first = log.offsets.lowerBound, next < first {
       guard followsRetention else { throw .offsetTruncated(offset: next, start: first) }
       cursor = LogCursor(nextOffset: first)
     }
     let stableEnd: UInt64 = log.stableEnd
-    guard next < stableEnd else { return isAtClosedEnd ? .finished : .atEnd }
+    guard mayRead else {
+      if request.isBackward { emptyUpTo = stableEnd }
+      return isAtClosedEnd ? .finished : .atEnd
+    }
+    if let filter { return try search(upTo: min(stableEnd, stopOffset ?? end), filter, deliver) }
     let limits = RunBatcher.Limits(
       log: log.parts, offset: min(stableEnd, stopOffset ?? end), records: limits.records,
       bytes: limits.bytes)
-    let delivery = context.deliveryTracer(of: log.name)
-    guard let filter else { return try readStored(limits, delivery, deliver) }
-    return context.step(on: core.scans) { [cursor] attempt in
-      FilteredScan.part(from: cursor, limits, filter, in: attempt)
-    } then: { [self] part throws(OperationError) in
-      scanned = (part, delivery)
-      return .more
-    }
+    return try readStored(limits, context.deliveryTracer(of: log.name), deliver)
   }
 
   private func readStored(
@@ -364,21 +404,45 @@ package final class LogSource: ReadSource {
     }
   }
 
+  private func search(upTo limit: UInt64, _ filter: FilteredRead, _ deliver: (Batch) -> Void)
+    throws(OperationError) -> ReadStep
+  {
+    guard next < limit else { return .finished }
+    let step: ReadStep = try filter.step(in: next..<limit, of: log, limits, stop: stop)
+    return filter.found == nil ? step : try read(deliver)
+  }
+
   private func finish(
-    _ part: FilteredScan.Part, _ delivery: DeliveryTracer?, _ deliver: (Batch) -> Void
+    _ found: FilteredRead.Found, _ filter: FilteredRead, _ deliver: (Batch) -> Void
   ) throws(OperationError) -> ReadStep {
-    if let failure = part.failure { throw core.failure(of: failure) }
-    (cursor, followsRetention) = (part.cursor, false)
-    if !part.records.isEmpty {
-      deliver(Batch(records: .filtered(part.records), position: reportPosition(), next: next))
-      delivery?.sent(part.records)
+    // The search has passed deleted records without a word. The next `read` reports that.
+    if !followsRetention, found.lowest < found.start ?? log.offsets.lowerBound { return .more }
+    if let failure = found.failure, found.records.isEmpty {
+      if case .offsetTruncated = failure, followsRetention, next < log.offsets.lowerBound {
+        return .more
+      }
+      throw core.failure(of: failure)
     }
-    if part.hasStopped { stopOffset = next }
-    return part.hasStopped ? .finished : .more
+    filter.countDelivered(found.records.count)
+    if request.isBackward {
+      stopOffset = found.unsearched.upperBound
+      if filter.remaining == 0 || found.unsearched.isEmpty { seek(to: found.unsearched.upperBound) }
+    } else {
+      seek(to: found.unsearched.lowerBound)
+      if filter.remaining == 0 { stopOffset = next }
+    }
+    guard !found.records.isEmpty else { return .more }
+    hasReportedEnd = isComplete
+    deliver(
+      Batch(
+        records: .filtered(found.records), position: reportPosition(), next: resumeOffset,
+        guard: self.guard, isComplete: hasReportedEnd))
+    found.delivery?.sent(found.records)
+    return .more
   }
 
   package func wait(_ waiter: any TailWaiter) {
-    followsRetention = false
+    if !request.isBackward { followsRetention = false }
     context.loop.logWaiters.wait(
       waiter, for: log.id, past: max(next, emptyUpTo),
       orGrowth: log.partitions == 1 && endsAtGrowth)

@@ -1,6 +1,7 @@
 import CommitLog
 package import LogAPI
 package import Replication
+package import Terms
 
 /// What a client wants to read of several logs.
 package struct OrderRequest: Sendable {
@@ -31,7 +32,7 @@ package struct OrderRequest: Sendable {
   /// Whether the deletion of a log is also reported if the client has read all its records.
   package var reportsAllGaps = false
   /// As in `ReadRequest`.
-  package var key: [UInt8] = []
+  package var terms: TermSet = TermSet()
   package var omitsValues = false
 
   package init(_ selection: LogSelection) { self.selection = selection }

@@ -30,6 +30,8 @@ struct OrderScan: Sendable {
   var resumed: OrderPosition?
   /// As in `OrderPosition`.
   var cursors: [UInt64: UInt64] = [:]
+  /// For a start at the last records that match: those of each partition, the highest offset first.
+  var lastMatches: [UInt64: [UInt64]]?
 
   var selection: LogSelection { request.selection }
 
@@ -55,7 +57,8 @@ struct OrderScan: Sendable {
       }
       var position: OrderPosition
       switch request.start {
-      case .end, .tail(0): position = try reader.stableEnd(logs, wanted(permitted))
+      case .tail where lastMatches?.isEmpty == true, .end, .tail(0):
+        position = try reader.stableEnd(logs, wanted(permitted))
       default: position = try reader.earliest(logs, wanted(permitted))
       }
       position.reportedAsOf = index
@@ -64,7 +67,9 @@ struct OrderScan: Sendable {
         try reader.seek(&position, toTime: time, logs, wanted(permitted))
       }
       let ids = selection.topic.map(logs.named.ids) ?? []
-      if case .tail(let count) = request.start, count > 0 {
+      if case .tail(let count) = request.start, let lastMatches {
+        try reader.seek(&position, toLast: count, among: lastMatches, logs)
+      } else if case .tail(let count) = request.start, count > 0 {
         try reader.seek(&position, toLast: count, of: ids, logs)
       }
       guard !cursors.isEmpty else { return Step(position: position) }
@@ -220,7 +225,7 @@ struct OrderScan: Sendable {
     let records: [UInt8]
     if let filter = RecordFilter(request) {
       var passed = ConsumeResponse()
-      _ = filter.apply(run, &passed.records)
+      filter.apply(run, &passed.records)
       guard !passed.records.isEmpty || lost > 0 else { return nil }
       tracer?.sent(passed.records)
       records = passed.serialized()

@@ -4,9 +4,13 @@ import LogAPI
 import Replication
 import LogState
 import Serving
+import Terms
 
 /// Several logs as the source of a `ReadSession`, in the order of their commits. Reads on the scan thread.
 package final class OrderSource: ReadSource {
+  /// The most records that a start with a filter can count back, since their offsets are kept for each partition.
+  private static let maxFilteredTail: UInt64 = 10_000
+
   package let context: ReadContext
   private let core: LogServiceCore
   private var scan: OrderScan
@@ -114,6 +118,11 @@ package final class OrderSource: ReadSource {
       let ids: [UInt64] = logs.named.ids(ofTopic: log.name)
       scan.cursors = Dictionary(uniqueKeysWithValues: ids.map { ($0, $0 == id ? start.offset : 0) })
     }
+    if case .tail(let count) = scan.request.start, count > 0, !scan.request.terms.isEmpty,
+      scan.resumed == nil, let topic = scan.selection.topic
+    {
+      return try findLast(count, in: logs.named.ids(ofTopic: topic).compactMap { core.log(id: $0) })
+    }
     guard case .cursor(let name) = scan.request.start, let topic = scan.selection.topic else {
       return findStart()
     }
@@ -131,6 +140,30 @@ package final class OrderSource: ReadSource {
     }
   }
 
+  /// Searches one partition after the other for its last records that match.
+  private func findLast(_ count: UInt64, in partitions: [LogHandle]) throws(OperationError)
+    -> ReadStep
+  {
+    guard count < partitions.reduce(0, { $0 + $1.recordCount() }) else { return findStart() }
+    guard count <= Self.maxFilteredTail else {
+      throw .invalid(
+        "tail",
+        "with a filter, a whole topic is read from its last \(Self.maxFilteredTail) records at most"
+      )
+    }
+    scan.lastMatches = [:]
+    func search(_ rest: ArraySlice<LogHandle>) throws(OperationError) -> ReadStep {
+      guard let log = rest.first else { return findStart() }
+      let tail: TailSearch = TailSearch(last: count, with: scan.request.terms, in: log, context) {
+        self.scan.lastMatches?[log.id, default: []].append($0)
+      }
+      return try tail.run(mayStay: false) { () throws(OperationError) -> ReadStep in
+        try search(rest.dropFirst())
+      }
+    }
+    return try search(partitions[...])
+  }
+
   private func findStart() -> ReadStep {
     context.step(on: core.scans) { [scan, rights = context.rights()] attempt in
       Result { () throws(OperationError) -> (OrderScan.Step, PermittedLogs) in
@@ -140,7 +173,7 @@ package final class OrderSource: ReadSource {
     } then: { [self] result throws(OperationError) in
       let start = try result.get()
       if let failure = start.0.failure { throw failure }
-      (position, permitted) = (start.0.position, start.1)
+      (position, permitted, scan.lastMatches) = (start.0.position, start.1, nil)
       if !start.0.batches.isEmpty { (scanned, hasLossAtStart) = (start.0, true) }
       return .more
     }

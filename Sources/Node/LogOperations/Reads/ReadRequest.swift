@@ -1,4 +1,5 @@
 import LogAPI
+package import Terms
 
 /// What a client wants to read of one log.
 package struct ReadRequest {
@@ -11,7 +12,7 @@ package struct ReadRequest {
     case earliest
     /// The oldest record when the first one is read: until then, the start follows retention.
     case oldestKept
-    /// So many records before the end.
+    /// So many records before the end. With terms, only those that match count.
     case tail(UInt64)
     /// The stable end, so that the reader gets all records of the open transactions.
     case end
@@ -68,8 +69,14 @@ package struct ReadRequest {
   package var consistency = Consistency.local
   package var onLoss = OnLoss.fail
   package var extent = Extent.stream
-  /// Only records with this key; empty for all.
-  package var key: [UInt8] = []
+  /// Only records with one of these; empty for all.
+  package var terms: TermSet = TermSet()
+  /// Whether the records between start and stop come newest first. The read then stops at the log's end at the latest.
+  package var isBackward: Bool = false
+  /// The read ends after so many records.
+  package var limit: UInt64?
+  /// Whether the client gets the guard of what it has read. It should also ask for `Consistency.linearizable`.
+  package var wantsGuard: Bool = false
   package var omitsValues = false
   /// Whether a log that is past its expiry is deleted first, instead of read until retention deletes it.
   package var enforcesExpiry = false

@@ -1,3 +1,4 @@
+import Indexing
 import ReplicaAccess
 package import NIOCore
 
@@ -29,6 +30,7 @@ package final class LogService: Sendable {
     core.keyMaps.changed(logs)
     for ofLoop in waiters { ofLoop.changed(logs) }
     core.sourceWatch.changed(logs)
+    core.indexes.noteChanges(of: logs)
   }
 
   /// Sends the new list of servers to the clients that watch it. Any thread.

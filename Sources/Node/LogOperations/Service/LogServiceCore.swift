@@ -1,4 +1,5 @@
 package import CommitLog
+import Indexing
 package import ReplicaAccess
 package import LogAPI
 import Replication
@@ -21,6 +22,9 @@ package final class LogServiceCore: Sendable {
   package let bucketThreads: BucketThreads
   let sourceWatch: SourceWatch
   let keyMaps: KeyMaps
+  let indexes: TermIndexes<LinuxDisk>
+  /// Says that `indexes` has work for the `IndexTask`.
+  let indexSignals: AsyncStream<Void>
   let sharedChunks = SharedChunks()
   let sharedSearches = SharedSearches()
   package let validator: RequestValidator
@@ -65,6 +69,7 @@ package final class LogServiceCore: Sendable {
     tracer = runner.tracer
     sourceWatch = SourceWatch(runner)
     keyMaps = KeyMaps(runner)
+    (indexes, indexSignals) = IndexTask.makeIndexes(of: runner.log.engine)
     self.limits = limits
     self.clock = clock
     self.about = about

@@ -240,6 +240,8 @@ extension ErrorReport {
         "a partition cannot be created, configured, closed or deleted alone: do that for the log \(topic) as a whole"
       case .plainLog: "the log \(topic) was created without partitions, and cannot get any"
       case .fewer: "the log \(topic) has more partitions already: their number can only grow"
+      case .index:
+        "the log \(topic) cannot have both an index and several partitions, between which keys move"
       case .expiry: "a log with partitions cannot expire: limit the retention of \(topic) instead"
       }
     self.init(reason: .logPartitions, message, metadata: [("log", log)])

@@ -26,11 +26,12 @@ package struct Liveness: Sendable {
   /// Only for the entries up to `asOfIndex`. Nil if the log does not exist.
   func records(of log: UInt64) -> LiveRecords? {
     guard log != 0 else { return LiveRecords(from: offsets.lowerBound, keepsLastDeleted: true) }
-    return logs[id: log].map {
-      LiveRecords(
-        from: $0.offsets.lowerBound, without: $0.removed,
-        keepsLastDeleted: sorts && $0.lastDeleted == nil)
-    }
+    guard let named = logs[id: log] else { return nil }
+    var live: LiveRecords = LiveRecords(
+      from: named.offsets.lowerBound, without: named.removed,
+      keepsLastDeleted: sorts && named.lastDeleted == nil)
+    live.isIndexed = named.isIndexed
+    return live
   }
 
   package var all: LiveLogs { LiveLogs(asOfIndex: asOfIndex) { records(of: $0) } }

@@ -10,6 +10,8 @@ package enum PartitionRefusal: UInt64, Sendable {
   case fewer
   /// Logs expire one by one.
   case expiry
+  /// An index covers one log, and keys move between partitions.
+  case index
 }
 
 extension LogRequest {
@@ -45,5 +47,6 @@ extension LogRequest {
     guard old != 0 else { throw .partitions(name, .plainLog) }
     guard new.partitions >= old ?? 0 else { throw .partitions(name, .fewer) }
     guard new.expires == 0, new.idleMs == 0 else { throw .partitions(name, .expiry) }
+    guard new.partitions == 1 || !new.isIndexed else { throw .partitions(name, .index) }
   }
 }

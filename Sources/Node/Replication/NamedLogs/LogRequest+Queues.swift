@@ -50,6 +50,7 @@ extension LogSettings {
       (retainForCursors > 0, "cursors"),
       (setsCompaction, "compaction"),
       (partitions > 0, "partitions"),
+      (isIndexed, "index"),
       (keepsBatches, "stored Kafka batches"),
       (idleMs > 0 || expires != 0 && expires != .max, "expiry"),
     ]

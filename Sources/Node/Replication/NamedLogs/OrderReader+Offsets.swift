@@ -88,6 +88,36 @@ extension OrderReader {
     }
   }
 
+  /// Moves a position before the oldest records of the logs to the last `count` of some of their records.
+  /// - Parameter chosen: by the id of each log, the offsets of those records, the highest first.
+  package func seek(
+    _ position: inout OrderPosition, toLast count: UInt64, among chosen: [UInt64: [UInt64]],
+    _ logs: Logs
+  ) throws(CommitLogError) {
+    typealias Head = (log: UInt64, rest: ArraySlice<UInt64>, place: RunPlace)
+    func head(_ id: UInt64, _ offsets: ArraySlice<UInt64>) throws(CommitLogError) -> [Head] {
+      guard let first = offsets.first, logs.offsets(of: id).contains(first),
+        let place = try reader.place(before: first + 1, of: logs.parts(of: id))
+      else { return [] }
+      return [(id, offsets, place)]
+    }
+    var (heads, last): ([Head], Head?) = ([], nil)
+    for id in chosen.keys.sorted() { heads += try head(id, (chosen[id] ?? [])[...]) }
+    for _ in 0..<count {
+      guard let latest = heads.indices.max(by: { heads[$0].place < heads[$1].place }) else { break }
+      let taken: Head = heads.remove(at: latest)
+      heads += try head(taken.log, taken.rest.dropFirst())
+      last = taken
+    }
+    guard let last, let offset = last.rest.first, last.place.entry >= position.index else { return }
+    position.index = last.place.entry
+    try forEachRun(of: [last.log], in: last.place.entry) { run in
+      guard run.offsets.contains(offset) else { return }
+      position.record = run.recordsBefore + run.count - UInt32(run.offsets.upperBound - offset)
+      position.part = run.position
+    }
+  }
+
   private func forEachRun(of ids: [UInt64], in index: UInt64, _ body: (EntryRun) -> Void)
     throws(CommitLogError)
   {

@@ -9,7 +9,7 @@ AREAS = {
              "interop"],
     "http": ["JSONTests", "ProtobufJSONTests"],
     "kafka": ["KafkaFrontendTests", "KafkaWireTests", "ExpressionsTests", "ReplicationTests"],
-    "logs": ["ReplicationTests", "LogOperationsTests", "LogStateTests"],
+    "logs": ["ReplicationTests", "LogOperationsTests", "LogStateTests", "IndexingTests"],
     "manual": [],
     "operations": ["MetricsTests", "ObservabilityTests", "PortsTests", "SettingsTests"],
     "queues": ["JobsTests", "ReplicationTests", "LogStateTests"],

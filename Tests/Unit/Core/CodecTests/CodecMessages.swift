@@ -12,7 +12,7 @@ let codecMessages: [any ProtobufMessage.Type] = [
   WatchServersRequest.self, Server.self, DescribeLogRequest.self, UpdateLogRequest.self,
   TruncateLogRequest.self, ListLogsRequest.self, ListLogsResponse.self,
   LogInfo.self, LogConfig.self, FindOffsetRequest.self, FindOffsetResponse.self, BackupRequest.self,
-  BackupChunk.self, GetLatestRequest.self, GetLatestResponse.self,
+  BackupChunk.self, GetLatestRequest.self, GetLatestResponse.self, Guard.self,
   TransactionInfo.self, ListTransactionsRequest.self, ListTransactionsResponse.self,
   AbortTransactionRequest.self, AbortTransactionResponse.self,
   BucketInfo.self, BucketServer.self, VerifyBucketRequest.self, VerifyBucketResponse.self,

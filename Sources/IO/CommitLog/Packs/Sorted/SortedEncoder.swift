@@ -5,19 +5,22 @@ struct SortedEncoder: PackEncoder {
   private static let manyPieces: Int = 32 << 10
   private static let maxBlockPieces: Int = 512
   private static let sharedBlockBytes: Int = 6 << 10
+  /// A history decompresses a block for each of its records.
+  private static let indexedBlockBytes: Int = 16 << 10
 
   private let codec: (any BlockCodec)?
   private let sectionBytes: Int
   private let blockBytes: Int
   private let pageBlocks: Int
+  private let logs: LiveLogs?
   /// Those of the open section, in the order of their entries, and where each begins in `contents`.
   private var pieces: [(piece: Piece, start: Int)] = []
   private var contents: [UInt8] = []
   private var table: [UInt8] = []
   private var place: UInt64 = UInt64(PackHeader.size)
 
-  init(_ options: CommitLog.Options) {
-    codec = options.codec
+  init(_ options: CommitLog.Options, _ logs: LiveLogs?) {
+    (codec, self.logs) = (options.codec, logs)
     sectionBytes = min(16 << 20, options.segmentBytes / 4)
     blockBytes = min(64 << 10, sectionBytes / 4)
     pageBlocks = min(40, sectionBytes / blockBytes / 2)
@@ -59,13 +62,21 @@ struct SortedEncoder: PackEncoder {
         logs: logs, pages: pages)
     }
     var (pages, blocks, start, size): ([PackSection.Page], [PackBlock], Int, Int) = ([], [], 0, 0)
+    var most: (log: UInt64, bytes: Int) = (0, blockBytes)
     for end in 1...order.count {
       let (isLast, log): (Bool, UInt64) = (end == order.count, order[end - 1].log)
       let endsLog: Bool = isLast || order[end].log != log
       size += pieces[order[end - 1].number].piece.part.contentBytes
+      if size >= Self.indexedBlockBytes, most.log != log {
+        most = (
+          log, self.logs?.records(log)?.isIndexed == true ? Self.indexedBlockBytes : blockBytes
+        )
+      }
       // Readers of other logs should not have to decompress much. So shared blocks are small, and a large piece gets its own.
       guard
-        isLast || size >= (endsLog ? min(blockBytes, Self.sharedBlockBytes) : blockBytes)
+        isLast
+          || size
+            >= (endsLog ? min(blockBytes, Self.sharedBlockBytes) : min(blockBytes, most.bytes))
           || end - start == Self.maxBlockPieces
           || pieces[order[end].number].piece.part.contentBytes >= 128 << 10
       else { continue }

@@ -1,0 +1,52 @@
+/// The terms that a read or a guard asks for. A record matches if it has any of them.
+package struct TermSet: Sendable, Equatable {
+  /// The most keys and tags that a client may name in one request.
+  package static let maxCount: Int = 256
+
+  /// Invariant: they ascend by `compare`, so none occurs twice.
+  package let terms: [RecordTerm]
+
+  package init(_ terms: [RecordTerm] = []) {
+    let distinct: [RecordTerm] = terms.count > 1 ? Array(Set(terms)) : terms
+    self.terms = distinct.sorted { first, second in
+      second.bytes.withUnsafeBytes { Self.compare(first, second.kind, $0) < 0 }
+    }
+  }
+
+  package var isEmpty: Bool { terms.isEmpty }
+
+  package subscript(kind: RecordTerm.Kind) -> [[UInt8]] {
+    terms.filter { $0.kind == kind }.map(\.bytes)
+  }
+
+  /// The first term of an encoded log.v1.Record that is in this set.
+  package func firstMatch(in record: UnsafeRawBufferPointer) -> RecordTerm? {
+    var found: Int?
+    RecordTerm.forEach(in: record) { kind, bytes in
+      if found == nil { found = place(of: kind, bytes) }
+    }
+    return found.map { terms[$0] }
+  }
+
+  private func place(of kind: RecordTerm.Kind, _ bytes: UnsafeRawBufferPointer) -> Int? {
+    var (low, high): (Int, Int) = (0, terms.count)
+    while low < high {
+      let middle: Int = (low + high) / 2
+      let order: Int = Self.compare(terms[middle], kind, bytes)
+      if order == 0 { return middle }
+      if order < 0 { low = middle + 1 } else { high = middle }
+    }
+    return nil
+  }
+
+  /// Orders by kind, length and bytes. The last bytes count first, because keys often share a prefix.
+  private static func compare(
+    _ term: RecordTerm, _ kind: RecordTerm.Kind, _ bytes: UnsafeRawBufferPointer
+  ) -> Int {
+    guard term.kind == kind else { return Int(term.kind.rawValue) - Int(kind.rawValue) }
+    guard term.bytes.count == bytes.count else { return term.bytes.count - bytes.count }
+    var place: Int = bytes.count - 1
+    while place >= 0, term.bytes[place] == bytes[place] { place -= 1 }
+    return place < 0 ? 0 : Int(term.bytes[place]) - Int(bytes[place])
+  }
+}
