@@ -208,8 +208,9 @@ let simulation: [Target] = [
   layer("Simulation", "SimulatedDisk", uses: "CommitLog"),
   layer(
     "Simulation", "Simulator",
-    uses: "Protobuf", "GRPCWire", "JSON", "Jobs", "KafkaWire", "Mutants", "Raft", "ClusterProtocol",
-    "CommitLog", "LogState", "Maintenance", "Replication", "Coordinators", "Bucket", "SimulatedDisk"
+    uses: "Protobuf", "GRPCWire", "JSON", "Jobs", "Terms", "KafkaWire", "Mutants", "Raft",
+    "ClusterProtocol", "CommitLog", "LogState", "Maintenance", "Indexing", "Replication",
+    "Coordinators", "Bucket", "SimulatedDisk"
   ),
 ]
 

@@ -11,6 +11,7 @@ struct SimulatedNode {
   var disk: SimulatedDisk
   var replica: Replica<SimulatedDisk>?
   var keyedReader: KeyedReader?
+  var indexes: SimulatedIndexes?
   var uploader: Uploader<SimulatedDisk>?
   /// The step that the uploader's thread runs next.
   var uploadStep: UploadStep?
@@ -100,6 +101,7 @@ struct SimulatedNode {
   /// Replaces the disk by an empty one, which gives the node a new id.
   mutating func wipe() {
     disk = SimulatedDisk()
+    indexes = nil
     generation += 1
     isUnrepairable = false
     isNew = true

@@ -35,6 +35,7 @@ extension Simulation {
       running[named.random.below(running.count)], running.filter(isLeader)
     )
     readSomeKeys(reading)
+    readHistory(reading)
     guard !leaders.isEmpty, case let node = leaders[named.random.below(leaders.count)],
       let leader = nodes[node].replica
     else { return }
@@ -124,6 +125,17 @@ extension Simulation {
       case 12..<18: try reader.lookUp(in: log, model[log], &clients.random)
       default: break
       }
+    }
+  }
+
+  /// Only in a fifth of the runs: an index keeps records in the caches, which hides faults of other readers.
+  private mutating func readHistory(_ node: Int) {
+    guard options.seed % 5 == 3, let replica = nodes[node].replica else { return }
+    let indexes: SimulatedIndexes =
+      nodes[node].indexes ?? SimulatedIndexes(seed: options.seed &* 16 &+ UInt64(node))
+    nodes[node].indexes = indexes
+    checkKeys(node) { [incarnation = nodes[node].incarnation] in
+      try indexes.step(replica, incarnation: incarnation, $0.model)
     }
   }
 
